@@ -42,16 +42,17 @@ mesh_sources(
     delivery/reminders_order.c
     retry.c
     rows.c
+    savepoint.c
     schemas/schema_cache.c
     schemas/schema_rows.c
     schemas/schemas.c
     schemas/unrecorded.c
     start.c
+    step.c
+    step_failure.c
     stored_edits.c
     tables/table_census.c
     tables/tables.c
     tables/tables_load.c
     tables/tables_types.c
-    reload_rollback.c
-    undo.c
-    void_step.c)
+    undo.c)

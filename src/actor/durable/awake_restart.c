@@ -6,6 +6,7 @@
 #include "actor/durable/gate.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/start.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
@@ -158,13 +159,9 @@ void awake_on_exit(struct runtime *rt, struct actor *a, const struct gate *g)
 /* Commits the count of restarts. False: it is too early for another, the activation is stale, or there is no memory. */
 static bool awake_commit_restart(struct coroutine *c, struct awake_mark mark)
 {
-    struct gate *g = c->gate;
-    if (awake_mark_delay_ms(mark, clock_wall_ms()) > 0 ||
-        awake_put_row(g, awake_mark_restarted(mark, clock_wall_ms())) != MESH_OK ||
-        gate_save(g, c->worker, &(struct gate_step){.partial = true}) != MESH_OK)
-        return false;
-    gate_wait(g, c->worker, c);
-    return !gate_is_stale(g);
+    return awake_mark_delay_ms(mark, clock_wall_ms()) == 0 &&
+           awake_put_row(c->gate, awake_mark_restarted(mark, clock_wall_ms())) == MESH_OK &&
+           step_commit_rows(c->step) == MESH_OK;
 }
 
 bool awake_restart(struct coroutine *c, struct actor *a, struct message *m, bool *alive)
@@ -180,7 +177,6 @@ bool awake_restart(struct coroutine *c, struct actor *a, struct message *m, bool
     const struct awake_mark mark = awake_mark_read(row->value);
     if (durable_start_delay_ms(rt, a) > 0 || (awake_follows_death(rt, mark) && !awake_commit_restart(c, mark)))
         return false;
-    c->gate->indivisible = true; /* the step saves the changes that restore makes */
     const int rc = durable_start(c, m);
     if (rc == MESH_OK)
         process_put_back(c, a, m); /* for the reminders, in a step of their own */

@@ -1,9 +1,4 @@
-/* Durable processes: each handler is a step, whose output is sent only when its state is saved (gate.h).
- *
- * A step normally ends with its handler. If the handler emits output and then suspends, the step is saved before the
- * suspension: a reply must reach its caller even if the handler goes on to call that same process, and a cast must
- * arrive before a later call. Only the handler's own code decides that: the output of init and restore does not count,
- * and a message that has no receiver does. */
+/* Durable processes: each handler is a step (step.h), whose output is sent only when its state is saved (gate.h). */
 #ifndef ACTOR_DURABLE_DURABLE_H
 #define ACTOR_DURABLE_DURABLE_H
 

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/durable/delivery/delivery.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/gate_output.h"
 #include "actor/durable/keys/keys.h"
@@ -25,7 +24,7 @@
 int gate_begin(struct gate *g, struct worker *w)
 {
     path_fetch_lines(g, 6);
-    g->indivisible = g->check_reminders = g->handles_call = false;
+    g->check_reminders = false;
     spin_lock(&g->lock);
     int refused = g->refused;
     if (refused == MESH_OK) {
@@ -37,16 +36,6 @@ int gate_begin(struct gate *g, struct worker *w)
     }
     spin_unlock(&g->lock);
     return refused;
-}
-
-void gate_track_call(struct gate *g, struct message *m)
-{
-    assert(!m->gated);
-    gate_hold(g);
-    g->handles_call = true;
-    m->gated = true;
-    m->gate = g;
-    m->gate_step = g->step; /* only the process's owner writes `step` */
 }
 
 int gate_refusal(struct gate *g)
@@ -108,7 +97,6 @@ int gate_create(struct runtime *rt, const mesh_store_key *key, struct gate **gat
     gate_list_init(&g->in_flight);
     gate_list_init(&g->ready);
     gate_list_init(&g->failed);
-    gate_list_init(&g->aborted);
     g->version.activation = gate_new_activation_id(rt);
     g->capability_len = (uint8_t)capability;
     g->module_len = (uint8_t)module;
@@ -149,7 +137,6 @@ void gate_release(struct gate *g)
     assert(g->active_save == NULL && g->current.first == NULL && g->ready.first == NULL && g->failed.first == NULL);
     if (g->runtime->simulation != NULL)
         gate_set_listed(g, false);
-    delivery_free(g);
     free((void *)g->dormant_state.data);
     rows_free(g->rows);
     overlay_free(g->overlay);

@@ -30,13 +30,11 @@
 struct block;
 struct class;
 struct coroutine;
-struct delivery;
 struct keys;
 struct overlay;
 struct posts;
 struct rows;
 struct runtime;
-struct schemas_check;
 struct worker;
 
 /* Pending output, oldest first. A reply is its call's message; anything else is a struct pending_output. */
@@ -76,7 +74,6 @@ struct gate {
     struct gate_list in_flight;         /* output that waits for active_save */
     struct gate_list ready;             /* output that is saved, but not yet emitted */
     struct gate_list failed;            /* output to discard after a refused save */
-    struct gate_list aborted;           /* output of a failed step, until gate_finish_abort */
     uint64_t step;                      /* the handler's number, from 1; partial saves do not advance it */
     uint64_t effect_step;               /* the last step with an effect that cannot be undone: retry.h */
     int refused;                        /* the error that made this activation stale, or MESH_OK */
@@ -86,15 +83,10 @@ struct gate {
     bool deletes, deletes_state;        /* the queued save deletes the whole process; only its state */
     bool changes;                       /* the queued save is a new version, not a version check */
     bool superseded;                    /* a lookup has seen another activation's save */
-    bool handles_call;                  /* the step handles a call. Owner only */
-    bool loading;                       /* the step is suspended in a load. Owner only */
-    bool writing;                       /* a write is being checked, and must not suspend. Owner only */
     bool check_reminders;               /* check the reminders after this step. Owner only */
     bool retries_letters;               /* it may have a dead letter to retry. Owner only */
-    bool indivisible;                   /* no partial save: it consumes a post, reminder or key. Owner only */
     bool has_snapshot;                  /* the newest state is a snapshot of this activation. Owner only */
     bool may_be_mark;                   /* of the loaded state: actor/state/stray_mark.h. Owner only */
-    bool outdated;                      /* the aborted step has loaded rows of another history. Owner only */
     bool has_effect;                    /* it has sent, called or scheduled something: serve.c. Owner only */
     _Atomic bool has_sent;              /* see gate_note_send. Relaxed: it orders no other data */
     uint8_t capability_len, module_len; /* constant, like `names` */
@@ -109,8 +101,6 @@ struct gate {
     struct overlay *overlay;               /* tables and tags, or NULL. overlay.h has its locking rules */
     struct posts *posts;                   /* outgoing posts, or NULL. Owner only */
     struct keys *keys;                     /* idempotency keys, or NULL. Owner only */
-    struct delivery *delivery;             /* of the running step's saved message, or NULL. Owner only */
-    struct schemas_check *checks;          /* that must pass before the step is saved. Owner only */
     mesh_bytes dormant_state;              /* owned: the loaded state, until the module starts. Owner only */
     struct store_version loaded;           /* when the activation began. Owner only */
     struct list in_node;                   /* in durable->gates, in the test kit */
@@ -119,9 +109,10 @@ struct gate {
 
 /* The result of a step. */
 struct gate_step {
-    mesh_bytes state; /* data NULL: unchanged */
-    bool deletes;     /* delete the state. A process without a state is deleted with its last row */
-    bool partial;     /* the handler continues, and its remainder is saved later */
+    mesh_bytes state;  /* data NULL: unchanged */
+    bool deletes;      /* delete the state. A process without a state is deleted with its last row */
+    bool partial;      /* the handler continues, and its remainder is saved later */
+    bool handles_call; /* whose reply may be deferred */
 };
 
 /* Creates the gate of a starting process, with one reference. Errors: MESH_ENOMEM. */
@@ -179,11 +170,9 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step);
  * rows. w: its worker, entered. MESH_ENOMEM; MESH_EBUSY: the step has ended, or a save is in flight or was refused. */
 int gate_save_ahead(struct gate *g, struct worker *w, struct rows *changed);
 
-/* Aborts the running step: its replies become this error and reason. MESH_ENOTSAVED becomes MESH_ELOST where an
- * effect may remain. gate_finish_abort then sends them, or retries their calls if `outdated` is set, and discards the
- * other output. w: the running worker or NULL. */
-void gate_abort(struct gate *g, int error, mesh_term reason);
-void gate_finish_abort(struct gate *g, struct worker *w);
+/* Aborts the running step, and moves its output to a list for gate_discard_list. Its replies become this error and
+ * reason. MESH_ENOTSAVED becomes MESH_ELOST where an effect may remain. */
+void gate_abort(struct gate *g, int error, mesh_term reason, struct gate_list *output);
 
 /* Discards the output that the running step has added since `mark`, a copy of g->current. */
 void gate_discard_output_after(struct gate *g, struct worker *w, const struct gate_list *mark);
@@ -195,14 +184,11 @@ void gate_undo_output(struct gate *g, struct worker *w);
 struct message *gate_take_reply(struct gate *g);
 
 /* Records that the handler on c sends a message, even one that has no receiver. Until the next save, this or a reply
- * makes a suspension end the step (durable.h). Does nothing in init and restore. */
+ * makes a suspension split the step (step.h). Does nothing in init and restore. */
 void gate_note_send(const struct coroutine *c);
 
 /* Whether the running step has output. */
 bool gate_has_output(struct gate *g);
-
-/* Records that the running step handles the call m, so that its reply passes through the gate. */
-void gate_track_call(struct gate *g, struct message *m);
 
 /* Sends the reply in m, or queues it until its state is saved. w: the running worker or NULL. */
 void gate_reply(struct runtime *rt, struct worker *w, struct message *m);

@@ -229,7 +229,7 @@ bool gate_has_output(struct gate *g)
 
 /* ---- Aborted steps ---- */
 
-void gate_abort(struct gate *g, int error, mesh_term reason)
+void gate_abort(struct gate *g, int error, mesh_term reason, struct gate_list *output)
 {
     if (g->overlay != NULL)
         g->overlay->batch_bytes = 0; /* the batch never ends, and nobody reads the tables again */
@@ -240,20 +240,9 @@ void gate_abort(struct gate *g, int error, mesh_term reason)
             gate_set_error(m, error == MESH_ENOTSAVED ? gate_error_for(m, error, g->effect_step) : error);
             (void)payload_set(&m->reply, m->inline_reply, reason); /* nil if out of memory */
         }
-    gate_move(&g->aborted, &g->current);
+    gate_move(output, &g->current);
     g->running = false;
     spin_unlock(&g->lock);
-}
-
-void gate_finish_abort(struct gate *g, struct worker *w)
-{
-    struct gate_list aborted;
-    gate_list_init(&aborted);
-    spin_lock(&g->lock);
-    gate_move(&aborted, &g->aborted);
-    const uint64_t effect_step = g->effect_step;
-    spin_unlock(&g->lock);
-    gate_discard_list(g, w, &aborted, g->outdated ? MESH_ENOTSAVED : MESH_OK, effect_step);
 }
 
 void gate_discard_output_after(struct gate *g, struct worker *w, const struct gate_list *mark)

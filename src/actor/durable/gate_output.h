@@ -1,4 +1,4 @@
-/* The lists of a gate's pending output. Private to gate.c, gate_output.c and gate_save.c. */
+/* The lists of a gate's pending output. Private to gate*.c and step_failure.c. */
 #ifndef ACTOR_DURABLE_GATE_OUTPUT_H
 #define ACTOR_DURABLE_GATE_OUTPUT_H
 

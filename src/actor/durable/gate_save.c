@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/durable/delivery/delivery.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/gate_output.h"
 #include "actor/durable/rows.h"
@@ -218,9 +217,9 @@ static struct gate_save_request *gate_queue_changes(struct gate *g, struct gate_
 
 /* Whether a read-only step needs a version check. A call needs one also if its reply is deferred, since another thread
  * may reply with what this step has read. Lock held. */
-static bool gate_needs_version_check(const struct gate *g)
+static bool gate_needs_version_check(const struct gate *g, const struct gate_step *step)
 {
-    return (g->current.first != NULL || g->handles_call) && store_is_shared(g->runtime->durable->store);
+    return (g->current.first != NULL || step->handles_call) && store_is_shared(g->runtime->durable->store);
 }
 
 int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
@@ -241,7 +240,7 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     const uint64_t effect_step = g->effect_step;
     if (refused == MESH_OK && changes)
         s = gate_queue_changes(g, s, hash, step->deletes || (hash == 0 && g->hash == 0));
-    else if (refused == MESH_OK && gate_needs_version_check(g))
+    else if (refused == MESH_OK && gate_needs_version_check(g, step))
         s = gate_queue_save(g, s, false);
     struct gate_list *tail = refused == MESH_OK ? gate_tail_list(g) : NULL;
     if (tail != NULL)

@@ -2,9 +2,9 @@
 #include "base/util/load.h"
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/durable.h"
-#include "actor/durable/gate.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/rows.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
@@ -50,7 +50,7 @@ static void durable_begin_read(struct coroutine *c, bool is_queued)
 {
     struct runtime *rt = c->self.runtime;
     const struct store *store = rt->durable->store;
-    c->gate->loading = true;
+    step_begin_load(c);
     if (load_slots_try(rt, store, is_queued))
         return;
     user_begin(c->worker);
@@ -61,7 +61,7 @@ static void durable_begin_read(struct coroutine *c, bool is_queued)
 static void durable_end_read(struct coroutine *c, bool is_queued)
 {
     load_slots_release(c->self.runtime, is_queued);
-    c->gate->loading = false;
+    step_end_load(c);
 }
 
 /* The file store usually responds from memory, so it is queried in place; if it is slow, the worker gets a new thread.
@@ -97,7 +97,7 @@ static int durable_run_read(struct coroutine *c, struct store_read *read)
 
 int durable_look_up(struct coroutine *c, struct store_read *read)
 {
-    if (c->gate->writing) { /* only with a file store */
+    if (c->step->checks_write) { /* only with a file store */
         user_begin(c->worker);
         (void)store_read_now(c->self.runtime->durable->store, read);
         (void)user_end(c);
@@ -145,11 +145,11 @@ static int durable_settle_snapshot(struct coroutine *c)
     const mesh_store_key key = {class->capability->name, class->module->ops.name, gate_id(c->gate).id};
     if (!unsaved_has(c->self.runtime, &key))
         return MESH_OK;
-    c->gate->loading = true;
+    step_begin_load(c);
     user_begin(c->worker);
     const int rc = unsaved_settle(c->self.runtime, &key);
     (void)user_end(c);
-    c->gate->loading = false;
+    step_end_load(c);
     return rc;
 }
 

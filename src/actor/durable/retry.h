@@ -5,7 +5,7 @@
  * the other node's state. If it cannot be retried, its caller gets MESH_ENOTSAVED.
  *
  * Any other call gets MESH_ELOST: the step before a deferred reply may be saved, and so may the first part of a handler
- * that casts and then calls (durable.h). */
+ * that casts and then calls (step.h). */
 #ifndef ACTOR_DURABLE_RETRY_H
 #define ACTOR_DURABLE_RETRY_H
 

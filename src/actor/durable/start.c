@@ -31,6 +31,7 @@ bool durable_is_housekeeping(const struct message *m)
 
 static int durable_run_restore(struct coroutine *c, struct actor *a, const struct message *m, mesh_term state)
 {
+    c->step->ran_user_code = true;
     user_begin(c->worker);
     const int rc =
         c->gate->may_be_mark ? stray_mark_restore(c) : a->class->module->ops.restore(&c->self, actor_state(a), state);
@@ -88,7 +89,7 @@ int durable_start(struct coroutine *c, struct message *m)
     c->current = NULL;
     c->gate->dormant_state = (mesh_bytes){0};
     free((void *)state.data);
-    return c->refused == MESH_OK && c->step_error == MESH_OK ? MESH_OK : MESH_EINIT;
+    return c->refused == MESH_OK && c->step->void_error == MESH_OK ? MESH_OK : MESH_EINIT;
 }
 
 bool durable_is_starting(const struct coroutine *c)

@@ -10,24 +10,37 @@
 #ifndef ACTOR_DURABLE_UNDO_H
 #define ACTOR_DURABLE_UNDO_H
 
-#include "actor/durable/reload_rollback.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/reload/reload.h"
 
 enum { UNDO_OBJECT_BYTES = 1024 };
 
 struct undo {
-    struct reload_trial trial; /* first */
-    struct reload_rollback_savepoint point;
+    struct reload_trial trial;
     size_t object_len;                 /* 0: there is no copy */
     uint8_t object[UNDO_OBJECT_BYTES]; /* the state's own bytes before the step, only for comparing */
 };
 
-/* Begin and end the recording of a step that has no unsaved changes yet. In between, c->trial points to *u. Without a
- * recording, undo_end does nothing. */
-void undo_begin(struct coroutine *c, struct undo *u);
-void undo_end(struct coroutine *c);
+/* The answer to the message of a step that is undone. */
+struct undo_refusal {
+    struct message *call; /* with its reply; or NULL */
+    bool uses_key;
+    bool may_continue; /* undo_in_place may be tried */
+};
 
-/* Implements state_ops.undo. m NULL: the handler of a client's call has succeeded, but not its snapshot. */
-bool undo_step(struct coroutine *c, struct message *m, int rc, bool *alive);
+/* Begin and end the recording of a step that has no unsaved changes yet. Without a recording, undo_end does nothing. */
+void undo_begin(struct step *s, struct undo *u);
+void undo_end(struct step *s);
+
+/* Whether a client's value may have caused the error rc. If so, consumes m, and sets *refusal. m NULL: the handler has
+ * succeeded, but not its snapshot. */
+bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal *refusal);
+
+/* Takes back the recorded step. False: the activation cannot continue, and *has_state is cleared if it has lost its
+ * state. */
+bool undo_in_place(struct step *s, bool *has_state);
+
+/* Adds the refusal to the step, after its rollback. */
+void undo_reply(struct step *s, const struct undo_refusal *refusal);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/rows.h"
+#include "actor/durable/step.h"
 #include "actor/fetch/owned.h"
 #include "actor/fetch/report.h"
 #include "actor/fetch/saved.h"
@@ -109,13 +110,11 @@ int fetch_start(struct coroutine *c, mesh_bytes name, struct fetch_record record
 static bool fetch_run_handler(struct coroutine *c, struct message *m, const mesh_buf *info, int rc)
 {
     struct actor *a = c->self.actor;
-    if (c->gate != NULL)
-        c->gate->indivisible = true;
     if (rc == MESH_OK)
         rc = process_run_handler(c->worker, c, a, m, mesh_buf_term(info));
     owned_of(a)->handles_interruption = false;
     if (c->gate != NULL && rc != MESH_OK && rc != MESH_EREPLIED)
-        return delivery_fail(c, m, rc, true);
+        return step_fail(c->step, STEP_FAILED_ATTEMPT, m, rc);
     return process_after_handler(c->self.runtime, c, a, m, rc);
 }
 

@@ -9,6 +9,7 @@
 #include "actor/durable/delivery/reminders.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/start.h"
+#include "actor/durable/step.h"
 #include "actor/fetch/owned.h"
 #include "actor/fetch/report.h"
 #include "actor/runtime/metrics/tracing.h"
@@ -92,7 +93,7 @@ static int fetch_supersede(struct coroutine *c, mesh_bytes name)
         (void)transfer_interrupt(t, true);
         transfer_notify(t, NULL);
     }
-    return delivery_supersede(c->gate, LETTER_FETCH, name);
+    return delivery_supersede(c->step, LETTER_FETCH, name);
 }
 
 int fetch_saved_start(struct coroutine *c, mesh_bytes name, const struct fetch_record *record,
@@ -133,7 +134,7 @@ static int fetch_run_outcome(struct coroutine *c, struct message *m, const struc
     int rc = rows_drop(g->rows, STORE_FETCH, row->name);
     if (rc == MESH_OK)
         rc = delivery_run(c, m, info);
-    return rc == MESH_OK && g->delivery->retry_requested ? rows_put(g->rows, row) : rc;
+    return rc == MESH_OK && c->step->delivery->retry_requested ? rows_put(g->rows, row) : rc;
 }
 
 /* row: a copy of the row in the table. */
@@ -155,12 +156,12 @@ static bool fetch_deliver_outcome(struct coroutine *c, struct message *m, const 
                                              .is_reminder = true};
     const enum delivery_verdict verdict = delivery_begin(c, m, &message);
     if (verdict == DELIVERY_FAILED_START)
-        return delivery_fail(c, m, MESH_EINIT, false);
-    if (verdict == DELIVERY_RUN && !c->gate->delivery->superseded) /* restore may have cancelled it */
+        return step_fail(c->step, STEP_FAILED_START, m, MESH_EINIT);
+    if (verdict == DELIVERY_RUN && !c->step->delivery->superseded) /* restore may have cancelled it */
         rc = fetch_run_outcome(c, m, row, mesh_buf_term(&info));
     else if (verdict == DELIVERY_GIVE_UP && dead_letters_add(c, mesh_buf_term(&info), (mesh_bytes){0}, (mesh_term){0}))
         rc = rows_drop(c->gate->rows, STORE_FETCH, row->name);
-    return rc == MESH_OK ? reminders_continue(c, m) : delivery_fail(c, m, rc, true);
+    return rc == MESH_OK ? reminders_continue(c, m) : step_fail(c->step, STEP_FAILED_ATTEMPT, m, rc);
 }
 
 /* ---- The end of an attempt ---- */
@@ -263,7 +264,6 @@ static bool fetch_start_module(struct coroutine *c, struct message *m)
     }
     if (durable_start(c, m) != MESH_OK)
         return !process_fail_start(rt, c->worker, c, a, m, MESH_EINIT);
-    c->gate->indivisible = true; /* as after a handler, the step saves the state: the start may have sent output */
     return reminders_continue_at_once(c, m, MESH_OK);
 }
 

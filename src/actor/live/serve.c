@@ -125,7 +125,6 @@ static void serve_on_tick(struct coroutine *c, struct actor *a)
     /* A save in flight checks the version too. More checks would only pile up behind a store that does not answer. */
     if (list_is_empty(&r->outlets) || gate_is_busy(c->gate) || store_is_stalled(c->self.runtime->durable->store))
         return;
-    c->self.access = ACCESS_READS;
     outlet_verify(c, container_of(r->outlets.next, struct outlet, link));
 }
 

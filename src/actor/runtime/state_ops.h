@@ -17,6 +17,8 @@
 
 #include <mesh/call.h>
 
+#include "actor/runtime/running_step.h"
+
 struct actor;
 struct call_server;
 struct class;
@@ -74,23 +76,15 @@ struct state_ops {
 
     /* ---- Durable steps. The runtime calls most of them only while the coroutine or the message has a gate ---- */
 
-    /* Handles m as a step: sets c->gate, calls process_dispatch, and saves. False: the actor is gone. */
+    /* Handles m as a step: sets c->step, calls process_dispatch, and saves. False: the actor is gone. */
     bool (*step)(struct coroutine *c, struct actor *a, struct message *m);
     /* Handles a post, a call with a key, a MESSAGE_EDIT, MESSAGE_ANSWER, MESSAGE_POSTS or MESSAGE_DUE. False: the actor
      * is gone. */
     bool (*handle)(struct coroutine *c, struct actor *a, struct message *m);
     /* Whether the post m was sent ahead of its turn, so that refusing it costs no delay. Any thread. */
     bool (*is_follower)(const struct message *m);
-    /* Discards the step's output. Its callers get the error from finish_abort, after the process has ended, so that
-     * their next request finds the next activation. */
-    struct gate *(*abort)(struct coroutine *c, int error, mesh_term reason);
-    void (*finish_abort)(struct gate *g, struct worker *w);
-    /* Ends the activation after a void step, whatever its user code has returned. started: init or restore had
-     * succeeded. Consumes m. False: the actor is gone. */
-    bool (*discard)(struct coroutine *c, struct message *m, bool started);
-    /* Takes back the step whose handler has failed with rc, if a client's value can cause that. It then consumes m, and
-     * sets *alive. False: the process must crash. */
-    bool (*undo)(struct coroutine *c, struct message *m, int rc, bool *alive);
+    /* Ends the step without its save, and consumes m, which may be NULL. False: the actor is gone. */
+    bool (*fail)(struct step *s, enum step_cause cause, struct message *m, int error);
     /* Precedes a restore whose process survives a refusal: reload.h. The step is not saved before it ends. */
     void (*begin_trial)(struct coroutine *c);
     /* Follows that restore, and unless `accepted` undoes what it has done in the step. False: that is impossible, and

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/durable/gate.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/fanout.h"
 #include "actor/runtime/message/signals.h"
@@ -340,12 +340,9 @@ static void groups_settle(void *arg)
 static int groups_await_settled(struct groups *g, struct groups_first_query *q)
 {
     const struct coroutine *c = coroutine_here();
-    struct gate *gate = c != NULL ? c->gate : NULL;
-    if (gate != NULL)
-        gate->loading = true;
+    step_begin_load(c);
     const int rc = task_blocking(g->rt, groups_settle, q);
-    if (gate != NULL)
-        gate->loading = false;
+    step_end_load(c);
     return rc;
 }
 

@@ -106,7 +106,7 @@ int mesh_cron_next(const char *expression, const char *zone, uint64_t after_ms, 
 
 uint64_t mesh_reminder_due_ms(const mesh_process *self)
 {
-    return mesh_attempt(self) > 0 ? self->coroutine->gate->delivery->due_ms : 0;
+    return mesh_attempt(self) > 0 ? self->coroutine->step->delivery->due_ms : 0;
 }
 
 int mesh_cancel_reminder(mesh_process *self, const char *name)

@@ -19,7 +19,7 @@ struct store_version step_version(uint64_t count)
 
 static void step_done(struct store_save *save, int outcome)
 {
-    struct step *step = (struct step *)save;
+    struct store_step *step = (struct store_step *)save;
     step->outcome = outcome;
     sem_post(&step->done);
 }
@@ -33,7 +33,7 @@ void step_check(struct store *store)
     abort(); /* cmocka's failures work in the main thread only */
 }
 
-void step_begin_save(struct store *store, struct step *step)
+void step_begin_save(struct store *store, struct store_step *step)
 {
     step->save.done = step_done;
     sem_init(&step->done, 0, 0);
@@ -41,7 +41,7 @@ void step_begin_save(struct store *store, struct step *step)
     step_check(store);
 }
 
-void step_begin(struct store *store, struct step *step, const char *id, uint64_t follows, const char *value)
+void step_begin(struct store *store, struct store_step *step, const char *id, uint64_t follows, const char *value)
 {
     memset(step, 0, sizeof *step);
     snprintf(step->id, sizeof step->id, "%s", id);
@@ -55,7 +55,7 @@ void step_begin(struct store *store, struct step *step, const char *id, uint64_t
     step_begin_save(store, step);
 }
 
-int step_end(struct step *step)
+int step_await(struct store_step *step)
 {
     while (sem_wait(&step->done) != 0)
         ;
@@ -65,18 +65,18 @@ int step_end(struct step *step)
 
 int step_do(struct store *store, const char *id, uint64_t follows, const char *value)
 {
-    struct step step;
+    struct store_step step;
     step_begin(store, &step, id, follows, value);
-    const int outcome = step_end(&step);
+    const int outcome = step_await(&step);
     step_check(store);
     return outcome;
 }
 
 void step_save(struct store *store, const struct store_save *save, int outcome)
 {
-    struct step step = {.save = *save};
+    struct store_step step = {.save = *save};
     step_begin_save(store, &step);
-    assert_int_equal(step_end(&step), outcome);
+    assert_int_equal(step_await(&step), outcome);
     step_check(store);
 }
 

@@ -7,7 +7,7 @@
 #include "store/store.h"
 
 /* A save of one state, and its outcome. */
-struct step {
+struct store_step {
     struct store_save save; /* must be first */
     struct store_row row;
     char id[16], value[32];
@@ -22,19 +22,19 @@ struct store_id step_id(const char *id);
 struct store_version step_version(uint64_t count);
 
 /* Enqueues a save that expects step_version(follows). */
-void step_begin(struct store *store, struct step *step, const char *id, uint64_t follows, const char *value);
+void step_begin(struct store *store, struct store_step *step, const char *id, uint64_t follows, const char *value);
 
 /* Waits for the save, and returns its outcome. */
-int step_end(struct step *step);
+int step_await(struct store_step *step);
 
-/* step_begin and step_end. */
+/* step_begin and step_await. */
 int step_do(struct store *store, const char *id, uint64_t follows, const char *value);
 
 /* Loads the state of a process, and checks it and its version. count 0: it has none. */
 void step_assert(struct store *store, const char *id, uint64_t count, const char *value);
 
 /* Enqueues step->save, which the caller has filled. */
-void step_begin_save(struct store *store, struct step *step);
+void step_begin_save(struct store *store, struct store_step *step);
 
 /* Commits any save, and asserts its outcome. */
 void step_save(struct store *store, const struct store_save *save, int outcome);

@@ -222,19 +222,19 @@ static void grow(struct tree *t, char *text)
 
 /* ---- Rounds ---- */
 
-struct step {
+struct tree_step {
     int worker;
     int refusals;       /* it refuses to start so often … */
     const char *reason; /* … or NULL: it ends with this reason */
 };
 
-static void plan(struct step *steps, size_t count, const struct tree *t, char *text)
+static void plan(struct tree_step *steps, size_t count, const struct tree *t, char *text)
 {
     static const char *const reasons[] = {"normal", "shutdown", "{shutdown,x}", "boom", "{a,b}", "boom"};
     char what[60];
     for (size_t i = 0; i < count; i++) {
-        struct step *s = &steps[i];
-        *s = (struct step){.worker = (int)pick((uint32_t)t->count)};
+        struct tree_step *s = &steps[i];
+        *s = (struct tree_step){.worker = (int)pick((uint32_t)t->count)};
         if (pick(4) == 0)
             s->refusals = 1 + (int)pick(2);
         else
@@ -258,7 +258,7 @@ static int put_reason(mesh_buf *message, const char *reason)
     return mesh_build(message, "{:die, ~a}", reason);
 }
 
-static void take_step(mesh_node *node, const struct step *s)
+static void take_step(mesh_node *node, const struct tree_step *s)
 {
     mesh_buf message;
     pthread_mutex_lock(&journal.lock);
@@ -293,7 +293,7 @@ static void round_of(const struct beam *beam, mesh_node *node)
 {
     static struct tree t;
     static char tree[TEXT], steps_text[TEXT], expression[3 * TEXT], texts[TEXT];
-    struct step steps[STEPS_MAX];
+    struct tree_step steps[STEPS_MAX];
     const size_t count = 1 + pick(STEPS_MAX);
     mesh_pid supervisor;
     tree[0] = steps_text[0] = '\0';

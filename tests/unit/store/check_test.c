@@ -34,7 +34,7 @@ static void a_save_lost_from_the_queue_is_caught(void **state)
 {
     (void)state;
     struct fake f;
-    struct step steps[3];
+    struct store_step steps[3];
     fake_init(&f);
     struct store *store = fake_open(&f, false);
     fake_hold(&f, true);
@@ -45,7 +45,7 @@ static void a_save_lost_from_the_queue_is_caught(void **state)
     ASSERT_CAUGHT(store_check(store), steps[1].save.next, NULL, "`waiting` counts");
     fake_hold(&f, false);
     for (int i = 0; i < 3; i++)
-        assert_int_equal(step_end(&steps[i]), MESH_OK);
+        assert_int_equal(step_await(&steps[i]), MESH_OK);
     store_close(store, LONG_MS);
     fake_fini(&f);
 }

@@ -238,7 +238,7 @@ void common_many_in_one_commit(void **state)
     (void)state;
     enum { COMMON_MANY = 3000 };
     struct store *store = common_open();
-    struct step *steps = calloc(COMMON_MANY, sizeof *steps);
+    struct store_step *steps = calloc(COMMON_MANY, sizeof *steps);
     char id[16];
     for (uint64_t round = 0; round < 2; round++) {
         for (int i = 0; i < COMMON_MANY; i++) {
@@ -247,7 +247,7 @@ void common_many_in_one_commit(void **state)
             step_begin(store, &steps[i], id, round != 0 && i % 10 == 0 ? 5 : round, id);
         }
         for (int i = 0; i < COMMON_MANY; i++)
-            assert_int_equal(step_end(&steps[i]), round != 0 && i % 10 == 0 ? MESH_ENOTSAVED : MESH_OK);
+            assert_int_equal(step_await(&steps[i]), round != 0 && i % 10 == 0 ? MESH_ENOTSAVED : MESH_OK);
     }
     free(steps);
     store_close(store, LONG_MS);

@@ -154,7 +154,7 @@ void common_due_listings_are_paginated(void **state)
     enum { MANY = STORE_DUE_MAX + 500 };
     static const struct store_row reminder = {STORE_REMINDER, {"r", 1}, {"v", 1}, 1000};
     struct store *store = common_open();
-    struct step *steps = calloc(MANY, sizeof *steps);
+    struct store_step *steps = calloc(MANY, sizeof *steps);
     for (int i = 0; i < MANY; i++) {
         snprintf(steps[i].id, sizeof steps[i].id, "%d", i);
         steps[i].save = (struct store_save){
@@ -162,7 +162,7 @@ void common_due_listings_are_paginated(void **state)
         step_begin_save(store, &steps[i]);
     }
     for (int i = 0; i < MANY; i++)
-        assert_int_equal(step_end(&steps[i]), MESH_OK);
+        assert_int_equal(step_await(&steps[i]), MESH_OK);
     free(steps);
     for (int round = 0; round < 2; round++) {
         struct heard first = {.count = 0}, rest = {.count = 0};

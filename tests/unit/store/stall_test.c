@@ -331,7 +331,7 @@ static void a_save_that_times_out_leaves_the_queue(void **state)
 {
     (void)state;
     struct fake f;
-    struct step first;
+    struct store_step first;
     mesh_buf one;
     fake_init(&f);
     mesh_buf_init(&one);
@@ -346,7 +346,7 @@ static void a_save_that_times_out_leaves_the_queue(void **state)
     assert_int_equal(adapter.save(adapter.context, &key, 5, mesh_buf_term(&one)), MESH_ETIMEOUT);
     step_check(opened);
     fake_hold(&f, false);
-    assert_int_equal(step_end(&first), MESH_OK);
+    assert_int_equal(step_await(&first), MESH_OK);
     store_close(opened, LONG_MS);
     assert_int_equal(f.begun, 1);
     mesh_buf_fini(&one);
@@ -444,7 +444,7 @@ static void a_large_save_gets_time_beyond_the_patience_of_a_stop(void **state)
     (void)state;
     static char value[8 << 20];
     const struct store_row row = {.part = STORE_STATE, .value = {value, sizeof value}};
-    struct step step = {.save = {.of = step_id("x"), .version = step_version(1), .rows = &row, .row_count = 1}};
+    struct store_step step = {.save = {.of = step_id("x"), .version = step_version(1), .rows = &row, .row_count = 1}};
     struct fake f;
     fake_init(&f);
     struct store *opened = fake_open(&f, false);
@@ -456,7 +456,7 @@ static void a_large_save_gets_time_beyond_the_patience_of_a_stop(void **state)
     assert_true(store_give_up_ns(opened) >= began_ns + UINT64_C(2000000000));
     store_end_stop(opened);
     fake_hold(&f, false);
-    assert_int_equal(step_end(&step), MESH_OK);
+    assert_int_equal(step_await(&step), MESH_OK);
     store_close(opened, LONG_MS);
     fake_fini(&f);
 }

@@ -27,7 +27,7 @@ static void queued_saves_form_the_next_commit(void **state)
     fake_init(&f);
     struct store *store = fake_open(&f, false);
     fake_hold(&f, true);
-    struct step first, others[100];
+    struct store_step first, others[100];
     step_begin(store, &first, "first", 0, "a");
     fake_await(&f, &f.begun, 1);
     for (int i = 0; i < 100; i++) {
@@ -39,9 +39,9 @@ static void queued_saves_form_the_next_commit(void **state)
     store_read_health(store, &health);
     assert_int_equal(health.waiting, 101);
     fake_hold(&f, false);
-    assert_int_equal(step_end(&first), MESH_OK);
+    assert_int_equal(step_await(&first), MESH_OK);
     for (int i = 0; i < 100; i++)
-        assert_int_equal(step_end(&others[i]), MESH_OK);
+        assert_int_equal(step_await(&others[i]), MESH_OK);
     assert_int_equal(f.begun, 2);
     assert_int_equal(f.largest, 100);
     store_close(store, 1000);
@@ -60,7 +60,7 @@ static void saves_in_lanes_are_counted_and_join_the_next_commit(void **state)
     static struct store_save saves[SAVES];
     static char ids[SAVES][8];
     struct fake f;
-    struct step first;
+    struct store_step first;
     struct store_health health;
     int saved = 0;
     (void)state;
@@ -80,7 +80,7 @@ static void saves_in_lanes_are_counted_and_join_the_next_commit(void **state)
         }
     }
     fake_hold(&f, false);
-    assert_int_equal(step_end(&first), MESH_OK);
+    assert_int_equal(step_await(&first), MESH_OK);
     store_close(store, 60000);
     assert_int_equal(saved, SAVES);
     assert_int_equal(f.begun, 2);
@@ -95,7 +95,7 @@ static void groups_share_no_commit(void **state)
     fake_init(&f);
     struct store *store = fake_open(&f, false);
     fake_hold(&f, true);
-    struct step first, own, edits[3];
+    struct store_step first, own, edits[3];
     step_begin(store, &first, "first", 0, "a");
     fake_await(&f, &f.begun, 1);
     step_begin(store, &own, "x", 0, "own");
@@ -105,10 +105,10 @@ static void groups_share_no_commit(void **state)
         step_begin_save(store, &edits[i]);
     }
     fake_hold(&f, false);
-    assert_int_equal(step_end(&first), MESH_OK);
-    assert_int_equal(step_end(&own), MESH_OK);
+    assert_int_equal(step_await(&first), MESH_OK);
+    assert_int_equal(step_await(&own), MESH_OK);
     for (int i = 0; i < 3; i++)
-        assert_int_equal(step_end(&edits[i]), i == 1 ? MESH_OK : MESH_ENOTSAVED);
+        assert_int_equal(step_await(&edits[i]), i == 1 ? MESH_OK : MESH_ENOTSAVED);
     assert_int_equal(f.begun, 4);
     store_close(store, 1000);
     fake_fini(&f);
@@ -124,15 +124,15 @@ static void saves_are_accepted_or_rejected_individually(void **state)
     struct store *store = fake_open(&f, true);
     assert_true(store_is_shared(store));
     fake_hold(&f, true);
-    struct step first, mine, late;
+    struct store_step first, mine, late;
     step_begin(store, &first, "first", 0, "a");
     fake_await(&f, &f.begun, 1);
     step_begin(store, &late, "stolen", 1, "ours"); /* it follows {1, 1} */
     step_begin(store, &mine, "mine", 0, "ours");
     fake_hold(&f, false);
-    assert_int_equal(step_end(&first), MESH_OK);
-    assert_int_equal(step_end(&late), MESH_ENOTSAVED);
-    assert_int_equal(step_end(&mine), MESH_OK);
+    assert_int_equal(step_await(&first), MESH_OK);
+    assert_int_equal(step_await(&late), MESH_ENOTSAVED);
+    assert_int_equal(step_await(&mine), MESH_OK);
     store_close(store, 1000);
     assert_state(&f, "stolen", 1, "theirs");
     assert_state(&f, "mine", 1, "ours");
@@ -166,7 +166,7 @@ static void a_failed_commit_is_retried_and_logged(void **state)
     struct store *store = fake_open(&f, false);
     store_attach(store, &logger);
     fake_set(&f, &f.fail, UINT32_MAX);
-    struct step step;
+    struct store_step step;
     step_begin(store, &step, "x", 0, "a");
     fake_await(&f, &f.begun, 3);
     struct store_health health;
@@ -176,7 +176,7 @@ static void a_failed_commit_is_retried_and_logged(void **state)
     assert_true(health.failing_since_ms > 0);
     assert_string_equal(health.why.text, "the test says so");
     fake_set(&f, &f.fail, 0);
-    assert_int_equal(step_end(&step), MESH_OK);
+    assert_int_equal(step_await(&step), MESH_OK);
     store_flush(store, 1000);
     store_read_health(store, &health);
     assert_int_equal(health.failing_since_ms, 0);
@@ -198,9 +198,9 @@ static void a_lost_acknowledgement_is_retried(void **state)
     fake_init(&f);
     struct store *store = fake_open(&f, true);
     fake_set(&f, &f.lose, 2);
-    struct step step;
+    struct store_step step;
     step_begin(store, &step, "x", 0, "a");
-    assert_int_equal(step_end(&step), MESH_OK);
+    assert_int_equal(step_await(&step), MESH_OK);
     assert_int_equal(f.begun, 3);
     store_close(store, 1000);
     assert_state(&f, "x", 1, "a");
@@ -214,16 +214,16 @@ static void saves_past_the_deadline_are_reported_lost(void **state)
     fake_init(&f);
     struct store *store = fake_open(&f, false);
     fake_set(&f, &f.fail, UINT32_MAX);
-    struct step first, second, third;
+    struct store_step first, second, third;
     step_begin(store, &first, "x", 0, "a");
     fake_await(&f, &f.begun, 1);
     step_begin(store, &second, "y", 0, "a");
     store_flush(store, 0);
-    assert_int_equal(step_end(&first), MESH_ELOST);
-    assert_int_equal(step_end(&second), MESH_ELOST);
+    assert_int_equal(step_await(&first), MESH_ELOST);
+    assert_int_equal(step_await(&second), MESH_ELOST);
     fake_set(&f, &f.fail, 0);
     step_begin(store, &third, "x", 0, "b"); /* the store goes on */
-    assert_int_equal(step_end(&third), MESH_OK);
+    assert_int_equal(step_await(&third), MESH_OK);
     store_close(store, 1000);
     assert_state(&f, "x", 1, "b");
     assert_state(&f, "y", 0, "");
@@ -237,7 +237,7 @@ static void close_waits_for_saves_in_flight(void **state)
     fake_init(&f);
     struct store *store = fake_open(&f, false);
     fake_set(&f, &f.fail, 3);
-    struct step steps[10];
+    struct store_step steps[10];
     for (int i = 0; i < 10; i++) {
         char id[16];
         snprintf(id, sizeof id, "%d", i);
@@ -245,7 +245,7 @@ static void close_waits_for_saves_in_flight(void **state)
     }
     store_close(store, 60000);
     for (int i = 0; i < 10; i++)
-        assert_int_equal(step_end(&steps[i]), MESH_OK);
+        assert_int_equal(step_await(&steps[i]), MESH_OK);
     store_close(NULL, 0);
     fake_fini(&f);
 }
@@ -264,9 +264,9 @@ static void a_state_is_loaded_with_its_version(void **state)
     struct fake f;
     fake_init(&f);
     struct store *store = fake_open(&f, false);
-    struct step step;
+    struct store_step step;
     step_begin(store, &step, "x", 0, "abc");
-    assert_int_equal(step_end(&step), MESH_OK);
+    assert_int_equal(step_await(&step), MESH_OK);
     const struct store_id x = step_id("x"), nobody = step_id("nobody");
     struct store_version version;
     char text[16] = "";
@@ -295,9 +295,9 @@ static void *save_again_and_again(void *arg)
 {
     struct saver *saver = arg;
     for (uint64_t i = 0; i < ROUNDS; i++) {
-        struct step step;
+        struct store_step step;
         step_begin(saver->store, &step, saver->id, i, "v");
-        saver->saved += step_end(&step) == MESH_OK;
+        saver->saved += step_await(&step) == MESH_OK;
     }
     return NULL;
 }
@@ -336,16 +336,16 @@ static void a_simulation_commits_without_a_thread(void **state)
     struct world *world = world_here("test");
     struct store *store = fake_open(&f, false);
     fake_set(&f, &f.fail, 2);
-    struct step steps[3];
+    struct store_step steps[3];
     for (uint64_t i = 0; i < 3; i++) {
         step_begin(store, &steps[i], "x", i, "v");
         world_advance(world, 1000);
-        assert_int_equal(step_end(&steps[i]), MESH_OK);
+        assert_int_equal(step_await(&steps[i]), MESH_OK);
     }
     fake_set(&f, &f.fail, UINT32_MAX);
     step_begin(store, &steps[0], "x", 3, "w");
     store_close(store, 1000);
-    assert_int_equal(step_end(&steps[0]), MESH_ELOST);
+    assert_int_equal(step_await(&steps[0]), MESH_ELOST);
     world_destroy(world);
     assert_state(&f, "x", 3, "v");
     fake_fini(&f);

@@ -5,8 +5,8 @@
 
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/delivery/reminders.h"
-#include "actor/durable/gate.h"
 #include "actor/durable/rows.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/reload/instance.h"
@@ -45,7 +45,7 @@ static void dead_letters_report(struct coroutine *c, const struct letter_dead *d
 /* Gives up the running delivery, and writes its dead letter under this name. */
 static bool dead_letters_put(struct coroutine *c, mesh_bytes name, mesh_term info, mesh_term stopped)
 {
-    const struct delivery *d = c->gate->delivery;
+    const struct delivery *d = c->step->delivery;
     struct letter_dead dead = {.info = info,
                                .key = {d->key, sizeof d->key},
                                .every = stopped,
@@ -135,11 +135,11 @@ const struct store_row *dead_letters_next(struct gate *g, uint64_t now_ms, uint6
  * letter resumes first, so that the handler can cancel it. */
 static int dead_letters_run(struct coroutine *c, struct message *m, mesh_bytes name, const struct letter_dead *dead)
 {
-    (void)mesh_match(dead->info, "{:reminder, _, ~u, _, _}", &c->gate->delivery->due_ms);
+    (void)mesh_match(dead->info, "{:reminder, _, ~u, _, _}", &c->step->delivery->due_ms);
     int rc = reminders_resume(c, dead->info, dead->every);
     if (rc == MESH_OK)
         rc = delivery_run(c, m, dead->info);
-    if (rc != MESH_OK || c->gate->delivery->retry_requested)
+    if (rc != MESH_OK || c->step->delivery->retry_requested)
         return rc;
     return rows_drop(c->gate->rows, STORE_DEAD_LETTER, name);
 }
@@ -158,10 +158,10 @@ bool dead_letters_deliver(struct coroutine *c, struct message *m, const struct s
                                              .is_reminder = dead_letters_is_reminder(&dead)};
     const enum delivery_verdict verdict = delivery_begin(c, m, &message);
     if (verdict == DELIVERY_FAILED_START)
-        return delivery_fail(c, m, MESH_EINIT, false);
+        return step_fail(c->step, STEP_FAILED_START, m, MESH_EINIT);
     if (verdict == DELIVERY_GIVE_UP)
         (void)dead_letters_put(c, row->name, dead.info, dead.every);
     else if (verdict == DELIVERY_RUN)
         rc = dead_letters_run(c, m, row->name, &dead);
-    return rc == MESH_OK ? reminders_continue(c, m) : delivery_fail(c, m, rc, true);
+    return rc == MESH_OK ? reminders_continue(c, m) : step_fail(c->step, STEP_FAILED_ATTEMPT, m, rc);
 }

@@ -20,7 +20,7 @@ struct store_row;
 
 enum { DEAD_LETTERS_MAX = 10000 }; /* per process */
 
-/* Gives up the message of c->gate->delivery, and stores `info` as a dead letter. The caller then deletes the message.
+/* Gives up the message of c->step->delivery, and stores `info` as a dead letter. The caller then deletes the message.
  * repeating: the name of a repeating reminder, whose earlier dead letter is replaced; else empty. stopped: its
  * Every if it is stopped; else empty. Returns false if there is no room; the message has then been postponed. */
 bool dead_letters_add(struct coroutine *c, mesh_term info, mesh_bytes repeating, mesh_term stopped);

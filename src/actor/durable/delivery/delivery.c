@@ -11,6 +11,7 @@
 #include "actor/durable/durable.h"
 #include "actor/durable/gate.h"
 #include "actor/durable/rows.h"
+#include "actor/durable/savepoint.h"
 #include "actor/durable/schemas/schemas.h"
 #include "actor/durable/start.h"
 #include "actor/runtime/actor.h"
@@ -115,9 +116,9 @@ int delivery_drop_stale_rows(struct rows *rows)
     return rc;
 }
 
-static int delivery_save_attempt(struct gate *g)
+static int delivery_save_attempt(struct step *s)
 {
-    return delivery_put_named(gate_rows(g), g->delivery->name, &g->delivery->attempt);
+    return delivery_put_named(gate_rows(s->gate), s->delivery->name, &s->delivery->attempt);
 }
 
 static void delivery_set_reason(struct delivery *d, const char *reason)
@@ -159,42 +160,43 @@ static bool delivery_is_of(const struct delivery *d, enum letter_kind kind, mesh
            bytes_equal((mesh_bytes){d->name_space + 1, d->name.len - 1}, name);
 }
 
-bool delivery_handles_reminder(const struct gate *g, mesh_bytes name)
+bool delivery_handles_reminder(const struct step *s, mesh_bytes name)
 {
-    return delivery_is_of(g->delivery, LETTER_REMINDER, name) && g->delivery->in_handler;
+    return delivery_is_of(s->delivery, LETTER_REMINDER, name) && s->delivery->in_handler;
 }
 
-int delivery_supersede(struct gate *g, enum letter_kind kind, mesh_bytes name)
+int delivery_supersede(struct step *s, enum letter_kind kind, mesh_bytes name)
 {
-    if (delivery_is_of(g->delivery, kind, name))
-        g->delivery->superseded = true;
-    return delivery_drop_row(g->rows, kind, name);
+    if (delivery_is_of(s->delivery, kind, name))
+        s->delivery->superseded = true;
+    return delivery_drop_row(s->gate->rows, kind, name);
 }
 
-int delivery_reset_reminder(struct gate *g, mesh_bytes name, uint64_t at_ms)
+int delivery_reset_reminder(struct step *s, mesh_bytes name, uint64_t at_ms)
 {
-    const int rc = delivery_supersede(g, LETTER_REMINDER, name);
-    if (rc != MESH_OK || at_ms == 0 || !delivery_reads_keys(g->rows) || at_ms > clock_wall_ms() + DELIVERY_SKEW_MS)
+    const int rc = delivery_supersede(s, LETTER_REMINDER, name);
+    if (rc != MESH_OK || at_ms == 0 || !delivery_reads_keys(s->gate->rows) ||
+        at_ms > clock_wall_ms() + DELIVERY_SKEW_MS)
         return rc;
-    const struct letter_attempt attempt = {.subject = at_ms, .nonce = g->version.activation + g->step};
-    return delivery_put_row(g->rows, LETTER_REMINDER, name, &attempt);
+    const struct letter_attempt attempt = {.subject = at_ms, .nonce = s->gate->version.activation + s->gate->step};
+    return delivery_put_row(s->gate->rows, LETTER_REMINDER, name, &attempt);
 }
 
 /* Marks the process as one that reads keys. The handler may already have set its own reminder again. */
-static int delivery_begin_reading_keys(struct gate *g)
+static int delivery_begin_reading_keys(struct step *s)
 {
-    const struct delivery *d = g->delivery;
+    const struct delivery *d = s->delivery;
     const mesh_bytes name = {d->name_space + 1, d->name.len - 1};
-    const struct store_row *again = d->superseded ? rows_find(g->rows, STORE_REMINDER, name) : NULL;
-    const int rc = delivery_note_reads_keys(gate_rows(g));
-    return rc == MESH_OK && again != NULL ? delivery_reset_reminder(g, name, again->due_ms) : rc;
+    const struct store_row *again = d->superseded ? rows_find(s->gate->rows, STORE_REMINDER, name) : NULL;
+    const int rc = delivery_note_reads_keys(gate_rows(s->gate));
+    return rc == MESH_OK && again != NULL ? delivery_reset_reminder(s, name, again->due_ms) : rc;
 }
 
 /* ---- For the handler ---- */
 
 static struct delivery *delivery_of_handler(const struct coroutine *c)
 {
-    return c->gate != NULL && c->gate->delivery != NULL && c->gate->delivery->in_handler ? c->gate->delivery : NULL;
+    return c->gate != NULL && c->step->delivery != NULL && c->step->delivery->in_handler ? c->step->delivery : NULL;
 }
 
 uint32_t delivery_attempt(const struct coroutine *c)
@@ -209,7 +211,7 @@ int delivery_read_key(struct coroutine *c, uint8_t key[LETTER_KEY_BYTES])
     if (d == NULL)
         return MESH_ECONTEXT;
     if (d->name_space[0] == LETTER_REMINDER) {
-        const int rc = delivery_reads_keys(c->gate->rows) ? MESH_OK : delivery_begin_reading_keys(c->gate);
+        const int rc = delivery_reads_keys(c->gate->rows) ? MESH_OK : delivery_begin_reading_keys(c->step);
         if (rc != MESH_OK)
             return rc;
         d->key_read = true;
@@ -263,23 +265,23 @@ static void delivery_on_suspect_saved(struct worker *w, struct pending_output *o
     free(out);
 }
 
-void delivery_end_step(struct gate *g)
+void delivery_end_step(struct step *s)
 {
-    if (g->delivery == NULL || g->delivery->turn_ns == 0)
+    if (s->delivery == NULL || s->delivery->turn_ns == 0)
         return;
     struct delivery_suspect_step *step = must_calloc(1, sizeof *step);
-    *step =
-        (struct delivery_suspect_step){{.emit = delivery_on_suspect_saved}, g->runtime->durable, g->delivery->turn_ns};
-    g->delivery->turn_ns = 0;
-    gate_add_output(g, &step->output, sizeof *step);
+    *step = (struct delivery_suspect_step){
+        {.emit = delivery_on_suspect_saved}, s->gate->runtime->durable, s->delivery->turn_ns};
+    s->delivery->turn_ns = 0;
+    gate_add_output(s->gate, &step->output, sizeof *step);
 }
 
-void delivery_free(struct gate *g)
+void delivery_free(struct step *s)
 {
-    if (g->delivery != NULL && g->delivery->turn_ns != 0)
-        delivery_end_turn(g->runtime->durable, g->delivery->turn_ns);
-    free(g->delivery);
-    g->delivery = NULL;
+    if (s->delivery != NULL && s->delivery->turn_ns != 0)
+        delivery_end_turn(s->gate->runtime->durable, s->delivery->turn_ns);
+    free(s->delivery);
+    s->delivery = NULL;
 }
 
 /* ---- Beginning an attempt ---- */
@@ -354,26 +356,16 @@ static struct attempts_decision delivery_decide(struct coroutine *c, struct deli
     return decision;
 }
 
-/* Commits the attempt row before the step continues. Errors: MESH_ENOMEM, and the refusal of a stale activation. */
-static int delivery_commit_row(struct coroutine *c)
-{
-    const int rc = gate_save(c->gate, c->worker, &(struct gate_step){.partial = true});
-    if (rc != MESH_OK)
-        return rc;
-    gate_wait(c->gate, c->worker, c);
-    return gate_refusal(c->gate);
-}
-
 /* Commits the "started" note, and returns whether the attempt may run. failed_starts: the count whose place the probes
  * have in the row. */
 static bool delivery_commit_note(struct coroutine *c, uint32_t failed_starts)
 {
-    struct attempts *history = &c->gate->delivery->attempt.history;
-    const int rc = delivery_commit_row(c);
+    struct attempts *history = &c->step->delivery->attempt.history;
+    const int rc = step_commit_rows(c->step);
     history->failed_starts = failed_starts;
     if (rc == MESH_ENOMEM) {
         history->started = false;
-        (void)delivery_save_attempt(c->gate); /* if that fails too, the note counts against the message */
+        (void)delivery_save_attempt(c->step); /* if that fails too, the note counts against the message */
     } else if (rc != MESH_ENOTSAVED) {
         note_begin(c);
     }
@@ -385,8 +377,8 @@ static bool delivery_commit_note(struct coroutine *c, uint32_t failed_starts)
 enum delivery_verdict delivery_begin(struct coroutine *c, struct message *m, const struct delivery_message *message)
 {
     struct gate *g = c->gate;
-    assert(g->delivery == NULL && c->saved_message == 0);
-    struct delivery *d = g->delivery = delivery_create(c, message);
+    assert(c->step->delivery == NULL && c->saved_message == 0);
+    struct delivery *d = c->step->delivery = delivery_create(c, message);
     if (message->undeliverable != NULL) {
         delivery_set_reason(d, message->undeliverable);
         return DELIVERY_GIVE_UP;
@@ -400,45 +392,44 @@ enum delivery_verdict delivery_begin(struct coroutine *c, struct message *m, con
         return DELIVERY_WAIT;
     if (decision.verdict == ATTEMPTS_GIVE_UP)
         return DELIVERY_GIVE_UP;
-    if ((decision.changed && delivery_save_attempt(g) != MESH_OK) || decision.verdict == ATTEMPTS_WAIT)
+    if ((decision.changed && delivery_save_attempt(c->step) != MESH_OK) || decision.verdict == ATTEMPTS_WAIT)
         return DELIVERY_WAIT;
     if (decision.verdict == ATTEMPTS_PROBE) {
-        d->has_probed = delivery_commit_row(c) == MESH_OK;
+        d->has_probed = step_commit_rows(c->step) == MESH_OK;
         return DELIVERY_WAIT;
     }
     if (decision.verdict == ATTEMPTS_RUN_NOTED && !delivery_commit_note(c, failed_starts))
         return DELIVERY_WAIT;
     d->active = true;
-    d->begun = rows_position_of(g->rows);
+    *c->step->begun = savepoint_of(g); /* a failure keeps the outcome of a fetch */
     c->saved_message = delivery_identity(d);
     if (durable_start(c, m) != MESH_OK)
         return DELIVERY_FAILED_START;
-    g->indivisible = true;
     return DELIVERY_RUN;
 }
 
 /* ---- The end of an attempt ---- */
 
 /* Delays a message that this build would misread, without using up an attempt. */
-static int delivery_hold(struct gate *g)
+static int delivery_hold(struct step *s)
 {
-    struct delivery *d = g->delivery;
+    struct delivery *d = s->delivery;
     attempts_on_failed_start(&d->attempt.history, &d->policy, clock_wall_ms());
     d->wait_ms = d->attempt.history.delay_ms;
     d->retry_requested = true;
-    return delivery_save_attempt(g);
+    return delivery_save_attempt(s);
 }
 
 int delivery_run(struct coroutine *c, struct message *m, mesh_term term)
 {
-    struct delivery *d = c->gate->delivery;
+    struct delivery *d = c->step->delivery;
     assert(d->active && !d->superseded);
     int rc = rows_drop(c->gate->rows, STORE_ATTEMPT, d->name);
     if (rc != MESH_OK)
         return rc;
     if (schemas_admit_delivery(c, term, d->name_space[0] != LETTER_INCOMING, d->attempt.reason,
                                sizeof d->attempt.reason) != MESH_OK)
-        return delivery_hold(c->gate);
+        return delivery_hold(c->step);
     d->in_handler = true;
     rc = process_run_handler(c->worker, c, c->self.actor, m, term);
     d->in_handler = false;
@@ -449,7 +440,7 @@ int delivery_run(struct coroutine *c, struct message *m, mesh_term term)
         return MESH_OK;
     attempts_on_retry_request(&d->attempt.history, (uint32_t)d->wait_ms, clock_wall_ms());
     delivery_set_reason(d, "the handler asked for a retry");
-    return delivery_save_attempt(c->gate);
+    return delivery_save_attempt(c->step);
 }
 
 /* A node that stops, closes the shard or ends an overdue process fails the handler's calls, which is not the fault of
@@ -462,10 +453,10 @@ static bool delivery_is_interrupted(const struct coroutine *c)
            (ends && !shard_is_held(a->class->capability, a->shard));
 }
 
-void delivery_record_failure(struct coroutine *c, mesh_term reason, bool started)
+void delivery_record_failure(struct step *s, mesh_term reason, bool started)
 {
-    struct gate *g = c->gate;
-    struct delivery *d = g->delivery;
+    struct coroutine *c = s->coroutine;
+    struct delivery *d = s->delivery;
     struct actor *a = c->self.actor;
     if (d == NULL || !d->active)
         return;
@@ -478,50 +469,31 @@ void delivery_record_failure(struct coroutine *c, mesh_term reason, bool started
     }
     d->wait_ms = d->attempt.history.delay_ms;
     mesh_inspect_text(reason, d->attempt.reason, sizeof d->attempt.reason);
-    const bool has_work = d->name_space[0] != LETTER_INCOMING || rows_are_changed(g->rows);
-    gate_abort(g, started ? MESH_ECRASHED : MESH_EINIT, reason);
-    rows_roll_back(gate_rows(g), d->begun);
-    delivery_end_step(g);
-    /* Without memory, the attempt is not counted. */
-    if ((!d->key_read || delivery_note_reads_keys(g->rows) == MESH_OK) && delivery_save_attempt(g) == MESH_OK)
-        (void)gate_save(g, c->worker, &(struct gate_step){0});
-    note_end(c);
-    if (has_work)
+    delivery_end_step(s);
+    if (!d->key_read || delivery_note_reads_keys(gate_rows(s->gate)) == MESH_OK)
+        (void)delivery_save_attempt(s); /* without memory, the attempt is not counted */
+    if (d->name_space[0] != LETTER_INCOMING)
         due_add(c->self.runtime, a->class, (mesh_bytes){actor_id(a), a->id_len}, 0);
-}
-
-bool delivery_fail(struct coroutine *c, struct message *m, int rc, bool started)
-{
-    uint8_t space[MESSAGE_INLINE];
-    if (c->step_error != MESH_OK)
-        return coroutine_step_ops(c)->discard(c, m, started || c->refused == MESH_OK);
-    const mesh_term reason = process_reason_of(c, started ? rc : c->refused, space);
-    delivery_record_failure(c, reason, started);
-    if (m != NULL && m->once == MESSAGE_ONCE_POST)
-        delivery_ask_to_resend(c, m);
-    if (m != NULL)
-        message_unref(c->self.runtime, c->worker, m);
-    return !process_crash_alone(c, reason, started);
 }
 
 int delivery_give_up(struct coroutine *c)
 {
-    return rows_drop(c->gate->rows, STORE_ATTEMPT, c->gate->delivery->name);
+    return rows_drop(c->gate->rows, STORE_ATTEMPT, c->step->delivery->name);
 }
 
 void delivery_postpone(struct coroutine *c, const char *reason)
 {
-    struct delivery *d = c->gate->delivery;
+    struct delivery *d = c->step->delivery;
     attempts_on_retry_request(&d->attempt.history, DELIVERY_POSTPONE_MS, clock_wall_ms());
     if (d->attempt.reason[0] == '\0')
         delivery_set_reason(d, reason);
     d->wait_ms = DELIVERY_POSTPONE_MS;
-    (void)delivery_save_attempt(c->gate); /* without memory, the message is offered again sooner */
+    (void)delivery_save_attempt(c->step); /* without memory, the message is offered again sooner */
 }
 
 void delivery_ask_to_resend(struct coroutine *c, struct message *m)
 {
-    const struct delivery *d = c->gate->delivery;
+    const struct delivery *d = c->step->delivery;
     LOCAL_BUF(hint);
     const int rc = mesh_build(&hint, "{:retry_in, ~u, ~s}", d->wait_ms, (const char *)d->attempt.reason);
     ticket_fail(c->self.runtime, c->worker, m, MESH_EBACKOFF, rc == MESH_OK ? mesh_buf_term(&hint) : (mesh_term){0});

@@ -21,10 +21,9 @@
 
 #include "actor/durable/delivery/attempts.h"
 #include "actor/durable/delivery/letter_rows.h"
-#include "actor/durable/rows.h"
 
 struct coroutine;
-struct gate;
+struct step;
 struct message;
 struct note;
 struct rows;
@@ -42,15 +41,14 @@ struct delivery_message {
     bool is_reminder;          /* selects the module's settings for reminders, instead of those for posts */
 };
 
-/* The delivery of the running step, which the gate owns until the step ends. */
+/* The delivery of the running step, which owns it. */
 struct delivery {
     struct letter_attempt attempt;
     struct attempts_policy policy;
-    uint64_t wait_ms;           /* until the message should be offered again */
-    uint64_t due_ms;            /* of a reminder, also in the retry of its dead letter; otherwise 0 */
-    uint64_t turn_ns;           /* its value of durable->suspect_until_ns; 0: it has no turn */
-    struct note *note;          /* from note_begin until note_end, or NULL */
-    struct rows_position begun; /* of the attempt */
+    uint64_t wait_ms;  /* until the message should be offered again */
+    uint64_t due_ms;   /* of a reminder, also in the retry of its dead letter; otherwise 0 */
+    uint64_t turn_ns;  /* its value of durable->suspect_until_ns; 0: it has no turn */
+    struct note *note; /* from note_begin until note_end, or NULL */
     uint8_t key[LETTER_KEY_BYTES];
     bool active;          /* an attempt has begun: a failure of the step is recorded */
     bool has_probed;      /* the step has committed a probe of another attempt's note */
@@ -67,23 +65,20 @@ enum delivery_verdict {
     DELIVERY_RUN,          /* the module has started; call delivery_run */
     DELIVERY_WAIT,         /* offer the message again after wait_ms */
     DELIVERY_GIVE_UP,      /* call delivery_give_up */
-    DELIVERY_FAILED_START, /* call delivery_fail with MESH_EINIT */
+    DELIVERY_FAILED_START, /* call step_fail with MESH_EINIT */
 };
 
-/* Sets c->gate->delivery, and decides about an attempt. m carries the message. May suspend c, and run restore or
+/* Sets c->step->delivery, and decides about an attempt. m carries the message. May suspend c, and run restore or
  * init. */
 enum delivery_verdict delivery_begin(struct coroutine *c, struct message *m, const struct delivery_message *message);
 
 /* Runs the handler with `term`. After MESH_OK the message is handled, unless retry_requested is set. After an error,
- * call delivery_fail. */
+ * call step_fail. */
 int delivery_run(struct coroutine *c, struct message *m, mesh_term term);
 
-/* Records a failed attempt, or with `started` false a failed start, and ends the activation. An incoming post m is
- * answered. Consumes m, which may be NULL. Returns false if the actor is gone. */
-bool delivery_fail(struct coroutine *c, struct message *m, int rc, bool started);
-
-/* Only records the failure, if an attempt is active, for a step that the caller then aborts. May suspend c. */
-void delivery_record_failure(struct coroutine *c, mesh_term reason, bool started);
+/* Writes the row of a failed attempt, if one is active, after the step's rollback. Unless `started`, it only delays the
+ * message. */
+void delivery_record_failure(struct step *s, mesh_term reason, bool started);
 
 /* Deletes the attempt row of a message that was given up. Errors: MESH_ENOMEM. */
 int delivery_give_up(struct coroutine *c);
@@ -95,9 +90,9 @@ void delivery_postpone(struct coroutine *c, const char *reason);
  * Older senders ignore the reason, and retry at their own pace. */
 void delivery_ask_to_resend(struct coroutine *c, struct message *m);
 
-/* delivery_end_step precedes the save of every step, and delivery_free follows it. g->delivery may be NULL. */
-void delivery_end_step(struct gate *g);
-void delivery_free(struct gate *g);
+/* delivery_end_step precedes the save of every step, and delivery_free follows it. s->delivery may be NULL. */
+void delivery_end_step(struct step *s);
+void delivery_free(struct step *s);
 
 /* ---- Attempt rows, outside a delivery. rows may be NULL, except in delivery_put_row ---- */
 
@@ -114,13 +109,13 @@ int delivery_drop_row(struct rows *rows, enum letter_kind kind, mesh_bytes name)
 int delivery_drop_stale_rows(struct rows *rows);
 
 /* Whether the handler of the reminder with this name is running. */
-bool delivery_handles_reminder(const struct gate *g, mesh_bytes name);
+bool delivery_handles_reminder(const struct step *s, mesh_bytes name);
 
 /* The running step has replaced or cancelled a message, which loses its attempts. Errors: MESH_ENOMEM. */
-int delivery_supersede(struct gate *g, enum letter_kind kind, mesh_bytes name);
+int delivery_supersede(struct step *s, enum letter_kind kind, mesh_bytes name);
 
 /* The running step has set a reminder for at_ms, or with 0 cancelled it: it is a new message. Errors: MESH_ENOMEM. */
-int delivery_reset_reminder(struct gate *g, mesh_bytes name, uint64_t at_ms);
+int delivery_reset_reminder(struct step *s, mesh_bytes name, uint64_t at_ms);
 
 /* ---- For the handler. Each fails with MESH_ECONTEXT, or returns 0, unless it handles a saved message ---- */
 

@@ -10,6 +10,7 @@
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_rows.h"
 #include "actor/durable/rows.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/message/signals.h"
@@ -176,7 +177,7 @@ bool letter_edits_handle(struct coroutine *c, struct message *m)
     struct gate *g = c->gate;
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
     LOCAL_BUF(result);
-    gate_track_call(g, m);
+    step_track_call(c->step, m);
     const int rc = letter_edits_apply(g->rows, payload_term(&m->body), &result);
     if (rc == MESH_OK) {
         user_begin(c->worker);
@@ -186,9 +187,8 @@ bool letter_edits_handle(struct coroutine *c, struct message *m)
         ticket_fail(c->self.runtime, c->worker, m, rc, (mesh_term){0});
     }
     message_unref(c->self.runtime, c->worker, m);
-    if (gate_save(g, c->worker, &(struct gate_step){.partial = true}) != MESH_OK)
-        return !process_crash(c->self.runtime, c->worker, c, c->self.actor, NULL, MESH_ENOMEM);
-    gate_wait(g, c->worker, c);
+    if (step_commit_rows(c->step) == MESH_ENOMEM)
+        return step_fail(c->step, STEP_CRASH, NULL, MESH_ENOMEM);
     if (gate_is_stale(g))
         return true; /* its next message ends the activation */
     posts_reload(c);

@@ -9,8 +9,8 @@
 
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/durable.h"
-#include "actor/durable/gate.h"
 #include "actor/durable/rows.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
@@ -164,7 +164,7 @@ static void note_check_stop(struct worker *w, struct deadline *check)
 
 void note_begin(struct coroutine *c)
 {
-    struct delivery *d = c->gate->delivery;
+    struct delivery *d = c->step->delivery;
     assert(d->note == NULL && d->attempt.history.started);
     const struct gate *g = c->gate;
     struct note *n = d->note = must_calloc(1, sizeof *n + g->id_len + d->name.len);
@@ -207,11 +207,11 @@ static void note_pause(struct coroutine *c)
 
 static int note_try_withdrawal(struct coroutine *c, const struct note *n)
 {
-    c->gate->loading = true; /* the wait is no effect of the handler */
+    step_begin_load(c);
     user_begin(c->worker);
     const int rc = note_run_edit((struct note_edit){.note = n, .apply = attempts_withdraw});
     (void)user_end(c);
-    c->gate->loading = false;
+    step_end_load(c);
     return rc;
 }
 
@@ -234,10 +234,10 @@ static void note_withdraw(struct coroutine *c, const struct note *n)
 void note_end(struct coroutine *c)
 {
     struct gate *g = c->gate;
-    struct note *n = g->delivery != NULL ? g->delivery->note : NULL;
+    struct note *n = c->step->delivery != NULL ? c->step->delivery->note : NULL;
     if (n == NULL)
         return;
-    g->delivery->note = NULL;
+    c->step->delivery->note = NULL;
     wheel_remove(&c->worker->deadlines, &n->alarm.timer);
     wheel_remove(&c->worker->deadlines, &n->stop_check.timer);
     if (n->probe_ms > 0) {

@@ -10,10 +10,10 @@
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/delivery/due.h"
 #include "actor/durable/durable.h"
-#include "actor/durable/gate.h"
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/start.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/metrics/tracing.h"
@@ -82,13 +82,13 @@ static int reminders_advance(mesh_term every, uint64_t due_ms, uint64_t now_ms, 
     return rc;
 }
 
-static int reminders_replace(struct gate *g, mesh_bytes name, uint64_t at_ms, mesh_term every, mesh_term message)
+static int reminders_replace(struct step *s, mesh_bytes name, uint64_t at_ms, mesh_term every, mesh_term message)
 {
-    g->has_effect = true;
-    int rc = reminders_put(g->rows, name, at_ms, every, message);
+    s->gate->has_effect = true;
+    int rc = reminders_put(s->gate->rows, name, at_ms, every, message);
     if (rc == MESH_OK)
-        rc = delivery_reset_reminder(g, name, at_ms);
-    return rc == MESH_OK ? delivery_drop_row(g->rows, LETTER_SUCCESSOR, name) : rc;
+        rc = delivery_reset_reminder(s, name, at_ms);
+    return rc == MESH_OK ? delivery_drop_row(s->gate->rows, LETTER_SUCCESSOR, name) : rc;
 }
 
 /* ---- Successors ---- */
@@ -119,13 +119,13 @@ static uint64_t reminders_successor_ms(const struct reminders_occurrence *o, uin
 }
 
 /* Sets the successor, if there is one, of an occurrence that is done. */
-static int reminders_promote_successor(struct gate *g, const struct reminders_occurrence *o)
+static int reminders_promote_successor(struct step *s, const struct reminders_occurrence *o)
 {
     const mesh_bytes name = o->name;
     char space[1 + MESH_NAME_SIZE];
-    if (rows_count(g->rows, STORE_ATTEMPT) == 0 || name.len >= sizeof space)
+    if (rows_count(s->gate->rows, STORE_ATTEMPT) == 0 || name.len >= sizeof space)
         return MESH_OK;
-    const struct store_row *row = rows_find(g->rows, STORE_ATTEMPT, letter_name(LETTER_SUCCESSOR, name, space));
+    const struct store_row *row = rows_find(s->gate->rows, STORE_ATTEMPT, letter_name(LETTER_SUCCESSOR, name, space));
     if (row == NULL)
         return MESH_OK;
     const mesh_term value = {.data = row->value.data, .len = row->value.len};
@@ -133,8 +133,8 @@ static int reminders_promote_successor(struct gate *g, const struct reminders_oc
     mesh_term every, message;
     if (mesh_term_check(value.data, value.len, NULL, NULL) != MESH_OK ||
         mesh_match(value, "{~u, ~u, ~t, ~t}", &subject, &at_ms, &every, &message) != MESH_OK || subject != o->at_ms)
-        return delivery_drop_row(g->rows, LETTER_SUCCESSOR, name);
-    return reminders_replace(g, name, reminders_successor_ms(o, at_ms, every), every, message);
+        return delivery_drop_row(s->gate->rows, LETTER_SUCCESSOR, name);
+    return reminders_replace(s, name, reminders_successor_ms(o, at_ms, every), every, message);
 }
 
 /* ---- Setting ---- */
@@ -149,15 +149,15 @@ static int reminders_schedule(struct coroutine *c, mesh_bytes name, uint64_t at_
     c->gate->check_reminders = true;
     if (message.data == NULL)
         message = term_nil();
-    if (pending == NULL || delivery_handles_reminder(c->gate, name))
-        return reminders_replace(c->gate, name, due_ms, every, message);
+    if (pending == NULL || delivery_handles_reminder(c->step, name))
+        return reminders_replace(c->step, name, due_ms, every, message);
     const uint64_t now_ms = clock_wall_ms();
     const bool fires_first = durable_is_starting(c) && pending->due_ms <= now_ms && !rows_is_of_step(rows, pending);
     const bool has_same_time = pending->due_ms == due_ms || (fires_first && due_ms <= now_ms);
     if (has_same_time && reminders_row_has(pending, every, message)) /* it keeps its attempts and its key */
         return delivery_drop_row(rows, LETTER_SUCCESSOR, name);
     return fires_first ? reminders_put_successor(rows, pending, due_ms, every, message)
-                       : reminders_replace(c->gate, name, due_ms, every, message);
+                       : reminders_replace(c->step, name, due_ms, every, message);
 }
 
 int reminders_set(struct coroutine *c, mesh_bytes name, uint64_t at_ms, uint64_t every_ms, mesh_term message)
@@ -215,7 +215,7 @@ int reminders_cancel(struct coroutine *c, mesh_bytes name)
 {
     int rc = rows_drop(c->gate->rows, STORE_REMINDER, name);
     if (rc == MESH_OK)
-        rc = delivery_reset_reminder(c->gate, name, 0);
+        rc = delivery_reset_reminder(c->step, name, 0);
     return rc == MESH_OK ? delivery_drop_row(c->gate->rows, LETTER_SUCCESSOR, name) : rc;
 }
 
@@ -309,15 +309,15 @@ static void reminders_on_step_done(struct worker *w, struct pending_output *out,
 /* Whether the next reminder may fire before the running step is saved, and so share its commit. After a handler that
  * may have acted outside Mesh it waits, so that a stale activation or a node's death repeats only one such effect. It
  * also waits after a note, which would blame this reminder for the death that the next one causes. */
-static bool reminders_can_run_ahead(struct gate *g)
+static bool reminders_can_run_ahead(struct step *s)
 {
-    const struct delivery *d = g->delivery;
-    if (d == NULL || d->name_space[0] != LETTER_REMINDER || !g->indivisible || d->key_read ||
-        d->attempt.history.started || d->retry_requested || g->effect_step == g->step || gate_is_full(g->runtime))
+    const struct delivery *d = s->delivery;
+    if (d == NULL || d->name_space[0] != LETTER_REMINDER || !d->active || d->key_read || d->attempt.history.started ||
+        d->retry_requested || s->gate->effect_step == s->gate->step || gate_is_full(s->gate->runtime))
         return false;
     const uint64_t now_ms = clock_wall_ms();
     uint64_t at_ms;
-    const struct store_row *next = reminders_next(g, now_ms, &at_ms);
+    const struct store_row *next = reminders_next(s->gate, now_ms, &at_ms);
     return next != NULL && rows_is_reminder(next) && at_ms <= now_ms && !rows_is_unsaved(next);
 }
 
@@ -328,7 +328,7 @@ void reminders_end_step(struct coroutine *c)
         return;
     c->gate->check_reminders = false;
     const uint64_t process = actor_number(c->self.actor);
-    if (reminders_can_run_ahead(c->gate) && signal_push(c->self.runtime, c->worker, process, &due) == MESH_OK)
+    if (reminders_can_run_ahead(c->step) && signal_push(c->self.runtime, c->worker, process, &due) == MESH_OK)
         return;
     struct reminders_step *step = must_calloc(1, sizeof *step);
     *step = (struct reminders_step){{.emit = reminders_on_step_done}, process};
@@ -394,21 +394,21 @@ static int reminders_consume(struct rows *rows, const struct reminders_occurrenc
 static int reminders_fire(struct coroutine *c, struct message *m, const struct reminders_occurrence *o)
 {
     struct gate *g = c->gate;
-    g->delivery->due_ms = o->at_ms;
+    c->step->delivery->due_ms = o->at_ms;
     int rc = reminders_consume(g->rows, o);
     if (rc == MESH_OK)
         rc = delivery_run(c, m, mesh_buf_term(o->info));
-    if (rc == MESH_OK && g->delivery->retry_requested)
+    if (rc == MESH_OK && c->step->delivery->retry_requested)
         rc = reminders_put(g->rows, o->name, o->at_ms, mesh_buf_term(o->every), o->message);
     else if (rc == MESH_OK)
-        rc = reminders_promote_successor(g, o);
+        rc = reminders_promote_successor(c->step, o);
     return rc;
 }
 
 /* A repeating reminder continues with its next time, unless it has ended nodes: it would end more at each. */
 static int reminders_give_up(struct coroutine *c, struct reminders_occurrence *o)
 {
-    const bool stops = c->gate->delivery->attempt.history.signals >= ATTEMPTS_SIGNALS_MAX;
+    const bool stops = c->step->delivery->attempt.history.signals >= ATTEMPTS_SIGNALS_MAX;
     if (!dead_letters_add(c, mesh_buf_term(o->info), o->next_ms > 0 ? o->name : (mesh_bytes){0},
                           stops ? mesh_buf_term(o->every) : (mesh_term){0}))
         return MESH_OK;
@@ -417,7 +417,7 @@ static int reminders_give_up(struct coroutine *c, struct reminders_occurrence *o
     if (rc != MESH_OK)
         return rc;
     return stops ? delivery_drop_row(c->gate->rows, LETTER_SUCCESSOR, o->name)
-                 : reminders_promote_successor(c->gate, o);
+                 : reminders_promote_successor(c->step, o);
 }
 
 bool reminders_continue(struct coroutine *c, struct message *m)
@@ -425,11 +425,12 @@ bool reminders_continue(struct coroutine *c, struct message *m)
     struct runtime *rt = c->self.runtime;
     struct actor *a = c->self.actor;
     struct gate *g = c->gate;
-    if (g->indivisible || rows_are_changed(g->rows) || g->delivery->has_probed) /* see reminders_end_step */
+    if (c->step->ran_user_code || rows_are_changed(g->rows) ||
+        c->step->delivery->has_probed) /* see reminders_end_step */
         g->check_reminders = g->rows->reminders.count > 0 || g->retries_letters;
     else
-        due_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, clock_wall_ms() + g->delivery->wait_ms);
-    if (!g->indivisible)
+        due_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, clock_wall_ms() + c->step->delivery->wait_ms);
+    if (!c->step->ran_user_code)
         tracing_postpone(c);
     reminders_watch_step(rt, c, a);
     return process_after_handler(rt, c, a, m, MESH_OK);
@@ -468,14 +469,14 @@ static bool reminders_deliver(struct coroutine *c, struct message *m, const stru
                     log_bytes("name", row->name), log_bytes("why", mesh_str(o.why.text)));
     const enum delivery_verdict verdict = delivery_begin(c, m, &message);
     if (verdict == DELIVERY_FAILED_START)
-        return delivery_fail(c, m, MESH_EINIT, false);
-    if (verdict == DELIVERY_WAIT || c->gate->delivery->superseded) /* restore has cancelled it, and freed the row */
+        return step_fail(c->step, STEP_FAILED_START, m, MESH_EINIT);
+    if (verdict == DELIVERY_WAIT || c->step->delivery->superseded) /* restore has cancelled it, and freed the row */
         return reminders_continue(c, m);
     const bool is_read = rc == MESH_OK;
     if (is_read)
         rc = verdict == DELIVERY_RUN ? reminders_fire(c, m, &o) : reminders_give_up(c, &o);
     if (rc != MESH_OK && (verdict == DELIVERY_RUN || is_read)) /* discards a dead letter whose reminder remains */
-        return delivery_fail(c, m, rc, true);
+        return step_fail(c->step, STEP_FAILED_ATTEMPT, m, rc);
     if (rc != MESH_OK)
         delivery_postpone(c, mesh_strerror(rc));
     return reminders_continue(c, m);

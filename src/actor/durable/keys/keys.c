@@ -322,10 +322,9 @@ bool keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a, stru
         return process_after_handler(rt, c, a, m, MESH_OK);
     if (durable_start(c, m) != MESH_OK)
         return !process_fail_start(rt, c->worker, c, a, m, MESH_EINIT);
-    c->gate->indivisible = true;
     const int rc = process_run_handler(c->worker, c, a, m, payload);
     const bool leaves_nothing = c->self.forget && actor_is_tentative(a); /* it has refused a stranger */
-    const bool has_failed = (rc != MESH_OK && rc != MESH_EREPLIED) || c->step_error != MESH_OK;
+    const bool has_failed = (rc != MESH_OK && rc != MESH_EREPLIED) || c->step->void_error != MESH_OK;
     const int recorded = !has_failed && !leaves_nothing ? keys_end(c, m) : MESH_OK;
     return process_after_handler(rt, c, a, m, rc != MESH_OK ? rc : recorded);
 }

@@ -9,6 +9,7 @@
 #include "actor/durable/gate.h"
 #include "actor/durable/keys/keys_state.h"
 #include "actor/durable/rows.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/reload/versions.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -154,7 +155,7 @@ static void keys_end_sweep(struct coroutine *c, uint64_t now_ms, bool has_delete
     keys_free_uncached(g->keys);
     g->rows->keys_incomplete = false;
     if (g->hash == 0 && rows_are_empty(g->rows)) /* this was all that remained of a forgotten process */
-        (void)gate_save(g, c->worker, &(struct gate_step){.deletes = true, .partial = true});
+        step_delete_empty(c->step);
 }
 
 /* After an error the keys stay due, and the scheduler's next poll wakes the process again. */

@@ -20,6 +20,7 @@
 #include "actor/durable/posts/posts_window.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/start.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/classes.h"
 #include "actor/runtime/crash/quarantine.h"
@@ -403,7 +404,7 @@ static int posts_deliver_return(struct coroutine *c, struct message *m, enum del
     int rc = MESH_OK;
     if (verdict == DELIVERY_RUN) {
         rc = delivery_run(c, m, info);
-        *done = !c->gate->delivery->retry_requested;
+        *done = !c->step->delivery->retry_requested;
     } else {
         tracing_postpone(c);
         *done = verdict == DELIVERY_GIVE_UP && dead_letters_add(c, info, (mesh_bytes){0}, (mesh_term){0});
@@ -426,7 +427,7 @@ static bool posts_return(struct coroutine *c, struct message *m, struct posts_qu
                                                                                 : NULL};
     const enum delivery_verdict verdict = delivery_begin(c, m, &message);
     if (verdict == DELIVERY_FAILED_START)
-        return delivery_fail(c, m, MESH_EINIT, false);
+        return step_fail(c->step, STEP_FAILED_START, m, MESH_EINIT);
     bool done = false;
     LOCAL_BUF(info);
     int rc = mesh_build(&info, "{:returned, ~a, {~b, ~b, ~b}, ~t}", letter_return_atom(message.returned), v->capability,
@@ -436,12 +437,12 @@ static bool posts_return(struct coroutine *c, struct message *m, struct posts_qu
     if (rc == MESH_OK && done)
         rc = posts_drop(c->gate->rows, item->number);
     if (rc != MESH_OK)
-        return delivery_fail(c, m, rc, true);
+        return step_fail(c->step, STEP_FAILED_ATTEMPT, m, rc);
     item->returned = done;
     if (done)
         posts_await_step(c->gate->posts, item);
     else
-        posts_pause(c, queue, c->gate->delivery->wait_ms);
+        posts_pause(c, queue, c->step->delivery->wait_ms);
     return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
 }
 

@@ -20,6 +20,7 @@
 #include "actor/durable/durable.h"
 #include "actor/durable/posts/posts_marks.h"
 #include "actor/durable/rows.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/message.h"
@@ -126,7 +127,7 @@ static int posts_run(struct coroutine *c, struct message *m, const struct posts_
     m->kind = MESSAGE_CALL;
     if (rc != MESH_OK)
         return rc;
-    if (!c->gate->delivery->retry_requested)
+    if (!c->step->delivery->retry_requested)
         return posts_accept(c, m, post, false);
     delivery_ask_to_resend(c, m);
     return MESH_OK;
@@ -157,11 +158,11 @@ static bool posts_receive_new(struct coroutine *c, struct message *m, const stru
     int rc = MESH_OK;
     switch (post->withdrawn ? DELIVERY_GIVE_UP : delivery_begin(c, m, &message)) {
     case DELIVERY_FAILED_START:
-        return delivery_fail(c, m, MESH_EINIT, false);
+        return step_fail(c->step, STEP_FAILED_START, m, MESH_EINIT);
     case DELIVERY_RUN:
         rc = posts_run(c, m, post);
         if (rc != MESH_OK)
-            return delivery_fail(c, m, rc, true);
+            return step_fail(c->step, STEP_FAILED_ATTEMPT, m, rc);
         break;
     case DELIVERY_WAIT:
         tracing_postpone(c);
@@ -170,7 +171,7 @@ static bool posts_receive_new(struct coroutine *c, struct message *m, const stru
     case DELIVERY_GIVE_UP:
         tracing_note_repeat(c);
         if (!post->withdrawn)
-            posts_log_given_up(rt, c->self.actor, c->gate->delivery);
+            posts_log_given_up(rt, c->self.actor, c->step->delivery);
         rc = posts_accept(c, m, post, true);
         break;
     }

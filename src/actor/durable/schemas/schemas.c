@@ -8,8 +8,8 @@
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/delivery/letters.h"
 #include "actor/durable/durable.h"
-#include "actor/durable/gate.h"
 #include "actor/durable/schemas/schema_cache.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/reload/instance.h"
@@ -105,8 +105,8 @@ void schemas_note_refusal(struct coroutine *c, const char *text)
 {
     struct runtime *rt = c->self.runtime;
     const struct schema_build *b = actor_module(c->self.actor)->schemas;
-    if (c->gate != NULL && c->gate->delivery != NULL)
-        c->gate->delivery->is_refused = true;
+    if (c->gate != NULL && c->step->delivery != NULL)
+        c->step->delivery->is_refused = true;
     stats_note_shared(rt, class_index_of(c->self.actor->class), COUNT_SCHEMA_REFUSALS);
     if (b != NULL)
         log_limited(&rt->log, &b->cache->log_refusals, clock_now_ns(), MESH_LOG_ERROR, "access to saved data refused",
@@ -119,11 +119,9 @@ static int schemas_admit(struct coroutine *c, struct schema_build *b, const stru
     struct runtime *rt = c->self.runtime;
     if (b == NULL)
         return MESH_OK;
-    if (c->gate != NULL)
-        c->gate->loading = true;
+    step_begin_load(c);
     const int rc = schema_cache_admit(b, access, why);
-    if (c->gate != NULL)
-        c->gate->loading = false;
+    step_end_load(c);
     if (rc == MESH_ENOMATCH && access->id.kind != SCHEMA_TABLE)
         schemas_note_refusal(c, why->text);
     if ((rc == MESH_OK || rc == MESH_ENOMATCH) && b->owes_report && atomic_exchange(&b->owes_report, false))
@@ -136,14 +134,14 @@ static int schemas_fail_step(struct coroutine *c, int rc)
 {
     if (rc == MESH_OK || rc == MESH_ENOMATCH)
         return rc;
-    if (c->step_error == MESH_OK && !c->self.ending && !c->callback)
-        c->step_error = MESH_ESYSTEM;
+    if (c->step->void_error == MESH_OK && !c->self.ending && !c->callback)
+        c->step->void_error = MESH_ESYSTEM;
     return MESH_ESYSTEM;
 }
 
-int schemas_postpone(struct gate *g, const struct schemas_check *check)
+int schemas_postpone(struct step *s, const struct schemas_check *check)
 {
-    struct schemas_check **at = &g->checks;
+    struct schemas_check **at = &s->checks;
     for (; *at != NULL; at = &(*at)->next)
         if ((*at)->subject == check->subject && (*at)->types == check->types && (*at)->kind == check->kind &&
             bytes_equal((*at)->name, check->name))
@@ -156,21 +154,21 @@ int schemas_postpone(struct gate *g, const struct schemas_check *check)
     return MESH_OK;
 }
 
-void schemas_drop_checks(struct gate *g)
+void schemas_drop_checks(struct step *s)
 {
-    for (struct schemas_check *check; (check = g->checks) != NULL; free(check))
-        g->checks = check->next;
+    for (struct schemas_check *check; (check = s->checks) != NULL; free(check))
+        s->checks = check->next;
 }
 
 int schemas_run_checks(struct coroutine *c)
 {
     int rc = MESH_OK;
     user_begin(c->worker);
-    for (const struct schemas_check *check = c->gate->checks; check != NULL && rc == MESH_OK; check = check->next)
+    for (const struct schemas_check *check = c->step->checks; check != NULL && rc == MESH_OK; check = check->next)
         rc = check->run(c, check);
     (void)user_end(c);
     if (rc == MESH_OK)
-        schemas_drop_checks(c->gate);
+        schemas_drop_checks(c->step);
     return rc;
 }
 
@@ -202,13 +200,13 @@ int schemas_judge_table(struct coroutine *c, mesh_bytes name, const mesh_cpp_row
 {
     const struct schemas_check check = {schemas_record_late, actor_module(c->self.actor)->schemas, name, types,
                                         .kind = use};
-    const struct schema_access access = schemas_access_of(&check, c->gate->writing);
+    const struct schema_access access = schemas_access_of(&check, c->step->checks_write);
     why->in_key = why->in_value = why->knows_key = why->doubts_key = why->is_mixed = false;
     const int rc = schemas_admit(c, check.subject, &access, why);
     if (rc != MESH_EBUSY || !access.never_waits)
         return schemas_fail_step(c, rc);
     why->in_key = use == SCHEMAS_ADD_KEY; /* until the check has run */
-    return access.writes ? schemas_postpone(c->gate, &check) : rc;
+    return access.writes ? schemas_postpone(c->step, &check) : rc;
 }
 
 /* A message without arguments cannot be misread, but its method can be removed or gain parameters. */
@@ -227,7 +225,7 @@ static int schemas_admit_message(struct coroutine *c, mesh_bytes module, mesh_te
         return MESH_OK;
     const int rc = schemas_admit(c, b, &access, why);
     const struct schemas_check check = {schemas_record_late, b, access.id.name, .kind = SCHEMAS_WRITE};
-    return rc == MESH_EBUSY && access.writes ? schemas_postpone(c->gate, &check) : rc;
+    return rc == MESH_EBUSY && access.writes ? schemas_postpone(c->step, &check) : rc;
 }
 
 int schemas_admit_saving(struct coroutine *c, const char *module, mesh_term message, bool is_repeat)

@@ -12,7 +12,7 @@
 #include "base/schema/schema.h"
 
 struct coroutine;
-struct gate;
+struct step;
 struct runtime;
 struct schema_cache;
 
@@ -47,11 +47,11 @@ struct schemas_check {
 };
 
 /* Adds a copy to the step, unless that has an equal one. Errors: MESH_ENOMEM. */
-int schemas_postpone(struct gate *g, const struct schemas_check *check);
+int schemas_postpone(struct step *s, const struct schemas_check *check);
 
 /* Runs the step's checks, and drops them if all pass. Inside the runtime. */
 int schemas_run_checks(struct coroutine *c);
-void schemas_drop_checks(struct gate *g);
+void schemas_drop_checks(struct step *s);
 
 struct schemas_refusal {
     bool in_key, in_value;      /* of a table */

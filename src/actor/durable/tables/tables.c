@@ -29,8 +29,8 @@ static int tables_refuse(const struct coroutine *c, enum limit limit)
 int tables_check_step(struct coroutine *c)
 {
     if (store_lacks_tables(c->self.runtime->durable->store) != NULL)
-        c->step_error = MESH_ENOSTORE;
-    return c->step_error;
+        c->step->void_error = MESH_ENOSTORE;
+    return c->step->void_error;
 }
 
 struct overlay_table *tables_use(struct coroutine *c, mesh_bytes table)

@@ -1,7 +1,7 @@
 /* The tables and tags of a durable process, as its running step uses them: the functions of mesh/table.h after their
  * arguments are checked. They work on the process's overlay (overlay.h), and load the parts that it lacks.
  *
- * A load that fails or is outdated sets c->step_error, and the step then ends through state_ops.discard.
+ * A load that fails or is outdated sets c->step->void_error, and the step then ends through step_fail.
  *
  * Unless noted, these run in user code on c, in a step that is not void. Their errors are those of mesh/table.h. */
 #ifndef ACTOR_DURABLE_TABLES_TABLES_H

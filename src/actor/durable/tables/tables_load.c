@@ -22,7 +22,7 @@ enum {
 
 static int tables_void_step(struct coroutine *c, int error)
 {
-    return c->step_error = error;
+    return c->step->void_error = error;
 }
 
 static struct store_table tables_stored(const struct gate *g, const struct overlay_table *t)
@@ -39,7 +39,7 @@ static int tables_try_load(struct coroutine *c, struct store_read *read, const i
     o->is_loading = true;
     if (o->generation == 0) /* the process has never had a row */
         return MESH_OK;
-    if (g->writing && store_is_shared(g->runtime->durable->store))
+    if (c->step->checks_write && store_is_shared(g->runtime->durable->store))
         return MESH_EBUSY;
     overlay_unlock(o);
     atomic_fetch_add_explicit(&o->cache->loads, 1, memory_order_relaxed);

@@ -44,7 +44,7 @@ static int tables_check_end(struct coroutine *c, const struct schemas_check *a, 
     struct tables_reader r = {.table = t, .keys.from = {"", 1}, .page_rows = 1, .reverse = last};
     char printed[48];
     LOCAL_BUF(key);
-    if (t->is_unchecked && (t->is_cleared || c->gate->writing))
+    if (t->is_unchecked && (t->is_cleared || c->step->checks_write))
         return t->is_cleared ? MESH_ENOROW : MESH_EBUSY;
     if (t->is_unchecked) {
         gate_wait(c->gate, user_end(c), c);
@@ -157,11 +157,11 @@ int tables_admit(struct coroutine *c, const struct tables_access *access, mesh_r
     const bool is_plain = tables_is_text(access->key) && *(const uint8_t *)access->key.data >= ' ';
     const struct schemas_check check = {tables_judge_late, t,        access->table, access->types,
                                         access->kind,      is_plain, NULL};
-    c->gate->writing = access->kind >= MESH_CPP_PUT;
+    c->step->checks_write = access->kind >= MESH_CPP_PUT;
     int rc = tables_judge(c, &check, why);
-    c->gate->writing = false;
+    c->step->checks_write = false;
     t->is_unchecked = t->is_unchecked || rc == MESH_EBUSY;
-    rc = rc == MESH_EBUSY ? schemas_postpone(c->gate, &check) : rc;
+    rc = rc == MESH_EBUSY ? schemas_postpone(c->step, &check) : rc;
     if (rc == MESH_OK)
         t->admitted |= (uint8_t)access->kind;
     return rc;

@@ -76,9 +76,9 @@ static void crash_fail_calls(const struct crash_victim *v)
         ticket_fail(v->runtime, NULL, c->current, MESH_ECRASHED, v->reason);
     if (c->ending != NULL && c->ending->failed != NULL)
         ticket_fail(v->runtime, NULL, c->ending->failed, MESH_ECRASHED, v->reason);
-    if (c->gate != NULL) {
-        const struct state_ops *kind = coroutine_step_ops(c);
-        kind->finish_abort(kind->abort(c, MESH_ECRASHED, v->reason), NULL);
+    if (c->step != NULL) {
+        c->step->reason = v->reason;
+        (void)coroutine_step_ops(c)->fail(c->step, STEP_FATAL_SIGNAL, NULL, MESH_ECRASHED);
     }
 }
 

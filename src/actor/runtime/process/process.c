@@ -74,11 +74,13 @@ int process_run_client_call(struct coroutine *c, struct actor *a, struct message
 /* The result of a handler in a void step is an error, so that process_crash discards the step. */
 static ON_PATH int process_result_of(const struct coroutine *c, int rc)
 {
-    return __builtin_expect(c->gate != NULL, 0) && c->step_error != MESH_OK ? c->step_error : rc;
+    return coroutine_void_error(c) != MESH_OK ? c->step->void_error : rc;
 }
 
 int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
 {
+    if (c->step != NULL)
+        c->step->ran_user_code = true;
     const bool only_read = c->self.access == ACCESS_NONE || c->self.access == ACCESS_READS;
     c->self.access = only_read && !m->conflict ? ACCESS_UNDECLARED : ACCESS_WRITES; /* a merge may replace the state */
     if (m->kind == MESSAGE_CALL)

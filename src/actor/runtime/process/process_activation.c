@@ -98,6 +98,8 @@ int process_run_init(struct coroutine *c, struct actor *a, const struct message 
     int rc = MESH_OK;
     if (__builtin_expect(m->client, 0) && !actor_is_tentative(a)) /* after a stray mark, init may run twice */
         actor_set_phase(a, PHASE_TENTATIVE);
+    if (c->step != NULL)
+        c->step->ran_user_code = true;
     if (a->class->module->ops.init != NULL) {
         user_begin(c->worker);
         rc = a->class->module->ops.init(&c->self, actor_state(a), payload_term(&m->init_arg));
@@ -143,7 +145,7 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
     shard_note_start(a);
     c->current = NULL;
     c->refused = rc;
-    return rc == MESH_OK && c->step_error == MESH_OK ? MESH_OK : MESH_EINIT;
+    return rc == MESH_OK && coroutine_void_error(c) == MESH_OK ? MESH_OK : MESH_EINIT;
 }
 
 /* ---- Notifying other processes ---- */
@@ -373,29 +375,6 @@ OFF_PATH void process_blame(mesh_process *self, const char *stage, int error, co
         (void)payload_set(&self->reason, self->reason_space, mesh_buf_term(&reason));
 }
 
-static OFF_PATH void process_group_crash(struct runtime *rt, struct worker *w, struct actor *a, mesh_term reason)
-{
-    char printed[CRASH_REASON_SIZE];
-    crash_groups_note(rt->crash_groups, a->class, (mesh_bytes){actor_id(a), a->id_len},
-                      mesh_inspect_text(reason, printed, sizeof printed), w->now_ns);
-}
-
-/* process_end after a failure: a durable step is discarded. */
-static bool process_abort(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
-                          const struct process_ending *e)
-{
-    const struct state_ops *kind = a->class->state_ops;
-    if (e->counter == COUNT_CRASHES)
-        process_group_crash(rt, w, a, e->reason);
-    struct gate *aborted =
-        c->gate != NULL ? kind->abort(c, e->error != MESH_OK ? e->error : MESH_ECRASHED, e->reason) : NULL;
-    c->self.forget = false;
-    const bool gone = process_end(rt, w, c, a, e);
-    if (aborted != NULL)
-        kind->finish_abort(aborted, c->worker);
-    return gone;
-}
-
 /* A process that is ended by force may also pass on the failure of a callee that was interrupted first. mesh_crash
  * differs from that by its reason. */
 bool process_is_interrupted(const struct coroutine *c, const struct actor *a, int rc)
@@ -420,7 +399,7 @@ static bool process_survives(struct runtime *rt, struct coroutine *c, struct act
 {
     uint8_t space[MESSAGE_INLINE];
     LOCAL_BUF(unused);
-    if (a->class->durable || c->self.stop || actor_is_overdue(a) || !bad_value_explains(c, m, rc, &unused))
+    if (c->self.stop || actor_is_overdue(a) || !bad_value_explains(c, m, rc, &unused))
         return false;
     if (m->kind == MESSAGE_CALL)
         ticket_fail(rt, c->worker, m, MESH_ECRASHED, process_reason_of(c, rc, space));
@@ -430,77 +409,82 @@ static bool process_survives(struct runtime *rt, struct coroutine *c, struct act
     return true;
 }
 
-__attribute__((noinline, cold)) bool process_crash(struct runtime *rt, struct worker *w, struct coroutine *c,
-                                                   struct actor *a, struct message *m, int rc)
+void process_report_crash(struct coroutine *c, const struct process_ending *e)
 {
-    uint8_t space[MESSAGE_INLINE];
+    struct runtime *rt = c->self.runtime;
+    struct actor *a = c->self.actor;
+    const mesh_bytes id = {actor_id(a), a->id_len};
+    const uint64_t now_ns = c->worker->now_ns;
+    char printed[CRASH_REASON_SIZE];
+    tracing_fail(c, e->started ? MESH_ECRASHED : MESH_EINIT, e->reason);
+    crash_groups_note(rt->crash_groups, a->class, id, mesh_inspect_text(e->reason, printed, sizeof printed), now_ns);
+    if (e->error == MESH_EINIT && c->load_failed) { /* the store has logged it, at a bounded rate */
+        backoff_note_unloaded(&rt->backoff, class_index_of(a->class), id, now_ns);
+        return;
+    }
+    if (e->error != MESH_OK)
+        backoff_note(&rt->backoff, class_index_of(a->class), id, now_ns);
+    if (e->started)
+        process_log(rt, MESH_LOG_WARN, "process crashed", a, e->reason);
+    else
+        process_log(rt, MESH_LOG_WARN, "process failed to start", a, e->reason);
+}
+
+struct process_ending process_note_crash(struct coroutine *c, struct message *m, int rc, uint8_t space[MESSAGE_INLINE])
+{
+    struct runtime *rt = c->self.runtime;
+    struct actor *a = c->self.actor;
     struct process_ending e = {.error = MESH_ECRASHED, .counter = COUNT_CRASHES, .started = true};
-    if (c->step_error != MESH_OK)
-        return !coroutine_step_ops(c)->discard(c, m, true);
-    bool alive;
-    if (m != NULL && c->gate != NULL && coroutine_step_ops(c)->undo(c, m, rc, &alive))
-        return !alive;
-    if (m != NULL && process_survives(rt, c, a, m, rc))
-        return false;
     if (m != NULL && m->kind == MESSAGE_CAST && !m->conflict && process_is_interrupted(c, a, rc))
         process_log_dropped_cast(rt, a->class->capability_name, a->class->module_name, MESH_ESTOPPING);
     if (m != NULL && m->kind == MESSAGE_CALL)
         e.failed = m;
     else if (m != NULL)
-        message_unref(rt, w, m);
+        message_unref(rt, c->worker, m);
     e.reason = process_reason_of(c, rc, space);
-    tracing_fail(c, MESH_ECRASHED, e.reason);
-    backoff_note(&rt->backoff, class_index_of(a->class), (mesh_bytes){actor_id(a), a->id_len}, w->now_ns);
-    process_log(rt, MESH_LOG_WARN, "process crashed", a, e.reason);
-    return process_abort(rt, w, c, a, &e);
+    process_report_crash(c, &e);
+    return e;
 }
 
-__attribute__((noinline, cold)) bool process_crash_alone(struct coroutine *c, mesh_term reason, bool started)
+struct process_ending process_note_failed_start(struct coroutine *c, struct message *m, int rc,
+                                                uint8_t space[MESSAGE_INLINE])
 {
-    struct runtime *rt = c->self.runtime;
     struct actor *a = c->self.actor;
-    const struct process_ending e = {.counter = COUNT_CRASHES, .reason = reason, .started = started};
-    tracing_fail(c, started ? MESH_ECRASHED : MESH_EINIT, reason);
-    if (started)
-        process_log(rt, MESH_LOG_WARN, "process crashed", a, reason);
-    else
-        process_log(rt, MESH_LOG_WARN, "process failed to start", a, reason);
-    return process_abort(rt, c->worker, c, a, &e);
+    struct process_ending e = {.error = rc, .counter = COUNT_REFUSED, .reason = term_nil(), .failed = m};
+    if (rc == MESH_EMOVED || (rc == MESH_EINIT && actor_is_overdue(a))) { /* the next holder repeats the start */
+        e.error = MESH_EMOVED;
+        tracing_postpone(c);
+    } else if (rc == MESH_EINIT) {
+        e.counter = COUNT_CRASHES;
+        e.reason = process_reason_of(c, c->refused, space);
+        process_report_crash(c, &e);
+    } else {
+        const char *signal = quarantine_refusal(c->self.runtime, a->class, (mesh_bytes){actor_id(a), a->id_len}, m);
+        if (rc == MESH_EBACKOFF && signal != NULL)
+            e.reason = process_atom_term(signal, space);
+        tracing_fail(c, rc, (mesh_term){0});
+    }
+    return e;
 }
 
-static void process_note_failed_start(struct runtime *rt, struct worker *w, const struct coroutine *c, struct actor *a,
-                                      mesh_term reason)
+__attribute__((noinline, cold)) bool process_crash(struct runtime *rt, struct worker *w, struct coroutine *c,
+                                                   struct actor *a, struct message *m, int rc)
 {
-    const mesh_bytes id = {actor_id(a), a->id_len};
-    if (c->load_failed) { /* the store has logged it, at a bounded rate */
-        backoff_note_unloaded(&rt->backoff, class_index_of(a->class), id, w->now_ns);
-        return;
-    }
-    backoff_note(&rt->backoff, class_index_of(a->class), id, w->now_ns);
-    process_log(rt, MESH_LOG_WARN, "process failed to start", a, reason);
+    uint8_t space[MESSAGE_INLINE];
+    if (c->step != NULL)
+        return !coroutine_step_ops(c)->fail(c->step, STEP_CRASH, m, rc);
+    if (m != NULL && process_survives(rt, c, a, m, rc))
+        return false;
+    const struct process_ending e = process_note_crash(c, m, rc, space);
+    return process_end(rt, w, c, a, &e);
 }
 
 __attribute__((noinline, cold)) bool process_fail_start(struct runtime *rt, struct worker *w, struct coroutine *c,
                                                         struct actor *a, struct message *m, int rc)
 {
     uint8_t space[MESSAGE_INLINE];
-    if (rc == MESH_EINIT && actor_is_overdue(a)) /* the start was interrupted, and is repeated at the next holder */
-        rc = MESH_EMOVED;
-    struct process_ending e = {.error = rc, .counter = COUNT_REFUSED};
-    if (c->step_error != MESH_OK)
-        return !coroutine_step_ops(c)->discard(c, m, c->refused == MESH_OK);
-    e.reason = rc == MESH_EINIT ? process_reason_of(c, c->refused, space) : term_nil();
-    const char *signal = quarantine_refusal(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m);
-    if (rc == MESH_EBACKOFF && signal != NULL)
-        e.reason = process_atom_term(signal, space);
-    if (rc == MESH_EINIT) {
-        e.counter = COUNT_CRASHES;
-        process_note_failed_start(rt, w, c, a, e.reason);
-    }
-    if (rc == MESH_EMOVED)
-        tracing_postpone(c);
-    else
-        tracing_fail(c, rc, rc == MESH_EINIT ? e.reason : (mesh_term){0});
-    e.failed = m;
-    return process_abort(rt, w, c, a, &e);
+    if (c->step != NULL)
+        return !coroutine_step_ops(c)->fail(c->step, STEP_FAILED_START, m, rc);
+    const struct process_ending e = process_note_failed_start(c, m, rc, space);
+    return process_end(rt, w, c, a, &e);
 }

@@ -59,13 +59,17 @@ bool process_end_forgotten(struct runtime *rt, struct coroutine *c, struct actor
 bool process_crash(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
                    int rc);
 
-/* process_end after the handler of a saved message, or with `started` false its start, has failed. No other caller is
- * affected: there is no back-off, and the queued messages wait for the next activation. */
-bool process_crash_alone(struct coroutine *c, mesh_term reason, bool started);
-
 /* process_end after a failed start. m and the queued messages fail with rc. */
 bool process_fail_start(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
                         int rc);
+
+/* The first halves of those two, for a durable step: they report the failure, and return the ending, which takes m. */
+struct process_ending process_note_crash(struct coroutine *c, struct message *m, int rc, uint8_t space[MESSAGE_INLINE]);
+struct process_ending process_note_failed_start(struct coroutine *c, struct message *m, int rc,
+                                                uint8_t space[MESSAGE_INLINE]);
+
+/* Logs and traces a crash. If it fails the queued calls, it also counts towards the back-off. */
+void process_report_crash(struct coroutine *c, const struct process_ending *e);
 
 /* Consumes a message without handling it, and notifies its sender if possible. w: the running worker or NULL. */
 void process_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m, int error,

@@ -226,7 +226,7 @@ bool reload_switch(struct coroutine *c, struct actor *a, struct message *m)
     if (continues && actor_has_clients(a))
         c->self.runtime->clients.on_reload(c, instance_version(a) == v);
     /* A trial that cannot be undone has made the step void. */
-    return process_after_handler(c->self.runtime, c, a, m, c->gate != NULL ? c->step_error : MESH_OK);
+    return process_after_handler(c->self.runtime, c, a, m, coroutine_void_error(c));
 }
 
 /* ---- Restoring the saved state ---- */
@@ -274,7 +274,7 @@ bool reload_restore_state(struct coroutine *c, mesh_term snapshot, bool *has_sta
     c->self.reload = RELOAD_NONE;
     if (is_restored && actor_has_clients(a))
         c->self.runtime->clients.on_reload(c, true);
-    return is_restored && c->step_error == MESH_OK && !c->self.stop;
+    return is_restored && coroutine_void_error(c) == MESH_OK && !c->self.stop;
 }
 
 /* ---- Before a message ---- */

@@ -15,6 +15,7 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/running_step.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/containers/context.h"
@@ -104,7 +105,7 @@ struct coroutine {
     uint8_t helper;         /* enum helper_kind of mesh_blocking in the running code; HELPER_USER while idle */
     bool load_failed;       /* the last start failed because the store could not be read */
     int refused;            /* the last return value of init or restore */
-    int step_error;         /* why the running durable step is void (state_ops.discard), or MESH_OK */
+    struct step *step;      /* the running durable step, or NULL */
     struct mesh_task *task; /* the running task, if a handler may await it (deadlock.h), or NULL */
     uint64_t saved_message; /* identifies, on every node, the post or reminder being delivered; 0: none */
     struct mesh_process self;
@@ -128,6 +129,12 @@ struct coroutine {
 static inline const struct state_ops *coroutine_step_ops(const struct coroutine *c)
 {
     return c->self.actor->class->state_ops;
+}
+
+/* Returns the error that has made the running durable step void, or MESH_OK. */
+static inline int coroutine_void_error(const struct coroutine *c)
+{
+    return __builtin_expect(c->step != NULL, 0) ? c->step->void_error : MESH_OK;
 }
 
 /* The code on c (may be NULL) has an effect that is visible at once, even if its durable step is never saved. */

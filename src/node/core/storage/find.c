@@ -9,7 +9,7 @@
 
 #include <mesh/table.h>
 
-#include "actor/durable/gate.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/call/call.h"
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/classes.h"
@@ -323,16 +323,13 @@ static void find_await(void *arg)
 static int find_wait_for(struct find_wait *wait, struct coroutine *c)
 {
     struct runtime *rt = &wait->job->node->runtime;
-    struct gate *gate = c != NULL ? c->gate : NULL;
     int rc = MESH_OK;
-    if (gate != NULL)
-        gate->loading = true;
+    step_begin_load(c);
     if (c != NULL && c->self.runtime != rt)
         rc = task_blocking(c->self.runtime, find_await, wait);
     else
         find_await(wait);
-    if (gate != NULL)
-        gate->loading = false;
+    step_end_load(c);
     if (wait->task != NULL)
         task_drop(wait->task);
     return rc ? rc : wait->rc;

@@ -109,7 +109,7 @@ struct script actions_draw_script(enum via via)
 
 /* ---- Steps ---- */
 
-struct version *step_change(struct step *s)
+struct version *step_change(struct script_step *s)
 {
     if (s->script->only_reads)
         return version_at(*s->state);
@@ -123,12 +123,12 @@ struct version *step_change(struct step *s)
 }
 
 /* The handler is about to call, await or block. */
-static void step_wait(const struct step *s)
+static void step_wait(const struct script_step *s)
 {
     version_at(*s->state)->is_boundary |= s->may_split && s->has_output && is_durable(s->process);
 }
 
-static struct op *step_add_op(const struct step *s, enum via via, int process)
+static struct op *step_add_op(const struct script_step *s, enum via via, int process)
 {
     struct op *op = op_add(via, process, actions_draw_script(via), *s->state);
     op->cause = s->op;
@@ -144,7 +144,7 @@ static uint32_t wait_timeout_ms(void)
 }
 
 /* Returns NULL if the call could deadlock a planned seed, whose processes call only higher ones. */
-static struct op *step_add_call(const struct step *s)
+static struct op *step_add_call(const struct script_step *s)
 {
     const int process = actions_pick_process(false);
     return run.has[USES_ONLY_PLANS] && process <= s->process ? NULL : step_add_op(s, VIA_CALL, process);
@@ -167,7 +167,7 @@ static int call(mesh_node *node, void *arg)
     return rc;
 }
 
-static int call_from_handler(struct step *s)
+static int call_from_handler(struct script_step *s)
 {
     struct op *op = step_add_call(s);
     if (op == NULL)
@@ -176,7 +176,7 @@ static int call_from_handler(struct step *s)
     return call(s->node, op);
 }
 
-static int spawn(struct step *s)
+static int spawn(struct script_step *s)
 {
     struct op *op = step_add_call(s);
     mesh_task *task = NULL;
@@ -197,7 +197,7 @@ static int spawn(struct step *s)
 
 static void ask_provider(void *arg)
 {
-    const struct step *s = arg;
+    const struct script_step *s = arg;
     const bool is_slow = s->script->delay_ms > DELAY_MAX_MS;
     if (is_slow && run.phase != PHASE_FAULTS)
         return;
@@ -210,7 +210,7 @@ static void ask_provider(void *arg)
 
 /* ---- Messages ---- */
 
-static int set_timer(struct step *s)
+static int set_timer(struct script_step *s)
 {
     struct op *op = step_add_op(s, VIA_TIMER, s->process);
     const uint32_t delay_ms = run_duration(10000);
@@ -220,7 +220,7 @@ static int set_timer(struct step *s)
     return mesh_send_afterf(s->node, delay_ms, &me, NULL, "~u", op->number);
 }
 
-static int cast(struct step *s)
+static int cast(struct script_step *s)
 {
     struct op *op = step_add_op(s, VIA_CAST, actions_pick_process(false));
     mesh_request to = request_to(op->process);
@@ -230,7 +230,7 @@ static int cast(struct step *s)
     return rc;
 }
 
-static int post_to(struct step *s, int process, bool is_last_hop)
+static int post_to(struct script_step *s, int process, bool is_last_hop)
 {
     struct op *op = step_add_op(s, VIA_POST, process);
     op->depth = is_last_hop ? DEPTH_MAX : op->depth;
@@ -243,7 +243,7 @@ static int post_to(struct step *s, int process, bool is_last_hop)
 }
 
 /* A burst fills the window of its receiver. Its posts send nothing, or they would use up the seed's ops. */
-static int post(struct step *s)
+static int post(struct script_step *s)
 {
     const int process = actions_pick_process(true);
     int rc = post_to(s, process, false);
@@ -253,7 +253,7 @@ static int post(struct step *s)
     return rc;
 }
 
-static int remind(struct step *s)
+static int remind(struct script_step *s)
 {
     struct op *op = step_add_op(s, VIA_REMINDER, s->process);
     char name[16];
@@ -265,7 +265,7 @@ static int remind(struct step *s)
 }
 
 /* Sometimes sends to each client singly, which makes no difference unless a join is deferred. */
-int step_broadcast(struct step *s)
+int step_broadcast(struct script_step *s)
 {
     mesh_client listed[CLIENTS_LISTED];
     size_t count = 0;
@@ -281,7 +281,7 @@ int step_broadcast(struct step *s)
 
 /* ---- Tables and tags ---- */
 
-static int write_row(struct step *s)
+static int write_row(struct script_step *s)
 {
     struct version *v = version_at(*s->state);
     const uint32_t key = v->number % ROWS, choice = run_below(8);
@@ -295,7 +295,7 @@ static int write_row(struct step *s)
     return rc;
 }
 
-static int read_rows(struct step *s)
+static int read_rows(struct script_step *s)
 {
     uint32_t rows[ROWS] = {0}, writer = 0;
     mesh_cursor cursor;
@@ -312,7 +312,7 @@ static int read_rows(struct step *s)
     return MESH_OK;
 }
 
-static int tag(struct step *s)
+static int tag(struct script_step *s)
 {
     const uint32_t value = run_one_in(5) ? 0 : *s->state;
     LOCAL_BUF(key);
@@ -322,7 +322,7 @@ static int tag(struct step *s)
     return rc;
 }
 
-static int find(struct step *s)
+static int find(struct script_step *s)
 {
     const uint32_t lowest = *s->state / 2;
     LOCAL_BUF(key);
@@ -341,7 +341,7 @@ static int find(struct step *s)
 
 /* ---- Running a script ---- */
 
-static int perform(struct step *s, enum action action)
+static int perform(struct script_step *s, enum action action)
 {
     s->has_output |= action == ACT_CAST || action == ACT_PUBLISH || action == ACT_BROADCAST;
     switch (action) {
@@ -385,7 +385,7 @@ static int perform(struct step *s, enum action action)
     }
 }
 
-static bool is_possible(const struct step *s, enum action a)
+static bool is_possible(const struct script_step *s, enum action a)
 {
     const bool adds_op = (a <= ACT_TIMER && a != ACT_BLOCK) || a == ACT_POST || a == ACT_REMIND;
     if (a == ACT_NOTHING || run.phase == PHASE_OVER || (a >= ACT_POST && !is_durable(s->process)))
@@ -397,7 +397,7 @@ static bool is_possible(const struct step *s, enum action a)
     return a != ACT_CHECKPOINT || s->process / IDS != KIND_STATELESS;
 }
 
-int step_act(struct step *s)
+int step_act(struct script_step *s)
 {
     static const char *const names[ACTIONS] = {"",
                                                "calls",

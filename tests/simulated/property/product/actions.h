@@ -9,7 +9,7 @@
 enum { DELAY_MAX_MS = 1200, SLOW_DELAY_MAX_MS = 40000 };
 
 /* A running handler, init or restore. */
-struct step {
+struct script_step {
     mesh_process *self;
     mesh_node *node;
     int process;
@@ -31,11 +31,11 @@ int actions_pick_process(bool only_durable);
 struct script actions_draw_script(enum via via);
 
 /* Replaces the state with a new version, unless the handler only reads. Returns the current version. */
-struct version *step_change(struct step *s);
+struct version *step_change(struct script_step *s);
 
 /* Runs the actions of the script. Returns the first error if the script is strict. */
-int step_act(struct step *s);
+int step_act(struct script_step *s);
 
-int step_broadcast(struct step *s);
+int step_broadcast(struct script_step *s);
 
 #endif

@@ -36,7 +36,7 @@ struct fetch *fetch_at(uint32_t number)
     return &fetches[number];
 }
 
-static struct pending_fetch *pending_of(const struct step *s)
+static struct pending_fetch *pending_of(const struct script_step *s)
 {
     return is_durable(s->process) ? version_at(*s->state)->fetches
                                   : activations[nodes_find(s->node)->number][s->process].fetches;
@@ -49,7 +49,7 @@ static bool may_be_given_up(const struct fetch *f)
 
 /* ---- Actions ---- */
 
-static struct fetch draw_fetch(const struct step *s)
+static struct fetch draw_fetch(const struct script_step *s)
 {
     struct fetch f = {.number = fetch_count + 1, .process = s->process, .origin = *s->state};
     f.name = run_below(FETCH_NAMES);
@@ -62,7 +62,7 @@ static struct fetch draw_fetch(const struct step *s)
     return f;
 }
 
-static int submit(const struct step *s, const struct fetch *f, bool replaces)
+static int submit(const struct script_step *s, const struct fetch *f, bool replaces)
 {
     char url[64];
     mesh_buf message;
@@ -84,7 +84,7 @@ static int submit(const struct step *s, const struct fetch *f, bool replaces)
     return rc;
 }
 
-int fetches_start(struct step *s)
+int fetches_start(struct script_step *s)
 {
     if (fetch_count == FETCHES_BUDGET)
         return MESH_OK;
@@ -108,7 +108,7 @@ int fetches_start(struct step *s)
     return MESH_OK;
 }
 
-int fetches_cancel(struct step *s)
+int fetches_cancel(struct script_step *s)
 {
     const uint32_t name = run_below(FETCH_NAMES);
     const int rc = mesh_cancel_fetch(s->self, names[name]);
@@ -159,7 +159,7 @@ static void on_outcome(const struct fetch *f, const struct pending_fetch *p, mes
            "%c completes fetch%u with %u of %u events, of attempt %u", id, f->number, p->events, f->events, p->attempt);
 }
 
-void fetches_on_message(const struct step *s, struct fetch *f, mesh_term message)
+void fetches_on_message(const struct script_step *s, struct fetch *f, mesh_term message)
 {
     struct pending_fetch *p = &pending_of(s)[f->name];
     uint32_t attempt = 0;
@@ -185,7 +185,7 @@ void fetches_on_message(const struct step *s, struct fetch *f, mesh_term message
 /* ---- Activations ---- */
 
 /* A reload or a merge replaces the state, but keeps the pid and the fetches. */
-void fetches_on_start(const struct step *s)
+void fetches_on_start(const struct script_step *s)
 {
     struct activation *a = &activations[nodes_find(s->node)->number][s->process];
     if (a->number != actor_number(s->self->actor))
@@ -201,7 +201,7 @@ void fetches_on_terminate(int process, int node, mesh_term reason)
                pending[name].number);
 }
 
-void fetches_check_names(const struct step *s)
+void fetches_check_names(const struct script_step *s)
 {
     for (uint32_t name = 0; name < FETCH_NAMES && run.has[USES_FETCHES]; name++) {
         const uint32_t number = pending_of(s)[name].number;

@@ -33,21 +33,21 @@ void fetches_begin(void);
 struct fetch *fetch_at(uint32_t number);
 
 /* Actions. */
-int fetches_start(struct step *s);
-int fetches_cancel(struct step *s);
+int fetches_start(struct script_step *s);
+int fetches_cancel(struct script_step *s);
 
 /* Returns the fetch that a message is about, or NULL. */
 struct fetch *fetches_subject_of(mesh_term message);
 
 /* Checks a message about a fetch, and applies it to the model. Call step_change first. */
-void fetches_on_message(const struct step *s, struct fetch *f, mesh_term message);
+void fetches_on_message(const struct script_step *s, struct fetch *f, mesh_term message);
 
 /* An activation begins or ends. */
-void fetches_on_start(const struct step *s);
+void fetches_on_start(const struct script_step *s);
 void fetches_on_terminate(int process, int node, mesh_term reason);
 
 /* Checks that the process and the model agree on the pending names. */
-void fetches_check_names(const struct step *s);
+void fetches_check_names(const struct script_step *s);
 
 void fetches_on_commit(const struct version *v);
 void fetches_on_dead_letter(struct fetch *f, const struct letter_dead *dead);

@@ -33,9 +33,9 @@ static int process_of(const mesh_process *self)
     return *(const char *)mesh_id(self).data - 'a';
 }
 
-static struct step step_begin(mesh_process *self, void *state, const struct script *script, const char *name)
+static struct script_step step_begin(mesh_process *self, void *state, const struct script *script, const char *name)
 {
-    const struct step s = {self, mesh_process_node(self), process_of(self), state, .script = script};
+    const struct script_step s = {self, mesh_process_node(self), process_of(self), state, .script = script};
     const struct node *node = nodes_find(s.node);
     run_trace("[%c] n%d begins %s at v%u", letter_of(s.process), node->number, name, *s.state);
     if (node->life != NODE_KILLED)
@@ -43,14 +43,14 @@ static struct step step_begin(mesh_process *self, void *state, const struct scri
     return s;
 }
 
-static int step_end(struct step *s)
+static int step_end(struct script_step *s)
 {
     step_change(s)->is_boundary |= !s->is_void;
     run_trace("[%c] v%u returns", letter_of(s->process), *s->state);
     return MESH_OK;
 }
 
-static int step_fail(struct step *s, int error)
+static int step_fail(struct script_step *s, int error)
 {
     run_trace("[%c] v%u fails", letter_of(s->process), *s->state);
     if (run.has[FAULT_BUGS])
@@ -59,7 +59,7 @@ static int step_fail(struct step *s, int error)
 }
 
 /* Fails a handler with the error of an action, or else by a bug. An error that a stop has caused is no crash. */
-static int step_pass_on(struct step *s, int error)
+static int step_pass_on(struct script_step *s, int error)
 {
     const bool is_refused = error == MESH_ESTOPPING || error == MESH_ENOCAPABILITY;
     const bool keeps_state = plan_is_smooth() || (is_refused && nodes_find(s->node)->life == NODE_STOPPING);
@@ -86,7 +86,7 @@ static int set_tick(mesh_process *self)
     return mesh_remindf(self, "tick", mesh_now_ms() + settings.tick_ms, settings.tick_ms, "nil");
 }
 
-static int start(struct step *s)
+static int start(struct script_step *s)
 {
     s->is_start = true;
     fetches_on_start(s);
@@ -110,7 +110,7 @@ static int start(struct step *s)
 
 static int on_init(mesh_process *self, void *state, mesh_term init_arg)
 {
-    struct step s = step_begin(self, state, &settings.start, "init");
+    struct script_step s = step_begin(self, state, &settings.start, "init");
     (void)init_arg;
     return start(&s);
 }
@@ -124,7 +124,7 @@ static bool is_large(const mesh_process *self)
 static int on_restore(mesh_process *self, void *state, mesh_term snapshot)
 {
     EXPECT_OK(mesh_match(snapshot, is_large(self) ? "{~u, _}" : "~u", (uint32_t *)state));
-    struct step s = step_begin(self, state, &settings.start, mesh_is_reloading(self) ? "a reload" : "restore");
+    struct script_step s = step_begin(self, state, &settings.start, mesh_is_reloading(self) ? "a reload" : "restore");
     if (mesh_is_reloading(self))
         run_note(USES_RELOADS);
     return start(&s);
@@ -192,7 +192,7 @@ static void reply_from_thread(void *arg)
 }
 
 /* Sends or defers the reply at the end of a handler. */
-static void finish_call(const struct step *s, mesh_from from)
+static void finish_call(const struct script_step *s, mesh_from from)
 {
     const struct debt debt = {from, nodes_find(s->node), s->op, *s->state};
     mesh_pid me;
@@ -212,7 +212,7 @@ static void finish_call(const struct step *s, mesh_from from)
 
 /* ---- Handlers ---- */
 
-static void end_process(const struct step *s)
+static void end_process(const struct script_step *s)
 {
     const bool forgets = s->script->ending == END_FORGET && is_durable(s->process);
     run_note(USES_FORGETTING);
@@ -222,7 +222,7 @@ static void end_process(const struct step *s)
 }
 
 /* A node that is stopping cannot be killed, so the message waits for another one. */
-static int kill_node(const struct step *s)
+static int kill_node(const struct script_step *s)
 {
     struct node *node = nodes_find(s->node);
     if (node->life >= NODE_STOPPING || run.phase == PHASE_OVER)
@@ -237,7 +237,7 @@ static int kill_node(const struct step *s)
 }
 
 /* Whether the step has started a new id, and only refuses. An init without actions makes two versions. */
-static bool is_bare_refusal(const struct step *s)
+static bool is_bare_refusal(const struct script_step *s)
 {
     return s->script->refuses && s->script->delay_ms == 0 && is_durable(s->process) &&
            version_at(version_at(*s->state)->parent)->parent == 0 && !s->self->coroutine->gate->has_snapshot;
@@ -248,7 +248,7 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
 {
     char name[16];
     snprintf(name, sizeof name, "op%u", op->number);
-    struct step s = step_begin(self, state, &op->script, name);
+    struct script_step s = step_begin(self, state, &op->script, name);
     const enum ending ending = op->script.ending;
     s.op = op;
     s.may_split = op->via != VIA_KEY && op->via < VIA_POST && !op->is_keyed_request;
@@ -300,7 +300,7 @@ static void do_nothing(void *arg)
 /* Uses a thread, a timer and a topic before it is answered. */
 static int begin_probe(mesh_process *self, void *state, mesh_from from)
 {
-    const struct step s = step_begin(self, state, &no_script, "a probe");
+    const struct script_step s = step_begin(self, state, &no_script, "a probe");
     mesh_pid me;
     mesh_self(self, &me);
     fetches_check_names(&s);
@@ -356,7 +356,7 @@ static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term me
 
 static int on_tick(mesh_process *self, void *state)
 {
-    struct step s = step_begin(self, state, &settings.tick, "a tick");
+    struct script_step s = step_begin(self, state, &settings.tick, "a tick");
     run_note(USES_REPEATS);
     step_change(&s)->is_tick = true;
     if (run.phase != PHASE_QUIET)
@@ -366,7 +366,7 @@ static int on_tick(mesh_process *self, void *state)
 
 static int on_cron(mesh_process *self, void *state, uint64_t at_ms, uint64_t missed)
 {
-    struct step s = step_begin(self, state, &no_script, "a cron reminder");
+    struct script_step s = step_begin(self, state, &no_script, "a cron reminder");
     (void)step_change(&s);
     schedules_on_cron(&s, at_ms, missed);
     return mesh_attempt(self) == 1 && has_bug() ? step_fail(&s, MESH_EINVAL) : step_end(&s);
@@ -378,7 +378,7 @@ static int on_fetch(mesh_process *self, void *state, struct fetch *f, mesh_term 
     const bool is_outcome = mesh_match(message, "{:fetched, _, _, _}") == MESH_OK;
     char name[40];
     snprintf(name, sizeof name, "%s of fetch%u", is_outcome ? "the outcome" : "news", f->number);
-    struct step s = step_begin(self, state, is_outcome ? &f->script : &no_script, name);
+    struct script_step s = step_begin(self, state, is_outcome ? &f->script : &no_script, name);
     const enum ending ending = s.script->ending;
     if (ending == END_RETRY && is_durable(s.process) && f->runs++ < s.script->times)
         return mesh_retry_after(self, s.script->delay_ms % DELAY_MAX_MS);
@@ -399,7 +399,7 @@ static int on_fetch(mesh_process *self, void *state, struct fetch *f, mesh_term 
 /* Handles a client's departure, or the return of a post. */
 static int on_notice(mesh_process *self, void *state, mesh_term message)
 {
-    struct step s = step_begin(self, state, &no_script, "a notice");
+    struct script_step s = step_begin(self, state, &no_script, "a notice");
     struct version *v = step_change(&s);
     uint32_t number = 0;
     if (mesh_match(message, "{:left, _}") == MESH_OK) {

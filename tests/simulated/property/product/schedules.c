@@ -22,7 +22,7 @@ void schedules_begin(void)
 
 /* ---- Cron reminders ---- */
 
-int schedules_change_cron(struct step *s)
+int schedules_change_cron(struct script_step *s)
 {
     struct version *v = version_at(*s->state);
     const bool cancels = run_one_in(3);
@@ -38,7 +38,7 @@ bool schedules_may_give_up(void)
     return history.deaths >= 2;
 }
 
-void schedules_on_cron(const struct step *s, uint64_t at_ms, uint64_t missed)
+void schedules_on_cron(const struct script_step *s, uint64_t at_ms, uint64_t missed)
 {
     struct version *v = version_at(*s->state);
     const char id = letter_of(s->process);
@@ -53,7 +53,7 @@ void schedules_on_cron(const struct step *s, uint64_t at_ms, uint64_t missed)
 
 /* ---- Repeating timers ---- */
 
-int schedules_start_timer(struct step *s)
+int schedules_start_timer(struct script_step *s)
 {
     if (timer_count == TIMERS_BUDGET)
         return MESH_OK;

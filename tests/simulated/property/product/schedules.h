@@ -7,11 +7,11 @@
 void schedules_begin(void);
 
 /* Actions. The first sets the process's cron reminder, which is due each minute, or cancels it. */
-int schedules_change_cron(struct step *s);
-int schedules_start_timer(struct step *s);
+int schedules_change_cron(struct script_step *s);
+int schedules_start_timer(struct script_step *s);
 
 /* Checks that an occurrence is the one that the state expects, so none is repeated or lost. Call step_change first. */
-void schedules_on_cron(const struct step *s, uint64_t at_ms, uint64_t missed);
+void schedules_on_cron(const struct script_step *s, uint64_t at_ms, uint64_t missed);
 
 /* Whether nodes have died often enough for an occurrence to be given up. */
 bool schedules_may_give_up(void);

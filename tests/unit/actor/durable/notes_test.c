@@ -39,7 +39,7 @@ static int meter_handle(mesh_process *self, void *state, mesh_term message)
     (void)message;
     if (mesh_attempt(self) > t.highest_attempt)
         t.highest_attempt = mesh_attempt(self);
-    t.notes += self->coroutine->gate->delivery->attempt.history.started;
+    t.notes += self->coroutine->step->delivery->attempt.history.started;
     t.running = mesh_process_node(self);
     const int rc = mesh_call(t.running, &silent, &result);
     t.running = NULL;

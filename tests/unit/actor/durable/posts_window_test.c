@@ -75,7 +75,7 @@ static int receiver_cast(mesh_process *self, void *state, mesh_term message)
     int64_t number;
     assert_int_equal(mesh_match(message, "{~i, _}", &number), MESH_OK);
     scene.runs++;
-    scene.noted_runs += self->coroutine->gate->delivery->attempt.history.started;
+    scene.noted_runs += self->coroutine->step->delivery->attempt.history.started;
     scene.most_weight = weight > scene.most_weight ? weight : scene.most_weight;
     if (scene.slow_from != 0 && number >= scene.slow_from)
         assert_int_equal(mesh_call(mesh_process_node(self), &silent, &result), MESH_ETIMEOUT);

@@ -33,7 +33,7 @@ static struct store *open_at(const char *name)
     return store;
 }
 
-static void begin_nth(struct store *store, struct step *step, int n)
+static void begin_nth(struct store *store, struct store_step *step, int n)
 {
     char id[16], value[32];
     snprintf(id, sizeof id, "%d", n % IDS);
@@ -43,9 +43,9 @@ static void begin_nth(struct store *store, struct step *step, int n)
 
 static void save_nth(struct store *store, int n)
 {
-    struct step step;
+    struct store_step step;
     begin_nth(store, &step, n);
-    assert_int_equal(step_end(&step), MESH_OK);
+    assert_int_equal(step_await(&step), MESH_OK);
 }
 
 static void keep_value(void *context, const struct store_row *row)
@@ -89,11 +89,11 @@ static void acknowledged_saves_survive_a_power_cut(void **state)
         disk_copy_crashed((uint64_t)n % 3 * (uint64_t)n);
         assert_int_equal(count_saves("b.db"), n + 1);
         if (n % 5 == 0) { /* while the next one is written */
-            struct step step;
+            struct store_step step;
             begin_nth(store, &step, ++n);
             disk_copy_crashed((uint64_t)n);
             assert_in_range(count_saves("b.db"), n, n + 1);
-            assert_int_equal(step_end(&step), MESH_OK);
+            assert_int_equal(step_await(&step), MESH_OK);
         }
     }
     store_close(store, LONG_MS);
@@ -122,7 +122,7 @@ static void a_full_disk_only_delays_saves(void **state)
         for (int i = 0; i < 100; i++)
             save_nth(store, n++);
         disk.full = true;
-        struct step steps[IDS];
+        struct store_step steps[IDS];
         int begun = 0;
         while (begun < IDS) { /* there may be room for some in what the files have already */
             struct store_health health;
@@ -135,7 +135,7 @@ static void a_full_disk_only_delays_saves(void **state)
         assert_in_range(count_saves("b.db"), n - begun, n);
         disk.full = false;
         for (int i = 0; i < begun; i++)
-            assert_int_equal(step_end(&steps[i]), MESH_OK);
+            assert_int_equal(step_await(&steps[i]), MESH_OK);
         disk_copy_crashed((uint64_t)round);
         assert_int_equal(count_saves("b.db"), n);
     }
@@ -150,14 +150,14 @@ static void the_error_names_the_file_and_a_remedy(void **state)
     char large[200000];
     memset(large, 'x', sizeof large);
     const struct store_row row = {.part = STORE_STATE, .value = {large, sizeof large}};
-    struct step step = {.save = {.of = step_id("large"), .version = {1, 1}, .rows = &row, .row_count = 1}};
+    struct store_step step = {.save = {.of = step_id("large"), .version = {1, 1}, .rows = &row, .row_count = 1}};
     disk.full = true;
     step_begin_save(store, &step);
     const char *why = await_failures(store, 2);
     assert_non_null(strstr(why, folder_path("a.db")));
     assert_non_null(strstr(why, "disk is full"));
     disk.full = false;
-    assert_int_equal(step_end(&step), MESH_OK);
+    assert_int_equal(step_await(&step), MESH_OK);
     store_close(store, LONG_MS);
 }
 
@@ -261,13 +261,13 @@ static void a_store_that_has_filled_its_disk_can_free_space(void **state)
 static void a_stop_saves_into_the_reserve(void **state)
 {
     (void)state;
-    struct step step;
+    struct store_step step;
     struct store *store = open_at("a.db");
     disk.capacity = 200000; /* the empty store takes over three quarters */
     begin_nth(store, &step, 0);
     assert_non_null(strstr(await_failures(store, 1), "mesh forget"));
     store_close(store, LONG_MS);
-    assert_int_equal(step_end(&step), MESH_OK);
+    assert_int_equal(step_await(&step), MESH_OK);
 }
 
 static int count_scanned(void *context, const struct store_scanned *found)

@@ -476,7 +476,7 @@ static void saves_fail_while_a_file_is_missing(void **state)
     struct store *store = open_file();
     uint64_t count = 0;
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        struct step step;
+        struct store_step step;
         assert_int_equal(step_do(store, "a", count++, "before"), MESH_OK);
         assert_int_equal(rename(folder_path(names[i]), folder_path("elsewhere")), 0);
         step_begin(store, &step, "a", count++, "away");
@@ -484,7 +484,7 @@ static void saves_fail_while_a_file_is_missing(void **state)
         assert_says(why, folder_path(names[i]));
         assert_says(why, "was deleted or moved while the store is open: restore it");
         assert_int_equal(rename(folder_path("elsewhere"), folder_path(names[i])), 0);
-        assert_int_equal(step_end(&step), MESH_OK);
+        assert_int_equal(step_await(&step), MESH_OK);
     }
     store_close(store, LONG_MS);
     store = open_file();
@@ -505,13 +505,13 @@ static void a_deleted_store_can_be_backed_up(void **state)
     assert_int_equal(step_do(store, "new", 0, "two"), MESH_OK);
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         unlink(folder_path(names[i]));
-    struct step step;
+    struct store_step step;
     step_begin(store, &step, "new", 1, "three");
     assert_says(await_failure(store), "run `mesh backup` before stopping");
     if (store_copy(store, folder_path("copy.db"), &why) != MESH_OK)
         fail_msg("%s", why.text);
     store_close(store, 0);
-    assert_int_equal(step_end(&step), MESH_ELOST);
+    assert_int_equal(step_await(&step), MESH_ELOST);
     assert_int_equal(store_open(folder_path("copy.db"), &store, &why), MESH_OK);
     step_assert(store, "old", 1, "one");
     step_assert(store, "new", 1, "two");
@@ -528,12 +528,12 @@ static void a_file_size_limit_acts_like_a_full_disk(void **state)
         const struct rlimit few = {20000, RLIM_INFINITY}, all = {RLIM_INFINITY, RLIM_INFINITY};
         static char large[5000000];
         const struct store_row row = {.part = STORE_STATE, .value = {large, sizeof large}};
-        struct step step = {.save = {.of = step_id("large"), .version = {1, 1}, .rows = &row, .row_count = 1}};
+        struct store_step step = {.save = {.of = step_id("large"), .version = {1, 1}, .rows = &row, .row_count = 1}};
         setrlimit(RLIMIT_FSIZE, &few);
         step_begin_save(store, &step);
         assert_says(await_failure(store), "raise `ulimit -f`");
         setrlimit(RLIMIT_FSIZE, &all);
-        const int outcome = step_end(&step);
+        const int outcome = step_await(&step);
         store_close(store, LONG_MS);
         _exit(outcome != MESH_OK);
     }
@@ -542,7 +542,7 @@ static void a_file_size_limit_acts_like_a_full_disk(void **state)
     assert_int_equal(status, 0);
 }
 
-static bool ends_soon(struct step *step)
+static bool ends_soon(struct store_step *step)
 {
     const struct timespec until = {.tv_sec = time(NULL) + 1, .tv_nsec = 100000000};
     return sem_timedwait(&step->done, &until) == 0 && sem_post(&step->done) == 0;
@@ -553,7 +553,7 @@ static bool ends_soon(struct step *step)
 static bool use_store(int spare, uint64_t *saves)
 {
     struct store *store;
-    struct step step;
+    struct store_step step;
     mesh_reason why = {""};
     const rlim_t usual = shortage_leave_descriptors(spare);
     int error = store_open(folder_path("a.db"), &store, &why);
@@ -562,7 +562,7 @@ static bool use_store(int spare, uint64_t *saves)
         const bool is_saved = ends_soon(&step);
         if (!is_saved)
             shortage_limit_descriptors(usual);
-        assert_int_equal(step_end(&step), MESH_OK);
+        assert_int_equal(step_await(&step), MESH_OK);
         error = is_saved ? store_copy(store, folder_path("copy.db"), &why) : MESH_ESYSTEM;
         store_close(store, LONG_MS);
     }

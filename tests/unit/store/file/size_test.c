@@ -54,7 +54,7 @@ static void ignore_outcome(struct store_save *save, int outcome)
 
 /* Unlike step_save, it checks the store's invariants only once. The lock holds back the first commit, so that the
  * saves form few commits, however the threads are scheduled. */
-static void save_all(struct store *store, struct step *steps, int count)
+static void save_all(struct store *store, struct store_step *steps, int count)
 {
     struct file *f = store->context;
     pthread_mutex_lock(&f->lock);
@@ -74,7 +74,7 @@ static void save_many(struct store *store, int from, int count)
 {
     static const char value[100] = "";
     static const struct store_row row = {.part = STORE_STATE, .value = {value, sizeof value}};
-    static struct step steps[1000];
+    static struct store_step steps[1000];
     assert_int_equal(count % 1000, 0);
     for (int i = from; i < from + count; i += 1000) {
         memset(steps, 0, sizeof steps);
@@ -150,9 +150,9 @@ static void the_limit_counts_the_index_and_is_kept(void **state)
 static void save_again(struct store *store, uint64_t round)
 {
     enum { COUNT = 1000 };
-    static struct step steps[COUNT];
+    static struct store_step steps[COUNT];
     for (int i = 0; i < COUNT; i++) {
-        struct step *s = &steps[i];
+        struct store_step *s = &steps[i];
         snprintf(s->id, sizeof s->id, "%d", i);
         snprintf(s->value, sizeof s->value, "%d of %d", (int)round, i);
         s->row = (struct store_row){.part = STORE_STATE, .value = mesh_str(s->value)};
@@ -298,7 +298,7 @@ int __wrap_memcmp(const void *a, const void *b, size_t len)
 /* Gives each id of a range a state, and a reminder at due_ms plus its number; or deletes that if due_ms is 0. */
 static void save_reminders(struct store *store, int from, int count, uint64_t follows, uint64_t due_ms)
 {
-    static struct step steps[MANY];
+    static struct store_step steps[MANY];
     static struct store_row rows[MANY][2];
     for (int i = 0; i < count; i++) {
         rows[i][0] = (struct store_row){.part = STORE_STATE, .value = mesh_str("state")};
@@ -306,7 +306,7 @@ static void save_reminders(struct store *store, int from, int count, uint64_t fo
         if (due_ms != 0)
             rows[i][1] = (struct store_row){STORE_REMINDER, mesh_str("name"), mesh_str("1"),
                                             due_ms + (uint64_t)from + (uint64_t)i};
-        steps[i] = (struct step){.outcome = 0};
+        steps[i] = (struct store_step){.outcome = 0};
         snprintf(steps[i].id, sizeof steps[i].id, "%05d", from + i);
         steps[i].save = (struct store_save){.of = step_id(steps[i].id),
                                             .expected = step_version(follows),

@@ -76,7 +76,7 @@ static void set_standby_away(bool away)
     ask("CHECKPOINT");
 }
 
-static bool is_done(struct step *step)
+static bool is_done(struct store_step *step)
 {
     int value = 0;
     sem_getvalue(&step->done, &value);
@@ -86,7 +86,7 @@ static bool is_done(struct step *step)
 #define WAITERS " FROM pg_stat_activity WHERE wait_event='SyncRep'"
 
 /* Waits until a transaction other than `not_this` waits for the standby, and returns it. The step must not end. */
-static long await_waiter(struct step *step, long not_this)
+static long await_waiter(struct store_step *step, long not_this)
 {
     long waiter = 0;
     AWAIT(is_done(step) || ((waiter = atol(ask("SELECT backend_xid" WAITERS))) != 0 && waiter != not_this));
@@ -121,7 +121,7 @@ static int load_count(struct store *store, const char *id)
     return store_load(store, &of, &version, ignore_row, NULL) == MESH_OK ? (int)version.count : -1;
 }
 
-static void begin_check(struct store *store, struct step *step, const char *id, uint64_t count)
+static void begin_check(struct store *store, struct store_step *step, const char *id, uint64_t count)
 {
     step->save =
         (struct store_save){.of = step_id(id), .expected = step_version(count), .version = step_version(count)};
@@ -164,7 +164,7 @@ static void a_wait_that_is_cut_short_confirms_nothing(void **state)
     static const char *const cuts[] = {"SELECT pg_cancel_backend(pid)" WAITERS, "SELECT pg_cancel_backend(pid)" WAITERS,
                                        "SELECT pg_terminate_backend(pid)" WAITERS};
     struct store *store = open_as_app();
-    struct step step;
+    struct store_step step;
     (void)state;
     assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
     set_standby_away(true);
@@ -175,7 +175,7 @@ static void a_wait_that_is_cut_short_confirms_nothing(void **state)
         waiter = await_waiter(&step, waiter);
     }
     set_standby_away(false);
-    assert_int_equal(step_end(&step), MESH_OK);
+    assert_int_equal(step_await(&step), MESH_OK);
     step_assert(store, "a", 2, "two");
     store_close(store, LONG_MS);
 }
@@ -194,18 +194,18 @@ static void other_warnings_do_not_fail_a_commit(void **state)
 static void a_version_check_waits_for_the_standby_if_there_is_one(void **state)
 {
     struct store *store = open_as_app();
-    struct step step;
+    struct store_step step;
     (void)state;
     assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
     begin_check(store, &step, "a", 1);
-    assert_int_equal(step_end(&step), MESH_OK);
+    assert_int_equal(step_await(&step), MESH_OK);
     assert_string_equal(ask("SELECT batch FROM mesh_writers"), "1");
     for (uint64_t count = 0; count <= 2; count++) {
         set_standby_away(true);
         begin_check(store, &step, count == 0 ? "none" : "a", count);
         await_waiter(&step, 0);
         set_standby_away(false);
-        assert_int_equal(step_end(&step), count < 2 ? MESH_OK : MESH_ENOTSAVED);
+        assert_int_equal(step_await(&step), count < 2 ? MESH_OK : MESH_ENOTSAVED);
     }
     step_assert(store, "a", 1, "one");
     step_assert(store, "none", 0, "");
@@ -215,14 +215,14 @@ static void a_version_check_waits_for_the_standby_if_there_is_one(void **state)
 static void a_stop_ends_a_waiting_commit(void **state)
 {
     struct store *store = open_as_app();
-    struct step step;
+    struct store_step step;
     (void)state;
     assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
     set_standby_away(true);
     step_begin(store, &step, "a", 1, "two");
     await_waiter(&step, 0);
     store_flush(store, 0);
-    assert_int_equal(step_end(&step), MESH_ELOST);
+    assert_int_equal(step_await(&step), MESH_ELOST);
     assert_string_equal(ask("SELECT count(*)" WAITERS), "1");
     store_close(store, 0);
 }
@@ -231,7 +231,7 @@ static void a_stop_ends_a_waiting_commit(void **state)
 static void an_abandoned_batch_is_not_taken_for_the_next(void **state)
 {
     struct store *store = open_as_app();
-    struct step step;
+    struct store_step step;
     (void)state;
     assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
     set_standby_away(true);
@@ -241,12 +241,12 @@ static void an_abandoned_batch_is_not_taken_for_the_next(void **state)
     cut_connections();
     AWAIT(fails_with(store, "not permitted to log in"));
     store_flush(store, 0);
-    assert_int_equal(step_end(&step), MESH_ELOST);
+    assert_int_equal(step_await(&step), MESH_ELOST);
     set_standby_away(false);
     step_begin(store, &step, "b", 0, "new");
     AWAIT(fails_with(store, "not permitted to log in"));
     ask("ALTER ROLE app LOGIN");
-    assert_int_equal(step_end(&step), MESH_OK);
+    assert_int_equal(step_await(&step), MESH_OK);
     step_assert(store, "b", 1, "new");
     store_close(store, LONG_MS);
 }
@@ -257,7 +257,7 @@ static void an_abandoned_batch_is_not_taken_for_the_next(void **state)
 static void a_commit_has_a_deadline_and_leaves_one_backend(void **state)
 {
     struct store *store = NULL;
-    struct step step;
+    struct store_step step;
     (void)state;
     store_close(open_as_app(), LONG_MS); /* creates the tables without haste */
     postgres_default_times.silent_ms = 1000;
@@ -273,7 +273,7 @@ static void a_commit_has_a_deadline_and_leaves_one_backend(void **state)
     assert_string_equal(ask("SELECT count(*)" WAITERS), "1");
     AWAIT(strcmp(ask("SELECT count(*) FROM pg_stat_activity WHERE wait_event_type='Lock'"), "0") == 0);
     set_standby_away(false);
-    assert_int_equal(step_end(&step), MESH_OK);
+    assert_int_equal(step_await(&step), MESH_OK);
 
     AWAIT(load_count(store, "a") == 2);
     database_freeze(primary);
@@ -289,7 +289,7 @@ static void a_commit_has_a_deadline_and_leaves_one_backend(void **state)
 static void save_many(struct store *store, uint64_t follows)
 {
     enum { SAVES = 100 };
-    struct step *steps = calloc(SAVES, sizeof *steps);
+    struct store_step *steps = calloc(SAVES, sizeof *steps);
     set_standby_away(true);
     for (int i = 0; i < SAVES; i++) {
         char id[16];
@@ -301,7 +301,7 @@ static void save_many(struct store *store, uint64_t follows)
     set_standby_away(false);
     AWAIT(is_done(&steps[SAVES - 1]));
     for (int i = 0; i < SAVES; i++)
-        assert_int_equal(step_end(&steps[i]), MESH_OK);
+        assert_int_equal(step_await(&steps[i]), MESH_OK);
     free(steps);
 }
 
@@ -357,7 +357,7 @@ static void the_pool_grows_after_a_restart_behind_a_pooler(void **state)
 static void another_store_is_refused(void **state)
 {
     struct store *store = open_as_app();
-    struct step step;
+    struct store_step step;
     (void)state;
     assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
     ask("UPDATE mesh_store SET id=id#1");
@@ -367,7 +367,7 @@ static void another_store_is_refused(void **state)
     step_begin(store, &step, "a", 1, "two");
     AWAIT(fails_with(store, "has another store"));
     ask("UPDATE mesh_store SET id=id#1");
-    assert_int_equal(step_end(&step), MESH_OK);
+    assert_int_equal(step_await(&step), MESH_OK);
     store_close(store, LONG_MS);
 }
 
@@ -428,7 +428,7 @@ static void an_asynchronous_standby_beside_a_synchronous_one_causes_a_warning(vo
 {
     struct store *store = open_as_app();
     struct listener listener;
-    struct step step;
+    struct store_step step;
     (void)state;
     listen_for(&listener, store, "(1 asynchronous)");
     assert_true(database_start_standby(primary));
@@ -441,7 +441,7 @@ static void an_asynchronous_standby_beside_a_synchronous_one_causes_a_warning(vo
     assert_true(database_set(primary, "synchronous_standby_names", "ANY 1 (standby, PG_receivewal)"));
     assert_int_equal(count_warnings(open_as_app()), 0);
     set_standby_away(false);
-    assert_int_equal(step_end(&step), MESH_OK);
+    assert_int_equal(step_await(&step), MESH_OK);
     database_stop_standby(primary);
     store_detach(store, &listener.logger);
     store_close(store, LONG_MS);
@@ -480,7 +480,7 @@ static void save_elsewhere(void)
 /* The old primary keeps its connections, and has no standby to wait for. */
 static void a_demoted_server_serves_no_load_or_check(void **state)
 {
-    struct step step;
+    struct store_step step;
     struct listener listener;
     char moved[192];
     (void)state;
@@ -491,7 +491,7 @@ static void a_demoted_server_serves_no_load_or_check(void **state)
     set_standby_away(false);
     struct store *checking = open_at(database_address_of_both(primary, standby, DATABASE_DIRECT));
     begin_check(checking, &step, "a", 1);
-    assert_int_equal(step_end(&step), MESH_OK);
+    assert_int_equal(step_await(&step), MESH_OK);
     assert_true(database_set(primary, "default_transaction_read_only", "on"));
     promote();
     save_elsewhere();
@@ -499,7 +499,7 @@ static void a_demoted_server_serves_no_load_or_check(void **state)
     AWAIT(listener.heard == 1);
     store_detach(loading, &listener.logger);
     begin_check(checking, &step, "a", 1);
-    assert_int_equal(step_end(&step), MESH_ENOTSAVED);
+    assert_int_equal(step_await(&step), MESH_ENOTSAVED);
     store_close(checking, LONG_MS);
     store_close(loading, LONG_MS);
 
@@ -513,7 +513,7 @@ static void a_demoted_server_serves_no_load_or_check(void **state)
 
 static void an_idle_store_leaves_a_writable_old_primary_for_good(void **state)
 {
-    struct step step;
+    struct store_step step;
     (void)state;
     postgres_default_times.idle_ms = 200;
     struct store *store = open_on_both(DATABASE_DIRECT);
@@ -525,14 +525,14 @@ static void an_idle_store_leaves_a_writable_old_primary_for_good(void **state)
     AWAIT(fails_with(store, "is a former primary"));
     assert_int_equal(load_count(store, "a"), -1);
     assert_true(database_start(primary));
-    assert_int_equal(step_end(&step), MESH_OK);
+    assert_int_equal(step_await(&step), MESH_OK);
     store_close(store, LONG_MS);
 }
 
 /* Neither the store's deadline nor the pooler's can end the commit within this test's. */
 static void assert_commit_follows(enum database_route way, bool freezes)
 {
-    struct step step;
+    struct store_step step;
     postgres_default_times.idle_ms = postgres_default_times.silent_ms = 10 * LONG_MS;
     struct store *store = open_on_both(way);
     if (freezes)
@@ -542,7 +542,7 @@ static void assert_commit_follows(enum database_route way, bool freezes)
     step_begin(store, &step, "a", 1, "two");
     promote();
     AWAIT(is_done(&step));
-    assert_int_equal(step_end(&step), MESH_OK);
+    assert_int_equal(step_await(&step), MESH_OK);
     step_assert(store, "a", 2, "two");
     assert_int_equal(store_setbacks(store), 0);
     assert_int_equal(store_replacements(store), 0);

@@ -32,7 +32,7 @@ enum action { UPDATE, DELETE, CHECK, STALE_UPDATE, STALE_CHECK };
 /* A process as the database must have it. Its state, version, keys, table and tag all follow from the number of its
  * saves. */
 struct process {
-    struct step step; /* must be first */
+    struct store_step step; /* must be first */
     struct store_row rows[5];
     char row_name[24];
     uint64_t count;
@@ -75,7 +75,7 @@ static bool succeeded(const char *operation, int error, const mesh_reason *why)
 static void prepare_save(unsigned i, enum action action)
 {
     struct process *p = &processes[i];
-    struct step *step = &p->step;
+    struct store_step *step = &p->step;
     const uint64_t expected = p->count + (action == STALE_UPDATE || action == STALE_CHECK ? 10 : 0);
     const bool writes = action == UPDATE || action == STALE_UPDATE;
     snprintf(step->id, sizeof step->id, "%u", i);
@@ -121,7 +121,7 @@ static void await_commit(void)
 
 static void record_outcome(struct process *p, enum action action)
 {
-    const int outcome = step_end(&p->step);
+    const int outcome = step_await(&p->step);
     const bool is_stale = action == STALE_UPDATE || action == STALE_CHECK;
     if (outcome == MESH_ELOST)
         expect(run.plan.lasts, "a save is given up after a single fault");

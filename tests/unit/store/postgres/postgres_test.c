@@ -226,10 +226,10 @@ static void keep_number(void *context, const struct store_row *row)
 static void *add_to_all(void *arg)
 {
     struct node *node = arg;
-    struct step *steps = calloc(IDS, sizeof *steps);
+    struct store_step *steps = calloc(IDS, sizeof *steps);
     for (int round = 0; round < ROUNDS; round++) {
         for (int i = 0; i < IDS; i++) {
-            struct step *step = &steps[node->backwards ? IDS - 1 - i : i];
+            struct store_step *step = &steps[node->backwards ? IDS - 1 - i : i];
             snprintf(step->id, sizeof step->id, "%d", (int)(step - steps));
             const struct store_id of = step_id(step->id);
             struct store_version version;
@@ -246,7 +246,7 @@ static void *add_to_all(void *arg)
         for (int i = 0; i < IDS; i++)
             step_begin_save(node->store, &steps[node->backwards ? IDS - 1 - i : i]);
         for (int i = 0; i < IDS; i++)
-            node->saved += step_end(&steps[i]) == MESH_OK;
+            node->saved += step_await(&steps[i]) == MESH_OK;
     }
     free(steps);
     return NULL;
@@ -345,7 +345,7 @@ enum { SAVES = 80 };
 static void save_while(struct store *store, void (*happens)(int n))
 {
     for (int n = 0; n < SAVES; n++) {
-        struct step steps[5];
+        struct store_step steps[5];
         for (int i = 0; i < 5; i++) {
             char id[16], value[16];
             snprintf(id, sizeof id, "%d", i);
@@ -354,7 +354,7 @@ static void save_while(struct store *store, void (*happens)(int n))
         }
         happens(n);
         for (int i = 0; i < 5; i++)
-            assert_int_equal(step_end(&steps[i]), MESH_OK);
+            assert_int_equal(step_await(&steps[i]), MESH_OK);
     }
     char value[16];
     snprintf(value, sizeof value, "%d", SAVES - 1);
@@ -674,7 +674,7 @@ static void a_read_only_server_is_abandoned(void **state)
 {
     (void)state;
     struct store *store = open_server();
-    struct step step;
+    struct store_step step;
     assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
     server_ask("ALTER SYSTEM SET default_transaction_read_only=on");
     server_ask("SELECT pg_reload_conf()");
@@ -684,7 +684,7 @@ static void a_read_only_server_is_abandoned(void **state)
     await_why(store, "session is read-only");
     server_ask("ALTER SYSTEM RESET default_transaction_read_only");
     server_ask("SELECT pg_reload_conf()");
-    assert_int_equal(step_end(&step), MESH_OK);
+    assert_int_equal(step_await(&step), MESH_OK);
     step_assert(store, "a", 2, "two");
     store_close(store, LONG_MS);
 }

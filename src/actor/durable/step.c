@@ -1,0 +1,238 @@
+/* The phases of a durable step, and its save: see step.h. */
+#include "actor/durable/step.h"
+
+#include <assert.h>
+
+#include "actor/durable/delivery/delivery.h"
+#include "actor/durable/delivery/notes.h"
+#include "actor/durable/delivery/reminders.h"
+#include "actor/durable/durable.h"
+#include "actor/durable/keys/keys.h"
+#include "actor/durable/posts/posts.h"
+#include "actor/durable/retry.h"
+#include "actor/durable/savepoint.h"
+#include "actor/durable/schemas/schemas.h"
+#include "actor/durable/start.h"
+#include "actor/durable/tables/tables.h"
+#include "actor/durable/undo.h"
+#include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/process/relations.h"
+#include "actor/runtime/runtime.h"
+#include "actor/state/state.h"
+#include "base/term/local_buf.h"
+
+/* ---- Phases ---- */
+
+static void step_check(const struct step *s, enum step_phase next)
+{
+    assert(s->phase != STEP_CLOSED && s->coroutine->step == s);
+    assert(s->gate == s->coroutine->self.actor->relations->gate);
+    switch (next) {
+    case STEP_OPEN:
+        assert(s->phase == STEP_LOADING ? s->resumes == STEP_OPEN
+                                        : s->phase == STEP_UNDOING && s->void_error == MESH_OK);
+        break;
+    case STEP_LOADING:
+        assert(s->phase != STEP_LOADING);
+        break;
+    case STEP_UNDOING:
+        break;
+    case STEP_CLOSED:
+        assert(s->phase == STEP_UNDOING || (s->phase == STEP_OPEN && s->void_error == MESH_OK));
+        assert(s->checks == NULL);
+        assert((!rows_are_changed(s->gate->rows) && !gate_has_table_changes(s->gate)) || gate_is_stale(s->gate));
+        break;
+    }
+}
+
+void step_set_phase(struct step *s, enum step_phase phase)
+{
+    step_check(s, phase);
+    s->resumes = s->phase;
+    s->phase = (uint8_t)phase;
+    if (phase != STEP_CLOSED)
+        return;
+    if (s->gate->overlay != NULL)
+        tables_end_step(s->gate);
+    undo_end(s);
+    delivery_free(s);
+    s->coroutine->gate = NULL;
+    s->coroutine->step = NULL;
+}
+
+bool step_open(struct step *s, struct savepoint *begun, struct coroutine *c, struct message *m)
+{
+    assert(c->step == NULL);
+    *s = (struct step){.coroutine = c,
+                       .gate = c->self.actor->relations->gate,
+                       .may_split = !durable_is_housekeeping(m) && m->kind != MESSAGE_RELOAD,
+                       .is_of_client = m->client,
+                       .begun = begun};
+    c->step = s;
+    c->gate = s->gate;
+    const bool is_current = gate_begin(s->gate, c->worker) == MESH_OK;
+    *begun = savepoint_of(s->gate);
+    if (is_current && (m->kind == MESSAGE_CALL || m->kind == MESSAGE_START))
+        step_track_call(s, m);
+    return is_current;
+}
+
+void step_track_call(struct step *s, struct message *m)
+{
+    assert(!m->gated);
+    gate_hold(s->gate);
+    s->handles_call = true;
+    m->gated = true;
+    m->gate = s->gate;
+    m->gate_step = s->gate->step; /* only the process's owner writes that */
+}
+
+void step_begin_load(const struct coroutine *c)
+{
+    if (c != NULL && c->step != NULL)
+        step_set_phase(c->step, STEP_LOADING);
+}
+
+void step_end_load(const struct coroutine *c)
+{
+    if (c != NULL && c->step != NULL)
+        step_set_phase(c->step, c->step->resumes);
+}
+
+/* ---- Saving ---- */
+
+/* Passes the changes so far to the gate. No later failure takes them back. */
+static int step_submit(struct step *s, struct gate_step result)
+{
+    assert(s->phase == STEP_OPEN && s->void_error == MESH_OK);
+    result.handles_call = s->handles_call;
+    const int rc = gate_save(s->gate, s->coroutine->worker, &result);
+    if (rc == MESH_OK && result.partial)
+        *s->begun = savepoint_of(s->gate);
+    return rc;
+}
+
+int step_commit_rows(struct step *s)
+{
+    assert(!s->ran_user_code);
+    const int rc = step_submit(s, (struct gate_step){.partial = true});
+    if (rc != MESH_OK)
+        return rc;
+    gate_wait(s->gate, s->coroutine->worker, s->coroutine);
+    return gate_refusal(s->gate);
+}
+
+void step_delete_empty(struct step *s)
+{
+    assert(s->gate->hash == 0 && rows_are_empty(s->gate->rows));
+    (void)step_submit(s, (struct gate_step){.deletes = true, .partial = true});
+}
+
+/* step_submit, with the work that user code leaves for the save. */
+static int step_save(struct step *s, struct gate_step result)
+{
+    struct coroutine *c = s->coroutine;
+    const int rc = s->checks != NULL ? schemas_run_checks(c) : MESH_OK;
+    if (rc != MESH_OK)
+        return rc;
+    posts_end_step(c);
+    reminders_end_step(c);
+    delivery_end_step(s);
+    return step_submit(s, result);
+}
+
+/* Saves a step that called mesh_forget: deletes the state, reminders and fetches, but keeps posts, marks and keys. */
+static int step_save_deletion(struct step *s)
+{
+    s->coroutine->self.forget = false;
+    const int rc = durable_forget_rows(s->gate->rows);
+    if (actor_is_tentative(s->coroutine->self.actor))
+        keys_drop_tentative(s->gate);
+    keys_on_forget(s->gate);
+    return rc == MESH_OK ? step_save(s, (struct gate_step){.deletes = true}) : rc;
+}
+
+/* The first snapshot of an activation is always taken, because `init` or `restore` may have made a state that differs
+ * from the stored one. */
+bool step_is_read_only(const struct step *s)
+{
+    return s->coroutine->self.access == ACCESS_READS && s->gate->has_snapshot;
+}
+
+/* A state that is over the limit already may stay as large, so that the limit can be lowered. */
+static int step_check_snapshot(struct step *s, const mesh_buf *snapshot)
+{
+    struct runtime *rt = s->gate->runtime;
+    const mesh_bytes state = mesh_buf_bytes(snapshot);
+    if (step_is_read_only(s) && !gate_has_state(s->gate, state)) {
+        s->reason = process_atom_term("not_read_only", s->reason_space);
+        return MESH_EINVAL;
+    }
+    if (state.len > s->gate->state_bytes && !state_check_size(rt, s->coroutine->self.actor, state.len)) {
+        s->reason = state_size_reason(state.len, rt->options.max_state, s->reason_space);
+        return MESH_ETOOBIG;
+    }
+    return state_check_snapshot(rt, snapshot);
+}
+
+/* partial: the handler continues after this save. */
+static int step_save_state(struct step *s, bool partial)
+{
+    struct coroutine *c = s->coroutine;
+    struct actor *a = c->self.actor;
+    struct gate_step result = {.partial = partial};
+    int rc = MESH_OK;
+    LOCAL_BUF(state);
+    if (!step_is_read_only(s) || c->self.runtime->options.check_read_only) {
+        rc = state_take_snapshot(c, a, &state);
+        result.state = mesh_buf_bytes(&state);
+        rc = rc == MESH_OK ? step_check_snapshot(s, &state) : rc;
+    }
+    if (rc == MESH_OK && a->class->module->ops.awake)
+        rc = awake_end_step(c, a);
+    if (rc == MESH_OK)
+        rc = step_save(s, result);
+    s->gate->has_snapshot = s->gate->has_snapshot || rc == MESH_OK;
+    return rc;
+}
+
+int step_end(struct step *s)
+{
+    struct coroutine *c = s->coroutine;
+    struct gate *g = s->gate;
+    int rc = MESH_OK;
+    if (c->self.forget)
+        rc = step_save_deletion(s);
+    else if (s->ran_user_code || (c->ending != NULL && !actor_is_dormant(c->self.actor)))
+        rc = step_save_state(s, false);
+    else if (rows_are_changed(g->rows) || s->handles_call || posts_are_fresh(g->posts) || gate_has_output(g))
+        rc = step_save(s, (struct gate_step){0});
+    if (rc != MESH_OK)
+        return rc;
+    note_end(c);
+    c->saved_message = 0;
+    step_set_phase(s, STEP_CLOSED);
+    return MESH_OK;
+}
+
+void step_on_suspend(struct worker *w, struct coroutine *c, bool flush)
+{
+    struct step *s = c->step;
+    struct undo *undo = s->undo;
+    if (s->phase == STEP_LOADING)
+        return;
+    retry_forbid(c);
+    if (s->phase != STEP_OPEN || !s->may_split || s->void_error != MESH_OK ||
+        !atomic_load_explicit(&s->gate->has_sent, memory_order_relaxed))
+        return;
+    assert(!durable_is_starting(c));
+    if (step_save_state(s, true) == MESH_OK && undo != NULL) {
+        undo_end(s);
+        undo_begin(s, undo);
+    }
+    s->reason = (mesh_term){0};              /* only the snapshot at the handler's end can fail the step */
+    if (c->self.access == ACCESS_UNDECLARED) /* it may yet undo a change that is saved now */
+        c->self.access = ACCESS_WRITES;
+    if (flush)
+        gate_wait(s->gate, w, c);
+}

@@ -1,0 +1,67 @@
+/* A step of a durable process: the handling of one message, whose changes are saved together or not at all.
+ *
+ *   phase     what holds                                                    next
+ *   OPEN      Changes and output collect in the gate.                       LOADING, UNDOING, CLOSED
+ *   LOADING   The runtime waits on its own account. That is no effect of    the phase before; UNDOING after
+ *             the handler, and saves nothing.                               a fatal signal
+ *   UNDOING   It has failed, and nothing that its user code did is saved.   LOADING, CLOSED; OPEN if the
+ *                                                                           activation continues (undo.h)
+ *   CLOSED    Every change is with the store or rolled back, unless the     none
+ *             activation is stale. The step owns nothing.
+ *
+ * Until it is closed, the step is c->step, and its gate is that of the process. A void step never reopens, and is never
+ * saved. step_check asserts all this at each transition. Only step_end and step_fail close a step.
+ *
+ * A step normally ends with its handler. If the handler emits output and then suspends, the step is split, and its
+ * first part is saved before the suspension: a reply must reach its caller even if the handler goes on to call that
+ * same process, and a cast must arrive before a later call. Only the handler's own code decides that: the output of
+ * init and restore does not count, and a message that has no receiver does. A step that consumes saved work or a key
+ * is never split, and neither is a reload.
+ *
+ * All functions run on the process's coroutine. */
+#ifndef ACTOR_DURABLE_STEP_H
+#define ACTOR_DURABLE_STEP_H
+
+#include <stdbool.h>
+
+#include "actor/durable/gate.h"
+#include "actor/runtime/running_step.h"
+#include "actor/runtime/scheduler/coroutine.h"
+
+/* Opens *s for the message m of the process on c, which has a gate. *begun must live as long. False: the activation is
+ * stale, and the step must fail with STEP_STALE. */
+bool step_open(struct step *s, struct savepoint *begun, struct coroutine *c, struct message *m);
+
+/* Records that the step handles the call m, so that its reply passes through the gate. */
+void step_track_call(struct step *s, struct message *m);
+
+/* Enclose a wait in STEP_LOADING. c may be NULL, and need not run a step. */
+void step_begin_load(const struct coroutine *c);
+void step_end_load(const struct coroutine *c);
+
+/* Saves the rows of a step that has run no user code, and waits for the commit. The step continues. MESH_ENOMEM:
+ * nothing was done. MESH_ENOTSAVED, MESH_ELOST: the activation is stale. */
+int step_commit_rows(struct step *s);
+
+/* Deletes a process that has neither a state nor a row. The step continues. Without memory, it does nothing. */
+void step_delete_empty(struct step *s);
+
+/* Implements state_ops.on_suspend. */
+void step_on_suspend(struct worker *w, struct coroutine *c, bool flush);
+
+/* Passes the step's changes to the store, and closes it. After an error, step_fail must follow. */
+int step_end(struct step *s);
+
+/* Ends a step without its save: see step_failure.c. The cause may be a general one, such as STEP_CRASH. Consumes m,
+ * which is NULL if step_end has failed. The step is closed, unless it was undone in place. False: the actor is gone. */
+bool step_fail(struct step *s, enum step_cause cause, struct message *m, int error);
+
+/* ---- For step_failure.c ---- */
+
+/* The transition to STEP_CLOSED releases what the step owns. */
+void step_set_phase(struct step *s, enum step_phase phase);
+
+/* Whether the step can do without a snapshot. */
+bool step_is_read_only(const struct step *s);
+
+#endif

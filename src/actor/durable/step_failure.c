@@ -1,0 +1,256 @@
+/* The failure of a durable step. It changes nothing that was saved, and cancels nothing that an earlier step has saved.
+ *
+ * step_fail always proceeds in the same order: roll back, write what survives, save once, end the activation, answer.
+ * The callers are answered last, so that their next request finds the next activation. The causes differ only in this:
+ *
+ *   cause                      survives                       activation            queued calls   back-off
+ *   crash, failed start        nothing                        ends                  fail           yes
+ *   failed attempt             its row, a fetch's outcome     ends                  wait           no
+ *   refused snapshot, stale    nothing                        ends                  wait           no
+ *   void                       the delay of an attempt        ends                  wait           no
+ *   bad value                  a used key                     continues if it can   wait           no
+ *   failed end                 the row of an attempt          is ending already
+ *   fatal signal               nothing                        ends with its node
+ *
+ * An activation that ends also withdraws the claims of the fetches that it has not sent. */
+#include "actor/durable/delivery/delivery.h"
+#include "actor/durable/delivery/notes.h"
+#include "actor/durable/delivery/reminders.h"
+#include "actor/durable/durable.h"
+#include "actor/durable/gate_output.h"
+#include "actor/durable/savepoint.h"
+#include "actor/durable/schemas/schemas.h"
+#include "actor/durable/step.h"
+#include "actor/durable/undo.h"
+#include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/process/process.h"
+#include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/runtime.h"
+#include "actor/state/state.h"
+#include "base/util/clock.h"
+#include "store/tables.h"
+
+struct step_failure {
+    struct message *message;      /* NULL once it is consumed */
+    int error;                    /* as it was reported */
+    int reply_error;              /* replaces the replies that the step has made */
+    struct process_ending ending; /* of the activation */
+    struct undo_refusal refusal;  /* of a bad value */
+    struct gate_list output;      /* of the step, which is discarded last */
+    uint8_t space[MESSAGE_INLINE];
+};
+
+/* ---- What each cause reports, and how it ends the activation ---- */
+
+static void step_describe_crash(struct step *s, struct step_failure *f)
+{
+    f->ending = process_note_crash(s->coroutine, f->message, f->error, f->space);
+    f->message = NULL;
+}
+
+static void step_describe_failed_start(struct step *s, struct step_failure *f)
+{
+    f->ending = process_note_failed_start(s->coroutine, f->message, f->error, f->space);
+    f->reply_error = f->ending.error;
+    f->message = NULL;
+}
+
+/* The stored state is sound, so the next activation serves the other callers at once. */
+static void step_describe_lone_crash(struct step *s, struct step_failure *f)
+{
+    struct coroutine *c = s->coroutine;
+    f->ending.counter = COUNT_CRASHES;
+    f->ending.reason = s->reason;
+    if (s->reason.data != NULL)
+        state_report_reason(c, c->self.actor, "cannot save snapshot", s->reason);
+    else
+        f->ending.reason = process_reason_of(c, f->ending.started ? f->error : c->refused, f->space);
+    f->reply_error = f->ending.started ? MESH_ECRASHED : MESH_EINIT;
+    process_report_crash(c, &f->ending);
+}
+
+/* Another node has changed the process, so the next activation handles the message. */
+static void step_describe_stale(struct step *s, struct step_failure *f)
+{
+    f->ending.reason = process_atom_term("shutdown", f->space);
+    process_put_back(s->coroutine, s->coroutine->self.actor, f->message);
+    f->message = NULL;
+}
+
+/* Whether m is a cast that the next activation may handle again. Its sender cannot, since it gets no error. */
+static bool step_may_repeat(const struct step *s, const struct message *m)
+{
+    return m->kind == MESSAGE_CAST && m->once == MESSAGE_ONCE_NONE && !m->by_pid && !m->conflict &&
+           s->void_error != MESH_ENOSTORE && s->gate->effect_step < s->gate->step;
+}
+
+static void step_log_void(const struct gate *g)
+{
+    struct runtime *rt = g->runtime;
+    const char *lack = store_lacks_tables(rt->durable->store);
+    log_limited(&rt->log, &rt->durable->log_void, clock_now_ns(), MESH_LOG_WARN, "cannot use tables; step discarded",
+                log_name("module", g->class->module_name), log_name("capability", g->class->capability_name),
+                log_bytes("id", gate_id(g).id), log_bytes("why", mesh_str(lack != NULL ? lack : "a load has failed")));
+}
+
+/* The user code has seen an error halfway, so its state is suspect. That is no fault of the process or the message. An
+ * outdated call is retried like one whose save was refused (retry.h), and so is a cast that has had no effect. */
+static void step_describe_void(struct step *s, struct step_failure *f)
+{
+    struct coroutine *c = s->coroutine;
+    struct message *m = f->message;
+    const bool is_outdated = s->void_error == MESH_ENOTSAVED, repeats = m != NULL && step_may_repeat(s, m);
+    f->ending.reason = process_atom_term(is_outdated ? "shutdown" : "load_failed", f->space);
+    f->ending.started = f->ending.started || c->refused == MESH_OK;
+    f->reply_error = MESH_ENOTSAVED;
+    if (!is_outdated)
+        step_log_void(s->gate);
+    if (!repeats)
+        tracing_fail(c, MESH_ENOTSAVED, f->ending.reason);
+    if (m == NULL || m->once == MESSAGE_ONCE_POST)
+        return;
+    if (m->kind == MESSAGE_DUE && s->delivery == NULL)
+        reminders_retry_due(c->self.runtime, c->self.actor);
+    if (m->kind == MESSAGE_EXIT && c->self.access != ACCESS_NONE)
+        m->kind = MESSAGE_INFO; /* it was trapped, and must not be settled twice */
+    if (repeats) {
+        m->once = MESSAGE_ONCE_RETRIED;
+        process_put_back(c, c->self.actor, m);
+    } else {
+        process_refuse(c->self.runtime, c->worker, s->gate->class, m, MESH_ENOTSAVED, f->ending.reason);
+    }
+    f->message = NULL;
+}
+
+static void step_describe_error(struct step *s, struct step_failure *f)
+{
+    f->ending.reason = s->reason.data != NULL ? s->reason : process_atom_term(mesh_error_name(f->error), f->space);
+}
+
+static void step_describe_bad_value(struct step *s, struct step_failure *f)
+{
+    s->reason = (mesh_term){0};
+    step_describe_error(s, f);
+    f->message = NULL; /* undo_refuse has consumed it */
+}
+
+static void step_describe_failed_end(struct step *s, struct step_failure *f)
+{
+    step_describe_error(s, f);
+    process_log(s->gate->runtime, MESH_LOG_ERROR, "cannot save snapshot", s->coroutine->self.actor, f->ending.reason);
+}
+
+/* ---- What survives ---- */
+
+static void step_keep_attempt(struct step *s, const struct step_failure *f)
+{
+    delivery_record_failure(s, f->ending.reason, f->ending.started && s->void_error == MESH_OK);
+}
+
+static void step_keep_refusal(struct step *s, const struct step_failure *f)
+{
+    undo_reply(s, &f->refusal);
+}
+
+static const struct step_rule {
+    void (*describe)(struct step *s, struct step_failure *f);
+    void (*keep)(struct step *s, const struct step_failure *f); /* NULL: nothing survives */
+    bool ends_activation;                                       /* otherwise the caller does */
+} step_rules[] = {
+    [STEP_CRASH] = {step_describe_crash, NULL, true},
+    [STEP_FAILED_START] = {step_describe_failed_start, NULL, true},
+    [STEP_FAILED_ATTEMPT] = {step_describe_lone_crash, step_keep_attempt, true},
+    [STEP_REFUSED_SNAPSHOT] = {step_describe_lone_crash, NULL, true},
+    [STEP_STALE] = {step_describe_stale, NULL, true},
+    [STEP_VOID] = {step_describe_void, step_keep_attempt, true},
+    [STEP_BAD_VALUE] = {step_describe_bad_value, step_keep_refusal, true},
+    [STEP_FAILED_END] = {step_describe_failed_end, step_keep_attempt, false},
+    [STEP_FATAL_SIGNAL] = {step_describe_error, NULL, false},
+};
+
+/* ---- Failing ---- */
+
+/* Returns the exact cause of a failure that was reported as `cause`. */
+static enum step_cause step_find_cause(struct step *s, enum step_cause cause, struct step_failure *f)
+{
+    if (!step_rules[cause].ends_activation)
+        return cause;
+    if (s->void_error != MESH_OK)
+        return STEP_VOID;
+    if (s->delivery != NULL && s->delivery->active)
+        return STEP_FAILED_ATTEMPT;
+    if (cause != STEP_CRASH)
+        return cause;
+    const bool may_be_value = f->message != NULL || (s->is_of_client && !step_is_read_only(s));
+    if (may_be_value && undo_refuse(s, f->message, f->error, &f->refusal))
+        return STEP_BAD_VALUE;
+    return s->reason.data != NULL ? STEP_REFUSED_SNAPSHOT : STEP_CRASH;
+}
+
+/* The activation ends, so nobody reads its tables or its queues of posts again. */
+static void step_roll_back(struct step *s, struct step_failure *f, struct rows_position to)
+{
+    const bool has_reason = f->reply_error != MESH_ENOTSAVED;
+    gate_abort(s->gate, f->reply_error, has_reason ? f->ending.reason : (mesh_term){0}, &f->output);
+    rows_roll_back(s->gate->rows, to);
+    schemas_drop_checks(s);
+    s->coroutine->self.forget = false;
+}
+
+/* Without memory nothing survives: an attempt is not counted, and the claims stay. */
+static void step_save_remains(struct step *s, struct step_failure *f)
+{
+    struct coroutine *c = s->coroutine;
+    if (actor_has_transfers(c->self.actor) && !gate_is_stale(s->gate))
+        c->self.runtime->fetches.withdraw(c);
+    if ((rows_are_changed(s->gate->rows) || gate_has_output(s->gate)) &&
+        gate_save(s->gate, c->worker, &(struct gate_step){0}) != MESH_OK)
+        step_roll_back(s, f, (struct rows_position){0});
+}
+
+/* Consumes m, which may be NULL. The sender of a post learns of its delay when that is saved. */
+static void step_end_attempt(struct step *s, struct message *m)
+{
+    struct coroutine *c = s->coroutine;
+    note_end(c);
+    if (m != NULL && m->once == MESSAGE_ONCE_POST)
+        delivery_ask_to_resend(c, m);
+    if (m != NULL)
+        message_unref(c->self.runtime, c->worker, m);
+}
+
+__attribute__((noinline, cold)) bool step_fail(struct step *s, enum step_cause cause, struct message *m, int error)
+{
+    struct coroutine *c = s->coroutine;
+    struct step_failure f = {.message = m,
+                             .error = error,
+                             .reply_error = MESH_ECRASHED,
+                             .ending = {.counter = COUNT_STOPS, .started = cause != STEP_FAILED_START}};
+    gate_list_init(&f.output);
+    step_set_phase(s, STEP_UNDOING);
+    cause = step_find_cause(s, cause, &f);
+    const struct step_rule *rule = &step_rules[cause];
+    rule->describe(s, &f);
+
+    const bool continues = f.refusal.may_continue && undo_in_place(s, &f.ending.started);
+    if (!continues)
+        step_roll_back(s, &f, s->begun->rows);
+    if (rule->keep != NULL)
+        rule->keep(s, &f);
+    if (continues) {
+        step_set_phase(s, STEP_OPEN);
+        return true;
+    }
+    step_save_remains(s, &f);
+    if (cause != STEP_FATAL_SIGNAL)
+        step_end_attempt(s, f.message);
+    step_set_phase(s, STEP_CLOSED);
+
+    gate_hold(s->gate);
+    const bool alive = !rule->ends_activation || !process_end(c->self.runtime, c->worker, c, c->self.actor, &f.ending);
+    const bool retries_calls = cause == STEP_VOID && s->void_error == MESH_ENOTSAVED;
+    gate_discard_list(s->gate, cause != STEP_FATAL_SIGNAL ? c->worker : NULL, &f.output,
+                      retries_calls ? MESH_ENOTSAVED : MESH_OK, s->gate->effect_step);
+    gate_release(s->gate);
+    return alive;
+}

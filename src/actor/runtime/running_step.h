@@ -1,0 +1,45 @@
+/* The record of the durable step that a coroutine runs. actor/durable/step.h has its rules and its functions. The
+ * runtime notes in it that user code has run, and reports failures through state_ops.fail. */
+#ifndef ACTOR_RUNTIME_RUNNING_STEP_H
+#define ACTOR_RUNTIME_RUNNING_STEP_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "actor/runtime/message/message.h"
+
+enum step_phase { STEP_OPEN, STEP_LOADING, STEP_UNDOING, STEP_CLOSED };
+
+/* Why a step ends without its save. */
+enum step_cause {
+    STEP_CRASH,            /* its handler has returned an error */
+    STEP_FAILED_START,     /* the load, init or restore has failed, or the process may not start */
+    STEP_FAILED_ATTEMPT,   /* any failure while it delivers saved work */
+    STEP_REFUSED_SNAPSHOT, /* the state is too large, or a read-only handler has changed it */
+    STEP_STALE,            /* the store has refused the save of an earlier step */
+    STEP_VOID,             /* a load of a table or a schema has failed, or was outdated */
+    STEP_BAD_VALUE,        /* it has failed over a client's value */
+    STEP_FAILED_END,       /* the last snapshot of an ending process has failed */
+    STEP_FATAL_SIGNAL,     /* its coroutine never continues, and a plain thread cleans up */
+};
+
+/* It is on the stack of its coroutine, and needs ownership of the process. */
+struct step {
+    struct coroutine *coroutine;
+    struct gate *gate;
+    uint8_t phase, resumes;       /* enum step_phase: the current one, and the one that follows STEP_LOADING */
+    bool ran_user_code;           /* so the state may have changed */
+    bool may_split;               /* a suspension may save a part of it. Constant */
+    bool is_of_client;            /* its message is a client's. Constant */
+    bool handles_call;            /* a reply may pass on what it has read */
+    bool checks_write;            /* a write to a table is being checked, and must not suspend */
+    int void_error;               /* why it is void, or MESH_OK */
+    struct savepoint *begun;      /* to which a failure rolls back */
+    struct undo *undo;            /* NULL: it cannot be undone in place */
+    struct delivery *delivery;    /* of its saved message, or NULL */
+    struct schemas_check *checks; /* that must pass before it is saved */
+    mesh_term reason;             /* of a refused snapshot or a fatal signal; otherwise data is NULL */
+    uint8_t reason_space[MESSAGE_INLINE];
+};
+
+#endif
