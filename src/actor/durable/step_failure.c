@@ -181,7 +181,7 @@ static enum step_cause step_find_cause(struct step *s, enum step_cause cause, st
         return STEP_FAILED_ATTEMPT;
     if (cause != STEP_CRASH)
         return cause;
-    const bool may_be_value = f->message != NULL || (s->is_of_client && !step_is_read_only(s));
+    const bool may_be_value = f->message != NULL || ((s->is_of_client || s->undo != NULL) && !step_is_read_only(s));
     if (may_be_value && undo_refuse(s, f->message, f->error, &f->refusal))
         return STEP_BAD_VALUE;
     return s->reason.data != NULL ? STEP_REFUSED_SNAPSHOT : STEP_CRASH;

@@ -117,7 +117,8 @@ bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal 
     if (s->delivery != NULL || actor_is_overdue(c->self.actor) || !bad_value_explains(c, m, rc, &reply))
         return false;
     payload_drop(&c->self.reason);
-    const mesh_term outcome = reply.len > 0 ? mesh_buf_term(&reply) : process_atom_term(mesh_error_name(rc), space);
+    const mesh_term reason = s->reason.data != NULL ? s->reason : process_atom_term(mesh_error_name(rc), space);
+    const mesh_term outcome = reply.len > 0 ? mesh_buf_term(&reply) : reason;
     refusal->uses_key = undo_uses_key(s->gate, outcome);
     if (m != NULL && m->kind == MESSAGE_CALL)
         ticket_answer_on(c->self.runtime, c->worker, (mesh_from){m, ticket_value(m)}, outcome);
@@ -127,7 +128,7 @@ bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal 
         const bool is_set = payload_set(&call->reply, call->inline_reply, outcome) == MESH_OK;
         call->error = is_set && reply.len > 0 ? MESH_OK : MESH_ECRASHED;
     }
-    const bool may_owe_reply = m == NULL && call == NULL; /* which would report the undone work as done */
+    const bool may_owe_reply = m == NULL && s->handles_call && call == NULL; /* it would report undone work as done */
     refusal->may_continue = s->undo != NULL && !may_owe_reply;
     if (m != NULL)
         message_unref(c->self.runtime, c->worker, m);

@@ -50,13 +50,13 @@ static bool bad_value_is_passed_on(const struct coroutine *c, const struct messa
 {
     struct actor *a = c->self.actor;
     const unsigned status = bad_value_status_of(a, rc);
-    if (m->conflict || !actor_is_typed(a))
+    if ((m != NULL && m->conflict) || !actor_is_typed(a))
         return false;
     if (actor_has_clients(a))
         return status != 0 && status < 429; /* not a limit, or the failure of another process */
     const bool is_of_fetch =
         actor_has_transfers(a) && (rc == MESH_EEXISTS || rc == MESH_EBADURL || rc == MESH_EBADHEADER);
-    return (bad_value_is_certain(rc) || is_of_fetch) && message_has_trait(m, IS_REQUEST) &&
+    return (bad_value_is_certain(rc) || is_of_fetch) && m != NULL && message_has_trait(m, IS_REQUEST) &&
            (a->class->durable || c->self.access == ACCESS_READS);
 }
 
@@ -64,7 +64,8 @@ bool bad_value_explains(struct coroutine *c, const struct message *m, int rc, me
 {
     struct runtime *rt = c->self.runtime;
     struct actor *a = c->self.actor;
-    const bool is_of_client = m == NULL || m->client || (actor_has_clients(a) && rt->clients.handles_leave(a));
+    const bool is_of_client =
+        (m != NULL ? m->client : c->step->is_of_client) || (actor_has_clients(a) && rt->clients.handles_leave(a));
     if (is_of_client ? !bad_value_build_refusal(c, rc, refusal) : !bad_value_is_passed_on(c, m, rc))
         return false;
     uint8_t space[MESSAGE_INLINE];

@@ -12,7 +12,7 @@
 struct coroutine;
 struct message;
 
-/* Whether a client's value may have caused the error rc of m's handler. m NULL stands for a client's call. If so, logs
+/* Whether a client's value may have caused the error rc of m's handler, or with m NULL of a step's save. If so, logs
  * the failure, and builds *refusal if m is a client's own message. The caller drops c->self.reason. */
 bool bad_value_explains(struct coroutine *c, const struct message *m, int rc, mesh_buf *refusal);
 

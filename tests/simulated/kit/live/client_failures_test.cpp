@@ -142,6 +142,7 @@ void a_stranger_who_is_dropped_after_a_fetch_leaves_nothing(void **)
 
 struct game {
     int goals = 0, tries = 0;
+    std::string notes;
 
     void join(mesh::process &self, const mesh::client &, mesh::term params)
     {
@@ -177,6 +178,8 @@ struct game {
             self.set_data(self.clients().front(), std::string(MESH_CLIENT_DATA_MAX_BYTES, 'x'));
         else if (value == "url")
             self.fetch("b", http::get("api", "/a b\n"), &game::fetched);
+        else if (value == "state")
+            notes.assign(2000, 'x');
         else if (value == "row")
             throw mesh::error(MESH_ENOROW);
     }
@@ -197,13 +200,13 @@ struct game {
         return {goals, tries, static_cast<int>(self.client_count())};
     }
 };
-MESH_FIELDS(game, goals, tries);
+MESH_FIELDS(game, goals, tries, notes);
 MESH_METHODS(game, join, hook, ask, fetched, score, use, now, later, left, look);
 
 void pass_value(mesh::test &test, mesh::test_client &player, text way, text value)
 {
     const auto room = test.get<game>("c", "a");
-    const int status = value == "data" ? 413 : value == "row" ? 404 : 400;
+    const int status = value == "data" || value == "state" ? 413 : value == "row" ? 404 : 400;
     mesh::test_client guest = test.connect(value.c_str());
     if (way == "event" || way == "join") {
         const mesh::test_reply reply = way == "join" ? guest.join(room, value) : player.push("now", value);
@@ -236,6 +239,7 @@ void expect_room_to_survive(bool is_durable, text way, text value)
 {
     mesh::test_options made = options();
     made.node.reloadable = value == "json";
+    made.node.max_state = 1024;
     mesh::test test(made);
     test.add<game>("Game", [=](mesh_module &module) { module.durable = is_durable; });
     prepare(test);
@@ -260,6 +264,12 @@ void a_bad_value_fails_only_its_message(void **)
         expect_room_to_survive(true, "key", value);
         expect_room_to_survive(false, "fetch", value);
     }
+}
+
+void a_value_that_makes_the_state_too_large_fails_only_its_message(void **)
+{
+    for (const char *way : {"event", "join", "leave", "hook", "call", "key", "cast", "timer", "topic"})
+        expect_room_to_survive(true, way, "state");
 }
 
 // Like a module in C, it has no typed methods.
@@ -298,6 +308,7 @@ int main()
         cmocka_unit_test(a_dropped_request_cancels_no_saved_work),
         cmocka_unit_test(a_stranger_who_is_dropped_after_a_fetch_leaves_nothing),
         cmocka_unit_test(a_bad_value_fails_only_its_message),
+        cmocka_unit_test(a_value_that_makes_the_state_too_large_fails_only_its_message),
         cmocka_unit_test(an_untyped_room_survives_a_bad_value_in_a_leave),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);
