@@ -17,13 +17,15 @@ struct store_try {
     uint64_t until_ns;      /* of the edit */
 };
 
+/* Saves a change, if there is one, and waits for it in the way that suits its thread. Returns the outcome. */
+typedef int (*store_change_fn)(void *context, const struct store_try *loaded);
+
 struct store_edit {
     struct store_id of;
     uint32_t parts; /* a bit for each enum store_part whose rows `change` needs */
     /* Like store_read_now, which is the default. */
     int (*load)(struct store *store, struct store_read *read);
-    /* Saves a change, if there is one, and waits for it in the way that suits its thread. Returns the outcome. */
-    int (*change)(void *context, struct store_try *loaded);
+    store_change_fn change;
     void *context;
     uint32_t tries;            /* 0: STORE_EDIT_TRIES */
     uint64_t until_ns;         /* of clock_now_ns: no further try begins afterwards. 0: only `tries` applies */

@@ -18,7 +18,6 @@
 #include "base/util/threads/threads.h"
 #include "store/engine.h"
 #include "store/lanes.h"
-#include "store/system_rows.h"
 
 /* A query in progress. It lives on the stack of the thread that runs it. */
 struct store_query {
@@ -77,7 +76,7 @@ struct store {
     /* Calls of store_note_progress; relaxed. A merge writes it for each row, and each durable step reads the above. */
     _Alignas(64) _Atomic uint64_t progress;
 
-    struct system_rows system_rows;
+    _Atomic bool saves_system_rows; /* their one save is in flight; sequentially consistent */
 
     uint64_t logged_ns;  /* when a commit failure was last logged; store thread only */
     uint64_t allowed_ns; /* a large save may keep the engine busy until then, or 0; store thread only */

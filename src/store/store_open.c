@@ -55,11 +55,6 @@ bool store_was_left_open(struct store *store)
     return left_open;
 }
 
-struct system_rows *store_system_rows(struct store *store)
-{
-    return &store->system_rows;
-}
-
 bool store_is_shared(const struct store *store)
 {
     return store->engine->shared || atomic_load_explicit(&store->has_several_users, memory_order_relaxed);
@@ -149,7 +144,6 @@ static int store_create(const struct store_engine *engine, const char *where, bo
     list_init(&store->listings);
     store->left_open = engine->was_left_open != NULL && engine->was_left_open(context);
     atomic_init(&store->session, engine->is_database ? store_unique_number() >> 1 | 1 : 1); /* never wraps to 0 */
-    system_rows_init(&store->system_rows);
     wait_init_cond(&store->work);
     wait_init_cond(&store->idle);
     wait_init_cond(&store->watch);
@@ -264,7 +258,6 @@ static void *store_finish_close(void *arg)
     threads_fini(&store->threads);
     if (!store->has_thread)
         store_close_engine(store);
-    system_rows_fini(&store->system_rows);
     pthread_mutex_destroy(&store->lock);
     pthread_cond_destroy(&store->work);
     pthread_cond_destroy(&store->idle);

@@ -7,6 +7,7 @@
 #include "store/engine.h"
 #include "store/front.h"
 #include "store/page.h"
+#include "store/system_rows.h"
 #include "store/trouble.h"
 
 /* Returns the error of a query that has ended, and logs it. Unknown fields of `of` are empty. */
@@ -108,7 +109,7 @@ int store_load(struct store *store, const struct store_id *of, struct store_vers
     return store_read_version(store, &read, version);
 }
 
-static int store_load_system(struct store *store, struct store_read *read)
+int system_rows_read(struct store *store, struct store_read *read)
 {
     struct store_query query;
     store_read_alone(store, read, &query);
@@ -119,7 +120,7 @@ static int store_load_system(struct store *store, struct store_read *read)
 int system_rows_load(struct store *store, struct store_version *version, store_row_fn row, void *context)
 {
     struct store_read read = {.kind = STORE_READ_PROCESS, .of = &system_rows_id, .row = row, .context = context};
-    const int error = store_load_system(store, &read);
+    const int error = system_rows_read(store, &read);
     if (error == MESH_OK)
         *version = read.version;
     return error;
@@ -128,7 +129,7 @@ int system_rows_load(struct store *store, struct store_version *version, store_r
 int store_probe(struct store *store)
 {
     const struct store_id absent = {mesh_str(""), mesh_str("system"), mesh_str("probe")};
-    return store_load_system(store, &(struct store_read){.kind = STORE_READ_PROCESS, .of = &absent});
+    return system_rows_read(store, &(struct store_read){.kind = STORE_READ_PROCESS, .of = &absent});
 }
 
 int store_find(struct store *store, const struct store_id *of, enum store_part part, mesh_bytes name,

@@ -133,7 +133,7 @@ struct adapter_write {
 
 /* A retry whose earlier attempt was committed late only checks the version. Otherwise a snapshot so large that its
  * commit counts as a stall would be written again for ever. */
-static int adapter_change_snapshot(void *context, struct store_try *loaded)
+static int adapter_change_snapshot(void *context, const struct store_try *loaded)
 {
     const struct adapter_write *w = context;
     struct store_save save = loaded->save;
@@ -243,7 +243,7 @@ struct adapter_row_edit {
 };
 
 /* A process without a snapshot gets the count of epoch 0, which any snapshot replaces. It goes with its row. */
-static int adapter_change_row(void *context, struct store_try *loaded)
+static int adapter_change_row(void *context, const struct store_try *loaded)
 {
     const struct adapter_row_edit *e = context;
     struct store_save save = loaded->save;

@@ -82,7 +82,7 @@ static void note_submit(void *arg, struct task_job *waiter)
     store_put(e->note->durable->store, &e->save);
 }
 
-static int note_change(void *context, struct store_try *loaded)
+static int note_change(void *context, const struct store_try *loaded)
 {
     struct note_edit e = *(struct note_edit *)context;
     const struct letter_attempt *noted = &e.note->attempt;

@@ -15,6 +15,7 @@
 #include "base/util/array.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/durations.h"
 #include "node/core/wire/quarantine_message.h"
 #include "store/system_rows.h"
 
@@ -105,6 +106,13 @@ int quarantine_rows_load(struct store *store, struct quarantine_rows *rows)
     return system_rows_load(store, &rows->version, quarantine_rows_on_row, rows);
 }
 
+void quarantine_rows_read(const struct store_try *loaded, struct quarantine_rows *rows)
+{
+    *rows = (struct quarantine_rows){.version = loaded->save.expected};
+    for (uint32_t i = 0; i < loaded->count; i++)
+        quarantine_rows_on_row(rows, &loaded->rows[i]);
+}
+
 void quarantine_rows_fini(struct quarantine_rows *rows)
 {
     quarantine_table_fini(&rows->table);
@@ -176,29 +184,24 @@ int quarantine_rows_list(struct store *store, mesh_quarantined_ids **ids)
     return rc;
 }
 
-static int quarantine_rows_try_to_lift(struct store *store, const struct quarantine_key *key, uint64_t until_ns)
+static int quarantine_rows_try_to_lift(void *key, const struct store_try *loaded)
 {
     struct quarantine_rows rows;
     struct quarantine_record lift;
     uint32_t lifted = 0;
-    int rc = quarantine_rows_load(store, &rows);
+    quarantine_rows_read(loaded, &rows);
     const struct quarantine_time time = quarantine_now();
-    for (; rc == MESH_OK && quarantine_after_lift(&rows.table, key, time, &lift); lifted++)
+    for (; quarantine_after_lift(&rows.table, key, time, &lift); lifted++)
         quarantine_table_merge(&rows.table, &lift, time.now_ms);
-    if (rc == MESH_OK && lifted == 0)
-        rc = MESH_ENOPROCESS;
-    if (rc == MESH_OK)
-        rc = quarantine_rows_save(store, rows.version, &rows.table, 0, &(struct quarantine_holders){0}, until_ns);
+    const struct quarantine_holders none = {0};
+    const int rc = lifted > 0
+                       ? quarantine_rows_save(loaded->store, rows.version, &rows.table, 0, &none, loaded->until_ns)
+                       : MESH_ENOPROCESS;
     quarantine_rows_fini(&rows);
     return rc;
 }
 
 int quarantine_rows_lift(struct store *store, const struct quarantine_key *key, uint32_t timeout_ms)
 {
-    const uint64_t until_ns = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
-    int rc;
-    do
-        rc = quarantine_rows_try_to_lift(store, key, until_ns);
-    while (rc == MESH_ENOTSAVED && clock_now_ns() < until_ns);
-    return rc == MESH_ENOTSAVED ? MESH_ETIMEOUT : rc;
+    return system_rows_edit(store, quarantine_rows_try_to_lift, (void *)key, clock_now_ns() + timeout_ms * NS_PER_MS);
 }

@@ -16,7 +16,7 @@
 #include <mesh/quarantine.h>
 
 #include "actor/runtime/crash/quarantine_table.h"
-#include "store/store.h"
+#include "store/system_rows.h"
 
 enum { QUARANTINE_HOLDERS_MAX = 65536 }; /* further rows are not loaded */
 
@@ -46,8 +46,9 @@ struct quarantine_rows {
 /* Appends a holder. capability is shorter than MESH_NAME_SIZE. */
 void quarantine_holders_add(struct quarantine_holders *list, uint64_t node, mesh_bytes capability, bool is_deleted);
 
-/* Loads the rows. Call quarantine_rows_fini even after an error of store_load. */
+/* Load the rows, or take them from an edit. Call quarantine_rows_fini even after an error of store_load. */
 int quarantine_rows_load(struct store *store, struct quarantine_rows *rows);
+void quarantine_rows_read(const struct store_try *loaded, struct quarantine_rows *rows);
 void quarantine_rows_fini(struct quarantine_rows *rows);
 
 /* Adds the records of the stored value to rows. It accepts any bytes. */

@@ -18,13 +18,12 @@
 
 /* The time that one attempt waits for its commit, the delay after a failure, and the interval of polls. */
 #define QUARANTINE_STORE_PERIOD_NS UINT64_C(1000000000)
-/* The maximum delay after another node has saved first. */
-#define QUARANTINE_STORE_JITTER_NS UINT64_C(20000000)
 
 struct quarantine_store {
     struct helper_job job;  /* belongs to the thread that has set `running` */
     struct mesh_node *node; /* constant, like the next field */
     bool keeps_holders;     /* the store is a database */
+    bool redates;           /* the stored records are dated in the future, so the next synchronization writes them */
 
     pthread_mutex_t lock; /* a leaf; guards the fields below */
     pthread_cond_t changed;
@@ -32,7 +31,6 @@ struct quarantine_store {
     uint64_t unsaved_ends;         /* unclean ends that this node has found, and the store lacks */
     bool running, stopped;
     uint64_t self;                    /* the node's hash; set at its first hold, because joining a cluster changes it */
-    bool redates;                     /* the stored records are dated in the future, and are written again */
     struct quarantine_holders own;    /* the capabilities of which this node has held shards; is_deleted: retired */
     struct quarantine_holders others; /* the holders at the node's start that have not linked since */
 };
@@ -177,22 +175,26 @@ static int quarantine_store_save(struct quarantine_store *s, struct store *store
     return rc;
 }
 
-static int quarantine_store_synchronize(struct quarantine_store *s, struct store *store, bool redates,
-                                        uint64_t until_ns)
+static int quarantine_store_change(void *context, const struct store_try *loaded)
 {
+    struct quarantine_store *s = context;
     struct quarantine_rows *rows = must_calloc(1, sizeof *rows);
-    int rc = quarantine_rows_load(store, rows);
-    if (rc == MESH_OK) {
-        struct quarantine_table own;
-        quarantine_store_learn(&s->node->runtime, &rows->table);
-        quarantine_copy(&s->node->runtime, &own);
-        const bool writes = redates || quarantine_store_is_behind(rows, &own);
-        rc = quarantine_store_save(s, store, rows, writes ? &own : NULL, until_ns);
-        quarantine_table_fini(&own);
-    }
+    struct quarantine_table own;
+    quarantine_rows_read(loaded, rows);
+    quarantine_store_learn(&s->node->runtime, &rows->table);
+    quarantine_copy(&s->node->runtime, &own);
+    const bool writes = s->redates || quarantine_store_is_behind(rows, &own);
+    const int rc = quarantine_store_save(s, loaded->store, rows, writes ? &own : NULL, loaded->until_ns);
+    s->redates = s->redates && rc != MESH_OK;
+    quarantine_table_fini(&own);
     quarantine_rows_fini(rows);
     free(rows);
     return rc;
+}
+
+static int quarantine_store_synchronize(struct quarantine_store *s, struct store *store)
+{
+    return system_rows_edit(store, quarantine_store_change, s, clock_now_ns() + QUARANTINE_STORE_PERIOD_NS);
 }
 
 /* ---- The background job ---- */
@@ -208,11 +210,10 @@ static bool quarantine_store_should_poll(struct quarantine_store *s, struct stor
 static bool quarantine_store_pause(struct quarantine_store *s, int rc, bool polls)
 {
     const uint64_t now_ns = clock_now_ns();
-    const uint64_t until_ns =
-        now_ns + (rc == MESH_ENOTSAVED ? (s->self + now_ns) % QUARANTINE_STORE_JITTER_NS : QUARANTINE_STORE_PERIOD_NS);
+    const uint64_t until_ns = now_ns + QUARANTINE_STORE_PERIOD_NS;
     const struct simulation *simulation = s->node->runtime.simulation;
     if (simulation != NULL && !simulation->bounds_pools) /* a job that waits would keep the test from continuing */
-        return !s->stopped && s->completed < s->requested && (rc == MESH_OK || rc == MESH_ENOTSAVED);
+        return !s->stopped && s->completed < s->requested && rc == MESH_OK;
     while (!s->stopped && (rc != MESH_OK || (polls && s->completed == s->requested)) &&
            wait_for_change(&s->changed, &s->lock, until_ns) == 0)
         ;
@@ -226,14 +227,12 @@ static void quarantine_store_run(void *arg)
     pthread_mutex_lock(&s->lock);
     for (bool more = store != NULL; more;) {
         const uint64_t request = s->requested;
-        const bool redates = s->redates;
         pthread_mutex_unlock(&s->lock);
-        const int rc = quarantine_store_synchronize(s, store, redates, clock_now_ns() + QUARANTINE_STORE_PERIOD_NS);
+        const int rc = quarantine_store_synchronize(s, store);
         const bool polls = quarantine_store_should_poll(s, store);
         pthread_mutex_lock(&s->lock);
         if (rc == MESH_OK) {
             s->completed = request;
-            s->redates = false;
             pthread_cond_broadcast(&s->changed);
         }
         more = quarantine_store_pause(s, rc, polls);
@@ -322,11 +321,9 @@ void quarantine_store_stop(struct quarantine_store *s)
     if (!has_work || store == NULL)
         return;
     store_read_health(store, &health);
-    const uint64_t until_ns = clock_now_ns() + QUARANTINE_STORE_PERIOD_NS;
     /* A failing store has been logged. A holder row that stays only makes the next node cautious. */
-    while (health.failing_since_ms == 0 && quarantine_store_synchronize(s, store, false, until_ns) == MESH_ENOTSAVED &&
-           clock_now_ns() < until_ns)
-        ;
+    if (health.failing_since_ms == 0)
+        (void)quarantine_store_synchronize(s, store);
 }
 
 /* ---- Unclean ends ---- */

@@ -4,11 +4,9 @@
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
-#include "base/util/array.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/load.h"
-#include "base/util/threads/wait.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
 #include "store/store.h"
@@ -17,89 +15,9 @@
 #define STORE_PROOF_ACCESS_NS UINT64_C(2000000000) /* the time that an access waits for its commit */
 
 enum {
-    STORE_PROOF_JITTER_NS = 2000000, /* the maximum delay after another node has saved first; it doubles each time */
-    STORE_PROOF_DOUBLINGS = 8,
     STORE_PROOF_STALL_MS = 3000, /* a store that is unproven for longer counts as failing */
     STORE_PROOF_ROW_MS = 60000,  /* the row of an unlinked node may belong to a proof for this long */
 };
-
-/* ---- rows ----
- *
- * The stamps with which nodes prove that they share a database (cluster/shards/stamps.c), as system rows of part
- * STORE_STAMP.
- *
- * A node has one row, under its name. The value has three big-endian numbers: the stamp (64 bits), the Unix time of the
- * write in milliseconds (64), and the node's creation (32). Each write also deletes the old rows of unlinked nodes.
- * Blocking; any thread. */
-
-enum { STAMP_ROWS_MAX = 4096 }; /* a load ignores further ones; several times the largest cluster */
-
-struct stamp_row {
-    mesh_bytes node;
-    uint64_t stamp; /* 0 in a malformed row */
-    uint64_t wall_ms;
-    uint32_t creation;
-    bool is_obsolete; /* set by the caller, for store_proof_save_rows */
-};
-
-struct stamp_rows {
-    struct store_version version;
-    struct stamp_row *at;
-    uint32_t count, capacity;
-};
-
-enum { STAMP_ROWS_TIME_AT = 8, STAMP_ROWS_CREATION_AT = 16, STAMP_ROWS_VALUE_BYTES = 20 };
-
-static void store_proof_on_row(void *context, const struct store_row *row)
-{
-    struct stamp_rows *rows = context;
-    if (row->part != STORE_STAMP || rows->count == STAMP_ROWS_MAX)
-        return;
-    if (rows->count == rows->capacity)
-        ARRAY_MUST_GROW(rows->at, rows->capacity, 16);
-    struct stamp_row *found = &rows->at[rows->count++];
-    found->node = (mesh_bytes){must_copy(row->name.data, row->name.len), row->name.len};
-    if (row->value.len < STAMP_ROWS_VALUE_BYTES)
-        return;
-    const uint8_t *value = row->value.data;
-    found->stamp = load_be64(value);
-    found->wall_ms = load_be64(value + STAMP_ROWS_TIME_AT);
-    found->creation = load_be32(value + STAMP_ROWS_CREATION_AT);
-}
-
-/* Returns the errors of store_load. store_proof_fini_rows must follow, even on failure. */
-static int store_proof_load_rows(struct store *store, struct stamp_rows *rows)
-{
-    *rows = (struct stamp_rows){0};
-    return system_rows_load(store, &rows->version, store_proof_on_row, rows);
-}
-
-static void store_proof_fini_rows(struct stamp_rows *rows)
-{
-    for (uint32_t i = 0; i < rows->count; i++)
-        free((void *)rows->at[i].node.data);
-    free(rows->at);
-}
-
-/* Saves `own` and deletes the obsolete rows, unless the system rows have changed since the load. Returns the errors of
- * system_rows_save. */
-static int store_proof_save_rows(struct store *store, const struct stamp_rows *rows, const struct stamp_row *own,
-                                 uint64_t until_ns)
-{
-    uint8_t value[STAMP_ROWS_VALUE_BYTES];
-    store_be64(value, own->stamp);
-    store_be64(value + STAMP_ROWS_TIME_AT, own->wall_ms);
-    store_be32(value + STAMP_ROWS_CREATION_AT, own->creation);
-    struct store_row *changes = must_calloc(rows->count + 1, sizeof *changes);
-    uint32_t count = 0;
-    changes[count++] = (struct store_row){.part = STORE_STAMP, .name = own->node, .value = {value, sizeof value}};
-    for (uint32_t i = 0; i < rows->count; i++)
-        if (rows->at[i].is_obsolete && !bytes_equal(rows->at[i].node, own->node))
-            changes[count++] = (struct store_row){.part = STORE_STAMP, .name = rows->at[i].node};
-    const int rc = system_rows_save(store, rows->version, changes, count, until_ns);
-    free(changes);
-    return rc;
-}
 
 /* ---- sessions; with the lock ---- */
 
@@ -236,79 +154,98 @@ void store_proof_add_health(struct membership *m, struct store_health *health)
                                 "access to the same database, or stop those without it; the log names one"};
 }
 
-/* ---- stamps ---- */
+/* ---- stamps ----
+ *
+ * The stamps with which nodes prove that they share a database (cluster/shards/stamps.c) are system rows of part
+ * STORE_STAMP.
+ *
+ * A node has one row, under its name. The value has three big-endian numbers: the stamp (64 bits), the Unix time of the
+ * write in milliseconds (64), and the node's creation (32). Each write also deletes the old rows of unlinked nodes. */
+
+enum { STAMP_ROWS_MAX = 4096 }; /* further ones are ignored; several times the largest cluster */
+enum { STAMP_ROWS_TIME_AT = 8, STAMP_ROWS_CREATION_AT = 16, STAMP_ROWS_VALUE_BYTES = 20 };
+
+/* Returns 0 for a malformed row. */
+static uint64_t store_proof_number_at(const struct store_row *row, size_t at)
+{
+    return row->value.len >= STAMP_ROWS_VALUE_BYTES ? load_be64((const uint8_t *)row->value.data + at) : 0;
+}
 
 /* A lost peer's recent row stays. The peer may be beyond a partition, and without its row it would fail the proofs with
- * the nodes on its side. */
-static void store_proof_mark_obsolete(struct membership *m, struct stamp_rows *rows, uint64_t wall_ms)
+ * the nodes on its side. Requires the lock. */
+static bool store_proof_is_obsolete(struct membership *m, const struct store_row *row, uint64_t now_ms)
 {
+    const uint64_t written_ms = store_proof_number_at(row, STAMP_ROWS_TIME_AT);
+    const uint64_t age_ms = now_ms > written_ms ? now_ms - written_ms : written_ms - now_ms;
+    return age_ms > STORE_PROOF_ROW_MS && !bytes_equal_text(row->name, m->runtime->name) &&
+           !cluster_peer(m->cluster, row->name, &(uint16_t){0});
+}
+
+static int store_proof_save_stamp(struct membership *m, const struct store_try *loaded)
+{
+    const uint64_t now_ms = clock_wall_ms();
+    uint8_t value[STAMP_ROWS_VALUE_BYTES];
+    store_be64(value, m->proof.stamp);
+    store_be64(value + STAMP_ROWS_TIME_AT, now_ms);
+    store_be32(value + STAMP_ROWS_CREATION_AT, m->runtime->creation);
+    struct store_row *changes = must_calloc(loaded->count + 1, sizeof *changes);
+    uint32_t count = 0;
+    changes[count++] = (struct store_row){STORE_STAMP, mesh_str(m->runtime->name), {value, sizeof value}, 0};
     pthread_mutex_lock(&m->lock);
-    for (uint32_t i = 0; i < rows->count; i++) {
-        struct stamp_row *row = &rows->at[i];
-        const uint64_t age_ms = wall_ms > row->wall_ms ? wall_ms - row->wall_ms : row->wall_ms - wall_ms;
-        uint16_t peer;
-        row->is_obsolete = age_ms > STORE_PROOF_ROW_MS && !cluster_peer(m->cluster, row->node, &peer);
-    }
+    for (uint32_t i = 0; i < loaded->count && count <= STAMP_ROWS_MAX; i++)
+        if (loaded->rows[i].part == STORE_STAMP && store_proof_is_obsolete(m, &loaded->rows[i], now_ms))
+            changes[count++] = (struct store_row){.part = STORE_STAMP, .name = loaded->rows[i].name};
     pthread_mutex_unlock(&m->lock);
+    const int rc = system_rows_save(loaded->store, loaded->save.expected, changes, count, loaded->until_ns);
+    free(changes);
+    return rc;
 }
 
-/* One attempt. store_proof_fini_rows must follow. */
-static int store_proof_try(struct membership *m, struct stamp_rows *rows, uint64_t until_ns)
+/* stamps NULL: the access has failed. */
+static void store_proof_report(struct membership *m, const struct cluster_stamp *stamps, uint32_t count)
 {
-    const int rc = store_proof_load_rows(m->proof.store, rows);
-    if (rc != MESH_OK || m->proof.stamp == 0)
-        return rc;
-    const struct stamp_row own = {.node = mesh_str(m->runtime->name),
-                                  .stamp = m->proof.stamp,
-                                  .wall_ms = clock_wall_ms(),
-                                  .creation = m->runtime->creation};
-    store_proof_mark_obsolete(m, rows, own.wall_ms);
-    return store_proof_save_rows(m->proof.store, rows, &own, until_ns);
-}
-
-/* rows NULL: the access has failed. */
-static void store_proof_report(struct membership *m, const struct stamp_rows *rows)
-{
-    const uint32_t count = rows != NULL ? rows->count : 0;
-    struct cluster_stamp *stamps = must_calloc(count + 1, sizeof *stamps);
-    for (uint32_t i = 0; i < count; i++)
-        stamps[i] = (struct cluster_stamp){rows->at[i].node, rows->at[i].stamp};
     pthread_mutex_lock(&m->lock);
     if (!m->closed) {
         membership_refresh(m);
         (void)store_proof_poll(m);
-        if (rows != NULL)
+        if (stamps != NULL)
             cluster_stamps_read(m->cluster, stamps, count);
         else
             cluster_stamps_failed(m->cluster);
         runner_wake_for_cluster(m);
     }
     pthread_mutex_unlock(&m->lock);
+}
+
+static int store_proof_change(void *context, const struct store_try *loaded)
+{
+    struct membership *m = context;
+    const int rc = m->proof.stamp != 0 ? store_proof_save_stamp(m, loaded) : MESH_OK;
+    if (rc != MESH_OK)
+        return rc;
+    struct cluster_stamp *stamps = must_calloc(loaded->count + 1, sizeof *stamps);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < loaded->count && count < STAMP_ROWS_MAX; i++)
+        if (loaded->rows[i].part == STORE_STAMP)
+            stamps[count++] = (struct cluster_stamp){loaded->rows[i].name, store_proof_number_at(&loaded->rows[i], 0)};
+    store_proof_report(m, stamps, count);
     free(stamps);
+    return MESH_OK;
 }
 
 /* The node joins its pool threads before it frees the membership or detaches from the store. */
 static void store_proof_run(void *arg)
 {
     struct membership *m = arg;
-    const uint64_t until_ns = clock_now_ns() + STORE_PROOF_ACCESS_NS;
-    struct stamp_rows rows;
-    int rc = store_proof_try(m, &rows, until_ns);
-    for (unsigned doublings = 0; rc == MESH_ENOTSAVED && clock_now_ns() < until_ns;) {
-        store_proof_fini_rows(&rows);
-        wait_ns((m->self_hash ^ clock_now_ns() * 0x9e3779b9U) % ((uint64_t)STORE_PROOF_JITTER_NS << doublings));
-        doublings += doublings < STORE_PROOF_DOUBLINGS;
-        rc = store_proof_try(m, &rows, until_ns);
-    }
-    store_proof_report(m, rc == MESH_OK ? &rows : NULL);
-    store_proof_fini_rows(&rows);
+    if (system_rows_edit(m->proof.store, store_proof_change, m, clock_now_ns() + STORE_PROOF_ACCESS_NS) != MESH_OK)
+        store_proof_report(m, NULL, 0);
 }
 
 void store_proof_access(struct membership *m, uint64_t stamp)
 {
     m->proof.stamp = stamp;
     if (threads_run(&m->runtime->threads, store_proof_run, m) != MESH_OK)
-        store_proof_report(m, NULL);
+        store_proof_report(m, NULL, 0);
 }
 
 void store_proof_init(struct membership *m)
