@@ -21,6 +21,7 @@
 #include "base/util/container_of.h"
 #include "base/util/durations.h"
 #include "base/util/log/limits.h"
+#include "store/edit.h"
 
 enum { SCHEMA_CACHE_SEARCH_SHARE = 10 }; /* the pause after a search for saved messages, in multiples of its time */
 enum { SCHEMA_CACHE_RENEWALS = 60 };     /* after the last access */
@@ -483,7 +484,7 @@ static int schema_cache_settle(struct schema_build *b, const struct schema_acces
     if (schema_cache_begin(&job, b, a->never_waits) != MESH_OK)
         return MESH_EBUSY;
     int rc = MESH_ENOTSAVED;
-    for (int attempt = 0; attempt < SCHEMA_ROWS_ATTEMPTS && rc == MESH_ENOTSAVED; attempt++)
+    for (int attempt = 0; attempt < STORE_EDIT_TRIES && rc == MESH_ENOTSAVED; attempt++)
         rc = schema_cache_try(&job, a, attempt > 0);
     rc = rc == MESH_OK ? schema_cache_answer(job.use, why) : rc;
     schema_cache_pass_turn(b->cache);

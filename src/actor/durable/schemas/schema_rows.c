@@ -107,24 +107,36 @@ int schema_rows_save(struct store *store, const char *module, const struct schem
     return rc;
 }
 
+struct schema_acceptance {
+    const char *module;
+    const struct schema_id *id;
+    mesh_term parts;
+};
+
+static int schema_rows_replace(void *context, const struct store_try *loaded)
+{
+    const struct schema_acceptance *a = context;
+    struct schema_rows rows = {.version = loaded->save.expected}, next = {0};
+    bool found = false;
+    for (uint32_t i = 0; i < loaded->count; i++)
+        schema_rows_add(&rows, &loaded->rows[i]);
+    for (uint32_t i = 0; i < rows.count; i++)
+        found |= rows.at[i].is_obsolete = schema_row_is_of(&rows.at[i], a->id);
+    const int rc = found ? schema_rows_save(loaded->store, a->module, &rows, a->parts, SCHEMA_ROWS_UNTIL_STALL, &next)
+                         : MESH_ENOROW;
+    schema_rows_fini(&rows);
+    schema_rows_fini(&next);
+    return rc;
+}
+
 int schema_rows_accept(struct store *store, const char *module, const struct schema_id *id, mesh_term part)
 {
     struct schema_id own;
     LOCAL_ITEMS(parts);
     if (schema_identify(part, &own) && !own.is_dropped)
         ITEMS_ADD(&parts, "~t", part);
-    mesh_term list;
-    int rc = items_list(&parts, &list) == MESH_OK ? MESH_ENOTSAVED : MESH_ENOMEM;
-    for (int attempt = 0; attempt < SCHEMA_ROWS_ATTEMPTS && rc == MESH_ENOTSAVED; attempt++) {
-        struct schema_rows rows, next = {0};
-        bool found = false;
-        rc = schema_rows_load(store, module, &rows);
-        for (uint32_t i = 0; i < rows.count; i++)
-            found |= rows.at[i].is_obsolete = schema_row_is_of(&rows.at[i], id);
-        if (rc == MESH_OK)
-            rc = found ? schema_rows_save(store, module, &rows, list, SCHEMA_ROWS_UNTIL_STALL, &next) : MESH_ENOROW;
-        schema_rows_fini(&rows);
-        schema_rows_fini(&next);
-    }
-    return rc;
+    struct schema_acceptance a = {.module = module, .id = id};
+    const struct store_edit edit = {
+        .of = schema_rows_id(module), .parts = 1U << STORE_SCHEMA, .change = schema_rows_replace, .context = &a};
+    return items_list(&parts, &a.parts) == MESH_OK ? store_edit(store, &edit) : MESH_ENOMEM;
 }

@@ -10,7 +10,7 @@
 #include "base/util/bytes.h"
 #include "store/store.h"
 
-enum { SCHEMA_ROWS_MAX = 1024 /* of a module */, SCHEMA_ROWS_ATTEMPTS = 64 /* of a compare-and-swap */ };
+enum { SCHEMA_ROWS_MAX = 1024 /* of a module */ };
 
 struct schema_row {
     mesh_term part; /* owned */
