@@ -9,43 +9,18 @@
 #include "actor/durable/rows.h"
 #include "base/placement/phash2.h"
 #include "base/util/alloc.h"
-#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/random.h"
-#include "base/util/threads/completion.h"
+#include "store/awaited_save.h"
 
 enum { STORED_BATCH_MAX = 128 };
 
 struct stored_save {
-    struct store_save save; /* first */
-    struct stored_batch *batch;
-    struct rows *rows; /* NULL: the slot is unused */
-    uint8_t *names;    /* backs save.of */
-    int outcome;
+    struct store_save save;
+    struct rows *rows; /* backs the save; NULL: the slot is unused */
+    bool is_needed;
+    struct awaited_save *awaited;
 };
-
-/* The saves of one round. The last reference frees it: the caller's, or after a timeout the store thread's. */
-struct stored_batch {
-    struct completion saved;
-    struct stored_save saves[STORED_BATCH_MAX];
-};
-
-static void stored_destroy_batch(void *batch)
-{
-    struct stored_batch *b = batch;
-    for (int i = 0; i < STORED_BATCH_MAX; i++) {
-        rows_free(b->saves[i].rows);
-        free(b->saves[i].names);
-    }
-    free(b);
-}
-
-static void stored_on_saved(struct store_save *save, int outcome)
-{
-    struct stored_save *s = (struct stored_save *)save;
-    s->outcome = outcome;
-    completion_finish(&s->batch->saved);
-}
 
 struct stored_load {
     struct rows *rows;
@@ -84,7 +59,7 @@ static int stored_apply(const struct stored_edit *edit, struct rows *rows)
     return rc;
 }
 
-/* Loads and edits a process, and fills s->save. If there is nothing to save, its `done` stays NULL or, with a shared
+/* Loads and edits a process, and fills s->save. If there is nothing to save, it is not needed or, with a shared
  * store, it is a version check: the edit may have found its own earlier attempt, which a failover can still undo. */
 static int stored_prepare(struct store *store, struct stored_edit *edit, struct stored_save *s)
 {
@@ -104,12 +79,9 @@ static int stored_prepare(struct store *store, struct stored_edit *edit, struct 
     const bool changes = save->expected.count != 0 && (deletes_state || rows_are_changed(s->rows));
     if (rc != MESH_OK || (!changes && !store_is_shared(store)))
         return rc;
-    uint8_t *to = s->names = must_calloc(edit->of.capability.len + edit->of.module.len + edit->of.id.len + 1, 1);
-    save->of.capability = bytes_pack(&to, edit->of.capability);
-    save->of.module = bytes_pack(&to, edit->of.module);
-    save->of.id = bytes_pack(&to, edit->of.id);
+    save->of = edit->of;
     save->shard = (uint16_t)(phash2_binary(edit->of.id) % STORE_SHARDS);
-    save->done = stored_on_saved;
+    s->is_needed = true;
     if (!changes) {
         save->version = save->expected;
         return MESH_OK;
@@ -126,30 +98,28 @@ static int stored_prepare(struct store *store, struct stored_edit *edit, struct 
 /* Tries the edits that are not done yet once. MESH_ENOTSAVED: some have met a conflict. */
 static int stored_run_round(struct store *store, struct stored_edit *edits, bool *done, size_t count, uint64_t until_ns)
 {
-    struct stored_batch *b = must_calloc(1, sizeof *b);
+    struct stored_save *saves = must_calloc(count, sizeof *saves);
     const uint16_t group = store_new_group(store);
     int rc = MESH_OK;
-    size_t saves = 0;
     for (size_t i = 0; i < count && rc == MESH_OK; i++)
-        rc = done[i] ? MESH_OK : stored_prepare(store, &edits[i], &b->saves[i]);
-    for (size_t i = 0; i < count && rc == MESH_OK; i++)
-        saves += b->saves[i].save.done != NULL;
-    completion_init(&b->saved, saves, stored_destroy_batch, b);
-    for (size_t i = 0; i < count && rc == MESH_OK; i++) {
-        b->saves[i].batch = b;
-        b->saves[i].save.group = group;
-        if (b->saves[i].save.done != NULL)
-            store_put(store, &b->saves[i].save);
+        rc = done[i] ? MESH_OK : stored_prepare(store, &edits[i], &saves[i]);
+    for (struct stored_save *s = saves; s < saves + count && rc == MESH_OK; s++) {
+        s->save.group = group;
+        if (s->is_needed && (s->awaited = awaited_save_create(store, &s->save)) == NULL)
+            rc = MESH_ENOMEM;
+        else if (s->is_needed)
+            awaited_save_submit(s->awaited, false, NULL, NULL);
     }
-    if (!completion_wait(&b->saved, until_ns))
-        rc = MESH_ETIMEOUT;
-    for (size_t i = 0; i < count && (rc == MESH_OK || rc == MESH_ENOTSAVED); i++) {
-        done[i] = b->saves[i].outcome == MESH_OK;
-        rc = done[i] ? rc : b->saves[i].outcome;
-        if (done[i] && edits[i].version != NULL && b->saves[i].save.done != NULL)
-            *edits[i].version = b->saves[i].save.version;
+    for (size_t i = 0; i < count; i++) {
+        const int outcome = saves[i].awaited != NULL ? awaited_save_wait(saves[i].awaited, until_ns) : MESH_OK;
+        done[i] = outcome == MESH_OK;
+        if (!done[i] && (rc == MESH_OK || rc == MESH_ENOTSAVED))
+            rc = outcome;
+        if (done[i] && edits[i].version != NULL && saves[i].awaited != NULL)
+            *edits[i].version = saves[i].save.version;
+        rows_free(saves[i].rows);
     }
-    completion_release(&b->saved);
+    free(saves);
     return rc;
 }
 
