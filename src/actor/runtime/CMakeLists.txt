@@ -20,6 +20,7 @@ mesh_sources(
     process/bad_value.c
     process/guard.c
     metrics/handler_samples.c
+    scheduler/alarm.c
     scheduler/helpers.c
     call/incoming.c
     reload/instance.c

@@ -287,10 +287,10 @@ static void unsaved_log_retrying(struct runtime *rt)
               log_number("oldest_unsaved_ms", (int64_t)oldest_ms));
 }
 
-static void unsaved_on_alarm(struct worker *w, struct deadline *d)
+static void unsaved_on_alarm(struct worker *w, struct alarm *alarm)
 {
     struct runtime *rt = w->runtime;
-    struct unsaved *u = container_of(d, struct unsaved, alarm);
+    struct unsaved *u = container_of(alarm, struct unsaved, alarm);
     const uint64_t now_ns = worker_clock(w);
     unsaved_give_up_if_due(rt, now_ns);
     pthread_mutex_lock(&u->lock);
@@ -309,18 +309,13 @@ static void unsaved_on_alarm(struct worker *w, struct deadline *d)
     if (logs)
         unsaved_log_retrying(rt);
     if (active) {
-        wheel_add(&w->deadlines, &u->alarm.timer, now_ns + UNSAVED_TICK_NS);
+        alarm_set(rt, alarm, now_ns + UNSAVED_TICK_NS);
         return;
     }
     if (saved > 0)
         log_write(&rt->log, MESH_LOG_INFO, "kept snapshots are saved", log_number("snapshots", (int64_t)saved),
                   log_number("after_ms", (int64_t)after_ms));
     atomic_fetch_sub_explicit(&rt->tasks, 1, memory_order_release); /* pairs with runtime_is_quiet */
-}
-
-static void unsaved_on_arm(struct worker *w, struct deferred *p)
-{
-    wheel_add(&w->deadlines, &container_of(p, struct unsaved, arm)->alarm.timer, worker_clock(w) + UNSAVED_TICK_NS);
 }
 
 bool unsaved_delays_stop(struct runtime *rt)
@@ -361,8 +356,8 @@ int unsaved_settle(struct runtime *rt, const mesh_store_key *key)
 
 void unsaved_init(struct unsaved *u)
 {
-    *u = (struct unsaved){
-        .max_bytes = UNSAVED_MAX_BYTES, .alarm.expired = unsaved_on_alarm, .arm.deliver = unsaved_on_arm};
+    *u = (struct unsaved){.max_bytes = UNSAVED_MAX_BYTES};
+    alarm_init(&u->alarm, unsaved_on_alarm);
     pthread_mutex_init(&u->lock, NULL);
     list_init(&u->queue);
     list_init(&u->by_age);
@@ -432,7 +427,7 @@ int unsaved_keep(struct runtime *rt, const mesh_store_key *key, const struct uns
     pthread_mutex_unlock(&u->lock);
     if (activates) {
         unsaved_log_retrying(rt);
-        worker_defer(&rt->workers[0], &u->arm);
+        alarm_set(rt, &u->alarm, clock_now_ns() + UNSAVED_TICK_NS);
     }
     return rc;
 }

@@ -16,7 +16,7 @@
 
 #include <mesh/module.h>
 
-#include "actor/runtime/message/message.h"
+#include "actor/runtime/scheduler/alarm.h"
 #include "actor/state/snapshots.h"
 #include "base/util/list.h"
 
@@ -36,8 +36,7 @@ struct unsaved {
     uint64_t max_bytes; /* constant; tests lower it */
     /* Written under the lock. Read relaxed without it: the caller owns the process, or only needs an estimate. */
     _Atomic uint64_t count, bytes;
-    struct deadline alarm; /* used only by worker 0 */
-    struct deferred arm;   /* makes worker 0 set the alarm */
+    struct alarm alarm;
 
     pthread_mutex_t lock;        /* guards the fields below and the entries; it is taken before a slab pool's */
     struct unsaved_index *index; /* created by the first entry */

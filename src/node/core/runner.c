@@ -229,51 +229,22 @@ void runner_wake_for_cluster(struct membership *m)
 
 /* ---- the tick ---- */
 
-static void runner_on_post(struct worker *w, struct deferred *p)
+static void runner_on_tick(struct worker *w, struct alarm *tick)
 {
-    struct membership *m = container_of(p, struct membership, runner.deferred);
-    pthread_mutex_lock(&m->lock);
-    assert(m->runner.posted);
-    m->runner.posted = false;
-    if (!m->closed)
-        wheel_add(&w->deadlines, &m->runner.tick.timer, m->runner.tick_ns);
-    pthread_mutex_unlock(&m->lock);
-}
-
-static void runner_on_tick(struct worker *w, struct deadline *d)
-{
-    struct membership *m = container_of(d, struct membership, runner.tick);
+    struct membership *m = container_of(tick, struct membership, runner.tick);
     (void)w;
     pthread_mutex_lock(&m->lock);
-    m->runner.tick_ns = UINT64_MAX;
     runner_wake(m);
     pthread_mutex_unlock(&m->lock);
 }
 
 void runner_wake_at(struct membership *m, uint64_t at_ns)
 {
-    if (at_ns >= m->runner.tick_ns)
-        return;
-    m->runner.tick_ns = at_ns;
-    if (m->runner.posted)
-        return;
-    m->runner.posted = true;
-    worker_defer(&m->runtime->workers[0], &m->runner.deferred);
-}
-
-void runner_schedule(struct membership *m, uint64_t at_ns)
-{
-    if (at_ns == UINT64_MAX)
-        return;
-    pthread_mutex_lock(&m->lock);
-    runner_wake_at(m, at_ns);
-    pthread_mutex_unlock(&m->lock);
+    alarm_set(m->runtime, &m->runner.tick, at_ns);
 }
 
 void runner_init(struct runner *runner)
 {
     list_init(&runner->queue);
-    runner->tick_ns = UINT64_MAX;
-    runner->deferred.deliver = runner_on_post;
-    runner->tick.expired = runner_on_tick;
+    alarm_init(&runner->tick, runner_on_tick);
 }

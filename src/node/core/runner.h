@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "actor/runtime/message/message.h"
+#include "actor/runtime/scheduler/alarm.h"
 #include "base/util/list.h"
 
 struct membership;
@@ -31,10 +31,7 @@ struct runner {
     struct list queue;        /* of struct runner_item */
     size_t events;            /* link events in the queue */
     uint64_t events_since_ms; /* none of them was queued before this time */
-    uint64_t tick_ns;         /* UINT64_MAX if the tick is not set */
-    bool posted;              /* the deferred callback is in flight */
-    struct deferred deferred; /* sets the tick, which only worker 0 can do */
-    struct deadline tick;
+    struct alarm tick;
 };
 
 void runner_init(struct runner *runner);
@@ -45,10 +42,7 @@ void runner_wake(struct membership *m);
 /* Like runner_wake, after giving the cluster new input. Requires the lock. */
 void runner_wake_for_cluster(struct membership *m);
 
-/* Starts the runner no later than at_ns, by clock_now_ns. Requires the lock. */
+/* Starts the runner no later than at_ns, by clock_now_ns; UINT64_MAX: never. With or without the lock. */
 void runner_wake_at(struct membership *m, uint64_t at_ns);
-
-/* Like runner_wake_at, but takes the lock itself. Does nothing for UINT64_MAX. */
-void runner_schedule(struct membership *m, uint64_t at_ns);
 
 #endif

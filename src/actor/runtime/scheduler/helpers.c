@@ -88,14 +88,7 @@ static void helpers_refuse(struct helper_share *share, uint64_t by_ns)
 
 static void helpers_request_tick(struct runtime *rt)
 {
-    if (!atomic_exchange(&rt->helpers.is_ticking, true))
-        worker_defer(&rt->workers[0], &rt->helpers.arm);
-}
-
-static void helpers_on_arm(struct worker *w, struct deferred *p)
-{
-    struct helpers *helpers = container_of(p, struct helpers, arm);
-    wheel_add(&w->deadlines, &helpers->tick.timer, worker_clock(w) + HELPERS_TICK_MS * NS_PER_MS);
+    alarm_set(rt, &rt->helpers.tick, clock_now_ns() + HELPERS_TICK_MS * NS_PER_MS);
 }
 
 static uint64_t helpers_max_wait_ns(const struct runtime *rt, enum helper_kind kind, bool has_threads)
@@ -121,10 +114,9 @@ static void helpers_retry(struct runtime *rt, enum helper_kind kind, uint64_t no
     helpers_request_tick(rt);
 }
 
-/* The flag is cleared first, so that a job which this tick does not see requests the next. */
-static void helpers_on_tick(struct worker *w, struct deadline *d)
+static void helpers_on_tick(struct worker *w, struct alarm *tick)
 {
-    atomic_store(&container_of(d, struct helpers, tick)->is_ticking, false);
+    (void)tick;
     for (enum helper_kind kind = 0; kind < HELPER_KINDS; kind++)
         helpers_retry(w->runtime, kind, w->now_ns);
 }
@@ -181,9 +173,8 @@ void helpers_init(struct runtime *rt)
         .shares[HELPER_STORE] = {.pool = &rt->threads, .max = max + rt->options.workers},
         .shares[HELPER_SERVICE] = {.pool = &rt->threads, .max = HELPERS_NODE_MAX},
         .shares[HELPER_BACKGROUND] = {.pool = &rt->threads, .max = HELPERS_NODE_MAX},
-        .arm.deliver = helpers_on_arm,
-        .tick.expired = helpers_on_tick,
     };
+    alarm_init(&rt->helpers.tick, helpers_on_tick);
     /* These options are valid. The pools need no maximum, because each of their users has one. */
     (void)threads_init(user, &(struct threads_options){.name = "mesh", .max = SIZE_MAX});
     (void)threads_init(&rt->threads, &(struct threads_options){.name = "mesh", .max = SIZE_MAX, .keep = HELPERS_KEPT});

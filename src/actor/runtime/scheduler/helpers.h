@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "actor/runtime/message/message.h"
+#include "actor/runtime/scheduler/alarm.h"
 #include "base/containers/fair_queue.h"
 #include "base/util/threads/lock.h"
 #include "base/util/threads/threads.h"
@@ -52,9 +52,7 @@ struct helper_share {
 struct helpers {
     struct threads user_threads; /* apart from runtime->threads, whose idle threads user code must not take */
     struct helper_share shares[HELPER_KINDS];
-    _Atomic bool is_ticking; /* `arm` or `tick` is pending; sequentially consistent */
-    struct deferred arm;
-    struct deadline tick; /* on worker 0, while jobs wait */
+    struct alarm tick; /* set while jobs wait */
 };
 
 /* These also cover runtime->threads. helpers_fini waits for the running jobs; the workers must have ended. */

@@ -63,7 +63,7 @@ static int beam_wait_for_owner(struct membership *m, struct request *q, const st
     const struct beam_monitor unused = beam_cleanup(a);
     beam_unlock(a);
     beam_end_monitor(a, unused);
-    runner_schedule(m, due_ns);
+    runner_wake_at(m, due_ns);
     if (in_window)
         beam_window_leave(a->beams, a->window);
     beam_drop(a);

@@ -108,7 +108,7 @@ struct beam_decision {
     bool cast;
     struct send_options opts;
     struct block *pid; /* BEAM_STAGE_DIRECT: holds a reference */
-    uint64_t due_ns;   /* for runner_schedule */
+    uint64_t due_ns;   /* for runner_wake_at */
 };
 
 /* first: the request was at the head of the queue, and the calling thread is in beam_advance. */
@@ -201,7 +201,7 @@ static int beam_send_via_owner(struct beam_actor *a, struct request *q, const st
         rc = MESH_EMOVED;
     else /* q may end at any moment from here on */
         rc = beam_take_back(res, beam_send_owner(a, res->number, mesh_buf_term(&arguments), force));
-    runner_schedule(a->beams->m, due_ns);
+    runner_wake_at(a->beams->m, due_ns);
     return rc;
 }
 
@@ -226,7 +226,7 @@ static int beam_execute(struct beam_actor *a, struct worker *w, struct request *
                         const struct beam_decision *d, mesh_term message)
 {
     int rc = d->error;
-    runner_schedule(a->beams->m, d->due_ns);
+    runner_wake_at(a->beams->m, d->due_ns);
     if (rc == MESH_OK && d->stage == BEAM_STAGE_DIRECT)
         rc = beam_send_to_actor(a, w, q, res, d, message);
     else if (rc == MESH_OK && d->stage == BEAM_STAGE_OWNER)

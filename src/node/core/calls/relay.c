@@ -100,7 +100,7 @@ static ON_PATH int relay_send_call(struct membership *m, struct request *q, cons
     const struct send_options opts = {relay_order(q->hash), .batch = batch};
     if (!pending_insert(res, q, &due_ns))
         return MESH_EMOVED;
-    runner_schedule(m, due_ns);
+    runner_wake_at(m, due_ns);
     int rc = m->transport.ops->send(res->link->peer, encoded->bytes, encoded->block, opts);
     if (rc == MESH_OK || pending_take(res->calls, res->number) == NULL) /* sent, or ended by another thread */
         return MESH_OK;
@@ -238,7 +238,7 @@ static ON_PATH int relay_call_compact(struct membership *m, struct worker *w, co
     if (rc != MESH_OK)
         return rc;
     if (due_ns != UINT64_MAX)
-        runner_schedule(m, due_ns);
+        runner_wake_at(m, due_ns);
     compact_put_number(frame, res.number);
     rc = relay_is_stale(m, version) ? MESH_EMOVED
                                     : m->transport.ops->send(res.link->peer, (mesh_bytes){frame, len}, NULL, opts);

@@ -1,0 +1,22 @@
+/* A timer on worker 0 that any thread can set. It keeps only the earliest time, so its owner sets it again for the work
+ * that remains when it rings. It is never cancelled, and must stay valid until runtime_fini has returned. */
+#ifndef ACTOR_RUNTIME_SCHEDULER_ALARM_H
+#define ACTOR_RUNTIME_SCHEDULER_ALARM_H
+
+#include "actor/runtime/message/message.h"
+
+struct alarm {
+    void (*ring)(struct worker *w, struct alarm *alarm); /* must not block */
+    bool is_prompt;         /* a time that has passed rings at once, and not at the wheel's next slot */
+    _Atomic uint64_t at_ns; /* UINT64_MAX: not set */
+    _Atomic bool is_arming; /* `arm` is pending */
+    struct deferred arm;
+    struct deadline deadline;
+};
+
+void alarm_init(struct alarm *alarm, void (*ring)(struct worker *w, struct alarm *alarm));
+
+/* Makes the alarm ring by at_ns, of clock_now_ns. UINT64_MAX does nothing. Takes no lock. */
+void alarm_set(struct runtime *rt, struct alarm *alarm, uint64_t at_ns);
+
+#endif
