@@ -21,6 +21,7 @@ mesh_sources(
     process/guard.c
     metrics/handler_samples.c
     scheduler/alarm.c
+    scheduler/background.c
     scheduler/helpers.c
     call/incoming.c
     reload/instance.c

@@ -215,6 +215,8 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     rt->log_dropped = (struct log_limit)LOG_LIMIT(1);
     pthread_mutex_init(&rt->lock, NULL);
     helpers_init(rt);
+    pthread_mutex_init(&rt->backgrounds.lock, NULL);
+    wait_init_cond(&rt->backgrounds.changed);
     samples_init(&rt->samples);
     unsigned char key[SIPHASH_KEY_BYTES];
     int rc = random_bytes(key, sizeof key);
@@ -304,7 +306,8 @@ static bool runtime_is_quiet(struct runtime *rt)
     const uint32_t lost = atomic_load_explicit(&rt->crash.lost, memory_order_acquire);
     return runtime_live(rt) <= lost && !sweep_has_jobs(&rt->workers[0].sweep) &&
            atomic_load_explicit(&rt->tasks, memory_order_acquire) == 0 &&
-           atomic_load_explicit(&rt->blocking, memory_order_acquire) == 0 && !runtime_has_calls(rt);
+           atomic_load_explicit(&rt->blocking, memory_order_acquire) == 0 && !runtime_has_calls(rt) &&
+           !background_delays_stop(rt);
 }
 
 /* Waits until nothing runs. Interrupts suspended handlers repeatedly, to catch those that began to wait later. */
@@ -373,6 +376,8 @@ static void runtime_free_coroutines(struct runtime *rt)
 
 void runtime_end_threads(struct runtime *rt)
 {
+    for (struct background *job = rt->backgrounds.first; job != NULL; job = job->next)
+        background_stop(job);
     if (rt->simulation != NULL)
         rt->simulation->end(rt->simulation, rt);
     atomic_store_explicit(&rt->ending, true, memory_order_seq_cst);
@@ -425,6 +430,8 @@ void runtime_fini(struct runtime *rt)
     rt->limits = NULL;
     log_tail_destroy(rt->log.tail);
     rt->log.tail = NULL;
+    pthread_cond_destroy(&rt->backgrounds.changed);
+    pthread_mutex_destroy(&rt->backgrounds.lock);
     pthread_mutex_destroy(&rt->lock);
     crash_state_fini(rt);
     if (rt->options.crash_reports)

@@ -26,6 +26,7 @@
 #include "actor/runtime/process/registered.h"
 #include "actor/runtime/routing/lease.h"
 #include "actor/runtime/routing/shard_table.h"
+#include "actor/runtime/scheduler/background.h"
 #include "actor/runtime/scheduler/helpers.h"
 #include "actor/runtime/scheduler/watchdog.h"
 #include "actor/runtime/state_ops.h"
@@ -166,6 +167,7 @@ struct runtime {
     struct threads worker_threads; /* with the spares that replace the thread of an overrunning handler */
     struct threads threads;        /* for the node's own jobs. A direct caller must bound its own jobs */
     struct helpers helpers;
+    struct backgrounds backgrounds;
     _Alignas(64) struct backoff backoff;
     struct crash_groups *crash_groups;
     struct quarantine *quarantine; /* opaque here: quarantine.h */

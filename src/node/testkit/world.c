@@ -200,6 +200,8 @@ static enum worker_turn_result world_next_turn(struct world *world)
     const int64_t own_skew_ms = world->simulation.skew_ms;
     const uint16_t own_origin = world->simulation.origin;
     enum worker_turn_result turn = world_offer_turn(world);
+    if (turn == TURN_IDLE) /* the alarm of an idle worker may have started a job */
+        turn = world_take_turn(world, 0, 0);
     if (turn == TURN_IDLE && world->simulation.bounds_pools) /* a job may queue work, and wait as before */
         turn = fibers_poll(world->fibers) ? TURN_USER : world_offer_turn(world);
     world->simulation.skew_ms = own_skew_ms;

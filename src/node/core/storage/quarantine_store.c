@@ -8,28 +8,26 @@
 #include "actor/durable/delivery/attempts.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/crash/quarantine.h"
+#include "actor/runtime/scheduler/background.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
-#include "base/util/threads/simulation.h"
-#include "base/util/threads/wait.h"
+#include "base/util/durations.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
 #include "node/core/storage/quarantine_rows.h"
 
 /* The time that one attempt waits for its commit, the delay after a failure, and the interval of polls. */
-#define QUARANTINE_STORE_PERIOD_NS UINT64_C(1000000000)
+enum { QUARANTINE_STORE_PERIOD_MS = 1000 };
 
 struct quarantine_store {
-    struct helper_job job;  /* belongs to the thread that has set `running` */
+    struct background job;  /* first */
     struct mesh_node *node; /* constant, like the next field */
     bool keeps_holders;     /* the store is a database */
     bool redates;           /* the stored records are dated in the future, so the next synchronization writes them */
 
-    pthread_mutex_t lock; /* a leaf; guards the fields below */
-    pthread_cond_t changed;
-    uint64_t requested, completed; /* numbers of synchronizations */
-    uint64_t unsaved_ends;         /* unclean ends that this node has found, and the store lacks */
-    bool running, stopped;
+    pthread_mutex_t lock;  /* a leaf; guards the fields below */
+    uint64_t unsaved_ends; /* unclean ends that this node has found, and the store lacks */
+    bool stopped;
     uint64_t self;                    /* the node's hash; set at its first hold, because joining a cluster changes it */
     struct quarantine_holders own;    /* the capabilities of which this node has held shards; is_deleted: retired */
     struct quarantine_holders others; /* the holders at the node's start that have not linked since */
@@ -39,25 +37,6 @@ struct quarantine_store {
 static struct store *quarantine_store_of(const struct quarantine_store *s)
 {
     return store_of(&s->node->state.store);
-}
-
-struct quarantine_store *quarantine_store_create(struct mesh_node *node)
-{
-    struct quarantine_store *s = must_calloc(1, sizeof *s);
-    s->node = node;
-    s->keeps_holders = quarantine_store_of(s) != NULL && store_is_database(quarantine_store_of(s));
-    pthread_mutex_init(&s->lock, NULL);
-    wait_init_cond(&s->changed);
-    return s;
-}
-
-void quarantine_store_destroy(struct quarantine_store *s)
-{
-    pthread_cond_destroy(&s->changed);
-    pthread_mutex_destroy(&s->lock);
-    free(s->own.at);
-    free(s->others.at);
-    free(s);
 }
 
 /* ---- One synchronization ---- */
@@ -194,7 +173,7 @@ static int quarantine_store_change(void *context, const struct store_try *loaded
 
 static int quarantine_store_synchronize(struct quarantine_store *s, struct store *store)
 {
-    return system_rows_edit(store, quarantine_store_change, s, clock_now_ns() + QUARANTINE_STORE_PERIOD_NS);
+    return system_rows_edit(store, quarantine_store_change, s, clock_now_ns() + QUARANTINE_STORE_PERIOD_MS * NS_PER_MS);
 }
 
 /* ---- The background job ---- */
@@ -203,83 +182,51 @@ static bool quarantine_store_should_poll(struct quarantine_store *s, struct stor
 {
     mesh_stats stats;
     quarantine_read_stats(&s->node->runtime, &stats);
-    return stats.quarantined > 0 && store_is_shared(store) && s->node->runtime.simulation == NULL;
+    return stats.quarantined > 0 && store_is_shared(store);
 }
 
-/* Waits after a synchronization with the outcome rc. False: the job ends. Requires the lock. */
-static bool quarantine_store_pause(struct quarantine_store *s, int rc, bool polls)
+static int quarantine_store_run(struct background *job)
 {
-    const uint64_t now_ns = clock_now_ns();
-    const uint64_t until_ns = now_ns + QUARANTINE_STORE_PERIOD_NS;
-    const struct simulation *simulation = s->node->runtime.simulation;
-    if (simulation != NULL && !simulation->bounds_pools) /* a job that waits would keep the test from continuing */
-        return !s->stopped && s->completed < s->requested && rc == MESH_OK;
-    while (!s->stopped && (rc != MESH_OK || (polls && s->completed == s->requested)) &&
-           wait_for_change(&s->changed, &s->lock, until_ns) == 0)
-        ;
-    return !s->stopped && (rc != MESH_OK || polls || s->completed < s->requested);
-}
-
-static void quarantine_store_run(void *arg)
-{
-    struct quarantine_store *s = arg;
+    struct quarantine_store *s = (struct quarantine_store *)job;
     struct store *store = quarantine_store_of(s);
-    pthread_mutex_lock(&s->lock);
-    for (bool more = store != NULL; more;) {
-        const uint64_t request = s->requested;
-        pthread_mutex_unlock(&s->lock);
-        const int rc = quarantine_store_synchronize(s, store);
-        const bool polls = quarantine_store_should_poll(s, store);
-        pthread_mutex_lock(&s->lock);
-        if (rc == MESH_OK) {
-            s->completed = request;
-            pthread_cond_broadcast(&s->changed);
-        }
-        more = quarantine_store_pause(s, rc, polls);
-    }
-    s->running = false;
-    pthread_cond_broadcast(&s->changed);
-    pthread_mutex_unlock(&s->lock);
-}
-
-/* The node stops, so quarantine_store_stop does the work. */
-static void quarantine_store_on_refusal(void *arg)
-{
-    struct quarantine_store *s = arg;
-    pthread_mutex_lock(&s->lock);
-    s->running = false;
-    pthread_cond_broadcast(&s->changed);
-    pthread_mutex_unlock(&s->lock);
+    const int rc = store != NULL ? quarantine_store_synchronize(s, store) : MESH_OK;
+    if (store != NULL && quarantine_store_should_poll(s, store))
+        background_request(job, clock_now_ns() + QUARANTINE_STORE_PERIOD_MS * NS_PER_MS);
+    return rc;
 }
 
 void quarantine_store_request(struct quarantine_store *s)
 {
-    if (quarantine_store_of(s) == NULL)
-        return;
-    pthread_mutex_lock(&s->lock);
-    const bool starts = !s->running && !s->stopped;
-    s->running = s->running || starts;
-    s->requested++;
-    pthread_cond_broadcast(&s->changed);
-    pthread_mutex_unlock(&s->lock);
-    if (!starts)
-        return;
-    s->job = (struct helper_job){.run = quarantine_store_run, .refuse = quarantine_store_on_refusal, .arg = s};
-    helpers_submit(&s->node->runtime, HELPER_BACKGROUND, &s->job);
+    if (quarantine_store_of(s) != NULL)
+        background_request(&s->job, 0);
 }
 
 bool quarantine_store_await(struct quarantine_store *s, uint64_t until_ns)
 {
-    pthread_mutex_lock(&s->lock);
-    const uint64_t request = s->requested;
-    while (s->completed < request && s->running && wait_for_change(&s->changed, &s->lock, until_ns) == 0)
-        ;
-    const bool completed = s->completed >= request;
-    pthread_mutex_unlock(&s->lock);
-    return completed;
+    return background_await(&s->job, until_ns);
 }
 
 /* ---- Start and stop ---- */
+
+struct quarantine_store *quarantine_store_create(struct mesh_node *node)
+{
+    static const struct background_type type = {
+        "quarantine", quarantine_store_run, {.first_ms = QUARANTINE_STORE_PERIOD_MS}, .serves_stop = true};
+    struct quarantine_store *s = must_calloc(1, sizeof *s);
+    s->node = node;
+    s->keeps_holders = quarantine_store_of(s) != NULL && store_is_database(quarantine_store_of(s));
+    pthread_mutex_init(&s->lock, NULL);
+    background_init(&s->job, &node->runtime, &type);
+    return s;
+}
+
+void quarantine_store_destroy(struct quarantine_store *s)
+{
+    pthread_mutex_destroy(&s->lock);
+    free(s->own.at);
+    free(s->others.at);
+    free(s);
+}
 
 void quarantine_store_start(struct quarantine_store *s)
 {
@@ -309,12 +256,11 @@ void quarantine_store_start(struct quarantine_store *s)
 
 void quarantine_store_stop(struct quarantine_store *s)
 {
+    background_stop(&s->job);
+    const bool is_current = background_await(&s->job, 0);
     pthread_mutex_lock(&s->lock);
     s->stopped = true;
-    pthread_cond_broadcast(&s->changed);
-    while (s->running) /* for one attempt at most, whose load has the deadline of the stop */
-        wait_for_change(&s->changed, &s->lock, UINT64_MAX);
-    const bool has_work = s->own.count > 0 || s->unsaved_ends > 0 || s->completed < s->requested;
+    const bool has_work = s->own.count > 0 || s->unsaved_ends > 0 || !is_current;
     pthread_mutex_unlock(&s->lock);
     struct store *store = quarantine_store_of(s);
     struct store_health health;

@@ -1,7 +1,7 @@
 /* Keeps a node's quarantine records in its store, and finds out whether a node has ended without a word.
  *
  * A *synchronization* loads the stored rows, merges them with the node's records, and saves what the store lacks. It
- * runs on a pool thread after each change, and is repeated until it succeeds. While an id is in quarantine, it also
+ * runs in the background after each change, and is repeated until it succeeds. While an id is in quarantine, it also
  * runs every second on a shared store, so that a lift made directly in the store takes effect.
  *
  * A file store knows whether it was closed. A database does not, so a node leaves a *holder* row there for each

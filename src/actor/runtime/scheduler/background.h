@@ -1,0 +1,59 @@
+/* Background jobs: the node's own work that blocks, and that no caller would repeat.
+ *
+ * A job runs on a helper thread: one run at a time, again if it was requested meanwhile, later if it has failed, and
+ * not after a stop. A run that is due at once needs no worker. The functions are thread-safe. */
+#ifndef ACTOR_RUNTIME_SCHEDULER_BACKGROUND_H
+#define ACTOR_RUNTIME_SCHEDULER_BACKGROUND_H
+
+#include "actor/runtime/scheduler/alarm.h"
+#include "actor/runtime/scheduler/helpers.h"
+#include "base/util/retry_policy.h"
+
+struct background;
+
+struct background_type {
+    const char *name;
+    /* Serves all earlier requests. It may request the next run. */
+    int (*run)(struct background *job);
+    struct retry_policy retry; /* after an error; zeroed: only the next request repeats the run */
+    bool serves_stop;          /* it still runs while the node's processes end */
+};
+
+struct background {
+    const struct background_type *type; /* constant, like the next two fields */
+    struct runtime *runtime;
+    struct background *next;
+    struct alarm alarm;
+    struct helper_job helper;
+    /* Under the lock of struct backgrounds. The atomics may be read without it. */
+    bool is_running, is_stopped;         /* a run that waits for a thread counts */
+    uint32_t failures;                   /* in a row */
+    uint64_t wanted_ns;                  /* of the next run; UINT64_MAX: none */
+    uint64_t requested, begun, served;   /* requests for 0: all, before the last run, before the last good one */
+    _Atomic uint64_t began_ns, ended_ns; /* of the last run; 0: none */
+    _Atomic uint64_t behind_ns; /* the start of the first run since one succeeded; UINT64_MAX: there was none */
+};
+
+/* The jobs of a runtime. */
+struct backgrounds {
+    pthread_mutex_t lock; /* a leaf */
+    pthread_cond_t changed;
+    struct background *_Atomic first; /* grows at its head */
+};
+
+/* Registers a job, which must stay valid until runtime_fini has returned. */
+void background_init(struct background *job, struct runtime *rt, const struct background_type *type);
+
+/* Requests a run at at_ns, of clock_now_ns; 0: now. Of several requests only the earliest counts. Does not block. */
+void background_request(struct background *job, uint64_t at_ns);
+
+/* Waits until the earlier requests for 0 are served. False: until_ns has passed, or no further run is planned. */
+bool background_await(struct background *job, uint64_t until_ns);
+
+/* Refuses further runs, and waits for the current one. runtime_end_threads stops all jobs. */
+void background_stop(struct background *job);
+
+/* Whether a job is running that does not serve the stop. Once the runtime is stopping, none of those starts. */
+bool background_delays_stop(struct runtime *rt);
+
+#endif
