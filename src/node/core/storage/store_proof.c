@@ -6,6 +6,7 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/container_of.h"
 #include "base/util/load.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
@@ -233,26 +234,28 @@ static int store_proof_change(void *context, const struct store_try *loaded)
     return MESH_OK;
 }
 
-/* The node joins its pool threads before it frees the membership or detaches from the store. */
-static void store_proof_run(void *arg)
+/* The cluster repeats a failed access itself, with a new stamp. */
+static int store_proof_run(struct background *job)
 {
-    struct membership *m = arg;
+    struct membership *m = container_of(job, struct membership, proof.job);
     if (system_rows_edit(m->proof.store, store_proof_change, m, clock_now_ns() + STORE_PROOF_ACCESS_NS) != MESH_OK)
         store_proof_report(m, NULL, 0);
+    return MESH_OK;
 }
 
 void store_proof_access(struct membership *m, uint64_t stamp)
 {
     m->proof.stamp = stamp;
-    if (threads_run(&m->runtime->threads, store_proof_run, m) != MESH_OK)
-        store_proof_report(m, NULL, 0);
+    background_request(&m->proof.job, 0);
 }
 
 void store_proof_init(struct membership *m)
 {
+    static const struct background_type type = {"store proof", store_proof_run, {.first_ms = 100}, .serves_stop = true};
     struct durable *durable = &m->node->durable;
     if (durable->store == NULL || !store_is_database(durable->store))
         return;
+    background_init(&m->proof.job, m->runtime, &type);
     m->proof.store = durable->store;
     m->proof.setbacks = store_setbacks(durable->store);
     m->proof.replacements = store_replacements(durable->store);

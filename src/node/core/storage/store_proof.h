@@ -1,6 +1,6 @@
 /* Connects the proof that nodes share a database (cluster/shards/standings.c) with the store and the durable layer.
  *
- * It reports reconnects to the cluster, and performs the cluster's accesses to the stamps on a pool thread. A reconnect
+ * It reports reconnects to the cluster, and performs the cluster's accesses to the stamps in a job. A reconnect
  * happens inside a commit, so that commit cannot be prevented. But every output of a durable process waits for a save
  * or a version check, so the outcomes of those are *withheld* until the session is proven. If it is refuted or ends
  * first, they become MESH_ELOST. There is at most one for each process.
@@ -12,6 +12,8 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "actor/runtime/scheduler/background.h"
 
 struct membership;
 struct store;
@@ -29,6 +31,7 @@ struct store_proof {
     _Atomic uint64_t since_ns; /* since when saves are withheld, or 0; also read without the lock, and orders nothing */
     _Atomic uint64_t doubted_ns; /* like since_ns: since when some capability is not trusted */
     uint64_t stamp;              /* for the running job; 0: it only reads */
+    struct background job;
 };
 
 /* Call while the membership is created, after its cluster. */
