@@ -415,7 +415,7 @@ int membership_register(struct membership *m, const char *name, const mesh_capab
     pthread_mutex_unlock(&m->lock);
     event_finish_all(m, &applied);
     if (rc == MESH_OK && capability.store != 0 && !capability.durable)
-        durable_capabilities_search(m, name);
+        durable_capabilities_search(m, runtime_capability(m->runtime, name));
     return rc;
 }
 

@@ -33,6 +33,7 @@
 
 #include <mesh/node.h>
 
+#include "actor/runtime/scheduler/background.h"
 #include "base/util/list.h"
 #include "cluster/shards/cluster.h"
 #include "node/core/actions.h"
@@ -122,7 +123,7 @@ struct membership {
     struct recalls recalls;
     struct action_state actions;
     struct store_proof proof;
-    struct durable_searches searches;
+    struct background search;      /* for durable capabilities */
     struct list yields;            /* see yields.c */
     struct membership_stats stats; /* partial: membership_read_stats adds the rest */
 };

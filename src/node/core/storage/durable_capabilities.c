@@ -1,18 +1,11 @@
 /* Reports the capabilities that have durable processes to the cluster: see durable_capabilities.h. */
 #include "node/core/storage/durable_capabilities.h"
 
-#include <stdlib.h>
-#include <string.h>
-
+#include "actor/runtime/actor.h"
 #include "actor/runtime/modules.h"
-#include "base/util/alloc.h"
+#include "base/util/container_of.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
-
-struct durable_search {
-    struct durable_search *next;
-    char capability[];
-};
 
 /* Also implements durable->on_first_load. */
 static void durable_capabilities_mark(void *context, mesh_bytes capability)
@@ -22,11 +15,6 @@ static void durable_capabilities_mark(void *context, mesh_bytes capability)
     if (!m->closed && cluster_mark_durable(m->cluster, capability))
         runner_wake_for_cluster(m);
     pthread_mutex_unlock(&m->lock);
-}
-
-void durable_capabilities_init(struct membership *m)
-{
-    m->node->durable.on_first_load = durable_capabilities_mark;
 }
 
 bool durable_capabilities_is_all(struct runtime *rt)
@@ -43,72 +31,42 @@ static void durable_capabilities_on_id(void *context, const struct store_id *of)
     *(bool *)context = true;
 }
 
-/* A read error is logged by the store. The first process that starts then marks the capability. */
-static bool durable_capabilities_is_stored(struct runtime *rt, const char *capability)
+/* Marks the capability if the store has a durable process of it. */
+static int durable_capabilities_look_up(struct membership *m, const char *capability)
 {
     bool found = false;
-    for (const struct module *module = modules_newest(rt); module != NULL && !found; module = module->next) {
-        const struct store_id like = {mesh_str(capability), mesh_str(module->ops.name), mesh_str("")};
-        if (module->ops.durable &&
-            store_list_ids(rt->durable->store, &like, NULL, 1, durable_capabilities_on_id, &found) != MESH_OK)
-            break;
+    int rc = MESH_OK;
+    for (const struct module *at = modules_newest(m->runtime); at != NULL && !found && rc == MESH_OK; at = at->next) {
+        const struct store_id like = {mesh_str(capability), mesh_str(at->ops.name), mesh_str("")};
+        if (at->ops.durable)
+            rc = store_list_ids(m->node->durable.store, &like, NULL, 1, durable_capabilities_on_id, &found);
     }
-    return found;
+    if (found)
+        durable_capabilities_mark(m, mesh_str(capability));
+    return rc;
 }
 
-/* Empties the queue, and searches only if `reads`. */
-static void durable_capabilities_drain(struct membership *m, bool reads)
+static int durable_capabilities_run(struct background *job)
 {
-    pthread_mutex_lock(&m->lock);
-    while (m->searches.first != NULL) {
-        struct durable_search *search = m->searches.first;
-        m->searches.first = search->next;
-        reads = reads && !m->closed;
-        pthread_mutex_unlock(&m->lock);
-        if (reads && durable_capabilities_is_stored(m->runtime, search->capability))
-            durable_capabilities_mark(m, mesh_str(search->capability));
-        free(search);
-        pthread_mutex_lock(&m->lock);
-    }
-    m->searches.running = false;
-    pthread_mutex_unlock(&m->lock);
+    struct membership *m = container_of(job, struct membership, search);
+    int rc = MESH_OK;
+    for (struct capability *cap = m->runtime->capabilities; cap != NULL && rc == MESH_OK; cap = cap->next)
+        if (!atomic_load(&m->runtime->stopping) && atomic_exchange(&cap->needs_search, false) &&
+            (rc = durable_capabilities_look_up(m, cap->name)) != MESH_OK)
+            atomic_store(&cap->needs_search, true);
+    return rc;
 }
 
-static void durable_capabilities_run(void *arg)
+void durable_capabilities_init(struct membership *m)
 {
-    durable_capabilities_drain(arg, true);
+    static const struct background_type type = {"durable capabilities", durable_capabilities_run,
+                                                .retry = {.first_ms = 500, .max_ms = 30000}};
+    background_init(&m->search, m->runtime, &type);
+    m->node->durable.on_first_load = durable_capabilities_mark;
 }
 
-static void durable_capabilities_drop(void *arg)
+void durable_capabilities_search(struct membership *m, struct capability *cap)
 {
-    durable_capabilities_drain(arg, false);
-}
-
-/* Queues a capability unless it is queued. Requires the lock. */
-static void durable_capabilities_enqueue(struct durable_searches *searches, const char *capability)
-{
-    struct durable_search **at = &searches->first;
-    while (*at != NULL && strcmp((*at)->capability, capability) != 0)
-        at = &(*at)->next;
-    if (*at != NULL)
-        return;
-    const size_t size = strlen(capability) + 1;
-    *at = must_calloc(1, sizeof **at + size);
-    memcpy((*at)->capability, capability, size);
-}
-
-void durable_capabilities_search(struct membership *m, const char *capability)
-{
-    if (m->runtime->simulation != NULL)
-        return; /* the test kit has no BEAM nodes */
-    pthread_mutex_lock(&m->lock);
-    const bool starts = !m->searches.running;
-    m->searches.running = true;
-    durable_capabilities_enqueue(&m->searches, capability);
-    pthread_mutex_unlock(&m->lock);
-    if (!starts)
-        return;
-    m->searches.job =
-        (struct helper_job){.run = durable_capabilities_run, .refuse = durable_capabilities_drop, .arg = m};
-    helpers_submit(m->runtime, HELPER_BACKGROUND, &m->searches.job);
+    atomic_store(&cap->needs_search, true);
+    background_request(&m->search, 0);
 }

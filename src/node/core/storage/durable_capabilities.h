@@ -8,17 +8,9 @@
 
 #include <stdbool.h>
 
-#include "actor/runtime/scheduler/helpers.h"
-
+struct capability;
 struct membership;
 struct runtime;
-
-/* The capabilities to look for in the store. Part of the membership, and guarded by its lock. */
-struct durable_searches {
-    struct helper_job job; /* belongs to the thread that has set `running` */
-    struct durable_search *first;
-    bool running; /* a pool thread empties the queue */
-};
 
 /* Call while the membership is created. */
 void durable_capabilities_init(struct membership *m);
@@ -26,7 +18,8 @@ void durable_capabilities_init(struct membership *m);
 /* Whether the node has modules, and only durable ones. Any thread. */
 bool durable_capabilities_is_all(struct runtime *rt);
 
-/* Looks in the store, on a pool thread, for the durable processes of a registered capability. Call without the lock. */
-void durable_capabilities_search(struct membership *m, const char *capability);
+/* Looks in the store, in the background, for the durable processes of a registered capability. Call without the lock.
+ */
+void durable_capabilities_search(struct membership *m, struct capability *cap);
 
 #endif
