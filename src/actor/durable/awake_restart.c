@@ -8,6 +8,7 @@
 #include "actor/durable/start.h"
 #include "actor/durable/step.h"
 #include "actor/runtime/crash/quarantine.h"
+#include "actor/runtime/modules.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/routing/route.h"
@@ -18,6 +19,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/durations.h"
 #include "base/util/minmax.h"
 #include "store/page.h"
 
@@ -60,7 +62,7 @@ static void awake_visit(struct awake_pass *pass, struct capability *cap, const s
     }
 }
 
-static void awake_scan_capability(struct awake_pass *pass, struct capability *cap)
+static int awake_scan_capability(struct awake_pass *pass, struct capability *cap)
 {
     struct store_rows_query query = {
         .like.capability = mesh_str(cap->name), .part = STORE_AWAKE, .limit = STORE_PAGE_ROWS};
@@ -75,42 +77,44 @@ static void awake_scan_capability(struct awake_pass *pass, struct capability *ca
             awake_visit(pass, cap, &page.entries[i]);
     } while (rc == MESH_OK && page.count > 0 && !atomic_load_explicit(&pass->rt->stopping, memory_order_relaxed));
     store_page_fini(&page);
-    pass->incomplete = pass->incomplete || rc != MESH_OK;
+    return rc;
 }
 
-/* Returns the list of capabilities, or NULL if no module has marks. */
-static struct capability *awake_capabilities(struct runtime *rt)
+static bool awake_has_marked_module(struct runtime *rt)
 {
-    pthread_mutex_lock(&rt->lock);
-    const struct module *m = rt->modules;
+    const struct module *m = modules_newest(rt);
     while (m != NULL && !awake_is_marked_module(&m->ops))
         m = m->next;
-    struct capability *first = m != NULL ? rt->capabilities : NULL;
-    pthread_mutex_unlock(&rt->lock);
-    return first;
+    return m != NULL;
+}
+
+static int awake_scan(struct background *job)
+{
+    struct runtime *rt = job->runtime;
+    const uint32_t passes = ++rt->durable->awake.passes;
+    struct awake_pass pass = {.rt = rt, .is_first = passes == 1, .delay_ms = UINT64_MAX};
+    int rc = MESH_OK;
+    for (struct capability *cap = awake_has_marked_module(rt) ? rt->capabilities : NULL; cap != NULL; cap = cap->next)
+        if (!cap->supervised && awake_scan_capability(&pass, cap) != MESH_OK)
+            rc = MESH_ESYSTEM;
+    if (pass.incomplete || rc != MESH_OK)
+        pass.delay_ms = min_u64(pass.delay_ms, retry_delay_ms(&job->type->retry, passes, 0));
+    if (pass.delay_ms != UINT64_MAX)
+        background_request(job, clock_now_ns() + pass.delay_ms * NS_PER_MS);
+    return rc;
+}
+
+void awake_init_scans(struct awake_scans *scans, struct runtime *rt)
+{
+    static const struct background_type type = {"awake scan", awake_scan,
+                                                .retry = {.first_ms = AWAKE_RESCAN_MS, .max_ms = DUE_POLL_MS}};
+    background_init(&scans->job, rt, &type);
 }
 
 void awake_request_scan(struct runtime *rt)
 {
-    atomic_store_explicit(&rt->durable->awake.requested, true, memory_order_relaxed);
-}
-
-uint64_t awake_scan(struct runtime *rt)
-{
-    struct awake_scans *scans = &rt->durable->awake;
-    struct awake_pass pass = {.rt = rt, .delay_ms = UINT64_MAX};
-    pass.is_first = atomic_exchange_explicit(&scans->requested, false, memory_order_relaxed);
-    if (pass.is_first || (scans->next_ns != 0 && clock_now_ns() >= scans->next_ns)) {
-        for (struct capability *cap = awake_capabilities(rt); cap != NULL; cap = cap->next)
-            if (!cap->supervised)
-                awake_scan_capability(&pass, cap);
-        const uint64_t longer_ms = pass.is_first ? AWAKE_RESCAN_MS : 2 * scans->backoff_ms;
-        scans->backoff_ms = longer_ms < DUE_POLL_MS ? longer_ms : DUE_POLL_MS;
-        if (pass.incomplete && scans->backoff_ms < pass.delay_ms)
-            pass.delay_ms = scans->backoff_ms;
-        scans->next_ns = pass.delay_ms != UINT64_MAX ? clock_now_ns() + pass.delay_ms * 1000000 : 0;
-    }
-    return scans->next_ns != 0 ? scans->next_ns : UINT64_MAX;
+    rt->durable->awake.passes = 0;
+    background_request(&rt->durable->awake.job, clock_now_ns() + DUE_SOON_MS * NS_PER_MS);
 }
 
 /* ---- Steps ---- */

@@ -1,6 +1,6 @@
 /* Restarts the `.awake` processes that the store marks as running (actor/state/awake_mark.h), when their shards arrive.
  *
- * The scheduler of due work (due.h) runs the scan and wakes them. The scan is repeated until they all run, since a
+ * A background job finds them, and due.h wakes them. The scan is repeated until they all run, since a
  * start can fail. A quarantined process is left out. A durable process changes its mark in its own steps, so the mark
  * is saved with the state that a caller has seen. */
 #ifndef ACTOR_DURABLE_AWAKE_RESTART_H
@@ -10,24 +10,23 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "actor/runtime/scheduler/background.h"
+
 struct actor;
 struct coroutine;
 struct gate;
 struct message;
 struct runtime;
 
-/* A zeroed struct has no scan to do. */
 struct awake_scans {
-    _Atomic bool requested; /* relaxed: the scheduler's lock orders it with the poll */
-    uint64_t next_ns;       /* of a repeated scan, or 0. This and the next field: only the running poll */
-    uint64_t backoff_ms;
+    struct background job;
+    _Atomic uint32_t passes; /* since the last request; sequentially consistent */
 };
 
-/* Requests a scan with the next poll. Thread-safe. */
-void awake_request_scan(struct runtime *rt);
+void awake_init_scans(struct awake_scans *scans, struct runtime *rt);
 
-/* Scans the store if that is due, and returns the time of the next scan, or UINT64_MAX. Blocks; only for the poll. */
-uint64_t awake_scan(struct runtime *rt);
+/* Requests a scan, because shards have arrived. Thread-safe. */
+void awake_request_scan(struct runtime *rt);
 
 /* ---- In a step of a durable process ---- */
 

@@ -260,6 +260,8 @@ void durable_init(struct durable *durable, struct runtime *rt, const mesh_store 
     list_init(&durable->gates);
     overlay_cache_init(&durable->cache, rt->options.max_table_cache);
     fields_set_host(&durable_fields_host);
+    durable->scheduler = due_create(rt);
+    awake_init_scans(&durable->awake, rt);
     rt->durable = durable;
     rt->kinds.durable = &durable_ops;
     if (durable->store != NULL)
@@ -271,7 +273,7 @@ void durable_fini(struct durable *durable)
     assert(durable->gate_count == 0); /* counted in the test kit only */
     assert(atomic_load_explicit(&durable->posts_weight, memory_order_relaxed) == 0);
     schemas_free(durable->schemas);
-    due_free(atomic_load_explicit(&durable->scheduler, memory_order_acquire));
+    due_free(durable->scheduler);
 }
 
 void durable_read_stats(const struct durable *durable, mesh_stats *stats)

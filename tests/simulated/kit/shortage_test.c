@@ -10,6 +10,7 @@
 
 #include "actor/runtime/classes.h"
 #include "actor/runtime/crash/quarantine.h"
+#include "actor/runtime/scheduler/task.h"
 #include "actor/state/store_adapter.h"
 #include "base/util/threads/simulation.h"
 #include "node/core/node.h"
@@ -244,16 +245,18 @@ static void all_services_resume_after_any_shortage(void **state)
 
 static void a_stall_shows_in_the_health(void **state)
 {
-    static const char *const causes[] = {[SHORTAGE_THREAD] = "refuses a thread", [SHORTAGE_TASK] = "due reminders"};
+    static const char *const causes[] = {"refuses a thread", "due reminders"};
     mesh_node *node = begin_alone();
     (void)state;
-    for (enum shortage_kind kind = 0; kind <= SHORTAGE_TASK; kind++) {
-        struct shortage shortage = {.kind = kind, .count = SHORTAGE_LASTING};
+    for (int fails = 0; fails < 2; fails++) {
+        struct shortage shortage = {.kind = SHORTAGE_THREAD, .count = fails ? 0 : SHORTAGE_LASTING};
+        lab.fake.poll_fails = fails ? UINT32_MAX : 0;
         shortage_begin(&shortage);
         mesh_test_advance(29000);
         expect_health(node, "serving", "");
         mesh_test_advance(32000);
-        expect_health(node, "stalled", causes[kind]);
+        expect_health(node, "stalled", causes[fails]);
+        lab.fake.poll_fails = 0;
         assert_true(shortage_end(&shortage));
         mesh_test_advance(1000);
         expect_health(node, "serving", "");
@@ -266,12 +269,19 @@ static bool refuse_everything_but_tasks(void *context, enum shortage_kind kind)
     return kind != SHORTAGE_TASK;
 }
 
+static int wait_on_the_only_stack(mesh_node *node, void *arg)
+{
+    (void)node;
+    return task_blocking_as(HELPER_BACKGROUND, do_nothing, arg);
+}
+
 static void a_worker_without_a_stack_shows_in_the_health(void **state)
 {
     mesh_node *node = begin_alone();
     (void)state;
     shortage_set_hook(refuse_everything_but_tasks, NULL);
-    mesh_test_advance(1000); /* a poll waits on the only stack */
+    assert_int_equal(mesh_spawn(node, wait_on_the_only_stack, NULL, NULL), MESH_OK);
+    mesh_test_advance(1000);
     assert_int_equal(mesh_spawn(node, block, NULL, NULL), MESH_OK);
     mesh_test_advance(31000);
     expect_health(node, "stalled", "no stack");

@@ -186,7 +186,7 @@ static int fake_list_due(void *context, const struct store_due_query *query, sto
                          store_reason *why)
 {
     struct fake *f = context;
-    const int error = fake_begin_query(f, &f->polls, NULL, why);
+    const int error = fake_begin_query(f, &f->polls, &f->poll_fails, why);
     return error ? error : memory_list_due(fake_memory(f), query, due, due_context, why);
 }
 

@@ -22,6 +22,7 @@ struct fake {
     bool hold_loads;         /* loads wait until a stop gives them up, as in a frozen database */
     bool dead;               /* its node was killed: saves have no effect */
     uint32_t find_fails;     /* number of lookups of one row that fail */
+    uint32_t poll_fails;     /* number of queries for due rows that fail */
     uint32_t read_fails;     /* number of reads and counts of tables, and queries of tags, that fail */
     bool hold_reads;         /* those wait, with their result, until fake_hold_reads or a stop ends it */
     uint32_t marks, keys;    /* maximum loaded with a process; 0: as in the real engines */

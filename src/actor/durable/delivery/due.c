@@ -1,11 +1,9 @@
 /* Wakes durable processes that have a reminder to fire, a post to send or a key to expire. It is a timer wheel,
  * refilled by polling the store.
  *
- * Worker 0 has an alarm for the next item or the next poll. A thread that adds an earlier time rearms the alarm through
- * a deferred callback. */
+ * An alarm rings for the next item or the next poll, which is a background job. */
 #include "actor/durable/delivery/due.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,7 +16,7 @@
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
-#include "actor/runtime/scheduler/task.h"
+#include "actor/runtime/scheduler/background.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/containers/wheel.h"
 #include "base/util/alloc.h"
@@ -33,7 +31,6 @@
 
 enum {
     DUE_BATCH = 64,      /* processes woken per sweep step */
-    DUE_SOON_MS = 20,    /* collects the shards that arrive together into one poll */
     DUE_LATER_MS = 1000, /* delay for a process that cannot start now */
     DUE_POSTPONE_MAX_MS = 3000,
     DUE_RETRY_MS = 500,  /* delay after a failed poll */
@@ -59,24 +56,24 @@ struct due_cursor {
 };
 
 struct due_scheduler {
-    struct runtime *runtime;      /* constant */
-    struct deadline alarm;        /* used only by worker 0 */
-    struct deferred rearm;        /* makes worker 0 rearm the alarm */
+    struct runtime *runtime; /* constant */
+    struct alarm alarm;
+    struct background poll;
+    struct background scan;       /* for dated posts */
+    _Atomic bool needs_scan;      /* shards have arrived, so a scan follows the next complete poll */
     struct sweep_job job;         /* wakes the processes that are due */
     int64_t offset_ms;            /* wall clock minus monotonic clock; used only by worker 0 */
     struct due_unserved unserved; /* used only by the running poll */
-    struct due_cursor pause;      /* where a poll has paused; likewise, and by worker 0 before it starts one */
+    struct due_cursor pause;      /* where a poll has paused; likewise */
 
     struct spin lock; /* guards all fields below */
     struct wheel wheel;
     struct hash_table items;
-    uint64_t alarm_ns;        /* UINT64_MAX: never, as in the next field */
-    _Atomic uint64_t poll_ns; /* due_poll_after reads it without the lock; sequentially consistent */
+    _Atomic uint64_t poll_ns; /* UINT64_MAX: never. Also read without the lock; sequentially consistent */
     uint64_t postpone_ns;     /* polls are postponed until then while processes are being woken; 0: not set */
-    uint64_t behind_ns;       /* the start of the first poll since one succeeded; UINT64_MAX: there was none */
-    bool rearm_pending, waking, polling, paused;
-    bool scan_needed, scanning;        /* due_scan_posts is needed; is running */
-    uint64_t scan_ns, scan_backoff_ms; /* earliest start of the next scan; its current back-off */
+    bool waking;
+    bool paused;   /* a poll has paused, and is not yet requested again */
+    bool restarts; /* the next poll ignores `pause` */
 };
 
 /* ---- Items; lock held ---- */
@@ -98,14 +95,6 @@ static struct due_item *due_pop(struct due_scheduler *s)
     if (item != NULL)
         hash_table_remove(&s->items, &item->hashed);
     return item;
-}
-
-/* Whether the alarm must be rearmed for this time. If so, the caller must call due_request_rearm. */
-static bool due_needs_rearm(struct due_scheduler *s, uint64_t at_ns)
-{
-    const bool earlier = at_ns < s->alarm_ns && !s->rearm_pending;
-    s->rearm_pending = s->rearm_pending || earlier;
-    return earlier;
 }
 
 /* Whether to postpone a poll, which would only list the processes that are being woken again. */
@@ -142,70 +131,13 @@ static bool due_clock_stepped(struct due_scheduler *s)
     return true;
 }
 
-/* ---- The alarm ---- */
-
-static void due_run(struct worker *w, struct due_scheduler *s);
-
-static void due_on_alarm(struct worker *w, struct deadline *d)
+/* Sets the alarm for at_ns, or for the next comparison of the clocks if that is earlier. */
+static void due_set_alarm(struct due_scheduler *s, uint64_t at_ns)
 {
-    due_run(w, container_of(d, struct due_scheduler, alarm));
-}
-
-static void due_on_rearm(struct worker *w, struct deferred *p)
-{
-    struct due_scheduler *s = container_of(p, struct due_scheduler, rearm);
-    spin_lock(&s->lock);
-    s->rearm_pending = false;
-    spin_unlock(&s->lock);
-    due_run(w, s);
-}
-
-static void due_request_rearm(struct due_scheduler *s)
-{
-    worker_defer(&s->runtime->workers[0], &s->rearm);
-}
-
-static struct due_scheduler *due_create(struct runtime *rt)
-{
-    struct due_scheduler *s = must_calloc(1, sizeof *s);
-    s->runtime = rt;
-    s->alarm.expired = due_on_alarm;
-    s->rearm.deliver = due_on_rearm;
-    wheel_init(&s->wheel, WHEEL_COARSE, clock_now_ns());
-    mesh_buf_init(&s->pause.names);
-    s->alarm_ns = s->behind_ns = UINT64_MAX;
-    atomic_init(&s->poll_ns, UINT64_MAX);
-    s->offset_ms = (int64_t)clock_wall_ms() - (int64_t)(clock_now_ns() / NS_PER_MS);
-    return s;
-}
-
-/* Returns the node's scheduler, created on first use, or NULL if the node has no store. */
-static struct due_scheduler *due_scheduler_of(struct runtime *rt)
-{
-    /* Acquire: pairs with the exchange below, which publishes the scheduler. */
-    struct due_scheduler *s = atomic_load_explicit(&rt->durable->scheduler, memory_order_acquire), *created;
-    if (s != NULL || rt->durable->store == NULL)
-        return s;
-    created = due_create(rt);
-    if (atomic_compare_exchange_strong_explicit(&rt->durable->scheduler, &s, created, memory_order_acq_rel,
-                                                memory_order_acquire))
-        return created;
-    due_free(created);
-    return s;
-}
-
-void due_free(struct due_scheduler *s)
-{
-    if (s == NULL)
+    if (at_ns >= s->alarm.at_ns)
         return;
-    for (struct hash_node *next, *n = hash_table_iterate(&s->items, NULL); n != NULL; n = next) {
-        next = hash_table_iterate(&s->items, n);
-        free(container_of(n, struct due_item, hashed));
-    }
-    hash_table_fini(&s->items, NULL);
-    due_unserved_fini(&s->unserved);
-    mesh_buf_fini(&s->pause.names);
-    free(s);
+    const uint64_t check_ns = simulation_here() == NULL ? clock_now_ns() + DUE_CHECK_MS * NS_PER_MS : UINT64_MAX;
+    alarm_set(s->runtime, &s->alarm, min_u64(at_ns, check_ns));
 }
 
 /* ---- Adding ---- */
@@ -270,40 +202,31 @@ static bool due_schedule(struct due_scheduler *s, struct class *class, mesh_byte
         return false;
     spin_lock(&s->lock);
     const bool scheduled = due_insert(s, &item, at_ns, delay_ms <= DUE_LATER_MS ? due_items_max : due_items_max / 2);
-    const bool rearm = scheduled && due_needs_rearm(s, at_ns);
     const bool resize = due_wanted_size(s) != s->items.size;
     spin_unlock(&s->lock);
     free(item);
     if (resize)
         due_resize(s);
-    if (rearm)
-        due_request_rearm(s);
-    if (!scheduled)
+    if (scheduled)
+        due_set_alarm(s, at_ns);
+    else
         limit_reached(s->runtime->limits, LIMIT_DUE_ITEMS);
     return scheduled;
 }
 
-/* Schedules a poll of the store for at_ns at the latest. */
-static void due_poll_by(struct due_scheduler *s, uint64_t at_ns)
-{
-    spin_lock(&s->lock);
-    if (at_ns < s->poll_ns)
-        s->poll_ns = at_ns;
-    const bool rearm = due_needs_rearm(s, s->poll_ns);
-    spin_unlock(&s->lock);
-    if (rearm)
-        due_request_rearm(s);
-}
-
-/* The same after a delay, which may be too long to ever pass. It takes no lock if an earlier poll is scheduled: that
- * one has not begun, so it will see all that is saved now. */
+/* Schedules a poll within a delay, which may be too long to ever pass. It takes no lock if an earlier poll is
+ * scheduled: that one has not begun, so it will see all that is saved now. */
 static void due_poll_after(struct due_scheduler *s, uint64_t delay_ms)
 {
     if (delay_ms >= UINT64_MAX / NS_PER_MS / 2)
         return;
     const uint64_t at_ns = clock_now_ns() + delay_ms * NS_PER_MS;
-    if (at_ns < s->poll_ns)
-        due_poll_by(s, at_ns);
+    if (at_ns >= s->poll_ns)
+        return;
+    spin_lock(&s->lock);
+    s->poll_ns = min_u64(s->poll_ns, at_ns);
+    spin_unlock(&s->lock);
+    due_set_alarm(s, at_ns);
 }
 
 /* Schedules a wake-up, or a poll that will find the work in time. Returns false if the scheduler is full. */
@@ -322,41 +245,30 @@ static bool due_add_or_poll(struct due_scheduler *s, struct class *class, mesh_b
 
 void due_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms)
 {
-    struct due_scheduler *s = due_scheduler_of(rt);
-    if (s != NULL)
-        (void)due_add_or_poll(s, class, id, at_ms);
+    if (rt->durable->store != NULL)
+        (void)due_add_or_poll(rt->durable->scheduler, class, id, at_ms);
 }
 
 void due_add_row(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms)
 {
-    struct due_scheduler *s = due_scheduler_of(rt);
-    if (s != NULL && due_add_or_poll(s, class, id, at_ms) && at_ms <= clock_wall_ms() + DUE_HORIZON_MS)
+    struct due_scheduler *s = rt->durable->scheduler;
+    if (due_add_or_poll(s, class, id, at_ms) && at_ms <= clock_wall_ms() + DUE_HORIZON_MS)
         due_poll_after(s, DUE_POLL_MS);
 }
 
 void due_poll_soon(struct runtime *rt)
 {
-    struct due_scheduler *s = due_scheduler_of(rt);
-    if (s == NULL)
+    if (rt->durable->store == NULL)
         return;
     awake_request_scan(rt);
-    spin_lock(&s->lock);
-    s->scan_needed = true;
-    spin_unlock(&s->lock);
-    due_poll_by(s, clock_now_ns() + DUE_SOON_MS * NS_PER_MS);
+    rt->durable->scheduler->needs_scan = true;
+    due_poll_after(rt->durable->scheduler, DUE_SOON_MS);
 }
 
 void due_check_clock(struct runtime *rt)
 {
-    struct due_scheduler *s =
-        atomic_load_explicit(&rt->durable->scheduler, memory_order_acquire); /* as in due_scheduler_of */
-    if (s == NULL)
-        return;
-    spin_lock(&s->lock);
-    const bool rearm = due_needs_rearm(s, 0);
-    spin_unlock(&s->lock);
-    if (rearm)
-        due_request_rearm(s);
+    if (rt->durable->store != NULL)
+        due_set_alarm(rt->durable->scheduler, clock_now_ns());
 }
 
 /* ---- Waking ---- */
@@ -391,12 +303,9 @@ static bool due_wake_batch(struct runtime *rt, struct worker *w, struct sweep_jo
             item = due_pop(s);
         }
         s->waking = item != NULL;
-        const bool rearm = item == NULL && !s->rearm_pending; /* the alarm ignored the items while this job ran */
-        s->rearm_pending = s->rearm_pending || rearm;
         spin_unlock(&s->lock);
-        if (rearm)
-            due_request_rearm(s);
         if (item == NULL) {
+            due_set_alarm(s, now_ns); /* it has ignored the items while this job ran */
             due_resize(s);
             return true;
         }
@@ -495,17 +404,6 @@ static bool due_poll_is_postponed(struct due_scheduler *s)
     return postponed;
 }
 
-/* Returns the next capability after cap (NULL: the first) that may have durable processes, or NULL. */
-static struct capability *due_next_capability(struct runtime *rt, struct capability *cap)
-{
-    pthread_mutex_lock(&rt->lock);
-    cap = cap != NULL ? cap->next : rt->capabilities;
-    while (cap != NULL && cap->supervised)
-        cap = cap->next;
-    pthread_mutex_unlock(&rt->lock);
-    return cap;
-}
-
 /* One poll of the store, over all capabilities. */
 struct due_poll {
     uint64_t until_ms; /* the horizon: work that is due by then is scheduled */
@@ -521,7 +419,7 @@ static void due_poll_capability(struct due_scheduler *s, struct capability *cap,
     struct due_query q = {.scheduler = s, .at.capability = cap};
     uint64_t held[STORE_SHARD_WORDS];
     const mesh_bytes name = mesh_str(cap->name);
-    if (!due_held_shards(cap, held))
+    if (cap->supervised || !due_held_shards(cap, held))
         return;
     mesh_buf_init(&q.at.names);
     if (s->pause.capability == cap && s->pause.last.due_ms != 0)
@@ -546,18 +444,12 @@ static void due_poll_capability(struct due_scheduler *s, struct capability *cap,
         o->next_ms = q.later_ms;
 }
 
-/* Returns the time of the next poll after one that began at began_ms, or UINT64_MAX if none is needed. */
-static uint64_t due_next_poll_ns(const struct due_poll *o, uint64_t began_ms)
+/* Returns the delay of the next poll after one that began at began_ms. due_on_alarm postpones it if necessary. */
+static uint64_t due_next_poll_ms(const struct due_poll *o, uint64_t began_ms)
 {
-    const uint64_t now_ns = clock_now_ns();
     if (o->next_ms <= began_ms + DUE_POLL_MS)
-        return now_ns; /* due_run postpones it if necessary */
-    if (o->failed)
-        return now_ns + DUE_RETRY_MS * NS_PER_MS;
-    if (o->postponed) /* however long the backlog lasts */
-        return now_ns + DUE_POLL_MS * NS_PER_MS;
-    const uint64_t delay_ms = o->next_ms - began_ms - DUE_POLL_MS;
-    return delay_ms < UINT64_MAX / NS_PER_MS / 2 ? now_ns + delay_ms * NS_PER_MS : UINT64_MAX;
+        return 0;
+    return o->postponed ? DUE_POLL_MS /* however long the backlog lasts */ : o->next_ms - began_ms - DUE_POLL_MS;
 }
 
 /* Wakes the senders of posts that an older release saved with a wall-clock time instead of STORE_DUE_AT_ONCE. */
@@ -565,7 +457,7 @@ static int due_wake_dated_posts(struct due_scheduler *s, struct capability *cap)
 {
     struct due_query q = {.scheduler = s, .at.capability = cap, .at_once = true};
     uint64_t held[STORE_SHARD_WORDS];
-    if (!due_held_shards(cap, held))
+    if (cap->supervised || !due_held_shards(cap, held))
         return MESH_OK;
     mesh_buf_init(&q.at.names);
     int rc;
@@ -578,137 +470,110 @@ static int due_wake_dated_posts(struct due_scheduler *s, struct capability *cap)
     return q.full ? MESH_EBUSY : rc;
 }
 
-/* Runs due_wake_dated_posts for all capabilities, if shards have arrived since the last scan. The scan is slow in a
- * large store, so polls do not wait for it. After failures, such as a statement timeout, it backs off up to
- * DUE_POLL_MS. */
-static void due_scan_posts(struct due_scheduler *s)
+/* The scan is slow in a large store, so polls do not wait for it. */
+static int due_scan_posts(struct background *job)
 {
-    spin_lock(&s->lock);
-    const uint64_t scan_ns = s->scan_ns;
-    const bool due = s->scan_needed && !s->scanning, scan = due && clock_now_ns() >= scan_ns;
-    s->scanning = s->scanning || scan;
-    s->scan_needed = s->scan_needed && !scan;
-    spin_unlock(&s->lock);
-    if (due && !scan)
-        due_poll_by(s, scan_ns);
-    if (!scan)
-        return;
     int rc = MESH_OK;
-    for (struct capability *cap = NULL; rc == MESH_OK && (cap = due_next_capability(s->runtime, cap)) != NULL;)
-        rc = due_wake_dated_posts(s, cap);
-    spin_lock(&s->lock);
-    s->scanning = false;
-    const bool retry = s->scan_needed = s->scan_needed || rc != MESH_OK;
-    const uint64_t longer_ms = s->scan_backoff_ms != 0 ? 2 * s->scan_backoff_ms : DUE_RETRY_MS;
-    s->scan_backoff_ms = rc == MESH_OK ? 0 : longer_ms < DUE_POLL_MS ? longer_ms : DUE_POLL_MS;
-    s->scan_ns = clock_now_ns() + s->scan_backoff_ms * NS_PER_MS;
-    spin_unlock(&s->lock);
-    if (retry)
-        due_poll_by(s, clock_now_ns() + DUE_RETRY_MS * NS_PER_MS);
+    for (struct capability *cap = job->runtime->capabilities; cap != NULL && rc == MESH_OK; cap = cap->next)
+        rc = due_wake_dated_posts(container_of(job, struct due_scheduler, scan), cap);
+    return rc;
 }
 
-/* Every poll must end here, or no further one starts. */
-static void due_end_poll(struct due_scheduler *s, const struct due_poll *o, uint64_t began_ms)
+static int due_poll_all(struct background *job)
 {
-    spin_lock(&s->lock);
-    assert(s->polling && s->behind_ns != UINT64_MAX);
-    s->polling = false;
-    s->paused = o->postponed;
-    const bool rearm = s->paused && due_needs_rearm(s, 0);
-    if (!o->postponed)
-        s->postpone_ns = 0;
-    if (!o->failed)
-        s->behind_ns = UINT64_MAX;
-    spin_unlock(&s->lock);
-    if (rearm)
-        due_request_rearm(s);
-    due_poll_by(s, due_next_poll_ns(o, began_ms));
-}
-
-static void due_poll_all(void *arg)
-{
-    struct due_scheduler *s = arg;
+    struct due_scheduler *s = container_of(job, struct due_scheduler, poll);
     const uint64_t now_ms = clock_wall_ms();
     struct due_poll o = {.until_ms = now_ms + DUE_HORIZON_MS, .next_ms = UINT64_MAX};
-    struct capability *cap = s->pause.capability != NULL ? s->pause.capability : due_next_capability(s->runtime, NULL);
-    for (; cap != NULL && !o.postponed; cap = due_next_capability(s->runtime, cap))
-        due_poll_capability(s, cap, &o);
-    const uint64_t awake_ns = awake_scan(s->runtime);
-    const uint64_t report_ms = o.postponed || o.failed ? UINT64_MAX : due_unserved_report(&s->unserved, s->runtime);
-    due_end_poll(s, &o, now_ms);
-    due_poll_by(s, awake_ns);
-    due_poll_after(s, report_ms);
-    if (!o.postponed && !o.failed)
-        due_scan_posts(s);
-}
-
-/* Ends a poll that could not begin. */
-static void due_retry_poll(struct due_scheduler *s)
-{
-    due_end_poll(s, &(struct due_poll){.next_ms = UINT64_MAX, .failed = true}, clock_wall_ms());
-}
-
-static int due_poll_task(mesh_node *node, void *arg)
-{
-    struct due_scheduler *s = arg;
-    (void)node;
-    if (task_blocking_as(HELPER_BACKGROUND, due_poll_all, s) != MESH_OK)
-        due_retry_poll(s);
-    return MESH_OK;
-}
-
-/* Continues the poll that has paused, unless a new one is due. Lock held. */
-static void due_begin_poll(struct due_scheduler *s, uint64_t now_ns)
-{
-    if (s->poll_ns <= now_ns) {
-        s->poll_ns = UINT64_MAX;
+    spin_lock(&s->lock);
+    if (s->restarts)
         s->pause.capability = NULL;
+    s->restarts = s->paused = false;
+    spin_unlock(&s->lock);
+    struct capability *cap = s->pause.capability != NULL ? s->pause.capability : s->runtime->capabilities;
+    for (; cap != NULL && !o.postponed; cap = cap->next)
+        due_poll_capability(s, cap, &o);
+    spin_lock(&s->lock);
+    s->paused = o.postponed;
+    s->restarts |= !o.postponed || o.failed;
+    if (!o.postponed)
+        s->postpone_ns = 0;
+    spin_unlock(&s->lock);
+    due_poll_after(s, due_next_poll_ms(&o, now_ms));
+    if (o.postponed) {
+        due_set_alarm(s, clock_now_ns());
+    } else if (!o.failed) {
+        due_poll_after(s, due_unserved_report(&s->unserved, s->runtime));
+        if (atomic_exchange(&s->needs_scan, false))
+            background_request(&s->scan, 0);
     }
-    s->polling = true;
-    s->behind_ns = min_u64(s->behind_ns, now_ns);
+    return o.failed ? MESH_ESYSTEM : MESH_OK;
 }
 
-/* Starts the waking job and the poll if they are due, and rearms the alarm. Runs on worker 0. */
-static void due_run(struct worker *w, struct due_scheduler *s)
+/* ---- The scheduler ---- */
+
+/* Starts the waking job and the poll if they are due, and sets the alarm again. */
+static void due_on_alarm(struct worker *w, struct alarm *alarm)
 {
-    const uint64_t now_ns = worker_clock(w);
+    struct due_scheduler *s = container_of(alarm, struct due_scheduler, alarm);
+    const uint64_t now_ns = clock_now_ns();
     const bool stepped = due_clock_stepped(s);
     spin_lock(&s->lock);
     if (stepped)
         s->poll_ns = now_ns;
     wheel_advance_exactly(&s->wheel, now_ns);
-    uint64_t item_ns = s->waking ? UINT64_MAX : wheel_first_ns(&s->wheel);
-    const bool wake = item_ns <= now_ns, poll_due = !s->polling && (s->paused || s->poll_ns <= now_ns);
+    const uint64_t item_ns = s->waking ? UINT64_MAX : wheel_first_ns(&s->wheel);
+    const bool wake = item_ns <= now_ns, poll_due = s->paused || s->poll_ns <= now_ns;
     s->waking = s->waking || wake;
     const bool later = poll_due && due_should_postpone(s, now_ns), poll = poll_due && !later;
-    if (wake)
-        item_ns = UINT64_MAX; /* due_wake_batch rearms the alarm */
-    if (poll)
-        due_begin_poll(s, now_ns);
-    const uint64_t poll_ns = s->polling ? UINT64_MAX : later ? s->postpone_ns : s->poll_ns;
-    const uint64_t next_ns = s->alarm_ns = item_ns < poll_ns ? item_ns : poll_ns;
+    s->paused = s->paused && !poll;
+    if (poll && s->poll_ns <= now_ns) {
+        s->poll_ns = UINT64_MAX;
+        s->restarts = true;
+    }
+    const uint64_t poll_ns = later ? s->postpone_ns : s->poll_ns;
     spin_unlock(&s->lock);
-    wheel_remove(&w->deadlines, &s->alarm.timer);
-    const uint64_t check_ns = simulation_here() == NULL ? now_ns + DUE_CHECK_MS * NS_PER_MS : UINT64_MAX;
-    if (next_ns != UINT64_MAX)
-        wheel_add(&w->deadlines, &s->alarm.timer, next_ns < check_ns ? next_ns : check_ns);
+    due_set_alarm(s, wake ? poll_ns : min_u64(item_ns, poll_ns)); /* due_wake_batch sets it for the items */
     if (wake) {
         s->job = (struct sweep_job){.step = due_wake_batch};
         sweep_start(w->runtime, &s->job);
     }
-    if (poll && !task_start_unless_stopping(w->runtime, w, due_poll_task, s))
-        due_retry_poll(s);
+    if (poll)
+        background_request(&s->poll, 0);
 }
 
 uint64_t due_behind_ms(struct runtime *rt)
 {
-    struct due_scheduler *s =
-        atomic_load_explicit(&rt->durable->scheduler, memory_order_acquire); /* as in due_scheduler_of */
-    if (s == NULL)
-        return 0;
-    spin_lock(&s->lock);
-    const uint64_t since_ns = min_u64(s->behind_ns, s->alarm_ns);
-    spin_unlock(&s->lock);
-    const uint64_t now_ns = clock_now_ns();
+    const struct due_scheduler *s = rt->durable->scheduler;
+    const uint64_t since_ns = min_u64(s->poll.behind_ns, s->alarm.at_ns), now_ns = clock_now_ns();
     return (now_ns - min_u64(since_ns, now_ns)) / NS_PER_MS;
+}
+
+struct due_scheduler *due_create(struct runtime *rt)
+{
+    static const struct background_type poll = {"due poll", due_poll_all, .retry = {.first_ms = DUE_RETRY_MS}};
+    static const struct background_type scan = {"dated posts", due_scan_posts,
+                                                .retry = {.first_ms = DUE_RETRY_MS, .max_ms = DUE_POLL_MS}};
+    struct due_scheduler *s = must_calloc(1, sizeof *s);
+    s->runtime = rt;
+    alarm_init(&s->alarm, due_on_alarm);
+    s->alarm.is_prompt = true;
+    background_init(&s->poll, rt, &poll);
+    background_init(&s->scan, rt, &scan);
+    wheel_init(&s->wheel, WHEEL_COARSE, clock_now_ns());
+    mesh_buf_init(&s->pause.names);
+    atomic_init(&s->poll_ns, UINT64_MAX);
+    s->offset_ms = (int64_t)clock_wall_ms() - (int64_t)(clock_now_ns() / NS_PER_MS);
+    return s;
+}
+
+void due_free(struct due_scheduler *s)
+{
+    for (struct hash_node *next, *n = hash_table_iterate(&s->items, NULL); n != NULL; n = next) {
+        next = hash_table_iterate(&s->items, n);
+        free(container_of(n, struct due_item, hashed));
+    }
+    hash_table_fini(&s->items, NULL);
+    due_unserved_fini(&s->unserved);
+    mesh_buf_fini(&s->pause.names);
+    free(s);
 }

@@ -25,6 +25,7 @@ struct class;
 struct runtime;
 
 enum { DUE_POLL_MS = 30000, DUE_HORIZON_MS = 60000 };
+enum { DUE_SOON_MS = 20 }; /* collects the shards that arrive together into one poll */
 
 /* The limit on scheduled processes, of which half is kept for work that is due at once. A poll finds the work that does
  * not fit. Tests lower it. */
@@ -46,7 +47,8 @@ void due_check_clock(struct runtime *rt);
 /* Returns for how long polls have failed or hung, or the alarm has been overdue; otherwise 0. Thread-safe. */
 uint64_t due_behind_ms(struct runtime *rt);
 
-/* No thread may still use the scheduler. Accepts NULL. */
+/* For durable_init and durable_fini. */
+struct due_scheduler *due_create(struct runtime *rt);
 void due_free(struct due_scheduler *scheduler);
 
 /* Returns the delay of a retry, shortened by up to half if a limit has caused the error. Retries in lockstep could fill
