@@ -2,7 +2,7 @@
  *
  * A record must be durable before its data. A store that has no other writer cannot reject it, and commits in order,
  * so enqueuing it is enough. In a shared store the writer waits for the compare-and-swap, so that only one of two
- * conflicting builds succeeds. There a task also renews a copy that is in use, so that the node learns of other
+ * conflicting builds succeeds. There a job also renews a copy that is in use, so that the node learns of other
  * records. */
 #include "actor/durable/schemas/schema_cache.h"
 
@@ -11,7 +11,6 @@
 #include "actor/durable/delivery/letters.h"
 #include "actor/durable/durable.h"
 #include "actor/runtime/runtime.h"
-#include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
 #include "actor/state/load_slots.h"
 #include "base/term/items.h"
@@ -444,39 +443,26 @@ static void schema_cache_pass_turn(struct schema_cache *cache)
         task_end(next->waiter);
 }
 
-static void schema_cache_on_renewal(struct worker *w, struct deadline *d);
-
-static void schema_cache_schedule_renewal(struct schema_cache *cache)
+/* A thread cannot wait for the turn, so it tries again. */
+static int schema_cache_renew(struct background *renewal)
 {
-    struct worker *w = user_end(coroutine_here());
-    cache->renewal.expired = schema_cache_on_renewal;
-    wheel_add(&w->deadlines, &cache->renewal.timer, worker_clock(w) + SCHEMA_CACHE_MS * NS_PER_MS);
-    user_begin(w);
-}
-
-static int schema_cache_renew(mesh_node *node, void *arg)
-{
-    struct schema_cache *cache = arg;
+    struct schema_cache *cache = container_of(renewal, struct schema_cache, renewal);
     struct schema_job job;
-    (void)node;
-    if (schema_cache_begin(&job, cache->builds, false) == MESH_OK) {
-        schema_cache_query(&job, schema_cache_run_load);
-        (void)schema_cache_update(&job, false);
-        schema_cache_pass_turn(cache);
-    }
-    schema_cache_schedule_renewal(cache);
-    return MESH_OK;
-}
-
-static void schema_cache_on_renewal(struct worker *w, struct deadline *d)
-{
-    struct schema_cache *cache = container_of(d, struct schema_cache, renewal);
     spin_lock(&cache->lock);
     const bool is_used = cache->idle_renewals++ < SCHEMA_CACHE_RENEWALS;
+    cache->is_renewing = is_used;
     spin_unlock(&cache->lock);
-    if (!is_used || !task_start_unless_stopping(w->runtime, w, schema_cache_renew, cache))
-        cache->is_renewing = false;
+    if (!is_used || schema_cache_begin(&job, cache->builds, true) != MESH_OK)
+        return is_used ? MESH_EBUSY : MESH_OK;
+    schema_cache_run_load(&job);
+    const int rc = schema_cache_update(&job, false);
+    schema_cache_pass_turn(cache);
+    background_request(renewal, clock_now_ns() + SCHEMA_CACHE_MS * NS_PER_MS);
+    return rc;
 }
+
+const struct background_type schema_cache_renewal = {
+    "schema renewal", schema_cache_renew, .retry = {.first_ms = SCHEMA_CACHE_MS / 4, .max_ms = SCHEMA_CACHE_MS}};
 
 static int schema_cache_settle(struct schema_build *b, const struct schema_access *a, struct schemas_refusal *why)
 {
@@ -488,8 +474,8 @@ static int schema_cache_settle(struct schema_build *b, const struct schema_acces
         rc = schema_cache_try(&job, a, attempt > 0);
     rc = rc == MESH_OK ? schema_cache_answer(job.use, why) : rc;
     schema_cache_pass_turn(b->cache);
-    if (job.is_shared && !a->never_waits && coroutine_here() != NULL && !atomic_exchange(&b->cache->is_renewing, true))
-        schema_cache_schedule_renewal(b->cache);
+    if (job.is_shared && !a->never_waits && !atomic_exchange(&b->cache->is_renewing, true))
+        background_request(&b->cache->renewal, clock_now_ns() + SCHEMA_CACHE_MS * NS_PER_MS);
     return rc;
 }
 

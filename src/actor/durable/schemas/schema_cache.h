@@ -7,7 +7,7 @@
 
 #include "actor/durable/schemas/schema_rows.h"
 #include "actor/durable/schemas/schemas.h"
-#include "actor/runtime/scheduler/worker.h"
+#include "actor/runtime/scheduler/background.h"
 #include "base/containers/fair_queue.h"
 #include "base/util/hash_table.h"
 #include "base/util/log/log.h"
@@ -28,11 +28,13 @@ struct schema_cache {
     bool was_shared;     /* the store, when `rows` was set */
     uint64_t generation; /* of `rows`; 0: never loaded */
     uint64_t expires_ns;
-    struct deadline renewal; /* on any worker */
+    struct background renewal;
     uint32_t idle_renewals;  /* since the last access */
-    atomic_bool is_renewing; /* `renewal` or its task is pending */
+    atomic_bool is_renewing; /* `renewal` is requested or runs */
     struct log_limit log_refusals;
 };
+
+extern const struct background_type schema_cache_renewal;
 
 /* One version of a module. Constant, apart from the last fields. */
 struct schema_build {

@@ -327,6 +327,7 @@ static void schemas_wrap(struct runtime *rt, struct module *m)
     if (cache == NULL) {
         cache = must_calloc(1, sizeof *cache);
         *cache = (struct schema_cache){.next = rt->durable->schemas, .name = m->ops.name, .log_refusals = LOG_LIMIT(1)};
+        background_init(&cache->renewal, rt, &schema_cache_renewal);
         rt->durable->schemas = cache;
     }
     struct schema_build *b = m->schemas = must_calloc(1, sizeof *b);
