@@ -292,7 +292,7 @@ void a_failing_store_only_delays_the_record()
         l.failing_loads = 1;
         l.restart<other_state>();
         CHECK(logged_count("*change=*") == 0 && l.call(":get", "b") == "MESH_EINIT");
-        mesh_test_settle();
+        mesh_test_advance(1000);
         assert_logged("ERROR changed types would misread saved data *");
     }
 }

@@ -43,13 +43,14 @@ struct schema_build {
     const struct module *module;
     int (*init)(mesh_process *, void *, mesh_term), (*restore)(mesh_process *, void *, mesh_term); /* unwrapped */
     struct schema_cache *cache;
-    bool is_typed;                        /* apart from its tables */
-    mesh_buf schema;                      /* empty until the first access; for the caller that has the turn */
-    uint32_t tables;                      /* likewise: the uses that count towards SCHEMA_CACHE_TABLES_MAX */
-    bool has_served;                      /* likewise: its methods were recorded */
-    struct hash_table uses;               /* under cache->lock, like the next field */
-    bool has_all_methods;                 /* `uses` has those of `schema`, and the state */
-    atomic_bool owes_report, owes_record; /* the store has failed at the start, or at the record of the state */
+    bool is_typed;            /* apart from its tables */
+    mesh_buf schema;          /* empty until the first access; for the caller that has the turn */
+    uint32_t tables;          /* likewise: the uses that count towards SCHEMA_CACHE_TABLES_MAX */
+    bool has_served;          /* likewise: its methods were recorded */
+    struct hash_table uses;   /* under cache->lock, like the next field */
+    bool has_all_methods;     /* `uses` has those of `schema`, and the state */
+    atomic_bool owes_record;  /* the store has failed at the record of the state */
+    struct background report; /* logs how its types differ from the records */
 };
 
 struct schema_access {

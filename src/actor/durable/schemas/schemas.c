@@ -16,10 +16,11 @@
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "actor/runtime/scheduler/task.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
+#include "base/util/container_of.h"
+#include "base/util/durations.h"
 
 static struct schema_cache *schemas_find(struct runtime *rt, mesh_bytes module)
 {
@@ -68,35 +69,30 @@ static void schemas_on_difference(void *context, const struct schema_difference 
         schemas_log(b->runtime, b->cache->name, d);
 }
 
-static void schemas_report(void *arg)
+static int schemas_report(struct background *job)
 {
-    struct schema_build *b = arg;
+    struct schema_build *b = container_of(job, struct schema_build, report);
     LOCAL_BUF(saved);
     LOCAL_BUF(own);
-    if (schemas_read(b->runtime, b->cache->name, &saved) == MESH_OK &&
-        schema_of_module(&b->module->declared, &own) == MESH_OK)
+    int rc = schemas_read(b->runtime, b->cache->name, &saved);
+    rc = rc == MESH_OK ? schema_of_module(&b->module->declared, &own) : rc;
+    if (rc == MESH_OK)
         (void)schema_compare(mesh_buf_term(&saved), mesh_buf_term(&own), schemas_on_difference, b);
-    else
-        b->owes_report = true;
+    return rc;
 }
 
-static int schemas_run_report(mesh_node *node, void *arg)
-{
-    (void)node;
-    if (task_blocking_as(HELPER_SERVICE, schemas_report, arg) != MESH_OK)
-        ((struct schema_build *)arg)->owes_report = true;
-    return MESH_OK;
-}
+static const struct background_type schemas_report_type = {"schema report", schemas_report,
+                                                           .retry = {.first_ms = 1000, .max_ms = 30000}};
 
 void schemas_on_register(struct runtime *rt, const char *module)
 {
     struct schema_build *b = versions_latest(runtime_module(rt, module))->schemas;
     if (b == NULL || !b->is_typed)
         return;
-    if (!store_is_database(rt->durable->store))
-        schemas_report(b);
-    else if (!task_start_unless_stopping(rt, NULL, schemas_run_report, b))
-        b->owes_report = true;
+    if (store_is_database(rt->durable->store))
+        background_request(&b->report, 0);
+    else if (schemas_report(&b->report) != MESH_OK)
+        background_request(&b->report, clock_now_ns() + schemas_report_type.retry.first_ms * NS_PER_MS);
 }
 
 /* ---- Accesses ---- */
@@ -116,7 +112,6 @@ void schemas_note_refusal(struct coroutine *c, const char *text)
 static int schemas_admit(struct coroutine *c, struct schema_build *b, const struct schema_access *access,
                          struct schemas_refusal *why)
 {
-    struct runtime *rt = c->self.runtime;
     if (b == NULL)
         return MESH_OK;
     step_begin_load(c);
@@ -124,8 +119,6 @@ static int schemas_admit(struct coroutine *c, struct schema_build *b, const stru
     step_end_load(c);
     if (rc == MESH_ENOMATCH && access->id.kind != SCHEMA_TABLE)
         schemas_note_refusal(c, why->text);
-    if ((rc == MESH_OK || rc == MESH_ENOMATCH) && b->owes_report && atomic_exchange(&b->owes_report, false))
-        schemas_on_register(rt, b->cache->name);
     return rc;
 }
 
@@ -339,6 +332,7 @@ static void schemas_wrap(struct runtime *rt, struct module *m)
                                .init = m->ops.init,
                                .restore = m->ops.restore};
     mesh_buf_init(&b->schema);
+    background_init(&b->report, rt, &schemas_report_type);
     cache->builds = b;
     if (is_typed) {
         m->ops.init = schemas_run_init;
