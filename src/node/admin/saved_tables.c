@@ -14,6 +14,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/util/durations.h"
 #include "node/admin/arguments.h"
 #include "node/admin/jobs.h"
 #include "node/admin/letters.h"
@@ -25,6 +26,8 @@ enum {
     SAVED_TABLES_VALUE_MIN = 128,
     SAVED_TABLES_READ_BYTES = 8 * MESH_TABLE_VALUE_MAX, /* of the values that are read for a page */
     SAVED_TABLES_CHARACTER_MAX = 4,
+    SAVED_TABLES_WAIT_MS = 900,        /* for a count, from its beginning */
+    SAVED_TABLES_REST_MAX_MS = 120000, /* since a count may have waited through a stall */
     SAVED_TABLES_PASS_MS = 400,
     SAVED_TABLES_OFFLINE_PASS_MS = 5000, /* no later count continues it */
 };
@@ -272,15 +275,17 @@ enum spawn_outcome admin_table(struct functions *f, mesh_term args, mesh_buf *re
 
 /* ---- The largest tables ---- */
 
-static void saved_tables_count(struct mesh_node *node)
+static int saved_tables_count(struct background *job)
 {
-    (void)table_census_count(node->largest, node->durable.store, SAVED_TABLES_PASS_MS, &node->runtime.stopping);
+    struct mesh_node *node = job->runtime->owner;
+    return table_census_count(node->largest, node->durable.store, SAVED_TABLES_PASS_MS, &node->runtime.stopping);
 }
+
+const struct background_type saved_tables_census = {.name = "table census", .run = saved_tables_count};
 
 void saved_tables_read_stats(struct mesh_node *node, mesh_table_stats *stats)
 {
-    if (table_census_claim(node->largest) && job_run_in_background(node, saved_tables_count) != MESH_OK)
-        (void)table_census_count(node->largest, NULL, 0, NULL); /* ends the claim */
+    (void)background_refresh(&node->table_count, SAVED_TABLES_REST_MAX_MS);
     table_census_read(node->largest, stats);
     letters_label_store(node->durable.store, stats->store);
 }
@@ -290,8 +295,10 @@ enum spawn_outcome admin_largest_tables(struct functions *f, mesh_term args, mes
     mesh_table_stats stats;
     (void)args;
     letters_label_store(f->store, stats.store);
-    if (f->node != NULL && f->store != NULL)
+    if (f->node != NULL && f->store != NULL) {
         saved_tables_read_stats(f->node, &stats);
+        (void)background_await(&f->node->table_count, f->node->table_count.began_ns + SAVED_TABLES_WAIT_MS * NS_PER_MS);
+    }
     if (f->node != NULL)
         return outcome_of(table_census_build(f->node->largest, stats.store, result), result);
     struct table_census *census = table_census_create();

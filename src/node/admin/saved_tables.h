@@ -27,5 +27,6 @@ int saved_tables_confirm(struct store *store, const struct store_id *of, struct 
 
 /* Implements mesh_table_stats_read for a node that has a store. Unlike the others, it does not block. */
 void saved_tables_read_stats(struct mesh_node *node, mesh_table_stats *stats);
+extern const struct background_type saved_tables_census;
 
 #endif

@@ -12,6 +12,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/placement/phash2.h"
 #include "base/util/bytes.h"
+#include "node/admin/saved_tables.h"
 #include "node/api/check.h"
 #include "node/core/capabilities.h"
 #include "node/core/leaving.h"
@@ -67,7 +68,11 @@ int mesh_node_start(const mesh_node_options *options, mesh_node **node)
     if (o.name == NULL)
         o.name = "nonode@nohost";
     int rc = api_node_check_options(&o);
-    return rc == MESH_OK ? node_create(&o, node) : rc;
+    rc = rc == MESH_OK ? node_create(&o, node) : rc;
+    if (rc != MESH_OK)
+        return rc;
+    background_init(&(*node)->table_count, &(*node)->runtime, &saved_tables_census);
+    return MESH_OK;
 }
 
 int mesh_node_begin_stop(mesh_node *node)

@@ -1,6 +1,7 @@
 /* Finding the largest tables of a store, and the cache of the result: see table_census.h. */
 #include "actor/durable/tables/table_census.h"
 
+#include <pthread.h>
 #include <stdlib.h>
 
 #include "base/term/items.h"
@@ -8,12 +9,8 @@
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"
-#include "base/util/minmax.h"
-#include "base/util/threads/wait.h"
 
 enum {
-    TABLE_CENSUS_REST_FACTOR = 20,
-    TABLE_CENSUS_REST_MAX_MS = 120000, /* since a count may have waited through a stall */
     TABLE_CENSUS_RECENT_MS = 3600000,
     TABLE_CENSUS_RESTART_MS = 300000, /* after such a pause, a quick pass comes first, */
     TABLE_CENSUS_QUICK_ROWS = 64,     /* which omits the tables that have too few rows to hold 64 MiB */
@@ -32,10 +29,7 @@ struct census_ranking {
 };
 
 struct table_census {
-    pthread_mutex_t lock; /* guards the fields below, which only a claim's holder changes; a leaf lock */
-    pthread_cond_t counted;
-    bool counting;
-    uint64_t until_ns; /* of waits for the running count, or else of the reuse of the last one */
+    pthread_mutex_t lock; /* guards the fields below, which only the running count changes; a leaf lock */
     struct census_ranking result;
     struct store_sizes_query pass;
 };
@@ -82,26 +76,14 @@ struct table_census *table_census_create(void)
 {
     struct table_census *census = must_calloc(1, sizeof *census);
     pthread_mutex_init(&census->lock, NULL);
-    wait_init_cond(&census->counted);
     return census;
 }
 
 void table_census_destroy(struct table_census *census)
 {
     census_ranking_fini(&census->result);
-    pthread_cond_destroy(&census->counted);
     pthread_mutex_destroy(&census->lock);
     free(census);
-}
-
-bool table_census_claim(struct table_census *census)
-{
-    pthread_mutex_lock(&census->lock);
-    const bool claimed = !census->counting && clock_now_ns() >= census->until_ns;
-    census->counting = census->counting || claimed;
-    census->until_ns = claimed ? clock_now_ns() + TABLE_CENSUS_WAIT_MS * NS_PER_MS : census->until_ns;
-    pthread_mutex_unlock(&census->lock);
-    return claimed;
 }
 
 /* Dates a table's growth by the last save of its process. A change of an eighth in size may be an error of sampling. */
@@ -149,18 +131,12 @@ int table_census_count(struct table_census *census, struct store *store, uint32_
 {
     const uint64_t began_ns = clock_now_ns();
     struct census_ranking r = {.counted_ms = clock_wall_ms()};
-    const int rc = store == NULL || store_cannot_read_tables(store) != NULL
+    const int rc = store_cannot_read_tables(store) != NULL
                        ? MESH_ENOSTORE
                        : census_measure(census, store, began_ns + pass_ms * NS_PER_MS, stop, &r);
-    const uint64_t now_ns = clock_now_ns(),
-                   rest_ns = rc == MESH_OK ? (now_ns - began_ns) * TABLE_CENSUS_REST_FACTOR : 0;
     pthread_mutex_lock(&census->lock);
-    census->counting = false;
-    census->until_ns =
-        now_ns + max_u64(min_u64(rest_ns, TABLE_CENSUS_REST_MAX_MS * NS_PER_MS), TABLE_CENSUS_MIN_MS * NS_PER_MS);
     census_ranking_fini(rc == MESH_OK ? &census->result : &r);
     census->result = rc == MESH_OK ? r : census->result;
-    pthread_cond_broadcast(&census->counted);
     pthread_mutex_unlock(&census->lock);
     return rc;
 }
@@ -179,8 +155,6 @@ int table_census_build(struct table_census *census, const char *label, mesh_buf 
     mesh_term list;
     LOCAL_ITEMS(items);
     pthread_mutex_lock(&census->lock);
-    while (census->counting && clock_now_ns() < census->until_ns)
-        wait_for_change(&census->counted, &census->lock, census->until_ns);
     for (int i = 0; i < TABLE_CENSUS_LISTED && r->tables[i] != NULL; i++) {
         const struct store_table_size *t = &r->tables[i]->size;
         ITEMS_ADD(&items, "%{capability: ~b, module: ~b, id: ~b, table: ~b, rows: ~u, bytes: ~u, growing: ~o}",

@@ -1,8 +1,7 @@
 /* A cached list of the largest tables of a store, for the metrics, the dashboard and `mesh tables`.
  *
  * A count continues a pass over the store's tables for a limited time, and then samples the largest of those and the
- * ones already known. As in letter_census.h, nothing runs until somebody asks, and a count is reused for twenty times
- * its duration. All functions are thread-safe. */
+ * ones already known. All functions are thread-safe. */
 #ifndef ACTOR_DURABLE_TABLES_TABLE_CENSUS_H
 #define ACTOR_DURABLE_TABLES_TABLE_CENSUS_H
 
@@ -12,22 +11,19 @@
 
 #include "store/tables.h"
 
-enum { TABLE_CENSUS_LISTED = 20, TABLE_CENSUS_MIN_MS = 2000, TABLE_CENSUS_WAIT_MS = 900 };
+enum { TABLE_CENSUS_LISTED = 20 };
 
 struct table_census *table_census_create(void);
 void table_census_destroy(struct table_census *census);
 
-/* Returns true if a new count is needed and none is running. The caller must then call table_census_count. */
-bool table_census_claim(struct table_census *census);
-
-/* Blocks. The pass pauses after pass_ms. After an error, or if *stop is set, the previous count remains. stop may
- * be NULL. MESH_ENOSTORE: store is NULL, which only ends the claim, or its tables cannot be read. */
+/* Blocks; one count at a time. The pass pauses after pass_ms. After an error, or if *stop is set, the previous count
+ * remains. stop may be NULL. MESH_ENOSTORE: the tables cannot be read. */
 int table_census_count(struct table_census *census, struct store *store, uint32_t pass_ms, const _Atomic bool *stop);
 
 /* Fills the time and the size in *stats. */
 void table_census_read(struct table_census *census, mesh_table_stats *stats);
 
-/* Builds the reply of largest_tables. Waits for a running count until TABLE_CENSUS_WAIT_MS after its claim. */
+/* Builds the reply of largest_tables. */
 int table_census_build(struct table_census *census, const char *label, mesh_buf *out);
 
 #endif

@@ -47,6 +47,11 @@ void background_init(struct background *job, struct runtime *rt, const struct ba
 /* Requests a run at at_ns, of clock_now_ns; 0: now. Of several requests only the earliest counts. Does not block. */
 void background_request(struct background *job, uint64_t at_ns);
 
+/* For a job that renews a cached result when somebody reads it. Requests a run and returns true, unless one is in
+ * progress or the job rests: for 2 s, or after a success for 20 times its duration, up to max_rest_ms. */
+enum { BACKGROUND_REST_MS = 2000, BACKGROUND_REST_FACTOR = 20 };
+bool background_refresh(struct background *job, uint32_t max_rest_ms);
+
 /* Waits until the earlier requests for 0 are served. False: until_ns has passed, or no further run is planned. */
 bool background_await(struct background *job, uint64_t until_ns);
 

@@ -8,6 +8,7 @@
 #include <mesh_test.h>
 
 #include "actor/durable/tables/table_census.h"
+#include "actor/runtime/scheduler/background.h"
 #include "base/term/items.h"
 #include "base/util/clock.h"
 #include "base/util/load.h"
@@ -277,7 +278,7 @@ static void a_count_is_reused_and_growth_expires(void **state)
     assert_string_equal(ask(node), "complete: a/t 1 4 growing;");
     assert_string_equal(mesh_test_call(node, "cap", "Mod", "a", "2"), "2");
     assert_string_equal(ask(node), "complete: a/t 1 4 growing;");
-    mesh_test_advance(TABLE_CENSUS_MIN_MS);
+    mesh_test_advance(BACKGROUND_REST_MS);
     assert_string_equal(ask(node), "complete: a/t 2 8 growing;");
     mesh_test_advance(HOUR_MS - MINUTE_MS);
     assert_string_equal(mesh_test_call(node, "cap", "Mod", "a", "2"), "2");
