@@ -121,10 +121,10 @@ static void jobs_run_blocking(void *arg)
 }
 
 /* A blocking job counts as a mesh_blocking call, so that stopping the node waits for it. */
-static int jobs_run_on_thread(struct runtime *rt, void (*run)(void *job), void *job)
+static int jobs_run_on_thread(struct runtime *rt, struct jobs_job *job)
 {
     atomic_fetch_add_explicit(&rt->blocking, 1, memory_order_relaxed);
-    if (threads_run(&rt->threads, run, job) == MESH_OK)
+    if (threads_run(&rt->threads, jobs_run_blocking, job) == MESH_OK)
         return MESH_OK;
     atomic_fetch_sub_explicit(&rt->blocking, 1, memory_order_release);
     return limit_refuse(rt->limits, LIMIT_THREADS, MESH_ESYSTEM);
@@ -145,47 +145,18 @@ static struct jobs_job *jobs_make(struct functions *f, const struct spawn_call *
     return job;
 }
 
-/* Runs task_fn in a task, or thread_fn on a helper thread if task_fn is NULL. */
-static int jobs_launch(struct runtime *rt, mesh_task_fn task_fn, void (*thread_fn)(void *job), void *job)
+/* Runs task_fn in a task. If that is NULL, the job blocks, and runs on a helper thread. */
+static enum spawn_outcome jobs_begin(struct functions *f, struct jobs_job *job, mesh_task_fn task_fn, mesh_buf *result)
 {
+    struct runtime *rt = &f->node->runtime;
     /* Sequentially consistent with runtime_stop: either that sees this caller and waits, or this sees `stopping`. */
     atomic_fetch_add_explicit(&rt->callers, 1, memory_order_seq_cst);
     int rc = atomic_load_explicit(&rt->stopping, memory_order_seq_cst) ? MESH_ESTOPPING : MESH_OK;
     if (rc == MESH_OK && task_fn == NULL)
-        rc = jobs_run_on_thread(rt, thread_fn, job);
+        rc = jobs_run_on_thread(rt, job);
     else if (rc == MESH_OK)
         task_start(rt, task_fn, job);
     atomic_fetch_sub_explicit(&rt->callers, 1, memory_order_release);
-    return rc;
-}
-
-struct jobs_background {
-    struct mesh_node *node;
-    void (*work)(struct mesh_node *node);
-};
-
-static void jobs_run_background(void *arg)
-{
-    const struct jobs_background job = *(struct jobs_background *)arg;
-    free(arg);
-    job.work(job.node);
-    atomic_fetch_sub_explicit(&job.node->runtime.blocking, 1, memory_order_release); /* as in jobs_run_blocking */
-}
-
-int job_run_in_background(struct mesh_node *node, void (*work)(struct mesh_node *node))
-{
-    struct jobs_background *job = must_calloc(1, sizeof *job);
-    *job = (struct jobs_background){node, work};
-    const int rc = jobs_launch(&node->runtime, NULL, jobs_run_background, job);
-    if (rc != MESH_OK)
-        free(job);
-    return rc;
-}
-
-/* task_fn NULL: the job blocks. */
-static enum spawn_outcome jobs_begin(struct functions *f, struct jobs_job *job, mesh_task_fn task_fn, mesh_buf *result)
-{
-    const int rc = jobs_launch(&f->node->runtime, task_fn, jobs_run_blocking, job);
     if (rc == MESH_OK)
         return SPAWN_LATER;
     free(job);

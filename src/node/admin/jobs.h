@@ -46,9 +46,6 @@ typedef enum spawn_outcome admin_fn(struct functions *f, mesh_term args, mesh_bu
 enum spawn_outcome job_start(struct functions *f, const struct spawn_call *call, unsigned flags, admin_fn *work,
                              mesh_buf *result);
 
-/* Runs work on a helper thread. A stopping node waits for it. Errors: MESH_ESTOPPING, and those of threads_run. */
-MUST_CHECK int job_run_in_background(struct mesh_node *node, void (*work)(struct mesh_node *node));
-
 /* The jobs in the table of functions.c, one line for each file. */
 extern admin_fn admin_describe;
 extern admin_fn admin_health, admin_vitals, admin_history, admin_log, admin_crashing;

@@ -17,6 +17,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/durations.h"
 #include "base/util/threads/wait.h"
 #include "node/admin/arguments.h"
 #include "node/admin/jobs.h"
@@ -131,16 +132,18 @@ enum spawn_outcome admin_letters(struct functions *f, mesh_term args, mesh_buf *
 
 /* ---- Counts ---- */
 
-static void letters_count(struct mesh_node *node)
+static int letters_count(struct background *job)
 {
+    struct mesh_node *node = job->runtime->owner;
     const struct letters_query query = {.is_served = letters_is_served, .node = node};
-    letter_census_count(node->census, node->durable.store, query, &node->runtime.stopping);
+    return letter_census_count(node->census, node->durable.store, query, &node->runtime.stopping);
 }
+
+const struct background_type letters_census = {.name = "letter census", .run = letters_count};
 
 void letters_read_stats(struct mesh_node *node, mesh_letter_stats *stats)
 {
-    if (letter_census_claim(node->census) && job_run_in_background(node, letters_count) != MESH_OK)
-        letter_census_cancel(node->census);
+    (void)background_refresh(&node->letter_count, UINT32_MAX);
     letter_census_read(node->census, stats);
     letters_label_store(node->durable.store, stats->store);
 }
@@ -149,8 +152,8 @@ enum spawn_outcome admin_letter_counts(struct functions *f, mesh_term args, mesh
 {
     char label[MESH_STORE_LABEL_SIZE];
     (void)args;
-    if (f->store != NULL && letter_census_claim(f->node->census))
-        letters_count(f->node);
+    if (f->store != NULL && background_refresh(&f->node->letter_count, UINT32_MAX))
+        (void)background_await(&f->node->letter_count, clock_now_ns() + HELPERS_WAIT_MS * NS_PER_MS);
     letters_label_store(f->store, label);
     LOCAL_BUF(census);
     int rc = f->store != NULL ? letter_census_build(f->node->census, &census) : mesh_put_nil(&census);

@@ -9,6 +9,7 @@ struct store;
 
 /* Implements mesh_letter_stats_read for a node that has a store. */
 void letters_read_stats(struct mesh_node *node, mesh_letter_stats *stats);
+extern const struct background_type letters_census;
 
 /* Writes the `store` of mesh_letter_stats, or "" for NULL. */
 void letters_label_store(struct store *store, char label[MESH_STORE_LABEL_SIZE]);

@@ -12,6 +12,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/placement/phash2.h"
 #include "base/util/bytes.h"
+#include "node/admin/letters.h"
 #include "node/admin/saved_tables.h"
 #include "node/api/check.h"
 #include "node/core/capabilities.h"
@@ -71,6 +72,7 @@ int mesh_node_start(const mesh_node_options *options, mesh_node **node)
     rc = rc == MESH_OK ? node_create(&o, node) : rc;
     if (rc != MESH_OK)
         return rc;
+    background_init(&(*node)->letter_count, &(*node)->runtime, &letters_census);
     background_init(&(*node)->table_count, &(*node)->runtime, &saved_tables_census);
     return MESH_OK;
 }

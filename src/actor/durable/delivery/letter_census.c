@@ -11,7 +11,7 @@
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 
-enum { CENSUS_REST_FACTOR = 20, CENSUS_PAYLOAD_SIZE = 200 };
+enum { CENSUS_PAYLOAD_SIZE = 200 };
 
 struct census_result {
     uint64_t counted_ms; /* Unix time */
@@ -22,8 +22,7 @@ struct census_result {
 
 struct letter_census {
     pthread_mutex_t lock; /* guards all fields; a leaf lock */
-    bool counting, failing;
-    uint64_t fresh_until_ns;
+    bool failing;
     struct census_result *result;
 };
 
@@ -57,22 +56,6 @@ void letter_census_destroy(struct letter_census *census)
 }
 
 /* ---- Counting ---- */
-
-bool letter_census_claim(struct letter_census *census)
-{
-    pthread_mutex_lock(&census->lock);
-    const bool claimed = !census->counting && clock_now_ns() >= census->fresh_until_ns;
-    census->counting = census->counting || claimed;
-    pthread_mutex_unlock(&census->lock);
-    return claimed;
-}
-
-void letter_census_cancel(struct letter_census *census)
-{
-    pthread_mutex_lock(&census->lock);
-    census->counting = false;
-    pthread_mutex_unlock(&census->lock);
-}
 
 static void census_on_letter(void *context, const struct letter *letter)
 {
@@ -127,26 +110,24 @@ static void census_count_kind(struct census_result *r, struct store *store, stru
     r->kinds[kind] = counted;
 }
 
-void letter_census_count(struct letter_census *census, struct store *store, struct letters_query query,
-                         const _Atomic bool *stop)
+int letter_census_count(struct letter_census *census, struct store *store, struct letters_query query,
+                        const _Atomic bool *stop)
 {
-    const uint64_t began_ns = clock_now_ns(), min_ns = (uint64_t)LETTER_CENSUS_MIN_MS * 1000000;
     struct census_result *r = census_result_create(clock_wall_ms()), *unused = r;
     query.now_ms = r->counted_ms;
     query.context = r;
     for (enum letters_kind kind = 0; kind <= LETTERS_DEAD; kind++) /* fetches have counters of their own */
         census_count_kind(r, store, query, kind, stop);
-    const uint64_t now_ns = clock_now_ns(), rest_ns = r->rc == MESH_OK ? (now_ns - began_ns) * CENSUS_REST_FACTOR : 0;
+    const int rc = r->rc;
     pthread_mutex_lock(&census->lock);
-    census->counting = false;
-    census->failing = r->rc != MESH_OK;
-    census->fresh_until_ns = now_ns + (rest_ns > min_ns ? rest_ns : min_ns);
+    census->failing = rc != MESH_OK;
     if (!census->failing) {
         unused = census->result;
         census->result = r;
     }
     pthread_mutex_unlock(&census->lock);
     census_result_free(unused);
+    return rc;
 }
 
 /* ---- Reading ---- */

@@ -1,7 +1,6 @@
 /* A node's cached count of the letters (letters.h) in its store, for the metrics and the dashboard.
  *
- * Nothing is counted until somebody asks. A count reads a bounded number of pages, and is reused for twenty times its
- * duration, so its cost is bounded whatever the store holds and however many ask. All functions are thread-safe. */
+ * A count reads a bounded number of pages, whatever the store holds. All functions are thread-safe. */
 #ifndef ACTOR_DURABLE_DELIVERY_LETTER_CENSUS_H
 #define ACTOR_DURABLE_DELIVERY_LETTER_CENSUS_H
 
@@ -15,10 +14,9 @@
 #include "actor/durable/delivery/letters.h"
 
 enum {
-    LETTER_CENSUS_MAX = 10000,   /* counting a kind ends with the page that reaches this, */
-    LETTER_CENSUS_PAGES = 40,    /* or with this many pages */
-    LETTER_CENSUS_SAMPLE = 50,   /* letters of each kind that are kept for display */
-    LETTER_CENSUS_MIN_MS = 2000, /* for which a count is reused */
+    LETTER_CENSUS_MAX = 10000, /* counting a kind ends with the page that reaches this, */
+    LETTER_CENSUS_PAGES = 40,  /* or with this many pages */
+    LETTER_CENSUS_SAMPLE = 50, /* letters of each kind that are kept for display */
 };
 
 struct letter_census;
@@ -26,15 +24,10 @@ struct letter_census;
 struct letter_census *letter_census_create(void);
 void letter_census_destroy(struct letter_census *census);
 
-/* Returns true if a new count is needed and none is running. The caller must then call letter_census_count or
- * letter_census_cancel. */
-bool letter_census_claim(struct letter_census *census);
-void letter_census_cancel(struct letter_census *census);
-
 /* Counts the letters, and blocks. Of the query, it uses is_served and node. It ends early when *stop is set. After
  * that, or an error, the previous count remains. */
-void letter_census_count(struct letter_census *census, struct store *store, struct letters_query query,
-                         const _Atomic bool *stop);
+int letter_census_count(struct letter_census *census, struct store *store, struct letters_query query,
+                        const _Atomic bool *stop);
 
 /* Fills the counts of *stats and its time, which is 0 before the first count. */
 void letter_census_read(struct letter_census *census, mesh_letter_stats *stats);

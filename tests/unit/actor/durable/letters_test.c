@@ -109,10 +109,6 @@ static void a_census_keeps_its_last_count_after_a_failure(void **state)
     struct letter_census *census = letter_census_create();
     _Atomic bool stop = false;
     (void)state;
-    assert_true(letter_census_claim(census));
-    assert_false(letter_census_claim(census));
-    letter_census_cancel(census);
-    assert_true(letter_census_claim(census));
     letter_census_count(census, store, (struct letters_query){0}, &stop);
     expect_census(census, false);
     stop = true;

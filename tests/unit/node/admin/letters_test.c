@@ -12,6 +12,7 @@
 #include "actor/durable/delivery/letter_census.h"
 #include "actor/durable/posts/posts_marks.h"
 #include "actor/durable/posts/posts_rows.h"
+#include "actor/runtime/scheduler/background.h"
 #include "base/util/clock.h"
 #include "support/store/folder.h"
 
@@ -215,7 +216,7 @@ static void a_count_is_bounded_and_reused(void **state)
     assert_int_equal(read_stats().posts.count, 1);
     say("a", "{:lose, 11500}");
     assert_int_equal(read_stats().posts.count, 1);
-    mesh_test_advance(LETTER_CENSUS_MIN_MS);
+    mesh_test_advance(BACKGROUND_REST_MS);
     const mesh_letter_stats stats = read_stats();
     assert_true(stats.posts.count == LETTER_CENSUS_MAX && stats.posts.more);
 }
