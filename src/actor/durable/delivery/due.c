@@ -14,7 +14,7 @@
 #include "actor/runtime/classes.h"
 #include "actor/runtime/process/sweep.h"
 #include "actor/runtime/routing/closing.h"
-#include "actor/runtime/routing/shard_table.h"
+#include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/background.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -379,20 +379,16 @@ static void due_on_later_result(void *context, const struct store_due *due)
 /* Sets a bitmap of the store's shards that match the capability's shards held here. Returns false if none is held. */
 static bool due_held_shards(struct capability *cap, uint64_t held[STORE_SHARD_WORDS])
 {
-    const uint32_t count = cap->shards > STORE_SHARDS ? cap->shards : STORE_SHARDS;
     /* else the two numberings do not map to each other */
-    const bool same = count % cap->shards == 0 && count % STORE_SHARDS == 0;
+    const bool same = STORE_SHARDS % cap->shards == 0 || cap->shards % STORE_SHARDS == 0;
     bool any = false;
-    memset(held, 0, STORE_SHARD_WORDS * sizeof *held);
-    for (uint32_t i = 0; i < count; i++) {
-        struct local_shard *row = shard_lock(cap, i % cap->shards);
-        const bool is = row->held;
-        spin_unlock(&row->lock);
-        held[i % STORE_SHARDS / 64] |= (uint64_t)is << i % 64;
-        any = any || is;
+    memset(held, same ? 0 : 0xff, STORE_SHARD_WORDS * sizeof *held);
+    for (uint32_t shard = 0; shard < cap->shards && !cap->supervised; shard++) {
+        const bool is_held = shard_is_held(cap, shard);
+        for (uint32_t i = shard % STORE_SHARDS; is_held && i < STORE_SHARDS; i += cap->shards)
+            held[i / 64] |= UINT64_C(1) << i % 64;
+        any = any || is_held;
     }
-    if (any && !same)
-        memset(held, 0xff, STORE_SHARD_WORDS * sizeof *held);
     return any;
 }
 
@@ -419,7 +415,7 @@ static void due_poll_capability(struct due_scheduler *s, struct capability *cap,
     struct due_query q = {.scheduler = s, .at.capability = cap};
     uint64_t held[STORE_SHARD_WORDS];
     const mesh_bytes name = mesh_str(cap->name);
-    if (cap->supervised || !due_held_shards(cap, held))
+    if (!due_held_shards(cap, held))
         return;
     mesh_buf_init(&q.at.names);
     if (s->pause.capability == cap && s->pause.last.due_ms != 0)
@@ -457,7 +453,7 @@ static int due_wake_dated_posts(struct due_scheduler *s, struct capability *cap)
 {
     struct due_query q = {.scheduler = s, .at.capability = cap, .at_once = true};
     uint64_t held[STORE_SHARD_WORDS];
-    if (cap->supervised || !due_held_shards(cap, held))
+    if (!due_held_shards(cap, held))
         return MESH_OK;
     mesh_buf_init(&q.at.names);
     int rc;
