@@ -192,18 +192,32 @@ static int fake_list_due(void *context, const struct store_due_query *query, sto
 
 static int fake_list_capabilities(void *context, store_name_fn name, void *name_context, store_reason *why)
 {
+    if (fake_is_away(context))
+        return store_explain(why, "unreachable");
     return memory_list_capabilities(fake_memory(context), name, name_context, why);
 }
 
 static int fake_list_ids(void *context, const struct store_ids_query *query, store_id_fn id, void *id_context,
                          store_reason *why)
 {
+    if (fake_is_away(context))
+        return store_explain(why, "unreachable");
     return memory_list_ids(fake_memory(context), query, id, id_context, why);
 }
 
 static int fake_list_rows(void *context, const struct store_range *range, struct store_page *page, store_reason *why)
 {
+    if (fake_is_away(context))
+        return store_explain(why, "unreachable");
     return memory_list_rows(fake_memory(context), range, page, why);
+}
+
+/* Finds no tables. */
+static int fake_size_tables(void *context, struct store_sizes_query *query, store_size_fn found, void *found_context,
+                            store_reason *why)
+{
+    (void)query, (void)found, (void)found_context;
+    return fake_is_away(context) ? store_explain(why, "unreachable") : MESH_OK;
 }
 
 static int fake_scan(void *context, const struct store_scan_query *query, store_scan_fn visit, void *visit_context,
@@ -347,7 +361,7 @@ struct store *fake_open(struct fake *f, bool shared)
     .find = fake_find, .list_expired = fake_list_expired, .measure_keys = fake_measure_keys,                           \
     .list_capabilities = fake_list_capabilities, .list_due = fake_list_due, .list_ids = fake_list_ids,                 \
     .read_table = fake_read_table, .count_table = fake_count_table, .list_tables = fake_list_tables,                   \
-    .find_tagged = fake_find_tagged, .list_rows = fake_list_rows, .scan = fake_scan
+    .find_tagged = fake_find_tagged, .list_rows = fake_list_rows, .scan = fake_scan, .size_tables = fake_size_tables
 #define FAKE_SHARED                                                                                                    \
     .shared = true, .read = fake_read, .describe = fake_describe, .digest_keys = fake_digest_keys, FAKE_ENGINE
     static const struct store_engine one = {FAKE_ENGINE}, many = {FAKE_SHARED},

@@ -21,6 +21,7 @@ mesh_test(unit durable_splits durable/splits_test.c NOT_UNDER thread)
 mesh_test(unit durable_table_faults durable/table_faults_test.c NOT_UNDER thread)
 mesh_test(unit durable_tables durable/tables_test.c DETERMINISTIC)
 
+mesh_test(unit runtime_background runtime/background_test.c NOT_UNDER thread)
 mesh_test(unit runtime_backlog runtime/backlog_test.c DETERMINISTIC RELEASE_TOO)
 mesh_test(unit runtime_burst runtime/burst_test.c SLOW_IN tsan)
 mesh_test(unit runtime_caches runtime/caches_test.c)
