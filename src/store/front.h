@@ -100,12 +100,8 @@ struct store {
         uint64_t since_ns, logged_ns; /* 0: no stall has been logged */
     } save_stall, load_stall;
     enum store_cause failure_cause; /* of health.why */
-    struct store_probe_timing {
-        bool running;
-        uint64_t ended_ns;
-    } probe;
-    struct store_unreadable { /* the failure of the last probe or load of the system rows */
-        uint64_t logged_ns;   /* 0: it succeeded */
+    struct store_unreadable {       /* the failure of the last probe or load of the system rows */
+        uint64_t logged_ns;         /* 0: it succeeded */
         store_reason why;
     } unreadable;
     struct store_stop stop;

@@ -1,14 +1,10 @@
-/* The kinds of a store's trouble, and its probe: see trouble.h and reason.h. */
+/* The kinds of a store's trouble: see trouble.h and reason.h. */
 #include "store/trouble.h"
 
 #include <errno.h>
 
-#include "base/util/clock.h"
-#include "base/util/durations.h"
 #include "base/util/reason.h"
 #include "store/front.h"
-
-#define STORE_PROBE_INTERVAL_NS (1000 * NS_PER_MS)
 
 int store_explain_as(store_reason *why, enum store_cause cause, const char *format, ...)
 {
@@ -47,28 +43,4 @@ enum store_condition store_read_condition(struct store *store, mesh_reason *why)
         return STORE_UNTROUBLED;
     *why = health.why;
     return STORE_STALLED;
-}
-
-static void store_run_probe(void *arg)
-{
-    struct store *store = arg;
-    (void)store_probe(store);
-    pthread_mutex_lock(&store->lock);
-    store->probe = (struct store_probe_timing){.ended_ns = clock_now_ns()};
-    pthread_mutex_unlock(&store->lock);
-}
-
-void store_start_probe(struct store *store, struct threads *threads)
-{
-    if (!store_is_database(store))
-        return;
-    pthread_mutex_lock(&store->lock);
-    const bool is_due = !store->probe.running && clock_now_ns() >= store->probe.ended_ns + STORE_PROBE_INTERVAL_NS;
-    store->probe.running |= is_due;
-    pthread_mutex_unlock(&store->lock);
-    if (!is_due || threads_run(threads, store_run_probe, store) == MESH_OK)
-        return;
-    pthread_mutex_lock(&store->lock);
-    store->probe.running = false; /* no thread is free, so the next call tries again */
-    pthread_mutex_unlock(&store->lock);
 }

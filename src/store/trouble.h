@@ -7,7 +7,6 @@
 #include <mesh/error.h>
 
 struct store;
-struct threads;
 
 enum store_condition {
     STORE_UNTROUBLED,
@@ -22,9 +21,5 @@ enum store_condition store_read_condition(struct store *store, mesh_reason *why)
 
 /* Loads an absent process. A continuing failure is logged once a minute. Thread-safe and blocking. */
 int store_probe(struct store *store);
-
-/* Runs store_probe on one of `threads`, which must be joined before the store closes. Does nothing if the store
- * is no database, or a probe is running or has ended within the last second. Thread-safe. */
-void store_start_probe(struct store *store, struct threads *threads);
 
 #endif

@@ -16,7 +16,7 @@
 #include "store/store.h"
 #include "store/trouble.h"
 
-enum { HEALTH_STALLED_MS = 30000 };
+enum { HEALTH_PROBE_MS = 1000, HEALTH_STALLED_MS = 30000 };
 
 static enum mesh_health_state health_explain(enum mesh_health_state state, mesh_reason *why, const char *text)
 {
@@ -105,7 +105,8 @@ static enum mesh_health_state health_check_store(struct mesh_node *node, mesh_re
     struct store *store = node->durable.store;
     if (store == NULL)
         return MESH_HEALTH_SERVING;
-    store_start_probe(store, &node->runtime.threads);
+    if (store_is_database(store))
+        (void)background_refresh(&node->probe, HEALTH_PROBE_MS);
     return states[store_read_condition(store, why)];
 }
 
@@ -156,6 +157,13 @@ enum mesh_health_state health_decide(struct mesh_node *node, mesh_reason *why)
         state = checks[i](node, why);
     return state;
 }
+
+static int health_probe_store(struct background *job)
+{
+    return store_probe(job->runtime->durable->store);
+}
+
+const struct background_type health_probe = {"store probe", health_probe_store, .serves_stop = true};
 
 const char *health_name(enum mesh_health_state state)
 {

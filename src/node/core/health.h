@@ -10,4 +10,6 @@ enum mesh_health_state health_decide(struct mesh_node *node, mesh_reason *why);
 /* Implements mesh_health_name. */
 const char *health_name(enum mesh_health_state state);
 
+extern const struct background_type health_probe;
+
 #endif

@@ -21,6 +21,7 @@
 #include "net/remote/remote.h"
 #include "node/core/emergency.h"
 #include "node/core/handover.h"
+#include "node/core/health.h"
 #include "node/core/leaving.h"
 #include "node/core/membership.h"
 #include "node/core/services/exports.h"
@@ -85,6 +86,7 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
     n->groups = groups_create(&n->runtime);
     n->census = letter_census_create();
     n->largest = table_census_create();
+    background_init(&n->probe, &n->runtime, &health_probe);
     n->plugins = plugin_set_create();
     n->history = stats_history_create(&n->runtime);
     n->vitals = vitals_create(n);

@@ -46,6 +46,7 @@ struct mesh_node {
     struct letter_census *census;  /* of the store's letters */
     struct table_census *largest;  /* the store's largest tables */
     struct background letter_count, table_count; /* renew those two */
+    struct background probe;                     /* of an idle database, for the health */
     struct quarantine_store *quarantine_store;
     struct plugin_set *plugins;          /* the files of mesh_load_modules */
     _Atomic(struct exporter *) exporter; /* of trace spans, or NULL; set once */

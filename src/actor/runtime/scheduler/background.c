@@ -89,7 +89,7 @@ bool background_refresh(struct background *job, uint32_t max_rest_ms)
 {
     pthread_mutex_lock(&job->runtime->backgrounds.lock);
     const uint64_t earned_ns = job->failures == 0 ? (job->ended_ns - job->began_ns) * BACKGROUND_REST_FACTOR : 0;
-    const uint64_t rest_ns = max_u64(min_u64(earned_ns, max_rest_ms * NS_PER_MS), BACKGROUND_REST_MS * NS_PER_MS);
+    const uint64_t rest_ns = min_u64(max_u64(earned_ns, BACKGROUND_REST_MS * NS_PER_MS), max_rest_ms * NS_PER_MS);
     const bool is_due = !job->is_running && (job->ended_ns == 0 || clock_now_ns() >= job->ended_ns + rest_ns);
     job->requested += is_due;
     job->wanted_ns = is_due ? 0 : job->wanted_ns;
