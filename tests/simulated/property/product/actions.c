@@ -82,10 +82,20 @@ static enum ending draw_ending(enum via via)
     return via >= VIA_POST && run_one_in(10) ? END_RETRY : END_RETURN;
 }
 
+static enum stamp_place draw_stamp(void)
+{
+    if (run.has[USES_ONLY_ROWS] && run_one_in(8))
+        return STAMP_IN_ROW;
+    return run.has[USES_ONLY_TAGS] && run_one_in(8) ? STAMP_IN_TAG : STAMP_NOWHERE;
+}
+
 struct script actions_draw_script(enum via via)
 {
     struct script s = {.ending = draw_ending(via)};
-    s.only_reads = via == VIA_CALL && s.ending == END_RETURN && run_one_in(4);
+    if (via <= VIA_CAST && s.ending == END_RETURN) {
+        s.stamp = draw_stamp();
+        s.only_reads = s.stamp != STAMP_NOWHERE || (via == VIA_CALL && run_one_in(4));
+    }
     for (int i = 0; i < SCRIPT_ACTIONS; i++) {
         const enum action a = run_one_in(4) ? favourite : (enum action)run_below(ACTIONS);
         if (run.has[trait_of[a]] && (!s.only_reads || a <= ACT_PUBLISH || a == ACT_READ_ROWS))

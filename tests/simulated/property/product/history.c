@@ -17,6 +17,8 @@
 #include "simulated/property/product/plan.h"
 #include "simulated/property/product/provider.h"
 #include "simulated/property/product/schedules.h"
+#include "simulated/property/product/stamps.h"
+#include "simulated/property/product/stored.h"
 #include "store/memory/memory.h"
 
 struct history history;
@@ -98,7 +100,8 @@ bool op_is_open_cast(const struct op *op)
 {
     const struct version *origin = &versions[op->origin];
     const bool is_sent = op->origin == 0 || !is_durable(origin->process) || origin->rank != 0;
-    return op->is_accepted && is_sent && (is_durable(op->process) ? op->saves + op->failures : op->runs) == 0;
+    const bool is_saved = op->script.only_reads ? op->runs > 0 && stamps_are_saved(op) : op->saves > 0;
+    return op->is_accepted && is_sent && (is_durable(op->process) ? !is_saved && op->failures == 0 : op->runs == 0);
 }
 
 /* ---- Handlers and callers ---- */
@@ -210,6 +213,7 @@ void history_on_outcome(struct op *op, int error, const mesh_result *result)
     EXPECT(op->answer == 0 || op->answer == answer, "%c has answered op%u with v%u and v%u", id, op->number, op->answer,
            answer);
     EXPECT(versions[answer].rank >= op->least, "%c has answered op%u with the stale v%u", id, op->number, answer);
+    EXPECT(stamps_are_saved(op), "%c has answered op%u, but has not saved stamp%u", id, op->number, op->stamp);
     op->answer = answer;
     if (!op->script.refuses && answer > p->accepted)
         p->accepted = answer;
@@ -336,6 +340,7 @@ static void on_deletion(int process, int node, const struct gate *gate)
         op->is_cancelled |= op->via == VIA_REMINDER && op->process == process && op_is_pending(op);
     p->stored = 0;
     p->was_deleted = true;
+    stamps_on_deletion(process);
 }
 
 static void check_anchor(int process, const struct memory_process *stored)
@@ -350,14 +355,14 @@ static void check_anchor(int process, const struct memory_process *stored)
 }
 
 /* The stored table and tag must be those of the stored version. */
-static void check_rows(int process, const struct memory_process *stored)
+static void check_rows(int process)
 {
     const struct version *v = &versions[history.processes[process].stored];
-    const struct memory_table *table = stored != NULL ? memory_table_at(tree_first(&stored->tables)) : NULL;
-    const struct memory_row *tag = stored != NULL ? memory_row_at(tree_first(&stored->tags)) : NULL;
+    const struct memory_row *tag = stored_tag(process, TAG);
     uint32_t rows[ROWS] = {0};
-    for (const struct tree_node *n = table != NULL ? tree_first(&table->rows) : NULL; n != NULL; n = tree_next(n)) {
-        const uint32_t writer = number_in(memory_row_at(n)->row.value);
+    for (const struct memory_row *r = stored_first_row(process, TABLE); r != NULL;
+         r = memory_row_at(tree_next(&r->by_name))) {
+        const uint32_t writer = number_in(r->row.value);
         rows[writer % ROWS] = writer;
     }
     EXPECT(memcmp(rows, v->rows, sizeof rows) == 0, "%c has saved v%u with other rows", letter_of(process), v->number);
@@ -445,7 +450,7 @@ void history_on_save(int node, const struct store_save *save, const struct memor
         commit(process, head);
     else if (save->version.count == 0 || (save->row_count > 0 && save->rows[0].part == STORE_STATE))
         on_deletion(process, node, save->prefetch);
-    check_rows(process, stored);
+    check_rows(process);
     for (const struct store_row *row = save->rows; row != NULL && row < save->rows + save->row_count; row++) {
         provider_check_secret(row->value, "the store");
         if (row->part == STORE_DEAD_LETTER && row->value.data != NULL)

@@ -56,17 +56,19 @@ enum action {
 
 enum reply { REPLY_LAST, REPLY_FIRST, REPLY_BY_TIMER, REPLY_BY_THREAD, REPLY_NEVER };
 enum ending { END_RETURN, END_STOP, END_FORGET, END_FAIL, END_RETRY, END_KILL_NODE };
+enum stamp_place { STAMP_NOWHERE, STAMP_IN_ROW, STAMP_IN_TAG, STAMP_PLACES };
 
 /* The behaviour of a handler. */
 struct script {
     enum action actions[SCRIPT_ACTIONS];
     enum reply reply;
     enum ending ending;
-    uint32_t times;    /* that END_FAIL or END_RETRY applies */
-    uint32_t delay_ms; /* of its deferred reply and its blocking function */
-    bool only_reads;
-    bool is_strict; /* it fails if an action does */
-    bool refuses;   /* a client */
+    uint32_t times;         /* that END_FAIL or END_RETRY applies */
+    uint32_t delay_ms;      /* of its deferred reply and its blocking function */
+    enum stamp_place stamp; /* stamps.h */
+    bool only_reads;        /* its state */
+    bool is_strict;         /* it fails if an action does */
+    bool refuses;           /* a client */
 };
 
 enum via { VIA_CALL, VIA_CAST, VIA_KEY, VIA_REQUEST, VIA_JOIN, VIA_PUSH, VIA_TIMER, VIA_POST, VIA_REMINDER };
@@ -90,6 +92,7 @@ struct op {
 
     uint32_t calls, refusals;       /* a refusal is an error that means "no effect" */
     uint32_t answer;                /* a version */
+    uint32_t stamp;                 /* of its latest run, or 0 */
     uint32_t runs, failures, kills; /* of its handler */
     uint32_t deaths;                /* of nodes, while it was saved and unfinished */
     uint32_t saves;                 /* of steps that have handled it */

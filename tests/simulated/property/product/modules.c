@@ -18,6 +18,7 @@
 #include "simulated/property/product/nodes.h"
 #include "simulated/property/product/plan.h"
 #include "simulated/property/product/schedules.h"
+#include "simulated/property/product/stamps.h"
 
 static struct {
     struct script start, tick;
@@ -268,6 +269,7 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
         v->is_first = true;
         v->is_confirmed |= op->via <= VIA_KEY || op->via == VIA_POST;
     }
+    stamps_write(&s);
     if (from.call != NULL && op->script.reply == REPLY_FIRST)
         s.has_output = reply(from, op, *s.state) == MESH_OK;
     const int rc = step_act(&s);
@@ -449,7 +451,7 @@ static int on_message(mesh_process *self, void *state, mesh_term message)
 
 static struct script draw_tolerant_script(void)
 {
-    struct script script = actions_draw_script(VIA_CAST);
+    struct script script = actions_draw_script(VIA_TIMER);
     script.is_strict = false;
     return script;
 }

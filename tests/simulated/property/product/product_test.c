@@ -28,6 +28,7 @@
 #include "simulated/property/product/plan.h"
 #include "simulated/property/product/provider.h"
 #include "simulated/property/product/schedules.h"
+#include "simulated/property/product/stamps.h"
 #include "support/rounds.h"
 
 enum {
@@ -311,6 +312,7 @@ static uint64_t play(uint64_t seed)
     fetches_begin();
     provider_begin();
     schedules_begin();
+    stamps_begin();
     modules_begin();
     browsers_begin();
     load_begin();

@@ -1,0 +1,13 @@
+/* Inspects the store of the product test. It asks no node, and so wakes no process. */
+#ifndef TESTS_PROPERTY_PRODUCT_STORED_H
+#define TESTS_PROPERTY_PRODUCT_STORED_H
+
+#include "simulated/property/product/history.h"
+
+struct memory_row;
+
+/* These return NULL if there is none. A row is valid until the next save. */
+const struct memory_row *stored_first_row(int process, const char *table);
+const struct memory_row *stored_tag(int process, const char *name);
+
+#endif
