@@ -51,7 +51,7 @@ void actions_begin(void)
 {
     ids = 1 + run_below(IDS - 1); /* the others are left to new clients */
     favourite = run.has[USES_POST_WINDOWS] && run_one_in(2) ? ACT_POST : (enum action)run_below(ACTIONS);
-    favourite = run.has[USES_FETCHES] && run_one_in(3) ? ACT_FETCH : favourite;
+    favourite = run.has[USES_FETCHES] && (run.has[TINY_FETCH_BYTES] || run_one_in(3)) ? ACT_FETCH : favourite;
     has_poison = false;
 }
 
@@ -432,6 +432,7 @@ int step_act(struct script_step *s)
         if (!is_possible(s, *a))
             continue;
         run_trace("[%c] v%u %s", letter_of(s->process), step_change(s)->number, names[*a]);
+        history.processes[s->process].active_ms = mesh_now_ms();
         const int rc = perform(s, *a);
         if (rc != MESH_OK)
             run_trace("[%c] v%u gets %s", letter_of(s->process), *s->state, mesh_error_name(rc));

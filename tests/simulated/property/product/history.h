@@ -136,6 +136,7 @@ struct process {
     uint32_t accepted;            /* the latest one that has answered without refusing */
     uint32_t running[STARTS_MAX]; /* its version on each node, or 0 */
     uint64_t excused_until_ms;    /* unless it is durable, earlier changes may be lost */
+    uint64_t active_ms;           /* when a callback or action last began, by the wall clock */
     uint64_t ticked_ms;           /* when its repeating reminder was last saved as handled */
     uint32_t deaths;              /* of nodes since then */
     bool was_deleted, may_be_deleted, has_dead_tick;

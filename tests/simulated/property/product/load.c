@@ -13,7 +13,7 @@
 #include "simulated/property/product/plan.h"
 
 enum { LATE_MAX_MS = 100, LONG_TIMEOUT_MS = 30000, BURST_MAX = 24, CROWD = 24, KEY_SIZE = 16 };
-enum { SURGE_CALLERS = 4, SURGE_LENGTH = 4 };
+enum { SURGE_CALLERS = 4, SURGE_LENGTH = 4, DURABLE_CALLS = 6 };
 
 static struct call {
     struct op *op; /* NULL after its outcome */
@@ -210,6 +210,14 @@ static void send_next(const struct caller *c)
     if ((c->via == VIA_REQUEST || c->via == VIA_JOIN) && run_one_in(2)) /* often an id without a state */
         process += (int)run_below((uint32_t)(IDS - process % IDS));
     send_op(op_add(c->via, process, c->script, 0), client);
+}
+
+void load_call_durables(void)
+{
+    for (int i = 0; i < DURABLE_CALLS; i++) {
+        const int process = actions_pick_process(true);
+        send_op(op_add(VIA_CALL, process, actions_draw_script(VIA_CALL), 0), NULL);
+    }
 }
 
 static void stream(void *arg)

@@ -9,6 +9,9 @@ void load_begin(void);
 /* Sends one message or a burst, starts a stream, or acts as an operator. */
 void load_add(void);
 
+/* Calls several durable processes at once, each with a script of its own. */
+void load_call_durables(void);
+
 /* Starts a caller that repeats one kind of message at intervals, for duration_ms or until the phase changes. */
 void load_start_stream(uint64_t duration_ms);
 

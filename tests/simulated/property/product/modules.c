@@ -39,6 +39,7 @@ static struct script_step step_begin(mesh_process *self, void *state, const stru
     const struct script_step s = {self, mesh_process_node(self), process_of(self), state, .script = script};
     const struct node *node = nodes_find(s.node);
     run_trace("[%c] n%d begins %s at v%u", letter_of(s.process), node->number, name, *s.state);
+    history.processes[s.process].active_ms = mesh_now_ms();
     if (node->life != NODE_KILLED)
         history_on_state(s.process, *s.state);
     return s;

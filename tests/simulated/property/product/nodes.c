@@ -57,7 +57,7 @@ static void draw_limits(void)
     static const uint32_t least[TRAITS] = {
         [TINY_SUSPENDED] = 2,        [TINY_PROCESSES] = 3,      [TINY_SHARD] = 2,
         [TINY_QUEUED_BYTES] = 8192,  [TINY_DUE_ITEMS] = 2,      [TINY_UNSAVED_BYTES] = 512,
-        [TINY_WAITING_REQUESTS] = 2, [TINY_FETCH_BYTES] = 2048, [TINY_BACKLOG] = 256};
+        [TINY_WAITING_REQUESTS] = 2, [TINY_FETCH_BYTES] = 1024, [TINY_BACKLOG] = 256};
     static uint32_t defaults[GLOBAL_LIMITS];
     for (int limit = FIRST_LIMIT; limit < FIRST_FAULT; limit++)
         tiny[limit] = run.has[limit] ? (least[limit] != 0 ? least[limit] : 1) * (1 + run_below(3)) : 0;
@@ -94,6 +94,14 @@ static void note_limits(const struct node *node)
     TINY_LIMITS(NOTE)
     run.occurred[USES_OVERLOAD] |= run.has[USES_OVERLOAD] && limit_count(limits, LIMIT_OVERLOAD) > 0;
     run.occurred[TINY_CACHES] |= run.has[TINY_CACHES] && node->fake.finds + node->fake.reads > 0;
+}
+
+bool nodes_have_lacked_capacity(void)
+{
+    FOR_EACH_NODE (NODE_DRAINING)
+        note_limits(node);
+    return run.occurred[TINY_PROCESSES] || run.occurred[TINY_SHARD] || run.occurred[TINY_SUSPENDED] ||
+           run.occurred[TINY_THREADS] || run.occurred[TINY_DUE_ITEMS];
 }
 
 void nodes_note_windows(void)
@@ -292,7 +300,7 @@ void nodes_start(void)
     node->admin = functions_create(node->handle, on_command_done, node);
     modules_register(node->handle);
     counters_deploy(node);
-    node->lacks_service = run.has[FAULT_NO_SERVICE] && run.phase == PHASE_FAULTS && run_one_in(3);
+    node->lacks_service = run.has[FAULT_NO_SERVICE] && run.phase <= PHASE_FAULTS && run_one_in(3);
     if (!node->lacks_service)
         provider_add_service(node->handle, tiny[TINY_TRANSFERS]);
     join_cluster(node);

@@ -77,6 +77,9 @@ void nodes_kill(struct node *node);
 /* Starts a function of mesh_admin, as a command of an operator does. */
 void nodes_command(struct node *node, const char *function, mesh_term args);
 
+/* Whether a node has reached a limit that delays the start or the wake-up of a process. */
+bool nodes_have_lacked_capacity(void);
+
 /* Records whether a post is in flight as a follower, and whether a node without a window serves meanwhile. */
 void nodes_note_windows(void);
 

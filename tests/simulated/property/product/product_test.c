@@ -17,6 +17,7 @@
 #include <mesh_test.h>
 
 #include "actor/fetch/transfer.h"
+#include "base/util/minmax.h"
 #include "node/core/node.h"
 #include "simulated/property/product/actions.h"
 #include "simulated/property/product/browsers.h"
@@ -29,6 +30,7 @@
 #include "simulated/property/product/provider.h"
 #include "simulated/property/product/schedules.h"
 #include "simulated/property/product/stamps.h"
+#include "simulated/property/product/stored.h"
 #include "support/rounds.h"
 
 enum {
@@ -38,6 +40,11 @@ enum {
     PAUSE_MAX_MS = 180000,
     PATIENCE_MS = 300000, /* for the work that the faults have left */
     DRAIN_MS = 90000,
+    BALANCE_MS = 5000, /* until the first nodes have their shards */
+    CALM_ROUNDS = 3,
+    CALM_ROUND_S = 6,
+    LATE_MS =
+        3 * DELAY_MAX_MS, /* longer than an action or the delay of a retry, and far shorter than a poll's period */
 };
 
 static char missing[256];      /* why the last condition did not hold */
@@ -230,6 +237,27 @@ static void expect_keys(void)
 
 /* ---- Phases ---- */
 
+static void expect_punctuality(void)
+{
+    for (int process = 0; process < PROCESSES; process++) {
+        const uint64_t since_ms = max_u64(stored_due_ms(process), history.processes[process].active_ms);
+        EXPECT(since_ms >= mesh_now_ms() - LATE_MS || nodes_have_lacked_capacity(),
+               "%c is idle, although a reminder or fetch is overdue", letter_of(process));
+    }
+}
+
+/* The later phases allow so much time that a poll of the store makes up for a missing wake-up. */
+static void play_calm(void)
+{
+    mesh_test_advance(BALANCE_MS); /* a process whose shard is moving leaves its fetches to the next holder */
+    for (int second = 0; second < CALM_ROUNDS * CALM_ROUND_S; second++) {
+        if (second % CALM_ROUND_S == 0)
+            load_call_durables();
+        mesh_test_advance(1000);
+        expect_punctuality();
+    }
+}
+
 static void play_faults(void)
 {
     const uint32_t moves_max = run.has[USES_ONLY_PLANS] ? MOVES_MAX / 2 : MOVES_MAX; /* each change brings a load */
@@ -321,6 +349,9 @@ static uint64_t play(uint64_t seed)
     counters_begin();
     nodes_begin();
     await(counters_answer, PATIENCE_MS);
+    if (run.has[USES_DURABLE])
+        play_calm();
+    enter(PHASE_FAULTS);
     play_faults();
     play_recovery();
     if (!run.has[USES_FILE_STORE])

@@ -40,6 +40,7 @@ enum trait { FEATURES(RUN_FEATURE) TINY_LIMITS(RUN_LIMIT) TINY_CACHES, TINY_BACK
 enum { FIRST_LIMIT = TINY_MAILBOX, FIRST_FAULT = FAULT_STOP };
 
 enum phase {
+    PHASE_CALM,   /* load before any fault, so nothing may be late */
     PHASE_FAULTS, /* load and faults */
     PHASE_QUIET,  /* neither: handlers only finish the work that exists */
     PHASE_DRAIN,  /* load without faults */

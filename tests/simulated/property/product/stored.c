@@ -1,6 +1,8 @@
 /* Reads the engine that the nodes share: see stored.h. */
 #include "simulated/property/product/stored.h"
 
+#include "actor/durable/delivery/fetch_record.h"
+#include "actor/durable/rows.h"
 #include "base/util/bytes.h"
 #include "simulated/property/product/nodes.h"
 #include "store/memory/memory.h"
@@ -29,4 +31,21 @@ const struct memory_row *stored_tag(int process, const char *name)
         if (bytes_equal_text(memory_row_at(n)->row.name, name))
             return memory_row_at(n);
     return NULL;
+}
+
+static bool needs_wake_up(const struct store_row *row)
+{
+    struct fetch_record fetch;
+    if (row->part != STORE_FETCH)
+        return (row->part == STORE_REMINDER || row->part == STORE_CRON) && !rows_is_anchor(row);
+    EXPECT_OK(fetch_record_decode(row->value, &fetch));
+    return !fetch.is_claimed;
+}
+
+uint64_t stored_due_ms(int process)
+{
+    for (const struct tree_node *n = tree_first(&record_of(process)->due); n != NULL; n = tree_next(n))
+        if (needs_wake_up(&memory_indexed_at(n)->row))
+            return memory_indexed_at(n)->row.due_ms;
+    return UINT64_MAX;
 }

@@ -10,4 +10,7 @@ struct memory_row;
 const struct memory_row *stored_first_row(int process, const char *table);
 const struct memory_row *stored_tag(int process, const char *name);
 
+/* Returns the earliest time of the process's reminders and of its fetches that are not in flight, or UINT64_MAX. */
+uint64_t stored_due_ms(int process);
+
 #endif
