@@ -319,18 +319,23 @@ void faults_begin(void)
 }
 
 /* All clocks step to the furthest time, or a reminder that a fast one has set would take an hour. */
+void faults_skip_time(uint32_t ms)
+{
+    world_set_skew(world_here(__func__), NULL, (int64_t)SKEW_MS + ms);
+    FOR_EACH_NODE (NODE_DRAINING)
+        world_set_skew(world_here(__func__), node->handle, (int64_t)SKEW_MS + ms);
+}
+
 void faults_end(void)
 {
-    const int64_t skew_ms = run.occurred[FAULT_CLOCK] ? SKEW_MS : 0;
     nodes_add_services();
     faults_end_shortage();
     faults.store_delay_ms = 0;
-    world_set_skew(world_here(__func__), NULL, skew_ms);
+    if (run.occurred[FAULT_CLOCK])
+        faults_skip_time(0);
     FOR_EACH_NODE (NODE_KILLED) {
         struct fake *f = &node->fake;
         node->stalled_until_ms = f->away_until_ns = 0;
         f->fail = f->lose = f->late = f->late_reads = f->load_fails = f->find_fails = f->read_fails = 0;
-        if (node->life <= NODE_DRAINING && skew_ms != 0)
-            world_set_skew(world_here(__func__), node->handle, skew_ms);
     }
 }

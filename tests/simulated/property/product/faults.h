@@ -2,6 +2,8 @@
 #ifndef TESTS_PROPERTY_PRODUCT_FAULTS_H
 #define TESTS_PROPERTY_PRODUCT_FAULTS_H
 
+#include <stdint.h>
+
 struct node;
 
 void faults_begin(void);
@@ -24,5 +26,8 @@ void faults_end_shortage(void);
 void faults_end(void);
 
 void faults_heal_links(void);
+
+/* Sets all wall clocks ms ahead of the fastest one that a fault can cause. */
+void faults_skip_time(uint32_t ms);
 
 #endif

@@ -21,6 +21,8 @@
 #include "simulated/property/product/stored.h"
 #include "store/memory/memory.h"
 
+enum { SHORT_KEY_MAX_MS = 40000, LONG_KEY_MS = 24 * 3600000 };
+
 struct history history;
 
 static struct op ops[OPS_MAX];
@@ -28,7 +30,7 @@ static struct version versions[VERSIONS_MAX];
 
 void history_begin(void)
 {
-    history = (struct history){0};
+    history = (struct history){.key_ms = run.has[USES_SHORT_KEYS] ? 1000 + run_below(SHORT_KEY_MAX_MS) : LONG_KEY_MS};
 }
 
 mesh_request request_to(int process)
@@ -85,6 +87,7 @@ struct op *op_add(enum via via, int process, struct script script, uint32_t orig
         run_fail("the test has made too many ops");
     struct op *op = &ops[++history.op_count];
     *op = (struct op){.number = history.op_count, .via = via, .process = process, .script = script, .origin = origin};
+    op->made_ms = mesh_test_now_ms();
     op->least = versions[history.processes[process].answered].rank;
     run_trace("[%c] op%u is a %s from v%u", letter_of(process), op->number, names[via], origin);
     return op;
@@ -94,6 +97,11 @@ bool op_is_pending(const struct op *op)
 {
     return op->via >= VIA_POST && versions[op->origin].rank != 0 && op->saves == 0 && !op->is_given_up &&
            !op->is_cancelled;
+}
+
+bool op_may_have_expired(const struct op *op)
+{
+    return (op->via == VIA_KEY || op->is_keyed_request) && mesh_test_now_ms() >= op->made_ms + history.key_ms;
 }
 
 bool op_is_open_cast(const struct op *op)
@@ -206,7 +214,7 @@ void history_on_outcome(struct op *op, int error, const mesh_result *result)
         return;
     if (mesh_match(result->value, "{:error, 413, _}") == MESH_OK) /* its step was undone */
         return;
-    if (op->is_keyed_request && op->script.only_reads) /* it may run again */
+    if ((op->is_keyed_request && op->script.only_reads) || op_may_have_expired(op)) /* it may run again */
         op->answer = 0;
     answer = version_in_reply(op, result->value);
     history_on_output(answer);
@@ -283,7 +291,7 @@ static void on_dead_letter(int process, mesh_bytes value)
 static void on_handled(struct op *op)
 {
     const char id = letter_of(op->process);
-    EXPECT(++op->saves == 1, "%c has saved op%u twice", id, op->number);
+    EXPECT(++op->saves == 1 || op_may_have_expired(op), "%c has saved op%u twice", id, op->number);
     EXPECT(!op->is_given_up && !op->is_cancelled, "%c has saved op%u, which was given up", id, op->number);
     if (op->via != VIA_POST)
         return;
@@ -418,6 +426,7 @@ static void on_key(mesh_bytes key)
     for (size_t i = 0; i < key.len; i++)
         number = text[i] >= '0' && text[i] <= '9' ? number * 10 + (uint32_t)(text[i] - '0') : 0;
     const struct op *op = op_at(number);
+    run.occurred[USES_SHORT_KEYS] = run.has[USES_SHORT_KEYS];
     EXPECT(!op->is_keyed_request || !op->script.only_reads || op->has_started,
            "%c has stored the key of op%u, a refusal without an effect", letter_of(op->process), number);
 }

@@ -84,7 +84,8 @@ struct op {
     const uint32_t *spawner; /* the state of the process whose task sends it, or NULL */
     uint32_t depth;          /* handlers between the test and this one */
     uint32_t least;          /* the rank of the latest version that its process had answered before */
-    uint64_t due_ms;         /* of a timer, by the kit's clock; of a reminder, by the wall clock */
+    uint64_t made_ms;
+    uint64_t due_ms; /* of a timer, by the kit's clock; of a reminder, by the wall clock */
 
     const char *subject;     /* of a request in a crowd, or NULL */
     const struct op *behind; /* the next request of that crowd */
@@ -145,6 +146,7 @@ struct process {
 extern struct history {
     struct process processes[PROCESSES];
     uint32_t op_count, version_count, reservation_count;
+    uint32_t key_ms;         /* the lifetime of idempotency keys */
     uint32_t deaths;         /* of nodes */
     uint32_t stops;          /* in progress */
     uint32_t lost_in_a_stop; /* an answered version; one of those stops must report that */
@@ -174,6 +176,9 @@ struct op *op_add(enum via via, int process, struct script script, uint32_t orig
 
 /* Whether a post or reminder is saved, and is neither handled nor given up. */
 bool op_is_pending(const struct op *op);
+
+/* Whether the op has a key that is so old that a repeat may run as a new call. */
+bool op_may_have_expired(const struct op *op);
 
 /* Whether a cast is accepted and sent, but not handled. */
 bool op_is_open_cast(const struct op *op);

@@ -128,6 +128,18 @@ int load_repeat_key(struct op *op)
     return rc;
 }
 
+int load_forget(int process)
+{
+    struct op *op = op_add(VIA_CALL, process, (struct script){.ending = END_FORGET}, 0);
+    const mesh_request to = request_to(process);
+    mesh_result result;
+    op->calls++;
+    const int rc = mesh_callf(nodes_pick(NODE_SERVING)->handle, &to, &result, "~u", op->number);
+    history_on_outcome(op, rc, &result);
+    mesh_result_release(&result);
+    return rc;
+}
+
 /* ---- Callers ---- */
 
 /* A kind of message. */

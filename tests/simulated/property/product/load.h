@@ -24,4 +24,7 @@ const struct op *load_find_open_call(void);
 /* Repeats a keyed op, and waits for the outcome. */
 int load_repeat_key(struct op *op);
 
+/* Makes a process forget itself, and waits for the outcome. */
+int load_forget(int process);
+
 #endif

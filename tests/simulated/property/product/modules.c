@@ -511,6 +511,7 @@ static mesh_module define(enum kind kind)
                          .short_lived = kind == KIND_SHORT_LIVED,
                          .awake = kind == KIND_AWAKE,
                          .presence = run.has[USES_PRESENCE] && settings.builds % 3 != 1,
+                         .key_ms = history.key_ms,
                          .post_attempts = ATTEMPTS,
                          .reminder_attempts = ATTEMPTS};
 }

@@ -47,10 +47,11 @@ enum {
         3 * DELAY_MAX_MS, /* longer than an action or the delay of a retry, and far shorter than a poll's period */
 };
 
-static char missing[256];      /* why the last condition did not hold */
-static uint64_t quiet_ms;      /* when the last fault ended */
-static uint64_t quiet_wall_ms; /* the same by the wall clock */
-static struct node *leaving;   /* in the final drain */
+static char missing[256];            /* why the last condition did not hold */
+static uint64_t quiet_ms;            /* when the last fault ended */
+static uint64_t quiet_wall_ms;       /* the same by the wall clock */
+static struct node *leaving;         /* in the final drain */
+static bool is_forgotten[PROCESSES]; /* by the cleanup */
 
 __attribute__((format(printf, 1, 2))) static bool lacks(const char *format, ...)
 {
@@ -154,6 +155,21 @@ static bool fetches_have_ended(void)
     return fake_count_due(&nodes.states, STORE_FETCH, UINT64_MAX) == 0 || lacks("a fetch stays in the store");
 }
 
+static bool keys_have_expired(void)
+{
+    return fake_count_due(&nodes.states, STORE_KEY, UINT64_MAX) == 0 || lacks("an expired key stays in the store");
+}
+
+static bool forgotten_data_is_gone(void)
+{
+    for (int process = 0; is_durable(process); process++) {
+        const char *leftover = is_forgotten[process] ? stored_find_leftover(process) : NULL;
+        if (leftover != NULL)
+            return lacks("%c is forgotten, but keeps %s", letter_of(process), leftover);
+    }
+    return true;
+}
+
 static bool nodes_are_healthy(void)
 {
     FOR_EACH_NODE (NODE_DRAINING) {
@@ -202,6 +218,12 @@ static bool process_answers(void)
            lacks("%c lists %zu clients instead of %zu", letter_of(probed), listed, browsers_count(probed));
 }
 
+static bool process_forgets(void)
+{
+    const int rc = load_forget(probed);
+    return rc == MESH_OK || lacks("%c does not forget: %s", letter_of(probed), mesh_error_name(rc));
+}
+
 static bool counters_answer(void)
 {
     uint32_t id;
@@ -212,6 +234,8 @@ static bool counters_answer(void)
 /* MESH_ENOREPLY: the call was handled, and its deferred reply was lost. */
 static bool key_has_its_reply(void)
 {
+    if (op_may_have_expired(repeated))
+        return true;
     const int rc = load_repeat_key(repeated);
     return rc == MESH_OK || (rc == MESH_ENOREPLY && repeated->answer == 0) ||
            lacks("%c answers the key of op%u with %s", letter_of(repeated->process), repeated->number,
@@ -331,6 +355,22 @@ static void play_drain(void)
     await_rest();
 }
 
+/* Keys expire in processes that run, sleep or are forgotten. Short ones do so without a step of the clocks, which makes
+ * every node poll the store. */
+static void play_cleanup(void)
+{
+    run_trace("the cleanup begins");
+    for (probed = 0; is_durable(probed); probed++) {
+        is_forgotten[probed] = run.has[USES_DURABLE + probed / IDS] && !run_one_in(3);
+        if (is_forgotten[probed])
+            await(process_forgets, PATIENCE_MS);
+    }
+    if (!run.has[USES_SHORT_KEYS])
+        faults_skip_time(2 * history.key_ms);
+    await(keys_have_expired, PATIENCE_MS);
+    await(forgotten_data_is_gone, PATIENCE_MS);
+}
+
 /* Returns a digest of the seed's events. */
 static uint64_t play(uint64_t seed)
 {
@@ -356,6 +396,8 @@ static uint64_t play(uint64_t seed)
     play_recovery();
     if (!run.has[USES_FILE_STORE])
         play_drain();
+    if (run.has[USES_DURABLE])
+        play_cleanup();
     enter(PHASE_OVER);
     nodes_end();
     browsers_end();

@@ -2,6 +2,7 @@
 #include "simulated/property/product/stored.h"
 
 #include "actor/durable/delivery/fetch_record.h"
+#include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/rows.h"
 #include "base/util/bytes.h"
 #include "simulated/property/product/nodes.h"
@@ -48,4 +49,32 @@ uint64_t stored_due_ms(int process)
         if (needs_wake_up(&memory_indexed_at(n)->row))
             return memory_indexed_at(n)->row.due_ms;
     return UINT64_MAX;
+}
+
+/* The marks, reservations and dead returns of posts remain. So does the nameless row that gives an equal reminder of
+ * the next life another attempt key. */
+static bool outlives_process(const struct store_row *row)
+{
+    struct letter_dead dead;
+    if (row->part == STORE_ATTEMPT)
+        return letter_is_reservation(row) || row->name.len == 0;
+    if (row->part != STORE_DEAD_LETTER)
+        return row->part == STORE_MARK;
+    EXPECT_OK(letter_decode_dead(row->value, &dead));
+    return mesh_match(dead.info, "{:returned, _, _, _}") == MESH_OK;
+}
+
+const char *stored_find_leftover(int process)
+{
+    static char text[32];
+    const struct memory_process *record = record_of(process);
+    if (tree_first(&record->tables) != NULL || tree_first(&record->tags) != NULL)
+        return "a table or tag";
+    for (const struct tree_node *n = tree_first(&record->rows); n != NULL; n = tree_next(n)) {
+        if (!outlives_process(&memory_row_at(n)->row)) {
+            snprintf(text, sizeof text, "a row of the part %d", memory_row_at(n)->row.part);
+            return text;
+        }
+    }
+    return record != &absent && tree_first(&record->rows) == NULL ? "an empty record" : NULL;
 }

@@ -13,4 +13,7 @@ const struct memory_row *stored_tag(int process, const char *name);
 /* Returns the earliest time of the process's reminders and of its fetches that are not in flight, or UINT64_MAX. */
 uint64_t stored_due_ms(int process);
 
+/* Describes something that the store must not keep of a forgotten process whose keys have expired; or returns NULL. */
+const char *stored_find_leftover(int process);
+
 #endif
