@@ -127,7 +127,7 @@ struct version *step_change(struct script_step *s)
     const struct node *node = nodes_find(s->node);
     v->op = s->op;
     *s->state = v->number;
-    if (node->life != NODE_KILLED)
+    if (node->life != NODE_KILLED && s->site < SITE_SNAPSHOT)
         history.processes[s->process].running[node->number] = v->number;
     return v;
 }
@@ -138,9 +138,15 @@ static void step_wait(const struct script_step *s)
     version_at(*s->state)->is_boundary |= s->may_split && s->has_output && is_durable(s->process);
 }
 
+/* The version that must be saved before a cast or a publication arrives, or 0. */
+static uint32_t step_origin(const struct script_step *s)
+{
+    return s->site < SITE_SNAPSHOT ? *s->state : 0;
+}
+
 static struct op *step_add_op(const struct script_step *s, enum via via, int process)
 {
-    struct op *op = op_add(via, process, actions_draw_script(via), *s->state);
+    struct op *op = op_add(via, process, actions_draw_script(via), via == VIA_CAST ? step_origin(s) : *s->state);
     op->cause = s->op;
     op->depth = s->op != NULL ? s->op->depth + 1 : DEPTH_MAX;
     return op;
@@ -192,7 +198,7 @@ static int spawn(struct script_step *s)
     mesh_task *task = NULL;
     if (op == NULL)
         return MESH_OK;
-    op->spawner = s->state;
+    op->spawner = s->site < SITE_SNAPSHOT ? s->state : NULL;
     int rc = mesh_spawn(s->node, call, op, run_one_in(3) ? NULL : &task), value = MESH_OK;
     if (rc != MESH_OK || task == NULL)
         return rc;
@@ -367,7 +373,7 @@ static int perform(struct script_step *s, enum action action)
     case ACT_TIMER:
         return set_timer(s);
     case ACT_PUBLISH:
-        return mesh_publishf(s->node, mesh_str(TOPIC), "{:news, ~u}", *s->state);
+        return mesh_publishf(s->node, mesh_str(TOPIC), "{:news, ~u}", step_origin(s));
     case ACT_BROADCAST:
         return step_broadcast(s);
     case ACT_CHECKPOINT:
@@ -393,6 +399,14 @@ static int perform(struct script_step *s, enum action action)
     default:
         return find(s);
     }
+}
+
+/* The model has no version for an effect that is saved with a snapshot, or that clients hear after the last step. */
+static bool is_modelled(enum site site, enum action a)
+{
+    if (site == SITE_SNAPSHOT)
+        return a <= ACT_PUBLISH || a >= ACT_WRITE_ROW;
+    return site != SITE_TERMINATE || a != ACT_BROADCAST;
 }
 
 static bool is_possible(const struct script_step *s, enum action a)
@@ -429,7 +443,7 @@ int step_act(struct script_step *s)
                                                "tags",
                                                "finds"};
     for (const enum action *a = s->script->actions; a < s->script->actions + SCRIPT_ACTIONS; a++) {
-        if (!is_possible(s, *a))
+        if (!is_possible(s, *a) || !is_modelled(s->site, *a))
             continue;
         run_trace("[%c] v%u %s", letter_of(s->process), step_change(s)->number, names[*a]);
         history.processes[s->process].active_ms = mesh_now_ms();
@@ -443,4 +457,20 @@ int step_act(struct script_step *s)
             return rc;
     }
     return MESH_OK;
+}
+
+void actions_run_outside_step(mesh_process *self, int process, uint32_t version, enum site site)
+{
+    const enum trait trait = site == SITE_SNAPSHOT ? USES_BUSY_SNAPSHOTS : USES_BUSY_ENDS;
+    if (!strikes(trait, site == SITE_SNAPSHOT ? 16 : 4))
+        return;
+    struct script script = actions_draw_script(VIA_TIMER);
+    struct script_step s = {self, mesh_process_node(self), process, &version, &script, .site = site};
+    script.is_strict = false;
+    script.delay_ms %= PLAN_DELAY_MAX_MS;
+    run_trace("[%c] acts in %s", letter_of(process), site == SITE_SNAPSHOT ? "snapshot" : "terminate");
+    run_note(trait);
+    (void)step_act(&s);
+    if (site == SITE_TERMINATE && run_one_in(2))
+        (void)(is_durable(process) && run_one_in(2) ? mesh_forget(self) : mesh_stop(self, (mesh_term){0}));
 }

@@ -8,16 +8,18 @@
 
 enum { DELAY_MAX_MS = 1200, SLOW_DELAY_MAX_MS = 40000 };
 
-/* A running handler, init or restore. */
+enum site { SITE_HANDLER, SITE_START, SITE_SNAPSHOT, SITE_TERMINATE }; /* a start is init or restore */
+
+/* A running callback. */
 struct script_step {
     mesh_process *self;
     mesh_node *node;
     int process;
     uint32_t *state; /* a version */
     const struct script *script;
-    struct op *op;   /* or NULL */
-    bool is_start;   /* init or restore */
-    bool may_split;  /* it is no start, and consumes no key, post or reminder */
+    struct op *op; /* or NULL */
+    enum site site;
+    bool may_split;  /* it is a handler, and consumes no key, post or reminder */
     bool has_output; /* so that a wait ends the step, if it may */
     bool is_void;    /* a load has failed, so that nothing more of it may be saved */
 };
@@ -35,6 +37,10 @@ struct version *step_change(struct script_step *s);
 
 /* Runs the actions of the script. Returns the first error if the script is strict. */
 int step_act(struct script_step *s);
+
+/* Sometimes runs a new script in snapshot or terminate. It acts on a version that is never saved, so the usual checks
+ * fail if a change to the saved data, or a request to stop or forget, takes effect in any process. */
+void actions_run_outside_step(mesh_process *self, int process, uint32_t version, enum site site);
 
 int step_broadcast(struct script_step *s);
 

@@ -38,8 +38,9 @@ struct fetch *fetch_at(uint32_t number)
 
 static struct pending_fetch *pending_of(const struct script_step *s)
 {
-    return is_durable(s->process) ? version_at(*s->state)->fetches
-                                  : activations[nodes_find(s->node)->number][s->process].fetches;
+    return is_durable(s->process) || s->site >= SITE_SNAPSHOT
+               ? version_at(*s->state)->fetches
+               : activations[nodes_find(s->node)->number][s->process].fetches;
 }
 
 static bool may_be_given_up(const struct fetch *f)
@@ -92,8 +93,8 @@ int fetches_start(struct script_step *s)
     const bool replaces = run.has[USES_CANCELS] && run_one_in(2);
     const bool continues = mesh_is_fetching(s->self, names[f.name]) && !replaces;
     const int rc = submit(s, &f, replaces);
-    EXPECT(!continues || rc != MESH_OK || s->is_start, "%c has reused the pending name %s", letter_of(s->process),
-           names[f.name]);
+    EXPECT(!continues || rc != MESH_OK || s->site != SITE_HANDLER, "%c has reused the pending name %s",
+           letter_of(s->process), names[f.name]);
     EXPECT(continues || rc != MESH_EEXISTS, "%c cannot use the free name %s", letter_of(s->process), names[f.name]);
     if (rc == MESH_ENOSERVICE)
         run_note(FAULT_NO_SERVICE);

@@ -341,8 +341,8 @@ static void on_deletion(int process, int node, const struct gate *gate)
     if (p->stored == 0 && (!last->is_boundary || !is_last_save))
         return; /* a version check, or the rows of a process without a state */
     run_trace("[%c] is deleted at v%u", letter_of(process), last->number);
-    EXPECT(last->forgets || !is_confirmed || p->may_be_deleted, "%c has been deleted at v%u", letter_of(process),
-           last->number);
+    EXPECT(last->request == END_FORGET || !is_confirmed || p->may_be_deleted, "%c has been deleted at v%u",
+           letter_of(process), last->number);
     commit(process, last->number);
     for (struct op *op = &ops[1]; op <= &ops[history.op_count]; op++)
         op->is_cancelled |= op->via == VIA_REMINDER && op->process == process && op_is_pending(op);
@@ -455,6 +455,7 @@ void history_on_save(int node, const struct store_save *save, const struct memor
     const struct op *last = head != 0 ? versions[head].op : NULL;
     EXPECT(last == NULL || !last->is_hook || !last->has_started, "%c is saved, although it has refused the hook op%u",
            letter_of(process), last->number);
+    EXPECT(!versions[head].forgets, "%c has saved v%u instead of forgetting it", letter_of(process), head);
     if (head != 0)
         commit(process, head);
     else if (save->version.count == 0 || (save->row_count > 0 && save->rows[0].part == STORE_STATE))

@@ -119,7 +119,8 @@ struct version {
     uint32_t fetched;    /* the fetch whose outcome it handles, or 0 */
     bool is_first;       /* of its handler */
     bool is_boundary;    /* a step may end here */
-    bool forgets, is_tick;
+    bool forgets;        /* its handler has ended with that request */
+    bool is_tick;
     uint32_t rank; /* its place among the saved versions of its process; 0: not saved */
 
     /* The model of the state, which a version inherits. */
@@ -127,6 +128,7 @@ struct version {
     uint32_t said;                             /* broadcasts */
     struct pending_fetch fetches[FETCH_NAMES]; /* of a durable process */
     uint64_t cron_ms;                          /* the next time of its cron reminder; 0: it has none */
+    enum ending request;                       /* to stop or forget, since the last start */
     bool ticks;                                /* it has a repeating reminder */
     bool is_confirmed;                         /* it must outlive the client that has started it */
 };

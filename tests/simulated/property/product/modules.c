@@ -47,7 +47,9 @@ static struct script_step step_begin(mesh_process *self, void *state, const stru
 
 static int step_end(struct script_step *s)
 {
-    step_change(s)->is_boundary |= !s->is_void;
+    struct version *v = step_change(s);
+    v->is_boundary |= !s->is_void;
+    v->forgets |= v->request == END_FORGET && s->site == SITE_HANDLER && !s->script->only_reads;
     run_trace("[%c] v%u returns", letter_of(s->process), *s->state);
     return MESH_OK;
 }
@@ -81,6 +83,19 @@ static bool has_bug(void)
 
 /* ---- Starts and ends ---- */
 
+/* The request of a start takes effect after the handler that shares its step. */
+static void end_process(const struct script_step *s, enum ending ending)
+{
+    struct version *v = version_at(*s->state);
+    const bool forgets = ending == END_FORGET && is_durable(s->process);
+    run_trace("[%c] v%u %s", letter_of(s->process), v->number, forgets ? "forgets" : "stops");
+    run_note(USES_FORGETTING);
+    v->request = forgets || v->request == END_FORGET ? END_FORGET : END_STOP;
+    v->forgets |= forgets && s->site == SITE_HANDLER;
+    history.processes[s->process].may_be_deleted |= !is_durable(s->process);
+    EXPECT_OK(forgets ? mesh_forget(s->self) : mesh_stop(s->self, (mesh_term){0}));
+}
+
 static int set_tick(mesh_process *self)
 {
     if (settings.keeps_phase)
@@ -90,9 +105,10 @@ static int set_tick(mesh_process *self)
 
 static int start(struct script_step *s)
 {
-    s->is_start = true;
+    s->site = SITE_START;
     fetches_on_start(s);
     struct version *v = step_change(s);
+    v->request = END_RETURN;
     run_note((enum trait)(USES_DURABLE + s->process / IDS));
     if (run.has[USES_TOPICS] && run.phase == PHASE_FAULTS && run_one_in(3))
         EXPECT_OK(mesh_subscribe(s->self, mesh_str(TOPIC)));
@@ -104,6 +120,8 @@ static int start(struct script_step *s)
         run_note(USES_BUSY_STARTS);
         (void)step_act(s);
     }
+    if (run.has[USES_FORGETTING] && run.phase == PHASE_FAULTS && run_one_in(12))
+        end_process(s, run_one_in(2) ? END_STOP : END_FORGET);
     if (!fails)
         return step_end(s);
     history.processes[s->process].running[nodes_find(s->node)->number] = mesh_is_reloading(s->self) ? v->parent : 0;
@@ -134,6 +152,7 @@ static int on_restore(mesh_process *self, void *state, mesh_term snapshot)
 
 static int on_snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
+    actions_run_outside_step(self, process_of(self), *(const uint32_t *)state, SITE_SNAPSHOT);
     if (!is_large(self))
         return mesh_build(out, "~u", *(const uint32_t *)state);
     run_note(USES_LARGE_STATES);
@@ -146,6 +165,12 @@ static bool has_lost_its_shard(const mesh_process *self)
     return run.occurred[FAULT_PAUSE] && (atomic_load(&self->actor->flags) & ACTOR_SUPERSEDED) != 0;
 }
 
+/* A process that only refused clients have started ends by itself. */
+static bool may_stop(const struct version *v)
+{
+    return v->request != END_RETURN || !v->is_confirmed || history.processes[v->process].may_be_deleted;
+}
+
 static void on_terminate(mesh_process *self, void *state, mesh_term reason)
 {
     const int process = process_of(self), node = nodes_find(mesh_process_node(self))->number;
@@ -153,6 +178,10 @@ static void on_terminate(mesh_process *self, void *state, mesh_term reason)
     run_trace("[%c] n%d terminates v%u: %s", letter_of(process), node, *(uint32_t *)state,
               mesh_inspect_text(reason, text, sizeof text));
     EXPECT(plan_allows_exit(reason), "%c has crashed with %s", letter_of(process), text);
+    EXPECT(mesh_match(reason, ":normal") != MESH_OK || may_stop(version_at(*(uint32_t *)state)),
+           "%c stops without a request", letter_of(process));
+    if (self->ending || mesh_is_reloading(self))
+        actions_run_outside_step(self, process, *(uint32_t *)state, SITE_TERMINATE);
     if (mesh_match(reason, ":passivate") == MESH_OK)
         run_note(USES_PASSIVATION);
     if (mesh_match(reason, ":killed") == MESH_OK ||
@@ -213,15 +242,6 @@ static void finish_call(const struct script_step *s, mesh_from from)
 }
 
 /* ---- Handlers ---- */
-
-static void end_process(const struct script_step *s)
-{
-    const bool forgets = s->script->ending == END_FORGET && is_durable(s->process);
-    run_note(USES_FORGETTING);
-    version_at(*s->state)->forgets = forgets;
-    history.processes[s->process].may_be_deleted |= !is_durable(s->process);
-    EXPECT_OK(forgets ? mesh_forget(s->self) : mesh_stop(s->self, (mesh_term){0}));
-}
 
 /* A node that is stopping cannot be killed, so the message waits for another one. */
 static int kill_node(const struct script_step *s)
@@ -291,7 +311,7 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
     if (from.call != NULL)
         finish_call(&s, from);
     if (ending == END_STOP || ending == END_FORGET)
-        end_process(&s);
+        end_process(&s, ending);
     return MESH_OK;
 }
 
@@ -395,7 +415,7 @@ static int on_fetch(mesh_process *self, void *state, struct fetch *f, mesh_term 
     }
     (void)step_end(&s);
     if (ending == END_STOP || ending == END_FORGET)
-        end_process(&s);
+        end_process(&s, ending);
     return MESH_OK;
 }
 

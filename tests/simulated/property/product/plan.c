@@ -39,12 +39,13 @@ bool plan_allows_exit(mesh_term reason)
     return !plan_is_smooth();
 }
 
-/* A client's push fails if its process has moved, and the client then joins again. */
+/* A client's push fails if its process has moved, and the client then joins again. A snapshot cannot call. */
 void plan_on_outcome(const struct node *node, struct op *op, int error)
 {
     op->is_accepted = op->via == VIA_CAST && error == MESH_OK;
-    EXPECT(plan_allows_error(node, error) || (op->via == VIA_PUSH && error == MESH_ENOPROCESS), "%c fails op%u with %s",
-           letter_of(op->process), op->number, mesh_error_name(error));
+    EXPECT(plan_allows_error(node, error) || error == MESH_ECONTEXT ||
+               (op->via == VIA_PUSH && error == MESH_ENOPROCESS),
+           "%c fails op%u with %s", letter_of(op->process), op->number, mesh_error_name(error));
 }
 
 static void check_report(void)
