@@ -16,6 +16,8 @@ struct counter {
     uint32_t count;
     mesh_term ballast;
     uint32_t added;
+    uint32_t ticks; /* since started_ms; neither is saved */
+    uint64_t started_ms;
 };
 
 enum layout { NO_FIELDS, FIRST_FIELDS, MORE_FIELDS };
@@ -177,6 +179,7 @@ static int on_counter_start(mesh_process *self, void *state, mesh_term term)
     (void)term;
     run_trace("[#%u] n%d starts it with %u", id_of(self), nodes_find(mesh_process_node(self))->number, c->count);
     run_note(USES_COUNTERS);
+    c->started_ms = mesh_test_now_ms();
     m->is_known &= build_of(self)->layout != NO_FIELDS;
     m->must_tick = is_ticker(self) && all_builds_are_awake();
     if (id_of(self) >= ACTIVE && c->ballast.data == NULL && build_of(self)->layout != NO_FIELDS) {
@@ -210,11 +213,18 @@ static int on_counter_cast(mesh_process *self, void *state, mesh_term message)
     return rc;
 }
 
+/* A state that a merge has restored may inherit a queued tick and the timer's phase, but no second timer. */
+static void count_tick(uint32_t id, struct counter *c)
+{
+    counters.models[id].ticked_ms = mesh_test_now_ms();
+    EXPECT(++c->ticks <= 2 + (mesh_test_now_ms() - c->started_ms) / counters.tick_ms, "#%u ticks too often", id);
+}
+
 static int on_counter_tick(mesh_process *self, void *state, mesh_term message)
 {
     const int rc = counters.repeats ? MESH_OK : set_counter_timer(self);
     (void)message;
-    counters.models[id_of(self)].ticked_ms = mesh_test_now_ms();
+    count_tick(id_of(self), state);
     if (rc == MESH_OK)
         add(self, state, id_of(self) == 0); /* the others only poll */
     return rc;
