@@ -71,10 +71,6 @@ static bool strikes(enum trait fault, uint32_t one_in)
 
 static enum ending draw_ending(enum via via)
 {
-    if (via >= VIA_POST && !has_poison && strikes(FAULT_POISON, 8)) {
-        has_poison = true;
-        return END_KILL_NODE;
-    }
     if (strikes(FAULT_BUGS, 10))
         return END_FAIL;
     if (run.has[USES_FORGETTING] && run_one_in(15))
@@ -147,6 +143,10 @@ static uint32_t step_origin(const struct script_step *s)
 static struct op *step_add_op(const struct script_step *s, enum via via, int process)
 {
     struct op *op = op_add(via, process, actions_draw_script(via), via == VIA_CAST ? step_origin(s) : *s->state);
+    if (via >= VIA_POST && s->site < SITE_SNAPSHOT && !has_poison && strikes(FAULT_POISON, 8)) {
+        has_poison = true;
+        op->script.ending = END_KILL_NODE;
+    }
     op->cause = s->op;
     op->depth = s->op != NULL ? s->op->depth + 1 : DEPTH_MAX;
     return op;

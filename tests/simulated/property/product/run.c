@@ -109,6 +109,7 @@ static void draw_traits(void)
     has[USES_BANDWIDTH] &= has[USES_ONLY_PLANS] || run_one_in(3); /* it multiplies the steps of the clock */
     has[USES_RETURNED_ERRORS] &= run_one_in(2);
     has[TINY_FETCH_BYTES] |= run_one_in(4); /* little else postpones a fetch in the calm phase */
+    has[FAULT_POISON] |= run_one_in(3);     /* it needs several other traits */
     if (has[USES_ONLY_PLANS])
         draw_plan();
     has[USES_COUNTERS] &= !has[TINY_PROCESSES] && !has[TINY_SHARD] && !has[TINY_TIMERS]; /* tickers keep their places */
