@@ -92,8 +92,9 @@ struct script actions_draw_script(enum via via)
         s.stamp = draw_stamp();
         s.only_reads = s.stamp != STAMP_NOWHERE || (via == VIA_CALL && run_one_in(4));
     }
-    for (int i = 0; i < SCRIPT_ACTIONS; i++) {
-        const enum action a = run_one_in(4) ? favourite : (enum action)run_below(ACTIONS);
+    const bool is_calm = run.phase == PHASE_CALM; /* a second action might schedule the wake-up that the first lacks */
+    for (int i = 0; i < (is_calm ? 1 : SCRIPT_ACTIONS); i++) {
+        const enum action a = run_one_in(is_calm ? 2 : 4) ? favourite : (enum action)run_below(ACTIONS);
         if (run.has[trait_of[a]] && (!s.only_reads || a <= ACT_PUBLISH || a == ACT_READ_ROWS))
             s.actions[i] = a;
     }

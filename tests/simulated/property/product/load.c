@@ -13,7 +13,7 @@
 #include "simulated/property/product/plan.h"
 
 enum { LATE_MAX_MS = 100, LONG_TIMEOUT_MS = 30000, BURST_MAX = 24, CROWD = 24, KEY_SIZE = 16 };
-enum { SURGE_CALLERS = 4, SURGE_LENGTH = 4, DURABLE_CALLS = 6 };
+enum { SURGE_CALLERS = 4, SURGE_LENGTH = 4, DURABLE_CALLS = 8 };
 
 static struct call {
     struct op *op; /* NULL after its outcome */

@@ -55,9 +55,9 @@ enum { GLOBAL_LIMITS = sizeof global_limits / sizeof global_limits[0] };
 static void draw_limits(void)
 {
     static const uint32_t least[TRAITS] = {
-        [TINY_SUSPENDED] = 2,        [TINY_PROCESSES] = 3,      [TINY_SHARD] = 2,
-        [TINY_QUEUED_BYTES] = 8192,  [TINY_DUE_ITEMS] = 2,      [TINY_UNSAVED_BYTES] = 512,
-        [TINY_WAITING_REQUESTS] = 2, [TINY_FETCH_BYTES] = 1024, [TINY_BACKLOG] = 256};
+        [TINY_SUSPENDED] = 2,        [TINY_PROCESSES] = 3,     [TINY_SHARD] = 2,
+        [TINY_QUEUED_BYTES] = 8192,  [TINY_DUE_ITEMS] = 2,     [TINY_UNSAVED_BYTES] = 512,
+        [TINY_WAITING_REQUESTS] = 2, [TINY_FETCH_BYTES] = 768, [TINY_BACKLOG] = 256};
     static uint32_t defaults[GLOBAL_LIMITS];
     for (int limit = FIRST_LIMIT; limit < FIRST_FAULT; limit++)
         tiny[limit] = run.has[limit] ? (least[limit] != 0 ? least[limit] : 1) * (1 + run_below(3)) : 0;
@@ -300,7 +300,7 @@ void nodes_start(void)
     node->admin = functions_create(node->handle, on_command_done, node);
     modules_register(node->handle);
     counters_deploy(node);
-    node->lacks_service = run.has[FAULT_NO_SERVICE] && run.phase <= PHASE_FAULTS && run_one_in(3);
+    node->lacks_service = run.has[FAULT_NO_SERVICE] && run.phase == PHASE_FAULTS && run_one_in(3);
     if (!node->lacks_service)
         provider_add_service(node->handle, tiny[TINY_TRANSFERS]);
     join_cluster(node);

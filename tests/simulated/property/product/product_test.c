@@ -261,6 +261,12 @@ static void expect_keys(void)
 
 /* ---- Phases ---- */
 
+static void enter(enum phase phase)
+{
+    run_trace("phase %d begins", (int)phase);
+    run.phase = phase;
+}
+
 static void expect_punctuality(void)
 {
     for (int process = 0; process < PROCESSES; process++) {
@@ -273,6 +279,7 @@ static void expect_punctuality(void)
 /* The later phases allow so much time that a poll of the store makes up for a missing wake-up. */
 static void play_calm(void)
 {
+    enter(PHASE_CALM);
     mesh_test_advance(BALANCE_MS); /* a process whose shard is moving leaves its fetches to the next holder */
     for (int second = 0; second < CALM_ROUNDS * CALM_ROUND_S; second++) {
         if (second % CALM_ROUND_S == 0)
@@ -285,6 +292,7 @@ static void play_calm(void)
 static void play_faults(void)
 {
     const uint32_t moves_max = run.has[USES_ONLY_PLANS] ? MOVES_MAX / 2 : MOVES_MAX; /* each change brings a load */
+    enter(PHASE_FAULTS);
     for (uint32_t moves = 30 + run_below(moves_max); moves > 0; moves--) {
         const uint32_t choice = run_below(100);
         if (choice < 50)
@@ -298,12 +306,6 @@ static void play_faults(void)
         else
             mesh_test_advance(run_duration(choice < 74 ? PAUSE_MAX_MS : choice < 82 ? 5000 : 100));
     }
-}
-
-static void enter(enum phase phase)
-{
-    run_trace("phase %d begins", (int)phase);
-    run.phase = phase;
 }
 
 static void await_rest(void)
@@ -391,7 +393,6 @@ static uint64_t play(uint64_t seed)
     await(counters_answer, PATIENCE_MS);
     if (run.has[USES_DURABLE])
         play_calm();
-    enter(PHASE_FAULTS);
     play_faults();
     play_recovery();
     if (!run.has[USES_FILE_STORE])

@@ -241,7 +241,7 @@ static void prepare_replay(void)
 
 void run_begin(uint64_t seed)
 {
-    run = (struct run){.seed = seed, .random = seed};
+    run = (struct run){.seed = seed, .random = seed, .phase = PHASE_FAULTS};
     run.random = random_next(&run.random); /* the kit draws from the seed itself */
     is_traced = getenv("TRACE") != NULL;
     prepare_replay();
