@@ -35,6 +35,7 @@
 
 enum {
     SEEDS_SHORT = 48,
+    SEEDS_COVERING = 200, /* a short run continues up to here while a feature or fault has not occurred */
     SEEDS_LONG = 2000,
     MOVES_MAX = 300,
     PAUSE_MAX_MS = 180000,
@@ -417,12 +418,13 @@ int main(void)
     const uint64_t first = number_or("SEED", 1), count = number_or("SEEDS", (uint64_t)usual);
     const uint64_t digest = play(first);
     run_end();
-    for (uint64_t seed = first + 1; seed < first + count; seed++) {
-        (void)play(seed);
+    uint64_t played = 1;
+    while (played < count || (count >= SEEDS_SHORT && played < SEEDS_COVERING && !run_has_covered_all())) {
+        (void)play(first + played++);
         run_end();
     }
     if (count > 1 && play(first) != digest)
         run_fail("a seed does not replay exactly");
-    printf("%" PRIu64 " seeds passed\n", count);
+    printf("%" PRIu64 " seeds passed\n", played);
     return count >= SEEDS_SHORT && !run_report(count >= SEEDS_LONG);
 }

@@ -267,12 +267,25 @@ void run_end(void)
     replay[0] = '\0';
 }
 
+static bool is_missing(int trait, bool with_limits)
+{
+    return pairs[trait][trait] == 0 && (with_limits || trait < FIRST_LIMIT || trait >= FIRST_FAULT);
+}
+
+bool run_has_covered_all(void)
+{
+    for (int trait = 0; trait < TRAITS; trait++)
+        if (is_missing(trait, false))
+            return false;
+    return true;
+}
+
 bool run_report(bool with_limits)
 {
     int count = 0;
     bool is_complete = true;
     for (int a = 0; a < TRAITS; a++) {
-        if (pairs[a][a] == 0 && (with_limits || a < FIRST_LIMIT || a >= FIRST_FAULT)) {
+        if (is_missing(a, with_limits)) {
             printf("%s never occurred\n", names[a]);
             is_complete = false;
         }

@@ -63,6 +63,9 @@ void run_begin(uint64_t seed);
 /* Counts the pairs of the traits that have occurred. */
 void run_end(void);
 
+/* Whether every feature and fault has occurred in some seed. */
+bool run_has_covered_all(void);
+
 /* Prints the counts of all seeds. Returns whether every feature and fault, and with_limits every limit, occurred. */
 bool run_report(bool with_limits);
 
