@@ -1,6 +1,7 @@
 /* Tests of the mesh_admin functions on a cluster with an in-memory transport. */
 #include "node/core/membership.h"
 #include "support/net/memnet.h"
+#include "support/stop.h"
 #include "unit/node/admin/client.h"
 
 enum { SHARDS = 64 };
@@ -483,10 +484,7 @@ static void concurrent_jobs_are_bounded(void **state)
     admin_call_refused(&client, "waits", "[]", "system_limit");
     mesh_buf_fini(&args);
     /* A stop answers all of them. */
-    int rc;
-    while ((rc = mesh_node_stop(node)) == MESH_ESTUCK)
-        ; /* its handlers are not through yet */
-    assert_int_equal(rc, MESH_OK);
+    stop_with_retries(node);
     gate_await(&client.answers, FUNCTIONS_JOBS_MAX);
     admin_client_fini(&client);
     memnet_destroy(net);

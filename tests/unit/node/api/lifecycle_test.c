@@ -10,6 +10,7 @@
 #include "base/util/clock.h"
 #include "support/limits.h"
 #include "support/record.h"
+#include "support/stop.h"
 
 /* ---- Activation ---- */
 
@@ -166,6 +167,9 @@ static void test_passivate_reports_remaining_processes(void **state)
     script_await(&script.terminates, 1);
     while (mesh_passivate(node, "test", 0, NULL) != MESH_OK)
         ;
+    stop_with_retries(node);
+    script_reset();
+    node = agent_node(NULL);
 }
 
 static int passivate_all(struct scene *s)

@@ -13,6 +13,7 @@
 #include "node/core/node.h"
 #include "support/logged.h"
 #include "support/record.h"
+#include "support/stop.h"
 #include "unit/node/api/variants.h"
 
 static int start(const mesh_node_options *options)
@@ -93,7 +94,9 @@ static void test_smallest_and_largest_values(void **state)
                            .spin_us = 1,
                            .no_spin = true,
                            .stuck_ms = 1};
-    assert_int_equal(start(&o), MESH_OK);
+    mesh_node *node;
+    assert_int_equal(mesh_node_start(&o, &node), MESH_OK);
+    stop_with_retries(node);
     o = (mesh_node_options){.size = sizeof o, .workers = 16};
     assert_int_equal(start(&o), MESH_OK);
 }
@@ -263,10 +266,7 @@ static void test_stuck_handler(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_ESTUCK);
     script_await(&script.terminates, 1); /* x has ended */
     atomic_store(&stuck.leave, true);
-    int rc;
-    while ((rc = mesh_node_stop(node)) == MESH_ESTUCK)
-        ;
-    assert_int_equal(rc, MESH_OK);
+    stop_with_retries(node);
     assert_int_equal(script.terminates, 2);
     mesh_buf_fini(&message);
 }
@@ -336,10 +336,7 @@ static void test_stop_finishes_mailboxes(void **state)
     assert_int_equal(mesh_call_async(node, &r, note_success, &answered), MESH_ESTOPPING);
     assert_int_equal(atomic_load(&answered), 0);
     atomic_store(&stuck.leave, true);
-    int rc;
-    while ((rc = mesh_node_stop(node)) == MESH_ESTUCK)
-        ;
-    assert_int_equal(rc, MESH_OK);
+    stop_with_retries(node);
     assert_int_equal(atomic_load(&answered), 1);
     assert_int_equal(script.terminates, 1);
     mesh_buf_fini(&message);

@@ -11,21 +11,13 @@
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "support/limits.h"
+#include "support/stop.h"
 
 enum { SHARDS = 64, IDS = 40 };
 
 static void stop(mesh_node *node)
 {
     assert_int_equal(mesh_node_stop(node), MESH_OK);
-}
-
-/* The same for a node that has not the time for what it would wait for. */
-static void stop_soon(mesh_node *node)
-{
-    int rc;
-    while ((rc = mesh_node_stop(node)) == MESH_ESTUCK)
-        ; /* its handlers are not through yet */
-    assert_int_equal(rc, MESH_OK);
 }
 
 /* Calls an agent by name in the capability "test". */
@@ -1112,10 +1104,10 @@ static void test_stop_of_the_server(void **state)
     memnet_await_linked(b, 1);
     start_call(b, "x", act_park, &parked, &outcome);
     gate_await(&parked.gate, 1);
-    stop_soon(a);
+    stop_with_retries(a);
     gate_await(&outcome.gate, 1);
     assert_int_equal(outcome.error, MESH_ENOREPLY);
-    stop(b);
+    stop_with_retries(b);
     memnet_destroy(net);
 }
 
@@ -1240,7 +1232,7 @@ static void test_link_up_precedes_later_events(void **state)
         memnet_register(node, "test", SHARDS);
         memnet_await(node, has_links, 1);
         assert_int_equal(memnet_read_stats(node).cluster.held, 0);
-        stop_soon(node);
+        stop_with_retries(node);
     }
 }
 

@@ -7,6 +7,7 @@
 #include "mock_peer.h"
 #include "net/distribution/net_io.h"
 #include "node/transport/join.h"
+#include "support/stop.h"
 
 enum { CASTS = 400, CAST_BYTES = 50000 };
 
@@ -111,7 +112,7 @@ static void a_stop_reports_a_cast_without_a_connection(void **state)
 {
     (void)state;
     const int listener = start_with_queued_cast(1);
-    node_stop();
+    stop_with_retries(node);
     assert_logged(LOSS);
     close(listener);
 }
@@ -140,7 +141,7 @@ static void a_stop_reports_casts_that_are_still_in_the_socket(void **state)
     peer_connect(&peer, 0);
     assert_int_equal(setsockopt(peer.fd, SOL_SOCKET, SO_RCVBUF, &(int){4096}, sizeof(int)), 0);
     send_casts(4);
-    node_stop();
+    stop_with_retries(node);
     assert_logged(LOSS);
     link_close(&peer);
 }
