@@ -118,12 +118,10 @@ static void *store_wait_run_attempt(void *attempt)
 static bool store_wait_try(struct store_wait *w, struct store_wait_attempt *a)
 {
     *a = (struct store_wait_attempt){.where = settings_text(w->settings, SETTING_STORE)};
-    w->is_trying = os_thread_start(&w->thread, NULL, "mesh-open", store_wait_run_attempt, a);
-    if (!w->is_trying)
+    if (!os_thread_start(&w->thread, NULL, "mesh-open", store_wait_run_attempt, a))
         store_wait_exit(w, start_fail(&command_run, "--store", "cannot start a thread"));
-    while (pthread_tryjoin_np(w->thread, NULL) != 0)
+    while ((w->is_trying = pthread_tryjoin_np(w->thread, NULL) != 0))
         store_wait_poll(w);
-    w->is_trying = false;
     return a->store != NULL;
 }
 
