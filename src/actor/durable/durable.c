@@ -45,9 +45,10 @@ static int durable_begin(struct runtime *rt, struct actor *a)
     struct relations *relations = relations_of(a);
     const mesh_store_key key = state_key_of(a);
     const int rc = gate_create(rt, &key, &relations->gate);
-    if (rc == MESH_OK)
+    if (rc == MESH_OK) {
         relations->gate->class = a->class;
-    relations->since_ms = clock_wall_ms();
+        relations->since_ms = clock_wall_ms();
+    }
     return rc;
 }
 

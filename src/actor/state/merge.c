@@ -21,9 +21,15 @@
 #include "actor/state/state.h"
 #include "base/placement/phash2.h"
 #include "base/term/local_buf.h"
+#include "base/util/alloc.h"
 #include "base/util/clock.h"
 
 /* ---- The time of the last change ---- */
+
+struct merge_baseline {
+    uint64_t hash;
+    uint32_t changed; /* the tick of the process's last change, if its snapshot still has that hash */
+};
 
 uint64_t merge_hash(const struct runtime *rt, mesh_term snapshot)
 {
@@ -32,11 +38,9 @@ uint64_t merge_hash(const struct runtime *rt, mesh_term snapshot)
 
 struct saved_state merge_describe(const struct runtime *rt, const struct actor *a, mesh_term snapshot)
 {
-    const struct relations *relations = a->relations;
-    const bool only_read =
-        relations != NULL && relations->baseline_hash != 0 && relations->baseline_hash == merge_hash(rt, snapshot);
-    const uint32_t changed =
-        only_read ? relations->baseline_changed : atomic_load_explicit(&a->last_use, memory_order_relaxed);
+    const struct merge_baseline *baseline = a->relations != NULL && !a->class->durable ? a->relations->baseline : NULL;
+    const bool only_read = baseline != NULL && baseline->hash == merge_hash(rt, snapshot);
+    const uint32_t changed = only_read ? baseline->changed : atomic_load_explicit(&a->last_use, memory_order_relaxed);
     return (struct saved_state){.version.changed = changed, .snapshot = snapshot};
 }
 
@@ -45,9 +49,10 @@ void merge_mark(struct coroutine *c, struct actor *a)
     LOCAL_BUF(now);
     if (a->class->module->ops.snapshot != NULL && state_take_snapshot(c, a, &now) == MESH_OK) {
         const struct saved_state own = merge_describe(c->self.runtime, a, mesh_buf_term(&now));
-        struct relations *relations = relations_of(a);
-        relations->baseline_changed = own.version.changed;
-        relations->baseline_hash = merge_hash(c->self.runtime, own.snapshot);
+        if (relations_of(a)->baseline == NULL)
+            a->relations->baseline = must_malloc(sizeof(struct merge_baseline));
+        *a->relations->baseline =
+            (struct merge_baseline){merge_hash(c->self.runtime, own.snapshot), own.version.changed};
     }
 }
 

@@ -42,16 +42,15 @@ struct relations {
         struct audience *audience; /* if actor->has_clients: actor/live/audience.h */
     };
     struct message *deferred_replies; /* see deferred_reply.h */
-    struct message *releases;  /* release requests that wait for those replies; same lock, linked by reply_next */
-    bool check_pending;        /* a MESSAGE_EXPIRE_REPLIES is scheduled */
-    bool replies_overlap;      /* a call was deferred since a release began to wait */
-    bool was_restarted;        /* its start was counted in its mark: actor/state/awake_mark.h */
-    bool is_large;             /* it was logged that its snapshot is over half of max_state */
-    uint32_t unsaved_tick;     /* when its passivation last failed to save it, or 0 */
-    uint32_t baseline_changed; /* the tick of its last change, if its snapshot still has baseline_hash */
+    struct message *releases; /* release requests that wait for those replies; same lock, linked by reply_next */
+    bool check_pending;       /* a MESSAGE_EXPIRE_REPLIES is scheduled */
+    bool replies_overlap;     /* a call was deferred since a release began to wait */
+    bool was_restarted;       /* its start was counted in its mark: actor/state/awake_mark.h */
+    bool is_large;            /* it was logged that its snapshot is over half of max_state */
+    uint32_t unsaved_tick;    /* when its passivation last failed to save it, or 0 */
     union {
-        uint64_t baseline_hash; /* without a gate; 0: none */
-        uint64_t since_ms;      /* with a gate: the Unix time at which the process started */
+        struct merge_baseline *baseline; /* without a gate: owned; NULL unless it has run in a partition */
+        uint64_t since_ms;               /* with a gate: the Unix time at which the process started */
     };
     struct gate *gate;         /* of a durable process, or NULL */
     mesh_term *unknown_fields; /* a map of the restored fields that its module does not know, or NULL: typed_state.h */
