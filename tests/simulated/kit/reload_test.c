@@ -476,9 +476,9 @@ static void a_timer_of_restore_replaces_those_with_its_message(void **state)
         assert_string_equal(reload(2 - i % 2), "1 0 0 0");
     assert_int_equal(timers_count(&node->runtime), 3);
     mesh_test_advance(700);
-    assert_seen(seen.infos, ":other@2 ");
+    assert_seen(seen.infos, ":tick@2 :other@2 ");
     mesh_test_advance(700);
-    assert_seen(seen.infos, ":tick@2 ");
+    assert_seen(seen.infos, "");
     assert_string_equal(call("a", "t"), "{2, 0}");
     mesh_test_advance(5000);
     assert_seen(seen.infos, ":tick@2 ");

@@ -12,7 +12,9 @@
 enum { ROOMS = 8, TICK_MS = 5000 };
 
 static struct script {
-    bool is_reloadable;
+    bool is_reloadable, is_durable;
+    bool rearms; /* each tick sets a timer for the next */
+    uint32_t tick_ms, refusal_takes_ms;
     int ticks;
 } script;
 
@@ -20,24 +22,46 @@ struct room {
     int calls;
 };
 
-static int room_start(mesh_process *self, void *state, mesh_term term)
+static int room_set_timer(mesh_process *self)
 {
     mesh_pid pid;
-    (void)state, (void)term;
     mesh_self(self, &pid);
-    return mesh_send_everyf(mesh_process_node(self), TICK_MS, &pid, NULL, ":tick");
+    return (script.rearms ? mesh_send_later : mesh_send_every)(mesh_process_node(self), script.tick_ms, &pid,
+                                                               mesh_constant(":tick"), NULL);
 }
 
+static int room_start(mesh_process *self, void *state, mesh_term term)
+{
+    (void)state, (void)term;
+    return room_set_timer(self);
+}
+
+/* Every event fails over a bad id, after it has changed the state. */
 static int room_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
-    (void)self, (void)message;
-    return mesh_replyf(from, "{:ok, ~i}", ++((struct room *)state)->calls);
+    const mesh_request silent = {
+        .capability = "c", .module = "Silent", .id = mesh_str("a"), .timeout_ms = script.refusal_takes_ms};
+    const int calls = ++((struct room *)state)->calls;
+    mesh_result result;
+    if (mesh_match(message, "{:event, _, _, _}") != MESH_OK)
+        return mesh_replyf(from, "{:ok, ~i}", calls);
+    if (script.refusal_takes_ms > 0)
+        assert_int_equal(mesh_call(mesh_process_node(self), &silent, &result), MESH_ETIMEOUT);
+    return MESH_EBADID;
 }
 
 static int room_info(mesh_process *self, void *state, mesh_term message)
 {
-    (void)self, (void)state;
-    script.ticks += mesh_match(message, ":tick") == MESH_OK;
+    (void)state;
+    if (mesh_match(message, ":tick") != MESH_OK)
+        return MESH_OK;
+    script.ticks++;
+    return script.rearms ? room_set_timer(self) : MESH_OK;
+}
+
+static int silent_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self, (void)state, (void)from, (void)message;
     return MESH_OK;
 }
 
@@ -47,15 +71,21 @@ static mesh_node *start(const char *name)
     mesh_module room = {.size = sizeof room,
                         .name = "Room",
                         .fields = fields,
+                        .durable = script.is_durable,
                         .init = room_start,
                         .restore = room_start,
                         .handle_call = room_call,
                         .handle_info = room_info};
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .log = logged_sink, .reloadable = script.is_reloadable};
+    const mesh_node_options options = {.size = sizeof options,
+                                       .name = name,
+                                       .log = logged_sink,
+                                       .store = script.is_durable ? mesh_test_store() : NULL,
+                                       .reloadable = script.is_reloadable};
+    const mesh_module silent = {.size = sizeof silent, .name = "Silent", .handle_call = silent_call};
     mesh_node *node;
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     assert_int_equal(mesh_register_module(node, &room), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &silent), MESH_OK);
     room.handle_cast = room_info; /* makes it another version */
     if (script.is_reloadable)
         assert_int_equal(mesh_replace_modules(node, (const mesh_module *[]){&room}, 1, NULL), MESH_OK);
@@ -66,7 +96,7 @@ static mesh_node *start(const char *name)
 
 static int begin(void **state)
 {
-    script = (struct script){.is_reloadable = *state != NULL};
+    script = (struct script){.is_reloadable = *state != NULL, .tick_ms = TICK_MS};
     logged_clear();
     mesh_test_begin(0);
     return 0;
@@ -117,6 +147,61 @@ static void a_merge_does_not_double_a_timer(void **state)
     assert_int_equal(script.ticks, ROOMS);
 }
 
+static mesh_test_client *join_durable_room(void)
+{
+    script.is_durable = true;
+    mesh_test_client *client = mesh_test_connect(start("a@test"), "ada", NULL);
+    assert_string_equal(mesh_test_client_join(client, "c", "Room", "a", NULL), "{:ok, 1}");
+    return client;
+}
+
+static void undo_a_step(mesh_test_client *client)
+{
+    assert_non_null(strstr(mesh_test_client_push(client, "bad", NULL), "400"));
+}
+
+/* In the second half, each tick is queued behind a step that is then undone. */
+static void undone_steps_keep_the_phase_of_a_repeating_timer(void **state)
+{
+    (void)state;
+    mesh_test_client *client = join_durable_room();
+    mesh_test_advance(100);
+    for (int second = 1; second <= 40; second++) {
+        script.refusal_takes_ms = second > 20 ? 1000 : 0;
+        undo_a_step(client);
+        mesh_test_advance(1000 - script.refusal_takes_ms);
+        assert_int_equal(script.ticks, second * 1000 / TICK_MS);
+    }
+}
+
+static void undone_steps_do_not_delay_a_single_timer(void **state)
+{
+    script.rearms = true;
+    undone_steps_keep_the_phase_of_a_repeating_timer(state);
+}
+
+static void a_timer_with_another_interval_counts_from_the_restore(void **state)
+{
+    (void)state;
+    mesh_test_client *client = join_durable_room();
+    undo_a_step(client);
+    mesh_test_advance(1000);
+    script.tick_ms = 2 * TICK_MS;
+    undo_a_step(client);
+    mesh_test_advance(script.tick_ms - 100);
+    assert_int_equal(script.ticks, 0);
+    mesh_test_advance(200);
+    assert_int_equal(script.ticks, 1);
+}
+
+static void timers_that_are_due_together_tick_once(void **state)
+{
+    (void)state;
+    undo_a_step(join_durable_room());
+    mesh_test_advance(TICK_MS + 100);
+    assert_int_equal(script.ticks, 1);
+}
+
 #define BOTH(test)                                                                                                     \
     {#test, test, begin, end, NULL},                                                                                   \
     {                                                                                                                  \
@@ -126,7 +211,9 @@ static void a_merge_does_not_double_a_timer(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BOTH(a_merge_does_not_double_a_timer),
+        BOTH(a_merge_does_not_double_a_timer),          BOTH(undone_steps_keep_the_phase_of_a_repeating_timer),
+        BOTH(undone_steps_do_not_delay_a_single_timer), BOTH(a_timer_with_another_interval_counts_from_the_restore),
+        BOTH(timers_that_are_due_together_tick_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -185,6 +185,7 @@ struct message {
     union {
         mesh_done_fn done;      /* WAITER_DONE, WAITER_PID_CALL */
         peer_done_fn peer_done; /* WAITER_PEER, WAITER_OPEN */
+        uint64_t delay_ms;      /* a timer and its ticks: its delay or interval */
     };
     void *done_context;
     union {

@@ -41,7 +41,6 @@ struct timers_signal {
 
 /* The content of the block in the init_arg of a repeating timer and its tick. init_arg.data stays NULL. */
 struct timers_series {
-    uint64_t interval_ns;
     atomic_bool has_ended; /* relaxed: it publishes nothing, and a process sees its own store in its next handler */
 };
 
@@ -51,14 +50,13 @@ static struct timers_series *timers_series_of(const struct message *m)
     return m->init_arg.block != NULL ? (struct timers_series *)(void *)m->init_arg.block->bytes : NULL;
 }
 
-static int timers_create_series(struct message *m, uint64_t interval_ns)
+static int timers_create_series(struct message *m)
 {
     _Static_assert(offsetof(struct block, bytes) % _Alignof(struct timers_series) == 0, "a block can hold a series");
     m->init_arg = (struct payload){.block = block_create(sizeof(struct timers_series))};
     struct timers_series *series = timers_series_of(m);
     if (series == NULL)
         return MESH_ENOMEM;
-    series->interval_ns = interval_ns;
     atomic_init(&series->has_ended, false);
     return MESH_OK;
 }
@@ -76,17 +74,20 @@ bool timers_series_has_ended(const struct message *m)
     return series != NULL && atomic_load_explicit(&series->has_ended, memory_order_relaxed);
 }
 
-/* Advances the ticket, which is odd while the timer is pending. Under timers_lock. */
+/* The ticket is odd while the timer is pending. These three run under timers_lock. */
+static uint64_t timers_ticket(const struct message *m)
+{
+    return atomic_load_explicit(&m->ticket, memory_order_relaxed);
+}
+
 static void timers_count_ticket(struct message *m)
 {
-    atomic_store_explicit(&m->ticket, atomic_load_explicit(&m->ticket, memory_order_relaxed) / 4 * 4 + 5,
-                          memory_order_relaxed);
+    atomic_store_explicit(&m->ticket, timers_ticket(m) / 4 * 4 + 5, memory_order_relaxed);
 }
 
 static void timers_close_ticket(struct message *m)
 {
-    atomic_store_explicit(&m->ticket, atomic_load_explicit(&m->ticket, memory_order_relaxed) & ~(uint64_t)1,
-                          memory_order_relaxed);
+    atomic_store_explicit(&m->ticket, timers_ticket(m) & ~(uint64_t)1, memory_order_relaxed);
 }
 
 static void timers_deliver_noop(struct worker *w, struct deferred *p)
@@ -149,8 +150,7 @@ static void timers_start(struct runtime *rt, struct worker *w, uint64_t number, 
     timers_insert(at, m, at_ns, now_ns);
     bool earlier = timers_next_locked_ns(at) < before;
     if (timer != NULL)
-        *timer = (mesh_timer){
-            .timer = m, .ticket = atomic_load_explicit(&m->ticket, memory_order_relaxed), .worker = at->index};
+        *timer = (mesh_timer){.timer = m, .ticket = timers_ticket(m), .worker = at->index};
     spin_unlock(&at->timers_lock);
     if (earlier && at != w)
         timers_wake_worker(rt, at);
@@ -193,10 +193,11 @@ int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_
     struct message *m = message_get(&rt->messages, cache);
     int rc = m == NULL ? MESH_ENOMEM : payload_set(&m->body, m->inline_body, term);
     if (rc == MESH_OK && delay.repeats)
-        rc = timers_create_series(m, delay.ms * 1000000);
+        rc = timers_create_series(m);
     if (rc == MESH_OK) {
         m->kind = MESSAGE_INFO;
         m->ref = runtime_ref(rt); /* its serial: reload.h */
+        m->delay_ms = delay.ms;
         backlog_charge_payload(rt, m);
         timers_start(rt, own, number, m, clock_now_ns() + delay.ms * 1000000, timer);
     } else if (m != NULL) {
@@ -241,8 +242,7 @@ int timers_cancel(struct runtime *rt, mesh_timer timer)
     struct message *m = timer.timer;
     bool cancelled = false, is_removed = false; /* a repeating timer is in no wheel while it sends a tick */
     spin_lock(&at->timers_lock);
-    if (atomic_load_explicit(&m->ticket, memory_order_relaxed) == timer.ticket &&
-        (rt->reloads == NULL || reload_phase_of(rt, m->pid) != RELOAD_TERMINATE)) {
+    if (timers_ticket(m) == timer.ticket && (rt->reloads == NULL || reload_phase_of(rt, m->pid) != RELOAD_TERMINATE)) {
         is_removed = wheel_remove(m->is_far ? &at->far_timers : &at->timers, &m->deadline.timer);
         cancelled = true;
         timers_end_series(m);
@@ -256,6 +256,38 @@ int timers_cancel(struct runtime *rt, mesh_timer timer)
         message_unref(rt, w != NULL && w->runtime == rt ? w : NULL, m);
     worker_leave(w);
     return cancelled ? MESH_OK : MESH_ENOPROCESS;
+}
+
+uint64_t timers_due_ns(struct runtime *rt, mesh_timer timer)
+{
+    struct worker *at = &rt->workers[timer.worker];
+    const struct message *m = timer.timer;
+    spin_lock(&at->timers_lock);
+    const uint64_t due_ns =
+        timers_ticket(m) == timer.ticket ? m->deadline.timer.deadline_ns + (m->is_far ? TIMERS_NEAR_NS : 0) : 0;
+    spin_unlock(&at->timers_lock);
+    return due_ns;
+}
+
+bool timers_move(struct runtime *rt, mesh_timer timer, uint64_t due_ns)
+{
+    struct worker *at = &rt->workers[timer.worker];
+    struct message *m = timer.timer;
+    spin_lock(&at->timers_lock);
+    const bool is_moved =
+        timers_ticket(m) == timer.ticket && wheel_remove(m->is_far ? &at->far_timers : &at->timers, &m->deadline.timer);
+    if (is_moved)
+        timers_insert(at, m, due_ns, clock_now_ns());
+    spin_unlock(&at->timers_lock);
+    timers_wake_worker(rt, at);
+    return is_moved;
+}
+
+uint64_t timers_next_tick_ns(const struct message *m, uint64_t now_ns)
+{
+    const uint64_t interval_ns = m->delay_ms * 1000000, due_ns = m->deadline.timer.deadline_ns;
+    const uint64_t missed = (max_u64(now_ns, due_ns) - due_ns) / interval_ns;
+    return due_ns + (missed + 1) * interval_ns;
 }
 
 /* Moves the far timers that have expired to the fine wheel. Under timers_lock. */
@@ -290,6 +322,8 @@ static void timers_send_tick(struct worker *w, const struct message *timer)
     tick->kind = MESSAGE_INFO;
     tick->pid = timer->pid;
     tick->ref = timer->ref;
+    tick->delay_ms = timer->delay_ms;
+    tick->deadline.timer.deadline_ns = timer->deadline.timer.deadline_ns;
     tick->init_arg = (struct payload){.block = block_hold(timer->init_arg.block)};
     tick->body = timer->body;
     if (tick->body.block != NULL)
@@ -300,21 +334,19 @@ static void timers_send_tick(struct worker *w, const struct message *timer)
         timers_end_series(timer);
 }
 
-/* Sends a tick unless the previous one is still queued or being handled. Then schedules the timer for the next multiple
- * of its interval that lies ahead, or frees it if it has ended. */
+/* Sends a tick unless the previous one is still queued or being handled. Then schedules the timer again, or frees
+ * it if it has ended. */
 static void timers_repeat(struct worker *w, struct message *m)
 {
     if (!timers_series_has_ended(m) && block_is_unique(m->init_arg.block) && !closing_delays_timers(w->runtime, m->pid))
         timers_send_tick(w, m);
-    const uint64_t interval_ns = timers_series_of(m)->interval_ns, due_ns = m->deadline.timer.deadline_ns;
-    const uint64_t missed = (max_u64(w->now_ns, due_ns) - due_ns) / interval_ns;
     perturb();
     spin_lock(&w->timers_lock);
     const bool has_ended = timers_series_has_ended(m); /* timers_cancel sets it under this lock */
     if (has_ended)
         timers_close_ticket(m);
     else
-        timers_insert(w, m, due_ns + (missed + 1) * interval_ns, w->now_ns);
+        timers_insert(w, m, timers_next_tick_ns(m, w->now_ns), w->now_ns);
     spin_unlock(&w->timers_lock);
     if (has_ended)
         message_unref(w->runtime, w, m);

@@ -31,16 +31,17 @@ int timers_cancel(struct runtime *rt, mesh_timer timer);
 MUST_CHECK int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_t number, mesh_term term,
                                      mesh_timer *timer);
 
+/* Read and change the time at which a timer fires next. 0 and false: it has fired, or is cancelled. Thread-safe. */
+uint64_t timers_due_ns(struct runtime *rt, mesh_timer timer);
+bool timers_move(struct runtime *rt, mesh_timer timer, uint64_t due_ns);
+
+/* Returns the first time after now_ns that is a whole number of intervals after the timer's message m was due. */
+uint64_t timers_next_tick_ns(const struct message *m, uint64_t now_ns);
+
 /* For the message of a timer; the first does nothing and the second is false unless that repeats. An ended timer sends
  * no more ticks, and is freed when it is due next. Thread-safe. */
 void timers_end_series(const struct message *m);
 bool timers_series_has_ended(const struct message *m);
-
-/* Whether m, from a mailbox, is a tick whose timer has been cancelled since. */
-static inline bool timers_is_cancelled_tick(const struct message *m)
-{
-    return m->kind == MESSAGE_INFO && m->expired && timers_series_has_ended(m);
-}
 
 /* Schedules a signal without a body. w: the running worker. If the message pool cannot grow, the signal waits in
  * w->unscheduled for timers_retry_signals, so it may be late but is never lost. */

@@ -6,7 +6,6 @@
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/message.h"
-#include "actor/runtime/message/timers.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/overload.h"
@@ -331,7 +330,7 @@ bool process_admit(struct worker *w, struct coroutine *c, struct actor *a, struc
     if (__builtin_expect(m->by_pid, 0)) {
         if (m->pid != actor_number(a))
             return process_reject_stale_pid(rt, w, a, m);
-        if (timers_is_cancelled_tick(m) || reload_timers_end_replaced(rt, a, m))
+        if (m->kind == MESSAGE_INFO && m->expired && !reload_timers_admit(c, m))
             return process_skip_tick(rt, w, a, m);
     }
     if (__builtin_expect(m->kind == MESSAGE_CALL && process_call_has_expired(w, m), 0))

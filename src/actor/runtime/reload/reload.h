@@ -61,10 +61,10 @@ void reload_start_sweep(struct runtime *rt);
 
 /* ---- Timers: reload_timers.c ----
  *
- * A restore sets the timers that a process needs, but a process that switches still has its old ones. So a timer that
- * the restore of a switch sets for its own process replaces the earlier ones with the same message. Timers cannot be
- * found by their process, so the replaced ones are dropped when they arrive. The `ref` of a timer's message is
- * a serial number. */
+ * A restore sets the timers that a process needs, but one whose state is replaced still has its old ones. So a timer
+ * that such a restore sets for its own process replaces the earlier ones with the same message. It keeps the phase of
+ * one with the same delay, or frequent replacements would postpone it forever. Timers cannot be found by their process,
+ * so most replaced ones are recognized when they arrive, by the serial number in their `ref`. */
 
 /* timers_send_after for user code. It records the timers that a trial sets for its own process, and ignores
  * those of an old terminate. */
@@ -76,7 +76,7 @@ MUST_CHECK int reload_timers_send_after(struct runtime *rt, struct timers_delay 
 bool reload_timers_cancel(struct runtime *rt, struct reload_trial *trial);
 void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_trial *trial);
 
-/* Returns whether m is the message of a timer that was replaced, and ends that timer if it repeats. */
-bool reload_timers_end_replaced(const struct runtime *rt, const struct actor *a, const struct message *m);
+/* Whether the process on c is to handle m, the info of a timer, which may have been cancelled or replaced since. */
+bool reload_timers_admit(struct coroutine *c, struct message *m);
 
 #endif

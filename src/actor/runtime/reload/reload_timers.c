@@ -13,11 +13,13 @@
 struct reload_timer {
     uint64_t hash;         /* of its message, with the node's secret key */
     uint64_t first_serial; /* of its trial */
+    struct timers_delay delay;
     mesh_timer timer;
+    uint64_t first_ns; /* in a process's list: when its first message is due; 0 once an earlier timer has sent that */
 };
 
-/* A trial's list is in the order of setting, and a process's is sorted by hash. There, entries with the same hash are
- * from the same trial. */
+/* A trial's list is in the order of setting, and a process's is sorted. There, entries with the same hash are from
+ * the same trial. */
 struct reload_timers {
     size_t count, capacity;
     struct reload_timer at[];
@@ -29,15 +31,26 @@ static uint64_t reload_timers_hash(const struct runtime *rt, mesh_term message)
     return siphash13(rt->key, message.data, message.len);
 }
 
-static int reload_timers_compare(const void *a, const void *b)
+static int reload_timers_compare_hashes(const void *a, const void *b)
 {
     const uint64_t x = ((const struct reload_timer *)a)->hash, y = ((const struct reload_timer *)b)->hash;
     return (x > y) - (x < y);
 }
 
-static const struct reload_timer *reload_timers_find(const struct reload_timer *sorted, size_t count, uint64_t hash)
+static int reload_timers_compare(const void *a, const void *b)
 {
-    return bsearch(&(struct reload_timer){.hash = hash}, sorted, count, sizeof *sorted, reload_timers_compare);
+    const struct reload_timer *x = a, *y = b;
+    return x->hash != y->hash ? reload_timers_compare_hashes(a, b)
+                              : (x->delay.ms > y->delay.ms) - (x->delay.ms < y->delay.ms);
+}
+
+/* Returns a timer with this hash, if possible one with this delay; or NULL. */
+static struct reload_timer *reload_timers_find(struct reload_timer *sorted, size_t count, uint64_t hash,
+                                               uint64_t delay_ms)
+{
+    const struct reload_timer key = {.hash = hash, .delay.ms = delay_ms};
+    struct reload_timer *same = bsearch(&key, sorted, count, sizeof key, reload_timers_compare);
+    return same != NULL ? same : bsearch(&key, sorted, count, sizeof key, reload_timers_compare_hashes);
 }
 
 static void reload_timers_append(struct reload_timers **list, struct reload_timer timer)
@@ -62,8 +75,8 @@ int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint
     if (rc != MESH_OK)
         return rc;
     if (c != NULL && c->trial != NULL && signal_running(rt) == number)
-        reload_timers_append(&c->trial->timers,
-                             (struct reload_timer){reload_timers_hash(rt, message), c->trial->first_serial, set});
+        reload_timers_append(&c->trial->timers, (struct reload_timer){reload_timers_hash(rt, message),
+                                                                      c->trial->first_serial, delay, set, 0});
     if (timer != NULL)
         *timer = set;
     return MESH_OK;
@@ -87,26 +100,48 @@ void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_tr
     const size_t count = list->count;
     qsort(list->at, count, sizeof *list->at, reload_timers_compare);
     for (size_t i = 0; old != NULL && i < old->count; i++) {
-        if (reload_timers_find(list->at, count, old->at[i].hash) != NULL)
-            (void)timers_cancel(rt, old->at[i].timer);
-        else
-            reload_timers_append(&list, old->at[i]);
+        const struct reload_timer *earlier = &old->at[i];
+        const struct reload_timer *later = reload_timers_find(list->at, count, earlier->hash, earlier->delay.ms);
+        const uint64_t due_ns = timers_due_ns(rt, earlier->timer);
+        if (later == NULL)
+            reload_timers_append(&list, *earlier);
+        else if (timers_cancel(rt, earlier->timer) == MESH_OK && due_ns != 0 && later->delay.ms == earlier->delay.ms)
+            (void)timers_move(rt, later->timer, due_ns);
     }
+    for (size_t i = 0; i < count; i++)
+        list->at[i].first_ns = timers_due_ns(rt, list->at[i].timer);
     qsort(list->at, list->count, sizeof *list->at, reload_timers_compare);
     free(old);
     trial->timers = NULL;
     a->relations->timers = list;
 }
 
-bool reload_timers_end_replaced(const struct runtime *rt, const struct actor *a, const struct message *m)
+/* Makes m, from a replaced timer, count as the first message of `later`. False: that has fired, or is cancelled. */
+static bool reload_timers_adopt(struct coroutine *c, struct reload_timer *later, struct message *m)
 {
-    const struct reload_timers *list = a->relations != NULL ? a->relations->timers : NULL;
-    if (list == NULL || m->kind != MESSAGE_INFO || !m->expired || m->ref == 0)
+    if (timers_due_ns(c->self.runtime, later->timer) != later->first_ns)
         return false;
-    const struct reload_timer *later =
-        reload_timers_find(list->at, list->count, reload_timers_hash(rt, payload_term(&m->body)));
-    const bool is_replaced = later != NULL && m->ref < later->first_serial;
-    if (is_replaced)
-        timers_end_series(m);
-    return is_replaced;
+    later->first_ns = 0;
+    m->ref = later->first_serial;
+    payload_drop(&m->init_arg); /* it is no tick of the ended series any more */
+    if (later->delay.repeats)
+        return timers_move(c->self.runtime, later->timer, timers_next_tick_ns(m, c->worker->now_ns));
+    user_begin(c->worker);
+    const int rc = timers_cancel(c->self.runtime, later->timer);
+    (void)user_end(c);
+    return rc == MESH_OK;
+}
+
+bool reload_timers_admit(struct coroutine *c, struct message *m)
+{
+    const struct relations *relations = c->self.actor->relations;
+    struct reload_timers *list = relations != NULL ? relations->timers : NULL;
+    struct reload_timer *later = NULL;
+    if (list != NULL)
+        later = reload_timers_find(list->at, list->count, reload_timers_hash(c->self.runtime, payload_term(&m->body)),
+                                   m->delay_ms);
+    if (later == NULL || m->ref >= later->first_serial)
+        return !timers_series_has_ended(m);
+    timers_end_series(m);
+    return later->delay.ms == m->delay_ms && reload_timers_adopt(c, later, m);
 }

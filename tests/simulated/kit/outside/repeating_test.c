@@ -288,7 +288,7 @@ static void reloads_replace_the_timer_of_restore_and_keep_that_of_a_handler(void
     expect_within(10, "");
     reload();
     assert_int_equal(script.starts, 3);
-    expect_within(210, ":t@140 :t@210 :r@220 :t@280 :r@320");
+    expect_within(210, ":t@140 :r@200 :t@210 :t@280 :r@300");
     assert_int_equal(timers_count(&node->runtime), 2);
     assert_int_equal(mesh_cancel_timer(node, script.timer), MESH_OK);
     expect_within(100, ":t@350 :t@420");
