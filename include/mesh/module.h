@@ -66,7 +66,8 @@ typedef struct mesh_module {
     int (*handle_info)(mesh_process *self, void *state, mesh_term message);
 
     /* Runs when the process ends, except after a failed init, and should free the resources in state. reason is
-     * :normal, :shutdown, :passivate, :reload (mesh/reload.h), or the reason of a crash or exit signal. */
+     * :normal, :shutdown, :passivate, :reload (mesh/reload.h), or the reason of a crash or exit signal.
+     * docs/reference/callbacks.md lists the functions that it and snapshot may use. */
     void (*terminate)(mesh_process *self, void *state, mesh_term reason);
 
     /* Serializes state as a term into out (use mesh_build), so that it survives passivation and moves to other nodes.

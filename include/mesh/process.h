@@ -54,7 +54,7 @@ MESH_API int mesh_raise_epoch(mesh_process *self, uint64_t above);
 /* Stops the calling process when the current handler returns. Calls and casts left in its mailbox go, in order, to a
  * new process with the same id; messages addressed to its pid are dropped. The id's snapshot is deleted, so that the
  * next process starts with init, unless this process saved it with mesh_checkpoint or is durable. Has no effect in
- * terminate.
+ * snapshot and terminate.
  * reason: the exit reason; :normal if data is NULL.
  * Errors: MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM.
  * In Elixir: {:stop, reason, state}. */
@@ -80,7 +80,7 @@ MESH_API int mesh_read_only(mesh_process *self);
 /* Stops the calling durable process when the current handler returns, and deletes its saved state, reminders, tables
  * and tags atomically with the handler's other effects. Its pending posts and idempotency keys remain, as do the rows
  * that detect duplicate posts (see `short_lived` and `mesh reclaim`). The next message to its id starts it with `init`.
- * Has no effect in `terminate`.
+ * Has no effect in `snapshot` and `terminate`.
  * Errors: MESH_EINVAL (self is NULL, or the module is not durable). */
 MESH_API int mesh_forget(mesh_process *self);
 

@@ -99,7 +99,7 @@ typedef struct mesh_reload_report {
 MESH_API int mesh_await_reload(mesh_node *node, uint32_t timeout_ms, mesh_reload_report *report);
 
 /* Returns whether the running restore or terminate is part of a switch. Such a restore belongs to a process that still
- * has its monitors and global names, so it should not set them up again. False if self is NULL. */
+ * has its monitors and tasks, so it should not set them up again. False if self is NULL. */
 MESH_API bool mesh_is_reloading(const mesh_process *self);
 
 #ifdef __cplusplus

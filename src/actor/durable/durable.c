@@ -120,7 +120,6 @@ static bool durable_run_step(struct coroutine *c, struct actor *a, struct messag
     if ((m->client || actor_has_clients(a) || actor_has_transfers(a)) && message_has_trait(m, RUNS_HANDLER) &&
         m->once != MESSAGE_ONCE_POST && step.gate->has_snapshot)
         undo_begin(&step, &undo);
-    step.ran_user_code = step.ran_user_code || m->conflict || m->kind == MESSAGE_RELOAD;
     bool alive = process_dispatch(c, a, m);
     while (step.phase != STEP_CLOSED) { /* a step is undone in place at most once */
         const int rc = step_end(&step);
@@ -176,7 +175,7 @@ static void durable_forget(struct coroutine *c, struct actor *a, struct message 
     (void)a;
     if (request == NULL)
         return;
-    c->self.forget = true;
+    c->self.requests.forget = true;
     step_track_call(c->step, request);
 }
 
@@ -187,18 +186,20 @@ static bool durable_is_busy(struct runtime *rt, const struct actor *a)
     return g != NULL && (gate_is_busy(g) || posts_are_in_flight(g->posts));
 }
 
-static void durable_flush(struct coroutine *c, struct actor *a)
+static bool durable_flush(struct coroutine *c, struct actor *a)
 {
+    const bool has_failed = c->step == NULL;
     if (c->gate != NULL && actor_has_transfers(a))
         c->self.runtime->fetches.withdraw(c);
     const int rc = c->step != NULL ? step_end(c->step) : MESH_OK;
     if (rc != MESH_OK)
         (void)step_fail(c->step, STEP_FAILED_END, NULL, rc);
     if (a->relations == NULL || a->relations->gate == NULL)
-        return;
+        return false;
     gate_wait(a->relations->gate, c->worker, c);
     reminders_on_exit(c->self.runtime, a, a->relations->gate);
     awake_on_exit(c->self.runtime, a, a->relations->gate);
+    return !has_failed && rc == MESH_OK && !gate_is_stale(a->relations->gate);
 }
 
 static void durable_on_dropped(struct runtime *rt, struct actor *a, const struct message *failed,

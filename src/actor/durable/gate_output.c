@@ -7,7 +7,6 @@
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/retry.h"
 #include "actor/durable/rows.h"
-#include "actor/durable/start.h"
 #include "actor/durable/tables/overlay.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/ticket.h"
@@ -215,7 +214,7 @@ void gate_add_output(struct gate *g, struct pending_output *out, size_t bytes)
 
 void gate_note_send(const struct coroutine *c)
 {
-    if (!durable_is_starting(c))
+    if (c->self.callback == IN_HANDLER)
         atomic_store_explicit(&c->gate->has_sent, true, memory_order_relaxed);
 }
 

@@ -10,7 +10,6 @@
 #include "actor/durable/schemas/schemas.h"
 #include "actor/durable/tables/overlay.h"
 #include "actor/durable/tables/tables.h"
-#include "actor/runtime/reload/reload.h"
 #include "actor/runtime/runtime.h"
 #include "base/util/alloc.h"
 
@@ -65,30 +64,29 @@ struct savepoint_trial {
     bool superseded;         /* of the step's delivery */
 };
 
-void savepoint_begin_trial(struct coroutine *c)
+struct savepoint_trial *savepoint_begin_trial(struct coroutine *c)
 {
     struct step *s = c->step;
-    struct savepoint_trial *trial = c->trial->step = must_calloc(1, sizeof *trial);
+    struct savepoint_trial *trial = must_calloc(1, sizeof *trial);
     assert(!gate_has_table_changes(s->gate));
-    s->ran_user_code = true;
     trial->point = savepoint_of(s->gate);
     trial->superseded = s->delivery != NULL && s->delivery->superseded;
     spin_lock(&s->gate->lock);
     trial->output = s->gate->current;
     spin_unlock(&s->gate->lock);
+    return trial;
 }
 
-bool savepoint_end_trial(struct coroutine *c, bool accepted)
+void savepoint_end_trial(struct coroutine *c, struct savepoint_trial *trial, bool accepted)
 {
     struct step *s = c->step;
-    struct savepoint_trial *trial = c->trial->step;
-    if (!accepted)
+    if (!accepted) {
         gate_discard_output_after(s->gate, c->worker, &trial->output);
-    if (!accepted && s->delivery != NULL)
-        s->delivery->superseded = trial->superseded;
-    const bool continues = accepted || savepoint_roll_back(s, &trial->point);
+        if (s->delivery != NULL)
+            s->delivery->superseded = trial->superseded;
+        (void)savepoint_roll_back(s, &trial->point);
+    }
     if (s->gate->overlay != NULL)
         tables_forget_types(s->gate);
     free(trial);
-    return continues;
 }

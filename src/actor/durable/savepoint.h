@@ -22,7 +22,7 @@ struct savepoint savepoint_of(const struct gate *g);
 bool savepoint_roll_back(struct step *s, const struct savepoint *point);
 
 /* Implement state_ops.begin_trial and end_trial. */
-void savepoint_begin_trial(struct coroutine *c);
-bool savepoint_end_trial(struct coroutine *c, bool accepted);
+struct savepoint_trial *savepoint_begin_trial(struct coroutine *c);
+void savepoint_end_trial(struct coroutine *c, struct savepoint_trial *trial, bool accepted);
 
 #endif

@@ -1,15 +1,12 @@
 /* Start of a durable process: its load, and the later start of its module. See start.h. */
 #include "actor/durable/start.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 #include "actor/durable/durable.h"
 #include "actor/durable/gate.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/crash/quarantine.h"
-#include "actor/runtime/metrics/stats.h"
-#include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/routing/shard.h"
@@ -27,23 +24,6 @@ enum { DURABLE_QUARANTINE_POLL_MS = 5000, DURABLE_BACKOFF_POLL_MS = 1000 };
 bool durable_is_housekeeping(const struct message *m)
 {
     return message_has_trait(m, IS_HOUSEKEEPING) || m->once == MESSAGE_ONCE_POST || m->once == MESSAGE_ONCE_KEY;
-}
-
-static int durable_run_restore(struct coroutine *c, struct actor *a, const struct message *m, mesh_term state)
-{
-    c->step->ran_user_code = true;
-    user_begin(c->worker);
-    const int rc =
-        c->gate->may_be_mark ? stray_mark_restore(c) : a->class->module->ops.restore(&c->self, actor_state(a), state);
-    struct worker *w = process_after_user(c);
-    if (rc != MESH_OK && c->gate->may_be_mark)
-        return process_run_init(c, a, m);
-    if (rc != MESH_OK) {
-        process_blame(&c->self, "restore", rc, NULL);
-        return MESH_EINIT;
-    }
-    stats_count(worker_stats(w, class_index_of(a->class)), COUNT_RESTORES);
-    return MESH_OK;
 }
 
 static void durable_make_dormant(struct coroutine *c, struct actor *a, const mesh_buf *state)
@@ -66,7 +46,7 @@ int durable_restore(struct coroutine *c, struct actor *a, bool discard)
         durable_make_dormant(c, a, rc == MESH_OK ? &saved : NULL);
         rc = MESH_OK;
     } else if (rc == MESH_OK && !discard) {
-        rc = durable_run_restore(c, a, c->current, mesh_buf_term(&saved));
+        rc = stray_mark_restore(c, mesh_buf_term(&saved), c->gate->may_be_mark);
     } else if (rc != MESH_ENOPROCESS && !discard) {
         process_blame(&c->self, "load", rc, NULL);
     }
@@ -83,19 +63,14 @@ int durable_start(struct coroutine *c, struct message *m)
     c->load_failed = false;
     c->current = m;
     c->deadline_ns = message_inherited_deadline_ns(m);
-    c->refused = state.data != NULL ? durable_run_restore(c, a, m, (mesh_term){.data = state.data, .len = state.len})
-                                    : process_run_init(c, a, m);
+    const mesh_term snapshot = {.data = state.data, .len = state.len};
+    const int rc = state.data != NULL ? stray_mark_restore(c, snapshot, c->gate->may_be_mark) : MESH_ENOPROCESS;
+    c->refused = rc == MESH_ENOPROCESS ? process_run_init(c, a, m) : rc;
     shard_note_start(a);
     c->current = NULL;
     c->gate->dormant_state = (mesh_bytes){0};
     free((void *)state.data);
     return c->refused == MESH_OK && c->step->void_error == MESH_OK ? MESH_OK : MESH_EINIT;
-}
-
-bool durable_is_starting(const struct coroutine *c)
-{
-    assert(c->gate != NULL);
-    return c->self.access == ACCESS_NONE;
 }
 
 bool durable_is_forgotten(const struct actor *a)

@@ -27,9 +27,6 @@ int durable_restore(struct coroutine *c, struct actor *a, bool discard);
  * has returned c->refused, and the process must end. */
 int durable_start(struct coroutine *c, struct message *m);
 
-/* Whether the user code on c is init or restore, also that of a reload, and not a handler. */
-bool durable_is_starting(const struct coroutine *c);
-
 /* Whether the process is dormant and has no saved state. */
 bool durable_is_forgotten(const struct actor *a);
 

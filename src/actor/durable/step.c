@@ -15,6 +15,7 @@
 #include "actor/durable/start.h"
 #include "actor/durable/tables/tables.h"
 #include "actor/durable/undo.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/runtime.h"
@@ -144,7 +145,7 @@ static int step_save(struct step *s, struct gate_step result)
 /* Saves a step that called mesh_forget: deletes the state, reminders and fetches, but keeps posts, marks and keys. */
 static int step_save_deletion(struct step *s)
 {
-    s->coroutine->self.forget = false;
+    s->coroutine->self.requests.forget = false;
     const int rc = durable_forget_rows(s->gate->rows);
     if (actor_is_tentative(s->coroutine->self.actor))
         keys_drop_tentative(s->gate);
@@ -156,7 +157,7 @@ static int step_save_deletion(struct step *s)
  * from the stored one. */
 bool step_is_read_only(const struct step *s)
 {
-    return s->coroutine->self.access == ACCESS_READS && s->gate->has_snapshot;
+    return s->coroutine->self.requests.access == ACCESS_READS && s->gate->has_snapshot;
 }
 
 /* A state that is over the limit already may stay as large, so that the limit can be lowered. */
@@ -184,7 +185,7 @@ static int step_save_state(struct step *s, bool partial)
     int rc = MESH_OK;
     LOCAL_BUF(state);
     if (!step_is_read_only(s) || c->self.runtime->options.check_read_only) {
-        rc = state_take_snapshot(c, a, &state);
+        rc = callback_snapshot(c, &state);
         result.state = mesh_buf_bytes(&state);
         rc = rc == MESH_OK ? step_check_snapshot(s, &state) : rc;
     }
@@ -201,7 +202,7 @@ int step_end(struct step *s)
     struct coroutine *c = s->coroutine;
     struct gate *g = s->gate;
     int rc = MESH_OK;
-    if (c->self.forget)
+    if (c->self.requests.forget)
         rc = step_save_deletion(s);
     else if (s->ran_user_code || (c->ending != NULL && !actor_is_dormant(c->self.actor)))
         rc = step_save_state(s, false);
@@ -225,14 +226,14 @@ void step_on_suspend(struct worker *w, struct coroutine *c, bool flush)
     if (s->phase != STEP_OPEN || !s->may_split || s->void_error != MESH_OK ||
         !atomic_load_explicit(&s->gate->has_sent, memory_order_relaxed))
         return;
-    assert(!durable_is_starting(c));
+    assert(!callback_is_start(&c->self));
     if (step_save_state(s, true) == MESH_OK && undo != NULL) {
         undo_end(s);
         undo_begin(s, undo);
     }
-    s->reason = (mesh_term){0};              /* only the snapshot at the handler's end can fail the step */
-    if (c->self.access == ACCESS_UNDECLARED) /* it may yet undo a change that is saved now */
-        c->self.access = ACCESS_WRITES;
+    s->reason = (mesh_term){0};                       /* only the snapshot at the handler's end can fail the step */
+    if (c->self.requests.access == ACCESS_UNDECLARED) /* it may yet undo a change that is saved now */
+        c->self.requests.access = ACCESS_WRITES;
     if (flush)
         gate_wait(s->gate, w, c);
 }

@@ -111,7 +111,7 @@ static void step_describe_void(struct step *s, struct step_failure *f)
         return;
     if (m->kind == MESSAGE_DUE && s->delivery == NULL)
         reminders_retry_due(c->self.runtime, c->self.actor);
-    if (m->kind == MESSAGE_EXIT && c->self.access != ACCESS_NONE)
+    if (m->kind == MESSAGE_EXIT && c->self.requests.access != ACCESS_NONE)
         m->kind = MESSAGE_INFO; /* it was trapped, and must not be settled twice */
     if (repeats) {
         m->once = MESSAGE_ONCE_RETRIED;
@@ -194,7 +194,7 @@ static void step_roll_back(struct step *s, struct step_failure *f, struct rows_p
     gate_abort(s->gate, f->reply_error, has_reason ? f->ending.reason : (mesh_term){0}, &f->output);
     rows_roll_back(s->gate->rows, to);
     schemas_drop_checks(s);
-    s->coroutine->self.forget = false;
+    s->coroutine->self.requests.forget = false;
 }
 
 /* Without memory nothing survives: an attempt is not counted, and the claims stay. */
@@ -232,7 +232,7 @@ __attribute__((noinline, cold)) bool step_fail(struct step *s, enum step_cause c
     const struct step_rule *rule = &step_rules[cause];
     rule->describe(s, &f);
 
-    const bool continues = f.refusal.may_continue && undo_in_place(s, &f.ending.started);
+    const bool continues = f.refusal.may_continue && undo_in_place(s);
     if (!continues)
         step_roll_back(s, &f, s->begun->rows);
     if (rule->keep != NULL)

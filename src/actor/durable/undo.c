@@ -9,11 +9,11 @@
 #include "actor/durable/savepoint.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/process/bad_value.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/runtime.h"
-#include "actor/state/state.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 
@@ -55,22 +55,22 @@ static bool undo_shows_change(struct coroutine *c, const struct undo *u)
         u->trial.timers != NULL || rows_are_changed(g->rows) || gate_has_table_changes(g))
         return true;
     LOCAL_BUF(state);
-    const int rc = state_take_snapshot(c, c->self.actor, &state);
+    const int rc = callback_snapshot(c, &state);
     payload_drop(&c->self.reason);
     return rc != MESH_OK || !gate_has_state(g, mesh_buf_bytes(&state));
 }
 
-bool undo_in_place(struct step *s, bool *has_state)
+bool undo_in_place(struct step *s)
 {
     struct coroutine *c = s->coroutine;
     struct undo *u = s->undo;
     struct actor *a = c->self.actor;
-    const bool restores = c->self.access != ACCESS_READS && undo_shows_change(c, u);
+    const bool restores = c->self.requests.access != ACCESS_READS && undo_shows_change(c, u);
     LOCAL_BUF(saved);
     /* Only a destructor would drop the deferred replies that the discarded state holds. */
     if (restores && !actor_is_typed(a) && atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0)
         return false;
-    c->self.stop = c->self.checkpoint = c->self.forget = false;
+    callback_withdraw_requests(c);
     user_begin(c->worker);
     const bool has_cancelled = reload_timers_cancel(c->self.runtime, &u->trial);
     (void)user_end(c);
@@ -82,7 +82,8 @@ bool undo_in_place(struct step *s, bool *has_state)
     if (!savepoint_roll_back(s, s->begun))
         return false;
     undo_end(s);
-    return !restores || reload_restore_state(c, mesh_buf_term(&saved), has_state);
+    return !restores || (process_replace_state(c, mesh_buf_term(&saved), REPLACE_UNDO, NULL) == MESH_OK &&
+                         s->void_error == MESH_OK && !c->self.requests.stop);
 }
 
 /* Whether a repeat of the call would be refused too. */

@@ -36,9 +36,8 @@ void undo_end(struct step *s);
  * succeeded, but not its snapshot. */
 bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal *refusal);
 
-/* Takes back the recorded step. False: the activation cannot continue, and *has_state is cleared if it has lost its
- * state. */
-bool undo_in_place(struct step *s, bool *has_state);
+/* Takes back the recorded step. False: the activation cannot continue. */
+bool undo_in_place(struct step *s);
 
 /* Adds the refusal to the step, after its rollback. */
 void undo_reply(struct step *s, const struct undo_refusal *refusal);

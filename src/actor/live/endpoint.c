@@ -249,7 +249,7 @@ static const mesh_module endpoint_module = {
 static void endpoint_on_close(mesh_endpoint *e, struct endpoint_command *command)
 {
     (void)command;
-    e->self->stop = true;
+    e->self->requests.stop = true;
 }
 
 static mesh_endpoint *endpoint_create(struct runtime *rt, const mesh_endpoint_options *options)

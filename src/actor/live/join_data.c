@@ -53,7 +53,7 @@ static int join_data_publish(mesh_process *self, struct audience_client *client,
 int join_data_set(mesh_process *self, uint64_t id, enum join_data_kind kind, mesh_term term)
 {
     struct audience_client *client = audience_find(self->actor, id);
-    const bool is_provisional = self->reload == RELOAD_RESTORE;
+    const bool is_provisional = self->callback == IN_REPLACING_RESTORE;
     mesh_term copy = {0};
     int rc = client != NULL ? join_data_copy(kind, term, &copy) : MESH_ENOPROCESS;
     if (rc == MESH_OK && kind == JOIN_DATA_PRESENCE && !is_provisional)

@@ -308,7 +308,7 @@ static void presence_send_batch(struct coroutine *c, struct presence *p)
     int rc = presence_put_part(&joins, p, PRESENCE_JOINS);
     rc = rc ? rc : presence_put_part(&leaves, p, PRESENCE_LEAVES);
     rc = rc ? rc : presence_build_diff_event(&body, 0, mesh_buf_term(&joins), mesh_buf_term(&leaves));
-    c->self.access = ACCESS_READS; /* a durable step needs no snapshot for it */
+    c->self.requests.access = ACCESS_READS; /* a durable step needs no snapshot for it */
     if (presence_apply_batch(p))
         presence_broadcast(c, rc, &body);
     p->pause_ends_ns = clock_now_ns() + presence_pause_ns(p->clients);

@@ -195,7 +195,7 @@ static int serve_prepare(struct coroutine *c, struct actor *a, struct message *m
 static int serve_refuse_failure(struct coroutine *c, struct message *m, int rc)
 {
     LOCAL_BUF(refusal);
-    if (c->gate != NULL || c->self.stop || !bad_value_explains(c, m, rc, &refusal))
+    if (c->gate != NULL || c->self.requests.stop || !bad_value_explains(c, m, rc, &refusal))
         return rc;
     payload_drop(&c->self.reason);
     ticket_answer_on(c->self.runtime, c->worker, (mesh_from){m, ticket_value(m)}, mesh_buf_term(&refusal));
@@ -248,10 +248,10 @@ static void serve_settle(struct coroutine *c, struct worker *w, const struct sig
         else
             audience_remove(c, w, client, outcome->ref == CLIENTS_REFUSED ? AUDIENCE_REFUSED : AUDIENCE_DEPARTED);
     }
-    if (r->watched == 0 && actor_is_tentative(a) && !c->self.ending) {
-        c->self.stop = true;
-        c->self.forget = a->class->durable;
-        c->self.checkpoint = c->self.checkpoint && outcome->ref != CLIENTS_REFUSED;
+    if (r->watched == 0 && actor_is_tentative(a) && c->ending == NULL) {
+        c->self.requests.stop = true;
+        c->self.requests.forget = a->class->durable;
+        c->self.requests.checkpoint = c->self.requests.checkpoint && outcome->ref != CLIENTS_REFUSED;
     } else {
         audience_schedule(c, w);
     }

@@ -18,6 +18,7 @@ mesh_sources(
     routing/epochs.c
     message/fanout.c
     process/bad_value.c
+    process/callback.c
     process/guard.c
     metrics/handler_samples.c
     scheduler/alarm.c
@@ -35,6 +36,7 @@ mesh_sources(
     call/probe.c
     process/process.c
     process/process_activation.c
+    process/process_replace.c
     process/process_signals.c
     crash/quarantine.c
     crash/quarantine_list.c

@@ -323,4 +323,12 @@ static inline bool actor_rest(struct actor *a)
                                                    memory_order_relaxed);
 }
 
+static inline void actor_trap_exits(struct actor *a, bool traps)
+{
+    if (traps)
+        atomic_fetch_or_explicit(&a->flags, ACTOR_TRAPS, memory_order_relaxed);
+    else
+        atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_TRAPS, memory_order_relaxed);
+}
+
 #endif

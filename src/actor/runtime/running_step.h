@@ -28,7 +28,7 @@ struct step {
     struct coroutine *coroutine;
     struct gate *gate;
     uint8_t phase, resumes;       /* enum step_phase: the current one, and the one that follows STEP_LOADING */
-    bool ran_user_code;           /* so the state may have changed */
+    bool ran_user_code;           /* so the state may have changed. Only callback.h sets it */
     bool may_split;               /* a suspension may save a part of it. Constant */
     bool is_of_client;            /* its message is a client's. Constant */
     bool handles_call;            /* a reply may pass on what it has read */

@@ -53,8 +53,9 @@ struct state_ops {
     void (*forget)(struct coroutine *c, struct actor *a, struct message *request);
     /* Whether the process must not be passivated: a save is in flight, or its snapshot could not be kept. */
     bool (*is_busy)(struct runtime *rt, const struct actor *a);
-    /* Runs first when a process ends, and waits until its pending output is sent. */
-    void (*flush)(struct coroutine *c, struct actor *a);
+    /* Runs first when a process ends, and waits until its pending output is sent. False: it is durable, and its
+     * state may differ from the saved one. */
+    bool (*flush)(struct coroutine *c, struct actor *a);
     /* An ending process is about to refuse `failed` (may be NULL) and the list `refused`. */
     void (*on_dropped)(struct runtime *rt, struct actor *a, const struct message *failed,
                        const struct message *refused);
@@ -86,10 +87,9 @@ struct state_ops {
     /* Ends the step without its save, and consumes m, which may be NULL. False: the actor is gone. */
     bool (*fail)(struct step *s, enum step_cause cause, struct message *m, int error);
     /* Precedes a restore whose process survives a refusal: reload.h. The step is not saved before it ends. */
-    void (*begin_trial)(struct coroutine *c);
-    /* Follows that restore, and unless `accepted` undoes what it has done in the step. False: that is impossible, and
-     * the activation must end. */
-    bool (*end_trial)(struct coroutine *c, bool accepted);
+    struct savepoint_trial *(*begin_trial)(struct coroutine *c);
+    /* Follows that restore, and unless `accepted` undoes what it has done in the step. That may make it void. */
+    void (*end_trial)(struct coroutine *c, struct savepoint_trial *trial, bool accepted);
     /* The handler is about to suspend. flush: its output so far must be sent first. */
     void (*on_suspend)(struct worker *w, struct coroutine *c, bool flush);
     /* The handler has an effect that a refused save cannot undo. */

@@ -47,8 +47,8 @@ struct awake_mark awake_mark_restarted(struct awake_mark mark, uint64_t now_ms)
 
 bool awake_mark_stays(const struct coroutine *c, struct actor *a)
 {
-    return !c->self.stop && (atomic_load_explicit(&c->self.runtime->stopping, memory_order_relaxed) ||
-                             !shard_is_held(a->class->capability, a->shard));
+    return !c->self.requests.stop && (atomic_load_explicit(&c->self.runtime->stopping, memory_order_relaxed) ||
+                                      !shard_is_held(a->class->capability, a->shard));
 }
 
 /* ---- Processes that are not durable ---- */
@@ -101,12 +101,13 @@ void awake_mark_on_start(struct coroutine *c, struct actor *a)
 }
 
 /* A process whose start was refused has not touched its mark. */
-void awake_mark_on_end(struct coroutine *c, struct actor *a)
+bool awake_mark_on_end(struct coroutine *c, struct actor *a)
 {
     if (!a->class->module->ops.awake || actor_is_fresh(a))
-        return;
+        return true;
     if (!awake_mark_stays(c, a))
         awake_mark_edit(c, a, awake_mark_delete);
     else if (a->relations != NULL && a->relations->was_restarted)
         awake_mark_edit(c, a, awake_mark_clear_count);
+    return true;
 }

@@ -48,6 +48,6 @@ bool awake_mark_stays(const struct coroutine *c, struct actor *a);
 /* Save the mark of a starting process that is not durable, and update or delete that of an ending one. They wait for
  * the store, log a failure, and do nothing unless the module is `.awake` and the store is built in. */
 void awake_mark_on_start(struct coroutine *c, struct actor *a);
-void awake_mark_on_end(struct coroutine *c, struct actor *a);
+bool awake_mark_on_end(struct coroutine *c, struct actor *a);
 
 #endif

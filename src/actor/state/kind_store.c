@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/routing/epochs.h"
@@ -427,7 +428,7 @@ static int kind_merge_stored(struct coroutine *c, struct actor *a, struct messag
     struct merge merge = {.peer = mesh_str("the store")};
     LOCAL_BUF(own);
     LOCAL_BUF(stored);
-    int rc = state_take_snapshot(c, a, &own);
+    int rc = callback_snapshot(c, &own);
     if (rc == MESH_OK) {
         merge.own = merge_describe(rt, a, mesh_buf_term(&own));
         user_begin(c->worker);

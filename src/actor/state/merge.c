@@ -8,12 +8,11 @@
 #include <assert.h>
 
 #include "actor/runtime/call/incoming.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
-#include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/reload/instance.h"
-#include "actor/runtime/reload/reload.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
@@ -47,7 +46,7 @@ struct saved_state merge_describe(const struct runtime *rt, const struct actor *
 void merge_mark(struct coroutine *c, struct actor *a)
 {
     LOCAL_BUF(now);
-    if (a->class->module->ops.snapshot != NULL && state_take_snapshot(c, a, &now) == MESH_OK) {
+    if (a->class->module->ops.snapshot != NULL && callback_snapshot(c, &now) == MESH_OK) {
         const struct saved_state own = merge_describe(c->self.runtime, a, mesh_buf_term(&now));
         if (relations_of(a)->baseline == NULL)
             a->relations->baseline = must_malloc(sizeof(struct merge_baseline));
@@ -146,31 +145,16 @@ void merge_log(struct runtime *rt, const mesh_store_key *key, mesh_bytes peer, b
                 log_name("module", mesh_str(key->module)), log_bytes("id", key->id));
 }
 
-/* Replaces the process's state. The process keeps its pid, monitors and timers. */
+/* A failure has left no state, so it must be a crash, whatever restore has returned. */
 static int merge_replace_state(struct coroutine *c, struct actor *a, const struct merge *merge)
 {
-    const mesh_module *module = &a->class->module->ops;
     const uint32_t own = merge->own.version.changed, incoming = merge->incoming.version.changed;
-    uint8_t space[MESSAGE_INLINE];
-    c->current = NULL;
-    c->deadline_ns = 0;
-    user_begin(c->worker);
-    if (module->terminate != NULL && !atomic_load_explicit(&a->class->module->skips_terminate, memory_order_relaxed))
-        module->terminate(&c->self, actor_state(a), process_atom_term("shutdown", space));
-    state_pins_reset(c->self.runtime, a);
-    struct reload_trial trial = {.first_serial = runtime_ref(c->self.runtime)}, *outer = c->trial;
-    c->trial = &trial;
-    const int rc = module->restore(&c->self, actor_state(a), merge->incoming.snapshot);
-    c->trial = outer;
-    reload_timers_replace(c->self.runtime, a, &trial);
-    process_after_user(c);
-    if (rc != MESH_OK)
-        process_blame(&c->self, "restore", rc, NULL);
+    const int rc = process_replace_state(c, merge->incoming.snapshot, REPLACE_MERGE, NULL);
     shard_note_start(a);
     /* Of a state in a store without epoch_of, it is only known that it was changed no earlier than the loser. */
     const bool undated = merge->incoming.version.epoch == 0 && own > incoming;
     atomic_store_explicit(&a->last_use, undated ? own : incoming, memory_order_relaxed);
-    return rc;
+    return rc == MESH_OK ? MESH_OK : MESH_ECRASHED;
 }
 
 int merge_apply(struct coroutine *c, struct actor *a, struct message *m, const struct merge *merge)
@@ -219,7 +203,7 @@ bool merge_handle(struct coroutine *c, struct actor *a, struct message *m)
     LOCAL_BUF(own);
     int rc = merge_decode(m, &merge);
     if (rc == MESH_OK && a->class->module->ops.snapshot != NULL)
-        rc = state_take_snapshot(c, a, &own);
+        rc = callback_snapshot(c, &own);
     merge.own = merge_describe(rt, a, mesh_buf_term(&own));
     if (rc == MESH_OK && merge_decide(rt, a, &merge))
         rc = merge_apply(c, a, m, &merge);

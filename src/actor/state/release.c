@@ -125,7 +125,6 @@ bool release_process(struct coroutine *c, struct actor *a, struct message *m, co
     end.ending.group = m->done_context;
     end.alarm = (struct process_alarm){clock_now_ns() + RELEASE_SLOW_NS, release_on_slow_end};
     end.ending.alarm = &end.alarm;
-    c->self.ending = true;
     c->ending = &end.ending;
     const bool taken = state_take_for_move(c, a, &snapshot, &end.state);
     end.state.version.epoch = release_of(m)->epoch;

@@ -8,6 +8,7 @@
 
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
@@ -230,19 +231,6 @@ uint64_t state_hold_epoch(const struct actor *a)
     return epoch;
 }
 
-int state_take_snapshot(struct coroutine *c, struct actor *a, mesh_buf *out)
-{
-    assert(c->self.actor == a);
-    if (atomic_load_explicit(&a->class->module->skips_snapshot, memory_order_relaxed))
-        return MESH_ECRASHED;
-    c->callback = true;
-    user_begin(c->worker);
-    const int rc = a->class->module->ops.snapshot(&c->self, actor_state(a), out);
-    (void)user_end(c);
-    c->callback = false;
-    return rc;
-}
-
 int state_check_snapshot(const struct runtime *rt, const mesh_buf *snapshot)
 {
     const bool is_sound = snapshot->sound == ~snapshot->len && snapshot->len <= MESH_SNAPSHOT_MAX_BYTES;
@@ -259,25 +247,19 @@ int state_restore(struct coroutine *c, struct actor *a, bool discard)
     LOCAL_BUF(saved);
     user_begin(c->worker);
     int rc = kind->load(c->self.runtime, a, &saved, &changed);
-    const bool may_be_mark =
-        rc == MESH_OK && changed == STATE_UNCHANGED && stray_mark_is_possible(mesh_buf_term(&saved), 0);
-    const bool found = rc == MESH_OK && !may_be_mark;
-    if (found)
-        rc = module->restore(&c->self, actor_state(a), mesh_buf_term(&saved));
-    else if (may_be_mark)
-        rc = stray_mark_restore(c);
-    if (rc != MESH_OK && (found || rc != MESH_ENOPROCESS)) {
-        process_blame(&c->self, found ? "restore" : "load", rc, NULL);
-        rc = MESH_EINIT; /* MESH_ENOPROCESS from `restore` would run `init`, and lose the snapshot */
-    }
+    (void)process_after_user(c);
+    const mesh_term snapshot = mesh_buf_term(&saved);
     if (rc == MESH_OK)
-        kind->on_restored(c->self.runtime, a);
-    struct worker *w = process_after_user(c);
-    if (rc == MESH_OK) {
-        atomic_store_explicit(&a->last_use, changed, memory_order_relaxed);
-        stats_count(worker_stats(w, class_index_of(a->class)), COUNT_RESTORES);
-    }
-    return rc;
+        rc = stray_mark_restore(c, snapshot, changed == STATE_UNCHANGED && stray_mark_is_possible(snapshot, 0));
+    else if (rc != MESH_ENOPROCESS)
+        process_blame(&c->self, "load", rc, NULL);
+    if (rc != MESH_OK)
+        return rc == MESH_ENOPROCESS ? rc : MESH_EINIT;
+    user_begin(c->worker);
+    kind->on_restored(c->self.runtime, a);
+    (void)process_after_user(c);
+    atomic_store_explicit(&a->last_use, changed, memory_order_relaxed);
+    return MESH_OK;
 }
 
 void state_report_reason(struct coroutine *c, struct actor *a, const char *text, mesh_term reason)
@@ -331,7 +313,7 @@ static bool state_take(struct coroutine *c, struct actor *a, bool is_last, mesh_
 {
     struct runtime *rt = c->self.runtime;
     const uint32_t limit = is_last ? MESH_SNAPSHOT_MAX_BYTES : rt->options.max_state;
-    int rc = state_take_snapshot(c, a, out);
+    int rc = callback_snapshot(c, out);
     if (rc == MESH_OK && !state_check_size(rt, a, out->len) && out->len > limit) {
         uint8_t space[MESSAGE_INLINE];
         state_report_reason(c, a, "cannot save snapshot", state_size_reason(out->len, limit, space));

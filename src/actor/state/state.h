@@ -92,11 +92,7 @@ extern const struct state_ops state_memory_ops, state_store_ops;
 /* Views of the process's names and id. */
 mesh_store_key state_key_of(struct actor *a);
 
-/* Calls the module's `snapshot`, which may not suspend, and returns its result. Also works in the middle of a handler.
- */
-int state_take_snapshot(struct coroutine *c, struct actor *a, mesh_buf *out);
-
-/* Like term_check_snapshot, for what state_take_snapshot has written. Trusts the mark of a typed snapshot, except with
+/* Like term_check_snapshot, for what callback_snapshot has written. Trusts the mark of a typed snapshot, except with
  * check_read_only. */
 int state_check_snapshot(const struct runtime *rt, const mesh_buf *snapshot);
 

@@ -1,13 +1,10 @@
 /* Starting a process whose stored state may be a mark: see stray_mark.h. Runs on the process's coroutine. */
 #include "actor/state/stray_mark.h"
 
-#include <stdlib.h>
-
-#include "actor/runtime/actor.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/reload/reload.h"
-#include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/nil.h"
 #include "base/util/bytes.h"
@@ -19,23 +16,15 @@ bool stray_mark_is_possible(mesh_term state, uint64_t epoch)
     return epoch <= UINT32_MAX && bytes_equal((mesh_bytes){state.data, state.len}, (mesh_bytes){nil.data, nil.len});
 }
 
-int stray_mark_restore(struct coroutine *c)
+int stray_mark_restore(struct coroutine *c, mesh_term state, bool may_be_mark)
 {
-    struct runtime *rt = c->self.runtime;
-    struct actor *a = c->self.actor;
-    struct reload_trial trial = {.first_serial = runtime_ref(rt)};
-    c->trial = &trial;
-    const int rc = a->class->module->ops.restore(&c->self, actor_state(a), term_nil());
-    c->trial = NULL;
-    if (rc != MESH_OK) {
-        uint8_t space[MESSAGE_INLINE];
-        process_log(rt, MESH_LOG_WARN, "saved state is a stray nil; starting with init", a,
-                    process_reason_of(c, rc, space));
-        payload_drop(&c->self.reason);
-        c->self.stop = c->self.checkpoint = c->self.forget = false;
-        (void)reload_timers_cancel(rt, &trial);
-        state_pins_reset(rt, a);
-    }
-    free(trial.timers);
-    return rc == MESH_OK ? MESH_OK : MESH_ENOPROCESS;
+    if (!may_be_mark) /* MESH_ENOPROCESS from `restore` would run `init`, and lose the snapshot */
+        return callback_start(c, IN_START, &state) == MESH_OK ? MESH_OK : MESH_EINIT;
+    if (reload_try_start(c, IN_START, state) == MESH_OK)
+        return MESH_OK;
+    process_log(c->self.runtime, MESH_LOG_WARN, "saved state is a stray nil; starting with init", c->self.actor,
+                payload_term(&c->self.reason));
+    payload_drop(&c->self.reason);
+    state_pins_reset(c->self.runtime, c->self.actor);
+    return MESH_ENOPROCESS;
 }

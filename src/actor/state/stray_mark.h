@@ -16,8 +16,8 @@ struct coroutine;
 /* Whether a stored state may be a mark. epoch: its store epoch or its version; 0 if unknown. */
 bool stray_mark_is_possible(mesh_term state, uint64_t epoch);
 
-/* Calls `restore` with nil, as user code of the starting process. MESH_ENOPROCESS: it has refused, which is logged, and
- * `init` may run. There is no other error. */
-int stray_mark_restore(struct coroutine *c);
+/* Starts the process on c from its stored state. MESH_ENOPROCESS: `restore` has refused what may be a mark, which is
+ * logged, and `init` may run. MESH_EINIT: it has failed for any other state. */
+int stray_mark_restore(struct coroutine *c, mesh_term state, bool may_be_mark);
 
 #endif

@@ -47,7 +47,7 @@ static int supervisor_finish(struct mesh_process *self, struct supervisor *s)
         return rc;
     supervisor_reply(&s->start_caller, mesh_buf_term(&s->reason)); /* any reply but :ok means failure */
     supervisor_reply(&s->stop_caller, (mesh_term){.data = ok, .len = sizeof ok});
-    self->stop = true;
+    self->requests.stop = true;
     return MESH_OK;
 }
 

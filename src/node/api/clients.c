@@ -8,7 +8,7 @@
 #include "actor/live/endpoint.h"
 #include "actor/live/join_data.h"
 #include "actor/runtime/call/call_async.h"
-#include "actor/runtime/reload/reload.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/nil.h"
 #include "node/api/check.h"
@@ -56,8 +56,9 @@ int mesh_broadcast(mesh_process *self, const char *name, mesh_term payload)
     if (self == NULL || name == NULL)
         return MESH_EINVAL;
     const int rc = api_clients_check_sent(self->runtime, "mesh_broadcast", mesh_str(name), payload);
-    return rc == MESH_OK && !reload_has_retired(self) ? audience_broadcast(self, mesh_str(name), term_or_nil(payload))
-                                                      : rc;
+    return rc == MESH_OK && callback_may(self, OP_SEND_EVENT)
+               ? audience_broadcast(self, mesh_str(name), term_or_nil(payload))
+               : rc;
 }
 
 int mesh_client_send(mesh_process *self, uint64_t id, const char *name, mesh_term payload)
@@ -65,22 +66,23 @@ int mesh_client_send(mesh_process *self, uint64_t id, const char *name, mesh_ter
     if (self == NULL || name == NULL)
         return MESH_EINVAL;
     const int rc = api_clients_check_sent(self->runtime, "mesh_client_send", mesh_str(name), payload);
-    return rc == MESH_OK && !reload_has_retired(self) ? audience_send(self, id, mesh_str(name), term_or_nil(payload))
-                                                      : rc;
+    return rc == MESH_OK && callback_may(self, OP_SEND_EVENT)
+               ? audience_send(self, id, mesh_str(name), term_or_nil(payload))
+               : rc;
 }
 
 int mesh_client_eject(mesh_process *self, uint64_t id)
 {
     if (self == NULL)
         return MESH_EINVAL;
-    return reload_has_retired(self) ? MESH_OK : audience_eject(self, id);
+    return callback_may(self, OP_RELATE) ? audience_eject(self, id) : MESH_OK;
 }
 
 static int api_clients_attach(mesh_process *self, uint64_t id, enum join_data_kind kind, mesh_term term)
 {
     if (self == NULL)
         return MESH_EINVAL;
-    return reload_has_retired(self) ? MESH_OK : join_data_set(self, id, kind, term);
+    return callback_may(self, OP_RELATE) ? join_data_set(self, id, kind, term) : MESH_OK;
 }
 
 int mesh_client_set_data(mesh_process *self, uint64_t id, mesh_term data)

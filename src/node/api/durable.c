@@ -9,9 +9,8 @@
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/schemas/schemas.h"
-#include "actor/durable/start.h"
 #include "actor/runtime/actor.h"
-#include "actor/runtime/reload/reload.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/calendar/cron.h"
 #include "base/util/quote.h"
@@ -26,7 +25,8 @@ static int api_durable_check(const mesh_process *self)
 {
     if (self == NULL || self->actor == NULL || !self->actor->class->durable)
         return MESH_EINVAL;
-    return self->coroutine->gate != NULL ? MESH_OK : MESH_ECONTEXT;
+    return self->coroutine->step != NULL && callback_permits(self->callback, OP_SAVE_MESSAGE) != REFUSE ? MESH_OK
+                                                                                                        : MESH_ECONTEXT;
 }
 
 int mesh_post(mesh_process *self, const mesh_request *request)
@@ -41,17 +41,18 @@ int mesh_post(mesh_process *self, const mesh_request *request)
         rc = check_name(request->capability);
     if (rc == MESH_OK)
         rc = schemas_admit_saving(self->coroutine, request->module, request->payload, false);
-    return rc == MESH_OK && !reload_has_retired(self) ? posts_add(self->coroutine, request) : rc;
+    return rc == MESH_OK && callback_may(self, OP_SAVE_MESSAGE) ? posts_add(self->coroutine, request) : rc;
 }
 
 /* If the types refuse a reminder that a start only sets again, the saved one stays, and the process serves calls. */
 static bool api_durable_may_remind(mesh_process *self, const char *name, mesh_term message, int *rc)
 {
     struct coroutine *c = self->coroutine;
-    const bool is_repeat = durable_is_starting(c) && rows_find(c->gate->rows, STORE_REMINDER, mesh_str(name)) != NULL;
+    const bool is_repeat =
+        callback_is_start(&c->self) && rows_find(c->gate->rows, STORE_REMINDER, mesh_str(name)) != NULL;
     *rc = schemas_admit_saving(c, NULL, message, is_repeat);
     if (*rc != MESH_ENOMATCH || !is_repeat)
-        return *rc == MESH_OK && !reload_has_retired(self);
+        return *rc == MESH_OK && callback_may(self, OP_SAVE_MESSAGE);
     payload_drop(&self->reason);
     *rc = MESH_OK;
     return false;
@@ -114,7 +115,8 @@ int mesh_cancel_reminder(mesh_process *self, const char *name)
     int rc = api_durable_check(self);
     if (rc == MESH_OK)
         rc = name != NULL ? check_name(name) : MESH_EINVAL;
-    return rc == MESH_OK && !reload_has_retired(self) ? reminders_cancel(self->coroutine, mesh_str(name)) : rc;
+    return rc == MESH_OK && callback_may(self, OP_SAVE_MESSAGE) ? reminders_cancel(self->coroutine, mesh_str(name))
+                                                                : rc;
 }
 
 uint32_t mesh_attempt(const mesh_process *self)

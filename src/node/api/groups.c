@@ -5,7 +5,7 @@
 
 #include <mesh/process.h>
 
-#include "actor/runtime/reload/reload.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/nil.h"
 #include "net/groups/groups.h"
@@ -26,14 +26,14 @@ int mesh_subscribe(mesh_process *self, mesh_bytes topic)
 {
     if (self == NULL || !api_groups_is_topic(topic))
         return MESH_EINVAL;
-    return reload_has_retired(self) ? MESH_OK : groups_subscribe(api_groups_of(self), self, topic);
+    return callback_may(self, OP_RELATE) ? groups_subscribe(api_groups_of(self), self, topic) : MESH_OK;
 }
 
 int mesh_unsubscribe(mesh_process *self, mesh_bytes topic)
 {
     if (self == NULL || !api_groups_is_topic(topic))
         return MESH_EINVAL;
-    if (!reload_has_retired(self))
+    if (callback_may(self, OP_RELATE))
         groups_unsubscribe(api_groups_of(self), self, topic);
     return MESH_OK;
 }
@@ -62,13 +62,13 @@ static int api_groups_check(struct runtime *rt, const char *function, const char
 int mesh_group_join(mesh_process *self, const char *scope, mesh_term group)
 {
     const int rc = self == NULL ? MESH_EINVAL : api_groups_check(self->runtime, "mesh_group_join", &scope, group);
-    return rc == MESH_OK && !reload_has_retired(self) ? groups_join(api_groups_of(self), self, scope, group) : rc;
+    return rc == MESH_OK && callback_may(self, OP_RELATE) ? groups_join(api_groups_of(self), self, scope, group) : rc;
 }
 
 int mesh_group_leave(mesh_process *self, const char *scope, mesh_term group)
 {
     const int rc = self == NULL ? MESH_EINVAL : api_groups_check(self->runtime, "mesh_group_leave", &scope, group);
-    return rc == MESH_OK && !reload_has_retired(self) ? groups_leave(api_groups_of(self), self, scope, group) : rc;
+    return rc == MESH_OK && callback_may(self, OP_RELATE) ? groups_leave(api_groups_of(self), self, scope, group) : rc;
 }
 
 int mesh_group_members(mesh_node *node, const char *scope, mesh_term group, mesh_pid *pids, size_t max, size_t *count)

@@ -4,6 +4,7 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/routing/epochs.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -56,15 +57,13 @@ int mesh_raise_epoch(mesh_process *self, uint64_t above)
 {
     if (self == NULL || self->actor == NULL || above >= EPOCH_LIMIT - 1)
         return MESH_EINVAL;
-    if (!reload_has_retired(self))
+    if (callback_may(self, OP_RELATE))
         epochs_raise_token(self->runtime, self->actor, above + 1);
     return MESH_OK;
 }
 
 static int api_process_set_reason(mesh_process *self, mesh_term reason)
 {
-    if (self->ending || reload_has_retired(self)) /* terminate is already running with its reason */
-        return MESH_OK;
     payload_drop(&self->reason);
     return payload_set(&self->reason, self->reason_space, reason);
 }
@@ -74,16 +73,19 @@ int mesh_stop(mesh_process *self, mesh_term reason)
     if (self == NULL)
         return MESH_EINVAL;
     int rc = check_term_argument(self->runtime, "mesh_stop", "reason", reason);
+    if (rc != MESH_OK || !callback_may(self, OP_REQUEST))
+        return rc;
+    rc = api_process_set_reason(self, reason);
     if (rc == MESH_OK)
-        rc = api_process_set_reason(self, reason);
-    if (rc == MESH_OK && !reload_has_retired(self))
-        self->stop = true;
+        self->requests.stop = true;
     return rc;
 }
 
+/* A snapshot may explain its failure, unless the process is already ending with another reason. */
 int mesh_crash(mesh_process *self, mesh_term reason)
 {
-    if (self != NULL && check_term_argument(self->runtime, "mesh_crash", "reason", reason) == MESH_OK)
+    if (self != NULL && check_term_argument(self->runtime, "mesh_crash", "reason", reason) == MESH_OK &&
+        (callback_may(self, OP_REQUEST) || (self->callback == IN_SNAPSHOT && self->coroutine->ending == NULL)))
         api_process_set_reason(self, reason);
     return MESH_ECRASHED;
 }
@@ -92,8 +94,8 @@ int mesh_checkpoint(mesh_process *self)
 {
     if (self == NULL || self->actor == NULL || self->actor->class->module->ops.snapshot == NULL)
         return MESH_EINVAL;
-    if (!reload_has_retired(self))
-        self->checkpoint = true;
+    if (callback_may(self, OP_REQUEST))
+        self->requests.checkpoint = true;
     return MESH_OK;
 }
 
@@ -101,8 +103,8 @@ int mesh_read_only(mesh_process *self)
 {
     if (self == NULL || self->actor == NULL)
         return MESH_EINVAL;
-    if (self->access == ACCESS_UNDECLARED && !self->coroutine->callback)
-        self->access = ACCESS_READS;
+    if (self->requests.access == ACCESS_UNDECLARED && self->callback == IN_HANDLER)
+        self->requests.access = ACCESS_READS;
     return MESH_OK;
 }
 
@@ -140,7 +142,7 @@ int mesh_monitor(mesh_process *self, const mesh_pid *pid, mesh_ref *ref)
 {
     if (self == NULL || pid == NULL || ref == NULL)
         return MESH_EINVAL;
-    if (!reload_has_retired(self))
+    if (callback_may(self, OP_RELATE))
         return signal_monitor(self, pid, ref);
     runtime_make_ref(self->runtime, runtime_ref(self->runtime), ref);
     return MESH_OK;
@@ -150,32 +152,27 @@ int mesh_demonitor(mesh_process *self, const mesh_ref *ref)
 {
     if (self == NULL || ref == NULL)
         return MESH_EINVAL;
-    return reload_has_retired(self) ? MESH_OK : signal_demonitor(self, ref);
+    return callback_may(self, OP_RELATE) ? signal_demonitor(self, ref) : MESH_OK;
 }
 
 int mesh_link(mesh_process *self, const mesh_pid *pid)
 {
     if (self == NULL || pid == NULL)
         return MESH_EINVAL;
-    return reload_has_retired(self) ? MESH_OK : signal_link(self, pid);
+    return callback_may(self, OP_RELATE) ? signal_link(self, pid) : MESH_OK;
 }
 
 int mesh_unlink(mesh_process *self, const mesh_pid *pid)
 {
     if (self == NULL || pid == NULL)
         return MESH_EINVAL;
-    return reload_has_retired(self) ? MESH_OK : signal_unlink(self, pid);
+    return callback_may(self, OP_RELATE) ? signal_unlink(self, pid) : MESH_OK;
 }
 
 void mesh_trap_exits(mesh_process *self, bool trap)
 {
-    _Atomic uint16_t *flags = &self->actor->flags;
-    if (reload_has_retired(self))
-        return;
-    if (trap)
-        atomic_fetch_or_explicit(flags, ACTOR_TRAPS, memory_order_relaxed);
-    else
-        atomic_fetch_and_explicit(flags, (uint16_t)~ACTOR_TRAPS, memory_order_relaxed);
+    if (callback_may(self, OP_RELATE))
+        actor_trap_exits(self->actor, trap);
 }
 
 static int api_process_start_timer(mesh_node *node, struct timers_delay delay, const mesh_pid *pid, mesh_term message,

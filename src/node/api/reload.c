@@ -101,5 +101,5 @@ int mesh_await_reload(mesh_node *node, uint32_t timeout_ms, mesh_reload_report *
 
 bool mesh_is_reloading(const mesh_process *self)
 {
-    return self != NULL && self->reload != RELOAD_NONE;
+    return self != NULL && self->is_reloading;
 }

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "actor/runtime/actor.h"
-#include "actor/runtime/reload/reload.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/state/store_adapter.h"
 #include "base/util/alloc.h"
@@ -25,8 +25,8 @@ int mesh_forget(mesh_process *self)
 {
     if (self == NULL || self->actor == NULL || !self->actor->class->durable)
         return MESH_EINVAL;
-    if (!reload_has_retired(self))
-        self->forget = self->stop = true;
+    if (callback_may(self, OP_REQUEST))
+        self->requests.forget = self->requests.stop = true;
     return MESH_OK;
 }
 

@@ -4,8 +4,7 @@
 
 #include <string.h>
 
-#include "actor/runtime/message/signals.h"
-#include "actor/runtime/reload/reload.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/supervisor/supervisor.h"
 #include "node/api/check.h"
 #include "node/transport/join.h"
@@ -97,10 +96,11 @@ int mesh_supervisor_stop(mesh_node *node, const mesh_pid *pid, uint32_t timeout_
     return node == NULL || pid == NULL ? MESH_EINVAL : supervisor_stop(&node->runtime, pid, timeout_ms);
 }
 
-/* Returns the part of a switch that the calling thread runs for the process which has a name. */
-static enum reload_phase api_supervisor_phase_of(struct runtime *rt, const char *name)
+/* Whether a process whose state is being replaced registers a name that it has kept. holder: of that name, or 0. */
+static bool api_supervisor_has_kept(const struct runtime *rt, const mesh_pid *pid, uint64_t holder)
 {
-    return rt->reloads != NULL ? reload_phase_of(rt, registered_find(rt, mesh_str(name))) : RELOAD_NONE;
+    const enum callback callback = callback_of(rt, holder);
+    return (callback == IN_REPLACING_RESTORE || callback == IN_REPLACED_TERMINATE) && runtime_number(rt, pid) == holder;
 }
 
 int mesh_register_name(mesh_node *node, const char *name, const mesh_pid *pid)
@@ -111,10 +111,9 @@ int mesh_register_name(mesh_node *node, const char *name, const mesh_pid *pid)
         return MESH_EINVAL;
     if (check_name(name) != MESH_OK || strcmp(name, "mesh") == 0)
         return MESH_EBADNAME;
-    const uint64_t number = runtime_number(&node->runtime, pid);
-    if (api_supervisor_phase_of(&node->runtime, name) != RELOAD_NONE && number == signal_running(&node->runtime))
-        return MESH_OK; /* it has kept its name */
-    return registered_add(&node->runtime, mesh_str(name), number);
+    if (api_supervisor_has_kept(&node->runtime, pid, registered_find(&node->runtime, mesh_str(name))))
+        return MESH_OK;
+    return registered_add(&node->runtime, mesh_str(name), runtime_number(&node->runtime, pid));
 }
 
 int mesh_unregister_name(mesh_node *node, const char *name)
@@ -123,7 +122,8 @@ int mesh_unregister_name(mesh_node *node, const char *name)
         return MESH_ESTOPPED;
     if (node == NULL || name == NULL)
         return MESH_EINVAL;
-    if (api_supervisor_phase_of(&node->runtime, name) == RELOAD_TERMINATE)
+    if (callback_permits(callback_of(&node->runtime, registered_find(&node->runtime, mesh_str(name))), OP_RELATE) ==
+        IGNORE)
         return MESH_OK;
     return registered_remove(&node->runtime, mesh_str(name));
 }
@@ -151,21 +151,21 @@ static int api_supervisor_check_global(mesh_node *node, const char *function, me
     return check_term_argument(&node->runtime, function, "name", name);
 }
 
+/* Returns the number of the local process that has a global name, or 0. */
+static uint64_t api_supervisor_holder_of(mesh_node *node, mesh_term name)
+{
+    mesh_pid pid;
+    return mesh_whereis_global(node, name, &pid) == MESH_OK ? runtime_number(&node->runtime, &pid) : 0;
+}
+
 int mesh_register_global(mesh_node *node, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms)
 {
     if (is_stopped(node))
         return MESH_ESTOPPED;
     int rc = pid == NULL ? MESH_EINVAL : api_supervisor_check_global(node, "mesh_register_global", name);
-    return rc == MESH_OK ? join_register(api_supervisor_global_join(node), name, pid, timeout_ms) : rc;
-}
-
-/* Whether the calling thread runs the old terminate of a switch, for the process that has a global name. */
-static bool api_supervisor_keeps_global(mesh_node *node, mesh_term name)
-{
-    struct runtime *rt = &node->runtime;
-    mesh_pid pid;
-    return rt->reloads != NULL && join_whereis(api_supervisor_global_join(node), name, &pid) == MESH_OK &&
-           reload_phase_of(rt, runtime_number(rt, &pid)) == RELOAD_TERMINATE;
+    if (rc != MESH_OK || api_supervisor_has_kept(&node->runtime, pid, api_supervisor_holder_of(node, name)))
+        return rc;
+    return join_register(api_supervisor_global_join(node), name, pid, timeout_ms);
 }
 
 int mesh_unregister_global(mesh_node *node, mesh_term name, uint32_t timeout_ms)
@@ -173,7 +173,8 @@ int mesh_unregister_global(mesh_node *node, mesh_term name, uint32_t timeout_ms)
     if (is_stopped(node))
         return MESH_ESTOPPED;
     int rc = api_supervisor_check_global(node, "mesh_unregister_global", name);
-    if (rc != MESH_OK || api_supervisor_keeps_global(node, name))
+    if (rc != MESH_OK ||
+        callback_permits(callback_of(&node->runtime, api_supervisor_holder_of(node, name)), OP_RELATE) == IGNORE)
         return rc;
     return join_unregister(api_supervisor_global_join(node), name, timeout_ms);
 }

@@ -4,7 +4,7 @@
 #include "actor/durable/tables/tables.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/result.h"
-#include "actor/runtime/reload/reload.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
@@ -18,8 +18,7 @@ static int api_table_check_step(const mesh_process *self)
         return MESH_ECONTEXT;
     if (!self->actor->class->durable)
         return MESH_ENOTDURABLE;
-    return c->gate == NULL || c->callback || self->ending || reload_has_retired(self) ? MESH_ECONTEXT
-                                                                                      : tables_check_step(c);
+    return c->gate == NULL || !callback_may(self, OP_TABLE) ? MESH_ECONTEXT : tables_check_step(c);
 }
 
 static int api_table_check_key(mesh_bytes key)

@@ -15,25 +15,50 @@ static struct script {
     bool is_reloadable, is_durable;
     bool rearms; /* each tick sets a timer for the next */
     uint32_t tick_ms, refusal_takes_ms;
-    int ticks;
+    bool has_name, releases; /* the last: terminate gives up the name and the timer */
+    int start_error;
+    int ticks, states;
 } script;
 
 struct room {
     int calls;
+    char name[2];
+    mesh_timer timer;
 };
 
-static int room_set_timer(mesh_process *self)
+static int room_set_timer(mesh_process *self, struct room *room)
 {
     mesh_pid pid;
     mesh_self(self, &pid);
     return (script.rearms ? mesh_send_later : mesh_send_every)(mesh_process_node(self), script.tick_ms, &pid,
-                                                               mesh_constant(":tick"), NULL);
+                                                               mesh_constant(":tick"), &room->timer);
 }
 
 static int room_start(mesh_process *self, void *state, mesh_term term)
 {
-    (void)state, (void)term;
-    return room_set_timer(self);
+    mesh_node *node = mesh_process_node(self);
+    struct room *room = state;
+    mesh_pid pid;
+    (void)term;
+    mesh_self(self, &pid);
+    room->name[0] = *(const char *)mesh_id(self).data;
+    int rc = script.start_error != MESH_OK ? script.start_error : room_set_timer(self, room);
+    if (rc == MESH_OK && script.has_name)
+        rc = mesh_register_name(node, room->name, &pid);
+    script.states += rc == MESH_OK;
+    return rc;
+}
+
+static void room_terminate(mesh_process *self, void *state, mesh_term reason)
+{
+    const struct room *room = state;
+    (void)reason;
+    script.states--;
+    assert_int_equal(mesh_stop(self, (mesh_term){0}), MESH_OK);
+    if (script.releases) {
+        (void)mesh_unregister_name(mesh_process_node(self), room->name);
+        (void)mesh_cancel_timer(mesh_process_node(self), room->timer);
+    }
 }
 
 /* Every event fails over a bad id, after it has changed the state. */
@@ -52,11 +77,10 @@ static int room_call(mesh_process *self, void *state, mesh_from from, mesh_term 
 
 static int room_info(mesh_process *self, void *state, mesh_term message)
 {
-    (void)state;
     if (mesh_match(message, ":tick") != MESH_OK)
         return MESH_OK;
     script.ticks++;
-    return script.rearms ? room_set_timer(self) : MESH_OK;
+    return script.rearms ? room_set_timer(self, state) : MESH_OK;
 }
 
 static int silent_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -74,6 +98,7 @@ static mesh_node *start(const char *name)
                         .durable = script.is_durable,
                         .init = room_start,
                         .restore = room_start,
+                        .terminate = room_terminate,
                         .handle_call = room_call,
                         .handle_info = room_info};
     const mesh_node_options options = {.size = sizeof options,
@@ -106,6 +131,7 @@ static int end(void **state)
 {
     (void)state;
     mesh_test_end();
+    assert_int_equal(script.states, 0);
     return 0;
 }
 
@@ -147,6 +173,27 @@ static void a_merge_does_not_double_a_timer(void **state)
     assert_int_equal(script.ticks, ROOMS);
 }
 
+static void a_merge_keeps_a_name(void **state)
+{
+    script.has_name = true;
+    a_merge_does_not_double_a_timer(state);
+}
+
+static void a_merge_may_release_and_acquire_again(void **state)
+{
+    script.releases = true;
+    a_merge_keeps_a_name(state);
+}
+
+static void a_failed_merge_terminates_each_state_once(void **state)
+{
+    (void)state;
+    (void)diverge();
+    script.start_error = MESH_EREPLIED; /* which is no crash in a handler */
+    heal();
+    assert_logged("WARN process crashed *restore*MESH_EREPLIED*");
+}
+
 static mesh_test_client *join_durable_room(void)
 {
     script.is_durable = true;
@@ -180,6 +227,18 @@ static void undone_steps_do_not_delay_a_single_timer(void **state)
     undone_steps_keep_the_phase_of_a_repeating_timer(state);
 }
 
+static void undone_steps_keep_names(void **state)
+{
+    script.has_name = true;
+    undone_steps_keep_the_phase_of_a_repeating_timer(state);
+}
+
+static void undone_steps_keep_what_terminate_releases(void **state)
+{
+    script.releases = true;
+    undone_steps_keep_names(state);
+}
+
 static void a_timer_with_another_interval_counts_from_the_restore(void **state)
 {
     (void)state;
@@ -211,8 +270,15 @@ static void timers_that_are_due_together_tick_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BOTH(a_merge_does_not_double_a_timer),          BOTH(undone_steps_keep_the_phase_of_a_repeating_timer),
-        BOTH(undone_steps_do_not_delay_a_single_timer), BOTH(a_timer_with_another_interval_counts_from_the_restore),
+        BOTH(a_merge_does_not_double_a_timer),
+        BOTH(a_merge_keeps_a_name),
+        BOTH(a_merge_may_release_and_acquire_again),
+        BOTH(a_failed_merge_terminates_each_state_once),
+        BOTH(undone_steps_keep_the_phase_of_a_repeating_timer),
+        BOTH(undone_steps_do_not_delay_a_single_timer),
+        BOTH(undone_steps_keep_names),
+        BOTH(undone_steps_keep_what_terminate_releases),
+        BOTH(a_timer_with_another_interval_counts_from_the_restore),
         BOTH(timers_that_are_due_together_tick_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -26,6 +26,9 @@ static int purse_run(mesh_process *self, void *state, mesh_term message)
         case 'x':
             rc = mesh_stop(self, (mesh_term){0});
             break;
+        case 'c':
+            (void)mesh_crashf(self, ":reconsidered");
+            break;
         default:
             rc = MESH_EBADID;
             break;
@@ -86,6 +89,14 @@ static void a_writer_crashes_over_a_bad_id_after_another_process_has_read(void *
     assert_call("a", "", "0");
 }
 
+static void an_unused_reason_is_not_that_of_the_next_crash(void **state)
+{
+    (void)state;
+    assert_call("other", "c", "0");
+    assert_call("a", "!", "MESH_ECRASHED");
+    assert_logged("WARN process crashed *MESH_EBADID*");
+}
+
 static void a_supervised_process_can_stop_in_init(void **state)
 {
     const mesh_child child = {
@@ -105,6 +116,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_reader_survives_a_bad_id_after_another_process_has_written),
         TEST(a_writer_crashes_over_a_bad_id_after_another_process_has_read),
+        TEST(an_unused_reason_is_not_that_of_the_next_crash),
         TEST(a_supervised_process_can_stop_in_init),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -11,6 +11,7 @@
 #include "support/workers.h"
 
 mesh_log_fn nodes_log;
+bool nodes_are_reloadable;
 
 static uint16_t epmd_port;
 static uint32_t max_message = 64 << 20;
@@ -56,6 +57,7 @@ mesh_node *nodes_start(const char *name, const mesh_cluster_options *options, in
                                  .workers = workers_or(2),
                                  .log = nodes_log != NULL ? nodes_log : quiet,
                                  .no_spin = true,
+                                 .reloadable = nodes_are_reloadable,
                                  .max_message = max_message,
                                  .drain_ms = PATIENCE_MS};
     const mesh_module module = agent_module(true);

@@ -9,6 +9,9 @@
 /* The log sink of nodes that are started from here on; NULL: they are quiet. */
 extern mesh_log_fn nodes_log;
 
+/* The option `reloadable` of nodes that are started from here on. */
+extern bool nodes_are_reloadable;
+
 /* Chooses an epmd port for the nodes that are started from here on; one of them will serve it. */
 void nodes_begin(void);
 

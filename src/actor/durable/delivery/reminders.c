@@ -17,6 +17,7 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -152,7 +153,8 @@ static int reminders_schedule(struct coroutine *c, mesh_bytes name, uint64_t at_
     if (pending == NULL || delivery_handles_reminder(c->step, name))
         return reminders_replace(c->step, name, due_ms, every, message);
     const uint64_t now_ms = clock_wall_ms();
-    const bool fires_first = durable_is_starting(c) && pending->due_ms <= now_ms && !rows_is_of_step(rows, pending);
+    const bool fires_first =
+        callback_is_start(&c->self) && pending->due_ms <= now_ms && !rows_is_of_step(rows, pending);
     const bool has_same_time = pending->due_ms == due_ms || (fires_first && due_ms <= now_ms);
     if (has_same_time && reminders_row_has(pending, every, message)) /* it keeps its attempts and its key */
         return delivery_drop_row(rows, LETTER_SUCCESSOR, name);
@@ -173,7 +175,7 @@ int reminders_set_every(struct coroutine *c, mesh_bytes name, uint64_t every_ms,
     const uint64_t now_ms = clock_wall_ms();
     LOCAL_BUF(every);
     (void)mesh_put_uint(&every, every_ms); /* it fits the inline space */
-    if (pending == NULL || !durable_is_starting(c) ||
+    if (pending == NULL || !callback_is_start(&c->self) ||
         !reminders_row_has(pending, mesh_buf_term(&every), (mesh_term){0}))
         return reminders_set(c, name, now_ms + every_ms, every_ms, message);
     const bool is_same = reminders_row_has(pending, mesh_buf_term(&every), message.data != NULL ? message : term_nil());
@@ -205,7 +207,7 @@ int reminders_set_cron(struct coroutine *c, mesh_bytes name, mesh_bytes cron, me
     const int rc = mesh_build(&built, REMINDERS_CRON, cron, zone);
     const mesh_term every = mesh_buf_term(&built);
     if (rc != MESH_OK || pending == NULL || !reminders_row_has(pending, every, (mesh_term){0}) ||
-        (pending->due_ms <= now_ms && durable_is_starting(c) &&
+        (pending->due_ms <= now_ms && callback_is_start(&c->self) &&
          !reminders_row_has(pending, every, message.data != NULL ? message : term_nil())))
         return rc ? rc : reminders_begin_cron(c, name, now_ms, every, message);
     return reminders_schedule(c, name, pending->due_ms, every, message);

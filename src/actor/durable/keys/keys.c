@@ -323,7 +323,7 @@ bool keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a, stru
     if (durable_start(c, m) != MESH_OK)
         return !process_fail_start(rt, c->worker, c, a, m, MESH_EINIT);
     const int rc = process_run_handler(c->worker, c, a, m, payload);
-    const bool leaves_nothing = c->self.forget && actor_is_tentative(a); /* it has refused a stranger */
+    const bool leaves_nothing = c->self.requests.forget && actor_is_tentative(a); /* it has refused a stranger */
     const bool has_failed = (rc != MESH_OK && rc != MESH_EREPLIED) || c->step->void_error != MESH_OK;
     const int recorded = !has_failed && !leaves_nothing ? keys_end(c, m) : MESH_OK;
     return process_after_handler(rt, c, a, m, rc != MESH_OK ? rc : recorded);

@@ -7,6 +7,7 @@
 #include "actor/durable/gate.h"
 #include "actor/durable/keys/keys_state.h"
 #include "actor/durable/rows.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/state/state.h"
@@ -26,12 +27,12 @@ bool keys_step_has_effect(struct coroutine *c, const struct message *m)
     spin_lock(&g->lock);
     const bool only_replies = g->current.first == &m->item && m->item.next == NULL;
     spin_unlock(&g->lock);
-    if (!only_replies || g->effect_step == g->step || c->self.stop || rows_are_changed(g->rows) ||
+    if (!only_replies || g->effect_step == g->step || c->self.requests.stop || rows_are_changed(g->rows) ||
         gate_has_table_changes(g))
         return true;
     LOCAL_BUF(state);
-    return c->self.access != ACCESS_READS &&
-           (state_take_snapshot(c, c->self.actor, &state) != MESH_OK || !gate_has_state(g, mesh_buf_bytes(&state)));
+    return c->self.requests.access != ACCESS_READS &&
+           (callback_snapshot(c, &state) != MESH_OK || !gate_has_state(g, mesh_buf_bytes(&state)));
 }
 
 /* ---- Allowances ----

@@ -11,9 +11,9 @@
 #include "actor/durable/schemas/schema_cache.h"
 #include "actor/durable/step.h"
 #include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/reload/instance.h"
-#include "actor/runtime/reload/reload.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
@@ -127,7 +127,7 @@ static int schemas_fail_step(struct coroutine *c, int rc)
 {
     if (rc == MESH_OK || rc == MESH_ENOMATCH)
         return rc;
-    if (c->step->void_error == MESH_OK && !c->self.ending && !c->callback)
+    if (c->step->void_error == MESH_OK && c->ending == NULL && !c->must_not_suspend)
         c->step->void_error = MESH_ESYSTEM;
     return MESH_ESYSTEM;
 }
@@ -225,10 +225,10 @@ int schemas_admit_saving(struct coroutine *c, const char *module, mesh_term mess
 {
     const struct schema_access access = {.writes = true, .never_waits = true, .is_repeat = is_repeat};
     struct schemas_refusal why;
-    if (reload_has_retired(&c->self)) /* the message is ignored */
+    if (!callback_may(&c->self, OP_SAVE_MESSAGE)) /* the message is ignored */
         return MESH_OK;
     const int rc = schemas_admit_message(c, module != NULL ? mesh_str(module) : (mesh_bytes){0}, message, access, &why);
-    if (rc == MESH_ENOMATCH && !c->self.ending)
+    if (rc == MESH_ENOMATCH && c->ending == NULL)
         process_blame(&c->self, module != NULL ? "post" : "remind", rc, why.text);
     return schemas_fail_step(c, rc);
 }
@@ -280,8 +280,11 @@ static int schemas_start(mesh_process *self, void *state, mesh_term term, bool r
     if (rc != MESH_OK || !is_saved || (rc = schemas_admit_state(self, b, true)) == MESH_OK)
         return rc;
     uint8_t space[MESSAGE_INLINE];
+    const uint8_t start = self->callback;
+    self->callback = self->is_reloading ? IN_REPLACED_TERMINATE : IN_UNSAVED_TERMINATE;
     if (b->module->given.terminate != NULL)
         b->module->given.terminate(self, state, process_atom_term("load_failed", space));
+    self->callback = start;
     return rc;
 }
 

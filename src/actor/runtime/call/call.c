@@ -138,7 +138,7 @@ static ON_PATH int call_make(struct runtime *rt, struct worker *w, struct corout
                              struct route *r)
 {
     PATH_ASSUME(w != NULL);
-    if (__builtin_expect(c->callback, 0))
+    if (__builtin_expect(c->must_not_suspend, 0))
         return MESH_ECONTEXT;
     if (__builtin_expect(call_must_stop(rt, c), 0))
         return MESH_ESTOPPING;

@@ -172,13 +172,13 @@ void call_async_complete(struct worker *w, struct coroutine *c)
     mesh_result result;
     int error = call_async_outcome(w, m, &result);
     w->turns += TURNS_MAX;
-    c->callback = true;
+    c->must_not_suspend = true;
     c->pin = m->pin;
     tracing_set(c, tracing_of_message(m));
     user_begin(w);
     m->done(m->done_context, error, &result);
     w = user_end(c);
-    c->callback = false;
+    c->must_not_suspend = false;
     c->pin = NULL;
     state_pins_release(rt, m->pin);
     tracing_set(c, NULL);

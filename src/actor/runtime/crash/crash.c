@@ -138,7 +138,7 @@ static void crash_put_thread(struct crash_line *line, const void *address)
     if (c != NULL && c->self.actor != NULL)
         crash_put_actor(line, c->self.actor);
     else if (c != NULL)
-        crash_put(line, c->callback ? " in a completion function" : " in a task");
+        crash_put(line, c->must_not_suspend ? " in a completion function" : " in a task");
     else
         crash_put(line, " in the runtime");
     crash_put(line, " node=");

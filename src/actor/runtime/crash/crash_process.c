@@ -60,7 +60,7 @@ static struct coroutine *crash_end_task(struct crash_victim *v)
 {
     const struct coroutine *c = v->coroutine;
     struct coroutine *waiter = NULL;
-    atomic_fetch_sub_explicit(c->callback ? &v->runtime->async : &v->runtime->tasks, 1, memory_order_release);
+    atomic_fetch_sub_explicit(c->must_not_suspend ? &v->runtime->async : &v->runtime->tasks, 1, memory_order_release);
     while (c->task != NULL && (waiter = task_freeze_waiter(c->task)) == NULL) {
         crash_set_flag(&v->crash->settled); /* the drain does not wait for a handler that may never await it */
         wait_ns(CRASH_POLL_NS);
@@ -102,7 +102,7 @@ static int crash_flush(mesh_node *node, void *arg)
     (void)node;
     if (a->class->state_ops->flush != NULL) {
         struct coroutine *own = worker_running(coroutine_enter());
-        a->class->state_ops->flush(own, a);
+        (void)a->class->state_ops->flush(own, a);
         user_begin(own->worker);
     }
     crash_set_flag(&v->ended);
@@ -154,16 +154,16 @@ void crash_end_process(void *arg)
 static const struct module *crash_ending_module(const struct crash *crash)
 {
     const struct coroutine *c = crash->coroutine;
-    return c->self.actor != NULL && c->self.ending ? c->self.actor->class->module : NULL;
+    return c->self.actor != NULL && c->ending != NULL ? c->self.actor->class->module : NULL;
 }
 
 void crash_limit_repeats(struct runtime *rt, const struct crash *latest)
 {
     struct module *module = (struct module *)crash_ending_module(latest);
-    const bool in_snapshot = latest->coroutine->callback;
+    const bool in_snapshot = latest->coroutine->must_not_suspend;
     uint32_t repeats = 0;
     for (const struct crash *at = rt->crash.crashes; module != NULL && at <= latest; at++)
-        repeats += crash_ending_module(at) == module && at->coroutine->callback == in_snapshot;
+        repeats += crash_ending_module(at) == module && at->coroutine->must_not_suspend == in_snapshot;
     if (repeats == CRASH_REPEATS_MAX)
         atomic_store_explicit(in_snapshot ? &module->skips_snapshot : &module->skips_terminate, true,
                               memory_order_relaxed);

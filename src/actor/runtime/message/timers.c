@@ -15,7 +15,7 @@
 
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/stats.h"
-#include "actor/runtime/reload/reload.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
@@ -242,7 +242,7 @@ int timers_cancel(struct runtime *rt, mesh_timer timer)
     struct message *m = timer.timer;
     bool cancelled = false, is_removed = false; /* a repeating timer is in no wheel while it sends a tick */
     spin_lock(&at->timers_lock);
-    if (timers_ticket(m) == timer.ticket && (rt->reloads == NULL || reload_phase_of(rt, m->pid) != RELOAD_TERMINATE)) {
+    if (timers_ticket(m) == timer.ticket && callback_permits(callback_of(rt, m->pid), OP_RELATE) == PERMIT) {
         is_removed = wheel_remove(m->is_far ? &at->far_timers : &at->timers, &m->deadline.timer);
         cancelled = true;
         timers_end_series(m);

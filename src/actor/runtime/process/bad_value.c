@@ -57,7 +57,7 @@ static bool bad_value_is_passed_on(const struct coroutine *c, const struct messa
     const bool is_of_fetch =
         actor_has_transfers(a) && (rc == MESH_EEXISTS || rc == MESH_EBADURL || rc == MESH_EBADHEADER);
     return (bad_value_is_certain(rc) || is_of_fetch) && m != NULL && message_has_trait(m, IS_REQUEST) &&
-           (a->class->durable || c->self.access == ACCESS_READS);
+           (a->class->durable || c->self.requests.access == ACCESS_READS);
 }
 
 bool bad_value_explains(struct coroutine *c, const struct message *m, int rc, mesh_buf *refusal)

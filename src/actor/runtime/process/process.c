@@ -1,6 +1,8 @@
 /* The message loop of a process: runs a handler for each message. Runs on the coroutine that owns the actor. */
 #include "actor/runtime/process/process.h"
 
+#include <assert.h>
+
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/call_batch.h"
 #include "actor/runtime/call/deferred_reply.h"
@@ -8,6 +10,7 @@
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/overload.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
@@ -32,6 +35,7 @@ static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, str
                                        uint64_t began_ns, int rc)
 {
     struct worker *w = process_after_user(c);
+    c->self.callback = IN_RUNTIME;
     c->current = NULL;
     const uint64_t now_ns = worker_clock(w), took_ns = now_ns - began_ns, turns = 1 + took_ns / TURNS_EACH_NS;
     w->turns += turns < TURNS_MAX ? (uint32_t)turns : TURNS_MAX;
@@ -56,7 +60,7 @@ static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struc
     c->current = m;
     c->deadline_ns = inherits_deadline ? m->deadline_ns : 0; /* see message_inherited_deadline_ns */
     stats_count(stats, COUNT_CALLS);
-    user_begin(w);
+    callback_enter(w, c, IN_HANDLER);
     int rc = MESH_OK;
     if (__builtin_expect(ops->handle_call != NULL, 1))
         rc = ops->handle_call(&c->self, state, from, term);
@@ -78,10 +82,9 @@ static ON_PATH int process_result_of(const struct coroutine *c, int rc)
 
 int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
 {
-    if (c->step != NULL)
-        c->step->ran_user_code = true;
-    const bool only_read = c->self.access == ACCESS_NONE || c->self.access == ACCESS_READS;
-    c->self.access = only_read && !m->conflict ? ACCESS_UNDECLARED : ACCESS_WRITES; /* a merge may replace the state */
+    const bool only_read = c->self.requests.access == ACCESS_NONE || c->self.requests.access == ACCESS_READS;
+    c->self.requests.access =
+        only_read && !m->conflict ? ACCESS_UNDECLARED : ACCESS_WRITES; /* a merge may replace the state */
     if (m->kind == MESSAGE_CALL)
         return process_result_of(c, m->client ? w->runtime->clients.run(c, a, m, term)
                                               : process_run_call(w, c, a, m, term, true));
@@ -96,7 +99,7 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
         stats_count(stats, m->kind == MESSAGE_CAST ? COUNT_CASTS : COUNT_INFOS);
         handle = m->kind == MESSAGE_CAST ? ops->handle_cast : ops->handle_info;
     }
-    user_begin(w);
+    callback_enter(w, c, IN_HANDLER);
     const int rc = handle != NULL ? handle(&c->self, actor_state(a), term) : MESH_OK;
     return process_result_of(c, process_end_handler(c, a, stats, began_ns, rc));
 }
@@ -122,11 +125,11 @@ __attribute__((noinline)) static bool process_checkpoint_or_stop(struct runtime 
                                                                  struct actor *a)
 {
     const struct state_ops *kind = a->class->state_ops;
-    const bool checkpoint = c->self.checkpoint;
-    c->self.checkpoint = false;
+    const bool checkpoint = c->self.requests.checkpoint;
+    c->self.requests.checkpoint = false;
     if (checkpoint && kind->save != NULL)
-        (void)kind->save(c, a, c->self.stop);
-    if (!c->self.stop)
+        (void)kind->save(c, a, c->self.requests.stop);
+    if (!c->self.requests.stop)
         return true;
     if (kind->forget != NULL && !checkpoint) /* after a failed checkpoint, the previous snapshot stays */
         kind->forget(c, a, NULL);
@@ -137,7 +140,8 @@ __attribute__((noinline)) static bool process_checkpoint_or_stop(struct runtime 
 
 static ON_PATH bool process_apply_requests(struct runtime *rt, struct coroutine *c, struct actor *a)
 {
-    return __builtin_expect(!c->self.checkpoint && !c->self.stop, 1) || process_checkpoint_or_stop(rt, c, a);
+    return __builtin_expect(!c->self.requests.checkpoint && !c->self.requests.stop, 1) ||
+           process_checkpoint_or_stop(rt, c, a);
 }
 
 ON_PATH bool process_after_handler(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m, int rc)
@@ -309,7 +313,7 @@ ON_PATH bool process_dispatch(struct coroutine *c, struct actor *a, struct messa
         if (rc != MESH_OK)
             return !process_fail_start(rt, w, c, a, m, rc);
         if (m->once == MESSAGE_ONCE_POST || m->once == MESSAGE_ONCE_KEY)
-            return a->class->state_ops->handle(c, a, m);
+            return a->class->state_ops->handle(c, a, m) && process_apply_requests(rt, c, a);
     }
     if (__builtin_expect(!message_has_trait(m, IS_ORDINARY), 0)) /* it may run `init` or `restore`, and no handler */
         return process_handle_signal(rt, w, c, a, m) && process_apply_requests(rt, c, a);
@@ -381,21 +385,25 @@ static ON_PATH bool process_is_plain_call(struct worker *w, struct actor *a, con
            !process_needs_baseline(w->runtime, a) && !lease_has_expired(&w->runtime->lease, w->now_ns);
 }
 
-/* Handles a message in its trace, and clears the current trace afterwards. */
+/* Handles a message in its trace. The coroutine goes on to other processes, so it keeps no request, reason or trace. */
 static ON_PATH bool process_take(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
     bool alive;
     if (__builtin_expect(process_is_plain_call(w, a, m), 1)) {
-        c->self.access = ACCESS_UNDECLARED;
+        c->self.requests = (struct process_requests){.access = ACCESS_UNDECLARED};
         process_accept_call(w, a, m);
         const int rc = process_run_call(w, c, a, m, payload_term(&m->body), true);
         alive = process_after_handler(c->self.runtime, c, a, m, rc);
     } else {
-        c->self.access = ACCESS_NONE;
+        c->self.requests = (struct process_requests){0};
         alive = m->traced ? process_admit_traced(w, c, a, m) : process_admit(w, c, a, m);
+        alive = alive && process_apply_requests(c->self.runtime, c, a);
         if (alive && process_is_overloaded(a))
             overload_after_message(c->worker, a);
     }
+    assert(!c->self.requests.stop && !c->self.requests.checkpoint && !c->self.requests.forget);
+    if (__builtin_expect(c->self.reason.data != NULL, 0))
+        payload_drop(&c->self.reason);
     tracing_set(c, NULL);
     return alive;
 }

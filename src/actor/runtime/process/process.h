@@ -43,8 +43,8 @@ bool process_after_handler(struct runtime *rt, struct coroutine *c, struct actor
 bool process_handle_signal(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                            struct message *m);
 
-/* Answers a request of OTP's sys (sys.c). Runs as user code, but must not suspend. */
-void sys_handle(struct mesh_process *self, const void *state, mesh_from from, mesh_term request);
+/* Answers a request of OTP's sys (sys.c). */
+void sys_handle(struct mesh_process *self, mesh_from from, mesh_term request);
 
 static inline bool process_has_messages(const struct actor *a)
 {

@@ -18,6 +18,7 @@
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/bad_value.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/overload.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/relations.h"
@@ -95,19 +96,9 @@ static int process_may_start(struct runtime *rt, struct worker *w, struct actor 
 
 int process_run_init(struct coroutine *c, struct actor *a, const struct message *m)
 {
-    int rc = MESH_OK;
-    if (__builtin_expect(m->client, 0) && !actor_is_tentative(a)) /* after a stray mark, init may run twice */
+    if (__builtin_expect(m->client, 0))
         actor_set_phase(a, PHASE_TENTATIVE);
-    if (c->step != NULL)
-        c->step->ran_user_code = true;
-    if (a->class->module->ops.init != NULL) {
-        user_begin(c->worker);
-        rc = a->class->module->ops.init(&c->self, actor_state(a), payload_term(&m->init_arg));
-        process_after_user(c);
-    }
-    if (rc == MESH_OK)
-        stats_count(worker_stats(c->worker, class_index_of(a->class)), COUNT_ACTIVATIONS);
-    return rc;
+    return callback_start(c, IN_START, NULL);
 }
 
 static int process_restore(struct coroutine *c, struct actor *a, const struct message *m)
@@ -284,25 +275,16 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
                                            const struct process_ending *e)
 {
     const struct class *class = a->class;
-    const mesh_module *ops = &class->module->ops;
     const struct state_ops *kind = class->state_ops;
     const bool dormant = actor_is_dormant(a); /* its start was not counted, and it has nothing to terminate */
     assert(c->self.actor == a);
-    c->self.ending = true;
     c->ending = e;
-    if (kind->flush != NULL)
-        kind->flush(c, a);
+    const bool is_saved = kind->flush == NULL || kind->flush(c, a);
     if (e->save && kind->save != NULL)
         (void)kind->save(c, a, true);
+    if (e->started && !dormant && !c->self.is_terminated)
+        callback_terminate(c, is_saved ? IN_TERMINATE : IN_UNSAVED_TERMINATE, e->reason);
     w = c->worker;
-    if (e->started && !dormant && ops->terminate != NULL &&
-        !atomic_load_explicit(&class->module->skips_terminate, memory_order_relaxed)) {
-        c->current = NULL;
-        c->deadline_ns = 0;
-        user_begin(w);
-        ops->terminate(&c->self, actor_state(a), e->reason);
-        w = process_after_user(c);
-    }
     if (class->reloadable)
         instance_end(rt, a);
     struct message *refused = e->error != MESH_OK ? process_take_mailbox(a) : NULL;
@@ -334,8 +316,8 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
     if (refuses) /* pairs with runtime_has_calls */
         atomic_fetch_sub_explicit(&rt->callers, 1, memory_order_release);
     free((void *)id.data);
-    payload_drop(&c->self.reason);
-    c->self.stop = c->self.checkpoint = c->self.forget = c->self.ending = false;
+    callback_withdraw_requests(c);
+    c->self.is_terminated = false;
     c->saved_message = 0;
     c->ending = NULL;
     return gone;
@@ -399,12 +381,12 @@ static bool process_survives(struct runtime *rt, struct coroutine *c, struct act
 {
     uint8_t space[MESSAGE_INLINE];
     LOCAL_BUF(unused);
-    if (c->self.stop || actor_is_overdue(a) || !bad_value_explains(c, m, rc, &unused))
+    if (c->self.requests.stop || actor_is_overdue(a) || !bad_value_explains(c, m, rc, &unused))
         return false;
     if (m->kind == MESSAGE_CALL)
         ticket_fail(rt, c->worker, m, MESH_ECRASHED, process_reason_of(c, rc, space));
     payload_drop(&c->self.reason);
-    c->self.checkpoint = false;
+    c->self.requests.checkpoint = false;
     message_unref(rt, c->worker, m);
     return true;
 }

@@ -16,6 +16,7 @@
 struct actor;
 struct class;
 struct coroutine;
+struct module_version;
 struct runtime;
 struct wait_group;
 struct worker;
@@ -46,6 +47,13 @@ int process_start(struct runtime *rt, struct worker *w, struct coroutine *c, str
 
 /* The part of process_start that runs init. Returns its result. */
 int process_run_init(struct coroutine *c, struct actor *a, const struct message *m);
+
+enum replacement { REPLACE_RELOAD, REPLACE_UNDO, REPLACE_MERGE };
+
+/* Terminates the state of a running process, and gives it one that restore makes from the snapshot. It keeps its pid,
+ * relations, names and timers. v: the version to which a reload switches, else NULL. After an error, a reload has left
+ * the old state in place, and in the other cases the activation must end. */
+int process_replace_state(struct coroutine *c, mesh_term snapshot, enum replacement why, struct module_version *v);
 
 /* Ends the activation. Returns true if the actor is gone, and false if queued messages will start a new activation.
  * Callers are notified last, so that their next request finds the next activation. */

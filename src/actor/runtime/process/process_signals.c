@@ -238,7 +238,7 @@ static bool process_run_start(struct runtime *rt, struct worker *w, struct corou
         ticket_answer(from, (mesh_term){0});
     else
         ticket_drop(from);
-    c->self.stop = c->self.stop || rc != MESH_OK;
+    c->self.requests.stop = c->self.requests.stop || rc != MESH_OK;
     process_after_user(c);
     return process_after_handler(rt, c, a, m, MESH_OK);
 }
@@ -249,12 +249,7 @@ static bool process_run_system(struct runtime *rt, struct worker *w, struct coro
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
     stats_count(worker_stats(w, class_index_of(a->class)), COUNT_CALLS);
     m->pid = actor_number(a);
-    c->deadline_ns = 0;
-    c->callback = true;
-    user_begin(w);
-    sys_handle(&c->self, actor_state(a), from, payload_term(&m->body));
-    process_after_user(c);
-    c->callback = false;
+    sys_handle(&c->self, from, payload_term(&m->body));
     return process_after_handler(rt, c, a, m, MESH_OK);
 }
 

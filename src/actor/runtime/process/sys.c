@@ -14,6 +14,7 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -26,14 +27,11 @@ static const char *sys_module_of(const struct mesh_process *self)
 }
 
 /* Writes the snapshot, or no_snapshot. */
-static int sys_put_state(struct mesh_process *self, const void *state, mesh_buf *out)
+static int sys_put_state(struct mesh_process *self, mesh_buf *out)
 {
-    const mesh_module *ops = &self->actor->class->module->ops;
-    if (ops->snapshot == NULL)
+    if (self->actor->class->module->ops.snapshot == NULL)
         return mesh_put_atom(out, mesh_str("no_snapshot"));
-    if (atomic_load_explicit(&self->actor->class->module->skips_snapshot, memory_order_relaxed))
-        return MESH_ECRASHED;
-    int rc = ops->snapshot(self, state, out);
+    const int rc = callback_snapshot(self->coroutine, out);
     return rc == MESH_OK ? term_check_snapshot(mesh_buf_bytes(out)) : rc;
 }
 
@@ -82,10 +80,10 @@ static int sys_build_relations(const struct mesh_process *self, mesh_buf *out)
 
 enum sys_query { SYS_STATE, SYS_STATUS, SYS_INSPECT };
 
-static int sys_build_state(struct mesh_process *self, const void *state, enum sys_query query, mesh_buf *out)
+static int sys_build_state(struct mesh_process *self, enum sys_query query, mesh_buf *out)
 {
     LOCAL_BUF(seen);
-    int rc = sys_put_state(self, state, &seen);
+    int rc = sys_put_state(self, &seen);
     if (rc != MESH_OK)
         rc = mesh_build(out, "{:error, {:callback_failed, {~a, :snapshot}, {:error, ~a}}}", sys_module_of(self),
                         mesh_error_name(rc));
@@ -102,21 +100,21 @@ static int sys_stop_with(struct mesh_process *self, mesh_term reason)
 {
     payload_drop(&self->reason);
     int rc = payload_set(&self->reason, self->reason_space, reason);
-    self->stop = rc == MESH_OK;
+    self->requests.stop = rc == MESH_OK;
     return rc;
 }
 
-void sys_handle(struct mesh_process *self, const void *state, mesh_from from, mesh_term request)
+void sys_handle(struct mesh_process *self, mesh_from from, mesh_term request)
 {
     mesh_term reason;
     LOCAL_BUF(reply);
     int rc;
     if (mesh_match(request, ":get_state") == MESH_OK) {
-        rc = sys_build_state(self, state, SYS_STATE, &reply);
+        rc = sys_build_state(self, SYS_STATE, &reply);
     } else if (mesh_match(request, ":get_status") == MESH_OK) {
-        rc = sys_build_state(self, state, SYS_STATUS, &reply);
+        rc = sys_build_state(self, SYS_STATUS, &reply);
     } else if (mesh_match(request, ":mesh_look") == MESH_OK) {
-        rc = sys_build_state(self, state, SYS_INSPECT, &reply);
+        rc = sys_build_state(self, SYS_INSPECT, &reply);
     } else if (mesh_match(request, ":mesh_bonds") == MESH_OK) {
         rc = sys_build_relations(self, &reply);
     } else if (mesh_match(request, "{:terminate, ~t}", &reason) == MESH_OK) {
@@ -126,8 +124,10 @@ void sys_handle(struct mesh_process *self, const void *state, mesh_from from, me
     } else {
         rc = mesh_build(&reply, "{:error, {:unknown_system_msg, ~t}}", request);
     }
+    user_begin(self->coroutine->worker);
     if (rc == MESH_OK)
         rc = ticket_answer(from, mesh_buf_term(&reply));
     if (rc != MESH_OK) /* no memory */
         ticket_drop(from);
+    (void)user_end(self->coroutine);
 }

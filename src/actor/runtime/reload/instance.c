@@ -28,7 +28,7 @@ bool instance_create_state(struct coroutine *c, struct module_version *v)
     return state != NULL;
 }
 
-static void instance_drop_state(struct runtime *rt, struct actor *a)
+void instance_drop_state(struct runtime *rt, struct actor *a)
 {
     state_pins_free_state(rt, instance_of(a)->state);
     instance_set(a, NULL, NULL);
@@ -43,18 +43,13 @@ void instance_settle(struct coroutine *c, struct module_version *refused)
         (void)signal_send(c->self.runtime, actor_number(a), &(struct signal){.kind = MESSAGE_RELOAD});
 }
 
-static void instance_stop(struct runtime *rt, struct actor *a)
+void instance_end(struct runtime *rt, struct actor *a)
 {
     struct instance *instance = instance_of(a);
     if (instance->use.runs != NULL)
         (void)versions_count(a->class->module, &instance->use, (struct version_use){0});
     instance_drop_state(rt, a);
-}
-
-void instance_end(struct runtime *rt, struct actor *a)
-{
-    instance_stop(rt, a);
-    instance_of(a)->is_parked = false;
+    instance->is_parked = false;
 }
 
 /* ---- Starts ---- */
@@ -83,6 +78,8 @@ static int instance_init(mesh_process *self, void *state, mesh_term init_arg)
  * be transient, and an earlier version could misread what this one has written. */
 static bool instance_is_refusal(const mesh_process *self, int rc)
 {
+    if (coroutine_void_error(self->coroutine) != MESH_OK)
+        return false;
     if (rc == MESH_ECRASHED) /* from mesh_crash or an exception, unless a callee has crashed or refused */
         return self->reason.data != NULL && mesh_match(payload_term(&self->reason), "{:refused, _}") != MESH_OK;
     return rc == MESH_ENOMATCH || rc == MESH_EINVAL || rc == MESH_EBADTERM || rc == MESH_EBADJSON ||
@@ -98,11 +95,11 @@ __attribute__((noinline, cold)) static bool instance_fall_back(struct coroutine 
     mesh_term reason = {0};
     struct module_version *v = newest;
     process_blame(self, "restore", rc, NULL);
-    bool goes_on = mesh_term_keep(payload_term(&self->reason), &reason) == MESH_OK;
-    for (int i = 1; goes_on && instance_is_refusal(self, rc) && i < INSTANCE_RESTORES_MAX && v->previous != NULL; i++) {
+    const bool is_kept = mesh_term_keep(payload_term(&self->reason), &reason) == MESH_OK;
+    for (int i = 1; is_kept && instance_is_refusal(self, rc) && i < INSTANCE_RESTORES_MAX && v->previous != NULL; i++) {
         v = version_serving_from(v->previous);
         payload_drop(&self->reason);
-        rc = reload_try_restore(c, v, snapshot, &goes_on);
+        rc = reload_try_restore(c, v, snapshot);
     }
     if (rc == MESH_OK) {
         atomic_store_explicit(&newest->has_refused, true, memory_order_relaxed);
@@ -119,14 +116,15 @@ static int instance_restore(mesh_process *self, void *state, mesh_term snapshot)
 {
     struct coroutine *c = self->coroutine;
     struct module_version *newest = versions_newest(self->actor->class->module);
-    bool is_undone = false;
     int rc = MESH_ENOMEM;
     (void)state;
+    if (self->is_reloading) /* process_replace_state has chosen the version */
+        return reload_try_restore(c, instance_version(self->actor), snapshot);
     if (newest->previous != NULL)
-        rc = reload_try_restore(c, newest, snapshot, &is_undone);
+        rc = reload_try_restore(c, newest, snapshot);
     else if (instance_create_state(c, newest))
         rc = newest->module.ops.restore(self, instance_of(self->actor)->state, snapshot);
-    if (is_undone && instance_is_refusal(self, rc) && instance_fall_back(c, newest, snapshot, rc))
+    if (newest->previous != NULL && instance_is_refusal(self, rc) && instance_fall_back(c, newest, snapshot, rc))
         return instance_end_start(self, newest, MESH_OK);
     return instance_end_start(self, NULL, rc);
 }
@@ -171,21 +169,17 @@ static int instance_conflict(mesh_process *self, void *state, mesh_term snapshot
     return instance_handle(self, instance_ops(self)->conflict, snapshot);
 }
 
-/* This and terminate may follow a restore that has failed in a merge, and left no state. */
 static int instance_snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
     (void)state;
-    if (instance_version(self->actor) == NULL)
-        return MESH_EINIT;
     return instance_ops(self)->snapshot(self, instance_of(self->actor)->state, out);
 }
 
 static void instance_terminate(mesh_process *self, void *state, mesh_term reason)
 {
     (void)state;
-    if (instance_version(self->actor) != NULL && instance_ops(self)->terminate != NULL)
+    if (instance_ops(self)->terminate != NULL)
         instance_ops(self)->terminate(self, instance_of(self->actor)->state, reason);
-    instance_stop(self->runtime, self->actor);
 }
 
 /* A version may add or remove any callback but snapshot and restore, and conflict only if it has one of those. */

@@ -61,7 +61,8 @@ bool instance_create_state(struct coroutine *c, struct module_version *v);
  * MESSAGE_RELOAD if there is yet another. Runs as user code. */
 void instance_settle(struct coroutine *c, struct module_version *refused);
 
-/* Frees the state, if there is one, when the activation ends. */
+/* Both free the state, if there is one. The second is for the end of the activation. */
+void instance_drop_state(struct runtime *rt, struct actor *a);
 void instance_end(struct runtime *rt, struct actor *a);
 
 /* Replaces the callbacks and the state size of a registered module with the forwarders. */

@@ -23,19 +23,10 @@ struct module_version;
 struct reload_timers;
 
 struct reload_trial {
+    struct reload_trial *outer;   /* or NULL */
     uint64_t first_serial;        /* the timers that were set before it have lower serials */
     struct reload_timers *timers; /* that it has set for its own process, or NULL */
-    void *step;                   /* belongs to state_ops.begin_trial and end_trial */
 };
-
-/* Whether self (may be NULL) belongs to the old terminate of a switch, whose calls on the process do nothing. */
-static inline bool reload_has_retired(const mesh_process *self)
-{
-    return self != NULL && self->reload == RELOAD_TERMINATE;
-}
-
-/* Returns the part of a switch that the calling thread runs for the process `number` of rt. Any thread. */
-enum reload_phase reload_phase_of(const struct runtime *rt, uint64_t number);
 
 /* Runs first for each message m of a reloadable class's process, outside a step. Returns false if m is to be handled as
  * usual. Otherwise it has consumed m or put it back, and *alive is the result for process_admit. */
@@ -48,13 +39,12 @@ bool reload_switch(struct coroutine *c, struct actor *a, struct message *m);
  * Any thread. */
 bool reload_find_switch(struct runtime *rt, uint64_t began_ns, mesh_reason *process);
 
-/* Runs the restore of the version v on a new state, as a trial. Runs as user code. After an error the process has no
- * state; *is_undone is false if its activation cannot continue. */
-int reload_try_restore(struct coroutine *c, struct module_version *v, mesh_term snapshot, bool *is_undone);
+/* callback_start as a trial that leaves the changes of a durable step in place. */
+int reload_try_start(struct coroutine *c, enum callback callback, mesh_term snapshot);
 
-/* Replaces the state of a durable process with a saved one, like a switch to its own version, on any node. Runs in a
- * step. False: the activation must end; *has_state is cleared if nothing is left to terminate. */
-bool reload_restore_state(struct coroutine *c, mesh_term snapshot, bool *has_state);
+/* Runs the restore of the version v on a new state, as a trial, within callback_start. After an error the process has
+ * no state, and its step is void if the trial could not be undone. */
+int reload_try_restore(struct coroutine *c, struct module_version *v, mesh_term snapshot);
 
 /* Sends a MESSAGE_RELOAD to every process that is behind, at the pace of sweep.h. Any thread without a runtime lock. */
 void reload_start_sweep(struct runtime *rt);

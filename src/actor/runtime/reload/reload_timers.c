@@ -5,6 +5,7 @@
 
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/runtime.h"
 #include "base/term/nil.h"
@@ -70,11 +71,11 @@ int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint
     const struct coroutine *c = coroutine_here();
     mesh_timer set = {0};
     int rc = MESH_OK;
-    if (reload_phase_of(rt, number) != RELOAD_TERMINATE)
+    if (callback_permits(callback_of(rt, number), OP_RELATE) == PERMIT)
         rc = timers_send_after(rt, delay, number, message, &set);
     if (rc != MESH_OK)
         return rc;
-    if (c != NULL && c->trial != NULL && signal_running(rt) == number)
+    if (set.timer != NULL && c != NULL && c->trial != NULL && signal_running(rt) == number)
         reload_timers_append(&c->trial->timers, (struct reload_timer){reload_timers_hash(rt, message),
                                                                       c->trial->first_serial, delay, set, 0});
     if (timer != NULL)

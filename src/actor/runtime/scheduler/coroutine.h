@@ -43,25 +43,35 @@ enum state_access {
     ACCESS_WRITES,     /* the step needs a snapshot, whatever its handlers declare from now on */
 };
 
-/* The part of a switch to another version of its module that a process is running: reload.h. */
-enum reload_phase {
-    RELOAD_NONE,
-    RELOAD_RESTORE,   /* the new restore */
-    RELOAD_TERMINATE, /* the old terminate, whose calls on the process do nothing */
+/* What the callbacks of one message have requested. Nothing of it outlasts that message. */
+struct process_requests {
+    bool stop, checkpoint, forget;
+    uint8_t access; /* enum state_access */
+};
+
+/* The callback that a process is running: callback.h. */
+enum callback {
+    IN_RUNTIME,           /* none */
+    IN_HANDLER,           /* also conflict */
+    IN_START,             /* init, or restore at a start */
+    IN_REPLACING_RESTORE, /* see process_replace_state */
+    IN_SNAPSHOT,
+    IN_TERMINATE,
+    IN_UNSAVED_TERMINATE,  /* of a durable state that may differ from the saved one */
+    IN_REPLACED_TERMINATE, /* of a reload or an undone step; the process belongs to the next state */
+    CALLBACK_COUNT,
 };
 
 /* The process handle that a handler receives. Each coroutine has one. */
 struct mesh_process {
     struct actor *actor; /* NULL: the coroutine runs a task, or nothing */
-    bool stop;           /* the handler has requested the end of the process, … */
-    bool checkpoint;     /* … a snapshot, … */
-    bool forget;         /* … or the deletion of its state */
-    bool ending;         /* its final callbacks are running, with the reason below */
-    uint8_t access;      /* enum state_access */
-    uint8_t reload;      /* enum reload_phase */
+    struct process_requests requests;
+    uint8_t callback;   /* enum callback */
+    bool is_reloading;  /* the result of mesh_is_reloading */
+    bool is_terminated; /* a replacement has failed after terminate, and process_end follows */
     struct runtime *runtime;
     struct coroutine *coroutine;
-    struct payload reason; /* given by mesh_stop or mesh_crash */
+    struct payload reason; /* given by mesh_stop or mesh_crash, for this message */
     uint8_t reason_space[MESSAGE_INLINE];
 };
 
@@ -98,7 +108,7 @@ struct coroutine {
     bool noted;                   /* in worker->noted */
     bool armed;                   /* in worker->waiting: see coroutine_arm_waits */
     uint8_t probes_sent;          /* deadlock probes of this wait; valid once armed */
-    bool callback;                /* the running code must not suspend */
+    bool must_not_suspend;        /* snapshot or a completion is running */
     bool interrupted;             /* mesh_await has returned MESH_ESTOPPING to this handler */
     bool traced;                  /* `trace` is valid; false while idle */
 
@@ -113,7 +123,7 @@ struct coroutine {
     struct coroutine *wait_prev, *wait_next; /* in worker->waiting */
     struct mesh_task *on_task;               /* WAIT_TASK: the awaited task */
     struct stack *stack;
-    const struct process_ending *ending; /* while the process ends, in case its callbacks crash; else NULL */
+    const struct process_ending *ending; /* while the process ends, else NULL */
     struct reload_trial *trial;          /* of a restore (reload.h) or a durable step that can be undone; else NULL */
     struct state_pin *pin;               /* of the running task or completion, or NULL */
     struct deadline deadline;

@@ -284,7 +284,7 @@ static bool task_announce_wait(struct worker *w, struct coroutine *c)
 static int task_await_in_coroutine(struct worker *w, struct coroutine *c, struct mesh_task *task, uint64_t deadline_ns)
 {
     struct actor *a = c->self.actor;
-    if (c->callback)
+    if (c->must_not_suspend)
         return MESH_ECONTEXT;
     if (c->gate != NULL)
         coroutine_step_ops(c)->on_suspend(w, c, false);
@@ -433,7 +433,7 @@ static void task_job_refuse(void *arg)
 /* Prepares a job for c, which suspends next. MESH_ECONTEXT, MESH_ESUSPENDED. */
 static int task_job_init(struct task_job *job, struct worker *w, struct coroutine *c, bool reserves)
 {
-    if (c->callback)
+    if (c->must_not_suspend)
         return MESH_ECONTEXT;
     if (c->gate != NULL)
         coroutine_step_ops(c)->on_suspend(w, c, false);
@@ -465,7 +465,7 @@ int task_block(struct worker *w, struct coroutine *c, enum helper_kind kind, voi
 {
     struct task_job job;
     const uint64_t holder = task_holder(c);
-    if (holder != 0 && kind == HELPER_USER && !c->callback && helpers_is_crowded_by(w->runtime, kind, holder))
+    if (holder != 0 && kind == HELPER_USER && !c->must_not_suspend && helpers_is_crowded_by(w->runtime, kind, holder))
         return limit_refuse(w->runtime->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
     int rc = task_job_init(&job, w, c, kind != HELPER_STORE && kind != HELPER_BACKGROUND);
     if (rc != MESH_OK)

@@ -4,11 +4,10 @@
 #include <string.h>
 
 #include "actor/durable/schemas/schemas.h"
-#include "actor/durable/start.h"
 #include "actor/fetch/fetch.h"
 #include "actor/fetch/report.h"
 #include "actor/runtime/metrics/tracing.h"
-#include "actor/runtime/reload/reload.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/runtime.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
@@ -21,7 +20,8 @@ static int api_fetch_check(const mesh_process *self, const char *name)
     if (self == NULL || self->actor == NULL)
         return MESH_EINVAL;
     const bool is_in_step = !self->actor->class->durable || self->coroutine->gate != NULL;
-    return is_in_step && !self->ending ? check_name(name) : MESH_ECONTEXT;
+    const bool is_refused = callback_permits(self->callback, OP_FETCH) == REFUSE || self->coroutine->ending != NULL;
+    return is_in_step && !is_refused ? check_name(name) : MESH_ECONTEXT;
 }
 
 static int api_fetch_check_request(struct runtime *rt, const mesh_fetch_request *r, mesh_reason *why)
@@ -94,8 +94,7 @@ static struct fetch_record api_fetch_record(const struct coroutine *c, const mes
 /* Code that runs at every start would otherwise fail whenever its fetch is still pending. */
 static bool api_fetch_continues(const struct coroutine *c, const char *name, const mesh_fetch_request *r)
 {
-    const bool is_starting = c->self.reload == RELOAD_RESTORE || (c->gate != NULL && durable_is_starting(c));
-    return is_starting && !r->replace && fetch_is_pending(c, mesh_str(name));
+    return callback_is_start(&c->self) && !r->replace && fetch_is_pending(c, mesh_str(name));
 }
 
 static int api_fetch_start(mesh_process *self, const char *name, const mesh_fetch_request *r, mesh_reason *why)
@@ -113,8 +112,8 @@ int mesh_fetch(mesh_process *self, const char *name, const mesh_fetch_request *r
 {
     mesh_reason own;
     own.text[0] = '\0';
-    int rc = reload_has_retired(self) ? MESH_OK : api_fetch_check(self, name);
-    if (rc == MESH_OK && !reload_has_retired(self)) {
+    int rc = api_fetch_check(self, name);
+    if (rc == MESH_OK && callback_may(self, OP_FETCH)) {
         rc = api_fetch_check_request(self->runtime, request, &own);
         if (rc == MESH_OK && !api_fetch_continues(self->coroutine, name, request))
             rc = api_fetch_start(self, name, request, &own);
@@ -126,10 +125,8 @@ int mesh_fetch(mesh_process *self, const char *name, const mesh_fetch_request *r
 
 int mesh_cancel_fetch(mesh_process *self, const char *name)
 {
-    if (reload_has_retired(self))
-        return MESH_OK;
     const int rc = api_fetch_check(self, name);
-    return rc == MESH_OK ? fetch_cancel(self->coroutine, mesh_str(name)) : rc;
+    return rc == MESH_OK && callback_may(self, OP_FETCH) ? fetch_cancel(self->coroutine, mesh_str(name)) : rc;
 }
 
 bool mesh_is_fetching(mesh_process *self, const char *name)

@@ -340,7 +340,7 @@ int find_run(struct mesh_node *node, mesh_term query, mesh_buf *page)
     struct coroutine *c = coroutine_here();
     struct find_job *job;
     const bool is_service = task_helper_kind() == HELPER_SERVICE;
-    int rc = c != NULL && c->callback ? MESH_ECONTEXT : find_create(node, query, is_service, &job);
+    int rc = c != NULL && c->must_not_suspend ? MESH_ECONTEXT : find_create(node, query, is_service, &job);
     if (rc != MESH_OK)
         return rc;
     struct find_wait wait = {.job = job};

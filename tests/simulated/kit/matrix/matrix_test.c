@@ -192,9 +192,6 @@ static bool action_is_valid(const struct matrix_case *c)
     const bool is_main = in_handler || !trigger_is_message(c->trigger); /* the trigger is for this callback */
     const bool may_continue = is_ok || c->ending == END_OVERSIZE || c->ending == END_BAD_VALUE;
     const bool can_queue = c->trigger <= BY_REQUEST || c->trigger == BY_RELOAD;
-    if (is_durable && is_ok && c->callback == SCRIPTED_SNAPSHOT && (c->trigger == BY_CALL || c->trigger == BY_EVENT) &&
-        (c->action == &actions[DO_STOP] || c->action == &actions[DO_FORGET]))
-        return false; /* these requests still reach a bystander */
     switch (c->action - actions) {
     case DO_NOTHING:
     case DO_WRITE:

@@ -190,11 +190,47 @@ static void some_nodes_have_no_global_names(void **state)
     agent_stop(alone);
 }
 
+static int register_room(mesh_process *self, void *state, mesh_term term)
+{
+    mesh_pid pid;
+    (void)state, (void)term;
+    mesh_self(self, &pid);
+    return mesh_register_global(mesh_process_node(self), mesh_buf_term(&room), &pid, PATIENCE_MS);
+}
+
+static int save_nil(mesh_process *self, const void *state, mesh_buf *out)
+{
+    (void)self, (void)state;
+    return mesh_put_nil(out);
+}
+
+static void the_restore_of_a_reload_can_register_its_name_again(void **state)
+{
+    mesh_module module = {
+        .size = sizeof module, .name = "Room", .init = register_room, .snapshot = save_nil, .restore = register_room};
+    const mesh_child child = {.id = "room", .module = "Room"};
+    const mesh_supervisor options = {.size = sizeof options, .children = &child, .count = 1};
+    mesh_reload_report report = {.size = sizeof report};
+    mesh_pid supervisor;
+    (void)state;
+    nodes_are_reloadable = true;
+    mesh_node *node = nodes_start("r@127.0.0.1", NULL, NULL);
+    nodes_are_reloadable = false;
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    assert_int_equal(mesh_supervisor_start(node, &options, &supervisor), MESH_OK);
+    module.state_size = 8;
+    assert_int_equal(mesh_replace_modules(node, (const mesh_module *[]){&module}, 1, NULL), MESH_OK);
+    assert_int_equal(mesh_await_reload(node, PATIENCE_MS, &report), MESH_OK);
+    assert_int_equal(report.switched, 1);
+    agent_stop(node);
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, start, stop)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {TEST(all_nodes_share_names), TEST(supervised_processes_have_names),
-                                       TEST(a_blocked_registration_times_out), TEST(some_nodes_have_no_global_names)};
+                                       TEST(a_blocked_registration_times_out), TEST(some_nodes_have_no_global_names),
+                                       TEST(the_restore_of_a_reload_can_register_its_name_again)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

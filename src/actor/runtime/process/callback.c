@@ -1,0 +1,78 @@
+/* The way into the callbacks of a module: see callback.h. */
+#include "actor/runtime/process/callback.h"
+
+#include "actor/runtime/process/process.h"
+#include "actor/runtime/process/process_activation.h"
+
+/* Whatever is not listed is permitted. A test compares this table with the manual and with the API's results. */
+static const uint8_t callback_table[CALLBACK_COUNT][OP_COUNT] = {
+    /* clang-format off */
+    /*                         request relate  event   message fetch   table */
+    [IN_SNAPSHOT]           = {IGNORE, PERMIT, PERMIT, PERMIT, PERMIT, REFUSE},
+    [IN_TERMINATE]          = {IGNORE, PERMIT, PERMIT, REFUSE, REFUSE, REFUSE},
+    [IN_UNSAVED_TERMINATE]  = {IGNORE, PERMIT, IGNORE, REFUSE, REFUSE, REFUSE},
+    [IN_REPLACED_TERMINATE] = {IGNORE, IGNORE, IGNORE, IGNORE, IGNORE, REFUSE},
+    /* clang-format on */
+};
+
+enum permit callback_permits(enum callback callback, enum operation operation)
+{
+    return callback_table[callback][operation];
+}
+
+enum callback callback_of(const struct runtime *rt, uint64_t number)
+{
+    const struct coroutine *c = coroutine_here();
+    if (c == NULL || c->self.callback == IN_RUNTIME || c->self.runtime != rt || actor_number(c->self.actor) != number)
+        return IN_RUNTIME;
+    return c->self.callback;
+}
+
+int callback_start(struct coroutine *c, enum callback callback, const mesh_term *snapshot)
+{
+    struct actor *a = c->self.actor;
+    const mesh_module *ops = &a->class->module->ops;
+    int rc = MESH_OK;
+    callback_enter(c->worker, c, callback);
+    if (snapshot != NULL)
+        rc = ops->restore(&c->self, actor_state(a), *snapshot);
+    else if (ops->init != NULL)
+        rc = ops->init(&c->self, actor_state(a), payload_term(&c->current->init_arg));
+    struct worker *w = process_after_user(c);
+    c->self.callback = IN_RUNTIME;
+    if (rc != MESH_OK && snapshot != NULL)
+        process_blame(&c->self, "restore", rc, NULL);
+    if (rc == MESH_OK && callback == IN_START)
+        stats_count(worker_stats(w, class_index_of(a->class)), snapshot != NULL ? COUNT_RESTORES : COUNT_ACTIVATIONS);
+    return rc;
+}
+
+/* A step that is split takes a snapshot in the middle of its handler, whose results must stay. */
+int callback_snapshot(struct coroutine *c, mesh_buf *out)
+{
+    const struct module *module = c->self.actor->class->module;
+    const uint8_t outer = c->self.callback;
+    if (atomic_load_explicit(&module->skips_snapshot, memory_order_relaxed))
+        return MESH_ECRASHED;
+    c->must_not_suspend = true;
+    callback_enter(c->worker, c, IN_SNAPSHOT);
+    const int rc = module->ops.snapshot(&c->self, actor_state(c->self.actor), out);
+    (void)user_end(c);
+    c->self.callback = outer;
+    c->must_not_suspend = false;
+    return rc;
+}
+
+void callback_terminate(struct coroutine *c, enum callback callback, mesh_term reason)
+{
+    const struct module *module = c->self.actor->class->module;
+    const uint8_t outer = c->self.callback;
+    if (module->ops.terminate == NULL || atomic_load_explicit(&module->skips_terminate, memory_order_relaxed))
+        return;
+    c->current = NULL;
+    c->deadline_ns = 0;
+    callback_enter(c->worker, c, callback);
+    module->ops.terminate(&c->self, actor_state(c->self.actor), reason);
+    (void)process_after_user(c);
+    c->self.callback = outer;
+}

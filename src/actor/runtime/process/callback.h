@@ -1,0 +1,64 @@
+/* The way into the callbacks of a module, and what each of them may do. self->callback tells which one is running. */
+#ifndef ACTOR_RUNTIME_PROCESS_CALLBACK_H
+#define ACTOR_RUNTIME_PROCESS_CALLBACK_H
+
+#include "actor/runtime/running_step.h"
+#include "actor/runtime/scheduler/coroutine.h"
+
+/* ---- Running a callback: inside the runtime, on the process's coroutine ---- */
+
+/* Runs restore, or for a NULL snapshot init with the argument of c->current. After an error there is no state to
+ * terminate, and one of restore has set the process's reason. */
+int callback_start(struct coroutine *c, enum callback callback, const mesh_term *snapshot);
+
+/* These skip a callback that keeps getting fatal signals. The snapshot then fails with MESH_ECRASHED. */
+int callback_snapshot(struct coroutine *c, mesh_buf *out);
+void callback_terminate(struct coroutine *c, enum callback callback, mesh_term reason);
+
+/* Makes the running step, if there is one, save the state. */
+static ON_PATH void callback_mark_step(struct coroutine *c)
+{
+    if (c->step != NULL)
+        c->step->ran_user_code = true;
+}
+
+/* Leaves the runtime for a callback. For speed, process.c calls the handlers itself. */
+static ON_PATH void callback_enter(struct worker *w, struct coroutine *c, enum callback callback)
+{
+    c->self.callback = (uint8_t)callback;
+    if (callback != IN_SNAPSHOT) /* an inspection must save nothing */
+        callback_mark_step(c);
+    user_begin(w);
+}
+
+/* Withdraws the requests of a callback whose work is discarded. */
+static inline void callback_withdraw_requests(struct coroutine *c)
+{
+    c->self.requests = (struct process_requests){.access = c->self.requests.access};
+}
+
+/* ---- For the functions that a callback calls ---- */
+
+/* Groups of those functions: docs/reference/callbacks.md lists them. */
+enum operation { OP_REQUEST, OP_RELATE, OP_SEND_EVENT, OP_SAVE_MESSAGE, OP_FETCH, OP_TABLE, OP_COUNT };
+
+/* An ignored operation returns MESH_OK, and a refused one MESH_ECONTEXT. */
+enum permit { PERMIT, IGNORE, REFUSE };
+
+enum permit callback_permits(enum callback callback, enum operation operation);
+
+static inline bool callback_may(const mesh_process *self, enum operation operation)
+{
+    return callback_permits(self->callback, operation) == PERMIT;
+}
+
+/* Whether init or restore is running. */
+static inline bool callback_is_start(const mesh_process *self)
+{
+    return self->callback == IN_START || self->callback == IN_REPLACING_RESTORE;
+}
+
+/* Returns the callback that the calling thread runs for the process `number` of rt, or IN_RUNTIME. Any thread. */
+enum callback callback_of(const struct runtime *rt, uint64_t number);
+
+#endif

@@ -1,0 +1,82 @@
+/* Replacing the state of a running process, for a reload, an undone step or a merge. Runs on its coroutine. */
+#include <assert.h>
+
+#include "actor/runtime/process/callback.h"
+#include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/process/relations.h"
+#include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/reload/instance.h"
+#include "actor/runtime/reload/reload.h"
+#include "actor/runtime/runtime.h"
+
+/* The parts of a process that belong to one of its two states. */
+struct process_side {
+    struct module_version *version;
+    void *state;
+    mesh_term *unknown_fields; /* typed_state.h */
+};
+
+/* Gives the process another side, and returns its previous one. */
+static struct process_side process_exchange(struct actor *a, struct process_side side)
+{
+    struct process_side previous = {instance_version(a), instance_of(a)->state, NULL};
+    instance_set(a, side.version, side.state);
+    if (a->relations != NULL) {
+        previous.unknown_fields = a->relations->unknown_fields;
+        a->relations->unknown_fields = side.unknown_fields;
+    }
+    return previous;
+}
+
+/* The old state outlives the new restore, and stays if that fails. */
+static int process_replace_beside(struct coroutine *c, mesh_term snapshot, struct module_version *v, mesh_term reason)
+{
+    struct actor *a = c->self.actor;
+    const struct process_side old = process_exchange(a, (struct process_side){.version = v});
+    const int rc = callback_start(c, IN_REPLACING_RESTORE, &snapshot);
+    const struct process_side fresh = process_exchange(a, old);
+    if (rc != MESH_OK)
+        return rc;
+    callback_terminate(c, IN_REPLACED_TERMINATE, reason);
+    (void)process_exchange(a, fresh);
+    state_pins_free_state(c->self.runtime, old.state);
+    return MESH_OK;
+}
+
+/* The old state ends first. A module cannot tell a merge from an end and a start, so its terminate may release what its
+ * restore acquires again. */
+static int process_replace_in_place(struct coroutine *c, mesh_term snapshot, enum replacement why, mesh_term reason)
+{
+    struct runtime *rt = c->self.runtime;
+    struct actor *a = c->self.actor;
+    callback_terminate(c, why == REPLACE_MERGE ? IN_TERMINATE : IN_REPLACED_TERMINATE, reason);
+    c->self.is_terminated = true;
+    if (why == REPLACE_UNDO && state_pins_has(rt, actor_state(a))) /* a task of the undone step could write to it */
+        return MESH_ESTUCK;
+    if (a->class->reloadable)
+        instance_drop_state(rt, a);
+    state_pins_reset(rt, a);
+    const int rc = reload_try_start(c, IN_REPLACING_RESTORE, snapshot);
+    c->self.is_terminated = rc != MESH_OK;
+    return rc;
+}
+
+int process_replace_state(struct coroutine *c, mesh_term snapshot, enum replacement why, struct module_version *v)
+{
+    struct actor *a = c->self.actor;
+    uint8_t space[MESSAGE_INLINE];
+    const mesh_term reason = process_atom_term(why == REPLACE_MERGE ? "shutdown" : "reload", space);
+    assert(c->self.callback == IN_RUNTIME && (v != NULL) == (why == REPLACE_RELOAD));
+    c->current = NULL;
+    c->deadline_ns = 0;
+    c->interrupted = false;
+    c->self.requests.access = ACCESS_NONE;
+    c->self.is_reloading = why != REPLACE_MERGE;
+    const int rc = a->class->reloadable && why != REPLACE_MERGE
+                       ? process_replace_beside(c, snapshot, v != NULL ? v : instance_version(a), reason)
+                       : process_replace_in_place(c, snapshot, why, reason);
+    c->self.is_reloading = false;
+    if (actor_has_clients(a))
+        c->self.runtime->clients.on_reload(c, rc == MESH_OK);
+    return rc;
+}
