@@ -14,7 +14,6 @@
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
-#include "actor/runtime/scheduler/task.h"
 #include "actor/state/merge.h"
 #include "actor/state/release.h"
 #include "actor/state/store_adapter.h"
@@ -23,7 +22,6 @@
 #include "base/term/snapshot.h"
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
-#include "base/util/threads/wait.h"
 #include "store/store.h"
 #include "store/trouble.h"
 
@@ -38,6 +36,23 @@ static bool state_delays_stop(struct runtime *rt)
 static const struct state_ops state_none_ops = {
     .release = release_process, .refuse = release_refuse, .merge = merge_handle, .requeue = merge_requeue};
 
+/* Uses the database in a stop as a save would, so that the deadline of one that hangs or fails runs during the handover
+ * and not after it. */
+static int state_probe_store(struct background *job)
+{
+    struct runtime *rt = job->runtime;
+    struct store *store = store_of(&rt->state->store); /* NULL once the test kit has killed the node */
+    if (store == NULL || store_has_given_up(store))
+        return MESH_OK;
+    const int rc = store_probe(store);
+    const struct store_id absent = {mesh_str(""), mesh_str("system"), mesh_str("stop")};
+    if (rc == MESH_OK && runtime_live(rt) > 0 && !atomic_load_explicit(&rt->stopping, memory_order_relaxed))
+        (void)store_adapter_confirm(store, &absent, (struct store_version){0}, 0);
+    return rc;
+}
+
+static const struct background_type state_stop_probe = {"stop probe", state_probe_store, .retry = {.first_ms = 100}};
+
 void state_init(struct state *state, struct runtime *rt, const mesh_store *store)
 {
     *state = (struct state){.log_conflicts = LOG_LIMIT(10),
@@ -45,6 +60,7 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
                             .log_lost = LOG_LIMIT(1000),
                             .log_large = LOG_LIMIT(10),
                             .log_awake = LOG_LIMIT(10)};
+    background_init(&state->stop_probe, rt, &state_stop_probe);
     unsaved_init(&state->unsaved);
     arrivals_init(&state->arrivals);
     snapshots_init(&state->snapshots, rt->key);
@@ -132,28 +148,6 @@ uint64_t state_stop_began_ns(const struct runtime *rt)
     return atomic_load_explicit(&rt->state->stop_ns, memory_order_relaxed);
 }
 
-/* Uses the database as a save would, so that the deadline of one that hangs or fails runs during the handover and not
- * after it. Runs on a helper thread. */
-static void state_probe_store(void *arg)
-{
-    enum { STATE_PROBE_RETRY_NS = 100000000 };
-    struct runtime *rt = arg;
-    struct store *store = store_of(&rt->state->store);
-    int rc;
-    while ((rc = store_probe(store)) != MESH_OK && !store_has_given_up(store) &&
-           !atomic_load_explicit(&rt->stopping, memory_order_relaxed))
-        wait_ns(STATE_PROBE_RETRY_NS);
-    const struct store_id absent = {mesh_str(""), mesh_str("system"), mesh_str("stop")};
-    if (rc == MESH_OK && runtime_live(rt) > 0 && !atomic_load_explicit(&rt->stopping, memory_order_relaxed))
-        (void)store_adapter_confirm(store, &absent, (struct store_version){0}, 0);
-}
-
-static int state_run_probe(mesh_node *node, void *arg)
-{
-    (void)node;
-    return task_blocking(arg, state_probe_store, arg);
-}
-
 void state_begin_stop(struct runtime *rt)
 {
     struct store *store = store_of(&rt->state->store);
@@ -163,8 +157,8 @@ void state_begin_stop(struct runtime *rt)
         store == NULL)
         return;
     store_begin_stop(store, rt->options.drain_ms);
-    if (store_is_database(store) && rt->simulation == NULL)
-        task_start(rt, state_run_probe, rt);
+    if (store_is_database(store))
+        background_request(&rt->state->stop_probe, 0);
 }
 
 uint32_t state_stop_wait_ms(const struct runtime *rt)

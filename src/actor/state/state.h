@@ -10,6 +10,7 @@
 
 #include <mesh/stats.h>
 
+#include "actor/runtime/scheduler/background.h"
 #include "actor/runtime/state_ops.h"
 #include "actor/state/arrivals.h"
 #include "actor/state/load_slots.h"
@@ -32,6 +33,7 @@ struct state {
     struct load_slots loads;
     atomic_bool has_earlier_peer; /* one without CLUSTER_MARKS. Relaxed: it is set before a release is requested */
     uint16_t retry_group;         /* of the built-in store, for the retries of `unsaved`. Constant */
+    struct background stop_probe;
     /* The beginning of the node's stop, or 0, and the changes that it has not saved. Relaxed: they order nothing. */
     _Atomic uint64_t stop_ns, lost;
     _Atomic uint64_t

@@ -184,7 +184,6 @@ void helpers_fini(struct runtime *rt)
 {
     threads_fini(&rt->helpers.user_threads);
     threads_fini(&rt->threads);
-    helpers_refuse(&rt->helpers.shares[HELPER_BACKGROUND], UINT64_MAX);
     for (enum helper_kind kind = 0; kind < HELPER_KINDS; kind++)
         assert(rt->helpers.shares[kind].active == 0 && rt->helpers.shares[kind].queue.count == 0);
 }
