@@ -11,6 +11,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/state/load_slots.h"
 #include "actor/state/state.h"
+#include "actor/state/store_adapter.h"
 #include "actor/state/stray_mark.h"
 #include "base/util/clock.h"
 #include "store/reads.h"
@@ -45,30 +46,17 @@ static bool durable_should_yield(const struct coroutine *c)
     return c->gate->overlay != NULL && clock_now_ns() > c->worker->now_ns + DURABLE_READ_SLICE_NS;
 }
 
-/* Takes a load slot. Under overload, this is where a step waits before its read begins. */
-static void durable_begin_read(struct coroutine *c, bool is_queued)
-{
-    struct runtime *rt = c->self.runtime;
-    const struct store *store = rt->durable->store;
-    step_begin_load(c);
-    if (load_slots_try(rt, store, is_queued))
-        return;
-    user_begin(c->worker);
-    load_slots_await(rt, store, is_queued);
-    (void)user_end(c);
-}
-
-static void durable_end_read(struct coroutine *c, bool is_queued)
-{
-    load_slots_release(c->self.runtime, is_queued);
-    step_end_load(c);
-}
-
 /* The file store usually responds from memory, so it is queried in place; if it is slow, the worker gets a new thread.
  * A shared store is queried on another thread while the worker continues. */
 void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg)
 {
-    durable_begin_read(c, false);
+    struct runtime *rt = c->self.runtime;
+    step_begin_load(c);
+    if (!load_slots_try(rt, rt->durable->store, false)) { /* under overload, this is where a step waits */
+        user_begin(c->worker);
+        load_slots_await(rt, rt->durable->store, false);
+        (void)user_end(c);
+    }
     struct worker *w = c->worker;
     const bool suspends = store_is_shared(w->runtime->durable->store) || durable_should_yield(c);
     if (!suspends || task_block(w, c, HELPER_STORE, query, arg) != MESH_OK) {
@@ -76,7 +64,8 @@ void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg)
         query(arg);
         (void)user_end(c);
     }
-    durable_end_read(c, false);
+    load_slots_release(rt, false);
+    step_end_load(c);
 }
 
 /* Runs a read through the queue of a database, or else like any other query. Returns its error. */
@@ -87,11 +76,11 @@ static int durable_run_read(struct coroutine *c, struct store_read *read)
         durable_read(c, load_slots_read_now, &reading);
         return read->error;
     }
-    durable_begin_read(c, true);
+    step_begin_load(c);
     user_begin(c->worker);
-    load_slots_read(&reading);
+    (void)store_adapter_read(reading.store, read);
     (void)user_end(c);
-    durable_end_read(c, true);
+    step_end_load(c);
     return read->error;
 }
 
