@@ -3,6 +3,7 @@
 set(common common.c common_keys.c common_lists.c common_rows.c common_tables.c common_values.c)
 
 mesh_test(unit store_address address_test.c NOT_UNDER thread)
+mesh_test(unit store_edit edit_test.c DETERMINISTIC)
 mesh_test(unit store_check check_test.c)
 mesh_test(unit store_stall stall_test.c LIBRARIES faulty_disk)
 mesh_test(unit store store_test.c ${common})

@@ -25,6 +25,7 @@ static struct {
     uint32_t work_ms, highest_attempt;
     uint32_t notes;    /* handlers that have run with one */
     uint32_t failures; /* this many handlers fail */
+    struct store_save *withheld;
 } t;
 
 struct meter {
@@ -286,6 +287,28 @@ static void a_note_that_cannot_be_withdrawn_is_logged(void **state)
                      1);
 }
 
+/* Only the edit of a note has a group. */
+static bool withhold_edits(void *context, struct store_save *save, int *outcome)
+{
+    (void)context;
+    if (save->group == 0)
+        return false;
+    *outcome = MESH_OK;
+    t.withheld = save;
+    return true;
+}
+
+static void a_withdrawal_counts_only_in_a_proven_database(void **state)
+{
+    (void)state;
+    t.nodes[refuse_an_attempt()]->durable.withholds = withhold_edits;
+    mesh_test_advance(1000);
+    assert_non_null(t.withheld);
+    t.withheld->done(t.withheld, MESH_ELOST);
+    mesh_test_settle();
+    assert_int_equal(logged_count("WARN cannot clear the marker of a saved message * error=MESH_ELOST"), 1);
+}
+
 /* An emergency drain and the removal of a capability close shards. */
 static void a_handler_whose_shard_is_closed_is_no_attempt(void **state)
 {
@@ -326,6 +349,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_reminder_has_no_note_in_the_activation_that_has_set_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_refused_save_is_no_death, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_note_that_cannot_be_withdrawn_is_logged, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_withdrawal_counts_only_in_a_proven_database, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_handler_whose_shard_is_closed_is_no_attempt, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_handler_that_fails_during_a_move_is_an_attempt, set_up, tear_down),
     };
