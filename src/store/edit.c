@@ -33,7 +33,7 @@ static void store_edit_on_row(void *context, const struct store_row *row)
     t->loaded.rows[t->loaded.count++] = (struct store_row){row->part, name, value, row->due_ms};
 }
 
-static int store_edit_once(struct store *store, const struct store_edit *edit, uint64_t until_ns)
+static int store_edit_once(struct store *store, const struct store_edit_plan *edit, uint64_t until_ns)
 {
     struct store_collector t = {.loaded = {.store = store, .until_ns = until_ns}, .parts = edit->parts};
     struct store_read read = {.kind = STORE_READ_PROCESS, .of = &edit->of, .row = store_edit_on_row, .context = &t};
@@ -48,7 +48,7 @@ static int store_edit_once(struct store *store, const struct store_edit *edit, u
     return rc;
 }
 
-int store_edit(struct store *store, const struct store_edit *edit)
+int store_edit(struct store *store, const struct store_edit_plan *edit)
 {
     const uint32_t max_tries = edit->tries != 0 ? edit->tries : STORE_EDIT_TRIES;
     const uint64_t until_ns = edit->until_ns != 0 ? edit->until_ns : UINT64_MAX;

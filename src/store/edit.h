@@ -20,7 +20,7 @@ struct store_try {
 /* Saves a change, if there is one, and waits for it in the way that suits its thread. Returns the outcome. */
 typedef int (*store_change_fn)(void *context, const struct store_try *loaded);
 
-struct store_edit {
+struct store_edit_plan {
     struct store_id of;
     uint32_t parts; /* a bit for each enum store_part whose rows `change` needs */
     /* Like store_read_now, which is the default. */
@@ -33,6 +33,6 @@ struct store_edit {
 };
 
 /* Returns MESH_ENOMEM, or the result of the last `load` or `change`. MESH_ENOTSAVED: every try has met a conflict. */
-int store_edit(struct store *store, const struct store_edit *edit);
+int store_edit(struct store *store, const struct store_edit_plan *edit);
 
 #endif

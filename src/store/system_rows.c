@@ -34,12 +34,12 @@ int system_rows_save(struct store *store, struct store_version expected, const s
 int system_rows_edit(struct store *store, store_change_fn change, void *context, uint64_t until_ns)
 {
     const int rc =
-        store_edit(store, &(struct store_edit){.of = system_rows_id,
-                                               .parts = UINT32_MAX,
-                                               .load = system_rows_read,
-                                               .change = change,
-                                               .context = context,
-                                               .until_ns = until_ns,
-                                               .pause = {.first_ms = 2, .max_ms = 512, .jitter_percent = 100}});
+        store_edit(store, &(struct store_edit_plan){.of = system_rows_id,
+                                                    .parts = UINT32_MAX,
+                                                    .load = system_rows_read,
+                                                    .change = change,
+                                                    .context = context,
+                                                    .until_ns = until_ns,
+                                                    .pause = {.first_ms = 2, .max_ms = 512, .jitter_percent = 100}});
     return rc == MESH_ENOTSAVED ? MESH_ETIMEOUT : rc;
 }

@@ -154,10 +154,10 @@ static int adapter_change_snapshot(void *context, const struct store_try *loaded
 static int adapter_run_write(struct store *store, const mesh_store_key *key, struct adapter_write w)
 {
     const bool is_large = w.snapshot.len >= ADAPTER_LARGE_BYTES && store_is_database(store) && store_can_find(store);
-    return store_edit(store, &(struct store_edit){.of = adapter_id_of(key),
-                                                  .load = is_large ? adapter_read_version : store_adapter_read,
-                                                  .change = adapter_change_snapshot,
-                                                  .context = &w});
+    return store_edit(store, &(struct store_edit_plan){.of = adapter_id_of(key),
+                                                       .load = is_large ? adapter_read_version : store_adapter_read,
+                                                       .change = adapter_change_snapshot,
+                                                       .context = &w});
 }
 
 int store_adapter_retry(struct store *store, uint16_t group, const mesh_store_key *key, uint64_t epoch,
@@ -260,11 +260,11 @@ static int adapter_change_row(void *context, const struct store_try *loaded)
 
 int store_adapter_edit_row(struct store *store, const mesh_store_key *key, uint8_t part, store_adapter_edit_fn edit)
 {
-    return store_edit(store, &(struct store_edit){.of = adapter_id_of(key),
-                                                  .parts = 1U << part,
-                                                  .load = store_adapter_read,
-                                                  .change = adapter_change_row,
-                                                  .context = &(struct adapter_row_edit){part, edit}});
+    return store_edit(store, &(struct store_edit_plan){.of = adapter_id_of(key),
+                                                       .parts = 1U << part,
+                                                       .load = store_adapter_read,
+                                                       .change = adapter_change_row,
+                                                       .context = &(struct adapter_row_edit){part, edit}});
 }
 
 mesh_store store_adapter_of(struct store *store)

@@ -30,7 +30,8 @@ static void conflicts_are_repeated_up_to_a_count_or_a_deadline(void **state)
     mesh_test_begin(0);
     struct store *store = store_open_in_memory();
     struct rival r = {.conflicts = 3};
-    struct store_edit edit = {.of = system_rows_id, .parts = 1U << STORE_STAMP, .change = increment, .context = &r};
+    struct store_edit_plan edit = {
+        .of = system_rows_id, .parts = 1U << STORE_STAMP, .change = increment, .context = &r};
     assert_int_equal(store_edit(store, &edit), MESH_OK);
     assert_true(r.tries == 4 && r.seen == 3);
 

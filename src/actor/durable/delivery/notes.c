@@ -108,12 +108,12 @@ static int note_change(void *context, const struct store_try *loaded)
 /* Runs as user code. */
 static int note_run_edit(struct note_edit e)
 {
-    return store_edit(e.note->durable->store, &(struct store_edit){.of = e.note->of,
-                                                                   .parts = 1U << STORE_ATTEMPT,
-                                                                   .load = store_adapter_read,
-                                                                   .change = note_change,
-                                                                   .context = &e,
-                                                                   .tries = NOTE_QUICK_TRIES});
+    return store_edit(e.note->durable->store, &(struct store_edit_plan){.of = e.note->of,
+                                                                        .parts = 1U << STORE_ATTEMPT,
+                                                                        .load = store_adapter_read,
+                                                                        .change = note_change,
+                                                                        .context = &e,
+                                                                        .tries = NOTE_QUICK_TRIES});
 }
 
 /* ---- While the handler runs ---- */

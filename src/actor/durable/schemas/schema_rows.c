@@ -136,7 +136,7 @@ int schema_rows_accept(struct store *store, const char *module, const struct sch
     if (schema_identify(part, &own) && !own.is_dropped)
         ITEMS_ADD(&parts, "~t", part);
     struct schema_acceptance a = {.module = module, .id = id};
-    const struct store_edit edit = {
+    const struct store_edit_plan edit = {
         .of = schema_rows_id(module), .parts = 1U << STORE_SCHEMA, .change = schema_rows_replace, .context = &a};
     return items_list(&parts, &a.parts) == MESH_OK ? store_edit(store, &edit) : MESH_ENOMEM;
 }
