@@ -5,7 +5,7 @@
 #include "actor/runtime/process/process_activation.h"
 
 /* Whatever is not listed is permitted. A test compares this table with the manual and with the API's results. */
-static const uint8_t callback_table[CALLBACK_COUNT][OP_COUNT] = {
+static const uint8_t callback_table[CALLBACK_COUNT][OPERATION_COUNT] = {
     /* clang-format off */
     /*                         request relate  event   message fetch   table */
     [IN_SNAPSHOT]           = {IGNORE, PERMIT, PERMIT, PERMIT, PERMIT, REFUSE},
