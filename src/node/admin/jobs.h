@@ -32,15 +32,15 @@ struct functions {
     struct functions_binding *bindings; /* the contexts of its rows */
 };
 
+/* A function of mesh_admin, or the body of another job. Writes the reply into the empty buffer. */
+typedef enum spawn_outcome admin_fn(struct functions *f, mesh_term args, mesh_buf *result);
+
 /* Returns the `node` of a reply: the name of the node, or without one that of the store. */
 const char *functions_name(const struct functions *f);
 
 /* Append a name as a binary, or nil for NULL and ""; and the list of the node's own capabilities. */
 int functions_put_optional(mesh_buf *out, const char *name);
 int functions_put_own_capabilities(mesh_buf *out, struct mesh_node *node);
-
-/* A function of mesh_admin, or the body of another job. Writes the reply into the empty buffer. */
-typedef enum spawn_outcome admin_fn(struct functions *f, mesh_term args, mesh_buf *result);
 
 /* Runs work on a copy of the arguments. flags: ADMIN_IN_TASK, ADMIN_BLOCKS or ADMIN_USES_STORE. */
 enum spawn_outcome job_start(struct functions *f, const struct spawn_call *call, unsigned flags, admin_fn *work,
