@@ -26,7 +26,6 @@
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
-#include "actor/runtime/process/bad_value.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/runtime.h"
@@ -190,18 +189,6 @@ static int serve_prepare(struct coroutine *c, struct actor *a, struct message *m
     return rc == MESH_OK ? audience_add(c, c->worker, read.id, client, &endpoint) : rc;
 }
 
-/* A non-durable process has no step to return to, and a crash would lose what other clients have changed. So it
- * continues as after mesh::refuse. */
-static int serve_refuse_failure(struct coroutine *c, struct message *m, int rc)
-{
-    LOCAL_BUF(refusal);
-    if (c->gate != NULL || c->self.requests.stop || !bad_value_explains(c, m, rc, &refusal))
-        return rc;
-    payload_drop(&c->self.reason);
-    ticket_answer_on(c->self.runtime, c->worker, (mesh_from){m, ticket_value(m)}, mesh_buf_term(&refusal));
-    return MESH_OK;
-}
-
 int serve_run(struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
 {
     const uint64_t id = serve_joining_id(m);
@@ -215,7 +202,7 @@ int serve_run(struct coroutine *c, struct actor *a, struct message *m, mesh_term
     struct audience_client *deferred = error == MESH_OK && id != 0 ? audience_find(a, id) : NULL;
     if (deferred != NULL)
         deferred->first_missed = audience_of(a)->next_held;
-    return rc == MESH_OK ? MESH_OK : serve_refuse_failure(c, m, rc);
+    return rc;
 }
 
 /* ---- Outcomes ---- */

@@ -1,12 +1,14 @@
 /* The test for a handler that has failed over a client's value: see bad_value.h. */
 #include "actor/runtime/process/bad_value.h"
 
+#include "actor/runtime/call/ticket.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "base/term/local_buf.h"
 
 /* Whether nothing but an unfit value causes this error. */
 static bool bad_value_is_certain(int rc)
@@ -76,5 +78,23 @@ bool bad_value_explains(struct coroutine *c, const struct message *m, int rc, me
                 log_name("module", a->class->module_name), log_name("capability", a->class->capability_name),
                 log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}),
                 log_bytes("reason", mesh_str(mesh_inspect_text(reason, text.text, sizeof text.text))));
+    return true;
+}
+
+bool bad_value_fail_message(struct coroutine *c, struct message *m, int rc)
+{
+    uint8_t space[MESSAGE_INLINE];
+    LOCAL_BUF(refusal);
+    if (!bad_value_explains(c, m, rc, &refusal))
+        return false;
+    /* The stop of a tentative process that has refused its last client is not the handler's request. */
+    if (!actor_is_tentative(c->self.actor) || atomic_load_explicit(&c->self.actor->unreplied, memory_order_relaxed) > 0)
+        c->self.requests.stop = false;
+    c->self.requests.checkpoint = false;
+    if (m->client)
+        ticket_answer_on(c->self.runtime, c->worker, (mesh_from){m, ticket_value(m)}, mesh_buf_term(&refusal));
+    else if (m->kind == MESSAGE_CALL)
+        ticket_fail(c->self.runtime, c->worker, m, MESH_ECRASHED, process_reason_of(c, rc, space));
+    payload_drop(&c->self.reason);
     return true;
 }

@@ -16,4 +16,7 @@ struct message;
  * the failure, and builds *refusal if m is a client's own message. The caller drops c->self.reason. */
 bool bad_value_explains(struct coroutine *c, const struct message *m, int rc, mesh_buf *refusal);
 
+/* For a non-durable process: if bad_value_explains, answers m and cancels the handler's requests. */
+bool bad_value_fail_message(struct coroutine *c, struct message *m, int rc);
+
 #endif

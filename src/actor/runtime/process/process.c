@@ -10,6 +10,7 @@
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/process/bad_value.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/overload.h"
 #include "actor/runtime/process/process_activation.h"
@@ -109,6 +110,8 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
  * step is not saved. */
 static OFF_PATH bool process_excuse(struct coroutine *c, struct actor *a, struct message *m, int rc)
 {
+    if (!a->class->durable && bad_value_fail_message(c, m, rc))
+        return true;
     if (a->class->durable || !process_is_interrupted(c, a, rc))
         return rc == MESH_EREPLIED;
     uint8_t space[MESSAGE_INLINE];

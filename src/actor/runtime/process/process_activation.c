@@ -17,7 +17,6 @@
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
-#include "actor/runtime/process/bad_value.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/overload.h"
 #include "actor/runtime/process/process.h"
@@ -376,21 +375,6 @@ bool process_is_interrupted(const struct coroutine *c, const struct actor *a, in
                          (rc == MESH_ECRASHED && c->self.reason.data == NULL));
 }
 
-/* Whether a non-durable process fails only m, which is then consumed. The half-done handler gets no checkpoint. */
-static bool process_survives(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m, int rc)
-{
-    uint8_t space[MESSAGE_INLINE];
-    LOCAL_BUF(unused);
-    if (c->self.requests.stop || actor_is_overdue(a) || !bad_value_explains(c, m, rc, &unused))
-        return false;
-    if (m->kind == MESSAGE_CALL)
-        ticket_fail(rt, c->worker, m, MESH_ECRASHED, process_reason_of(c, rc, space));
-    payload_drop(&c->self.reason);
-    c->self.requests.checkpoint = false;
-    message_unref(rt, c->worker, m);
-    return true;
-}
-
 void process_report_crash(struct coroutine *c, const struct process_ending *e)
 {
     struct runtime *rt = c->self.runtime;
@@ -455,8 +439,6 @@ __attribute__((noinline, cold)) bool process_crash(struct runtime *rt, struct wo
     uint8_t space[MESSAGE_INLINE];
     if (c->step != NULL)
         return !coroutine_step_ops(c)->fail(c->step, STEP_CRASH, m, rc);
-    if (m != NULL && process_survives(rt, c, a, m, rc))
-        return false;
     const struct process_ending e = process_note_crash(c, m, rc, space);
     return process_end(rt, w, c, a, &e);
 }
