@@ -1,5 +1,6 @@
 mesh_sources(
     awake_restart.c
+    delivery/agenda.c
     delivery/attempts.c
     delivery/dead_letters.c
     delivery/delivery.c

@@ -10,7 +10,6 @@
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/modules.h"
 #include "actor/runtime/process/process.h"
-#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
@@ -23,7 +22,7 @@
 #include "base/util/minmax.h"
 #include "store/page.h"
 
-enum { AWAKE_RESCAN_MS = 500 /* doubles up to DUE_POLL_MS */, AWAKE_RETRY_MS = 1000 };
+enum { AWAKE_RESCAN_MS = 500 /* doubles up to DUE_POLL_MS */ };
 
 /* ---- The scan ---- */
 
@@ -150,40 +149,40 @@ static bool awake_follows_death(struct runtime *rt, struct awake_mark mark)
     return clock_wall_ms() - mark.at_ms >= min_u64(uptime_ms, quarantine_since_unclean_ms(rt));
 }
 
-void awake_on_exit(struct runtime *rt, struct actor *a, const struct gate *g)
+void awake_drop_stale_mark(struct step *s)
 {
-    const struct store_row *row = awake_find_row(g);
-    if (row == NULL || atomic_load_explicit(&rt->stopping, memory_order_relaxed) ||
-        !shard_is_held(a->class->capability, a->shard) ||
-        quarantine_look_up(rt, a->class, gate_id(g).id, 0).remaining_ms > 0)
-        return;
-    due_add(rt, a->class, gate_id(g).id, clock_wall_ms() + AWAKE_RETRY_MS);
+    const struct actor *a = s->coroutine->self.actor;
+    if (durable_is_forgotten(a) || (actor_is_dormant(a) && !a->class->module->ops.awake))
+        (void)rows_drop(s->gate->rows, STORE_AWAKE, mesh_str("")); /* or else the next scan does */
 }
 
-/* Commits the count of restarts. False: it is too early for another, the activation is stale, or there is no memory. */
-static bool awake_commit_restart(struct coroutine *c, struct awake_mark mark)
+/* No poll finds a mark, so the time stays within the scheduler's horizon. */
+uint64_t awake_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row)
 {
-    return awake_mark_delay_ms(mark, clock_wall_ms()) == 0 &&
-           awake_put_row(c->gate, awake_mark_restarted(mark, clock_wall_ms())) == MESH_OK &&
-           step_commit_rows(c->step) == MESH_OK;
+    (void)row;
+    if (!g->class->module->ops.awake || g->dormant_state.data == NULL || awake_find_row(g) == NULL ||
+        quarantine_look_up(g->runtime, g->class, gate_id(g).id, 0).remaining_ms > 0)
+        return UINT64_MAX;
+    const struct awake_mark mark = awake_mark_read(awake_find_row(g)->value);
+    return now_ms +
+           (awake_follows_death(g->runtime, mark) ? min_u64(awake_mark_delay_ms(mark, now_ms), DUE_POLL_MS) : 0);
 }
 
-bool awake_restart(struct coroutine *c, struct actor *a, struct message *m, bool *alive)
+/* Commits the count of restarts. False: the activation is stale, or there is no memory. */
+static bool awake_count_restart(struct step *s)
 {
-    struct runtime *rt = c->self.runtime;
-    const struct store_row *row = actor_is_dormant(a) ? awake_find_row(c->gate) : NULL;
-    if (row == NULL)
-        return false;
-    if (durable_is_forgotten(a) || !a->class->module->ops.awake) {
-        (void)rows_drop(c->gate->rows, STORE_AWAKE, mesh_str("")); /* or else the next scan does */
-        return false;
-    }
-    const struct awake_mark mark = awake_mark_read(row->value);
-    if (durable_start_delay_ms(rt, a) > 0 || (awake_follows_death(rt, mark) && !awake_commit_restart(c, mark)))
-        return false;
-    const int rc = durable_start(c, m);
-    if (rc == MESH_OK)
-        process_put_back(c, a, m); /* for the reminders, in a step of their own */
-    *alive = rc == MESH_OK || !process_fail_start(rt, c->worker, c, a, m, rc);
-    return true;
+    const struct awake_mark mark = awake_mark_read(awake_find_row(s->gate)->value);
+    return !awake_follows_death(s->gate->runtime, mark) ||
+           (awake_put_row(s->gate, awake_mark_restarted(mark, s->woken_ms)) == MESH_OK &&
+            step_commit_rows(s) == MESH_OK);
+}
+
+bool awake_restart(struct step *s, struct message *m, const struct store_row *row)
+{
+    struct coroutine *c = s->coroutine;
+    (void)row;
+    if (durable_start_delay_ms(c->self.runtime, c->self.actor) == 0 && awake_count_restart(s) &&
+        durable_start(c, m) != MESH_OK)
+        return step_fail(s, STEP_FAILED_START, m, MESH_EINIT);
+    return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
 }

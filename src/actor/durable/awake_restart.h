@@ -17,6 +17,8 @@ struct coroutine;
 struct gate;
 struct message;
 struct runtime;
+struct step;
+struct store_row;
 
 struct awake_scans {
     struct background job;
@@ -33,11 +35,11 @@ void awake_request_scan(struct runtime *rt);
 /* Updates the mark, before the state of an `.awake` process is saved. Errors: MESH_ENOMEM. */
 int awake_end_step(struct coroutine *c, struct actor *a);
 
-/* Starts the module of a marked, dormant process for the MESSAGE_DUE m. Returns false if it has left m to the caller.
- * Otherwise *alive is whether the actor still exists. */
-bool awake_restart(struct coroutine *c, struct actor *a, struct message *m, bool *alive);
+/* Deletes the mark of a dormant process that is forgotten, or whose module is no longer awake. */
+void awake_drop_stale_mark(struct step *s);
 
-/* Schedules the restart of an ending process that keeps its mark, as after a crash. */
-void awake_on_exit(struct runtime *rt, struct actor *a, const struct gate *g);
+/* A source of the agenda: starts the module of a marked, dormant process. */
+uint64_t awake_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row);
+bool awake_restart(struct step *s, struct message *m, const struct store_row *row);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include <assert.h>
 
+#include "actor/durable/delivery/agenda.h"
 #include "actor/durable/delivery/due.h"
 #include "actor/durable/delivery/letter_edits.h"
 #include "actor/durable/delivery/reminders.h"
@@ -155,10 +156,7 @@ static bool durable_handle(struct coroutine *c, struct actor *a, struct message 
         return letter_edits_handle(c, m);
     if (m->kind == MESSAGE_ANSWER)
         return keys_handle_reply(rt, c, a, m);
-    bool alive;
-    if (m->kind == MESSAGE_DUE && awake_restart(c, a, m, &alive))
-        return alive;
-    return m->kind == MESSAGE_POSTS ? posts_handle_event(rt, c, m) : reminders_handle_due(rt, c, a, m);
+    return m->kind == MESSAGE_POSTS ? posts_handle_event(rt, c, m) : agenda_handle(c->step, m);
 }
 
 /* ---- Start and end of a process ---- */
@@ -197,18 +195,8 @@ static bool durable_flush(struct coroutine *c, struct actor *a)
     if (a->relations == NULL || a->relations->gate == NULL)
         return false;
     gate_wait(a->relations->gate, c->worker, c);
-    reminders_on_exit(c->self.runtime, a, a->relations->gate);
-    awake_on_exit(c->self.runtime, a, a->relations->gate);
+    agenda_on_exit(c, a->relations->gate);
     return !has_failed && rc == MESH_OK && !gate_is_stale(a->relations->gate);
-}
-
-static void durable_on_dropped(struct runtime *rt, struct actor *a, const struct message *failed,
-                               const struct message *refused)
-{
-    while (refused != NULL && refused->kind != MESSAGE_DUE)
-        refused = (const struct message *)refused->item.next;
-    if (refused != NULL || (failed != NULL && failed->kind == MESSAGE_DUE))
-        reminders_retry_due(rt, a);
 }
 
 static void durable_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m)
@@ -228,7 +216,7 @@ static const struct state_ops durable_ops = {
     .forget = durable_forget,
     .is_busy = durable_is_busy,
     .flush = durable_flush,
-    .on_dropped = durable_on_dropped,
+    .on_dropped = agenda_on_dropped,
     .is_follower = posts_is_follower,
     .release = release_process,
     .refuse = durable_refuse,

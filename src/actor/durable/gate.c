@@ -24,7 +24,6 @@
 int gate_begin(struct gate *g, struct worker *w)
 {
     path_fetch_lines(g, 6);
-    g->check_reminders = false;
     spin_lock(&g->lock);
     int refused = g->refused;
     if (refused == MESH_OK) {

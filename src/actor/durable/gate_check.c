@@ -2,6 +2,7 @@
  *
  * The test kit checks them after every step, and only its nodes keep a list of all gates. One check visits up to 64
  * gates, in rotation. */
+#include "actor/durable/delivery/agenda.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/gate.h"
 #include "actor/durable/rows.h"
@@ -89,6 +90,8 @@ const char *durable_check(struct durable *durable)
         if (violated == NULL && g->overlay != NULL)
             violated = gate_check_overlay(g, &unsaved, &cached);
         spin_unlock(&g->lock);
+        if (violated == NULL)
+            violated = agenda_check(g);
     }
     const int64_t counted = durable_unsaved_bytes(durable);
     if (violated == NULL && (durable->gate_count <= GATE_CHECKS_MAX ? counted != unsaved : counted < unsaved))

@@ -156,7 +156,6 @@ int durable_load(struct coroutine *c, mesh_buf *state)
     c->load_failed = rc != MESH_OK;
     if (rc != MESH_OK)
         return rc;
-    g->retries_letters = rows_count(g->rows, STORE_DEAD_LETTER) > 0;
     (void)delivery_drop_stale_rows(g->rows); /* without memory: at the next load */
     posts_resume(c);
     const bool found = version.count > 0 && state->len > 0;

@@ -117,6 +117,24 @@ static bool rows_is_ordered(const struct rows_entry *k)
     return k->row.part == STORE_FETCH ? k->origin != ROWS_OWN_CLAIM : rows_table_of(&k->row) == STORE_REMINDER;
 }
 
+static bool rows_is_due_letter(const struct store_row *row)
+{
+    return row->part == STORE_DEAD_LETTER && row->due_ms != 0;
+}
+
+static bool rows_expires_first(const struct rows *rows, const struct store_row *row)
+{
+    return row->part == STORE_KEY && row->due_ms != 0 && row->due_ms < rows->expiry_ms;
+}
+
+/* Whether a new row may change the process's next due time. A deletion causes a needless wake-up at most. */
+static bool rows_affects_agenda(const struct rows *rows, const struct rows_entry *k)
+{
+    if (k->row.part == STORE_ATTEMPT)
+        return rows->reminders.count > 0 || rows->due_letters > 0;
+    return rows_is_ordered(k) || rows_is_due_letter(&k->row) || rows_expires_first(rows, &k->row);
+}
+
 static uint64_t rows_key_bytes(const struct store_row *row)
 {
     return row->part == STORE_KEY ? row->name.len + row->value.len : 0;
@@ -131,6 +149,7 @@ static void rows_unlink(struct rows *rows, struct rows_entry *k)
         reminders_order_remove(&rows->reminders, &k->row);
     rows->key_bytes -= rows_key_bytes(&k->row);
     rows->reservations -= letter_is_reservation(&k->row);
+    rows->due_letters -= rows_is_due_letter(&k->row);
 }
 
 /* Removes a row that the running step has replaced or deleted, and keeps it for a rollback. */
@@ -156,6 +175,11 @@ static void rows_index(struct rows *rows, struct rows_entry *k)
         reminders_order_add(&rows->reminders, &k->row);
     rows->key_bytes += rows_key_bytes(&k->row);
     rows->reservations += letter_is_reservation(&k->row);
+    rows->due_letters += rows_is_due_letter(&k->row);
+    if (k->origin == ROWS_OWN && rows_affects_agenda(rows, k))
+        rows->affects_agenda = true;
+    if (rows_expires_first(rows, &k->row))
+        rows->expiry_ms = k->row.due_ms;
 }
 
 /* Adds a copy of a row, even if its name exists. Returns NULL if out of memory. */
@@ -534,6 +558,7 @@ struct rows *rows_create(struct siphash_key key)
 {
     struct rows *rows = must_calloc(1, sizeof *rows);
     rows->key = key;
+    rows->expiry_ms = UINT64_MAX;
     rows_clear(&rows->current);
     rows_clear(&rows->queued);
     rows_clear(&rows->in_flight);

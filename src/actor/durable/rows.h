@@ -65,9 +65,12 @@ struct rows {
     struct rows *looked_up;              /* the names of rows_note_looked_up, or NULL */
     bool incomplete;                     /* the store has more rows: evicted marks, or parts unknown to this release */
     bool keys_incomplete;                /* the store may have more keys */
+    bool affects_agenda;                 /* a due time may have changed since agenda_settle */
+    uint32_t due_letters;                /* the dead letters whose retry is requested */
     uint32_t reservations;               /* of posts, among the attempts in the table */
     uint32_t anchored;                   /* the rows that need the anchor */
     uint32_t kept_marks;                 /* those that the last eviction left, because they were unsaved */
+    uint64_t expiry_ms;                  /* no key in the table expires earlier; keys_expire raises it */
     uint64_t key_bytes;                  /* of the names and values of the keys in the table */
 };
 
@@ -76,7 +79,8 @@ void rows_free(struct rows *rows);
 
 /* ---- For the running step. rows may be NULL, except in rows_put ---- */
 
-/* Returns the row with this part and name, or NULL. It is valid until a row of that name is put or dropped. */
+/* Returns the row with this part and name, or NULL. It is valid until it is evicted, or until the gate_save
+ * that replaces or deletes it. */
 const struct store_row *rows_find(const struct rows *rows, enum store_part part, mesh_bytes name);
 
 /* Count and iterate over a part's rows, in no order. rows_next starts with NULL, and returns NULL at the end. No row

@@ -19,8 +19,6 @@
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 
-enum { DURABLE_QUARANTINE_POLL_MS = 5000, DURABLE_BACKOFF_POLL_MS = 1000 };
-
 bool durable_is_housekeeping(const struct message *m)
 {
     return message_has_trait(m, IS_HOUSEKEEPING) || m->once == MESSAGE_ONCE_POST || m->once == MESSAGE_ONCE_KEY;

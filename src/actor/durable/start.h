@@ -17,6 +17,8 @@ struct coroutine;
 struct message;
 struct runtime;
 
+enum { DURABLE_QUARANTINE_POLL_MS = 5000, DURABLE_BACKOFF_POLL_MS = 1000 };
+
 /* Whether a message may be handled without the module. Its handler then calls durable_start itself if necessary. */
 bool durable_is_housekeeping(const struct message *m);
 

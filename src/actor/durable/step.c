@@ -3,9 +3,9 @@
 
 #include <assert.h>
 
+#include "actor/durable/delivery/agenda.h"
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/delivery/notes.h"
-#include "actor/durable/delivery/reminders.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/posts/posts.h"
@@ -137,7 +137,8 @@ static int step_save(struct step *s, struct gate_step result)
     if (rc != MESH_OK)
         return rc;
     posts_end_step(c);
-    reminders_end_step(c);
+    if (agenda_is_unsettled(s))
+        agenda_settle(s);
     delivery_end_step(s);
     return step_submit(s, result);
 }
@@ -206,7 +207,8 @@ int step_end(struct step *s)
         rc = step_save_deletion(s);
     else if (s->ran_user_code || (c->ending != NULL && !actor_is_dormant(c->self.actor)))
         rc = step_save_state(s, false);
-    else if (rows_are_changed(g->rows) || s->handles_call || posts_are_fresh(g->posts) || gate_has_output(g))
+    else if (rows_are_changed(g->rows) || s->handles_call || posts_are_fresh(g->posts) || agenda_is_unsettled(s) ||
+             gate_has_output(g))
         rc = step_save(s, (struct gate_step){0});
     if (rc != MESH_OK)
         return rc;

@@ -15,7 +15,6 @@
  * An activation that ends also withdraws the claims of the fetches that it has not sent. */
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/delivery/notes.h"
-#include "actor/durable/delivery/reminders.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/gate_output.h"
 #include "actor/durable/savepoint.h"
@@ -109,8 +108,6 @@ static void step_describe_void(struct step *s, struct step_failure *f)
         tracing_fail(c, MESH_ENOTSAVED, f->ending.reason);
     if (m == NULL || m->once == MESSAGE_ONCE_POST)
         return;
-    if (m->kind == MESSAGE_DUE && s->delivery == NULL)
-        reminders_retry_due(c->self.runtime, c->self.actor);
     if (m->kind == MESSAGE_EXIT && c->self.requests.access != ACCESS_NONE)
         m->kind = MESSAGE_INFO; /* it was trapped, and must not be settled twice */
     if (repeats) {

@@ -168,9 +168,11 @@ __attribute__((noinline)) static bool fetch_end(struct coroutine *c, struct mess
 {
     struct span span;
     mesh_trace trace;
+    if (c->gate != NULL)
+        return fetch_saved_end(c, m, t);
     if (t->record.trace.len > 0)
         tracing_begin_saved(c, memcpy(&trace, t->record.trace.data, sizeof trace), SPAN_FETCHED, &span);
-    const bool alive = c->gate != NULL ? fetch_saved_end(c, m, t) : fetch_end_unsaved(c, m, t);
+    const bool alive = fetch_end_unsaved(c, m, t);
     tracing_end(c);
     return alive;
 }

@@ -5,16 +5,12 @@
 
 #include "actor/durable/delivery/dead_letters.h"
 #include "actor/durable/delivery/delivery.h"
-#include "actor/durable/delivery/due.h"
-#include "actor/durable/delivery/reminders.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/start.h"
 #include "actor/durable/step.h"
 #include "actor/fetch/owned.h"
 #include "actor/fetch/report.h"
-#include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process.h"
-#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/runtime.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
@@ -24,7 +20,7 @@ enum { FETCH_UNREADABLE_MS = 3600 * 1000 };
 
 /* ---- Rows ---- */
 
-/* Puts a row without a claim. name and the record may point into the row that it replaces, and are invalid then. */
+/* Puts a row without a claim. */
 static int fetch_put(struct gate *g, mesh_bytes name, struct fetch_record record, uint64_t due_ms)
 {
     LOCAL_BUF(value);
@@ -58,10 +54,8 @@ static int fetch_claim(struct coroutine *c, mesh_bytes name, const struct fetch_
     claim.attempts++;
     claim.is_claimed = 1;
     int rc = transfer_create(c->self.runtime->fetches.context, lane, actor_number(a), name, &claim, false, &t);
-    if (rc == MESH_ELIMIT) {
-        c->gate->check_reminders = true;
+    if (rc == MESH_ELIMIT)
         return fetch_hold(c->gate, name, *record, "too many requests wait for its server");
-    }
     if (rc != MESH_OK)
         return rc;
     const struct store_row row = {STORE_FETCH, t->name, transfer_encoded_record(t),
@@ -116,52 +110,72 @@ int fetch_saved_cancel(struct coroutine *c, mesh_bytes name)
 /* ---- Outcomes ---- */
 
 /* Replaces the request with the response. Only the summary of the request is still of use, to an operator. */
-static int fetch_encode_outcome(struct fetch_record record, const struct fetch_result *result, mesh_buf *value)
+static int fetch_put_outcome(struct coroutine *c, mesh_bytes name, struct fetch_record record,
+                             const struct fetch_result *result)
 {
     LOCAL_BUF(response);
+    fetch_report_attempt(c, name, &record, result, true);
     const int rc = fetch_result_build(result, record.attempts, &response);
-    record.is_claimed = 0;
     record.response = mesh_buf_term(&response);
     record.headers = mesh_constant("[]");
     record.start_message = record.event_message = mesh_constant("nil"); /* their methods may now be removed */
     record.body = record.reason = mesh_str("");
-    return rc == MESH_OK ? fetch_record_encode(&record, value) : rc;
+    return rc == MESH_OK ? fetch_put(c->gate, name, record, clock_wall_ms()) : rc;
 }
 
-static int fetch_run_outcome(struct coroutine *c, struct message *m, const struct store_row *row, mesh_term info)
+struct fetch_letter {
+    const struct store_row *row;
+    mesh_term info;
+};
+
+static int fetch_consume(struct step *s, void *letter)
 {
-    struct gate *g = c->gate;
-    int rc = rows_drop(g->rows, STORE_FETCH, row->name);
-    if (rc == MESH_OK)
-        rc = delivery_run(c, m, info);
-    return rc == MESH_OK && c->step->delivery->retry_requested ? rows_put(g->rows, row) : rc;
+    return rows_drop(s->gate->rows, STORE_FETCH, ((struct fetch_letter *)letter)->row->name);
 }
 
-/* row: a copy of the row in the table. */
+static int fetch_put_back(struct step *s, void *letter, uint64_t wait_ms)
+{
+    (void)wait_ms;
+    return s->delivery->retry_requested ? rows_put(s->gate->rows, ((struct fetch_letter *)letter)->row) : MESH_OK;
+}
+
+static int fetch_give_up(struct step *s, void *letter)
+{
+    const int rc =
+        dead_letters_add(s->coroutine, ((struct fetch_letter *)letter)->info, (mesh_bytes){0}, (mesh_term){0});
+    return rc == MESH_OK ? fetch_consume(s, letter) : rc;
+}
+
+/* Describes the outcome in a record, and builds its message in `info`. */
+static struct delivery_message fetch_message_of(const struct store_row *row, const struct fetch_record *record,
+                                                mesh_buf *info)
+{
+    const int rc = mesh_build(info, "{:fetched, ~b, ~t, ~t}", row->name, record->response, record->message);
+    return (struct delivery_message){.kind = LETTER_FETCH,
+                                     .name = row->name,
+                                     .subject = row->due_ms,
+                                     .key = record->key.data,
+                                     .term = mesh_buf_term(info),
+                                     .error = rc,
+                                     .is_first = rows_is_own(row),
+                                     .is_reminder = true};
+}
+
+/* The row is readable. */
 static bool fetch_deliver_outcome(struct coroutine *c, struct message *m, const struct store_row *row)
 {
-    const struct store_row *current = rows_find(c->gate->rows, STORE_FETCH, row->name);
+    static const struct letter_ops ops = {
+        .before = fetch_consume, .postponed = fetch_put_back, .given_up = fetch_give_up};
     struct fetch_record record;
+    mesh_trace trace;
     LOCAL_BUF(info);
-    int rc = fetch_record_read(row->value, &record);
-    if (rc == MESH_OK)
-        rc = mesh_build(&info, "{:fetched, ~b, ~t, ~t}", row->name, record.response, record.message);
-    if (rc != MESH_OK)
-        return reminders_continue_at_once(c, m, rc);
-    const struct delivery_message message = {.kind = LETTER_FETCH,
-                                             .name = row->name,
-                                             .subject = row->due_ms,
-                                             .key = record.key.data,
-                                             .is_first = rows_is_own(current),
-                                             .is_reminder = true};
-    const enum delivery_verdict verdict = delivery_begin(c, m, &message);
-    if (verdict == DELIVERY_FAILED_START)
-        return step_fail(c->step, STEP_FAILED_START, m, MESH_EINIT);
-    if (verdict == DELIVERY_RUN && !c->step->delivery->superseded) /* restore may have cancelled it */
-        rc = fetch_run_outcome(c, m, row, mesh_buf_term(&info));
-    else if (verdict == DELIVERY_GIVE_UP && dead_letters_add(c, mesh_buf_term(&info), (mesh_bytes){0}, (mesh_term){0}))
-        rc = rows_drop(c->gate->rows, STORE_FETCH, row->name);
-    return rc == MESH_OK ? reminders_continue(c, m) : step_fail(c->step, STEP_FAILED_ATTEMPT, m, rc);
+    (void)fetch_record_read(row->value, &record);
+    struct delivery_message message = fetch_message_of(row, &record, &info);
+    struct fetch_letter letter = {row, message.term};
+    if (record.trace.len == 0)
+        return deliver(c->step, m, &message, &ops, &letter);
+    message.trace = memcpy(&trace, record.trace.data, sizeof trace);
+    return deliver_traced(c->step, m, &message, &ops, &letter);
 }
 
 /* ---- The end of an attempt ---- */
@@ -173,16 +187,6 @@ static int fetch_put_retry(struct coroutine *c, mesh_bytes name, struct fetch_re
     fetch_report_attempt(c, name, &record, result, false);
     record.reason = mesh_str(fetch_result_describe(result, text.text, sizeof text.text));
     return fetch_put(c->gate, name, record, clock_wall_ms() + fetch_retry_delay_ms(&record, result->retry_after_ms));
-}
-
-/* Puts the row with the outcome, and makes *row a copy whose value is in `value`. */
-static int fetch_put_outcome(struct coroutine *c, const struct fetch_record *record, const struct fetch_result *result,
-                             mesh_buf *value, struct store_row *row)
-{
-    fetch_report_attempt(c, row->name, record, result, true);
-    const int rc = fetch_encode_outcome(*record, result, value);
-    *row = (struct store_row){STORE_FETCH, row->name, mesh_buf_bytes(value), clock_wall_ms()};
-    return rc == MESH_OK ? rows_put(c->gate->rows, row) : rc;
 }
 
 /* Gives back the attempt of a transfer that was not sent. */
@@ -197,22 +201,19 @@ static int fetch_withdraw_claim(struct gate *g, const struct transfer *t)
 bool fetch_saved_end(struct coroutine *c, struct message *m, struct transfer *t)
 {
     struct fetch_result result = t->result;
-    struct store_row row = {.name = t->name};
-    LOCAL_BUF(value);
     if (result.error == FETCH_UNAVAILABLE)
         fetch_report_held(c, t->name, result.detail);
     if (result.error == FETCH_INTERRUPTED) /* the same outcome as after a kill */
         result.error = FETCH_UNKNOWN;
     const bool is_outcome = t->is_sent && !fetch_record_retries(&t->record, &result);
-    const int rc = is_outcome   ? fetch_put_outcome(c, &t->record, &result, &value, &row)
+    const int rc = is_outcome   ? fetch_put_outcome(c, t->name, t->record, &result)
                    : t->is_sent ? fetch_put_retry(c, t->name, t->record, &result)
                                 : fetch_withdraw_claim(c->gate, t);
-    if (rc == MESH_OK) /* or else the activation ends, and its transfer makes the next one start */
+    if (rc == MESH_OK) /* or else the activation ends, and its claim makes the next one start */
         owned_remove(c->self.actor, t);
     if (rc == MESH_OK && is_outcome)
-        return fetch_deliver_outcome(c, m, &row);
-    tracing_postpone(c);
-    return reminders_continue_at_once(c, m, rc);
+        return fetch_deliver_outcome(c, m, rows_find(c->gate->rows, STORE_FETCH, t->name));
+    return process_after_handler(c->self.runtime, c, c->self.actor, m, rc);
 }
 
 /* Without memory a claim stays, and its attempt is used up. */
@@ -228,13 +229,6 @@ void fetch_saved_withdraw(struct coroutine *c)
 /* The result of the attempt that another activation has claimed. */
 static const struct fetch_result fetch_lost = {.error = FETCH_UNKNOWN,
                                                .detail = "its process has ended during the attempt"};
-
-/* This outcome is saved before its delivery, since the module may have to start. */
-static int fetch_put_unknown(struct coroutine *c, mesh_bytes name, const struct fetch_record *record)
-{
-    LOCAL_BUF(value);
-    return fetch_put_outcome(c, record, &fetch_lost, &value, &(struct store_row){.name = name});
-}
 
 static int fetch_begin_attempt(struct coroutine *c, mesh_bytes name, const struct fetch_record *record)
 {
@@ -255,54 +249,27 @@ static int fetch_begin_attempt(struct coroutine *c, mesh_bytes name, const struc
  * start may change the rows, so the fetch is looked up again afterwards. */
 static bool fetch_start_module(struct coroutine *c, struct message *m)
 {
-    struct runtime *rt = c->self.runtime;
-    struct actor *a = c->self.actor;
-    const uint32_t delay_ms = durable_start_delay_ms(rt, a);
-    if (delay_ms > 0) {
-        due_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, clock_wall_ms() + delay_ms);
-        return process_after_handler(rt, c, a, m, MESH_OK);
-    }
-    if (durable_start(c, m) != MESH_OK)
-        return !process_fail_start(rt, c->worker, c, a, m, MESH_EINIT);
-    return reminders_continue_at_once(c, m, MESH_OK);
-}
-
-/* Not inlined: the span would enlarge the frame of the other cases. */
-__attribute__((noinline)) static bool fetch_fire_outcome(struct coroutine *c, struct message *m,
-                                                         const struct store_row *row, mesh_bytes trace_bytes)
-{
-    struct span span;
-    mesh_trace trace;
-    LOCAL_BUF(copy);
-    int rc = mesh_buf_append(&copy, row->name.data, row->name.len);
-    if (rc == MESH_OK)
-        rc = mesh_buf_append(&copy, row->value.data, row->value.len);
-    if (rc != MESH_OK)
-        return reminders_continue_at_once(c, m, rc);
-    const struct store_row own = {
-        STORE_FETCH, {copy.data, row->name.len}, {copy.data + row->name.len, row->value.len}, row->due_ms};
-    if (trace_bytes.len > 0)
-        tracing_begin_saved(c, memcpy(&trace, trace_bytes.data, sizeof trace), SPAN_FETCHED, &span);
-    const bool alive = fetch_deliver_outcome(c, m, &own);
-    tracing_end(c);
-    return alive;
+    if (durable_start_delay_ms(c->self.runtime, c->self.actor) == 0 && durable_start(c, m) != MESH_OK)
+        return step_fail(c->step, STEP_FAILED_START, m, MESH_EINIT);
+    return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
 }
 
 bool fetch_saved_fire(struct coroutine *c, struct message *m, const struct store_row *row)
 {
     struct fetch_record record;
+    int rc = MESH_OK;
     if (row->name.len >= MESH_NAME_SIZE || fetch_record_decode(row->value, &record) != MESH_OK) {
         const struct store_row later = {row->part, row->name, row->value, clock_wall_ms() + FETCH_UNREADABLE_MS};
         fetch_report_held(c, row->name, "the row is unreadable");
-        return reminders_continue_at_once(c, m, rows_put(c->gate->rows, &later));
+        rc = rows_put(c->gate->rows, &later);
+    } else if (fetch_record_has_response(&record)) {
+        return fetch_deliver_outcome(c, m, row);
+    } else if (record.is_claimed && !fetch_record_retries(&record, &fetch_lost)) {
+        rc = fetch_put_outcome(c, row->name, record, &fetch_lost); /* it is saved first: the module may have to start */
+    } else if (!fetch_is_ending(c)) {
+        if (actor_is_dormant(c->self.actor))
+            return fetch_start_module(c, m);
+        rc = fetch_begin_attempt(c, row->name, &record);
     }
-    if (fetch_record_has_response(&record))
-        return fetch_fire_outcome(c, m, row, record.trace);
-    if (record.is_claimed && !fetch_record_retries(&record, &fetch_lost))
-        return reminders_continue_at_once(c, m, fetch_put_unknown(c, row->name, &record));
-    if (fetch_is_ending(c)) /* reminders_on_exit schedules the next activation */
-        return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
-    if (actor_is_dormant(c->self.actor))
-        return fetch_start_module(c, m);
-    return reminders_continue_at_once(c, m, fetch_begin_attempt(c, row->name, &record));
+    return process_after_handler(c->self.runtime, c, c->self.actor, m, rc);
 }

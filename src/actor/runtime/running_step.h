@@ -31,9 +31,11 @@ struct step {
     bool ran_user_code;           /* so the state may have changed. Only callback.h sets it */
     bool may_split;               /* a suspension may save a part of it. Constant */
     bool is_of_client;            /* its message is a client's. Constant */
+    bool is_polled;               /* its MESSAGE_DUE is from the scheduler, not from the process */
     bool handles_call;            /* a reply may pass on what it has read */
     bool checks_write;            /* a write to a table is being checked, and must not suspend */
     int void_error;               /* why it is void, or MESH_OK */
+    uint64_t woken_ms;            /* when its MESSAGE_DUE has looked for work, in Unix time; otherwise 0 */
     struct savepoint *begun;      /* to which a failure rolls back */
     struct undo *undo;            /* NULL: it cannot be undone in place */
     struct delivery *delivery;    /* of its saved message, or NULL */

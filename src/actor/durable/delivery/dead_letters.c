@@ -1,14 +1,13 @@
 /* Storing dead letters, and delivering those whose retry was requested: see dead_letters.h. */
 #include "actor/durable/delivery/dead_letters.h"
 
-#include <assert.h>
-
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/delivery/reminders.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -43,7 +42,7 @@ static void dead_letters_report(struct coroutine *c, const struct letter_dead *d
 }
 
 /* Gives up the running delivery, and writes its dead letter under this name. */
-static bool dead_letters_put(struct coroutine *c, mesh_bytes name, mesh_term info, mesh_term stopped)
+static int dead_letters_put(struct coroutine *c, mesh_bytes name, mesh_term info, mesh_term stopped)
 {
     const struct delivery *d = c->step->delivery;
     struct letter_dead dead = {.info = info,
@@ -57,19 +56,18 @@ static bool dead_letters_put(struct coroutine *c, mesh_bytes name, mesh_term inf
     int rc = letter_encode_dead(&dead, &value);
     const struct store_row row = {.part = STORE_DEAD_LETTER, .name = name, .value = mesh_buf_bytes(&value)};
     if (rc == MESH_OK)
-        rc = delivery_give_up(c);
+        rc = rows_drop(rows, STORE_ATTEMPT, d->name);
     if (rc == MESH_OK)
         rc = delivery_drop_row(rows, LETTER_DEAD, name); /* of a letter that this one replaces */
     if (rc == MESH_OK)
-        dead_letters_report(c, &dead);
+        rc = rows_put(rows, &row);
     if (rc == MESH_OK)
-        rc = rows_put(rows, &row); /* last, because name and info may point into the row that it replaces */
-    if (rc != MESH_OK)
-        delivery_postpone(c, mesh_strerror(rc));
-    return rc == MESH_OK;
+        dead_letters_report(c, &dead);
+    tracing_postpone(c);
+    return rc;
 }
 
-bool dead_letters_add(struct coroutine *c, mesh_term info, mesh_bytes repeating, mesh_term stopped)
+int dead_letters_add(struct coroutine *c, mesh_term info, mesh_bytes repeating, mesh_term stopped)
 {
     char space[DEAD_LETTERS_NAME_BYTES];
     const struct rows *rows = c->gate->rows;
@@ -78,9 +76,7 @@ bool dead_letters_add(struct coroutine *c, mesh_term info, mesh_bytes repeating,
                                 : dead_letters_new_name(c->gate, clock_wall_ms(), space);
     if (rows_count(rows, STORE_DEAD_LETTER) < DEAD_LETTERS_MAX || rows_find(rows, STORE_DEAD_LETTER, name) != NULL)
         return dead_letters_put(c, name, info, stopped);
-    limit_reached(c->self.runtime->limits, LIMIT_DEAD_LETTERS);
-    delivery_postpone(c, "too many dead letters");
-    return false;
+    return limit_refuse(c->self.runtime->limits, LIMIT_DEAD_LETTERS, MESH_ELIMIT);
 }
 
 /* The outcome of a fetch counts as a reminder: it has the same retries, and ends with the state. */
@@ -108,60 +104,62 @@ int dead_letters_forget(struct rows *rows)
 
 /* ---- Retries ---- */
 
-const struct store_row *dead_letters_next(struct gate *g, uint64_t now_ms, uint64_t *at_ms)
+uint64_t dead_letters_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row)
 {
-    const struct store_row *next = NULL;
     uint64_t next_ms = UINT64_MAX;
-    for (const struct store_row *row = NULL;
-         g->retries_letters && next_ms > now_ms && (row = rows_next(g->rows, STORE_DEAD_LETTER, row)) != NULL;) {
+    for (const struct store_row *each = NULL; g->rows->due_letters > 0 && next_ms > now_ms &&
+                                              (each = rows_next(g->rows, STORE_DEAD_LETTER, each)) != NULL;) {
         struct letter_dead dead;
         struct letter_attempt attempt;
-        if (row->due_ms == 0 || letter_decode_dead(row->value, &dead) != MESH_OK)
+        if (each->due_ms == 0 || letter_decode_dead(each->value, &dead) != MESH_OK)
             continue;
-        (void)delivery_read_row(g->rows, LETTER_DEAD, row->name, dead.died_ms, &attempt);
+        (void)delivery_read_row(g->rows, LETTER_DEAD, each->name, dead.died_ms, &attempt);
         const uint64_t due_ms = now_ms + attempts_remaining_ms(&attempt.history, now_ms);
         if (due_ms < next_ms) {
-            next = row;
+            *row = each;
             next_ms = due_ms;
         }
     }
-    g->retries_letters = next != NULL;
-    if (next != NULL)
-        *at_ms = next_ms;
-    return next;
+    return next_ms;
 }
 
-/* Runs the handler, and deletes the dead letter if that accepts it. A repeating reminder that was stopped with the
- * letter resumes first, so that the handler can cancel it. */
-static int dead_letters_run(struct coroutine *c, struct message *m, mesh_bytes name, const struct letter_dead *dead)
-{
-    (void)mesh_match(dead->info, "{:reminder, _, ~u, _, _}", &c->step->delivery->due_ms);
-    int rc = reminders_resume(c, dead->info, dead->every);
-    if (rc == MESH_OK)
-        rc = delivery_run(c, m, dead->info);
-    if (rc != MESH_OK || c->step->delivery->retry_requested)
-        return rc;
-    return rows_drop(c->gate->rows, STORE_DEAD_LETTER, name);
-}
-
-bool dead_letters_deliver(struct coroutine *c, struct message *m, const struct store_row *row)
-{
+struct dead_letter {
+    mesh_bytes name;
     struct letter_dead dead;
-    int rc = letter_decode_dead(row->value, &dead); /* no handler changes this row, so the views stay valid */
-    assert(rc == MESH_OK);
-    const bool has_handler = actor_module(c->self.actor)->ops.handle_info != NULL;
-    const struct delivery_message message = {.kind = LETTER_DEAD,
-                                             .name = row->name,
-                                             .subject = dead.died_ms,
-                                             .key = dead.key.data,
-                                             .undeliverable = has_handler ? NULL : "the sender has no handle_info",
-                                             .is_reminder = dead_letters_is_reminder(&dead)};
-    const enum delivery_verdict verdict = delivery_begin(c, m, &message);
-    if (verdict == DELIVERY_FAILED_START)
-        return step_fail(c->step, STEP_FAILED_START, m, MESH_EINIT);
-    if (verdict == DELIVERY_GIVE_UP)
-        (void)dead_letters_put(c, row->name, dead.info, dead.every);
-    else if (verdict == DELIVERY_RUN)
-        rc = dead_letters_run(c, m, row->name, &dead);
-    return rc == MESH_OK ? reminders_continue(c, m) : step_fail(c->step, STEP_FAILED_ATTEMPT, m, rc);
+};
+
+/* A repeating reminder that was stopped with the letter resumes first, so that the handler can cancel it. */
+static int dead_letters_resume(struct step *s, void *letter)
+{
+    const struct dead_letter *l = letter;
+    return reminders_resume(s->coroutine, l->dead.info, l->dead.every);
+}
+
+static int dead_letters_delete(struct step *s, void *letter)
+{
+    return rows_drop(s->gate->rows, STORE_DEAD_LETTER, ((const struct dead_letter *)letter)->name);
+}
+
+static int dead_letters_keep(struct step *s, void *letter)
+{
+    const struct dead_letter *l = letter;
+    return dead_letters_put(s->coroutine, l->name, l->dead.info, l->dead.every);
+}
+
+bool dead_letters_retry(struct step *s, struct message *m, const struct store_row *row)
+{
+    static const struct letter_ops ops = {
+        .before = dead_letters_resume, .handled = dead_letters_delete, .given_up = dead_letters_keep};
+    struct dead_letter l = {.name = row->name};
+    (void)letter_decode_dead(row->value, &l.dead); /* dead_letters_next_ms has checked it */
+    const bool has_handler = actor_module(s->coroutine->self.actor)->ops.handle_info != NULL;
+    struct delivery_message message = {.kind = LETTER_DEAD,
+                                       .name = row->name,
+                                       .subject = l.dead.died_ms,
+                                       .key = l.dead.key.data,
+                                       .undeliverable = has_handler ? NULL : "the sender has no handle_info",
+                                       .term = l.dead.info,
+                                       .is_reminder = dead_letters_is_reminder(&l.dead)};
+    (void)mesh_match(l.dead.info, "{:reminder, _, ~u, _, _}", &message.due_ms);
+    return deliver_traced(s, m, &message, &ops, &l);
 }

@@ -16,21 +16,19 @@ struct coroutine;
 struct gate;
 struct message;
 struct rows;
+struct step;
 struct store_row;
 
 enum { DEAD_LETTERS_MAX = 10000 }; /* per process */
 
 /* Gives up the message of c->step->delivery, and stores `info` as a dead letter. The caller then deletes the message.
  * repeating: the name of a repeating reminder, whose earlier dead letter is replaced; else empty. stopped: its
- * Every if it is stopped; else empty. Returns false if there is no room; the message has then been postponed. */
-bool dead_letters_add(struct coroutine *c, mesh_term info, mesh_bytes repeating, mesh_term stopped);
+ * Every if it is stopped; else empty. Errors: MESH_ELIMIT, MESH_ENOMEM. */
+int dead_letters_add(struct coroutine *c, mesh_term info, mesh_bytes repeating, mesh_term stopped);
 
-/* Returns the dead letter that is retried next, and sets *at_ms to its time; or returns NULL. Only looks while
- * g->retries_letters is set, and clears that when there is none. */
-const struct store_row *dead_letters_next(struct gate *g, uint64_t now_ms, uint64_t *at_ms);
-
-/* Delivers that dead letter, and consumes m. Returns false if the process has ended. */
-bool dead_letters_deliver(struct coroutine *c, struct message *m, const struct store_row *row);
+/* A source of the agenda: the dead letters whose retry is requested. */
+uint64_t dead_letters_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row);
+bool dead_letters_retry(struct step *s, struct message *m, const struct store_row *row);
 
 /* Deletes the dead reminders of a process that is forgotten. Returned posts stay. Errors: MESH_ENOMEM. */
 int dead_letters_forget(struct rows *rows);

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/durable/delivery/due.h"
 #include "actor/durable/delivery/notes.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/gate.h"
@@ -18,8 +17,8 @@
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process.h"
-#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
@@ -315,6 +314,7 @@ static struct delivery *delivery_create(struct coroutine *c, const struct delive
     d->policy = delivery_policy(c->self.runtime, &actor_module(c->self.actor)->ops, message->is_reminder);
     (void)delivery_read_named(c->gate->rows, d->name, message->subject, &d->attempt);
     d->attempt.returned = message->returned;
+    d->due_ms = message->due_ms;
     if (message->key != NULL)
         memcpy(d->key, message->key, sizeof d->key);
     else
@@ -374,7 +374,10 @@ static bool delivery_commit_note(struct coroutine *c, uint32_t failed_starts)
     return rc == MESH_OK;
 }
 
-enum delivery_verdict delivery_begin(struct coroutine *c, struct message *m, const struct delivery_message *message)
+enum delivery_verdict { DELIVERY_RUN, DELIVERY_WAIT, DELIVERY_GIVE_UP };
+
+/* Sets c->step->delivery, and decides about an attempt. May suspend c. */
+static enum delivery_verdict delivery_begin(struct coroutine *c, const struct delivery_message *message)
 {
     struct gate *g = c->gate;
     assert(c->step->delivery == NULL && c->saved_message == 0);
@@ -395,7 +398,7 @@ enum delivery_verdict delivery_begin(struct coroutine *c, struct message *m, con
     if ((decision.changed && delivery_save_attempt(c->step) != MESH_OK) || decision.verdict == ATTEMPTS_WAIT)
         return DELIVERY_WAIT;
     if (decision.verdict == ATTEMPTS_PROBE) {
-        d->has_probed = step_commit_rows(c->step) == MESH_OK;
+        (void)step_commit_rows(c->step);
         return DELIVERY_WAIT;
     }
     if (decision.verdict == ATTEMPTS_RUN_NOTED && !delivery_commit_note(c, failed_starts))
@@ -403,8 +406,6 @@ enum delivery_verdict delivery_begin(struct coroutine *c, struct message *m, con
     d->active = true;
     *c->step->begun = savepoint_of(g); /* a failure keeps the outcome of a fetch */
     c->saved_message = delivery_identity(d);
-    if (durable_start(c, m) != MESH_OK)
-        return DELIVERY_FAILED_START;
     return DELIVERY_RUN;
 }
 
@@ -420,19 +421,22 @@ static int delivery_hold(struct step *s)
     return delivery_save_attempt(s);
 }
 
-int delivery_run(struct coroutine *c, struct message *m, mesh_term term)
+/* Runs the handler. After MESH_OK the message is handled, unless retry_requested is set. */
+static int delivery_run(struct coroutine *c, struct message *m, mesh_term term)
 {
     struct delivery *d = c->step->delivery;
-    assert(d->active && !d->superseded);
+    const bool is_post = d->name_space[0] == LETTER_INCOMING;
     int rc = rows_drop(c->gate->rows, STORE_ATTEMPT, d->name);
     if (rc != MESH_OK)
         return rc;
-    if (schemas_admit_delivery(c, term, d->name_space[0] != LETTER_INCOMING, d->attempt.reason,
-                               sizeof d->attempt.reason) != MESH_OK)
+    if (schemas_admit_delivery(c, term, !is_post, d->attempt.reason, sizeof d->attempt.reason) != MESH_OK)
         return delivery_hold(c->step);
+    const uint8_t kind = m->kind;
+    m->kind = is_post ? MESSAGE_CAST : kind; /* a post travels as a call */
     d->in_handler = true;
     rc = process_run_handler(c->worker, c, c->self.actor, m, term);
     d->in_handler = false;
+    m->kind = kind;
     d->retry_requested = d->retry_requested && !d->superseded;
     if (rc != MESH_OK && rc != MESH_EREPLIED)
         return rc;
@@ -472,23 +476,6 @@ void delivery_record_failure(struct step *s, mesh_term reason, bool started)
     delivery_end_step(s);
     if (!d->key_read || delivery_note_reads_keys(gate_rows(s->gate)) == MESH_OK)
         (void)delivery_save_attempt(s); /* without memory, the attempt is not counted */
-    if (d->name_space[0] != LETTER_INCOMING)
-        due_add(c->self.runtime, a->class, (mesh_bytes){actor_id(a), a->id_len}, 0);
-}
-
-int delivery_give_up(struct coroutine *c)
-{
-    return rows_drop(c->gate->rows, STORE_ATTEMPT, c->step->delivery->name);
-}
-
-void delivery_postpone(struct coroutine *c, const char *reason)
-{
-    struct delivery *d = c->step->delivery;
-    attempts_on_retry_request(&d->attempt.history, DELIVERY_POSTPONE_MS, clock_wall_ms());
-    if (d->attempt.reason[0] == '\0')
-        delivery_set_reason(d, reason);
-    d->wait_ms = DELIVERY_POSTPONE_MS;
-    (void)delivery_save_attempt(c->step); /* without memory, the message is offered again sooner */
 }
 
 void delivery_ask_to_resend(struct coroutine *c, struct message *m)
@@ -497,4 +484,76 @@ void delivery_ask_to_resend(struct coroutine *c, struct message *m)
     LOCAL_BUF(hint);
     const int rc = mesh_build(&hint, "{:retry_in, ~u, ~s}", d->wait_ms, (const char *)d->attempt.reason);
     ticket_fail(c->self.runtime, c->worker, m, MESH_EBACKOFF, rc == MESH_OK ? mesh_buf_term(&hint) : (mesh_term){0});
+}
+
+/* ---- Delivering ---- */
+
+static int delivery_postpone(struct step *s, const struct letter_ops *ops, void *letter)
+{
+    if (!s->ran_user_code)
+        tracing_postpone(s->coroutine);
+    return ops->postponed != NULL ? ops->postponed(s, letter, s->delivery->wait_ms) : MESH_OK;
+}
+
+static int delivery_give_up(struct step *s, const struct delivery_message *message, const struct letter_ops *ops,
+                            void *letter)
+{
+    struct delivery *d = s->delivery;
+    const struct rows_position before = rows_position_of(gate_rows(s->gate));
+    const int rc = message->error != MESH_OK ? message->error : ops->given_up(s, letter);
+    if (rc == MESH_OK)
+        return MESH_OK;
+    rows_roll_back(s->gate->rows, before);
+    attempts_on_retry_request(&d->attempt.history, DELIVERY_POSTPONE_MS, clock_wall_ms());
+    if (d->attempt.reason[0] == '\0')
+        delivery_set_reason(d, mesh_strerror(rc));
+    d->wait_ms = DELIVERY_POSTPONE_MS;
+    (void)delivery_save_attempt(s); /* without memory, the message is offered again sooner */
+    return delivery_postpone(s, ops, letter);
+}
+
+static int delivery_try(struct step *s, struct message *m, const struct delivery_message *message,
+                        const struct letter_ops *ops, void *letter)
+{
+    int rc = message->error;
+    if (rc == MESH_OK && ops->before != NULL)
+        rc = ops->before(s, letter);
+    if (rc == MESH_OK)
+        rc = delivery_run(s->coroutine, m, message->term);
+    if (rc == MESH_OK && s->delivery->retry_requested)
+        return delivery_postpone(s, ops, letter);
+    return rc == MESH_OK && ops->handled != NULL ? ops->handled(s, letter) : rc;
+}
+
+bool deliver(struct step *s, struct message *m, const struct delivery_message *message, const struct letter_ops *ops,
+             void *letter)
+{
+    struct coroutine *c = s->coroutine;
+    const enum delivery_verdict verdict = delivery_begin(c, message);
+    int rc = MESH_OK;
+    if (verdict == DELIVERY_WAIT)
+        rc = delivery_postpone(s, ops, letter);
+    else if (verdict == DELIVERY_GIVE_UP)
+        rc = delivery_give_up(s, message, ops, letter);
+    else if (durable_start(c, m) != MESH_OK)
+        return step_fail(s, STEP_FAILED_START, m, MESH_EINIT);
+    else if (!s->delivery->superseded) /* restore may have cancelled it */
+        rc = delivery_try(s, m, message, ops, letter);
+    if (rc != MESH_OK)
+        return step_fail(s, STEP_FAILED_ATTEMPT, m, rc);
+    return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
+}
+
+/* Not inlined: the span would enlarge the frame of all housekeeping. */
+__attribute__((noinline)) bool deliver_traced(struct step *s, struct message *m, const struct delivery_message *message,
+                                              const struct letter_ops *ops, void *letter)
+{
+    const enum span_kind kind = message->kind == LETTER_OUTGOING ? SPAN_RETURNED
+                                : message->kind == LETTER_FETCH  ? SPAN_FETCHED
+                                                                 : SPAN_REMINDER;
+    struct span span;
+    tracing_begin_saved(s->coroutine, message->trace, kind, &span);
+    const bool alive = deliver(s, m, message, ops, letter);
+    tracing_end(s->coroutine);
+    return alive;
 }

@@ -18,6 +18,7 @@
 
 #include <mesh/bytes.h>
 #include <mesh/term.h>
+#include <mesh/trace.h>
 
 #include "actor/durable/delivery/attempts.h"
 #include "actor/durable/delivery/letter_rows.h"
@@ -28,7 +29,7 @@ struct message;
 struct note;
 struct rows;
 
-/* Identifies a saved message. The views are needed only during delivery_begin. */
+/* A saved message. The views may point into its row, which stays valid until the step that replaces it is saved. */
 struct delivery_message {
     enum letter_kind kind;
     mesh_bytes name;
@@ -37,6 +38,10 @@ struct delivery_message {
     const uint8_t *key;        /* of a dead letter; NULL: derive it */
     uint8_t returned;          /* enum letter_return */
     const char *undeliverable; /* why it is given up without an attempt; or NULL */
+    mesh_term term;            /* for the handler */
+    const mesh_trace *trace;   /* for deliver_traced; NULL: it is sampled like a request */
+    int error;                 /* why there is no term, which fails the attempt; or MESH_OK */
+    uint64_t due_ms;           /* as in struct delivery */
     bool is_first;             /* as in struct attempts_situation */
     bool is_reminder;          /* selects the module's settings for reminders, instead of those for posts */
 };
@@ -51,7 +56,6 @@ struct delivery {
     struct note *note; /* from note_begin until note_end, or NULL */
     uint8_t key[LETTER_KEY_BYTES];
     bool active;          /* an attempt has begun: a failure of the step is recorded */
-    bool has_probed;      /* the step has committed a probe of another attempt's note */
     bool in_handler;      /* as opposed to restore or init */
     bool is_refused;      /* an access would have misread saved data, so a failure uses up no attempt */
     bool key_read;        /* by the handler */
@@ -61,30 +65,29 @@ struct delivery {
     char name_space[];
 };
 
-enum delivery_verdict {
-    DELIVERY_RUN,          /* the module has started; call delivery_run */
-    DELIVERY_WAIT,         /* offer the message again after wait_ms */
-    DELIVERY_GIVE_UP,      /* call delivery_give_up */
-    DELIVERY_FAILED_START, /* call step_fail with MESH_EINIT */
+/* The part of a delivery that depends on the kind of message. Only given_up is required. Unless the attempt fails or
+ * the start supersedes the message, one of the last three ends it. Their errors fail the attempt, but an error of
+ * given_up takes its changes back, and postpones the message. */
+struct letter_ops {
+    int (*before)(struct step *s, void *letter); /* the module has started, and the handler is next */
+    int (*handled)(struct step *s, void *letter);
+    int (*postponed)(struct step *s, void *letter,
+                     uint64_t wait_ms); /* it follows `before` if retry_requested is set */
+    int (*given_up)(struct step *s, void *letter);
 };
 
-/* Sets c->step->delivery, and decides about an attempt. m carries the message. May suspend c, and run restore or
- * init. */
-enum delivery_verdict delivery_begin(struct coroutine *c, struct message *m, const struct delivery_message *message);
+/* Offers a saved message to the process: applies the retry rule, starts the module, checks the types, and runs the
+ * handler. Consumes m, which has prompted it. May suspend. False: the actor is gone. */
+bool deliver(struct step *s, struct message *m, const struct delivery_message *message, const struct letter_ops *ops,
+             void *letter);
 
-/* Runs the handler with `term`. After MESH_OK the message is handled, unless retry_requested is set. After an error,
- * call step_fail. */
-int delivery_run(struct coroutine *c, struct message *m, mesh_term term);
+/* The same in a span of its own. */
+bool deliver_traced(struct step *s, struct message *m, const struct delivery_message *message,
+                    const struct letter_ops *ops, void *letter);
 
 /* Writes the row of a failed attempt, if one is active, after the step's rollback. Unless `started`, it only delays the
  * message. */
 void delivery_record_failure(struct step *s, mesh_term reason, bool started);
-
-/* Deletes the attempt row of a message that was given up. Errors: MESH_ENOMEM. */
-int delivery_give_up(struct coroutine *c);
-
-/* Postpones a message that could not be given up, and sets wait_ms. reason: for its attempt row. */
-void delivery_postpone(struct coroutine *c, const char *reason);
 
 /* Answers the incoming post m that must be sent again after wait_ms, with MESH_EBACKOFF and {:retry_in, Ms, Reason}.
  * Older senders ignore the reason, and retry at their own pace. */

@@ -19,6 +19,7 @@
 #include "actor/runtime/scheduler/background.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/containers/wheel.h"
+#include "base/placement/phash2.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
@@ -78,12 +79,12 @@ struct due_scheduler {
 
 /* ---- Items; lock held ---- */
 
-/* Returns the item with the same class and id, or NULL. */
-static struct due_item *due_find(const struct due_scheduler *s, const struct due_item *like)
+/* Returns the item of a process, or NULL. */
+static struct due_item *due_find(const struct due_scheduler *s, const struct class *class, mesh_bytes id, uint64_t hash)
 {
-    for (struct hash_node *n = hash_table_find(&s->items, like->hashed.hash); n != NULL; n = hash_table_find_next(n)) {
+    for (struct hash_node *n = hash_table_find(&s->items, hash); n != NULL; n = hash_table_find_next(n)) {
         struct due_item *item = container_of(n, struct due_item, hashed);
-        if (item->class == like->class && item->id_len == like->id_len && memcmp(item->id, like->id, like->id_len) == 0)
+        if (item->class == class && item->id_len == id.len && memcmp(item->id, id.data, id.len) == 0)
             return item;
     }
     return NULL;
@@ -156,7 +157,8 @@ static struct due_item *due_create_item(struct runtime *rt, struct class *class,
  * false if the process has none, and there are `max` items. Lock held. */
 static bool due_insert(struct due_scheduler *s, struct due_item **item, uint64_t at_ns, uint32_t max)
 {
-    struct due_item *existing = due_find(s, *item);
+    struct due_item *existing =
+        due_find(s, (*item)->class, (mesh_bytes){(*item)->id, (*item)->id_len}, (*item)->hashed.hash);
     if (existing != NULL) {
         if (at_ns < existing->timer.deadline_ns)
             wheel_add(&s->wheel, &existing->timer, at_ns);
@@ -249,11 +251,24 @@ void due_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at
         (void)due_add_or_poll(rt->durable->scheduler, class, id, at_ms);
 }
 
-void due_add_row(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms)
+void due_poll_later(struct runtime *rt)
+{
+    due_poll_after(rt->durable->scheduler, DUE_POLL_MS);
+}
+
+bool due_find_wakeup(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t *now_ms, uint64_t *at_ms)
 {
     struct due_scheduler *s = rt->durable->scheduler;
-    if (due_add_or_poll(s, class, id, at_ms) && at_ms <= clock_wall_ms() + DUE_HORIZON_MS)
-        due_poll_after(s, DUE_POLL_MS);
+    spin_lock(&s->lock);
+    const struct due_item *item = due_find(s, class, id, siphash13(rt->key, id.data, id.len));
+    const uint64_t at_ns = min_u64(s->poll_ns, item != NULL ? item->timer.deadline_ns : UINT64_MAX);
+    const bool is_busy = s->waking || s->paused || s->poll.is_running || s->poll.wanted_ns != UINT64_MAX ||
+                         s->alarm.at_ns <= clock_now_ns();
+    spin_unlock(&s->lock);
+    *now_ms = clock_now_ns() / NS_PER_MS + (uint64_t)s->offset_ms;
+    *at_ms = at_ns / NS_PER_MS + (uint64_t)s->offset_ms;
+    return !is_busy && !atomic_load_explicit(&rt->stopping, memory_order_relaxed) &&
+           shard_is_held(class->capability, phash2_range(id, class->capability->shards));
 }
 
 void due_poll_soon(struct runtime *rt)

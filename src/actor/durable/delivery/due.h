@@ -1,5 +1,5 @@
 /* Scheduler of due work: wakes a durable process, even a passivated one, when it has a reminder to fire, a post to send
- * or an idempotency key to expire. It sends a MESSAGE_DUE, which reminders_handle_due handles.
+ * or an idempotency key to expire. It sends a MESSAGE_DUE, which agenda_handle handles.
  *
  * The store has all due times, and the scheduler caches those of the next minute. It polls when shards arrive, when a
  * stored time comes near, and every DUE_POLL_MS if the store is shared. Each poll starts from the beginning, because a
@@ -16,6 +16,7 @@
 #ifndef ACTOR_DURABLE_DELIVERY_DUE_H
 #define ACTOR_DURABLE_DELIVERY_DUE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include <mesh/bytes.h>
@@ -34,9 +35,12 @@ extern uint32_t due_items_max;
 /* Schedules a wake-up of a process. at_ms: Unix time; 0: now. Thread-safe. */
 void due_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms);
 
-/* due_add for a row that has just been committed. The scheduler keeps one time per process, so this also schedules a
- * poll, which finds the row if an earlier wake-up has taken its place. */
-void due_add_row(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms);
+/* Schedules a poll within DUE_POLL_MS, on a node with a store. Thread-safe. */
+void due_poll_later(struct runtime *rt);
+
+/* For agenda_check: sets the scheduler's Unix time, and that of the next poll or wake-up of a process. False: it is
+ * polling or waking now, or no longer serves that process. */
+bool due_find_wakeup(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t *now_ms, uint64_t *at_ms);
 
 /* Schedules a poll, because shards or modules were added. Does nothing without a store. Thread-safe. */
 void due_poll_soon(struct runtime *rt);

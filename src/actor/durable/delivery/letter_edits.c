@@ -195,7 +195,5 @@ bool letter_edits_handle(struct coroutine *c, struct message *m)
     const struct signal tick = {.kind = MESSAGE_FETCH}; /* ends the transfer of a deleted fetch */
     if (actor_has_transfers(c->self.actor))
         (void)signal_push(c->self.runtime, c->worker, actor_number(c->self.actor), &tick);
-    g->retries_letters = rows_count(g->rows, STORE_DEAD_LETTER) > 0;
-    g->check_reminders = true;
     return true;
 }

@@ -3,41 +3,30 @@
 #include "actor/durable/delivery/reminders.h"
 
 #include <assert.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "actor/durable/delivery/dead_letters.h"
 #include "actor/durable/delivery/delivery.h"
-#include "actor/durable/delivery/due.h"
 #include "actor/durable/durable.h"
-#include "actor/durable/keys/keys.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/start.h"
 #include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
-#include "actor/runtime/message/signals.h"
-#include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/callback.h"
-#include "actor/runtime/process/process.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "actor/runtime/scheduler/worker.h"
 #include "base/calendar/cron.h"
 #include "base/term/local_buf.h"
-#include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
 
-enum { REMINDERS_RETRY_MS = 1000 }; /* delay before a process that ended with work due is woken */
-
-/* A reminder that is due. The views point into the buffers, because the row is replaced. */
+/* A reminder that is due. */
 struct reminders_occurrence {
-    mesh_buf *info, *every;
-    mesh_bytes name;
-    mesh_term message;
-    uint64_t at_ms, next_ms; /* next_ms 0: it does not repeat */
-    uint64_t now_ms;         /* its missed times are counted up to this one */
-    mesh_reason why;         /* empty, unless this node cannot tell the next time of a cron reminder */
+    const struct store_row *row;
+    mesh_term every, message; /* in the row */
+    mesh_term info;           /* for the handler */
+    uint64_t next_ms;         /* 0: it does not repeat */
+    uint64_t now_ms;          /* its missed times are counted up to this one */
+    mesh_reason why;          /* empty, unless this node cannot tell the next time of a cron reminder */
 };
 
 /* ---- Rows ---- */
@@ -112,17 +101,18 @@ static int reminders_put_successor(struct rows *rows, const struct store_row *du
 static uint64_t reminders_successor_ms(const struct reminders_occurrence *o, uint64_t at_ms, mesh_term every)
 {
     uint64_t counted_ms = UINT64_MAX, missed;
-    if (at_ms > o->at_ms && at_ms <= o->now_ms)
-        (void)reminders_advance(mesh_buf_term(o->every), o->at_ms, at_ms - 1, &counted_ms, &missed, NULL);
+    if (at_ms > o->row->due_ms && at_ms <= o->now_ms)
+        (void)reminders_advance(o->every, o->row->due_ms, at_ms - 1, &counted_ms, &missed, NULL);
     if (counted_ms <= o->now_ms)
         (void)reminders_advance(every, at_ms, o->now_ms, &at_ms, &missed, NULL);
     return at_ms;
 }
 
 /* Sets the successor, if there is one, of an occurrence that is done. */
-static int reminders_promote_successor(struct step *s, const struct reminders_occurrence *o)
+static int reminders_promote_successor(struct step *s, void *letter)
 {
-    const mesh_bytes name = o->name;
+    const struct reminders_occurrence *o = letter;
+    const mesh_bytes name = o->row->name;
     char space[1 + MESH_NAME_SIZE];
     if (rows_count(s->gate->rows, STORE_ATTEMPT) == 0 || name.len >= sizeof space)
         return MESH_OK;
@@ -133,7 +123,8 @@ static int reminders_promote_successor(struct step *s, const struct reminders_oc
     uint64_t subject, at_ms;
     mesh_term every, message;
     if (mesh_term_check(value.data, value.len, NULL, NULL) != MESH_OK ||
-        mesh_match(value, "{~u, ~u, ~t, ~t}", &subject, &at_ms, &every, &message) != MESH_OK || subject != o->at_ms)
+        mesh_match(value, "{~u, ~u, ~t, ~t}", &subject, &at_ms, &every, &message) != MESH_OK ||
+        subject != o->row->due_ms)
         return delivery_drop_row(s->gate->rows, LETTER_SUCCESSOR, name);
     return reminders_replace(s, name, reminders_successor_ms(o, at_ms, every), every, message);
 }
@@ -147,7 +138,6 @@ static int reminders_schedule(struct coroutine *c, mesh_bytes name, uint64_t at_
     if (pending == NULL && rows_count(rows, STORE_REMINDER) >= REMINDERS_MAX)
         return limit_refuse(c->self.runtime->limits, LIMIT_REMINDERS, MESH_ELIMIT);
     const uint64_t due_ms = at_ms != 0 ? at_ms : STORE_DUE_AT_ONCE;
-    c->gate->check_reminders = true;
     if (message.data == NULL)
         message = term_nil();
     if (pending == NULL || delivery_handles_reminder(c->step, name))
@@ -275,272 +265,94 @@ static uint64_t reminders_time_of(const struct rows *rows, const struct store_ro
     return ended_ms > row->due_ms && ended_ms <= now_ms ? ended_ms : row->due_ms;
 }
 
-/* Returns the reminder or retried dead letter that is next, and sets *at_ms to its time; or returns NULL. */
-static const struct store_row *reminders_next(struct gate *g, uint64_t now_ms, uint64_t *at_ms)
+uint64_t reminders_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row)
 {
-    const struct store_row *next = dead_letters_next(g, now_ms, at_ms);
-    for (uint32_t i = 0; g->rows != NULL && i < g->rows->reminders.count; i++) {
-        const struct store_row *row = reminders_order_at(&g->rows->reminders, i);
-        if (next != NULL && row->due_ms >= *at_ms)
+    uint64_t next_ms = UINT64_MAX;
+    for (uint32_t i = 0; i < g->rows->reminders.count; i++) {
+        const struct store_row *each = reminders_order_at(&g->rows->reminders, i);
+        if (each->due_ms >= next_ms)
             break; /* only a reminder that waits for a retry lets later ones pass */
-        const uint64_t row_ms = reminders_time_of(g->rows, row, now_ms);
-        if (next == NULL || row_ms < *at_ms) {
-            next = row;
-            *at_ms = row_ms;
+        const uint64_t due_ms = reminders_time_of(g->rows, each, now_ms);
+        if (due_ms < next_ms) {
+            *row = each;
+            next_ms = due_ms;
         }
     }
-    return next;
-}
-
-/* ---- Steps ---- */
-
-struct reminders_step {
-    struct pending_output output; /* first */
-    uint64_t process;
-};
-
-static void reminders_on_step_done(struct worker *w, struct pending_output *out, int outcome)
-{
-    const struct reminders_step *step = (struct reminders_step *)out;
-    const struct signal due = {.kind = MESSAGE_DUE};
-    if (outcome == MESH_OK)
-        (void)signal_push(w->runtime, w, step->process, &due); /* if the process has ended, see reminders_on_exit */
-    free(out);
-}
-
-/* Whether the next reminder may fire before the running step is saved, and so share its commit. After a handler that
- * may have acted outside Mesh it waits, so that a stale activation or a node's death repeats only one such effect. It
- * also waits after a note, which would blame this reminder for the death that the next one causes. */
-static bool reminders_can_run_ahead(struct step *s)
-{
-    const struct delivery *d = s->delivery;
-    if (d == NULL || d->name_space[0] != LETTER_REMINDER || !d->active || d->key_read || d->attempt.history.started ||
-        d->retry_requested || s->gate->effect_step == s->gate->step || gate_is_full(s->gate->runtime))
-        return false;
-    const uint64_t now_ms = clock_wall_ms();
-    uint64_t at_ms;
-    const struct store_row *next = reminders_next(s->gate, now_ms, &at_ms);
-    return next != NULL && rows_is_reminder(next) && at_ms <= now_ms && !rows_is_unsaved(next);
-}
-
-void reminders_end_step(struct coroutine *c)
-{
-    const struct signal due = {.kind = MESSAGE_DUE};
-    if (!c->gate->check_reminders)
-        return;
-    c->gate->check_reminders = false;
-    const uint64_t process = actor_number(c->self.actor);
-    if (reminders_can_run_ahead(c->step) && signal_push(c->self.runtime, c->worker, process, &due) == MESH_OK)
-        return;
-    struct reminders_step *step = must_calloc(1, sizeof *step);
-    *step = (struct reminders_step){{.emit = reminders_on_step_done}, process};
-    gate_add_output(c->gate, &step->output, sizeof *step);
-}
-
-/* ---- Stale activations ----
- *
- * If another node has run the process meanwhile, the store refuses this activation's next save or version check. There
- * may be no further message to start the next activation, so the scheduler of due work is made to wake it. */
-
-struct reminders_watch {
-    struct pending_output output; /* first */
-    struct runtime *runtime;
-    struct class *class;
-    size_t id_len;
-    char id[];
-};
-
-static void reminders_on_watch_done(struct worker *w, struct pending_output *out, int outcome)
-{
-    const struct reminders_watch *watch = (struct reminders_watch *)out;
-    (void)w;
-    if (outcome != MESH_OK)
-        due_add(watch->runtime, watch->class, (mesh_bytes){watch->id, watch->id_len}, 0);
-    free(out);
-}
-
-/* Wakes the process again if the running step is refused. With a shared store, this makes even an idle step check its
- * version. */
-static void reminders_watch_step(struct runtime *rt, struct coroutine *c, struct actor *a)
-{
-    struct reminders_watch *watch = store_is_shared(rt->durable->store) ? malloc(sizeof *watch + a->id_len) : NULL;
-    if (watch == NULL)
-        return; /* if out of memory, the scheduler's next poll finds the work */
-    *watch = (struct reminders_watch){{.emit = reminders_on_watch_done}, rt, a->class, a->id_len};
-    memcpy(watch->id, actor_id(a), a->id_len);
-    gate_add_output(c->gate, &watch->output, sizeof *watch);
+    return next_ms;
 }
 
 /* ---- Firing ---- */
 
-static int reminders_read(const struct store_row *row, struct reminders_occurrence *o)
+static int reminders_read(struct reminders_occurrence *o, mesh_buf *info)
 {
-    mesh_term every;
+    const struct store_row *row = o->row;
+    const mesh_term value = {.data = row->value.data, .len = row->value.len};
     uint64_t missed = 0;
-    int rc = mesh_match(((mesh_term){.data = row->value.data, .len = row->value.len}), "{~t, ~t}", &every, &o->message);
-    rc = rc ? rc : reminders_advance(every, o->at_ms, o->now_ms, &o->next_ms, &missed, &o->why);
-    rc = rc ? rc : mesh_put_term(o->every, every);
-    rc = rc ? rc : mesh_build(o->info, "{:reminder, ~b, ~u, ~u, ~t}", row->name, o->at_ms, missed, o->message);
-    return rc ? rc : mesh_match(mesh_buf_term(o->info), "{_, ~b, _, _, ~t}", &o->name, &o->message);
-}
-
-/* Deletes the reminder's row, or advances it to its next time. */
-static int reminders_consume(struct rows *rows, const struct reminders_occurrence *o)
-{
-    if (o->next_ms == 0)
-        return rows_drop(rows, STORE_REMINDER, o->name);
-    return reminders_put(rows, o->name, o->next_ms, mesh_buf_term(o->every), o->message);
-}
-
-/* This is where a reminder fires: the handler gets it as an info message, in the step that updates its row. */
-static int reminders_fire(struct coroutine *c, struct message *m, const struct reminders_occurrence *o)
-{
-    struct gate *g = c->gate;
-    c->step->delivery->due_ms = o->at_ms;
-    int rc = reminders_consume(g->rows, o);
-    if (rc == MESH_OK)
-        rc = delivery_run(c, m, mesh_buf_term(o->info));
-    if (rc == MESH_OK && c->step->delivery->retry_requested)
-        rc = reminders_put(g->rows, o->name, o->at_ms, mesh_buf_term(o->every), o->message);
-    else if (rc == MESH_OK)
-        rc = reminders_promote_successor(c->step, o);
+    int rc = mesh_match(value, "{~t, ~t}", &o->every, &o->message);
+    rc = rc ? rc : reminders_advance(o->every, row->due_ms, o->now_ms, &o->next_ms, &missed, &o->why);
+    rc = rc ? rc : mesh_build(info, "{:reminder, ~b, ~u, ~u, ~t}", row->name, row->due_ms, missed, o->message);
+    o->info = mesh_buf_term(info);
     return rc;
 }
 
-/* A repeating reminder continues with its next time, unless it has ended nodes: it would end more at each. */
-static int reminders_give_up(struct coroutine *c, struct reminders_occurrence *o)
+/* Deletes the reminder's row, or advances it to its next time. */
+static int reminders_consume(struct step *s, void *letter)
 {
-    const bool stops = c->step->delivery->attempt.history.signals >= ATTEMPTS_SIGNALS_MAX;
-    if (!dead_letters_add(c, mesh_buf_term(o->info), o->next_ms > 0 ? o->name : (mesh_bytes){0},
-                          stops ? mesh_buf_term(o->every) : (mesh_term){0}))
-        return MESH_OK;
+    const struct reminders_occurrence *o = letter;
+    if (o->next_ms == 0)
+        return rows_drop(s->gate->rows, STORE_REMINDER, o->row->name);
+    return reminders_put(s->gate->rows, o->row->name, o->next_ms, o->every, o->message);
+}
+
+static int reminders_put_back(struct step *s, void *letter, uint64_t wait_ms)
+{
+    const struct reminders_occurrence *o = letter;
+    (void)wait_ms;
+    return s->delivery->retry_requested ? rows_put(s->gate->rows, o->row) : MESH_OK;
+}
+
+/* A repeating reminder continues with its next time, unless it has ended nodes: it would end more at each. */
+static int reminders_give_up(struct step *s, void *letter)
+{
+    struct reminders_occurrence *o = letter;
+    const bool stops = s->delivery->attempt.history.signals >= ATTEMPTS_SIGNALS_MAX;
+    int rc = dead_letters_add(s->coroutine, o->info, o->next_ms > 0 ? o->row->name : (mesh_bytes){0},
+                              stops ? o->every : (mesh_term){0});
     o->next_ms = stops ? 0 : o->next_ms;
-    const int rc = reminders_consume(c->gate->rows, o);
+    rc = rc ? rc : reminders_consume(s, o);
     if (rc != MESH_OK)
         return rc;
-    return stops ? delivery_drop_row(c->gate->rows, LETTER_SUCCESSOR, o->name)
-                 : reminders_promote_successor(c->step, o);
+    return stops ? delivery_drop_row(s->gate->rows, LETTER_SUCCESSOR, o->row->name) : reminders_promote_successor(s, o);
 }
 
-bool reminders_continue(struct coroutine *c, struct message *m)
+/* This is where a reminder fires: the handler gets it as an info message, in the step that updates its row. A cron
+ * reminder whose zone this node lacks is postponed without an attempt, so it is never given up. */
+bool reminders_fire(struct step *s, struct message *m, const struct store_row *row)
 {
-    struct runtime *rt = c->self.runtime;
-    struct actor *a = c->self.actor;
-    struct gate *g = c->gate;
-    if (c->step->ran_user_code || rows_are_changed(g->rows) ||
-        c->step->delivery->has_probed) /* see reminders_end_step */
-        g->check_reminders = g->rows->reminders.count > 0 || g->retries_letters;
-    else
-        due_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, clock_wall_ms() + c->step->delivery->wait_ms);
-    if (!c->step->ran_user_code)
-        tracing_postpone(c);
-    reminders_watch_step(rt, c, a);
-    return process_after_handler(rt, c, a, m, MESH_OK);
-}
-
-bool reminders_continue_at_once(struct coroutine *c, struct message *m, int rc)
-{
-    struct runtime *rt = c->self.runtime;
-    struct actor *a = c->self.actor;
-    if (rc != MESH_OK)
-        reminders_retry_due(rt, a);
-    else if (signal_push(rt, c->worker, actor_number(a), &(struct signal){.kind = MESSAGE_DUE}) != MESH_OK)
-        c->gate->check_reminders = true;
-    reminders_watch_step(rt, c, a);
-    return process_after_handler(rt, c, a, m, rc);
-}
-
-/* A cron reminder whose zone this node lacks is postponed without an attempt, so it is never given up. */
-static bool reminders_deliver(struct coroutine *c, struct message *m, const struct store_row *row, uint64_t now_ms)
-{
+    static const struct letter_ops ops = {.before = reminders_consume,
+                                          .handled = reminders_promote_successor,
+                                          .postponed = reminders_put_back,
+                                          .given_up = reminders_give_up};
+    const struct gate *g = s->gate;
+    if (row->part == STORE_FETCH)
+        return g->runtime->fetches.fire(s->coroutine, m, row);
     LOCAL_BUF(info);
-    LOCAL_BUF(every);
-    struct reminders_occurrence o = {.info = &info, .every = &every, .at_ms = row->due_ms, .now_ms = now_ms};
-    int rc = reminders_read(row, &o);
+    struct reminders_occurrence o = {.row = row, .now_ms = s->woken_ms};
+    const int rc = reminders_read(&o, &info);
     const struct delivery_message message = {.kind = LETTER_REMINDER,
                                              .name = row->name,
                                              .subject = row->due_ms,
                                              .content = row->value,
                                              .undeliverable = o.why.text[0] != '\0' ? o.why.text : NULL,
+                                             .term = o.info,
+                                             .error = rc,
+                                             .due_ms = row->due_ms,
                                              .is_first = rows_is_own(row),
                                              .is_reminder = true};
     if (message.undeliverable != NULL)
-        log_limited(&c->self.runtime->log, &c->self.runtime->durable->log_zone, clock_now_ns(), MESH_LOG_ERROR,
-                    "cron reminder waits", log_name("module", c->gate->class->module_name),
-                    log_name("capability", c->gate->class->capability_name), log_bytes("id", gate_id(c->gate).id),
+        log_limited(&g->runtime->log, &g->runtime->durable->log_zone, clock_now_ns(), MESH_LOG_ERROR,
+                    "cron reminder waits", log_name("module", g->class->module_name),
+                    log_name("capability", g->class->capability_name), log_bytes("id", gate_id(g).id),
                     log_bytes("name", row->name), log_bytes("why", mesh_str(o.why.text)));
-    const enum delivery_verdict verdict = delivery_begin(c, m, &message);
-    if (verdict == DELIVERY_FAILED_START)
-        return step_fail(c->step, STEP_FAILED_START, m, MESH_EINIT);
-    if (verdict == DELIVERY_WAIT || c->step->delivery->superseded) /* restore has cancelled it, and freed the row */
-        return reminders_continue(c, m);
-    const bool is_read = rc == MESH_OK;
-    if (is_read)
-        rc = verdict == DELIVERY_RUN ? reminders_fire(c, m, &o) : reminders_give_up(c, &o);
-    if (rc != MESH_OK && (verdict == DELIVERY_RUN || is_read)) /* discards a dead letter whose reminder remains */
-        return step_fail(c->step, STEP_FAILED_ATTEMPT, m, rc);
-    if (rc != MESH_OK)
-        delivery_postpone(c, mesh_strerror(rc));
-    return reminders_continue(c, m);
-}
-
-/* Not inlined: the span would enlarge the frame of all housekeeping. */
-__attribute__((noinline)) static bool reminders_deliver_traced(struct coroutine *c, struct message *m,
-                                                               const struct store_row *row, uint64_t now_ms)
-{
-    struct span span;
-    tracing_begin_saved(c, NULL, SPAN_REMINDER, &span);
-    const bool alive = rows_is_reminder(row) ? reminders_deliver(c, m, row, now_ms) : dead_letters_deliver(c, m, row);
-    tracing_end(c);
-    return alive;
-}
-
-/* A handler may act outside Mesh, so it must not run for a reminder that may never be saved. Skipping the reminder
- * instead of waiting would starve one that every message sets again. Returns false if a save was refused. */
-static bool reminders_await_save(struct coroutine *c, const struct store_row *row)
-{
-    if (rows_is_unsaved(row))
-        gate_wait(c->gate, c->worker, c);
-    return !gate_is_stale(c->gate);
-}
-
-bool reminders_handle_due(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
-{
-    const uint64_t now_ms = clock_wall_ms();
-    uint64_t at_ms;
-    const struct store_row *next = reminders_next(c->gate, now_ms, &at_ms);
-    if (next != NULL && at_ms <= now_ms && reminders_await_save(c, next))
-        return next->part == STORE_FETCH ? rt->fetches.fire(c, m, next) : reminders_deliver_traced(c, m, next, now_ms);
-    keys_expire(c);
-    if (!m->by_pid) /* a shared store may have work that this activation lacks */
-        reminders_watch_step(rt, c, a);
-    if (next != NULL)
-        due_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, at_ms);
-    message_unref(rt, c->worker, m);
-    return true;
-}
-
-void reminders_on_exit(struct runtime *rt, struct actor *a, struct gate *g)
-{
-    if (g->rows == NULL || atomic_load_explicit(&rt->stopping, memory_order_relaxed))
-        return;
-    const uint64_t now_ms = clock_wall_ms();
-    uint64_t at_ms = UINT64_MAX;
-    if (reminders_next(g, now_ms, &at_ms) != NULL && at_ms <= now_ms)
-        at_ms = now_ms + durable_start_delay_ms(rt, a);
-    /* After a refused save the rows differ from the store's, so the next activation must check. The rows of posts and
-     * claimed fetches are not in the order. */
-    const bool has_claims =
-        g->rows->reminders.count < rows_count(g->rows, STORE_REMINDER) + rows_count(g->rows, STORE_FETCH);
-    if ((rows_are_changed(g->rows) || rows_count(g->rows, STORE_POST) > 0 || has_claims || actor_has_transfers(a)) &&
-        at_ms > now_ms + REMINDERS_RETRY_MS)
-        at_ms = now_ms + REMINDERS_RETRY_MS;
-    if (at_ms != UINT64_MAX)
-        due_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, at_ms);
-}
-
-void reminders_retry_due(struct runtime *rt, struct actor *a)
-{
-    if (!atomic_load_explicit(&rt->stopping, memory_order_relaxed))
-        due_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, clock_wall_ms() + REMINDERS_RETRY_MS);
+    return deliver_traced(s, m, &message, &ops, &o);
 }

@@ -1,6 +1,6 @@
 /* Reminders: persistent timers that send a durable process a message at a wall-clock time, even if it is passivated.
  *
- * Each reminder is a row of its process. The scheduler (due.h) sends a MESSAGE_DUE when the earliest is due. One
+ * Each reminder is a row of its process. The agenda (agenda.h) wakes the process when the earliest is due. One
  * reminder fires per step, in reminders_fire, and only when its row is saved. A reminder that waits for a retry
  * (delivery.h) keeps its time, and lets the others pass.
  *
@@ -19,12 +19,12 @@
 #include <mesh/bytes.h>
 #include <mesh/term.h>
 
-struct actor;
 struct coroutine;
 struct gate;
 struct message;
 struct rows;
-struct runtime;
+struct step;
+struct store_row;
 
 enum { REMINDERS_MAX = 1000 }; /* per process */
 
@@ -46,25 +46,8 @@ int reminders_resume(struct coroutine *c, mesh_term info, mesh_term every);
 /* Deletes all reminders and fetches, with their attempts and dead letters. rows may be NULL. Errors: MESH_ENOMEM. */
 int reminders_forget(struct rows *rows);
 
-/* Ends the handling of a MESSAGE_DUE after a delivery that has not failed, and arranges the next. Consumes m. Returns
- * false if the process has ended. */
-bool reminders_continue(struct coroutine *c, struct message *m);
-
-/* The same after work that has run no handler, so the next may share its commit. With an error, the process crashes. */
-bool reminders_continue_at_once(struct coroutine *c, struct message *m, int rc);
-
-/* If the running step has set or fired a reminder, arranges a MESSAGE_DUE: after its save, or at once if the next
- * reminder may share its commit. Call it before gate_save. */
-void reminders_end_step(struct coroutine *c);
-
-/* Handles and consumes a MESSAGE_DUE: fires a due reminder, or else expires keys and schedules the next wake-up.
- * Returns false if the process has ended. */
-bool reminders_handle_due(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
-
-/* Schedules a wake-up for the remaining reminders and posts of an activation that is ending. */
-void reminders_on_exit(struct runtime *rt, struct actor *a, struct gate *g);
-
-/* Schedules another MESSAGE_DUE, because one was dropped by an activation that ended or failed to start. */
-void reminders_retry_due(struct runtime *rt, struct actor *a);
+/* A source of the agenda: the reminders, and the fetches that are not being sent. */
+uint64_t reminders_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row);
+bool reminders_fire(struct step *s, struct message *m, const struct store_row *row);
 
 #endif

@@ -183,8 +183,9 @@ static int keys_put(struct gate *g, const struct keys_call *call, mesh_term repl
     row.name = call->bare;
     if (rc == MESH_OK && call->bare.len != call->key.len)
         rc = keys_put_row(g, &row);
-    if (rc == MESH_OK)
-        keys_schedule_expiry(g, row.due_ms);
+    struct keys_uncached *u = keys_of(g)->uncached;
+    if (u != NULL && row.due_ms <= u->cursor.due_ms) /* the clock has stepped back */
+        u->cursor = (struct store_cursor){.due_ms = row.due_ms};
     return rc;
 }
 

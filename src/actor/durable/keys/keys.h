@@ -41,6 +41,8 @@ struct coroutine;
 struct gate;
 struct message;
 struct runtime;
+struct step;
+struct store_row;
 struct worker;
 
 enum {
@@ -92,9 +94,9 @@ void keys_forward_reply(struct runtime *rt, struct worker *w, struct message *m)
 /* Fails the call m with MESH_ENOREPLY, because its process has ended. w: the running worker or NULL. */
 void keys_refuse(struct runtime *rt, struct worker *w, struct message *m);
 
-/* This is where a key expires: deletes a batch of the keys past their time, which calls already ignore. Runs when the
- * scheduler of due work wakes the process, and may suspend c. */
-void keys_expire(struct coroutine *c);
+/* A source of the agenda. keys_expire deletes a batch of the keys past their time, which calls already ignore. */
+uint64_t keys_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row);
+bool keys_expire(struct step *s, struct message *m, const struct store_row *row);
 
 /* Whether keys_expire will continue after a save. Needs ownership of the process, but no step. */
 bool keys_are_expiring(const struct gate *g);

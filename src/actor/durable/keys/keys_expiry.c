@@ -2,7 +2,6 @@
  *
  * The scheduler of due work wakes the process, which then sweeps its keys in batches. Each batch is a step, and the
  * next follows its commit, so calls are served in between. Expiry times are rounded, which makes sweeps rare. */
-#include <stdlib.h>
 
 #include "actor/durable/delivery/due.h"
 #include "actor/durable/durable.h"
@@ -13,7 +12,6 @@
 #include "actor/runtime/reload/versions.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "base/util/alloc.h"
 #include "base/util/clock.h"
 
 enum {
@@ -38,57 +36,21 @@ uint64_t keys_expiry_ms(const struct gate *g)
     return (clock_wall_ms() + lifetime_ms + step - 1) / step * step;
 }
 
-/* ---- Wake-ups ----
- *
- * The scheduler learns a time only after the commit: a poll of the store that ran in between would forget it. */
-
-struct keys_wakeup {
-    struct pending_output output; /* first */
-    struct gate *gate;            /* which emits it, and so outlives it */
-    uint64_t at_ms;               /* 0: now, for the next batch of a sweep */
-};
-
-static void keys_on_saved(struct worker *w, struct pending_output *out, int outcome)
+uint64_t keys_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row)
 {
-    const struct keys_wakeup *wakeup = (struct keys_wakeup *)out;
-    struct gate *g = wakeup->gate;
-    (void)w;
-    (void)outcome; /* after a refused save, the next activation does the work */
-    if (wakeup->at_ms == 0)
-        atomic_store_explicit(&g->keys->sweep, KEYS_SWEEP_SAVED, memory_order_release);
-    if (!atomic_load_explicit(&g->runtime->stopping, memory_order_relaxed))
-        due_add_row(g->runtime, g->class, gate_id(g).id, wakeup->at_ms);
-    free(out);
-}
-
-static void keys_wake_after_save(struct gate *g, uint64_t at_ms)
-{
-    struct keys_wakeup *wakeup = must_calloc(1, sizeof *wakeup);
-    *wakeup = (struct keys_wakeup){{.emit = keys_on_saved}, g, at_ms};
-    gate_add_output(g, &wakeup->output, sizeof *wakeup);
-}
-
-void keys_schedule_expiry(struct gate *g, uint64_t due_ms)
-{
-    struct keys *keys = g->keys;
-    if (due_ms < keys->next_ms)
-        keys->next_ms = due_ms;
-    if (keys->uncached != NULL && due_ms <= keys->uncached->cursor.due_ms) /* the clock has stepped back */
-        keys->uncached->cursor = (struct store_cursor){.due_ms = due_ms};
-    if (due_ms != keys->scheduled_ms)
-        keys_wake_after_save(g, due_ms);
-    keys->scheduled_ms = due_ms;
+    (void)row;
+    return keys_are_expiring(g) ? now_ms : g->rows->expiry_ms;
 }
 
 void keys_on_forget(struct gate *g)
 {
     if (g->rows != NULL && g->rows->keys_incomplete)
-        keys_wake_after_save(g, STORE_DUE_AT_ONCE);
+        g->rows->expiry_ms = STORE_DUE_AT_ONCE;
 }
 
 bool keys_are_expiring(const struct gate *g)
 {
-    return g->keys != NULL && atomic_load_explicit(&g->keys->sweep, memory_order_relaxed) != KEYS_SWEEP_IDLE;
+    return g->keys != NULL && g->keys->batch_version != 0;
 }
 
 /* ---- Sweeps ---- */
@@ -146,7 +108,7 @@ static void keys_end_sweep(struct coroutine *c, uint64_t now_ms, bool has_delete
     struct keys_uncached *u = g->keys->uncached;
     const uint64_t step_ms = keys_lifetime_ms(g) / KEYS_EXPIRY_STEPS;
     struct store_size stored;
-    g->keys->next_ms = now_ms + (step_ms < KEYS_QUERY_MS ? step_ms : KEYS_QUERY_MS);
+    u->query_ms = now_ms + (step_ms < KEYS_QUERY_MS ? step_ms : KEYS_QUERY_MS);
     u->cursor = (struct store_cursor){.due_ms = now_ms + 1};
     u->measured = u->measured && !has_deleted;
     keys_filter_expire(&u->filter, now_ms);
@@ -158,31 +120,40 @@ static void keys_end_sweep(struct coroutine *c, uint64_t now_ms, bool has_delete
         step_delete_empty(c->step);
 }
 
-/* After an error the keys stay due, and the scheduler's next poll wakes the process again. */
-void keys_expire(struct coroutine *c)
+/* After an error the keys stay due in the store, and a poll wakes the process again. */
+static void keys_sweep(struct coroutine *c, uint64_t now_ms)
 {
     struct gate *g = c->gate;
-    if (g->rows == NULL || (g->keys == NULL && rows_count(g->rows, STORE_KEY) == 0 && !g->rows->keys_incomplete))
-        return;
-    struct keys *keys = keys_of(g);
-    const uint8_t sweep = atomic_load_explicit(&keys->sweep, memory_order_acquire);
     const uint32_t size = keys_cached / 4 + 1;
-    const bool incomplete = g->rows->keys_incomplete;
-    struct keys_batch batch = {.gate = g, .now_ms = clock_wall_ms(), .room = size, .next_ms = UINT64_MAX};
-    if (sweep == KEYS_SWEEP_SAVING || (sweep == KEYS_SWEEP_IDLE && batch.now_ms < keys->next_ms && g->hash != 0))
-        return;
+    const bool incomplete = g->rows->keys_incomplete, has_deleted = keys_are_expiring(g);
+    struct keys *keys = keys_of(g);
+    struct keys_batch batch = {.gate = g, .now_ms = now_ms, .room = size, .next_ms = UINT64_MAX};
     keys_expire_cached(&batch);
     if (incomplete && batch.room > 0 && batch.rc == MESH_OK) {
         (void)keys_uncached_of(g);
         durable_read(c, keys_query_expired, &batch);
     }
     const bool continues = batch.rc == MESH_OK && (incomplete ? batch.room < size : batch.room == 0);
-    atomic_store_explicit(&keys->sweep, continues ? KEYS_SWEEP_SAVING : KEYS_SWEEP_IDLE, memory_order_relaxed);
+    keys->batch_version = continues ? g->version.count + 1 : 0;
+    g->rows->expiry_ms = batch.rc == MESH_OK ? batch.next_ms : now_ms + DUE_POLL_MS;
     rows_shrink(g->rows, STORE_KEY);
-    if (continues)
-        keys_wake_after_save(g, 0);
-    else if (batch.rc == MESH_OK && incomplete)
-        keys_end_sweep(c, batch.now_ms, sweep == KEYS_SWEEP_SAVED);
-    else if (batch.rc == MESH_OK && (keys->next_ms = batch.next_ms) <= batch.now_ms + DUE_HORIZON_MS)
-        due_add(g->runtime, g->class, gate_id(g).id, keys->next_ms);
+    if (!continues && batch.rc == MESH_OK && incomplete)
+        keys_end_sweep(c, now_ms, has_deleted);
+}
+
+static bool keys_may_sweep(struct gate *g, uint64_t now_ms)
+{
+    if (keys_are_expiring(g))
+        return !gate_is_busy(g) || gate_read_history(g).confirmed.count >= g->keys->batch_version;
+    const bool has_asked = g->keys != NULL && g->keys->uncached != NULL && now_ms < g->keys->uncached->query_ms;
+    return g->rows->expiry_ms <= now_ms || (g->rows->keys_incomplete && (!has_asked || g->hash == 0));
+}
+
+bool keys_expire(struct step *s, struct message *m, const struct store_row *row)
+{
+    (void)row;
+    if (s->gate->rows != NULL && keys_may_sweep(s->gate, s->woken_ms))
+        keys_sweep(s->coroutine, s->woken_ms);
+    message_unref(s->gate->runtime, s->coroutine->worker, m);
+    return true;
 }

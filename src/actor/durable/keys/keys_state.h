@@ -3,8 +3,6 @@
 #ifndef ACTOR_DURABLE_KEYS_KEYS_STATE_H
 #define ACTOR_DURABLE_KEYS_KEYS_STATE_H
 
-#include <stdatomic.h>
-
 #include "actor/durable/durable.h"
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/keys/keys_filter.h"
@@ -20,6 +18,7 @@ struct keys_uncached {
     int64_t lookups; /* made without a filter; negative after a failed scan */
 
     struct store_cursor cursor; /* no stored key precedes it */
+    uint64_t query_ms;          /* the store is not asked for expired keys before then */
 
     bool limited;        /* KEYS_BYTES_MAX applies */
     uint64_t recheck_ns; /* when `limited` is next updated */
@@ -27,18 +26,9 @@ struct keys_uncached {
     uint64_t bytes;      /* of all keys, as KEYS_BYTES_MAX counts them */
 };
 
-enum keys_sweep {
-    KEYS_SWEEP_IDLE,
-    KEYS_SWEEP_SAVING, /* a batch of deletions waits for its commit */
-    KEYS_SWEEP_SAVED,  /* the next batch may follow */
-};
-
 struct keys {
-    uint64_t scheduled_ms; /* the last expiry time that was passed to the scheduler */
-    uint64_t next_ms;      /* keys_expire has nothing to do before then */
-    /* An enum keys_sweep. A worker sets SAVED with release, and the owner's acquire then sees the commit. */
-    _Atomic uint8_t sweep;
-    uint32_t kept_count; /* the keys that the last eviction left, because they were unsaved */
+    uint64_t batch_version; /* the sweep continues when this version is committed; 0: there is none */
+    uint32_t kept_count;    /* the keys that the last eviction left, because they were unsaved */
     uint64_t kept_bytes;
     struct keys_waiters waiters;
     struct keys_uncached *uncached; /* or NULL */
@@ -73,9 +63,6 @@ int keys_measure(struct coroutine *c, uint32_t limit, struct store_size *size);
 
 /* Returns the expiry time of a key that is written now. */
 uint64_t keys_expiry_ms(const struct gate *g);
-
-/* Arranges the deletion of a key that the running step has written. */
-void keys_schedule_expiry(struct gate *g, uint64_t due_ms);
 
 /* ---- keys_refusals.c. request: the payload of a client's keyed call ---- */
 

@@ -28,7 +28,6 @@
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
-#include "actor/runtime/process/process.h"
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -397,64 +396,57 @@ static uint8_t posts_return_reason(const struct rows *rows, uint64_t number, uin
     return event == POSTS_COMPLETED + MESH_ETOOBIG ? LETTER_TOO_BIG : LETTER_NOT_DURABLE;
 }
 
-/* Delivers a returned post, or makes it a dead letter. Sets *done if that has happened; else the return must wait. */
-static int posts_deliver_return(struct coroutine *c, struct message *m, enum delivery_verdict verdict, mesh_term info,
-                                bool *done)
+struct posts_returned {
+    struct posts_queue *queue; /* whose head it is */
+    mesh_term info;
+};
+
+static int posts_end_return(struct step *s, void *letter)
 {
-    int rc = MESH_OK;
-    if (verdict == DELIVERY_RUN) {
-        rc = delivery_run(c, m, info);
-        *done = !c->step->delivery->retry_requested;
-    } else {
-        tracing_postpone(c);
-        *done = verdict == DELIVERY_GIVE_UP && dead_letters_add(c, info, (mesh_bytes){0}, (mesh_term){0});
-    }
+    struct posts_item *item = ((struct posts_returned *)letter)->queue->first;
+    const int rc = posts_drop(s->gate->rows, item->number);
+    item->returned = rc == MESH_OK;
+    if (item->returned)
+        posts_await_step(s->gate->posts, item);
     return rc;
 }
 
-/* Returns the head of the queue to the sender's handler, as a {:returned, ...} info message. */
-static bool posts_return(struct coroutine *c, struct message *m, struct posts_queue *queue, const struct posts_view *v)
+static int posts_postpone_return(struct step *s, void *letter, uint64_t wait_ms)
 {
+    posts_pause(s->coroutine, ((struct posts_returned *)letter)->queue, wait_ms);
+    return MESH_OK;
+}
+
+static int posts_give_up_return(struct step *s, void *letter)
+{
+    const struct posts_returned *returned = letter;
+    const int rc = dead_letters_add(s->coroutine, returned->info, (mesh_bytes){0}, (mesh_term){0});
+    return rc == MESH_OK ? posts_end_return(s, letter) : rc;
+}
+
+/* Returns the head of the queue to the sender's handler, as a {:returned, ...} info message. Not inlined: its buffer
+ * would enlarge the frame of every acknowledgement. */
+__attribute__((noinline)) static bool posts_return(struct coroutine *c, struct message *m, struct posts_queue *queue,
+                                                   const struct posts_view *v)
+{
+    static const struct letter_ops ops = {
+        .handled = posts_end_return, .postponed = posts_postpone_return, .given_up = posts_give_up_return};
     struct posts_item *item = queue->first;
     uint8_t name[POSTS_NUMBER_BYTES], tag[POSTS_NUMBER_BYTES];
-    const struct delivery_message message = {
+    struct delivery_message message = {
         .kind = LETTER_OUTGOING,
         .name = posts_number_name(item->number, name),
         .content = v->tag != 0 ? posts_number_name(v->tag, tag) : (mesh_bytes){0}, /* a reserved number can recur */
+        .trace = v->trace,
         .returned = posts_return_reason(c->gate->rows, item->number, m->from, v),
         .undeliverable = durable_is_forgotten(c->self.actor)                    ? "the sender was forgotten"
                          : actor_module(c->self.actor)->ops.handle_info == NULL ? "the sender has no handle_info"
                                                                                 : NULL};
-    const enum delivery_verdict verdict = delivery_begin(c, m, &message);
-    if (verdict == DELIVERY_FAILED_START)
-        return step_fail(c->step, STEP_FAILED_START, m, MESH_EINIT);
-    bool done = false;
     LOCAL_BUF(info);
-    int rc = mesh_build(&info, "{:returned, ~a, {~b, ~b, ~b}, ~t}", letter_return_atom(message.returned), v->capability,
-                        v->module, v->id, v->payload);
-    if (rc == MESH_OK)
-        rc = posts_deliver_return(c, m, verdict, mesh_buf_term(&info), &done);
-    if (rc == MESH_OK && done)
-        rc = posts_drop(c->gate->rows, item->number);
-    if (rc != MESH_OK)
-        return step_fail(c->step, STEP_FAILED_ATTEMPT, m, rc);
-    item->returned = done;
-    if (done)
-        posts_await_step(c->gate->posts, item);
-    else
-        posts_pause(c, queue, c->step->delivery->wait_ms);
-    return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
-}
-
-/* Not inlined: the span would enlarge the frame of every acknowledgement. */
-__attribute__((noinline)) static bool posts_return_traced(struct coroutine *c, struct message *m,
-                                                          struct posts_queue *queue, const struct posts_view *v)
-{
-    struct span span;
-    tracing_begin_saved(c, v->trace, SPAN_RETURNED, &span);
-    const bool alive = posts_return(c, m, queue, v);
-    tracing_end(c);
-    return alive;
+    message.error = mesh_build(&info, "{:returned, ~a, {~b, ~b, ~b}, ~t}", letter_return_atom(message.returned),
+                               v->capability, v->module, v->id, v->payload);
+    message.term = mesh_buf_term(&info);
+    return deliver_traced(c->step, m, &message, &ops, &(struct posts_returned){queue, message.term});
 }
 
 /* Logs a post that keeps failing, and saves since when and why, for `mesh letters` and the metrics. */
@@ -554,7 +546,7 @@ static bool posts_complete_head(struct coroutine *c, struct message *m, struct p
     } else if (m->from == POSTS_NONCE || must_release) {
         advanced = posts_end_phase(c, m, queue, *v) == MESH_OK;
     } else if (is_final) {
-        return posts_return_traced(c, m, queue, v);
+        return posts_return(c, m, queue, v);
     } else if (m->from == POSTS_COMPLETED) {
         advanced = posts_end_delivery(c, m, queue, v->payload.len + v->init_arg.len) == MESH_OK;
     }

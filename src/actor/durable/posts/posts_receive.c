@@ -40,6 +40,7 @@ uint32_t posts_marks_cached = 4096;
 uint32_t posts_reservations_max = POSTS_MAX;
 
 struct posts_incoming {
+    struct message *call;
     mesh_bytes sender; /* posts_key, or the name of its reservation */
     uint64_t number;
     uint64_t predecessor; /* 0: it is no follower */
@@ -48,10 +49,11 @@ struct posts_incoming {
     mesh_term phase; /* of a reserved post; otherwise data is NULL */
 };
 
-static int posts_decode_incoming(mesh_term term, char key[POSTS_KEY_BYTES], struct posts_incoming *post)
+static int posts_decode_incoming(struct message *m, char key[POSTS_KEY_BYTES], struct posts_incoming *post)
 {
     mesh_bytes capability, module, id;
-    *post = (struct posts_incoming){0};
+    const mesh_term term = payload_term(&m->body);
+    *post = (struct posts_incoming){.call = m};
     int rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t}", &capability, &module, &id, &post->number, &post->withdrawn,
                         &post->payload);
     if (rc != MESH_OK)
@@ -84,11 +86,11 @@ static void posts_reply(struct coroutine *c, struct message *m, mesh_term reply)
     (void)user_end(c);
 }
 
-static void posts_acknowledge(struct coroutine *c, struct message *m, const struct posts_incoming *post, bool refused)
+static void posts_acknowledge(struct coroutine *c, const struct posts_incoming *post, bool refused)
 {
     uint8_t space[MESSAGE_INLINE];
     const bool has_window = post->phase.data == NULL && c->self.runtime->durable->posts_window > 0;
-    posts_reply(c, m, process_atom_term(refused ? "refused" : has_window ? "more" : "nil", space));
+    posts_reply(c, post->call, process_atom_term(refused ? "refused" : has_window ? "more" : "nil", space));
 }
 
 static int posts_advance_mark(struct rows *rows, const struct posts_incoming *post, bool refused)
@@ -105,77 +107,67 @@ static int posts_refuse_reservation(struct rows *rows, const struct posts_incomi
     return delivery_put_row(rows, LETTER_INCOMING, post->sender, &reservation);
 }
 
-/* Records the outcome of a post, and acknowledges it. If a reserved one was handled, delivery_run has deleted its
- * reservation. */
-static int posts_accept(struct coroutine *c, struct message *m, const struct posts_incoming *post, bool refused)
+/* If the post is reserved, `deliver` has deleted its reservation. */
+static int posts_accept(struct step *s, void *letter)
 {
-    int rc = MESH_OK;
-    if (post->phase.data == NULL)
-        rc = posts_advance_mark(gate_rows(c->gate), post, refused);
-    else if (refused)
-        rc = posts_refuse_reservation(c->gate->rows, post);
+    const struct posts_incoming *post = letter;
+    const int rc = post->phase.data == NULL ? posts_advance_mark(gate_rows(s->gate), post, false) : MESH_OK;
     if (rc == MESH_OK)
-        posts_acknowledge(c, m, post, refused);
+        posts_acknowledge(s->coroutine, post, false);
     return rc;
 }
 
-/* Runs the handler with the post as a cast. */
-static int posts_run(struct coroutine *c, struct message *m, const struct posts_incoming *post)
+static int posts_refuse(struct step *s, const struct posts_incoming *post)
 {
-    m->kind = MESSAGE_CAST;
-    const int rc = delivery_run(c, m, post->payload);
-    m->kind = MESSAGE_CALL;
-    if (rc != MESH_OK)
-        return rc;
-    if (!c->step->delivery->retry_requested)
-        return posts_accept(c, m, post, false);
-    delivery_ask_to_resend(c, m);
+    struct rows *rows = gate_rows(s->gate);
+    const int rc =
+        post->phase.data == NULL ? posts_advance_mark(rows, post, true) : posts_refuse_reservation(rows, post);
+    tracing_note_repeat(s->coroutine);
+    if (rc == MESH_OK)
+        posts_acknowledge(s->coroutine, post, true);
+    return rc;
+}
+
+static int posts_postpone(struct step *s, void *letter, uint64_t wait_ms)
+{
+    (void)wait_ms;
+    delivery_ask_to_resend(s->coroutine, ((struct posts_incoming *)letter)->call);
     return MESH_OK;
 }
 
-static void posts_log_given_up(struct runtime *rt, struct actor *a, const struct delivery *d)
+static int posts_give_up(struct step *s, void *letter)
 {
-    log_limited(
-        &rt->log, &rt->durable->log_posts, clock_now_ns(), MESH_LOG_WARN, "post given up; it returns to its sender",
-        log_name("module", a->class->module_name), log_name("capability", a->class->capability_name),
-        log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}), log_bytes("reason", mesh_str(d->attempt.reason)));
+    const struct gate *g = s->gate;
+    log_limited(&g->runtime->log, &g->runtime->durable->log_posts, clock_now_ns(), MESH_LOG_WARN,
+                "post given up; it returns to its sender", log_name("module", g->class->module_name),
+                log_name("capability", g->class->capability_name), log_bytes("id", gate_id(g).id),
+                log_bytes("reason", mesh_str(s->delivery->attempt.reason)));
+    return posts_refuse(s, letter);
 }
 
-/* Fails a post that was not handled, so that its sender retries. */
-static bool posts_reject(struct coroutine *c, struct message *m, int error)
+/* Consumes a post that no handler gets. After an error, its sender retries. */
+static bool posts_finish(struct coroutine *c, struct message *m, int rc)
 {
-    tracing_fail(c, error, (mesh_term){0});
-    ticket_fail(c->self.runtime, c->worker, m, error, (mesh_term){0});
+    if (rc != MESH_OK) {
+        tracing_fail(c, rc, (mesh_term){0});
+        ticket_fail(c->self.runtime, c->worker, m, rc, (mesh_term){0});
+    }
     return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
 }
 
 /* Handles a post that is no duplicate. Returns false if the process has ended. */
-static bool posts_receive_new(struct coroutine *c, struct message *m, const struct posts_incoming *post)
+static bool posts_receive_new(struct coroutine *c, struct message *m, struct posts_incoming *post)
 {
-    struct runtime *rt = c->self.runtime;
-    const struct delivery_message message = {
-        .kind = LETTER_INCOMING, .name = post->sender, .subject = post->number, .is_first = post->is_first};
-    int rc = MESH_OK;
-    switch (post->withdrawn ? DELIVERY_GIVE_UP : delivery_begin(c, m, &message)) {
-    case DELIVERY_FAILED_START:
-        return step_fail(c->step, STEP_FAILED_START, m, MESH_EINIT);
-    case DELIVERY_RUN:
-        rc = posts_run(c, m, post);
-        if (rc != MESH_OK)
-            return step_fail(c->step, STEP_FAILED_ATTEMPT, m, rc);
-        break;
-    case DELIVERY_WAIT:
-        tracing_postpone(c);
-        delivery_ask_to_resend(c, m);
-        break;
-    case DELIVERY_GIVE_UP:
-        tracing_note_repeat(c);
-        if (!post->withdrawn)
-            posts_log_given_up(rt, c->self.actor, c->step->delivery);
-        rc = posts_accept(c, m, post, true);
-        break;
-    }
-    return rc == MESH_OK ? process_after_handler(rt, c, c->self.actor, m, MESH_OK) : posts_reject(c, m, rc);
+    static const struct letter_ops ops = {
+        .handled = posts_accept, .postponed = posts_postpone, .given_up = posts_give_up};
+    const struct delivery_message message = {.kind = LETTER_INCOMING,
+                                             .name = post->sender,
+                                             .subject = post->number,
+                                             .term = post->payload,
+                                             .is_first = post->is_first};
+    if (!post->withdrawn)
+        return deliver(c->step, m, &message, &ops, post);
+    return posts_finish(c, m, posts_refuse(c->step, post));
 }
 
 /* ---- Reserved posts ---- */
@@ -213,17 +205,16 @@ __attribute__((noinline)) static bool posts_receive_reserved(struct coroutine *c
     } else if (mesh_match(post.phase, ":release") == MESH_OK) {
         rc = delivery_drop_row(c->gate->rows, LETTER_INCOMING, post.sender);
         if (rc == MESH_OK)
-            posts_acknowledge(c, m, &post, true);
+            posts_acknowledge(c, &post, true);
     } else if (mesh_match(post.phase, "~u", &nonce) != MESH_OK || nonce == 0) {
         rc = MESH_EBADTERM;
     } else if (nonce == reservation.nonce && reservation.returned == LETTER_NOT_RETURNED) {
         return posts_receive_new(c, m, &post);
     } else {
         tracing_note_repeat(c);
-        posts_acknowledge(c, m, &post, nonce == reservation.nonce);
+        posts_acknowledge(c, &post, nonce == reservation.nonce);
     }
-    return rc == MESH_OK ? process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK)
-                         : posts_reject(c, m, rc);
+    return posts_finish(c, m, rc);
 }
 
 /* ---- Marked posts ---- */
@@ -241,7 +232,7 @@ bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, str
     char key[POSTS_KEY_BYTES];
     struct posts_incoming post;
     struct posts_mark mark;
-    int rc = posts_decode_incoming(payload_term(&m->body), key, &post);
+    int rc = posts_decode_incoming(m, key, &post);
     if (rc == MESH_OK && (post.predecessor != 0 || post.is_first) && rt->durable->posts_window == 0)
         rc = MESH_EBADTERM;
     if (rc == MESH_OK && post.phase.data != NULL)
@@ -249,10 +240,10 @@ bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, str
     if (rc == MESH_OK)
         rc = posts_load_mark(c, post.sender, &mark);
     if (rc != MESH_OK)
-        return posts_reject(c, m, rc);
+        return posts_finish(c, m, rc);
     if (post.number <= mark.number) {
         tracing_note_repeat(c);
-        posts_acknowledge(c, m, &post, mark.refused && mark.number == post.number);
+        posts_acknowledge(c, &post, mark.refused && mark.number == post.number);
     } else if (posts_is_due(c, m, &post, mark)) {
         return posts_receive_new(c, m, &post);
     } else {

@@ -356,7 +356,7 @@ static int offer(void *reply, int number, int predecessor, bool withdrawn)
     return incoming_send_to_id(&receivers->runtime, NULL, &request);
 }
 
-static const char *deliver(int number, int predecessor, bool withdrawn)
+static const char *send_copy(int number, int predecessor, bool withdrawn)
 {
     static char reply[REPLY_SIZE];
     reply[0] = '\0';
@@ -368,22 +368,22 @@ static const char *deliver(int number, int predecessor, bool withdrawn)
 static void a_follower_is_handled_only_after_its_predecessor(void **state)
 {
     (void)state;
-    assert_string_equal(deliver(5, 3, false), ":skipped");
-    assert_string_equal(deliver(3, 0, false), ":more");
-    assert_string_equal(deliver(8, 5, false), ":skipped");
-    assert_string_equal(deliver(5, 3, false), ":more");
-    assert_string_equal(deliver(5, 3, false), ":more"); /* a duplicate */
+    assert_string_equal(send_copy(5, 3, false), ":skipped");
+    assert_string_equal(send_copy(3, 0, false), ":more");
+    assert_string_equal(send_copy(8, 5, false), ":skipped");
+    assert_string_equal(send_copy(5, 3, false), ":more");
+    assert_string_equal(send_copy(5, 3, false), ":more"); /* a duplicate */
     assert_int_equal(count_handled(), 2);
 }
 
 static void a_follower_does_not_hide_a_refusal(void **state)
 {
     (void)state;
-    assert_string_equal(deliver(1, 0, false), ":more");
-    assert_string_equal(deliver(2, 1, true), ":refused");
-    assert_string_equal(deliver(3, 2, false), ":skipped");
-    assert_string_equal(deliver(2, 0, false), ":refused");
-    assert_string_equal(deliver(3, 0, false), ":more");
+    assert_string_equal(send_copy(1, 0, false), ":more");
+    assert_string_equal(send_copy(2, 1, true), ":refused");
+    assert_string_equal(send_copy(3, 2, false), ":skipped");
+    assert_string_equal(send_copy(2, 0, false), ":refused");
+    assert_string_equal(send_copy(3, 0, false), ":more");
     assert_int_equal(count_handled(), 2);
 }
 
@@ -396,7 +396,7 @@ static void followers_take_a_quarter_of_a_mailbox_at_most(void **state)
     assert_int_equal(offer(reply, 33, 32, false), MESH_EBUSY);
     assert_int_equal(offer(reply, 1, 0, false), MESH_OK);
     assert_int_equal(count_handled(), 32);
-    assert_string_equal(deliver(33, 32, false), ":more");
+    assert_string_equal(send_copy(33, 32, false), ":more");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)

@@ -1,0 +1,201 @@
+/* The due work of a durable process, and its wake-ups: see agenda.h. */
+#include "actor/durable/delivery/agenda.h"
+
+#include <stdlib.h>
+
+#include "actor/durable/delivery/dead_letters.h"
+#include "actor/durable/delivery/delivery.h"
+#include "actor/durable/delivery/due.h"
+#include "actor/durable/delivery/reminders.h"
+#include "actor/durable/durable.h"
+#include "actor/durable/keys/keys.h"
+#include "actor/durable/start.h"
+#include "actor/runtime/message/signals.h"
+#include "actor/runtime/process/process.h"
+#include "actor/runtime/process/relations.h"
+#include "actor/runtime/routing/route.h"
+#include "actor/runtime/routing/route_pid.h"
+#include "actor/runtime/runtime.h"
+#include "base/util/alloc.h"
+#include "base/util/clock.h"
+#include "base/util/minmax.h"
+
+enum { AGENDA_RETRY_MS = 1000 };
+
+/* The kinds of due work. If several are due, the first goes first. */
+static const struct agenda_source {
+    /* Returns the Unix time of its next work, or UINT64_MAX. Sets *row if that work is a saved message. */
+    uint64_t (*next_ms)(const struct gate *g, uint64_t now_ms, const struct store_row **row);
+    /* Does that work, and consumes m. False: the actor is gone. */
+    bool (*run)(struct step *s, struct message *m, const struct store_row *row);
+} agenda_sources[] = {
+    {awake_next_ms, awake_restart},
+    {reminders_next_ms, reminders_fire}, /* and fetches */
+    {dead_letters_next_ms, dead_letters_retry},
+    {keys_next_ms, keys_expire},
+};
+
+struct agenda_item {
+    uint64_t at_ms; /* UINT64_MAX: there is no work */
+    const struct agenda_source *source;
+    const struct store_row *row;
+};
+
+static struct agenda_item agenda_next(const struct gate *g, uint64_t now_ms)
+{
+    const size_t count = g->rows != NULL ? sizeof agenda_sources / sizeof *agenda_sources : 0;
+    struct agenda_item next = {.at_ms = UINT64_MAX};
+    for (size_t i = 0; i < count && next.at_ms > now_ms; i++) {
+        struct agenda_item item = {.source = &agenda_sources[i]};
+        item.at_ms = item.source->next_ms(g, now_ms, &item.row);
+        if (item.at_ms < next.at_ms)
+            next = item;
+    }
+    return next;
+}
+
+static void agenda_schedule(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms)
+{
+    if (at_ms != UINT64_MAX && !atomic_load_explicit(&rt->stopping, memory_order_relaxed))
+        due_add(rt, class, id, at_ms);
+}
+
+bool agenda_handle(struct step *s, struct message *m)
+{
+    struct coroutine *c = s->coroutine;
+    s->woken_ms = clock_wall_ms();
+    s->is_polled = !m->by_pid;
+    awake_drop_stale_mark(s);
+    const struct agenda_item next = agenda_next(s->gate, s->woken_ms);
+    if (next.source == NULL || next.at_ms > s->woken_ms) /* a poll may have found keys that are not in memory */
+        return keys_expire(s, m, NULL);
+    /* A handler may act outside Mesh, so it must not run for a row that may never be saved. Skipping the row instead of
+     * waiting would starve a reminder that every message sets again. */
+    if (next.row != NULL && rows_is_unsaved(next.row))
+        gate_wait(s->gate, c->worker, c);
+    if (gate_is_stale(s->gate))
+        return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
+    return next.source->run(s, m, next.row);
+}
+
+/* ---- Wake-ups ---- */
+
+static bool agenda_wake_now(struct worker *w, uint64_t process)
+{
+    return signal_push(w->runtime, w, process, &(struct signal){.kind = MESSAGE_DUE}) == MESH_OK;
+}
+
+/* The scheduler learns a time only after the commit: a poll of the store that ran in between would forget it. */
+struct agenda_wakeup {
+    struct pending_output output; /* first */
+    struct gate *gate;            /* which emits it, and so outlives it */
+    uint64_t process, at_ms;
+    bool is_own_work; /* if the step is refused, no sender repeats it, and so starts the next activation */
+};
+
+static void agenda_on_saved(struct worker *w, struct pending_output *out, int outcome)
+{
+    const struct agenda_wakeup *wakeup = (struct agenda_wakeup *)out;
+    const struct gate *g = wakeup->gate;
+    if (outcome != MESH_OK && wakeup->is_own_work)
+        agenda_schedule(g->runtime, g->class, gate_id(g).id, 0);
+    else if (outcome == MESH_OK && (wakeup->at_ms > clock_wall_ms() || !agenda_wake_now(w, wakeup->process)))
+        agenda_schedule(g->runtime, g->class, gate_id(g).id, wakeup->at_ms);
+    free(out);
+}
+
+static void agenda_wake_after_save(struct step *s, uint64_t at_ms)
+{
+    const bool is_outcome = s->delivery != NULL && s->delivery->name_space[0] == LETTER_FETCH;
+    struct agenda_wakeup *wakeup = must_calloc(1, sizeof *wakeup);
+    *wakeup = (struct agenda_wakeup){.output.emit = agenda_on_saved,
+                                     .gate = s->gate,
+                                     .process = actor_number(s->coroutine->self.actor),
+                                     .at_ms = at_ms,
+                                     .is_own_work = s->woken_ms != 0 || !s->ran_user_code || is_outcome};
+    gate_add_output(s->gate, &wakeup->output, sizeof *wakeup);
+}
+
+/* Whether the due row `next` may be handled before the running step is saved, and so share its commit. After a handler
+ * that may have acted outside Mesh it waits, so that a stale activation or a node's death repeats only one such effect.
+ * It also waits after a note, which would blame this message for the death that the next one causes. */
+static bool agenda_may_run_ahead(const struct step *s, const struct store_row *next)
+{
+    const struct delivery *d = s->delivery;
+    if (d == NULL) /* no handler has run, unless another message has brought one */
+        return s->woken_ms != 0 || !s->ran_user_code;
+    if (!d->active || d->attempt.history.started || gate_is_full(s->gate->runtime))
+        return false;
+    return d->name_space[0] == LETTER_REMINDER && !d->key_read && !d->retry_requested &&
+           s->gate->effect_step != s->gate->step && rows_is_reminder(next) && !rows_is_unsaved(next);
+}
+
+void agenda_settle(struct step *s)
+{
+    struct gate *g = s->gate;
+    const uint64_t process = actor_number(s->coroutine->self.actor);
+    const bool has_worked =
+        g->rows != NULL && (g->rows->affects_agenda || rows_are_changed(g->rows) || s->ran_user_code);
+    const uint64_t now_ms = has_worked ? clock_wall_ms() : s->woken_ms;
+    struct agenda_item next = agenda_next(g, now_ms);
+    if (next.at_ms <= now_ms && !has_worked) /* the work is blocked, as by a quarantine */
+        next.at_ms = now_ms + (s->delivery != NULL ? s->delivery->wait_ms : AGENDA_RETRY_MS);
+    const bool runs_ahead = next.at_ms <= now_ms && next.row != NULL && agenda_may_run_ahead(s, next.row) &&
+                            agenda_wake_now(s->coroutine->worker, process);
+    if (has_worked)
+        g->rows->affects_agenda = false;
+    if (g->rows != NULL && g->rows->keys_incomplete) /* only the store knows when the other keys expire */
+        due_poll_later(g->runtime);
+    /* Output makes even an idle step check its version: a shared store may have work that this activation lacks. */
+    if (runs_ahead ? rows_are_changed(g->rows) : has_worked || s->is_polled)
+        agenda_wake_after_save(s, runs_ahead ? UINT64_MAX : next.at_ms);
+    else if (!runs_ahead)
+        agenda_schedule(g->runtime, g->class, gate_id(g).id, next.at_ms);
+}
+
+/* Whether an ending activation leaves work that no source shows, or has rows that the store has refused. */
+static bool agenda_is_interrupted(const struct coroutine *c, struct gate *g)
+{
+    const bool is_refused = rows_are_changed(g->rows) || (c->saved_message != 0 && gate_is_stale(g));
+    const bool has_claims =
+        g->rows->reminders.count < rows_count(g->rows, STORE_REMINDER) + rows_count(g->rows, STORE_FETCH);
+    return has_claims || rows_count(g->rows, STORE_POST) > 0 || is_refused ||
+           (rows_count(g->rows, STORE_AWAKE) > 0 && !actor_is_dormant(c->self.actor));
+}
+
+void agenda_on_exit(const struct coroutine *c, struct gate *g)
+{
+    const uint64_t now_ms = clock_wall_ms();
+    uint64_t at_ms = agenda_next(g, now_ms).at_ms;
+    if (at_ms <= now_ms)
+        at_ms = now_ms + durable_start_delay_ms(g->runtime, c->self.actor);
+    if (g->rows != NULL && agenda_is_interrupted(c, g)) /* a failed attempt delays only its own message */
+        at_ms = min_u64(at_ms, now_ms + (c->saved_message != 0 ? 0 : AGENDA_RETRY_MS));
+    agenda_schedule(g->runtime, g->class, gate_id(g).id, at_ms);
+    g->has_ended = true;
+}
+
+void agenda_on_dropped(struct runtime *rt, struct actor *a, const struct message *failed, const struct message *refused)
+{
+    while (refused != NULL && refused->kind != MESSAGE_DUE)
+        refused = (const struct message *)refused->item.next;
+    if (refused != NULL || (failed != NULL && failed->kind == MESSAGE_DUE))
+        agenda_schedule(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, clock_wall_ms() + AGENDA_RETRY_MS);
+}
+
+/* Blocked work is tried again within DURABLE_QUARANTINE_POLL_MS. The rows of another node may wait for a poll. */
+const char *agenda_check(struct gate *g)
+{
+    struct runtime *rt = g->runtime;
+    struct process_info info;
+    uint64_t now_ms, wake_ms;
+    if (g->rows == NULL || g->has_ended || gate_is_busy(g) || gate_is_stale(g) ||
+        !due_find_wakeup(rt, g->class, gate_id(g).id, &now_ms, &wake_ms))
+        return NULL;
+    const bool may_be_foreign = store_is_shared(rt->durable->store) && g->loaded.count > 0;
+    const uint64_t slack_ms = DURABLE_QUARANTINE_POLL_MS + (may_be_foreign ? DUE_POLL_MS : 0);
+    if (wake_ms - slack_ms <= now_ms || wake_ms - slack_ms <= agenda_next(g, now_ms).at_ms ||
+        !route_inspect(rt, route_number(rt, g->class, gate_id(g).id), &info, NULL) || info.activity != ACTIVITY_IDLE)
+        return NULL;
+    return "agenda: an idle process has due work, but neither a wake-up nor a poll in time";
+}
