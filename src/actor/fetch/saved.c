@@ -1,17 +1,15 @@
 /* Claims, retries and outcomes of saved fetches: see saved.h. */
 #include "actor/fetch/saved.h"
 
-#include <string.h>
-
 #include "actor/durable/delivery/dead_letters.h"
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/rows.h"
-#include "actor/durable/start.h"
 #include "actor/durable/step.h"
 #include "actor/fetch/owned.h"
 #include "actor/fetch/report.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/runtime.h"
+#include "actor/trace/traceparent.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
@@ -125,8 +123,13 @@ static int fetch_put_outcome(struct coroutine *c, mesh_bytes name, struct fetch_
 
 struct fetch_letter {
     const struct store_row *row;
-    mesh_term info;
+    struct fetch_record record;
 };
+
+static int fetch_build_info(const struct fetch_letter *l, mesh_term response, mesh_buf *info)
+{
+    return mesh_build(info, "{:fetched, ~b, ~t, ~t}", l->row->name, response, l->record.message);
+}
 
 static int fetch_consume(struct step *s, void *letter)
 {
@@ -139,43 +142,43 @@ static int fetch_put_back(struct step *s, void *letter, uint64_t wait_ms)
     return s->delivery->retry_requested ? rows_put(s->gate->rows, ((struct fetch_letter *)letter)->row) : MESH_OK;
 }
 
+/* Makes the outcome a dead letter. If the start for a request is given up, the fetch ends without another attempt. */
 static int fetch_give_up(struct step *s, void *letter)
 {
-    const int rc =
-        dead_letters_add(s->coroutine, ((struct fetch_letter *)letter)->info, (mesh_bytes){0}, (mesh_term){0});
-    return rc == MESH_OK ? fetch_consume(s, letter) : rc;
-}
-
-/* Describes the outcome in a record, and builds its message in `info`. */
-static struct delivery_message fetch_message_of(const struct store_row *row, const struct fetch_record *record,
-                                                mesh_buf *info)
-{
-    const int rc = mesh_build(info, "{:fetched, ~b, ~t, ~t}", row->name, record->response, record->message);
-    return (struct delivery_message){.kind = LETTER_FETCH,
-                                     .name = row->name,
-                                     .subject = row->due_ms,
-                                     .key = record->key.data,
-                                     .term = mesh_buf_term(info),
-                                     .error = rc,
-                                     .is_first = rows_is_own(row),
-                                     .is_reminder = true};
-}
-
-/* The row is readable. */
-static bool fetch_deliver_outcome(struct coroutine *c, struct message *m, const struct store_row *row)
-{
-    static const struct letter_ops ops = {
-        .before = fetch_consume, .postponed = fetch_put_back, .given_up = fetch_give_up};
-    struct fetch_record record;
-    mesh_trace trace;
+    const struct fetch_letter *l = letter;
+    const struct fetch_result unsent = {.error = l->record.attempts > 0 ? FETCH_UNKNOWN : FETCH_UNAVAILABLE,
+                                        .detail = "its process cannot start"};
+    LOCAL_BUF(response);
     LOCAL_BUF(info);
-    (void)fetch_record_read(row->value, &record);
-    struct delivery_message message = fetch_message_of(row, &record, &info);
-    struct fetch_letter letter = {row, message.term};
-    if (record.trace.len == 0)
-        return deliver(c->step, m, &message, &ops, &letter);
-    message.trace = memcpy(&trace, record.trace.data, sizeof trace);
-    return deliver_traced(c->step, m, &message, &ops, &letter);
+    int rc = fetch_record_has_response(&l->record) ? mesh_put_term(&response, l->record.response)
+                                                   : fetch_result_build(&unsent, l->record.attempts, &response);
+    rc = rc ? rc : fetch_build_info(l, mesh_buf_term(&response), &info);
+    rc = rc ? rc : dead_letters_add(s->coroutine, mesh_buf_term(&info), (mesh_bytes){0}, (mesh_term){0});
+    return rc ? rc : fetch_consume(s, letter);
+}
+
+/* Delivers the outcome in a readable row. If it has none yet, only starts the module, since a request is sent only for
+ * a process that can handle its results. The start may change the rows, so the claim is a step of its own. */
+static bool fetch_deliver(struct step *s, struct message *m, const struct store_row *row)
+{
+    static const struct letter_ops start = {.given_up = fetch_give_up};
+    static const struct letter_ops outcome = {
+        .before = fetch_consume, .postponed = fetch_put_back, .given_up = fetch_give_up};
+    struct fetch_letter l = {.row = row};
+    (void)fetch_record_read(row->value, &l.record);
+    struct delivery_message message = {.kind = LETTER_FETCH,
+                                       .name = row->name,
+                                       .subject = row->due_ms,
+                                       .key = l.record.key.data,
+                                       .trace = traceparent_view(l.record.trace),
+                                       .is_first = rows_is_own(row),
+                                       .is_reminder = true};
+    if (!fetch_record_has_response(&l.record))
+        return deliver(s, m, &message, &start, &l);
+    LOCAL_BUF(info);
+    message.error = fetch_build_info(&l, l.record.response, &info);
+    message.term = mesh_buf_term(&info);
+    return (message.trace != NULL ? deliver_traced : deliver)(s, m, &message, &outcome, &l);
 }
 
 /* ---- The end of an attempt ---- */
@@ -212,7 +215,7 @@ bool fetch_saved_end(struct coroutine *c, struct message *m, struct transfer *t)
     if (rc == MESH_OK) /* or else the activation ends, and its claim makes the next one start */
         owned_remove(c->self.actor, t);
     if (rc == MESH_OK && is_outcome)
-        return fetch_deliver_outcome(c, m, rows_find(c->gate->rows, STORE_FETCH, t->name));
+        return fetch_deliver(c->step, m, rows_find(c->gate->rows, STORE_FETCH, t->name));
     return process_after_handler(c->self.runtime, c, c->self.actor, m, rc);
 }
 
@@ -245,15 +248,6 @@ static int fetch_begin_attempt(struct coroutine *c, mesh_bytes name, const struc
     return fetch_hold(c->gate, name, *record, why.text);
 }
 
-/* Starts the module of a dormant process, since a request is sent only for a process that can handle its results. The
- * start may change the rows, so the fetch is looked up again afterwards. */
-static bool fetch_start_module(struct coroutine *c, struct message *m)
-{
-    if (durable_start_delay_ms(c->self.runtime, c->self.actor) == 0 && durable_start(c, m) != MESH_OK)
-        return step_fail(c->step, STEP_FAILED_START, m, MESH_EINIT);
-    return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
-}
-
 bool fetch_saved_fire(struct coroutine *c, struct message *m, const struct store_row *row)
 {
     struct fetch_record record;
@@ -263,13 +257,14 @@ bool fetch_saved_fire(struct coroutine *c, struct message *m, const struct store
         fetch_report_held(c, row->name, "the row is unreadable");
         rc = rows_put(c->gate->rows, &later);
     } else if (fetch_record_has_response(&record)) {
-        return fetch_deliver_outcome(c, m, row);
+        return fetch_deliver(c->step, m, row);
     } else if (record.is_claimed && !fetch_record_retries(&record, &fetch_lost)) {
         rc = fetch_put_outcome(c, row->name, record, &fetch_lost); /* it is saved first: the module may have to start */
     } else if (!fetch_is_ending(c)) {
         if (actor_is_dormant(c->self.actor))
-            return fetch_start_module(c, m);
-        rc = fetch_begin_attempt(c, row->name, &record);
+            return fetch_deliver(c->step, m, row);
+        rc = delivery_drop_row(c->gate->rows, LETTER_FETCH, row->name); /* of failed starts */
+        rc = rc ? rc : fetch_begin_attempt(c, row->name, &record);
     }
     return process_after_handler(c->self.runtime, c, c->self.actor, m, rc);
 }

@@ -126,6 +126,8 @@ static bool agenda_may_run_ahead(const struct step *s, const struct store_row *n
         return s->woken_ms != 0 || !s->ran_user_code;
     if (!d->active || d->attempt.history.started || gate_is_full(s->gate->runtime))
         return false;
+    if (d->only_starts)
+        return true;
     return d->name_space[0] == LETTER_REMINDER && !d->key_read && !d->retry_requested &&
            s->gate->effect_step != s->gate->step && rows_is_reminder(next) && !rows_is_unsaved(next);
 }

@@ -315,6 +315,7 @@ static struct delivery *delivery_create(struct coroutine *c, const struct delive
     (void)delivery_read_named(c->gate->rows, d->name, message->subject, &d->attempt);
     d->attempt.returned = message->returned;
     d->due_ms = message->due_ms;
+    d->only_starts = message->term.data == NULL;
     if (message->key != NULL)
         memcpy(d->key, message->key, sizeof d->key);
     else
@@ -427,7 +428,7 @@ static int delivery_run(struct coroutine *c, struct message *m, mesh_term term)
     struct delivery *d = c->step->delivery;
     const bool is_post = d->name_space[0] == LETTER_INCOMING;
     int rc = rows_drop(c->gate->rows, STORE_ATTEMPT, d->name);
-    if (rc != MESH_OK)
+    if (rc != MESH_OK || d->only_starts)
         return rc;
     if (schemas_admit_delivery(c, term, !is_post, d->attempt.reason, sizeof d->attempt.reason) != MESH_OK)
         return delivery_hold(c->step);

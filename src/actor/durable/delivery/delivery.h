@@ -38,7 +38,7 @@ struct delivery_message {
     const uint8_t *key;        /* of a dead letter; NULL: derive it */
     uint8_t returned;          /* enum letter_return */
     const char *undeliverable; /* why it is given up without an attempt; or NULL */
-    mesh_term term;            /* for the handler */
+    mesh_term term;            /* for the handler; data NULL: the work needs only the start of the module */
     const mesh_trace *trace;   /* for deliver_traced; NULL: it is sampled like a request */
     int error;                 /* why there is no term, which fails the attempt; or MESH_OK */
     uint64_t due_ms;           /* as in struct delivery */
@@ -56,6 +56,7 @@ struct delivery {
     struct note *note; /* from note_begin until note_end, or NULL */
     uint8_t key[LETTER_KEY_BYTES];
     bool active;          /* an attempt has begun: a failure of the step is recorded */
+    bool only_starts;     /* the module, and runs no handler */
     bool in_handler;      /* as opposed to restore or init */
     bool is_refused;      /* an access would have misread saved data, so a failure uses up no attempt */
     bool key_read;        /* by the handler */

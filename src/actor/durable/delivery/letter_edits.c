@@ -134,7 +134,8 @@ static int letter_edits_apply_fetch(struct letter_edit *e, const struct store_ro
         return MESH_OK;
     e->ref.subject = row->due_ms;
     const struct store_row due = {row->part, row->name, row->value, STORE_DUE_AT_ONCE};
-    return fetch_record_has_response(&f) ? letter_edits_end_delay(e, LETTER_FETCH) : rows_put(e->rows, &due);
+    const int rc = letter_edits_end_delay(e, LETTER_FETCH);
+    return rc != MESH_OK || fetch_record_has_response(&f) ? rc : rows_put(e->rows, &due);
 }
 
 static int letter_edits_apply_one(struct letter_edit *e)

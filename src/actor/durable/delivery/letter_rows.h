@@ -41,7 +41,7 @@ enum letter_kind {
     LETTER_INCOMING = 'i',  /* a post, at its receiver. name: the sender's posts_key. Subject: the post's number */
     LETTER_OUTGOING = 'o',  /* a post that waits or is returned, at its sender. name: that of its row. Subject: 0 */
     LETTER_DEAD = 'd',      /* a dead letter that is retried. name: that of its row. Subject: when it died */
-    LETTER_FETCH = 'f',     /* the outcome of a fetch. name: the fetch's. Subject: the due time of its row */
+    LETTER_FETCH = 'f',     /* a fetch's outcome, or a start for it. name: the fetch's. Subject: its due time */
     LETTER_SUCCESSOR = 's', /* name and subject: as for LETTER_REMINDER */
 };
 

@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "actor/runtime/crash/quarantine.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "node/core/node.h"
 #include "support/logged.h"
 
 static void assert_saved(mesh_test_fetch *request, void *context)
@@ -79,6 +81,37 @@ static void assert_save_has_restored_state(struct fake *database, const struct s
         return;
     assert_true(save->row_count > 0 && save->rows[0].part == STORE_STATE);
     database->on_save = NULL;
+}
+
+/* The step is never saved, and nothing runs until the restart. */
+static void kill_node(mesh_process *self)
+{
+    scene.database.dead = true;
+    atomic_store(&mesh_process_node(self)->runtime.stopping, true);
+}
+
+static void a_start_that_kills_its_node_is_given_up(void **state)
+{
+    (void)state;
+    unsigned deaths = 0;
+    scene_begin("Saved");
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_request(0), 503, "");
+    assert_string_equal(heard(), "");
+    scene.on_restore = kill_node;
+    do {
+        mesh_test_crash(scene.node);
+        scene.database.dead = false;
+        scene.node = scene_add_node("a@test");
+        quarantine_note_unclean(&scene.node->runtime);
+        for (int seconds = 0; seconds < 90 && !scene.database.dead; seconds++)
+            mesh_test_advance(1000);
+    } while (scene.database.dead && ++deaths < 5);
+    assert_int_equal(deaths, 2);
+    assert_logged("ERROR message given up*:fetched*:unknown*its node died*");
+    assert_int_equal(stored_rows(STORE_FETCH), 0);
+    assert_null(mesh_test_next_fetch());
+    scene_end();
 }
 
 static void a_start_for_a_retry_is_saved_with_its_output(void **state)
@@ -368,6 +401,7 @@ int main(void)
         cmocka_unit_test(a_request_is_sent_only_after_its_commit),
         cmocka_unit_test(a_step_that_the_store_refuses_sends_nothing),
         cmocka_unit_test(a_kill_starts_the_fetch_again_unprompted),
+        cmocka_unit_test(a_start_that_kills_its_node_is_given_up),
         cmocka_unit_test(a_start_for_a_retry_is_saved_with_its_output),
         cmocka_unit_test(one_attempt_is_sent_at_most_once),
         cmocka_unit_test(a_crash_keeps_the_attempt_of_a_request_that_waits),

@@ -136,6 +136,8 @@ static int fetcher_init(mesh_process *self, void *state, mesh_term init_arg)
 static int fetcher_restore(mesh_process *self, void *state, mesh_term snapshot)
 {
     assert_int_equal(mesh_match(snapshot, "~u", (uint64_t *)state), MESH_OK);
+    if (scene.on_restore != NULL)
+        scene.on_restore(self);
     if (scene.counts_restores) {
         *(uint64_t *)state += 100;
         scene.has_restored = true;

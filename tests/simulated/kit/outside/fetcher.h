@@ -29,6 +29,7 @@ extern struct scene {
     bool refetches;        /* each outcome starts its fetch again */
     bool fetches_at_start; /* init and restore start the fetch "boot" */
     bool fails_to_restore;
+    void (*on_restore)(mesh_process *self);
     bool counts_restores; /* restore adds 100 to the state, and publishes it */
     bool has_restored;    /* in that way */
     uint64_t events, event_bytes;
