@@ -4,7 +4,6 @@
 
 #include <string.h>
 
-#include "actor/durable/delivery/delivery.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
 #include "actor/fetch/owned.h"

@@ -4,6 +4,7 @@
 #include "actor/durable/delivery/dead_letters.h"
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/rows.h"
+#include "actor/durable/schemas/schemas.h"
 #include "actor/durable/step.h"
 #include "actor/fetch/owned.h"
 #include "actor/fetch/report.h"
@@ -240,8 +241,12 @@ static int fetch_begin_attempt(struct coroutine *c, mesh_bytes name, const struc
     if (record->is_claimed)
         fetch_report_attempt(c, name, record, &fetch_lost, false);
     user_begin(c->worker);
-    const int rc = transfer_check(c->self.runtime->fetches.context, record, &lane, &why);
+    int rc = transfer_check(c->self.runtime->fetches.context, record, &lane, &why);
     (void)user_end(c);
+    /* Unlike an outcome, the news of a stream cannot wait for a build that reads its messages. One check is enough,
+     * because a reload that would misread them is refused. */
+    rc = rc ? rc : schemas_admit_delivery(c, record->start_message, false, why.text, sizeof why.text);
+    rc = rc ? rc : schemas_admit_delivery(c, record->event_message, false, why.text, sizeof why.text);
     if (rc == MESH_OK)
         return fetch_claim(c, name, record, &lane);
     fetch_report_held(c, name, why.text);

@@ -115,6 +115,45 @@ struct deaf {
 MESH_FIELDS(deaf, seen);
 MESH_METHODS(deaf, ended, note);
 
+// The version with seconds would read the other's 3000 as 3.
+template <class Span> struct timed {
+    std::int64_t sum = 0;
+
+    void stream(mesh::process &self, bool at_start)
+    {
+        const http::outgoing request = http::get("api", "/");
+        if (at_start)
+            self.fetch("a", request, &timed::ended, mesh::on_start(&timed::add, Span(3000)),
+                       mesh::on_line(&timed::ignore));
+        else
+            self.fetch("a", request, &timed::ended, mesh::on_line(&timed::line, Span(3000)));
+    }
+    void add(Span span)
+    {
+        sum += std::chrono::seconds(span).count();
+    }
+    void line(const std::string &, Span span)
+    {
+        add(span);
+    }
+    void ignore(const std::string &)
+    {
+    }
+    void ended(const http::response &)
+    {
+    }
+    std::int64_t read() const
+    {
+        return sum;
+    }
+};
+using in_numbers = timed<std::int64_t>;
+using in_seconds = timed<std::chrono::seconds>;
+MESH_FIELDS(in_numbers, sum);
+MESH_METHODS(in_numbers, stream, add, line, ignore, ended, read);
+MESH_FIELDS(in_seconds, sum);
+MESH_METHODS(in_seconds, stream, add, line, ignore, ended, read);
+
 struct untyped {
     int status = 0;
 
@@ -263,6 +302,27 @@ void a_check_reads_the_arguments_beside_a_result(void **)
     assert_true(!is_readable("{:fetch_event, nil, nil, {:removed, nil}}"));
 }
 
+void a_stream_waits_for_a_build_that_reads_its_arguments(void **)
+{
+    for (const bool at_start : {false, true}) {
+        mesh::test test(options());
+        test.add_service("api", "https://api.test");
+        test.add<in_numbers>("Timed", mesh::durable);
+        test.add_capability("c");
+        test.get<in_numbers>("c", "ada").call(&in_numbers::stream, at_start);
+        test.next_fetch().respond(503);
+        test.restart(0, [](mesh::node_ref server) {
+            server.add<in_seconds>("Timed", mesh::durable);
+            server.add_capability("c");
+        });
+        assert_true(!test.next_fetch(10s));
+        assert_logged("WARN cannot send a saved fetch; it waits*methods.*");
+        test.restart();
+        test.next_fetch(1min).respond(200, "x\n");
+        assert_int_equal(test.get<in_numbers>("c", "ada").call(&in_numbers::read), at_start ? 6000 : 3000);
+    }
+}
+
 void a_dead_outcome_reaches_its_method_again(void **)
 {
     mesh::test test(options());
@@ -356,6 +416,7 @@ int main()
         cmocka_unit_test(a_reload_leaves_a_stream_open),
         cmocka_unit_test(a_strict_reload_keeps_the_method_of_a_saved_stream),
         cmocka_unit_test(a_check_reads_the_arguments_beside_a_result),
+        cmocka_unit_test(a_stream_waits_for_a_build_that_reads_its_arguments),
         cmocka_unit_test(a_dead_outcome_reaches_its_method_again),
         cmocka_unit_test(an_undone_step_neither_sends_nor_cancels),
         cmocka_unit_test(a_refused_fetch_of_any_caller_leaves_the_open_one_alone),
