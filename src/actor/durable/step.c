@@ -139,7 +139,6 @@ static int step_save(struct step *s, struct gate_step result)
     posts_end_step(c);
     if (agenda_is_unsettled(s))
         agenda_settle(s);
-    delivery_end_step(s);
     return step_submit(s, result);
 }
 

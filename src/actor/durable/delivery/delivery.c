@@ -250,31 +250,6 @@ static void delivery_end_turn(struct durable *durable, uint64_t until_ns)
                                                   memory_order_relaxed);
 }
 
-struct delivery_suspect_step {
-    struct pending_output output; /* first */
-    struct durable *durable;
-    uint64_t turn_ns;
-};
-
-static void delivery_on_suspect_saved(struct worker *w, struct pending_output *out, int outcome)
-{
-    const struct delivery_suspect_step *step = (struct delivery_suspect_step *)out;
-    (void)w, (void)outcome;
-    delivery_end_turn(step->durable, step->turn_ns);
-    free(out);
-}
-
-void delivery_end_step(struct step *s)
-{
-    if (s->delivery == NULL || s->delivery->turn_ns == 0)
-        return;
-    struct delivery_suspect_step *step = must_calloc(1, sizeof *step);
-    *step = (struct delivery_suspect_step){
-        {.emit = delivery_on_suspect_saved}, s->gate->runtime->durable, s->delivery->turn_ns};
-    s->delivery->turn_ns = 0;
-    gate_add_output(s->gate, &step->output, sizeof *step);
-}
-
 void delivery_free(struct step *s)
 {
     if (s->delivery != NULL && s->delivery->turn_ns != 0)
@@ -474,7 +449,6 @@ void delivery_record_failure(struct step *s, mesh_term reason, bool started)
     }
     d->wait_ms = d->attempt.history.delay_ms;
     mesh_inspect_text(reason, d->attempt.reason, sizeof d->attempt.reason);
-    delivery_end_step(s);
     if (!d->key_read || delivery_note_reads_keys(gate_rows(s->gate)) == MESH_OK)
         (void)delivery_save_attempt(s); /* without memory, the attempt is not counted */
 }

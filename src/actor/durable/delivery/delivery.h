@@ -94,8 +94,7 @@ void delivery_record_failure(struct step *s, mesh_term reason, bool started);
  * Older senders ignore the reason, and retry at their own pace. */
 void delivery_ask_to_resend(struct coroutine *c, struct message *m);
 
-/* delivery_end_step precedes the save of every step, and delivery_free follows it. s->delivery may be NULL. */
-void delivery_end_step(struct step *s);
+/* Follows note_end, and ends the turn of a suspect. s->delivery may be NULL. */
 void delivery_free(struct step *s);
 
 /* ---- Attempt rows, outside a delivery. rows may be NULL, except in delivery_put_row ---- */

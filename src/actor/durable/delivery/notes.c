@@ -240,10 +240,9 @@ void note_end(struct coroutine *c)
     c->step->delivery->note = NULL;
     wheel_remove(&c->worker->deadlines, &n->alarm.timer);
     wheel_remove(&c->worker->deadlines, &n->stop_check.timer);
-    if (n->probe_ms > 0) {
+    if (n->probe_ms > 0 || c->step->delivery->turn_ns != 0)
         gate_wait(g, c->worker, c);
-        if (gate_refusal(g) != MESH_OK)
-            note_withdraw(c, n);
-    }
+    if (n->probe_ms > 0 && gate_is_stale(g))
+        note_withdraw(c, n);
     note_release(n);
 }

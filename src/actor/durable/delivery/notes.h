@@ -16,7 +16,7 @@ struct coroutine;
 /* Begins to look after the note that the running delivery has committed. */
 void note_begin(struct coroutine *c);
 
-/* Follows the gate_save that ends an attempt. With a shared store, suspends c until its note, if any, is gone. */
+/* Follows the gate_save that ends an attempt. With a shared store, or for a suspect, waits until its note is gone. */
 void note_end(struct coroutine *c);
 
 #endif
