@@ -106,7 +106,7 @@ static void agenda_on_saved(struct worker *w, struct pending_output *out, int ou
 
 static void agenda_wake_after_save(struct step *s, uint64_t at_ms)
 {
-    const bool is_outcome = s->delivery != NULL && s->delivery->name_space[0] == LETTER_FETCH;
+    const bool is_outcome = s->delivery != NULL && s->delivery->kind == LETTER_FETCH;
     struct agenda_wakeup *wakeup = must_calloc(1, sizeof *wakeup);
     *wakeup = (struct agenda_wakeup){.output.emit = agenda_on_saved,
                                      .gate = s->gate,
@@ -128,8 +128,8 @@ static bool agenda_may_run_ahead(const struct step *s, const struct store_row *n
         return false;
     if (d->only_starts)
         return true;
-    return d->name_space[0] == LETTER_REMINDER && !d->key_read && !d->retry_requested &&
-           s->gate->effect_step != s->gate->step && rows_is_reminder(next) && !rows_is_unsaved(next);
+    return d->kind == LETTER_REMINDER && !d->key_read && !d->retry_requested && s->gate->effect_step != s->gate->step &&
+           rows_is_reminder(next) && !rows_is_unsaved(next);
 }
 
 void agenda_settle(struct step *s)

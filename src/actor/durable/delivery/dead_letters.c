@@ -56,7 +56,7 @@ static int dead_letters_put(struct coroutine *c, mesh_bytes name, mesh_term info
     int rc = letter_encode_dead(&dead, &value);
     const struct store_row row = {.part = STORE_DEAD_LETTER, .name = name, .value = mesh_buf_bytes(&value)};
     if (rc == MESH_OK)
-        rc = rows_drop(rows, STORE_ATTEMPT, d->name);
+        rc = delivery_drop_row(rows, d->kind, d->name);
     if (rc == MESH_OK)
         rc = delivery_drop_row(rows, LETTER_DEAD, name); /* of a letter that this one replaces */
     if (rc == MESH_OK)
@@ -79,27 +79,12 @@ int dead_letters_add(struct coroutine *c, mesh_term info, mesh_bytes repeating, 
     return limit_refuse(c->self.runtime->limits, LIMIT_DEAD_LETTERS, MESH_ELIMIT);
 }
 
-/* The outcome of a fetch counts as a reminder: it has the same retries, and ends with the state. */
-static bool dead_letters_is_reminder(const struct letter_dead *dead)
+bool dead_letters_is_reminder(const struct store_row *row)
 {
-    return mesh_match(dead->info, "{:reminder, _, _, _, _}") == MESH_OK ||
-           mesh_match(dead->info, "{:fetched, _, _, _}") == MESH_OK;
-}
-
-int dead_letters_forget(struct rows *rows)
-{
-    const struct store_row *next = rows_next(rows, STORE_DEAD_LETTER, NULL);
-    int rc = MESH_OK;
-    for (const struct store_row *row; rc == MESH_OK && (row = next) != NULL;) {
-        struct letter_dead dead;
-        next = rows_next(rows, STORE_DEAD_LETTER, row);
-        if (letter_decode_dead(row->value, &dead) != MESH_OK || !dead_letters_is_reminder(&dead))
-            continue;
-        rc = delivery_drop_row(rows, LETTER_DEAD, row->name);
-        if (rc == MESH_OK)
-            rc = rows_drop(rows, STORE_DEAD_LETTER, row->name);
-    }
-    return rc;
+    struct letter_dead dead;
+    return letter_decode_dead(row->value, &dead) == MESH_OK &&
+           (mesh_match(dead.info, "{:reminder, _, _, _, _}") == MESH_OK ||
+            mesh_match(dead.info, "{:fetched, _, _, _}") == MESH_OK);
 }
 
 /* ---- Retries ---- */
@@ -159,7 +144,7 @@ bool dead_letters_retry(struct step *s, struct message *m, const struct store_ro
                                        .key = l.dead.key.data,
                                        .undeliverable = has_handler ? NULL : "the sender has no handle_info",
                                        .term = l.dead.info,
-                                       .is_reminder = dead_letters_is_reminder(&l.dead)};
+                                       .is_reminder = dead_letters_is_reminder(row)};
     (void)mesh_match(l.dead.info, "{:reminder, _, ~u, _, _}", &message.due_ms);
     return deliver_traced(s, m, &message, &ops, &l);
 }

@@ -15,7 +15,6 @@
 struct coroutine;
 struct gate;
 struct message;
-struct rows;
 struct step;
 struct store_row;
 
@@ -30,7 +29,7 @@ int dead_letters_add(struct coroutine *c, mesh_term info, mesh_bytes repeating, 
 uint64_t dead_letters_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row);
 bool dead_letters_retry(struct step *s, struct message *m, const struct store_row *row);
 
-/* Deletes the dead reminders of a process that is forgotten. Returned posts stay. Errors: MESH_ENOMEM. */
-int dead_letters_forget(struct rows *rows);
+/* The outcome of a fetch counts as a reminder: it has the same retries, and ends with the state. */
+bool dead_letters_is_reminder(const struct store_row *row);
 
 #endif

@@ -38,46 +38,65 @@ enum {
 
 /* ---- Attempt rows ---- */
 
-static int delivery_put_named(struct rows *rows, mesh_bytes name, const struct letter_attempt *attempt)
+const struct store_row *delivery_find_row(const struct rows *rows, enum letter_kind kind, mesh_bytes name)
 {
-    LOCAL_BUF(value);
-    int rc = letter_encode_attempt(attempt, &value);
-    return rc ? rc
-              : rows_put(rows,
-                         &(struct store_row){.part = STORE_ATTEMPT, .name = name, .value = mesh_buf_bytes(&value)});
+    char space[LETTER_NAME_BYTES];
+    if (rows_count(rows, STORE_ATTEMPT) == 0 || name.len >= sizeof space)
+        return NULL;
+    return rows_find(rows, STORE_ATTEMPT, letter_name(kind, name, space));
 }
 
-static bool delivery_read_named(const struct rows *rows, mesh_bytes name, uint64_t subject,
-                                struct letter_attempt *attempt)
+bool delivery_read_row(const struct rows *rows, enum letter_kind kind, mesh_bytes name, uint64_t subject,
+                       struct letter_attempt *attempt)
 {
-    const struct store_row *row = rows_find(rows, STORE_ATTEMPT, name);
+    const struct store_row *row = delivery_find_row(rows, kind, name);
     if (row != NULL && letter_decode_attempt(row->value, attempt) == MESH_OK && attempt->subject == subject)
         return true;
     *attempt = (struct letter_attempt){.subject = subject};
     return false;
 }
 
-bool delivery_read_row(const struct rows *rows, enum letter_kind kind, mesh_bytes name, uint64_t subject,
-                       struct letter_attempt *attempt)
-{
-    char space[LETTER_NAME_BYTES];
-    return delivery_read_named(name.len < sizeof space ? rows : NULL,
-                               name.len < sizeof space ? letter_name(kind, name, space) : name, subject, attempt);
-}
-
 int delivery_put_row(struct rows *rows, enum letter_kind kind, mesh_bytes name, const struct letter_attempt *attempt)
 {
     char space[LETTER_NAME_BYTES];
     assert(name.len < sizeof space);
-    return delivery_put_named(rows, letter_name(kind, name, space), attempt);
+    LOCAL_BUF(value);
+    const int rc = letter_encode_attempt(attempt, &value);
+    const struct store_row row = {STORE_ATTEMPT, letter_name(kind, name, space), mesh_buf_bytes(&value), 0};
+    return rc ? rc : rows_put(rows, &row);
 }
 
 int delivery_drop_row(struct rows *rows, enum letter_kind kind, mesh_bytes name)
 {
-    char space[LETTER_NAME_BYTES];
-    if (rows_count(rows, STORE_ATTEMPT) == 0 || name.len >= sizeof space)
-        return MESH_OK;
-    return rows_drop(rows, STORE_ATTEMPT, letter_name(kind, name, space));
+    const struct store_row *row = delivery_find_row(rows, kind, name);
+    return row != NULL ? rows_drop(rows, STORE_ATTEMPT, row->name) : MESH_OK;
+}
+
+/* The part that has the messages of a kind, or 0. An incoming post is a row of its sender. */
+static const uint8_t delivery_parts[UINT8_MAX + 1] = {[LETTER_REMINDER] = STORE_REMINDER,
+                                                      [LETTER_SUCCESSOR] = STORE_REMINDER,
+                                                      [LETTER_OUTGOING] = STORE_POST,
+                                                      [LETTER_FETCH] = STORE_FETCH,
+                                                      [LETTER_DEAD] = STORE_DEAD_LETTER};
+
+int delivery_drop_letter(struct rows *rows, enum letter_kind kind, mesh_bytes name)
+{
+    int rc = delivery_drop_row(rows, kind, name);
+    if (rc == MESH_OK && kind == LETTER_REMINDER)
+        rc = delivery_drop_row(rows, LETTER_SUCCESSOR, name);
+    return rc == MESH_OK ? rows_drop(rows, delivery_parts[kind], name) : rc;
+}
+
+int delivery_drop_letters(struct rows *rows, enum letter_kind kind, bool (*selects)(const struct store_row *row))
+{
+    const struct store_row *next = rows_next(rows, delivery_parts[kind], NULL);
+    int rc = MESH_OK;
+    for (const struct store_row *row; rc == MESH_OK && (row = next) != NULL;) {
+        next = rows_next(rows, delivery_parts[kind], row);
+        if (selects == NULL || selects(row))
+            rc = delivery_drop_letter(rows, kind, row->name);
+    }
+    return rc;
 }
 
 /* Whether the message of an attempt row is gone. That of an incoming post is known only if its mark is in memory. */
@@ -86,21 +105,12 @@ static bool delivery_is_stale(const struct rows *rows, const struct store_row *r
     struct letter_attempt attempt;
     if (row->name.len == 0)
         return false;
+    const uint8_t kind = *(const uint8_t *)row->name.data;
     const mesh_bytes name = {(const char *)row->name.data + 1, row->name.len - 1};
-    switch (*(const char *)row->name.data) {
-    case LETTER_REMINDER:
-    case LETTER_SUCCESSOR:
-        return rows_find(rows, STORE_REMINDER, name) == NULL;
-    case LETTER_FETCH:
-        return rows_find(rows, STORE_FETCH, name) == NULL;
-    case LETTER_OUTGOING:
-        return rows_find(rows, STORE_POST, name) == NULL;
-    case LETTER_INCOMING:
-        return letter_decode_attempt(row->value, &attempt) == MESH_OK &&
-               posts_mark_of(rows, name).number >= attempt.subject;
-    default:
-        return false;
-    }
+    if (kind != LETTER_INCOMING)
+        return delivery_parts[kind] != 0 && rows_find(rows, delivery_parts[kind], name) == NULL;
+    return letter_decode_attempt(row->value, &attempt) == MESH_OK &&
+           posts_mark_of(rows, name).number >= attempt.subject;
 }
 
 int delivery_drop_stale_rows(struct rows *rows)
@@ -117,7 +127,7 @@ int delivery_drop_stale_rows(struct rows *rows)
 
 static int delivery_save_attempt(struct step *s)
 {
-    return delivery_put_named(gate_rows(s->gate), s->delivery->name, &s->delivery->attempt);
+    return delivery_put_row(gate_rows(s->gate), s->delivery->kind, s->delivery->name, &s->delivery->attempt);
 }
 
 static void delivery_set_reason(struct delivery *d, const char *reason)
@@ -131,7 +141,7 @@ static void delivery_set_reason(struct delivery *d, const char *reason)
 static void delivery_derive_key(const struct gate *g, struct delivery *d, mesh_bytes content)
 {
     const struct store_id of = gate_id(g);
-    const mesh_bytes parts[] = {of.capability, of.module, of.id, d->name, content};
+    const mesh_bytes parts[] = {of.capability, of.module, of.id, {d->row_name, 1 + d->name.len}, content};
     struct siphash_key chain = {d->attempt.subject, d->attempt.nonce};
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
         const void *data = parts[i].len > 0 ? parts[i].data : "";
@@ -155,8 +165,7 @@ static int delivery_note_reads_keys(struct rows *rows)
 /* Whether the running step delivers this message. */
 static bool delivery_is_of(const struct delivery *d, enum letter_kind kind, mesh_bytes name)
 {
-    return d != NULL && d->name_space[0] == (char)kind &&
-           bytes_equal((mesh_bytes){d->name_space + 1, d->name.len - 1}, name);
+    return d != NULL && d->kind == kind && bytes_equal(d->name, name);
 }
 
 bool delivery_handles_reminder(const struct step *s, mesh_bytes name)
@@ -174,8 +183,7 @@ int delivery_supersede(struct step *s, enum letter_kind kind, mesh_bytes name)
 int delivery_reset_reminder(struct step *s, mesh_bytes name, uint64_t at_ms)
 {
     const int rc = delivery_supersede(s, LETTER_REMINDER, name);
-    if (rc != MESH_OK || at_ms == 0 || !delivery_reads_keys(s->gate->rows) ||
-        at_ms > clock_wall_ms() + DELIVERY_SKEW_MS)
+    if (rc != MESH_OK || !delivery_reads_keys(s->gate->rows) || at_ms > clock_wall_ms() + DELIVERY_SKEW_MS)
         return rc;
     const struct letter_attempt attempt = {.subject = at_ms, .nonce = s->gate->version.activation + s->gate->step};
     return delivery_put_row(s->gate->rows, LETTER_REMINDER, name, &attempt);
@@ -185,10 +193,9 @@ int delivery_reset_reminder(struct step *s, mesh_bytes name, uint64_t at_ms)
 static int delivery_begin_reading_keys(struct step *s)
 {
     const struct delivery *d = s->delivery;
-    const mesh_bytes name = {d->name_space + 1, d->name.len - 1};
-    const struct store_row *again = d->superseded ? rows_find(s->gate->rows, STORE_REMINDER, name) : NULL;
+    const struct store_row *again = d->superseded ? rows_find(s->gate->rows, STORE_REMINDER, d->name) : NULL;
     const int rc = delivery_note_reads_keys(gate_rows(s->gate));
-    return rc == MESH_OK && again != NULL ? delivery_reset_reminder(s, name, again->due_ms) : rc;
+    return rc == MESH_OK && again != NULL ? delivery_reset_reminder(s, d->name, again->due_ms) : rc;
 }
 
 /* ---- For the handler ---- */
@@ -209,7 +216,7 @@ int delivery_read_key(struct coroutine *c, uint8_t key[LETTER_KEY_BYTES])
     struct delivery *d = delivery_of_handler(c);
     if (d == NULL)
         return MESH_ECONTEXT;
-    if (d->name_space[0] == LETTER_REMINDER) {
+    if (d->kind == LETTER_REMINDER) {
         const int rc = delivery_reads_keys(c->gate->rows) ? MESH_OK : delivery_begin_reading_keys(c->step);
         if (rc != MESH_OK)
             return rc;
@@ -285,9 +292,11 @@ static struct attempts_policy delivery_policy(const struct runtime *rt, const me
 static struct delivery *delivery_create(struct coroutine *c, const struct delivery_message *message)
 {
     struct delivery *d = must_calloc(1, sizeof *d + 1 + message->name.len);
-    d->name = letter_name(message->kind, message->name, d->name_space);
+    (void)letter_name(message->kind, message->name, d->row_name);
+    d->kind = message->kind;
+    d->name = (mesh_bytes){d->row_name + 1, message->name.len};
     d->policy = delivery_policy(c->self.runtime, &actor_module(c->self.actor)->ops, message->is_reminder);
-    (void)delivery_read_named(c->gate->rows, d->name, message->subject, &d->attempt);
+    (void)delivery_read_row(c->gate->rows, d->kind, d->name, message->subject, &d->attempt);
     d->attempt.returned = message->returned;
     d->due_ms = message->due_ms;
     d->only_starts = message->term.data == NULL;
@@ -301,7 +310,7 @@ static struct delivery *delivery_create(struct coroutine *c, const struct delive
 /* The message's name in crash reports; never 0. A dead letter that is retried begins without blame. */
 static uint64_t delivery_identity(const struct delivery *d)
 {
-    return (load_le64(d->key) + (d->name_space[0] == LETTER_DEAD ? d->attempt.subject << 1 : 0)) | 1;
+    return (load_le64(d->key) + (d->kind == LETTER_DEAD ? d->attempt.subject << 1 : 0)) | 1;
 }
 
 static struct attempts_decision delivery_decide(struct coroutine *c, struct delivery *d, bool is_first)
@@ -401,8 +410,8 @@ static int delivery_hold(struct step *s)
 static int delivery_run(struct coroutine *c, struct message *m, mesh_term term)
 {
     struct delivery *d = c->step->delivery;
-    const bool is_post = d->name_space[0] == LETTER_INCOMING;
-    int rc = rows_drop(c->gate->rows, STORE_ATTEMPT, d->name);
+    const bool is_post = d->kind == LETTER_INCOMING;
+    int rc = delivery_drop_row(c->gate->rows, d->kind, d->name);
     if (rc != MESH_OK || d->only_starts)
         return rc;
     if (schemas_admit_delivery(c, term, !is_post, d->attempt.reason, sizeof d->attempt.reason) != MESH_OK)

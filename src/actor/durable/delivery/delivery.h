@@ -62,8 +62,9 @@ struct delivery {
     bool key_read;        /* by the handler */
     bool retry_requested; /* by the handler, after wait_ms */
     bool superseded;      /* the process has set or cancelled this reminder or fetch during the attempt */
-    mesh_bytes name;      /* of the attempt row */
-    char name_space[];
+    enum letter_kind kind;
+    mesh_bytes name; /* of the message, within row_name */
+    char row_name[]; /* of the attempt row */
 };
 
 /* The part of a delivery that depends on the kind of message. Only given_up is required. Unless the attempt fails or
@@ -99,6 +100,8 @@ void delivery_free(struct step *s);
 
 /* ---- Attempt rows, outside a delivery. rows may be NULL, except in delivery_put_row ---- */
 
+const struct store_row *delivery_find_row(const struct rows *rows, enum letter_kind kind, mesh_bytes name);
+
 /* Reads a message's attempt row. Returns false, and an empty attempt for this subject, if it has none. */
 bool delivery_read_row(const struct rows *rows, enum letter_kind kind, mesh_bytes name, uint64_t subject,
                        struct letter_attempt *attempt);
@@ -106,6 +109,10 @@ bool delivery_read_row(const struct rows *rows, enum letter_kind kind, mesh_byte
 /* Errors: MESH_ENOMEM. */
 int delivery_put_row(struct rows *rows, enum letter_kind kind, mesh_bytes name, const struct letter_attempt *attempt);
 int delivery_drop_row(struct rows *rows, enum letter_kind kind, mesh_bytes name);
+
+/* Delete a message with its attempts and its successor; all of a kind, unless `selects` is given. MESH_ENOMEM. */
+int delivery_drop_letter(struct rows *rows, enum letter_kind kind, mesh_bytes name);
+int delivery_drop_letters(struct rows *rows, enum letter_kind kind, bool (*selects)(const struct store_row *row));
 
 /* Deletes the attempt rows of messages that an earlier release has completed, in rows that were just loaded. rows may
  * be NULL. Errors: MESH_ENOMEM. */
@@ -117,7 +124,7 @@ bool delivery_handles_reminder(const struct step *s, mesh_bytes name);
 /* The running step has replaced or cancelled a message, which loses its attempts. Errors: MESH_ENOMEM. */
 int delivery_supersede(struct step *s, enum letter_kind kind, mesh_bytes name);
 
-/* The running step has set a reminder for at_ms, or with 0 cancelled it: it is a new message. Errors: MESH_ENOMEM. */
+/* The running step has set a reminder for at_ms: it is a new message. Errors: MESH_ENOMEM. */
 int delivery_reset_reminder(struct step *s, mesh_bytes name, uint64_t at_ms);
 
 /* ---- For the handler. Each fails with MESH_ECONTEXT, or returns 0, unless it handles a saved message ---- */

@@ -84,10 +84,7 @@ static int letter_edits_end_delay(struct letter_edit *e, enum letter_kind kind)
 static int letter_edits_delete(struct letter_edit *e, enum letter_kind kind)
 {
     e->outcome = "done";
-    int rc = rows_drop(e->rows, e->ref.part, e->ref.name);
-    if (rc == MESH_OK && kind == LETTER_REMINDER)
-        rc = delivery_drop_row(e->rows, LETTER_SUCCESSOR, e->ref.name);
-    return rc == MESH_OK ? delivery_drop_row(e->rows, kind, e->ref.name) : rc;
+    return delivery_drop_letter(e->rows, kind, e->ref.name);
 }
 
 static int letter_edits_take_back(struct letter_edit *e, const struct store_row *row)

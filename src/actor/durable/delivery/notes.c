@@ -176,10 +176,10 @@ void note_begin(struct coroutine *c)
                        .durable = g->runtime->durable,
                        .shard = g->shard,
                        .attempt = d->attempt,
-                       .kind = (enum letter_kind)d->name_space[0]};
+                       .kind = d->kind};
     uint8_t *at = n->bytes;
     n->of = (struct store_id){g->class->capability_name, g->class->module_name, bytes_pack(&at, gate_id(g).id)};
-    n->name = bytes_pack(&at, (mesh_bytes){d->name_space + 1, d->name.len - 1});
+    n->name = bytes_pack(&at, d->name);
     if (n->probe_ms > 0)
         note_arm(c->worker, n);
     note_check_stop(c->worker, &n->stop_check);

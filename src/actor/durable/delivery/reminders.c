@@ -113,10 +113,7 @@ static int reminders_promote_successor(struct step *s, void *letter)
 {
     const struct reminders_occurrence *o = letter;
     const mesh_bytes name = o->row->name;
-    char space[1 + MESH_NAME_SIZE];
-    if (rows_count(s->gate->rows, STORE_ATTEMPT) == 0 || name.len >= sizeof space)
-        return MESH_OK;
-    const struct store_row *row = rows_find(s->gate->rows, STORE_ATTEMPT, letter_name(LETTER_SUCCESSOR, name, space));
+    const struct store_row *row = delivery_find_row(s->gate->rows, LETTER_SUCCESSOR, name);
     if (row == NULL)
         return MESH_OK;
     const mesh_term value = {.data = row->value.data, .len = row->value.len};
@@ -205,10 +202,8 @@ int reminders_set_cron(struct coroutine *c, mesh_bytes name, mesh_bytes cron, me
 
 int reminders_cancel(struct coroutine *c, mesh_bytes name)
 {
-    int rc = rows_drop(c->gate->rows, STORE_REMINDER, name);
-    if (rc == MESH_OK)
-        rc = delivery_reset_reminder(c->step, name, 0);
-    return rc == MESH_OK ? delivery_drop_row(c->gate->rows, LETTER_SUCCESSOR, name) : rc;
+    const int rc = delivery_drop_letter(c->gate->rows, LETTER_REMINDER, name);
+    return rc == MESH_OK ? delivery_supersede(c->step, LETTER_REMINDER, name) : rc;
 }
 
 int reminders_resume(struct coroutine *c, mesh_term info, mesh_term every)
@@ -229,24 +224,9 @@ int reminders_resume(struct coroutine *c, mesh_term info, mesh_term every)
 
 int reminders_forget(struct rows *rows)
 {
-    const struct store_row *next = rows_next(rows, STORE_REMINDER, NULL);
-    int rc = dead_letters_forget(rows);
-    for (const struct store_row *row; rc == MESH_OK && (row = next) != NULL;) {
-        next = rows_next(rows, STORE_REMINDER, row);
-        rc = delivery_drop_row(rows, LETTER_REMINDER, row->name);
-        if (rc == MESH_OK)
-            rc = delivery_drop_row(rows, LETTER_SUCCESSOR, row->name);
-        if (rc == MESH_OK)
-            rc = rows_drop(rows, STORE_REMINDER, row->name);
-    }
-    next = rows_next(rows, STORE_FETCH, NULL);
-    for (const struct store_row *row; rc == MESH_OK && (row = next) != NULL;) {
-        next = rows_next(rows, STORE_FETCH, row);
-        rc = delivery_drop_row(rows, LETTER_FETCH, row->name);
-        if (rc == MESH_OK)
-            rc = rows_drop(rows, STORE_FETCH, row->name);
-    }
-    return rc;
+    int rc = delivery_drop_letters(rows, LETTER_DEAD, dead_letters_is_reminder);
+    rc = rc ? rc : delivery_drop_letters(rows, LETTER_REMINDER, NULL);
+    return rc ? rc : delivery_drop_letters(rows, LETTER_FETCH, NULL);
 }
 
 /* Returns the time at which a reminder fires: its due time, or the end of its delay after an attempt. */
@@ -318,11 +298,10 @@ static int reminders_give_up(struct step *s, void *letter)
     const bool stops = s->delivery->attempt.history.signals >= ATTEMPTS_SIGNALS_MAX;
     int rc = dead_letters_add(s->coroutine, o->info, o->next_ms > 0 ? o->row->name : (mesh_bytes){0},
                               stops ? o->every : (mesh_term){0});
-    o->next_ms = stops ? 0 : o->next_ms;
+    if (rc == MESH_OK && stops)
+        return delivery_drop_letter(s->gate->rows, LETTER_REMINDER, o->row->name);
     rc = rc ? rc : reminders_consume(s, o);
-    if (rc != MESH_OK)
-        return rc;
-    return stops ? delivery_drop_row(s->gate->rows, LETTER_SUCCESSOR, o->row->name) : reminders_promote_successor(s, o);
+    return rc ? rc : reminders_promote_successor(s, o);
 }
 
 /* This is where a reminder fires: the handler gets it as an info message, in the step that updates its row. A cron

@@ -70,10 +70,8 @@ static uint8_t posts_saved_return(const struct rows *rows, uint64_t number)
 
 static int posts_drop(struct rows *rows, uint64_t number)
 {
-    uint8_t space[POSTS_NUMBER_BYTES];
-    const mesh_bytes name = posts_number_name(number, space);
-    const int rc = delivery_drop_row(rows, LETTER_OUTGOING, name);
-    return rc == MESH_OK ? rows_drop(rows, STORE_POST, name) : rc;
+    uint8_t name[POSTS_NUMBER_BYTES];
+    return delivery_drop_letter(rows, LETTER_OUTGOING, posts_number_name(number, name));
 }
 
 static struct posts *posts_of(struct gate *g)
