@@ -2,8 +2,6 @@
  * coroutine of the process. */
 #include "actor/fetch/fetch.h"
 
-#include <string.h>
-
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
 #include "actor/fetch/owned.h"
@@ -13,6 +11,7 @@
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/runtime.h"
+#include "actor/trace/traceparent.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
@@ -166,11 +165,10 @@ static bool fetch_end_unsaved(struct coroutine *c, struct message *m, struct tra
 __attribute__((noinline)) static bool fetch_end(struct coroutine *c, struct message *m, struct transfer *t)
 {
     struct span span;
-    mesh_trace trace;
     if (c->gate != NULL)
         return fetch_saved_end(c, m, t);
     if (t->record.trace.len > 0)
-        tracing_begin_saved(c, memcpy(&trace, t->record.trace.data, sizeof trace), SPAN_FETCHED, &span);
+        tracing_begin_saved(c, traceparent_view(t->record.trace), SPAN_FETCHED, &span);
     const bool alive = fetch_end_unsaved(c, m, t);
     tracing_end(c);
     return alive;

@@ -9,6 +9,7 @@
 #include "actor/durable/rows.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "base/util/load.h"
 
 enum { POSTS_MARK_BYTES = POSTS_NUMBER_BYTES + 1 };
 
@@ -38,18 +39,13 @@ mesh_bytes posts_reservation_name(char name[POSTS_KEY_BYTES], mesh_bytes sender,
 /* Big-endian, so that a store that sorts by name has the oldest post first. */
 mesh_bytes posts_number_name(uint64_t number, uint8_t name[POSTS_NUMBER_BYTES])
 {
-    for (int i = 0; i < POSTS_NUMBER_BYTES; i++)
-        name[i] = (uint8_t)(number >> (8 * (POSTS_NUMBER_BYTES - 1 - i)));
+    store_be64(name, number);
     return (mesh_bytes){name, POSTS_NUMBER_BYTES};
 }
 
 uint64_t posts_number_of(mesh_bytes name)
 {
-    const uint8_t *data = name.data;
-    uint64_t number = 0;
-    for (size_t i = 0; name.len == POSTS_NUMBER_BYTES && i < name.len; i++)
-        number = number << 8 | data[i];
-    return number;
+    return name.len == POSTS_NUMBER_BYTES ? load_be64(name.data) : 0;
 }
 
 struct posts_mark posts_mark_of(const struct rows *rows, mesh_bytes sender)

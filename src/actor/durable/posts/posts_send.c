@@ -2,8 +2,6 @@
  * run on any thread. */
 #include "actor/durable/posts/posts_send.h"
 
-#include <string.h>
-
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_rows.h"
 #include "actor/runtime/actor.h"
@@ -15,6 +13,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/term/local_buf.h"
+#include "base/util/bytes.h"
 
 #define POSTS_TIMEOUT_NS UINT64_C(30000000000) /* an unacknowledged post is then resent */
 
@@ -68,16 +67,6 @@ static void posts_on_extended_completed(void *context, const uint64_t tags[2], i
 
 /* ---- Messages ---- */
 
-/* Copies a name from a stored row, which may be too long for a module or capability. */
-static int posts_copy_name(char to[MESH_NAME_SIZE], mesh_bytes name)
-{
-    if (name.len >= MESH_NAME_SIZE)
-        return MESH_EBADNAME;
-    memcpy(to, name.data, name.len);
-    to[name.len] = '\0';
-    return MESH_OK;
-}
-
 static int posts_build_message(struct actor *a, struct posts_copy copy, const struct posts_view *v, mesh_buf *out)
 {
     const char *capability = a->class->capability->name, *module = a->class->module->ops.name;
@@ -108,11 +97,11 @@ int posts_send_copy(struct worker *w, struct actor *a, struct posts_copy copy, c
                                  .context = rt,
                                  .deadline_ns = worker_clock(w) + POSTS_TIMEOUT_NS,
                                  .tags = {actor_number(a), copy.number}};
-    int rc = posts_copy_name(module, v->module);
-    if (rc == MESH_OK)
-        rc = posts_copy_name(capability, v->capability);
-    if (rc == MESH_OK)
-        rc = runtime_class(rt, w, module, capability, &s.class);
+    if (v->module.len >= sizeof module || v->capability.len >= sizeof capability) /* they are from a stored row */
+        return MESH_EBADNAME;
+    bytes_to_text(module, v->module);
+    bytes_to_text(capability, v->capability);
+    int rc = runtime_class(rt, w, module, capability, &s.class);
     if (rc != MESH_OK)
         return rc;
     LOCAL_BUF(payload);
