@@ -195,7 +195,7 @@ static bool durable_flush(struct coroutine *c, struct actor *a)
     if (a->relations == NULL || a->relations->gate == NULL)
         return false;
     gate_wait(a->relations->gate, c->worker, c);
-    agenda_on_exit(c, a->relations->gate);
+    agenda_on_exit(a, a->relations->gate);
     return !has_failed && rc == MESH_OK && !gate_is_stale(a->relations->gate);
 }
 

@@ -83,6 +83,7 @@ struct gate {
     bool deletes, deletes_state;        /* the queued save deletes the whole process; only its state */
     bool changes;                       /* the queued save is a new version, not a version check */
     bool superseded;                    /* a lookup has seen another activation's save */
+    bool has_failed_work;               /* an attempt of one of its own rows has failed. Owner only */
     bool has_ended;                     /* its activation. Owner only */
     bool has_snapshot;                  /* the newest state is a snapshot of this activation. Owner only */
     bool may_be_mark;                   /* of the loaded state: actor/state/stray_mark.h. Owner only */

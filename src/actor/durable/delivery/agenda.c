@@ -156,23 +156,23 @@ void agenda_settle(struct step *s)
 }
 
 /* Whether an ending activation leaves work that no source shows, or has rows that the store has refused. */
-static bool agenda_is_interrupted(const struct coroutine *c, struct gate *g)
+static bool agenda_is_interrupted(struct actor *a, struct gate *g)
 {
-    const bool is_refused = rows_are_changed(g->rows) || (c->saved_message != 0 && gate_is_stale(g));
+    const bool is_refused = rows_are_changed(g->rows) || (g->has_failed_work && gate_is_stale(g));
     const bool has_claims =
         g->rows->reminders.count < rows_count(g->rows, STORE_REMINDER) + rows_count(g->rows, STORE_FETCH);
     return has_claims || rows_count(g->rows, STORE_POST) > 0 || is_refused ||
-           (rows_count(g->rows, STORE_AWAKE) > 0 && !actor_is_dormant(c->self.actor));
+           (rows_count(g->rows, STORE_AWAKE) > 0 && !actor_is_dormant(a));
 }
 
-void agenda_on_exit(const struct coroutine *c, struct gate *g)
+void agenda_on_exit(struct actor *a, struct gate *g)
 {
     const uint64_t now_ms = clock_wall_ms();
     uint64_t at_ms = agenda_next(g, now_ms).at_ms;
     if (at_ms <= now_ms)
-        at_ms = now_ms + durable_start_delay_ms(g->runtime, c->self.actor);
-    if (g->rows != NULL && agenda_is_interrupted(c, g)) /* a failed attempt delays only its own message */
-        at_ms = min_u64(at_ms, now_ms + (c->saved_message != 0 ? 0 : AGENDA_RETRY_MS));
+        at_ms = now_ms + durable_start_delay_ms(g->runtime, a);
+    if (g->rows != NULL && agenda_is_interrupted(a, g)) /* a failed attempt delays only its own message */
+        at_ms = min_u64(at_ms, now_ms + (g->has_failed_work ? 0 : AGENDA_RETRY_MS));
     agenda_schedule(g->runtime, g->class, gate_id(g).id, at_ms);
     g->has_ended = true;
 }
