@@ -36,21 +36,20 @@ struct note {
     struct deadline stop_check; /* likewise */
     _Atomic uint32_t refs;      /* the delivery, and the task that answers. The fields below are constant */
     uint32_t probe_ms;
-    struct gate *gate; /* valid until note_end */
-    struct durable *durable;
-    struct store_id of;
-    uint16_t shard;
+    struct gate *gate;             /* a reference: after a fatal signal, the alarms outlive the process */
     struct letter_attempt attempt; /* as it was noted */
     enum letter_kind kind;
     mesh_bytes name;
-    uint8_t bytes[]; /* of the id and the name */
+    uint8_t bytes[]; /* of the name */
 };
 
 /* Acquire-release: the last holder frees the note after the other's reads. */
 static void note_release(struct note *n)
 {
-    if (atomic_fetch_sub_explicit(&n->refs, 1, memory_order_acq_rel) == 1)
-        free(n);
+    if (atomic_fetch_sub_explicit(&n->refs, 1, memory_order_acq_rel) > 1)
+        return;
+    gate_release(n->gate);
+    free(n);
 }
 
 /* ---- Editing the stored row ---- */
@@ -66,7 +65,7 @@ struct note_edit {
 static void note_on_saved(struct store_save *save, int outcome)
 {
     const struct note_edit *e = (struct note_edit *)save;
-    if (durable_withholds(e->note->durable, save, &outcome))
+    if (durable_withholds(e->note->gate->runtime->durable, save, &outcome))
         return;
     save->outcome = outcome;
     task_end(e->waiter);
@@ -76,10 +75,10 @@ static void note_submit(void *arg, struct task_job *waiter)
 {
     struct note_edit *e = arg;
     e->waiter = waiter;
-    e->save.shard = e->note->shard;
-    e->save.group = store_new_group(e->note->durable->store);
+    e->save.shard = e->note->gate->shard;
+    e->save.group = store_new_group(e->note->gate->runtime->durable->store);
     e->save.done = note_on_saved;
-    store_put(e->note->durable->store, &e->save);
+    store_put(e->note->gate->runtime->durable->store, &e->save);
 }
 
 static int note_change(void *context, const struct store_try *loaded)
@@ -108,12 +107,12 @@ static int note_change(void *context, const struct store_try *loaded)
 /* Runs as user code. */
 static int note_run_edit(struct note_edit e)
 {
-    return store_edit(e.note->durable->store, &(struct store_edit_plan){.of = e.note->of,
-                                                                        .parts = 1U << STORE_ATTEMPT,
-                                                                        .load = store_adapter_read,
-                                                                        .change = note_change,
-                                                                        .context = &e,
-                                                                        .tries = NOTE_QUICK_TRIES});
+    return store_edit(e.note->gate->runtime->durable->store, &(struct store_edit_plan){.of = gate_id(e.note->gate),
+                                                                                       .parts = 1U << STORE_ATTEMPT,
+                                                                                       .load = store_adapter_read,
+                                                                                       .change = note_change,
+                                                                                       .context = &e,
+                                                                                       .tries = NOTE_QUICK_TRIES});
 }
 
 /* ---- While the handler runs ---- */
@@ -158,6 +157,8 @@ static int note_clear(struct worker *w, const struct note *n)
 
 static void note_check_stop(struct worker *w, struct deadline *check)
 {
+    if (crash_has_happened(w->runtime)) /* that is a death */
+        return;
     if (state_stop_began_ns(w->runtime) == 0 || note_clear(w, container_of(check, struct note, stop_check)) != MESH_OK)
         wheel_add(&w->deadlines, &check->timer, worker_clock(w) + NOTE_STOP_CHECK_MS * NS_PER_MS);
 }
@@ -166,20 +167,16 @@ void note_begin(struct coroutine *c)
 {
     struct delivery *d = c->step->delivery;
     assert(d->note == NULL && d->attempt.history.started);
-    const struct gate *g = c->gate;
-    struct note *n = d->note = must_calloc(1, sizeof *n + g->id_len + d->name.len);
+    struct note *n = d->note = must_calloc(1, sizeof *n + d->name.len);
+    gate_hold(c->gate);
     *n = (struct note){.alarm.expired = note_on_alarm,
                        .stop_check.expired = note_check_stop,
                        .refs = 1,
                        .gate = c->gate,
                        .probe_ms = d->policy.probe_ms,
-                       .durable = g->runtime->durable,
-                       .shard = g->shard,
                        .attempt = d->attempt,
                        .kind = d->kind};
-    uint8_t *at = n->bytes;
-    n->of = (struct store_id){g->class->capability_name, g->class->module_name, bytes_pack(&at, gate_id(g).id)};
-    n->name = bytes_pack(&at, d->name);
+    n->name = bytes_pack(&(uint8_t *){n->bytes}, d->name);
     if (n->probe_ms > 0)
         note_arm(c->worker, n);
     note_check_stop(c->worker, &n->stop_check);
@@ -226,8 +223,8 @@ static void note_withdraw(struct coroutine *c, const struct note *n)
         note_pause(c);
     if (rc != MESH_OK)
         log_limited(&rt->log, &rt->durable->log_posts, clock_now_ns(), MESH_LOG_WARN,
-                    "cannot clear the marker of a saved message", log_name("module", n->of.module),
-                    log_name("capability", n->of.capability), log_bytes("id", n->of.id),
+                    "cannot clear the marker of a saved message", log_name("module", gate_id(n->gate).module),
+                    log_name("capability", gate_id(n->gate).capability), log_bytes("id", gate_id(n->gate).id),
                     log_name("error", mesh_str(mesh_error_name(rc))));
 }
 
