@@ -56,7 +56,7 @@ int mesh_broadcast(mesh_process *self, const char *name, mesh_term payload)
     if (self == NULL || name == NULL)
         return MESH_EINVAL;
     const int rc = api_clients_check_sent(self->runtime, "mesh_broadcast", mesh_str(name), payload);
-    return rc == MESH_OK && callback_may(self, OP_SEND_EVENT)
+    return rc == MESH_OK && callback_may(self, OPERATION_SEND_EVENT)
                ? audience_broadcast(self, mesh_str(name), term_or_nil(payload))
                : rc;
 }
@@ -66,7 +66,7 @@ int mesh_client_send(mesh_process *self, uint64_t id, const char *name, mesh_ter
     if (self == NULL || name == NULL)
         return MESH_EINVAL;
     const int rc = api_clients_check_sent(self->runtime, "mesh_client_send", mesh_str(name), payload);
-    return rc == MESH_OK && callback_may(self, OP_SEND_EVENT)
+    return rc == MESH_OK && callback_may(self, OPERATION_SEND_EVENT)
                ? audience_send(self, id, mesh_str(name), term_or_nil(payload))
                : rc;
 }
@@ -75,14 +75,14 @@ int mesh_client_eject(mesh_process *self, uint64_t id)
 {
     if (self == NULL)
         return MESH_EINVAL;
-    return callback_may(self, OP_RELATE) ? audience_eject(self, id) : MESH_OK;
+    return callback_may(self, OPERATION_RELATE) ? audience_eject(self, id) : MESH_OK;
 }
 
 static int api_clients_attach(mesh_process *self, uint64_t id, enum join_data_kind kind, mesh_term term)
 {
     if (self == NULL)
         return MESH_EINVAL;
-    return callback_may(self, OP_RELATE) ? join_data_set(self, id, kind, term) : MESH_OK;
+    return callback_may(self, OPERATION_RELATE) ? join_data_set(self, id, kind, term) : MESH_OK;
 }
 
 int mesh_client_set_data(mesh_process *self, uint64_t id, mesh_term data)

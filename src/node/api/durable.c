@@ -25,8 +25,9 @@ static int api_durable_check(const mesh_process *self)
 {
     if (self == NULL || self->actor == NULL || !self->actor->class->durable)
         return MESH_EINVAL;
-    return self->coroutine->step != NULL && callback_permits(self->callback, OP_SAVE_MESSAGE) != REFUSE ? MESH_OK
-                                                                                                        : MESH_ECONTEXT;
+    return self->coroutine->step != NULL && callback_permits(self->callback, OPERATION_SAVE_MESSAGE) != REFUSE
+               ? MESH_OK
+               : MESH_ECONTEXT;
 }
 
 int mesh_post(mesh_process *self, const mesh_request *request)
@@ -41,7 +42,7 @@ int mesh_post(mesh_process *self, const mesh_request *request)
         rc = check_name(request->capability);
     if (rc == MESH_OK)
         rc = schemas_admit_saving(self->coroutine, request->module, request->payload, false);
-    return rc == MESH_OK && callback_may(self, OP_SAVE_MESSAGE) ? posts_add(self->coroutine, request) : rc;
+    return rc == MESH_OK && callback_may(self, OPERATION_SAVE_MESSAGE) ? posts_add(self->coroutine, request) : rc;
 }
 
 /* If the types refuse a reminder that a start only sets again, the saved one stays, and the process serves calls. */
@@ -52,7 +53,7 @@ static bool api_durable_may_remind(mesh_process *self, const char *name, mesh_te
         callback_is_start(&c->self) && rows_find(c->gate->rows, STORE_REMINDER, mesh_str(name)) != NULL;
     *rc = schemas_admit_saving(c, NULL, message, is_repeat);
     if (*rc != MESH_ENOMATCH || !is_repeat)
-        return *rc == MESH_OK && callback_may(self, OP_SAVE_MESSAGE);
+        return *rc == MESH_OK && callback_may(self, OPERATION_SAVE_MESSAGE);
     payload_drop(&self->reason);
     *rc = MESH_OK;
     return false;
@@ -115,8 +116,9 @@ int mesh_cancel_reminder(mesh_process *self, const char *name)
     int rc = api_durable_check(self);
     if (rc == MESH_OK)
         rc = name != NULL ? check_name(name) : MESH_EINVAL;
-    return rc == MESH_OK && callback_may(self, OP_SAVE_MESSAGE) ? reminders_cancel(self->coroutine, mesh_str(name))
-                                                                : rc;
+    return rc == MESH_OK && callback_may(self, OPERATION_SAVE_MESSAGE)
+               ? reminders_cancel(self->coroutine, mesh_str(name))
+               : rc;
 }
 
 uint32_t mesh_attempt(const mesh_process *self)

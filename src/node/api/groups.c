@@ -26,14 +26,14 @@ int mesh_subscribe(mesh_process *self, mesh_bytes topic)
 {
     if (self == NULL || !api_groups_is_topic(topic))
         return MESH_EINVAL;
-    return callback_may(self, OP_RELATE) ? groups_subscribe(api_groups_of(self), self, topic) : MESH_OK;
+    return callback_may(self, OPERATION_RELATE) ? groups_subscribe(api_groups_of(self), self, topic) : MESH_OK;
 }
 
 int mesh_unsubscribe(mesh_process *self, mesh_bytes topic)
 {
     if (self == NULL || !api_groups_is_topic(topic))
         return MESH_EINVAL;
-    if (callback_may(self, OP_RELATE))
+    if (callback_may(self, OPERATION_RELATE))
         groups_unsubscribe(api_groups_of(self), self, topic);
     return MESH_OK;
 }
@@ -62,13 +62,15 @@ static int api_groups_check(struct runtime *rt, const char *function, const char
 int mesh_group_join(mesh_process *self, const char *scope, mesh_term group)
 {
     const int rc = self == NULL ? MESH_EINVAL : api_groups_check(self->runtime, "mesh_group_join", &scope, group);
-    return rc == MESH_OK && callback_may(self, OP_RELATE) ? groups_join(api_groups_of(self), self, scope, group) : rc;
+    return rc == MESH_OK && callback_may(self, OPERATION_RELATE) ? groups_join(api_groups_of(self), self, scope, group)
+                                                                 : rc;
 }
 
 int mesh_group_leave(mesh_process *self, const char *scope, mesh_term group)
 {
     const int rc = self == NULL ? MESH_EINVAL : api_groups_check(self->runtime, "mesh_group_leave", &scope, group);
-    return rc == MESH_OK && callback_may(self, OP_RELATE) ? groups_leave(api_groups_of(self), self, scope, group) : rc;
+    return rc == MESH_OK && callback_may(self, OPERATION_RELATE) ? groups_leave(api_groups_of(self), self, scope, group)
+                                                                 : rc;
 }
 
 int mesh_group_members(mesh_node *node, const char *scope, mesh_term group, mesh_pid *pids, size_t max, size_t *count)

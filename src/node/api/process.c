@@ -57,7 +57,7 @@ int mesh_raise_epoch(mesh_process *self, uint64_t above)
 {
     if (self == NULL || self->actor == NULL || above >= EPOCH_LIMIT - 1)
         return MESH_EINVAL;
-    if (callback_may(self, OP_RELATE))
+    if (callback_may(self, OPERATION_RELATE))
         epochs_raise_token(self->runtime, self->actor, above + 1);
     return MESH_OK;
 }
@@ -73,7 +73,7 @@ int mesh_stop(mesh_process *self, mesh_term reason)
     if (self == NULL)
         return MESH_EINVAL;
     int rc = check_term_argument(self->runtime, "mesh_stop", "reason", reason);
-    if (rc != MESH_OK || !callback_may(self, OP_REQUEST))
+    if (rc != MESH_OK || !callback_may(self, OPERATION_REQUEST))
         return rc;
     rc = api_process_set_reason(self, reason);
     if (rc == MESH_OK)
@@ -85,7 +85,7 @@ int mesh_stop(mesh_process *self, mesh_term reason)
 int mesh_crash(mesh_process *self, mesh_term reason)
 {
     if (self != NULL && check_term_argument(self->runtime, "mesh_crash", "reason", reason) == MESH_OK &&
-        (callback_may(self, OP_REQUEST) || (self->callback == IN_SNAPSHOT && self->coroutine->ending == NULL)))
+        (callback_may(self, OPERATION_REQUEST) || (self->callback == IN_SNAPSHOT && self->coroutine->ending == NULL)))
         api_process_set_reason(self, reason);
     return MESH_ECRASHED;
 }
@@ -94,7 +94,7 @@ int mesh_checkpoint(mesh_process *self)
 {
     if (self == NULL || self->actor == NULL || self->actor->class->module->ops.snapshot == NULL)
         return MESH_EINVAL;
-    if (callback_may(self, OP_REQUEST))
+    if (callback_may(self, OPERATION_REQUEST))
         self->requests.checkpoint = true;
     return MESH_OK;
 }
@@ -142,7 +142,7 @@ int mesh_monitor(mesh_process *self, const mesh_pid *pid, mesh_ref *ref)
 {
     if (self == NULL || pid == NULL || ref == NULL)
         return MESH_EINVAL;
-    if (callback_may(self, OP_RELATE))
+    if (callback_may(self, OPERATION_RELATE))
         return signal_monitor(self, pid, ref);
     runtime_make_ref(self->runtime, runtime_ref(self->runtime), ref);
     return MESH_OK;
@@ -152,26 +152,26 @@ int mesh_demonitor(mesh_process *self, const mesh_ref *ref)
 {
     if (self == NULL || ref == NULL)
         return MESH_EINVAL;
-    return callback_may(self, OP_RELATE) ? signal_demonitor(self, ref) : MESH_OK;
+    return callback_may(self, OPERATION_RELATE) ? signal_demonitor(self, ref) : MESH_OK;
 }
 
 int mesh_link(mesh_process *self, const mesh_pid *pid)
 {
     if (self == NULL || pid == NULL)
         return MESH_EINVAL;
-    return callback_may(self, OP_RELATE) ? signal_link(self, pid) : MESH_OK;
+    return callback_may(self, OPERATION_RELATE) ? signal_link(self, pid) : MESH_OK;
 }
 
 int mesh_unlink(mesh_process *self, const mesh_pid *pid)
 {
     if (self == NULL || pid == NULL)
         return MESH_EINVAL;
-    return callback_may(self, OP_RELATE) ? signal_unlink(self, pid) : MESH_OK;
+    return callback_may(self, OPERATION_RELATE) ? signal_unlink(self, pid) : MESH_OK;
 }
 
 void mesh_trap_exits(mesh_process *self, bool trap)
 {
-    if (callback_may(self, OP_RELATE))
+    if (callback_may(self, OPERATION_RELATE))
         actor_trap_exits(self->actor, trap);
 }
 

@@ -25,7 +25,7 @@ int mesh_forget(mesh_process *self)
 {
     if (self == NULL || self->actor == NULL || !self->actor->class->durable)
         return MESH_EINVAL;
-    if (callback_may(self, OP_REQUEST))
+    if (callback_may(self, OPERATION_REQUEST))
         self->requests.forget = self->requests.stop = true;
     return MESH_OK;
 }

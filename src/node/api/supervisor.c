@@ -122,8 +122,8 @@ int mesh_unregister_name(mesh_node *node, const char *name)
         return MESH_ESTOPPED;
     if (node == NULL || name == NULL)
         return MESH_EINVAL;
-    if (callback_permits(callback_of(&node->runtime, registered_find(&node->runtime, mesh_str(name))), OP_RELATE) ==
-        IGNORE)
+    if (callback_permits(callback_of(&node->runtime, registered_find(&node->runtime, mesh_str(name))),
+                         OPERATION_RELATE) == IGNORE)
         return MESH_OK;
     return registered_remove(&node->runtime, mesh_str(name));
 }
@@ -174,7 +174,7 @@ int mesh_unregister_global(mesh_node *node, mesh_term name, uint32_t timeout_ms)
         return MESH_ESTOPPED;
     int rc = api_supervisor_check_global(node, "mesh_unregister_global", name);
     if (rc != MESH_OK ||
-        callback_permits(callback_of(&node->runtime, api_supervisor_holder_of(node, name)), OP_RELATE) == IGNORE)
+        callback_permits(callback_of(&node->runtime, api_supervisor_holder_of(node, name)), OPERATION_RELATE) == IGNORE)
         return rc;
     return join_unregister(api_supervisor_global_join(node), name, timeout_ms);
 }

@@ -18,7 +18,7 @@ static int api_table_check_step(const mesh_process *self)
         return MESH_ECONTEXT;
     if (!self->actor->class->durable)
         return MESH_ENOTDURABLE;
-    return c->gate == NULL || !callback_may(self, OP_TABLE) ? MESH_ECONTEXT : tables_check_step(c);
+    return c->gate == NULL || !callback_may(self, OPERATION_TABLE) ? MESH_ECONTEXT : tables_check_step(c);
 }
 
 static int api_table_check_key(mesh_bytes key)

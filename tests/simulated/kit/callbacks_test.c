@@ -47,23 +47,23 @@ static void try_operation(mesh_process *self, const char *function)
         return;
     attempt.function = NULL;
     switch (attempt.operation) {
-    case OP_REQUEST:
+    case OPERATION_REQUEST:
         attempt.rc = mesh_forget(self);
         attempt.has_effect = self->requests.forget;
         break;
-    case OP_RELATE:
+    case OPERATION_RELATE:
         mesh_trap_exits(self, true);
         attempt.has_effect = (self->actor->flags & ACTOR_TRAPS) != 0;
         break;
-    case OP_SEND_EVENT:
+    case OPERATION_SEND_EVENT:
         attempt.rc = mesh_broadcastf(self, "news", "nil");
         attempt.has_effect = self->callback == IN_START; /* nobody can hear it yet */
         break;
-    case OP_SAVE_MESSAGE:
+    case OPERATION_SAVE_MESSAGE:
         attempt.rc = mesh_remind_everyf(self, "r", 60000, "nil");
         attempt.has_effect = rows_find(self->actor->relations->gate->rows, STORE_REMINDER, mesh_str("r")) != NULL;
         break;
-    case OP_FETCH:
+    case OPERATION_FETCH:
         attempt.rc = mesh_fetch(self, "f", &request, NULL);
         attempt.has_effect = mesh_is_fetching(self, "f");
         break;
@@ -189,7 +189,7 @@ static void clients_do_not_hear_a_state_whose_last_snapshot_has_failed(void **st
     mesh_test_client *client = join(node, "a");
     (void)state;
     snapshot_fails = true;
-    assert_int_equal(observe(node, "a", client, &situations[IN_TERMINATE], OP_SEND_EVENT), IGNORE);
+    assert_int_equal(observe(node, "a", client, &situations[IN_TERMINATE], OPERATION_SEND_EVENT), IGNORE);
 }
 
 static void clients_do_not_hear_a_state_that_the_store_has_refused(void **state)
@@ -199,7 +199,7 @@ static void clients_do_not_hear_a_state_that_the_store_has_refused(void **state)
     mesh_test_client *client = join(node, "a");
     (void)state;
     (void)join(rival, "a");
-    assert_int_equal(observe(node, "a", client, &situations[IN_TERMINATE], OP_SEND_EVENT), IGNORE);
+    assert_int_equal(observe(node, "a", client, &situations[IN_TERMINATE], OPERATION_SEND_EVENT), IGNORE);
 }
 
 static int begin(void **state)

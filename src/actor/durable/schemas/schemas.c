@@ -225,7 +225,7 @@ int schemas_admit_saving(struct coroutine *c, const char *module, mesh_term mess
 {
     const struct schema_access access = {.writes = true, .never_waits = true, .is_repeat = is_repeat};
     struct schemas_refusal why;
-    if (!callback_may(&c->self, OP_SAVE_MESSAGE)) /* the message is ignored */
+    if (!callback_may(&c->self, OPERATION_SAVE_MESSAGE)) /* the message is ignored */
         return MESH_OK;
     const int rc = schemas_admit_message(c, module != NULL ? mesh_str(module) : (mesh_bytes){0}, message, access, &why);
     if (rc == MESH_ENOMATCH && c->ending == NULL)

@@ -242,7 +242,7 @@ int timers_cancel(struct runtime *rt, mesh_timer timer)
     struct message *m = timer.timer;
     bool cancelled = false, is_removed = false; /* a repeating timer is in no wheel while it sends a tick */
     spin_lock(&at->timers_lock);
-    if (timers_ticket(m) == timer.ticket && callback_permits(callback_of(rt, m->pid), OP_RELATE) == PERMIT) {
+    if (timers_ticket(m) == timer.ticket && callback_permits(callback_of(rt, m->pid), OPERATION_RELATE) == PERMIT) {
         is_removed = wheel_remove(m->is_far ? &at->far_timers : &at->timers, &m->deadline.timer);
         cancelled = true;
         timers_end_series(m);

@@ -40,7 +40,15 @@ static inline void callback_withdraw_requests(struct coroutine *c)
 /* ---- For the functions that a callback calls ---- */
 
 /* Groups of those functions: docs/reference/callbacks.md lists them. */
-enum operation { OP_REQUEST, OP_RELATE, OP_SEND_EVENT, OP_SAVE_MESSAGE, OP_FETCH, OP_TABLE, OPERATION_COUNT };
+enum operation {
+    OPERATION_REQUEST,
+    OPERATION_RELATE,
+    OPERATION_SEND_EVENT,
+    OPERATION_SAVE_MESSAGE,
+    OPERATION_FETCH,
+    OPERATION_TABLE,
+    OPERATION_COUNT
+};
 
 /* An ignored operation returns MESH_OK, and a refused one MESH_ECONTEXT. */
 enum permit { PERMIT, IGNORE, REFUSE };

@@ -71,7 +71,7 @@ int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint
     const struct coroutine *c = coroutine_here();
     mesh_timer set = {0};
     int rc = MESH_OK;
-    if (callback_permits(callback_of(rt, number), OP_RELATE) == PERMIT)
+    if (callback_permits(callback_of(rt, number), OPERATION_RELATE) == PERMIT)
         rc = timers_send_after(rt, delay, number, message, &set);
     if (rc != MESH_OK)
         return rc;

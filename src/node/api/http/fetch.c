@@ -20,7 +20,8 @@ static int api_fetch_check(const mesh_process *self, const char *name)
     if (self == NULL || self->actor == NULL)
         return MESH_EINVAL;
     const bool is_in_step = !self->actor->class->durable || self->coroutine->gate != NULL;
-    const bool is_refused = callback_permits(self->callback, OP_FETCH) == REFUSE || self->coroutine->ending != NULL;
+    const bool is_refused =
+        callback_permits(self->callback, OPERATION_FETCH) == REFUSE || self->coroutine->ending != NULL;
     return is_in_step && !is_refused ? check_name(name) : MESH_ECONTEXT;
 }
 
@@ -113,7 +114,7 @@ int mesh_fetch(mesh_process *self, const char *name, const mesh_fetch_request *r
     mesh_reason own;
     own.text[0] = '\0';
     int rc = api_fetch_check(self, name);
-    if (rc == MESH_OK && callback_may(self, OP_FETCH)) {
+    if (rc == MESH_OK && callback_may(self, OPERATION_FETCH)) {
         rc = api_fetch_check_request(self->runtime, request, &own);
         if (rc == MESH_OK && !api_fetch_continues(self->coroutine, name, request))
             rc = api_fetch_start(self, name, request, &own);
@@ -126,7 +127,7 @@ int mesh_fetch(mesh_process *self, const char *name, const mesh_fetch_request *r
 int mesh_cancel_fetch(mesh_process *self, const char *name)
 {
     const int rc = api_fetch_check(self, name);
-    return rc == MESH_OK && callback_may(self, OP_FETCH) ? fetch_cancel(self->coroutine, mesh_str(name)) : rc;
+    return rc == MESH_OK && callback_may(self, OPERATION_FETCH) ? fetch_cancel(self->coroutine, mesh_str(name)) : rc;
 }
 
 bool mesh_is_fetching(mesh_process *self, const char *name)
