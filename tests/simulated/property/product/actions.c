@@ -463,6 +463,8 @@ int step_act(struct script_step *s)
 void actions_run_outside_step(mesh_process *self, int process, uint32_t version, enum site site)
 {
     const enum trait trait = site == SITE_SNAPSHOT ? USES_BUSY_SNAPSHOTS : USES_BUSY_ENDS;
+    if (plan_is_smooth() && nodes_count(NODE_SERVING) == 0) /* the last node would lose a cast, and report that */
+        return;
     if (!strikes(trait, site == SITE_SNAPSHOT ? 16 : 4))
         return;
     struct script script = actions_draw_script(VIA_TIMER);
