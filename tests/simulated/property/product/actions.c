@@ -402,11 +402,11 @@ static int perform(struct script_step *s, enum action action)
     }
 }
 
-/* The model has no version for an effect that is saved with a snapshot, or that clients hear after the last step. */
+/* The model has no version for an effect that is saved with a snapshot, or for a numbered event of terminate. */
 static bool is_modelled(enum site site, enum action a)
 {
     if (site == SITE_SNAPSHOT)
-        return a <= ACT_PUBLISH || a >= ACT_WRITE_ROW;
+        return a <= ACT_PUBLISH || a == ACT_CHECKPOINT || a >= ACT_WRITE_ROW;
     return site != SITE_TERMINATE || a != ACT_BROADCAST;
 }
 
@@ -473,7 +473,9 @@ void actions_run_outside_step(mesh_process *self, int process, uint32_t version,
     script.delay_ms %= PLAN_DELAY_MAX_MS;
     run_trace("[%c] acts in %s", letter_of(process), site == SITE_SNAPSHOT ? "snapshot" : "terminate");
     run_note(trait);
+    if (site == SITE_TERMINATE)
+        EXPECT_OK(mesh_broadcastf(self, "farewell", "~u", version));
     (void)step_act(&s);
-    if (site == SITE_TERMINATE && run_one_in(2))
+    if (run_one_in(2))
         (void)(is_durable(process) && run_one_in(2) ? mesh_forget(self) : mesh_stop(self, (mesh_term){0}));
 }

@@ -110,6 +110,8 @@ void browsers_on_event(struct client *c, mesh_bytes name, mesh_term payload)
     }
     EXPECT_OK(mesh_match(payload, "~u", &version));
     history_on_output(version);
+    if (bytes_equal_text(name, "farewell")) /* from terminate */
+        return;
     EXPECT(c->state == CLIENT_LISTENS && version_descends(version, c->heard) &&
                version_at(version)->said == version_at(c->heard)->said + 1,
            "%c has sent the client op%u the event of v%u after v%u", letter_of(c->op->process), c->op->number, version,

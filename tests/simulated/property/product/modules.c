@@ -180,8 +180,7 @@ static void on_terminate(mesh_process *self, void *state, mesh_term reason)
     EXPECT(plan_allows_exit(reason), "%c has crashed with %s", letter_of(process), text);
     EXPECT(mesh_match(reason, ":normal") != MESH_OK || may_stop(version_at(*(uint32_t *)state)),
            "%c stops without a request", letter_of(process));
-    if (self->coroutine->ending != NULL || mesh_is_reloading(self))
-        actions_run_outside_step(self, process, *(uint32_t *)state, SITE_TERMINATE);
+    actions_run_outside_step(self, process, *(uint32_t *)state, SITE_TERMINATE);
     if (mesh_match(reason, ":passivate") == MESH_OK)
         run_note(USES_PASSIVATION);
     if (mesh_match(reason, ":killed") == MESH_OK ||
