@@ -39,8 +39,8 @@ static struct counters {
     struct build current, builds[STARTS_MAX];
     struct model models[MANY];
     uint32_t ids, tick_ms;
-    bool repeats;                  /* the timer; otherwise each tick sets the next one */
-    bool was_absent, was_volatile; /* some build */
+    bool repeats;                              /* the timer; otherwise each tick sets the next one */
+    bool was_absent, was_volatile, was_asleep; /* some build */
 } counters;
 
 static uint32_t id_of(const mesh_process *self)
@@ -225,6 +225,8 @@ static int on_counter_tick(mesh_process *self, void *state, mesh_term message)
     const int rc = counters.repeats ? MESH_OK : set_counter_timer(self);
     (void)message;
     count_tick(id_of(self), state);
+    if (run.phase == PHASE_FAULTS && run.has[FAULT_BUGS] && run_one_in(16))
+        return MESH_EINVAL;
     if (rc == MESH_OK)
         add(self, state, id_of(self) == 0); /* the others only poll */
     return rc;
@@ -240,6 +242,8 @@ static void on_counter_end(mesh_process *self, void *state, mesh_term reason)
     EXPECT(plan_allows_exit(reason), "#%u has crashed with %s", id, text);
     EXPECT(!is_ticker(self) || !plan_is_smooth() || mesh_match(reason, ":passivate") != MESH_OK,
            "#%u is passivated, although it ticks", id);
+    if (!run.has[USES_ONLY_PLANS] && mesh_match(reason, ":passivate") == MESH_OK) /* a fault has delayed its tick */
+        counters.models[id].must_tick = false;
 }
 
 /* ---- Builds ---- */
@@ -308,6 +312,7 @@ void counters_deploy(const struct node *node)
               b->is_awake ? ", awake" : "", b->is_absent ? ", absent" : "");
     counters.builds[node->number] = *b;
     counters.was_absent |= b->is_absent;
+    counters.was_asleep |= !b->is_awake;
     counters.was_volatile |= !b->is_durable;
     for (uint32_t id = 0; id < TICKERS; id++)
         counters.models[id].must_tick &= b->is_awake && !b->is_absent && !forgets_tickers;
@@ -354,7 +359,8 @@ int counters_probe(uint32_t *id)
 
 bool counters_find_silent(uint64_t since_ms, uint32_t *id)
 {
-    for (*id = 0; *id < TICKERS; ++*id)
+    const bool survives_faults = !counters.was_volatile && !counters.was_asleep && !counters.was_absent;
+    for (*id = 0; *id < TICKERS && (survives_faults || plan_is_lossless()); ++*id)
         if (counters.models[*id].must_tick && counters.models[*id].ticked_ms <= since_ms)
             return true;
     return false;

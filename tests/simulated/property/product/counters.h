@@ -26,7 +26,7 @@ void counters_start_stream(void);
 /* Calls every counter, and checks its count. Returns the first error, and sets *id to its counter. */
 int counters_probe(uint32_t *id);
 
-/* Finds a counter that must be ticking, but has not ticked after since_ms. */
+/* Finds a counter that must be ticking, but has not ticked after since_ms. A durable one must also after a crash. */
 bool counters_find_silent(uint64_t since_ms, uint32_t *id);
 
 /* Finds a counter that has yet to handle an accepted cast. */

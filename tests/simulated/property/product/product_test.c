@@ -128,7 +128,7 @@ static bool casts_are_handled(void)
 static bool counters_tick(void)
 {
     uint32_t id;
-    return !plan_is_lossless() || !counters_find_silent(quiet_ms, &id) || lacks("#%u does not tick", id);
+    return !counters_find_silent(quiet_ms, &id) || lacks("#%u does not tick", id);
 }
 
 static bool repeats_have_fired(void)
