@@ -169,9 +169,7 @@ int mesh_from_drop(mesh_from from)
 
 int mesh_queue_create(mesh_node *node, mesh_queue **queue)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    return node == NULL || queue == NULL ? MESH_EINVAL : queue_create(&node->runtime, queue);
+    return !is_live(node) || queue == NULL ? check_error(node) : queue_create(&node->runtime, queue);
 }
 
 void mesh_queue_destroy(mesh_queue *queue)
@@ -231,12 +229,10 @@ static int api_call_resolve_name(mesh_node *node, const mesh_server *server, str
 static int api_call_resolve(mesh_node *node, const char *function, const mesh_server *server, mesh_pid *pid,
                             struct call_server *to)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || server == NULL ||
+    if (!is_live(node) || server == NULL ||
         (server->pid != NULL) + (server->name != NULL) + (server->global.data != NULL) != 1 ||
         (server->name != NULL) != (server->node != NULL))
-        return MESH_EINVAL;
+        return check_error(node);
     if (server->pid != NULL)
         return api_call_resolve_pid(node, server->pid, to);
     if (server->name != NULL)

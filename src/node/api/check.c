@@ -65,11 +65,9 @@ ON_PATH bool check_is_trusted_request(const mesh_node *node, const mesh_request 
 int check_request(const mesh_node *node, const char *function, const mesh_request *r, struct term_fault *fault)
 {
     *fault = (struct term_fault){0};
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || r == NULL || r->module == NULL || r->capability == NULL || r->reserved != 0 ||
+    if (!is_live(node) || r == NULL || r->module == NULL || r->capability == NULL || r->reserved != 0 ||
         (r->id.data == NULL && r->id.len > 0))
-        return MESH_EINVAL;
+        return check_error(node);
     if (r->id.len == 0 || r->id.len > MESH_ID_MAX)
         return MESH_EBADID;
     const size_t max = node->runtime.options.max_message;

@@ -16,6 +16,17 @@ static inline bool is_stopped(const mesh_node *node)
     return node != NULL && __builtin_expect(!live_contains(node), 0);
 }
 
+static inline bool is_live(const mesh_node *node)
+{
+    return node != NULL && !is_stopped(node);
+}
+
+/* Returns the error of a function whose node is not live, or that has another invalid argument. */
+static inline int check_error(const mesh_node *node)
+{
+    return is_stopped(node) ? MESH_ESTOPPED : MESH_EINVAL;
+}
+
 /* Requires 1 to 255 bytes of UTF-8. Returns MESH_EBADNAME otherwise, or MESH_EINVAL for NULL. */
 int check_name(const char *name);
 

@@ -120,12 +120,10 @@ int mesh_client_presence(mesh_process *self, uint64_t id, mesh_term *metadata)
 
 int mesh_endpoint_open(mesh_node *node, const mesh_endpoint_options *options, mesh_endpoint **endpoint)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || options == NULL || endpoint == NULL || options->size != sizeof *options ||
+    if (!is_live(node) || options == NULL || endpoint == NULL || options->size != sizeof *options ||
         options->joined == NULL || options->broadcast == NULL || options->message == NULL || options->ended == NULL ||
         options->emptied == NULL)
-        return MESH_EINVAL;
+        return check_error(node);
     return coroutine_here() != NULL ? MESH_ECONTEXT : endpoint_open(&node->runtime, options, NULL, endpoint);
 }
 

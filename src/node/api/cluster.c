@@ -105,10 +105,8 @@ static int api_cluster_blocking(struct api_cluster_wait *w, void (*fn)(void *arg
 
 static int api_cluster_check_peer(const mesh_node *node, const char *name)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || name == NULL || join_of(node) == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || name == NULL || join_of(node) == NULL)
+        return check_error(node);
     return names_valid_node(mesh_str(name)) ? MESH_OK : MESH_EBADNAME;
 }
 
@@ -135,10 +133,8 @@ int mesh_disconnect(mesh_node *node, const char *name)
 
 int mesh_nodes(mesh_node *node, bool hidden, mesh_names **names)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || names == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || names == NULL)
+        return check_error(node);
     struct join *j = join_of(node);
     return j != NULL ? join_nodes(j, hidden, names) : name_list_create(NULL, 0, names);
 }
@@ -151,10 +147,9 @@ static void api_cluster_run_wait_for(void *arg)
 
 int mesh_wait_for(mesh_node *node, uint32_t count, uint32_t timeout_ms)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
     struct api_cluster_wait w = {.node = node, .count = count > 0 ? count - 1 : 0, .timeout_ms = timeout_ms};
-    return node == NULL || node->membership == NULL ? MESH_EINVAL : api_cluster_blocking(&w, api_cluster_run_wait_for);
+    return !is_live(node) || node->membership == NULL ? check_error(node)
+                                                      : api_cluster_blocking(&w, api_cluster_run_wait_for);
 }
 
 static void api_cluster_run_drain(void *arg)
@@ -165,10 +160,9 @@ static void api_cluster_run_drain(void *arg)
 
 int mesh_drain(mesh_node *node, uint32_t timeout_ms)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
     struct api_cluster_wait w = {.node = node, .timeout_ms = timeout_ms};
-    return node == NULL || node->membership == NULL ? MESH_EINVAL : api_cluster_blocking(&w, api_cluster_run_drain);
+    return !is_live(node) || node->membership == NULL ? check_error(node)
+                                                      : api_cluster_blocking(&w, api_cluster_run_drain);
 }
 
 /* ---- Remote procedure calls ---- */
@@ -222,8 +216,8 @@ static int api_cluster_check_atom(const char *name)
 
 static int api_cluster_check_function(const mesh_node *node, const char *module, const char *function, uint32_t arity)
 {
-    if (node == NULL || module == NULL || function == NULL || arity > ARITY_MAX)
-        return MESH_EINVAL;
+    if (!is_live(node) || module == NULL || function == NULL || arity > ARITY_MAX)
+        return check_error(node);
     int rc = api_cluster_check_atom(module);
     return rc == MESH_OK ? api_cluster_check_atom(function) : rc;
 }
@@ -231,9 +225,7 @@ static int api_cluster_check_function(const mesh_node *node, const char *module,
 int mesh_export(mesh_node *node, const char *module, const char *function, uint32_t arity, mesh_export_fn fn,
                 void *context)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    int rc = fn == NULL ? MESH_EINVAL : api_cluster_check_function(node, module, function, arity);
+    int rc = fn == NULL ? check_error(node) : api_cluster_check_function(node, module, function, arity);
     return rc == MESH_OK ? exports_add(node->exports, module, function, arity, fn, context) : rc;
 }
 
@@ -245,8 +237,6 @@ static void api_cluster_run_unexport(void *arg)
 
 int mesh_unexport(mesh_node *node, const char *module, const char *function, uint32_t arity, uint32_t timeout_ms)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
     struct api_cluster_wait w = {
         .node = node, .module = module, .function = function, .arity = arity, .timeout_ms = timeout_ms};
     int rc = api_cluster_check_function(node, module, function, arity);
@@ -260,15 +250,13 @@ int mesh_unexport(mesh_node *node, const char *module, const char *function, uin
 
 int mesh_cluster_stats_read(mesh_node *node, mesh_cluster_stats *stats)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    struct join *j = node != NULL ? join_of(node) : NULL;
+    struct join *j = is_live(node) ? join_of(node) : NULL;
     const size_t first = offsetof(mesh_cluster_stats, drained); /* the struct's sizes in earlier releases */
     const size_t second = offsetof(mesh_cluster_stats, certificate_expires_ms);
     const size_t third = offsetof(mesh_cluster_stats, differing_views);
     if (j == NULL || stats == NULL ||
         (stats->size != sizeof *stats && stats->size != first && stats->size != second && stats->size != third))
-        return MESH_EINVAL;
+        return check_error(node);
     const size_t size = stats->size;
     mesh_cluster_stats all;
     join_stats(j, &all);

@@ -21,10 +21,8 @@ struct api_find_page {
 
 static int api_find_check(const mesh_node *node, const mesh_query *q)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || q == NULL || (q->cursor.data == NULL && q->cursor.len > 0))
-        return MESH_EINVAL;
+    if (!is_live(node) || q == NULL || (q->cursor.data == NULL && q->cursor.len > 0))
+        return check_error(node);
     const mesh_bytes values[] = {q->equal, q->from, q->to, q->prefix};
     for (size_t i = 0; i < sizeof values / sizeof values[0]; i++)
         if (values[i].data == NULL && values[i].len > 0)

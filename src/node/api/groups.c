@@ -40,10 +40,8 @@ int mesh_unsubscribe(mesh_process *self, mesh_bytes topic)
 
 int mesh_publish(mesh_node *node, mesh_bytes topic, mesh_term message)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || !api_groups_is_topic(topic))
-        return MESH_EINVAL;
+    if (!is_live(node) || !api_groups_is_topic(topic))
+        return check_error(node);
     const int rc = check_term_argument(&node->runtime, "mesh_publish", "message", message);
     return rc == MESH_OK ? groups_publish(node->groups, topic, term_or_nil(message)) : rc;
 }
@@ -76,10 +74,8 @@ int mesh_group_leave(mesh_process *self, const char *scope, mesh_term group)
 int mesh_group_members(mesh_node *node, const char *scope, mesh_term group, mesh_pid *pids, size_t max, size_t *count)
 {
     struct pg_view *view;
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || count == NULL || (pids == NULL && max > 0))
-        return MESH_EINVAL;
+    if (!is_live(node) || count == NULL || (pids == NULL && max > 0))
+        return check_error(node);
     int rc = api_groups_check(&node->runtime, "mesh_group_members", &scope, group);
     rc = rc ? rc : groups_members(node->groups, scope, group, &view);
     if (rc != MESH_OK)
@@ -100,10 +96,8 @@ int mesh_group_members(mesh_node *node, const char *scope, mesh_term group, mesh
 
 int mesh_group_send(mesh_node *node, const char *scope, mesh_term group, mesh_term message)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node))
+        return check_error(node);
     int rc = api_groups_check(&node->runtime, "mesh_group_send", &scope, group);
     rc = rc ? rc : check_term_argument(&node->runtime, "mesh_group_send", "message", message);
     return rc == MESH_OK ? groups_send(node->groups, scope, group, term_or_nil(message)) : rc;

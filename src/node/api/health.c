@@ -6,10 +6,8 @@
 
 int mesh_health_read(mesh_node *node, mesh_health *health)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || health == NULL || health->size != sizeof *health)
-        return MESH_EINVAL;
+    if (!is_live(node) || health == NULL || health->size != sizeof *health)
+        return check_error(node);
     health->why = (mesh_reason){""};
     health->state = health_decide(node, &health->why);
     return MESH_OK;

@@ -14,10 +14,8 @@
 
 int mesh_letter_stats_read(mesh_node *node, mesh_letter_stats *stats)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || stats == NULL || stats->size != sizeof *stats)
-        return MESH_EINVAL;
+    if (!is_live(node) || stats == NULL || stats->size != sizeof *stats)
+        return check_error(node);
     if (node->durable.store == NULL)
         return MESH_ENOSTORE;
     letters_read_stats(node, stats);
@@ -26,10 +24,8 @@ int mesh_letter_stats_read(mesh_node *node, mesh_letter_stats *stats)
 
 int mesh_table_stats_read(mesh_node *node, mesh_table_stats *stats)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || stats == NULL || stats->size != sizeof *stats)
-        return MESH_EINVAL;
+    if (!is_live(node) || stats == NULL || stats->size != sizeof *stats)
+        return check_error(node);
     if (node->durable.store == NULL)
         return MESH_ENOSTORE;
     saved_tables_read_stats(node, stats);
@@ -38,9 +34,7 @@ int mesh_table_stats_read(mesh_node *node, mesh_table_stats *stats)
 
 int mesh_report_set(mesh_node *node, const char *name, mesh_term report)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    int rc = node != NULL ? check_name(name) : MESH_EINVAL;
+    int rc = is_live(node) ? check_name(name) : check_error(node);
     rc = rc ? rc : check_term(report, MESH_REPORT_MAX_BYTES, NULL);
     return rc ? rc : vitals_set_report(node->vitals, name, report);
 }

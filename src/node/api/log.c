@@ -12,11 +12,9 @@ static bool api_log_is_field(const mesh_log_field *field)
 
 int mesh_log(mesh_node *node, mesh_log_level level, const char *message, const mesh_log_field *fields, size_t count)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || level < MESH_LOG_ERROR || level > MESH_LOG_DEBUG || message == NULL ||
+    if (!is_live(node) || level < MESH_LOG_ERROR || level > MESH_LOG_DEBUG || message == NULL ||
         count > MESH_LOG_FIELDS_MAX)
-        return MESH_EINVAL;
+        return check_error(node);
     for (size_t i = 0; i < count; i++)
         if (fields == NULL || !api_log_is_field(&fields[i]))
             return MESH_EINVAL;

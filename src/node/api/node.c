@@ -79,10 +79,8 @@ int mesh_node_start(const mesh_node_options *options, mesh_node **node)
 
 int mesh_node_begin_stop(mesh_node *node)
 {
-    if (node == NULL)
-        return MESH_EINVAL;
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
+    if (!is_live(node))
+        return check_error(node);
     leaving_begin_stop(node);
     return MESH_OK;
 }
@@ -94,10 +92,8 @@ int mesh_node_stop(mesh_node *node)
 
 int mesh_node_finish_stop(mesh_node *node, uint64_t *unsaved)
 {
-    if (node == NULL || unsaved == NULL)
-        return MESH_EINVAL;
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
+    if (!is_live(node) || unsaved == NULL)
+        return check_error(node);
     struct thread_slot *thread = thread_slot_current();
     if (thread != NULL && thread->worker->runtime == &node->runtime)
         return MESH_ECONTEXT;
@@ -107,7 +103,7 @@ int mesh_node_finish_stop(mesh_node *node, uint64_t *unsaved)
 
 const char *mesh_node_name(const mesh_node *node)
 {
-    return node != NULL && !is_stopped(node) ? node->runtime.name : NULL;
+    return is_live(node) ? node->runtime.name : NULL;
 }
 
 int check_module(const mesh_node *node, const mesh_module *module)
@@ -130,10 +126,8 @@ int check_module(const mesh_node *node, const mesh_module *module)
 
 int mesh_register_module(mesh_node *node, const mesh_module *module)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node))
+        return check_error(node);
     int rc = check_module(node, module);
     if (rc == MESH_OK)
         rc = runtime_add_modules(&node->runtime, &module, 1, NULL);
@@ -166,11 +160,9 @@ static int api_node_fill_defaults(const mesh_capability_options *given, mesh_cap
 
 int mesh_register_capability(mesh_node *node, const char *name, const mesh_capability_options *options)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
     mesh_capability_options o;
-    if (node == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node))
+        return check_error(node);
     int rc = check_name(name);
     if (rc == MESH_OK)
         rc = check_not_reserved(name);
@@ -181,8 +173,8 @@ int mesh_register_capability(mesh_node *node, const char *name, const mesh_capab
 
 static int api_node_check_names(const mesh_node *node, const char *const *names, size_t count)
 {
-    if (node == NULL || (names == NULL && count > 0))
-        return MESH_EINVAL;
+    if (!is_live(node) || (names == NULL && count > 0))
+        return check_error(node);
     int rc = MESH_OK;
     for (size_t i = 0; i < count && rc == MESH_OK; i++)
         rc = check_name(names[i]);
@@ -200,8 +192,6 @@ static int api_node_check_new_names(const mesh_node *node, const char *const *na
 
 int mesh_register_capabilities(mesh_node *node, const char *const *names, size_t count)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
     mesh_capability_options o;
     int rc = api_node_check_new_names(node, names, count);
     if (rc == MESH_OK)
@@ -244,8 +234,6 @@ static void api_node_set(void *arg)
 
 int mesh_unregister_capabilities(mesh_node *node, const char *const *names, size_t count)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
     struct api_capability_change c = {.node = node, .names = names, .count = count};
     int rc = api_node_check_names(node, names, count);
     if (rc == MESH_OK)
@@ -255,8 +243,6 @@ int mesh_unregister_capabilities(mesh_node *node, const char *const *names, size
 
 int mesh_set_capabilities(mesh_node *node, const char *const *names, size_t count)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
     struct api_capability_change c = {.node = node, .names = names, .count = count};
     int rc = api_node_check_new_names(node, names, count);
     if (rc == MESH_OK)
@@ -272,8 +258,6 @@ static void api_node_passivate(void *arg)
 
 int mesh_passivate(mesh_node *node, const char *capability, uint32_t idle_ms, uint64_t *count)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
     struct api_capability_change c = {.node = node, .names = &capability, .count = 1, .idle_ms = idle_ms};
     int rc = api_node_check_names(node, &capability, 1);
     if (rc == MESH_OK)
@@ -294,10 +278,8 @@ void mesh_names_free(mesh_names *names)
 
 int mesh_nodes_for(mesh_node *node, const char *capability, mesh_names **names)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || names == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || names == NULL)
+        return check_error(node);
     int rc = check_name(capability);
     if (rc != MESH_OK)
         return rc;
@@ -309,10 +291,8 @@ int mesh_nodes_for(mesh_node *node, const char *capability, mesh_names **names)
 
 int mesh_all_capabilities(mesh_node *node, mesh_names **names)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || names == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || names == NULL)
+        return check_error(node);
     return node->membership != NULL ? membership_names(node->membership, names)
                                     : capabilities_names(&node->capabilities, names);
 }
@@ -329,10 +309,8 @@ uint32_t mesh_shard_for(mesh_bytes id)
 
 int mesh_shard_for_capability(mesh_node *node, const char *capability, mesh_bytes id, uint32_t *shard)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || shard == NULL || (id.data == NULL && id.len > 0))
-        return MESH_EINVAL;
+    if (!is_live(node) || shard == NULL || (id.data == NULL && id.len > 0))
+        return check_error(node);
     uint32_t shards;
     int rc = check_name(capability);
     if (rc == MESH_OK && (id.len == 0 || id.len > MESH_ID_MAX))
@@ -347,10 +325,8 @@ int mesh_shard_for_capability(mesh_node *node, const char *capability, mesh_byte
 
 int mesh_owner_node(mesh_node *node, uint32_t shard, const char *capability, char *name, size_t size)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || name == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || name == NULL)
+        return check_error(node);
     int rc = check_name(capability);
     if (rc != MESH_OK)
         return rc;

@@ -94,10 +94,8 @@ static int plugin_load(mesh_node *node, const char *given, struct plugin_fault *
 int mesh_load_modules(mesh_node *node, const char *path, mesh_plugin_problem *problem, mesh_reason *reason)
 {
     struct plugin_fault fault = {MESH_PLUGIN_FINE, {""}};
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || path == NULL || path[0] == '\0')
-        return MESH_EINVAL;
+    if (!is_live(node) || path == NULL || path[0] == '\0')
+        return check_error(node);
     const int error = plugin_load(node, path, &fault);
     if (problem != NULL)
         *problem = fault.problem;
@@ -108,10 +106,8 @@ int mesh_load_modules(mesh_node *node, const char *path, mesh_plugin_problem *pr
 
 int mesh_plugin_read(mesh_node *node, size_t index, mesh_plugin_info *info)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || info == NULL || info->size != sizeof *info)
-        return MESH_EINVAL;
+    if (!is_live(node) || info == NULL || info->size != sizeof *info)
+        return check_error(node);
     const struct plugin_entry *entry = node->plugins->first;
     for (size_t i = 0; i < index && entry != NULL; i++)
         entry = entry->next;

@@ -110,20 +110,16 @@ int mesh_read_only(mesh_process *self)
 
 int mesh_exit(mesh_node *node, const mesh_pid *pid, mesh_term reason)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || pid == NULL || reason.data == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || pid == NULL || reason.data == NULL)
+        return check_error(node);
     int rc = check_term_argument(&node->runtime, "mesh_exit", "reason", reason);
     return rc == MESH_OK ? signal_exit(&node->runtime, pid, reason) : rc;
 }
 
 int mesh_send(mesh_node *node, const mesh_pid *pid, mesh_term message)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || pid == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || pid == NULL)
+        return check_error(node);
     int rc = check_term_argument(&node->runtime, "mesh_send", "message", message);
     return rc == MESH_OK ? signal_info(&node->runtime, pid, message) : rc;
 }
@@ -178,10 +174,8 @@ void mesh_trap_exits(mesh_process *self, bool trap)
 static int api_process_start_timer(mesh_node *node, struct timers_delay delay, const mesh_pid *pid, mesh_term message,
                                    mesh_timer *timer)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || pid == NULL || delay.ms > API_PROCESS_DELAY_MAX_MS || (delay.repeats && delay.ms == 0))
-        return MESH_EINVAL;
+    if (!is_live(node) || pid == NULL || delay.ms > API_PROCESS_DELAY_MAX_MS || (delay.repeats && delay.ms == 0))
+        return check_error(node);
     int rc =
         check_term_argument(&node->runtime, delay.repeats ? "mesh_send_every" : "mesh_send_later", "message", message);
     uint64_t number = runtime_number(&node->runtime, pid);
@@ -209,23 +203,17 @@ int(mesh_send_after)(mesh_node *node, uint32_t delay_ms, const mesh_pid *pid, me
 
 int mesh_cancel_timer(mesh_node *node, mesh_timer timer)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    return node == NULL ? MESH_EINVAL : timers_cancel(&node->runtime, timer);
+    return !is_live(node) ? check_error(node) : timers_cancel(&node->runtime, timer);
 }
 
 int mesh_spawn(mesh_node *node, mesh_task_fn fn, void *arg, mesh_task **task)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    return node == NULL || fn == NULL ? MESH_EINVAL : task_spawn(&node->runtime, fn, arg, task);
+    return !is_live(node) || fn == NULL ? check_error(node) : task_spawn(&node->runtime, fn, arg, task);
 }
 
 int mesh_spawn_service(mesh_node *node, mesh_task_fn fn, void *arg, mesh_task **task)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    return node == NULL || fn == NULL ? MESH_EINVAL : task_spawn_service(&node->runtime, fn, arg, task);
+    return !is_live(node) || fn == NULL ? check_error(node) : task_spawn_service(&node->runtime, fn, arg, task);
 }
 
 int mesh_await(mesh_task *task, uint32_t timeout_ms, int *value)
@@ -241,7 +229,5 @@ void mesh_detach(mesh_task *task)
 
 int mesh_blocking(mesh_node *node, void (*fn)(void *arg), void *arg)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    return node == NULL || fn == NULL ? MESH_EINVAL : task_blocking_as(task_helper_kind(), fn, arg);
+    return !is_live(node) || fn == NULL ? check_error(node) : task_blocking_as(task_helper_kind(), fn, arg);
 }

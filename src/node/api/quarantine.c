@@ -26,10 +26,8 @@ static int api_quarantine_key(const char *capability, const char *module, mesh_b
 
 int mesh_quarantine_list(mesh_node *node, mesh_quarantined_ids **ids)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || ids == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || ids == NULL)
+        return check_error(node);
     return quarantine_list(&node->runtime, ids);
 }
 
@@ -52,10 +50,8 @@ static void api_quarantine_lift(void *arg)
 
 int mesh_quarantine_lift(mesh_node *node, const char *capability, const char *module, mesh_bytes id)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
     struct api_quarantine_request r = {.node = node};
-    int rc = node != NULL ? api_quarantine_key(capability, module, id, &r.key) : MESH_EINVAL;
+    int rc = is_live(node) ? api_quarantine_key(capability, module, id, &r.key) : check_error(node);
     if (rc == MESH_OK)
         rc = task_blocking(&node->runtime, api_quarantine_lift, &r);
     return rc == MESH_OK ? r.rc : rc;

@@ -49,10 +49,8 @@ int mesh_replace_modules_with(mesh_node *node, const mesh_module *const *modules
     options = options != NULL ? options : &defaults;
     mesh_reason ignored, *why = reason != NULL ? reason : &ignored;
     why->text[0] = '\0';
-    if (is_stopped(node))
-        return reason_set(why, MESH_ESTOPPED, "%s", mesh_strerror(MESH_ESTOPPED));
-    if (node == NULL || (modules == NULL && count > 0) || options->size != sizeof *options)
-        return reason_set(why, MESH_EINVAL, "%s", mesh_strerror(MESH_EINVAL));
+    if (!is_live(node) || (modules == NULL && count > 0) || options->size != sizeof *options)
+        return reason_set(why, check_error(node), "%s", mesh_strerror(check_error(node)));
     if (node->runtime.reloads == NULL)
         return reason_set(why, MESH_EINVAL, "the node is not reloadable");
     if (api_reload_is_ending(&node->runtime))
@@ -86,10 +84,8 @@ static void api_reload_poll(void *arg)
 
 int mesh_await_reload(mesh_node *node, uint32_t timeout_ms, mesh_reload_report *report)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || report == NULL || report->size != sizeof *report || node->runtime.reloads == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || report == NULL || report->size != sizeof *report || node->runtime.reloads == NULL)
+        return check_error(node);
     struct api_reload_wait wait = {&node->runtime, clock_now_ns() + (uint64_t)timeout_ms * 1000000, report};
     versions_report(wait.runtime, report);
     const int rc =

@@ -22,10 +22,8 @@ static bool api_stats_is_size(size_t size)
 
 int mesh_stats_read(mesh_node *node, const char *capability, const char *module, mesh_stats *stats)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || stats == NULL || !api_stats_is_size(stats->size))
-        return MESH_EINVAL;
+    if (!is_live(node) || stats == NULL || !api_stats_is_size(stats->size))
+        return check_error(node);
     const size_t size = stats->size;
     mesh_stats all = {.size = size};
     const int rc = node_read_stats(node, capability, module, &all);
@@ -36,10 +34,8 @@ int mesh_stats_read(mesh_node *node, const char *capability, const char *module,
 
 int mesh_limit_read(mesh_node *node, size_t index, const char **name, uint64_t *reached)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || index >= LIMITS_COUNT || name == NULL || reached == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || index >= LIMITS_COUNT || name == NULL || reached == NULL)
+        return check_error(node);
     *name = limit_name((enum limit)index);
     *reached = limit_count(node->runtime.limits, (enum limit)index);
     return MESH_OK;
@@ -48,19 +44,15 @@ int mesh_limit_read(mesh_node *node, size_t index, const char **name, uint64_t *
 int mesh_times_read(mesh_node *node, const char *capability, const char *module, mesh_times *handlers,
                     mesh_times *calls)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || handlers == NULL || calls == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || handlers == NULL || calls == NULL)
+        return check_error(node);
     return stats_read_times(&node->runtime, capability, module, handlers, calls);
 }
 
 int mesh_module_stats_read(mesh_node *node, mesh_module_stats_list **list)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || list == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || list == NULL)
+        return check_error(node);
     return module_stats_list(&node->runtime, list);
 }
 
@@ -91,10 +83,8 @@ static int api_stats_query_blocking(struct api_stats_query *q)
 
 int mesh_waiting(mesh_node *node, mesh_waits **waits)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || waits == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || waits == NULL)
+        return check_error(node);
     return api_stats_query_blocking(&(struct api_stats_query){.runtime = &node->runtime, .waits = waits});
 }
 
@@ -105,10 +95,8 @@ void mesh_waits_free(mesh_waits *waits)
 
 int mesh_busiest(mesh_node *node, mesh_busy_processes **busy)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || busy == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || busy == NULL)
+        return check_error(node);
     return api_stats_query_blocking(&(struct api_stats_query){.runtime = &node->runtime, .busy = busy});
 }
 

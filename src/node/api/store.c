@@ -33,11 +33,9 @@ int mesh_forget(mesh_process *self)
 int mesh_store_stats_read(mesh_node *node, mesh_store_stats *stats)
 {
     struct store_health h;
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
     const size_t first = offsetof(mesh_store_stats, oldest_unsaved_ms); /* the struct's size in earlier releases */
-    if (node == NULL || stats == NULL || (stats->size != sizeof *stats && stats->size != first))
-        return MESH_EINVAL;
+    if (!is_live(node) || stats == NULL || (stats->size != sizeof *stats && stats->size != first))
+        return check_error(node);
     if (node->durable.store == NULL)
         return MESH_ENOSTORE;
     state_read_health(&node->runtime, node->durable.store, &h);

@@ -12,7 +12,7 @@
 /* Returns the node's join if it can use global names (it is a visible cluster member), or NULL. */
 static struct join *api_supervisor_global_join(const mesh_node *node)
 {
-    struct join *j = node != NULL ? join_of(node) : NULL;
+    struct join *j = join_of(node);
     return j != NULL && !j->hidden ? j : NULL;
 }
 
@@ -80,20 +80,16 @@ static int api_supervisor_check(mesh_node *node, const mesh_supervisor *s, int d
 
 int mesh_supervisor_start(mesh_node *node, const mesh_supervisor *supervisor, mesh_pid *pid)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
     static const struct supervisor_names names = {mesh_whereis_global, mesh_register_global};
-    if (node == NULL || supervisor == NULL || pid == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || supervisor == NULL || pid == NULL)
+        return check_error(node);
     int rc = api_supervisor_check(node, supervisor, 0);
     return rc == MESH_OK ? supervisor_start(&node->runtime, supervisor, &names, pid) : rc;
 }
 
 int mesh_supervisor_stop(mesh_node *node, const mesh_pid *pid, uint32_t timeout_ms)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    return node == NULL || pid == NULL ? MESH_EINVAL : supervisor_stop(&node->runtime, pid, timeout_ms);
+    return !is_live(node) || pid == NULL ? check_error(node) : supervisor_stop(&node->runtime, pid, timeout_ms);
 }
 
 /* Whether a process whose state is being replaced registers a name that it has kept. holder: of that name, or 0. */
@@ -105,10 +101,8 @@ static bool api_supervisor_has_kept(const struct runtime *rt, const mesh_pid *pi
 
 int mesh_register_name(mesh_node *node, const char *name, const mesh_pid *pid)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || pid == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || pid == NULL)
+        return check_error(node);
     if (check_name(name) != MESH_OK || strcmp(name, "mesh") == 0)
         return MESH_EBADNAME;
     if (api_supervisor_has_kept(&node->runtime, pid, registered_find(&node->runtime, mesh_str(name))))
@@ -118,10 +112,8 @@ int mesh_register_name(mesh_node *node, const char *name, const mesh_pid *pid)
 
 int mesh_unregister_name(mesh_node *node, const char *name)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || name == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || name == NULL)
+        return check_error(node);
     if (callback_permits(callback_of(&node->runtime, registered_find(&node->runtime, mesh_str(name))),
                          OPERATION_RELATE) == IGNORE)
         return MESH_OK;
@@ -130,10 +122,8 @@ int mesh_unregister_name(mesh_node *node, const char *name)
 
 int mesh_whereis(mesh_node *node, const char *name, mesh_pid *pid)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || name == NULL || pid == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || name == NULL || pid == NULL)
+        return check_error(node);
     uint64_t number = registered_find(&node->runtime, mesh_str(name));
     if (number == 0)
         return MESH_ENOPROCESS;
@@ -146,8 +136,8 @@ int mesh_whereis(mesh_node *node, const char *name, mesh_pid *pid)
 /* Validates a global name. Unlike other terms, it must not be empty. */
 static int api_supervisor_check_global(mesh_node *node, const char *function, mesh_term name)
 {
-    if (api_supervisor_global_join(node) == NULL || name.data == NULL)
-        return MESH_EINVAL;
+    if (!is_live(node) || api_supervisor_global_join(node) == NULL || name.data == NULL)
+        return check_error(node);
     return check_term_argument(&node->runtime, function, "name", name);
 }
 
@@ -160,9 +150,7 @@ static uint64_t api_supervisor_holder_of(mesh_node *node, mesh_term name)
 
 int mesh_register_global(mesh_node *node, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    int rc = pid == NULL ? MESH_EINVAL : api_supervisor_check_global(node, "mesh_register_global", name);
+    int rc = pid == NULL ? check_error(node) : api_supervisor_check_global(node, "mesh_register_global", name);
     if (rc != MESH_OK || api_supervisor_has_kept(&node->runtime, pid, api_supervisor_holder_of(node, name)))
         return rc;
     return join_register(api_supervisor_global_join(node), name, pid, timeout_ms);
@@ -170,8 +158,6 @@ int mesh_register_global(mesh_node *node, mesh_term name, const mesh_pid *pid, u
 
 int mesh_unregister_global(mesh_node *node, mesh_term name, uint32_t timeout_ms)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
     int rc = api_supervisor_check_global(node, "mesh_unregister_global", name);
     if (rc != MESH_OK ||
         callback_permits(callback_of(&node->runtime, api_supervisor_holder_of(node, name)), OPERATION_RELATE) == IGNORE)
@@ -181,8 +167,6 @@ int mesh_unregister_global(mesh_node *node, mesh_term name, uint32_t timeout_ms)
 
 int mesh_whereis_global(mesh_node *node, mesh_term name, mesh_pid *pid)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    int rc = pid == NULL ? MESH_EINVAL : api_supervisor_check_global(node, "mesh_whereis_global", name);
+    int rc = pid == NULL ? check_error(node) : api_supervisor_check_global(node, "mesh_whereis_global", name);
     return rc == MESH_OK ? join_whereis(api_supervisor_global_join(node), name, pid) : rc;
 }

@@ -28,7 +28,7 @@ bool mesh_trace_get(mesh_trace *trace)
 
 bool mesh_trace_sample(mesh_node *node, mesh_trace *trace)
 {
-    const struct exporter *exporter = node != NULL && !is_stopped(node) ? node_exporter(node) : NULL;
+    const struct exporter *exporter = is_live(node) ? node_exporter(node) : NULL;
     return exporter != NULL && trace != NULL && spans_sample(exporter_spans(exporter), trace);
 }
 
@@ -52,10 +52,8 @@ static int api_trace_explain(int rc, const mesh_reason *reason, mesh_reason *why
 static int api_trace_export(mesh_node *node, const mesh_trace_options *given, mesh_reason *reason)
 {
     mesh_trace_options options;
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
-    if (node == NULL || !api_trace_widen(given, &options))
-        return MESH_EINVAL;
+    if (!is_live(node) || !api_trace_widen(given, &options))
+        return check_error(node);
     if (node->runtime.simulation != NULL || thread_slot_current() != NULL)
         return MESH_ECONTEXT;
     return node_export(node, &options, reason);
@@ -95,11 +93,9 @@ int mesh_trace_check(const mesh_trace_options *options, mesh_buf *warnings, mesh
 
 int mesh_trace_stats_read(mesh_node *node, mesh_trace_stats *stats)
 {
-    if (is_stopped(node))
-        return MESH_ESTOPPED;
     const size_t first = offsetof(mesh_trace_stats, rejected); /* the struct's size in earlier releases */
-    if (node == NULL || stats == NULL || (stats->size != sizeof *stats && stats->size != first))
-        return MESH_EINVAL;
+    if (!is_live(node) || stats == NULL || (stats->size != sizeof *stats && stats->size != first))
+        return check_error(node);
     const struct exporter *exporter = node_exporter(node);
     mesh_trace_stats all = exporter != NULL ? spans_stats(exporter_spans(exporter)) : (mesh_trace_stats){0};
     all.size = stats->size;
