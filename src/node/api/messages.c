@@ -4,21 +4,8 @@
 #include <mesh/cron.h>
 #include <mesh/messages.h>
 
+#include "base/term/local_buf.h"
 #include "base/term/nil.h"
-
-/* Initializes buf with the term of a pattern. The caller passes it to api_messages_end, even after an error. */
-static int api_messages_begin(mesh_buf *buf, struct mesh_pattern *site, const char *pattern, const mesh_arg *args,
-                              size_t count)
-{
-    mesh_buf_init(buf);
-    return mesh_build_compiled(site, NULL, buf, pattern, args, count);
-}
-
-static int api_messages_end(mesh_buf *buf, int rc)
-{
-    mesh_buf_fini(buf);
-    return rc;
-}
 
 /* Copies *to into *copy with another payload, and returns copy. Returns NULL for NULL, which the sender rejects. */
 static const mesh_request *api_messages_request(const mesh_request *to, const mesh_buf *payload, mesh_request *copy)
@@ -40,213 +27,206 @@ static int api_messages_no_result(mesh_result *result, int rc)
 
 int mesh_replyf_args(struct mesh_pattern *site, mesh_from from, const char *pattern, const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf, rc == MESH_OK ? mesh_reply(from, mesh_buf_term(&buf)) : rc);
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_reply(from, mesh_buf_term(&buf)) : rc;
 }
 
 int mesh_stopf_args(struct mesh_pattern *site, mesh_process *self, const char *pattern, const mesh_arg *args,
                     size_t count)
 {
-    mesh_buf buf;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf, rc == MESH_OK ? mesh_stop(self, mesh_buf_term(&buf)) : rc);
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_stop(self, mesh_buf_term(&buf)) : rc;
 }
 
 int mesh_crashf_args(struct mesh_pattern *site, mesh_process *self, const char *pattern, const mesh_arg *args,
                      size_t count)
 {
-    mesh_buf buf;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf, rc == MESH_OK ? mesh_crash(self, mesh_buf_term(&buf)) : MESH_ECRASHED);
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_crash(self, mesh_buf_term(&buf)) : MESH_ECRASHED;
 }
 
 int mesh_callf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, mesh_result *result,
                     const char *pattern, const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
+    LOCAL_BUF(buf);
     mesh_request request;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf, rc == MESH_OK ? mesh_call(node, api_messages_request(to, &buf, &request), result)
-                                                : api_messages_no_result(result, rc));
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_call(node, api_messages_request(to, &buf, &request), result)
+                         : api_messages_no_result(result, rc);
 }
 
 int mesh_call_asyncf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, mesh_done_fn done,
                           void *context, const char *pattern, const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
+    LOCAL_BUF(buf);
     mesh_request request;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(
-        &buf, rc == MESH_OK ? mesh_call_async(node, api_messages_request(to, &buf, &request), done, context) : rc);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_call_async(node, api_messages_request(to, &buf, &request), done, context) : rc;
 }
 
 int mesh_call_queuedf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, mesh_queue *queue,
                            void *tag, const char *pattern, const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
+    LOCAL_BUF(buf);
     mesh_request request;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(
-        &buf, rc == MESH_OK ? mesh_call_queued(node, api_messages_request(to, &buf, &request), queue, tag) : rc);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_call_queued(node, api_messages_request(to, &buf, &request), queue, tag) : rc;
 }
 
 int mesh_call_oncef_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, mesh_bytes key,
                          mesh_result *result, const char *pattern, const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
+    LOCAL_BUF(buf);
     mesh_request request;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf, rc == MESH_OK
-                                      ? mesh_call_once(node, api_messages_request(to, &buf, &request), key, result)
-                                      : api_messages_no_result(result, rc));
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_call_once(node, api_messages_request(to, &buf, &request), key, result)
+                         : api_messages_no_result(result, rc);
 }
 
 int mesh_call_once_asyncf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, mesh_bytes key,
                                mesh_done_fn done, void *context, const char *pattern, const mesh_arg *args,
                                size_t count)
 {
-    mesh_buf buf;
+    LOCAL_BUF(buf);
     mesh_request request;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(
-        &buf,
-        rc == MESH_OK ? mesh_call_once_async(node, api_messages_request(to, &buf, &request), key, done, context) : rc);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_call_once_async(node, api_messages_request(to, &buf, &request), key, done, context)
+                         : rc;
 }
 
 int mesh_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, const char *pattern,
                     const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
+    LOCAL_BUF(buf);
     mesh_request request;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf, rc == MESH_OK ? mesh_cast(node, api_messages_request(to, &buf, &request)) : rc);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_cast(node, api_messages_request(to, &buf, &request)) : rc;
 }
 
 int mesh_postf_args(struct mesh_pattern *site, mesh_process *self, const mesh_request *to, const char *pattern,
                     const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
+    LOCAL_BUF(buf);
     mesh_request request;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf, rc == MESH_OK ? mesh_post(self, api_messages_request(to, &buf, &request)) : rc);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_post(self, api_messages_request(to, &buf, &request)) : rc;
 }
 
 int mesh_gen_callf_args(struct mesh_pattern *site, mesh_node *node, const mesh_server *to, uint32_t timeout_ms,
                         mesh_result *result, const char *pattern, const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf, rc == MESH_OK ? mesh_gen_call(node, to, mesh_buf_term(&buf), timeout_ms, result)
-                                                : api_messages_no_result(result, rc));
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_gen_call(node, to, mesh_buf_term(&buf), timeout_ms, result)
+                         : api_messages_no_result(result, rc);
 }
 
 int mesh_gen_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_server *to, const char *pattern,
                         const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf, rc == MESH_OK ? mesh_gen_cast(node, to, mesh_buf_term(&buf)) : rc);
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_gen_cast(node, to, mesh_buf_term(&buf)) : rc;
 }
 
 int mesh_sendf_args(struct mesh_pattern *site, mesh_node *node, const mesh_pid *pid, const char *pattern,
                     const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf, rc == MESH_OK ? mesh_send(node, pid, mesh_buf_term(&buf)) : rc);
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_send(node, pid, mesh_buf_term(&buf)) : rc;
 }
 
 int mesh_send_afterf_args(struct mesh_pattern *site, mesh_node *node, uint64_t delay_ms, const mesh_pid *pid,
                           mesh_timer *timer, const char *pattern, const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf,
-                            rc == MESH_OK ? mesh_send_after(node, delay_ms, pid, mesh_buf_term(&buf), timer) : rc);
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_send_after(node, delay_ms, pid, mesh_buf_term(&buf), timer) : rc;
 }
 
 int mesh_send_everyf_args(struct mesh_pattern *site, mesh_node *node, uint64_t interval_ms, const mesh_pid *pid,
                           mesh_timer *timer, const char *pattern, const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf,
-                            rc == MESH_OK ? mesh_send_every(node, interval_ms, pid, mesh_buf_term(&buf), timer) : rc);
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_send_every(node, interval_ms, pid, mesh_buf_term(&buf), timer) : rc;
 }
 
 int mesh_remindf_args(struct mesh_pattern *site, mesh_process *self, const char *name, uint64_t at_ms,
                       uint64_t every_ms, const char *pattern, const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf, rc == MESH_OK ? mesh_remind(self, name, at_ms, every_ms, mesh_buf_term(&buf)) : rc);
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_remind(self, name, at_ms, every_ms, mesh_buf_term(&buf)) : rc;
 }
 
 int mesh_remind_everyf_args(struct mesh_pattern *site, mesh_process *self, const char *name, uint64_t every_ms,
                             const char *pattern, const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf, rc == MESH_OK ? mesh_remind_every(self, name, every_ms, mesh_buf_term(&buf)) : rc);
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_remind_every(self, name, every_ms, mesh_buf_term(&buf)) : rc;
 }
 
 int mesh_remind_cronf_args(struct mesh_pattern *site, mesh_process *self, const char *name, const char *expression,
                            const char *zone, const char *pattern, const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf, rc ? rc : mesh_remind_cron(self, name, expression, zone, mesh_buf_term(&buf)));
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc ? rc : mesh_remind_cron(self, name, expression, zone, mesh_buf_term(&buf));
 }
 
 int mesh_publishf_args(struct mesh_pattern *site, mesh_node *node, mesh_bytes topic, const char *pattern,
                        const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf, rc == MESH_OK ? mesh_publish(node, topic, mesh_buf_term(&buf)) : rc);
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_publish(node, topic, mesh_buf_term(&buf)) : rc;
 }
 
 int mesh_group_sendf_args(struct mesh_pattern *site, mesh_node *node, const char *scope, mesh_term group,
                           const char *pattern, const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf, rc == MESH_OK ? mesh_group_send(node, scope, group, mesh_buf_term(&buf)) : rc);
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_group_send(node, scope, group, mesh_buf_term(&buf)) : rc;
 }
 
 int mesh_exitf_args(struct mesh_pattern *site, mesh_node *node, const mesh_pid *pid, const char *pattern,
                     const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf, rc == MESH_OK ? mesh_exit(node, pid, mesh_buf_term(&buf)) : rc);
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_exit(node, pid, mesh_buf_term(&buf)) : rc;
 }
 
 int mesh_rpcf_args(struct mesh_pattern *site, mesh_node *node, const char *target, const char *module,
                    const char *function, uint32_t timeout_ms, mesh_buf *value, const char *pattern,
                    const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
     if (rc != MESH_OK && value != NULL)
         mesh_buf_init(value);
-    return api_messages_end(
-        &buf, rc == MESH_OK ? mesh_rpc(node, target, module, function, mesh_buf_term(&buf), timeout_ms, value) : rc);
+    return rc == MESH_OK ? mesh_rpc(node, target, module, function, mesh_buf_term(&buf), timeout_ms, value) : rc;
 }
 
 int mesh_broadcastf_args(struct mesh_pattern *site, mesh_process *self, const char *name, const char *pattern,
                          const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf, rc == MESH_OK ? mesh_broadcast(self, name, mesh_buf_term(&buf)) : rc);
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_broadcast(self, name, mesh_buf_term(&buf)) : rc;
 }
 
 int mesh_client_sendf_args(struct mesh_pattern *site, mesh_process *self, uint64_t id, const char *name,
                            const char *pattern, const mesh_arg *args, size_t count)
 {
-    mesh_buf buf;
-    const int rc = api_messages_begin(&buf, site, pattern, args, count);
-    return api_messages_end(&buf, rc == MESH_OK ? mesh_client_send(self, id, name, mesh_buf_term(&buf)) : rc);
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_client_send(self, id, name, mesh_buf_term(&buf)) : rc;
 }
