@@ -21,20 +21,12 @@
 #include "node/core/node.h"
 #include "node/transport/join.h"
 
-/* Fills in the result, if there is one, for a call that was rejected before it was sent. Returns rc. */
-static int api_call_reject(int rc, mesh_result *result, size_t fault_at, bool in_init_arg)
-{
-    if (result != NULL)
-        *result = (mesh_result){.value = term_nil(), .fault_at = fault_at, .fault_in_init_arg = in_init_arg};
-    return rc;
-}
-
 static OFF_PATH int api_call_check_fully(mesh_node *node, const char *function, const mesh_request *r,
                                          mesh_result *result)
 {
     struct term_fault fault;
     const int rc = check_request(node, function, r, &fault);
-    return __builtin_expect(rc == MESH_OK, 1) ? rc : api_call_reject(rc, result, fault.at, fault.in_init_arg);
+    return __builtin_expect(rc == MESH_OK, 1) ? rc : check_reject_call(rc, result, fault.at, fault.in_init_arg);
 }
 
 /* Validates a request. After an error, sets *result unless it is NULL. */
@@ -106,7 +98,7 @@ int mesh_call_once(mesh_node *node, const mesh_request *request, mesh_bytes key,
     if (rc != MESH_OK)
         return rc;
     if (!api_call_is_key(key))
-        return api_call_reject(MESH_EINVAL, result, 0, false);
+        return check_reject_call(MESH_EINVAL, result, 0, false);
     *result = (mesh_result){.value = term_nil()};
     rc = keys_make_request(request, key, &once);
     if (rc == MESH_OK)
@@ -252,11 +244,11 @@ int mesh_gen_call(mesh_node *node, const mesh_server *to, mesh_term request, uin
         return MESH_EINVAL;
     int rc = api_call_resolve(node, "mesh_gen_call", to, &pid, &server);
     if (rc != MESH_OK)
-        return api_call_reject(rc, result, 0, false);
+        return check_reject_call(rc, result, 0, false);
     rc = check_term(request, node->runtime.options.max_message, &at);
     if (rc != MESH_OK) {
         log_rejected_term(&node->runtime, "mesh_gen_call", "request", rc, at);
-        return api_call_reject(rc, result, at, false);
+        return check_reject_call(rc, result, at, false);
     }
     result->fault_at = 0;
     result->fault_in_init_arg = false;

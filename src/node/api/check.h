@@ -6,6 +6,7 @@
 
 #include <mesh/call.h>
 
+#include "base/term/nil.h"
 #include "node/core/services/live.h"
 
 struct runtime;
@@ -65,6 +66,14 @@ struct term_fault {
 /* Validates a request without looking up its names, and sets *refused. Errors: MESH_ESTOPPED, MESH_EINVAL, MESH_EBADID,
  * MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM. */
 int check_request(const mesh_node *node, const char *function, const mesh_request *r, struct term_fault *fault);
+
+/* Fills in the result, if there is one, for a call that was rejected before it was sent. Returns rc. */
+static inline int check_reject_call(int rc, mesh_result *result, size_t fault_at, bool in_init_arg)
+{
+    if (result != NULL)
+        *result = (mesh_result){.value = term_nil(), .fault_at = fault_at, .fault_in_init_arg = in_init_arg};
+    return rc;
+}
 
 /* Fast path: returns true if check_request would succeed without having to parse a term. */
 bool check_is_trusted_request(const mesh_node *node, const mesh_request *r);

@@ -5,7 +5,7 @@
 #include <mesh/messages.h>
 
 #include "base/term/local_buf.h"
-#include "base/term/nil.h"
+#include "node/api/check.h"
 
 /* Copies *to into *copy with another payload, and returns copy. Returns NULL for NULL, which the sender rejects. */
 static const mesh_request *api_messages_request(const mesh_request *to, const mesh_buf *payload, mesh_request *copy)
@@ -15,14 +15,6 @@ static const mesh_request *api_messages_request(const mesh_request *to, const me
     *copy = *to;
     copy->payload = mesh_buf_term(payload);
     return copy;
-}
-
-/* Sets the result of a call that was not made, and returns rc. */
-static int api_messages_no_result(mesh_result *result, int rc)
-{
-    if (result != NULL)
-        *result = (mesh_result){.value = term_nil()};
-    return rc;
 }
 
 int mesh_replyf_args(struct mesh_pattern *site, mesh_from from, const char *pattern, const mesh_arg *args, size_t count)
@@ -55,7 +47,7 @@ int mesh_callf_args(struct mesh_pattern *site, mesh_node *node, const mesh_reque
     mesh_request request;
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
     return rc == MESH_OK ? mesh_call(node, api_messages_request(to, &buf, &request), result)
-                         : api_messages_no_result(result, rc);
+                         : check_reject_call(rc, result, 0, false);
 }
 
 int mesh_call_asyncf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, mesh_done_fn done,
@@ -83,7 +75,7 @@ int mesh_call_oncef_args(struct mesh_pattern *site, mesh_node *node, const mesh_
     mesh_request request;
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
     return rc == MESH_OK ? mesh_call_once(node, api_messages_request(to, &buf, &request), key, result)
-                         : api_messages_no_result(result, rc);
+                         : check_reject_call(rc, result, 0, false);
 }
 
 int mesh_call_once_asyncf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, mesh_bytes key,
@@ -121,7 +113,7 @@ int mesh_gen_callf_args(struct mesh_pattern *site, mesh_node *node, const mesh_s
     LOCAL_BUF(buf);
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
     return rc == MESH_OK ? mesh_gen_call(node, to, mesh_buf_term(&buf), timeout_ms, result)
-                         : api_messages_no_result(result, rc);
+                         : check_reject_call(rc, result, 0, false);
 }
 
 int mesh_gen_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_server *to, const char *pattern,

@@ -5,6 +5,7 @@
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/process/callback.h"
+#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/routing/epochs.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -62,12 +63,6 @@ int mesh_raise_epoch(mesh_process *self, uint64_t above)
     return MESH_OK;
 }
 
-static int api_process_set_reason(mesh_process *self, mesh_term reason)
-{
-    payload_drop(&self->reason);
-    return payload_set(&self->reason, self->reason_space, reason);
-}
-
 int mesh_stop(mesh_process *self, mesh_term reason)
 {
     if (self == NULL)
@@ -75,7 +70,7 @@ int mesh_stop(mesh_process *self, mesh_term reason)
     int rc = check_term_argument(self->runtime, "mesh_stop", "reason", reason);
     if (rc != MESH_OK || !callback_may(self, OPERATION_REQUEST))
         return rc;
-    rc = api_process_set_reason(self, reason);
+    rc = process_set_reason(self, reason);
     if (rc == MESH_OK)
         self->requests.stop = true;
     return rc;
@@ -86,7 +81,7 @@ int mesh_crash(mesh_process *self, mesh_term reason)
 {
     if (self != NULL && check_term_argument(self->runtime, "mesh_crash", "reason", reason) == MESH_OK &&
         (callback_may(self, OPERATION_REQUEST) || (self->callback == IN_SNAPSHOT && self->coroutine->ending == NULL)))
-        api_process_set_reason(self, reason);
+        process_set_reason(self, reason);
     return MESH_ECRASHED;
 }
 

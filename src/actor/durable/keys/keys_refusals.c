@@ -10,7 +10,6 @@
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "actor/state/state.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
 

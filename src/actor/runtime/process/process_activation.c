@@ -345,6 +345,12 @@ mesh_term process_reason_of(struct coroutine *c, int rc, uint8_t space[MESSAGE_I
     return process_atom_term(rc == MESH_OK ? "normal" : mesh_error_name(rc), space);
 }
 
+int process_set_reason(mesh_process *self, mesh_term reason)
+{
+    payload_drop(&self->reason);
+    return payload_set(&self->reason, self->reason_space, reason);
+}
+
 OFF_PATH void process_blame(mesh_process *self, const char *stage, int error, const char *detail)
 {
     if (self->reason.data != NULL)
@@ -353,7 +359,7 @@ OFF_PATH void process_blame(mesh_process *self, const char *stage, int error, co
     const int rc = detail != NULL ? mesh_build(&reason, "{~a, {~a, ~s}}", stage, mesh_error_name(error), detail)
                                   : mesh_build(&reason, "{~a, ~a}", stage, mesh_error_name(error));
     if (rc == MESH_OK)
-        (void)payload_set(&self->reason, self->reason_space, mesh_buf_term(&reason));
+        (void)process_set_reason(self, mesh_buf_term(&reason));
 }
 
 /* A process that is ended by force may also pass on the failure of a callee that was interrupted first. mesh_crash

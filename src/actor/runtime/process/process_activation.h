@@ -94,6 +94,9 @@ mesh_term process_atom_term(const char *text, uint8_t space[MESSAGE_INLINE]);
 /* Returns the reason that the handler gave, or else the name of the error rc. */
 mesh_term process_reason_of(struct coroutine *c, int rc, uint8_t space[MESSAGE_INLINE]);
 
+/* Replaces the reason with a copy of this one. Errors: MESH_ENOMEM. */
+int process_set_reason(mesh_process *self, mesh_term reason);
+
 /* Sets the reason for the failure of a stage such as "restore", unless the module has given one: {stage, error name},
  * or {stage, {error name, detail}} if detail is not NULL. Without memory, the reason stays the error's name. */
 void process_blame(mesh_process *self, const char *stage, int error, const char *detail);

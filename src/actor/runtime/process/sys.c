@@ -15,6 +15,7 @@
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/process/callback.h"
+#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -96,14 +97,6 @@ static int sys_build_state(struct mesh_process *self, enum sys_query query, mesh
     return rc;
 }
 
-static int sys_stop_with(struct mesh_process *self, mesh_term reason)
-{
-    payload_drop(&self->reason);
-    int rc = payload_set(&self->reason, self->reason_space, reason);
-    self->requests.stop = rc == MESH_OK;
-    return rc;
-}
-
 void sys_handle(struct mesh_process *self, mesh_from from, mesh_term request)
 {
     mesh_term reason;
@@ -118,7 +111,8 @@ void sys_handle(struct mesh_process *self, mesh_from from, mesh_term request)
     } else if (mesh_match(request, ":mesh_bonds") == MESH_OK) {
         rc = sys_build_relations(self, &reply);
     } else if (mesh_match(request, "{:terminate, ~t}", &reason) == MESH_OK) {
-        rc = sys_stop_with(self, reason);
+        rc = process_set_reason(self, reason);
+        self->requests.stop = rc == MESH_OK;
         if (rc == MESH_OK)
             rc = mesh_put_atom(&reply, mesh_str("ok"));
     } else {

@@ -105,8 +105,7 @@ __attribute__((noinline, cold)) static bool instance_fall_back(struct coroutine 
         atomic_store_explicit(&newest->has_refused, true, memory_order_relaxed);
         versions_note_refusal(self->runtime, newest, self->actor, reason);
     } else if (reason.data != NULL) {
-        payload_drop(&self->reason);
-        (void)payload_set(&self->reason, self->reason_space, reason);
+        (void)process_set_reason(self, reason);
     }
     mesh_term_release(&reason);
     return rc == MESH_OK;

@@ -1,4 +1,4 @@
-/* The timers that the restore of a switch sets: see reload.h. */
+/* The timers that the restore of a running process sets: see reload.h. */
 #include "actor/runtime/reload/reload.h"
 
 #include <stdlib.h>

@@ -10,7 +10,6 @@
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/runtime.h"
 #include "base/term/items.h"
-#include "base/term/local_buf.h"
 #include "base/util/minmax.h"
 #include "base/util/reason.h"
 #include "node/api/check.h"
