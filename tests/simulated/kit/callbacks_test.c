@@ -160,7 +160,7 @@ static void the_manual_has_the_table(void **state)
     for (enum callback callback = IN_HANDLER; callback < CALLBACK_COUNT; callback++) {
         char row[256];
         snprintf(row, sizeof row, "\n| %s |", situations[callback].row);
-        for (enum operation operation = 0; operation < OP_COUNT; operation++)
+        for (enum operation operation = 0; operation < OPERATION_COUNT; operation++)
             snprintf(row + strlen(row), sizeof row - strlen(row), " %s |",
                      permit_words[callback_permits(callback, operation)]);
         if (strstr(page, row) == NULL)
@@ -173,7 +173,7 @@ static void the_api_follows_the_table(void **state)
     mesh_node *node = start(mesh_test_store());
     (void)state;
     for (enum callback callback = IN_HANDLER; callback < CALLBACK_COUNT; callback++) {
-        for (enum operation operation = 0; operation < OP_COUNT; operation++) {
+        for (enum operation operation = 0; operation < OPERATION_COUNT; operation++) {
             const struct situation *s = &situations[callback];
             const char id[] = {(char)('a' + callback), (char)('a' + operation), '\0'};
             const enum permit seen = observe(node, id, s->event != NULL ? join(node, id) : NULL, s, operation);
