@@ -170,7 +170,7 @@ static bool delivery_is_of(const struct delivery *d, enum letter_kind kind, mesh
 
 bool delivery_handles_reminder(const struct step *s, mesh_bytes name)
 {
-    return delivery_is_of(s->delivery, LETTER_REMINDER, name) && s->delivery->in_handler;
+    return delivery_is_of(s->delivery, LETTER_REMINDER, name) && s->coroutine->self.callback == IN_HANDLER;
 }
 
 int delivery_supersede(struct step *s, enum letter_kind kind, mesh_bytes name)
@@ -202,7 +202,7 @@ static int delivery_begin_reading_keys(struct step *s)
 
 static struct delivery *delivery_of_handler(const struct coroutine *c)
 {
-    return c->gate != NULL && c->step->delivery != NULL && c->step->delivery->in_handler ? c->step->delivery : NULL;
+    return c->step != NULL && c->self.callback == IN_HANDLER ? c->step->delivery : NULL;
 }
 
 uint32_t delivery_attempt(const struct coroutine *c)
@@ -418,9 +418,7 @@ static int delivery_run(struct coroutine *c, struct message *m, mesh_term term)
         return delivery_hold(c->step);
     const uint8_t kind = m->kind;
     m->kind = is_post ? MESSAGE_CAST : kind; /* a post travels as a call */
-    d->in_handler = true;
     rc = process_run_handler(c->worker, c, c->self.actor, m, term);
-    d->in_handler = false;
     m->kind = kind;
     d->retry_requested = d->retry_requested && !d->superseded;
     if (rc != MESH_OK && rc != MESH_EREPLIED)

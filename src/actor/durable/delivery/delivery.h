@@ -57,7 +57,6 @@ struct delivery {
     uint8_t key[LETTER_KEY_BYTES];
     bool active;          /* an attempt has begun: a failure of the step is recorded */
     bool only_starts;     /* the module, and runs no handler */
-    bool in_handler;      /* as opposed to restore or init */
     bool is_refused;      /* an access would have misread saved data, so a failure uses up no attempt */
     bool key_read;        /* by the handler */
     bool retry_requested; /* by the handler, after wait_ms */
