@@ -307,6 +307,7 @@ uint64_t deadlock_start_probe(struct worker *w, struct coroutine *c)
     probe_begin(&q->probe, &wait, rt->routing.hash, deadlock_age_us(w, c));
     deadlock_forward(w, c, q);
     static const struct retry_policy interval = {.first_ms = DEADLOCK_PROBE_MS, .max_ms = UINT32_MAX};
-    c->probes_sent += c->probes_sent < UINT8_MAX;
+    if (c->probes_sent < UINT8_MAX)
+        c->probes_sent++;
     return w->now_ns + deadlock_ms(retry_delay_ms(&interval, c->probes_sent + 1U, 0));
 }
