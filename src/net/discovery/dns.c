@@ -15,7 +15,6 @@
 
 struct dns {
     struct poller poller;
-    uint64_t truncated, records;
     enum dns_type types[DNS_TYPES_MAX];
     struct poller_query queries[DNS_TYPES_MAX];
     char base[DNS_BASE_MAX_BYTES + 1];
@@ -111,19 +110,7 @@ void dns_options_name(const struct dns_options *o, char out[DNS_NAME_MAX_BYTES +
         snprintf(out, DNS_NAME_MAX_BYTES + 2, "%s", o->name);
 }
 
-static size_t dns_counts(const struct source *s, struct discovery_count *out, size_t max)
-{
-    const struct dns *d = (const struct dns *)s;
-    size_t n = source_count(out, max, 0, "questions_asked", d->poller.started);
-    n = source_count(out, max, n, "questions_failed", d->poller.failed);
-    n = source_count(out, max, n, "answers_good", d->poller.good);
-    n = source_count(out, max, n, "answers_cut", d->truncated);
-    n = source_count(out, max, n, "records", d->records);
-    return source_count(out, max, n, "names_bad", d->poller.bad_names);
-}
-
-static const struct source_ops dns_ops = {
-    .next = poller_next, .next_ms = poller_next_ms, .ready = poller_is_ready, .counts = dns_counts};
+static const struct source_ops dns_ops = {.next = poller_next, .next_ms = poller_next_ms, .ready = poller_is_ready};
 
 int dns_create(const struct discovery_env *env, const struct dns_options *o, const enum dns_type *types, size_t count,
                struct source **out)
@@ -153,17 +140,19 @@ void dns_answer(struct source *s, size_t index, mesh_bytes hosts, bool complete,
     const char *host = hosts.data;
     poller_finish(&d->poller, index, now_ms);
     d->queries[index].answered = true;
-    d->poller.good += complete;
-    d->truncated += !complete && hosts.len > 0;
+    d->poller.counts[POLLER_GOOD_ANSWERS] += complete;
+    d->poller.counts[POLLER_BAD_ANSWERS] += !complete && hosts.len > 0;
     if (complete)
         roster_unlist(&s->roster, (uint16_t)index);
-    for (size_t at = 0; at < hosts.len; at += strlen(host + at) + 1, d->records++)
+    for (size_t at = 0; at < hosts.len; at += strlen(host + at) + 1) {
+        d->poller.counts[POLLER_RECORDS]++;
         poller_list(&d->poller, index, mesh_str(d->base), host + at, now_ms, ROSTER_FOREVER);
+    }
 }
 
 void dns_failed(struct source *s, size_t index, uint64_t now_ms)
 {
     struct dns *d = (struct dns *)s;
-    d->poller.failed++;
+    d->poller.counts[POLLER_FAILED_QUERIES]++;
     poller_finish(&d->poller, index, now_ms);
 }

@@ -115,8 +115,3 @@ void driver_close(struct discovery *d, void (*stopped)(void *context), void *con
         d->ops->close(d);
     uv_close((uv_handle_t *)&d->timer, driver_on_timer_closed);
 }
-
-size_t driver_counts(const struct discovery *d, struct discovery_count *out, size_t max)
-{
-    return source_counts(d->source, out, max);
-}

@@ -57,8 +57,7 @@ static inline void driver_hold(struct discovery *d)
 /* May free d. */
 void driver_release(struct discovery *d);
 
-/* The `stop` and `counts` functions of every strategy; see strategy.h. */
+/* The `stop` function of every strategy; see strategy.h. */
 void driver_close(struct discovery *d, void (*stopped)(void *context), void *context);
-size_t driver_counts(const struct discovery *d, struct discovery_count *out, size_t max);
 
 #endif

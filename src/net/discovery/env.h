@@ -1,4 +1,4 @@
-/* The environment that a discovery strategy gets from its owner (loop, logger and callbacks), and its counter type. */
+/* The environment that a discovery strategy gets from its owner (loop, logger and callbacks). */
 #ifndef NET_DISCOVERY_ENV_H
 #define NET_DISCOVERY_ENV_H
 
@@ -39,12 +39,6 @@ struct discovery_env {
 
     /* 64 random bits, for jitter and intervals (not for keys). NULL: the kernel's generator. */
     uint64_t (*random)(void *context);
-};
-
-/* One counter of a strategy. */
-struct discovery_count {
-    const char *name; /* such as "packets_sent"; a constant */
-    uint64_t value;
 };
 
 #endif

@@ -28,8 +28,5 @@ static int epmd_list_start(const struct discovery_env *given, const void *option
     return MESH_OK;
 }
 
-const struct discovery_strategy discovery_epmd = {.name = "epmd",
-                                                  .check = epmd_list_check_options,
-                                                  .start = epmd_list_start,
-                                                  .stop = driver_close,
-                                                  .counts = driver_counts};
+const struct discovery_strategy discovery_epmd = {
+    .name = "epmd", .check = epmd_list_check_options, .start = epmd_list_start, .stop = driver_close};

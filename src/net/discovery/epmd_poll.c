@@ -11,20 +11,8 @@
 
 struct epmd_poll {
     struct poller poller;
-    uint64_t bad, bad_lines;
     char *hosts[];
 };
-
-static size_t epmd_poll_counts(const struct source *s, struct discovery_count *out, size_t max)
-{
-    const struct epmd_poll *a = (const struct epmd_poll *)s;
-    size_t n = source_count(out, max, 0, "questions_asked", a->poller.started);
-    n = source_count(out, max, n, "questions_failed", a->poller.failed);
-    n = source_count(out, max, n, "answers_good", a->poller.good);
-    n = source_count(out, max, n, "answers_bad", a->bad);
-    n = source_count(out, max, n, "lines_bad", a->bad_lines);
-    return source_count(out, max, n, "names_bad", a->poller.bad_names);
-}
 
 static void epmd_poll_destroy(struct source *s)
 {
@@ -35,11 +23,8 @@ static void epmd_poll_destroy(struct source *s)
     free(a);
 }
 
-static const struct source_ops epmd_poll_ops = {.next = poller_next,
-                                                .next_ms = poller_next_ms,
-                                                .ready = poller_is_ready,
-                                                .counts = epmd_poll_counts,
-                                                .destroy = epmd_poll_destroy};
+static const struct source_ops epmd_poll_ops = {
+    .next = poller_next, .next_ms = poller_next_ms, .ready = poller_is_ready, .destroy = epmd_poll_destroy};
 
 int epmd_poll_create(const struct discovery_env *env, const mesh_bytes *hosts, size_t count, uint32_t timeout_ms,
                      uint32_t per_second, struct source **out)
@@ -79,20 +64,20 @@ void epmd_poll_answer(struct source *s, size_t host, mesh_bytes reply, uint64_t 
     uint16_t port;
     epmd_poll_finish(a, host, now_ms);
     if (epmd_read_names(reply, &text, &why) != EPMD_COMPLETE) {
-        a->bad++;
+        a->poller.counts[POLLER_BAD_ANSWERS]++;
         return;
     }
-    a->poller.good++;
+    a->poller.counts[POLLER_GOOD_ANSWERS]++;
     roster_unlist(&s->roster, (uint16_t)host);
     while (epmd_next_name(&text, &name, &port, &bad))
         poller_list(&a->poller, host, name, a->hosts[host], now_ms,
                     now_ms + (uint64_t)EPMD_POLL_GRACE_INTERVALS * a->poller.interval_ms);
-    a->bad_lines += bad;
+    a->poller.counts[POLLER_BAD_LINES] += bad;
 }
 
 void epmd_poll_failed(struct source *s, size_t host, uint64_t now_ms)
 {
     struct epmd_poll *a = (struct epmd_poll *)s;
-    a->poller.failed++;
+    a->poller.counts[POLLER_FAILED_QUERIES]++;
     epmd_poll_finish(a, host, now_ms);
 }

@@ -225,14 +225,8 @@ static int epmd_poll_io_hosts_start(const struct discovery_env *env, const void 
     return error;
 }
 
-const struct discovery_strategy discovery_local_epmd = {.name = "local_epmd",
-                                                        .check = epmd_poll_io_local_check,
-                                                        .start = epmd_poll_io_local_start,
-                                                        .stop = driver_close,
-                                                        .counts = driver_counts};
+const struct discovery_strategy discovery_local_epmd = {
+    .name = "local_epmd", .check = epmd_poll_io_local_check, .start = epmd_poll_io_local_start, .stop = driver_close};
 
-const struct discovery_strategy discovery_erlang_hosts = {.name = "erlang_hosts",
-                                                          .check = epmd_poll_io_hosts_check,
-                                                          .start = epmd_poll_io_hosts_start,
-                                                          .stop = driver_close,
-                                                          .counts = driver_counts};
+const struct discovery_strategy discovery_erlang_hosts = {
+    .name = "erlang_hosts", .check = epmd_poll_io_hosts_check, .start = epmd_poll_io_hosts_start, .stop = driver_close};

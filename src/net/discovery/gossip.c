@@ -12,7 +12,6 @@ struct gossip {
     struct source source;
     struct gossip_codec codec;
     uint64_t send_ms; /* when the next packet is due */
-    uint64_t sent, failed;
     uint64_t verdicts[GOSSIP_VERDICT_COUNT];
     uint8_t packet[GOSSIP_PACKET_MAX_BYTES]; /* the last one sent */
 };
@@ -26,8 +25,6 @@ static bool gossip_next(struct source *s, uint64_t now_ms, struct source_action 
     g->send_ms = now_ms + 1 + s->roster.options.random(s->roster.options.context) % GOSSIP_EVERY_MS;
     bool ready = g->codec.encrypt == NULL || random_bytes(iv, sizeof iv) == 0;
     size_t len = ready ? gossip_encode(&g->codec, s->own, iv, g->packet) : 0;
-    g->sent += len != 0;
-    g->failed += len == 0;
     *out = (struct source_action){.kind = ACTION_SEND, .packet = {g->packet, len}};
     return len != 0;
 }
@@ -37,17 +34,6 @@ static uint64_t gossip_next_ms(const struct source *s)
     return ((const struct gossip *)s)->send_ms;
 }
 
-static size_t gossip_counts(const struct source *s, struct discovery_count *out, size_t max)
-{
-    const struct gossip *g = (const struct gossip *)s;
-    size_t n = source_count(out, max, 0, "packets_sent", g->sent);
-    n = source_count(out, max, n, "packets_not_sent", g->failed);
-#define GOSSIP_COUNT(name, text) n = source_count(out, max, n, text, g->verdicts[GOSSIP_##name]);
-    GOSSIP_VERDICTS(GOSSIP_COUNT)
-#undef GOSSIP_COUNT
-    return n;
-}
-
 static void gossip_destroy(struct source *s)
 {
     struct gossip *g = (struct gossip *)s;
@@ -55,8 +41,7 @@ static void gossip_destroy(struct source *s)
     free(g);
 }
 
-static const struct source_ops gossip_ops = {
-    .next = gossip_next, .next_ms = gossip_next_ms, .counts = gossip_counts, .destroy = gossip_destroy};
+static const struct source_ops gossip_ops = {.next = gossip_next, .next_ms = gossip_next_ms, .destroy = gossip_destroy};
 
 int gossip_create(const struct discovery_env *env, const mesh_gossip_options *options, struct source **out)
 {
@@ -85,9 +70,7 @@ void gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms)
     g->verdicts[verdict]++;
 }
 
-void gossip_send_failed(struct source *s)
+uint64_t gossip_count(const struct source *s, enum gossip_verdict verdict)
 {
-    struct gossip *g = (struct gossip *)s;
-    g->sent--;
-    g->failed++;
+    return ((const struct gossip *)s)->verdicts[verdict];
 }

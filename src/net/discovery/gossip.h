@@ -29,7 +29,7 @@ int gossip_create(const struct discovery_env *env, const mesh_gossip_options *op
 /* Handles a received packet, which may be any bytes. */
 void gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms);
 
-/* Counts a failure of the last ACTION_SEND. The next heartbeat keeps its schedule. */
-void gossip_send_failed(struct source *s);
+/* For tests: returns how many received packets had this verdict. */
+uint64_t gossip_count(const struct source *s, enum gossip_verdict verdict);
 
 #endif

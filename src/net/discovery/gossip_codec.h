@@ -25,20 +25,15 @@
 #define GOSSIP_PACKET_MAX_BYTES (GOSSIP_IV_BYTES + (GOSSIP_PLAIN_MAX_BYTES / 16 + 1) * 16)
 
 /* Classification of a received packet. Each kind is counted, and all but GOOD are ignored. */
-#define GOSSIP_VERDICTS(X)                                                                                             \
-    X(GOOD, "packets_good")               /* a valid node name */                                                      \
-    X(OWN, "packets_own")                 /* this node's, looped back */                                               \
-    X(LONG, "packets_too_long")           /* longer than any valid packet */                                           \
-    X(FOREIGN, "packets_foreign")         /* no "heartbeat::": another protocol or secret */                           \
-    X(UNDECIPHERED, "packets_unreadable") /* with a secret: bad length or padding */                                   \
-    X(BADTERM, "packets_bad_term")        /* not a map of the key `node` to an atom */                                 \
-    X(BADNAME, "packets_bad_name")        /* an atom that is not a node name */
-
 enum gossip_verdict {
-#define GOSSIP_VERDICT_ENUM(name, text) GOSSIP_##name,
-    GOSSIP_VERDICTS(GOSSIP_VERDICT_ENUM)
-#undef GOSSIP_VERDICT_ENUM
-        GOSSIP_VERDICT_COUNT
+    GOSSIP_GOOD,         /* a valid node name */
+    GOSSIP_OWN,          /* this node's, looped back */
+    GOSSIP_LONG,         /* longer than any valid packet */
+    GOSSIP_FOREIGN,      /* no "heartbeat::": another protocol or secret */
+    GOSSIP_UNDECIPHERED, /* with a secret: bad length or padding */
+    GOSSIP_BADTERM,      /* not a map of the key `node` to an atom */
+    GOSSIP_BADNAME,      /* an atom that is not a node name */
+    GOSSIP_VERDICT_COUNT
 };
 
 struct gossip_codec {

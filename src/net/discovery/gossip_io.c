@@ -7,7 +7,7 @@
  *   multicast_addr or multicast_if would find each other.
  * - Broadcast is allowed, as in libcluster. With broadcast_only, no group is joined.
  *
- * Sending never blocks or queues: a packet that the kernel rejects is counted, and the next follows within seconds. */
+ * Sending never blocks or queues: if the kernel rejects a packet, that is logged, and the next follows in seconds. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -51,8 +51,6 @@ static void gossip_io_perform(struct discovery *d, const struct source_action *a
     struct gossip_io *io = (struct gossip_io *)d;
     uv_buf_t buf = uv_buf_init((char *)(uintptr_t)action->packet.data, (unsigned)action->packet.len);
     int n = uv_udp_try_send(&io->socket, &buf, 1, (const struct sockaddr *)&io->target);
-    if (n < 0)
-        gossip_send_failed(d->source);
     if (n < 0 && !io->failing && d->env.logger != NULL) /* log only the first failure in a row */
         log_write(d->env.logger, MESH_LOG_WARN, "cannot send gossip heartbeat",
                   log_bytes("why", mesh_str(uv_strerror(n))));
@@ -177,8 +175,5 @@ static int gossip_io_start(const struct discovery_env *given, const void *option
     return MESH_OK;
 }
 
-const struct discovery_strategy discovery_gossip = {.name = "gossip",
-                                                    .check = gossip_io_check,
-                                                    .start = gossip_io_start,
-                                                    .stop = driver_close,
-                                                    .counts = driver_counts};
+const struct discovery_strategy discovery_gossip = {
+    .name = "gossip", .check = gossip_io_check, .start = gossip_io_start, .stop = driver_close};

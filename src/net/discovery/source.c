@@ -54,8 +54,6 @@ bool source_next(struct source *s, uint64_t now_ms, struct source_action *out)
     if (s->ops->next != NULL && s->ops->next(s, now_ms, out))
         return true;
     enum roster_event event = roster_next(&s->roster, now_ms, &out->name);
-    s->seen += event == ROSTER_SEEN;
-    s->gone += event == ROSTER_GONE;
     out->kind = event == ROSTER_GONE ? ACTION_GONE : ACTION_SEEN;
     return event != ROSTER_NOTHING;
 }
@@ -70,20 +68,4 @@ uint64_t source_next_ms(const struct source *s)
     uint64_t roster_ms = roster_next_ms(&s->roster);
     uint64_t own_ms = s->ops->next_ms != NULL ? s->ops->next_ms(s) : ROSTER_FOREVER;
     return own_ms < roster_ms ? own_ms : roster_ms;
-}
-
-size_t source_count(struct discovery_count *out, size_t max, size_t n, const char *name, uint64_t value)
-{
-    if (n < max)
-        out[n] = (struct discovery_count){name, value};
-    return n + 1;
-}
-
-size_t source_counts(const struct source *s, struct discovery_count *out, size_t max)
-{
-    size_t n = s->ops->counts != NULL ? s->ops->counts(s, out, max) : 0;
-    n = source_count(out, max, n, "nodes_seen", s->seen);
-    n = source_count(out, max, n, "nodes_gone", s->gone);
-    n = source_count(out, max, n, "names_displaced", s->evicted);
-    return source_count(out, max, n, "names_without_room", s->full);
 }

@@ -35,9 +35,6 @@ struct source_ops {
     /* Whether each query has been answered at least once. NULL if the source has no queries. */
     bool (*ready)(const struct source *s);
 
-    /* Writes the source's own counters, like discovery_strategy.counts. May be NULL. */
-    size_t (*counts)(const struct source *s, struct discovery_count *out, size_t max);
-
     /* Frees the source and its resources. If NULL, free() is used. */
     void (*destroy)(struct source *s);
 };
@@ -47,7 +44,6 @@ struct source {
     const struct source_ops *ops;
     struct roster roster;
     char *own;
-    uint64_t seen, gone;    /* reports made */
     uint64_t evicted, full; /* names evicted, and names rejected for lack of room */
 };
 
@@ -70,11 +66,5 @@ bool source_is_ready(const struct source *s);
 
 /* When source_next is next due, unless input arrives earlier. */
 uint64_t source_next_ms(const struct source *s);
-
-/* Writes up to max counters to out, and returns their total number. */
-size_t source_counts(const struct source *s, struct discovery_count *out, size_t max);
-
-/* Stores a counter in out[n] if n < max. Returns n + 1. */
-size_t source_count(struct discovery_count *out, size_t max, size_t n, const char *name, uint64_t value);
 
 #endif

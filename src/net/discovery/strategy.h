@@ -34,9 +34,6 @@ struct discovery_strategy {
      * closed, usually in the next loop iteration or after a pending host lookup; then stopped (may be NULL) is called.
      * Call exactly once per successful start. */
     void (*stop)(struct discovery *d, void (*stopped)(void *context), void *context);
-
-    /* Writes up to max counters to out, and returns their total number. Counters never decrease. */
-    size_t (*counts)(const struct discovery *d, struct discovery_count *out, size_t max);
 };
 
 extern const struct discovery_strategy discovery_gossip, discovery_epmd, discovery_local_epmd, discovery_erlang_hosts,

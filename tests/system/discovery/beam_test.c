@@ -138,9 +138,9 @@ static void gossip_both_ways(const mesh_gossip_options *given, const char *minor
     while (s.world.seen[0] == 0)
         stage_step(&s);
     await_text(&s, &beam, "connect " OURS);
-    assert_int_equal(stage_count(&discovery_gossip, d, "packets_bad_term"), 0);
-    assert_int_equal(stage_count(&discovery_gossip, d, "packets_foreign"), 0);
-    assert_int_equal(stage_count(&discovery_gossip, d, "packets_unreadable"), 0);
+    assert_int_equal(gossip_count(d->source, GOSSIP_BADTERM), 0);
+    assert_int_equal(gossip_count(d->source, GOSSIP_FOREIGN), 0);
+    assert_int_equal(gossip_count(d->source, GOSSIP_UNDECIPHERED), 0);
     discovery_gossip.stop(d, NULL, NULL);
     end(&s, &beam);
     stage_close(&s);
@@ -173,7 +173,7 @@ static void follow_a_node(const struct discovery_strategy *strategy, struct stag
                                       "mesh", "-start_epmd", "false", NULL};
     struct child beam;
     struct discovery *d = start(s, strategy, options);
-    while (stage_count(strategy, d, "answers_good") < 2)
+    while (stage_count(d, POLLER_GOOD_ANSWERS) < 2)
         stage_step(s);
     assert_int_equal(s->world.all_seen, 0);
     for (int life = 0; life < 2; life++) {
@@ -191,7 +191,7 @@ static void follow_a_node(const struct discovery_strategy *strategy, struct stag
         while (s->world.gone[0] == 0)
             stage_step(s);
     }
-    assert_int_equal(stage_count(strategy, d, "answers_bad") + stage_count(strategy, d, "lines_bad"), 0);
+    assert_int_equal(stage_count(d, POLLER_BAD_ANSWERS) + stage_count(d, POLLER_BAD_LINES), 0);
     strategy->stop(d, NULL, NULL);
 }
 

@@ -86,16 +86,16 @@ static void close_scene(struct scene *c)
     stage_close(&c->stage);
 }
 
-static uint64_t count(const struct scene *c, const char *name)
+static uint64_t count(const struct scene *c, enum poller_counter counter)
 {
-    return stage_count(c->strategy, c->running, name);
+    return stage_count(c->running, counter);
 }
 
 /* Runs until a counter has grown by so many. */
-static void await(struct scene *c, const char *name, uint64_t more)
+static void await(struct scene *c, enum poller_counter counter, uint64_t more)
 {
-    uint64_t end = count(c, name) + more;
-    while (count(c, name) < end)
+    uint64_t end = count(c, counter) + more;
+    while (count(c, counter) < end)
         stage_step(&c->stage);
 }
 
@@ -145,7 +145,7 @@ static void connected_node_without_a_record_stays_connected(void **state)
     world_connect(&c.stage.world, FIRST);
     dnsmasq_hosts(&c.dns, "");
     await_gone(&c, 1); /* an answer without records: whoever is not connected is gone */
-    await(&c, "answers_good", 3);
+    await(&c, POLLER_GOOD_ANSWERS, 3);
     assert_int_equal(c.stage.world.gone[0], 0);
     world_connect(&c.stage.world, NULL);
     await_gone(&c, 0);
@@ -204,12 +204,12 @@ static void nxdomain_for_a_search_domain_name_removes_nothing(void **state)
     dnsmasq_hosts(&c.dns, "");
     while (strstr(logged, "no records") == NULL)
         stage_step(&c.stage);
-    await(&c, "questions_asked", 3);
+    await(&c, POLLER_QUERIES, 3);
     assert_int_equal(c.stage.world.all_gone, 0);
     await_seen(&c, 0);
     assert_logged_once("INFO DNS name has no records name=game\n");
     assert_null(strstr(logged, "WARN"));
-    assert_int_equal(count(&c, "answers_cut"), 0);
+    assert_int_equal(count(&c, POLLER_BAD_ANSWERS), 0);
     dnsmasq_hosts(&c.dns, "127.0.0.3 game.b.test\n");
     await_gone(&c, 0);
     close_scene(&c);
@@ -227,7 +227,7 @@ static void a_failing_domain_removes_nothing_and_hides_nothing(void **state)
     await_seen(&c, 0);
     logged[0] = '\0';
     dnsmasq_hosts(&c.dns, "");
-    await(&c, "questions_failed", 2);
+    await(&c, POLLER_FAILED_QUERIES, 2);
     dnsmasq_hosts(&c.dns, "127.0.0.3 game.c.test\n");
     await_seen(&c, 1);
     await_seen(&c, 0);
@@ -256,10 +256,10 @@ static void a_missing_address_family_is_no_failure(void **state)
         begin_search(&c, "game@somewhere.test");
         while (c.stage.world.all_seen == 0)
             stage_step(&c.stage);
-        await(&c, "questions_asked", 4); /* earlier queries have ended */
-        const uint64_t failed = count(&c, "questions_failed");
-        await(&c, "questions_asked", 8);
-        assert_int_equal(count(&c, "questions_failed"), failed);
+        await(&c, POLLER_QUERIES, 4); /* earlier queries have ended */
+        const uint64_t failed = count(&c, POLLER_FAILED_QUERIES);
+        await(&c, POLLER_QUERIES, 8);
+        assert_int_equal(count(&c, POLLER_FAILED_QUERIES), failed);
         assert_int_equal(strstr(logged, "DNS query failed") != NULL, strstr(logged, "DNS recovered") != NULL);
         assert_null(strstr(logged, "no records"));
         close_scene(&c);
@@ -354,7 +354,7 @@ static void servfail_removes_nothing(void **state)
     dnsmasq_stop(&c.dns);
     dnsmasq_hosts(&c.dns, "");
     dnsmasq_start(&c.dns, forwarding);
-    await(&c, "questions_failed", 5);
+    await(&c, POLLER_FAILED_QUERIES, 5);
     await_seen(&c, 0);
     assert_int_equal(c.stage.world.all_gone, 0);
     dnsmasq_hosts(&c.dns, SECOND_LINE);
@@ -375,7 +375,7 @@ static void a_silent_server_removes_nothing(void **state)
     await_seen(&c, 0);
     dnsmasq_silence(&c.dns, 1);
     uint64_t start_ms = uv_now(&c.stage.loop);
-    await(&c, "questions_failed", 1);
+    await(&c, POLLER_FAILED_QUERIES, 1);
     assert_true(uv_now(&c.stage.loop) - start_ms >= 1000);
     await_seen(&c, 0);
     assert_int_equal(c.stage.world.all_gone, 0);
@@ -395,7 +395,7 @@ static void a_shortage_of_descriptors_removes_nothing(void **state)
     begin_poll(&c, "game.test");
     await_seen(&c, 0);
     const rlim_t usual = shortage_limit_descriptors(3);
-    await(&c, "questions_failed", 2);
+    await(&c, POLLER_FAILED_QUERIES, 2);
     shortage_limit_descriptors(usual);
     dnsmasq_hosts(&c.dns, FIRST_LINE SECOND_LINE);
     await_seen(&c, 1);
@@ -410,9 +410,9 @@ static void unanswered_query_can_be_cancelled(void **state)
     open_scene(&c);
     dnsmasq_start(&c.dns, local);
     begin_poll(&c, "game.test");
-    await(&c, "answers_good", 1);
+    await(&c, POLLER_GOOD_ANSWERS, 1);
     dnsmasq_silence(&c.dns, 1);
-    await(&c, "questions_asked", 1);
+    await(&c, POLLER_QUERIES, 1);
     for (int i = 0; i < 3; i++) /* it is under way */
         uv_run(&c.stage.loop, UV_RUN_NOWAIT);
     close_scene(&c);
@@ -424,7 +424,7 @@ static void server_that_starts_later_is_used(void **state)
     struct scene c;
     open_scene(&c);
     begin_poll(&c, "game.test");
-    await(&c, "questions_failed", 2);
+    await(&c, POLLER_FAILED_QUERIES, 2);
     dnsmasq_hosts(&c.dns, FIRST_LINE);
     dnsmasq_start(&c.dns, local);
     await_seen(&c, 0);
@@ -452,7 +452,7 @@ static void srv_records_name_pods(void **state)
                                              .polling_interval_ms = 20,
                                              .server = c.dns.server});
     await_seen(&c, 3);
-    assert_true(count(&c, "records") >= 3);
+    assert_true(count(&c, POLLER_RECORDS) >= 3);
     assert_int_equal(c.stage.world.all_seen, c.stage.world.seen[3]); /* twice in DNS, once here */
     dnsmasq_stop(&c.dns);
     dnsmasq_start(&c.dns, local);
@@ -476,7 +476,7 @@ static void address_family_follows_the_local_node(void **state)
         begin(&c, &discovery_dns_poll, owns[i],
               &(mesh_dns_poll_options){
                   .query = "game.test", .node_basename = "game", .poll_interval_ms = 20, .server = c.dns.server});
-        await(&c, "answers_good", 4);
+        await(&c, POLLER_GOOD_ANSWERS, 4);
         while (ipv4[i] && c.stage.world.seen[0] == 0)
             stage_step(&c.stage);
         while (ipv6[i] && c.stage.world.seen[3] == 0)
@@ -534,14 +534,14 @@ static void a_thousand_records_come_by_tcp(void **state)
                                    .server = c.dns.server});
     while (c.stage.world.seen[3] == 0 || c.stage.world.seen[4] == 0)
         stage_step(&c.stage);
-    assert_int_equal(count(&c, "answers_cut"), 0);
-    assert_int_equal(count(&c, "records") % 1000, 0);
+    assert_int_equal(count(&c, POLLER_BAD_ANSWERS), 0);
+    assert_int_equal(count(&c, POLLER_RECORDS) % 1000, 0);
     close_scene(&c);
 }
 
 /* Lists FIRST by a whole answer, then sends the truncated one until the counter has grown. FIRST must stay listed,
  * until a whole answer leaves it out. Returns how many records were read meanwhile. */
-static uint64_t survive_truncation(struct truncating_dns_answer truncated, const char *counter)
+static uint64_t survive_truncation(struct truncating_dns_answer truncated, enum poller_counter counter)
 {
     struct scene c;
     struct truncating_dns server;
@@ -556,11 +556,11 @@ static uint64_t survive_truncation(struct truncating_dns_answer truncated, const
                                    .server = server.server});
     await_seen(&c, 0);
     server.answer = truncated;
-    const uint64_t before = count(&c, "records"), end = count(&c, counter) + 2;
+    const uint64_t before = count(&c, POLLER_RECORDS), end = count(&c, counter) + 2;
     while (count(&c, counter) < end && c.stage.world.all_gone == 0)
         stage_step(&c.stage);
     assert_int_equal(c.stage.world.all_gone, 0);
-    const uint64_t records = count(&c, "records") - before;
+    const uint64_t records = count(&c, POLLER_RECORDS) - before;
     await_seen(&c, 0);
     server.answer = (struct truncating_dns_answer){.first = INADDR_LOOPBACK + 2, .records = 1};
     await_seen(&c, 1);
@@ -575,7 +575,7 @@ static void a_truncated_answer_adds_its_records_and_removes_nothing(void **state
     (void)state;
     const struct truncating_dns_answer full = {
         .first = 0x7F010000, .records = TRUNCATING_DNS_MAX_RECORDS, .truncated = true};
-    assert_true(survive_truncation(full, "answers_cut") >= 2 * (uint64_t)TRUNCATING_DNS_MAX_RECORDS);
+    assert_true(survive_truncation(full, POLLER_BAD_ANSWERS) >= 2 * (uint64_t)TRUNCATING_DNS_MAX_RECORDS);
     assert_logged_once("WARN DNS reply truncated; some nodes are not discovered name=game.test\n");
     assert_logged_once("INFO DNS recovered");
 }
@@ -583,14 +583,14 @@ static void a_truncated_answer_adds_its_records_and_removes_nothing(void **state
 static void a_truncated_answer_without_records_removes_nothing(void **state)
 {
     (void)state;
-    survive_truncation((struct truncating_dns_answer){.truncated = true}, "questions_failed");
-    survive_truncation((struct truncating_dns_answer){.truncated = true, .no_such_name = true}, "questions_failed");
+    survive_truncation((struct truncating_dns_answer){.truncated = true}, POLLER_FAILED_QUERIES);
+    survive_truncation((struct truncating_dns_answer){.truncated = true, .no_such_name = true}, POLLER_FAILED_QUERIES);
 }
 
 static void a_referral_removes_nothing(void **state)
 {
     (void)state;
-    survive_truncation((struct truncating_dns_answer){.referral = true}, "questions_failed");
+    survive_truncation((struct truncating_dns_answer){.referral = true}, POLLER_FAILED_QUERIES);
     assert_logged_once("The server refers to others instead of answering");
 }
 

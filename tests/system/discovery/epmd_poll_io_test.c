@@ -41,7 +41,7 @@ static void refuses(struct stage *s, const struct discovery_strategy *strategy, 
 #define MOST_SENT_BYTES (UINT64_C(16) << 20)
 
 /* Asks an epmd of this mode until the counter moves. */
-static void expect_count(enum fake_epmd_mode mode, const char *answer, const char *counter)
+static void expect_count(enum fake_epmd_mode mode, const char *answer, enum poller_counter counter)
 {
     struct stage s;
     struct fake_epmd epmd;
@@ -49,7 +49,7 @@ static void expect_count(enum fake_epmd_mode mode, const char *answer, const cha
     fake_epmd_open(&epmd, &s.loop, mode, answer);
     mesh_local_epmd_options options = {.timeout_ms = 10, .epmd_port = epmd.port};
     struct discovery *d = start(&s, &discovery_local_epmd, &options);
-    while (stage_count(&discovery_local_epmd, d, counter) < 3)
+    while (stage_count(d, counter) < 3)
         stage_step(&s);
     assert_true(epmd.requests >= 3);
     discovery_local_epmd.stop(d, stage_on_stopped, &s);
@@ -64,11 +64,11 @@ static void expect_count(enum fake_epmd_mode mode, const char *answer, const cha
 static void epmd_replies_are_validated_and_counted(void **state)
 {
     (void)state;
-    expect_count(FAKE_ANSWERS, "name a at port 1\n", "answers_good");
-    expect_count(FAKE_ANSWERS, "", "answers_good");
-    expect_count(FAKE_ANSWERS, "name a at po", "answers_bad");
-    expect_count(FAKE_DROPS, "", "answers_bad");
-    expect_count(FAKE_ENDLESS, "name a at port 1\nname b at port 1\nname c at port 1\n", "questions_failed");
+    expect_count(FAKE_ANSWERS, "name a at port 1\n", POLLER_GOOD_ANSWERS);
+    expect_count(FAKE_ANSWERS, "", POLLER_GOOD_ANSWERS);
+    expect_count(FAKE_ANSWERS, "name a at po", POLLER_BAD_ANSWERS);
+    expect_count(FAKE_DROPS, "", POLLER_BAD_ANSWERS);
+    expect_count(FAKE_ENDLESS, "name a at port 1\nname b at port 1\nname c at port 1\n", POLLER_FAILED_QUERIES);
 }
 
 static void note_message(void *context, const mesh_log_event *event)
@@ -92,11 +92,11 @@ static void absent_epmd_is_retried(void **state)
     struct discovery_env env = stage_env(&s, OWN);
     env.logger = &logger;
     assert_int_equal(discovery_local_epmd.start(&env, &options, &d, &reason), MESH_OK);
-    while (stage_count(&discovery_local_epmd, d, "questions_failed") < 5)
+    while (stage_count(d, POLLER_FAILED_QUERIES) < 5)
         stage_step(&s);
     assert_int_equal(messages[0], 1);
     assert_int_equal(messages[1], 0);
-    assert_int_equal(stage_count(&discovery_local_epmd, d, "answers_good"), 0);
+    assert_int_equal(stage_count(d, POLLER_GOOD_ANSWERS), 0);
     discovery_local_epmd.stop(d, NULL, NULL);
     stage_close(&s);
 }
@@ -116,11 +116,10 @@ static void query_to_a_silent_epmd_times_out_and_can_be_cancelled(void **state)
     discovery_local_epmd.stop(second, stage_on_stopped, &s); /* in the middle of its question */
     while (s.stopped == 0)
         stage_step(&s);
-    while (stage_count(&discovery_local_epmd, first, "questions_failed") < 1)
+    while (stage_count(first, POLLER_FAILED_QUERIES) < 1)
         stage_step(&s);
-    const uint64_t failed = stage_count(&discovery_local_epmd, first, "questions_failed");
-    assert_in_range(stage_count(&discovery_local_epmd, first, "questions_asked"), failed,
-                    failed + 1); /* one at a time */
+    const uint64_t failed = stage_count(first, POLLER_FAILED_QUERIES);
+    assert_in_range(stage_count(first, POLLER_QUERIES), failed, failed + 1); /* one at a time */
     discovery_local_epmd.stop(first, NULL, NULL);
     fake_epmd_close(&epmd);
     stage_close(&s);
@@ -226,13 +225,13 @@ static void epmd_port_defaults_to_the_environment(void **state)
     }
     mesh_local_epmd_options given = {.timeout_ms = 10, .epmd_port = epmd.port}, zero = {.timeout_ms = 10};
     struct discovery *d = start(&s, &discovery_local_epmd, &given); /* ERL_EPMD_PORT is not looked at */
-    while (stage_count(&discovery_local_epmd, d, "answers_good") == 0)
+    while (stage_count(d, POLLER_GOOD_ANSWERS) == 0)
         stage_step(&s);
     discovery_local_epmd.stop(d, NULL, NULL);
     snprintf(text, sizeof text, "%u", (unsigned)epmd.port);
     setenv("ERL_EPMD_PORT", text, 1);
     d = start(&s, &discovery_local_epmd, &zero);
-    while (stage_count(&discovery_local_epmd, d, "answers_good") == 0)
+    while (stage_count(d, POLLER_GOOD_ANSWERS) == 0)
         stage_step(&s);
     discovery_local_epmd.stop(d, NULL, NULL);
     unsetenv("ERL_EPMD_PORT");

@@ -27,9 +27,9 @@ static struct discovery *start(struct stage *s, struct world *w, const char *nod
     return d;
 }
 
-static uint64_t count(const struct discovery *d, const char *name)
+static uint64_t count(const struct discovery *d, enum gossip_verdict verdict)
 {
-    return stage_count(&discovery_gossip, d, name);
+    return gossip_count(d->source, verdict);
 }
 
 /* Two nodes with these options report each other, and not themselves. */
@@ -41,7 +41,7 @@ static void find_each_other(const mesh_gossip_options *options)
     world_watch(&s.world, 0, TWO);
     world_watch(&two, 0, ONE);
     struct discovery *first = start(&s, &s.world, ONE, options), *second = start(&s, &two, TWO, options);
-    while (s.world.seen[0] == 0 || two.seen[0] == 0 || count(first, "packets_own") == 0)
+    while (s.world.seen[0] == 0 || two.seen[0] == 0 || count(first, GOSSIP_OWN) == 0)
         stage_step(&s);
     assert_int_equal(s.world.all_seen, s.world.seen[0]);
     assert_int_equal(two.all_seen, two.seen[0]);
@@ -90,8 +90,8 @@ static void nodes_with_different_secrets_do_not_see_each_other(void **state)
     stage_open(&s);
     struct discovery *a = start(&s, &s.world, "a@h", &plain), *b = start(&s, &s.world, "b@h", &secret),
                      *c = start(&s, &s.world, "c@h", &other);
-    while (count(a, "packets_foreign") < 2 || count(b, "packets_unreadable") + count(b, "packets_foreign") < 2 ||
-           count(c, "packets_unreadable") + count(c, "packets_foreign") < 2 || count(a, "packets_own") == 0)
+    while (count(a, GOSSIP_FOREIGN) < 2 || count(b, GOSSIP_UNDECIPHERED) + count(b, GOSSIP_FOREIGN) < 2 ||
+           count(c, GOSSIP_UNDECIPHERED) + count(c, GOSSIP_FOREIGN) < 2 || count(a, GOSSIP_OWN) == 0)
         stage_step(&s);
     assert_int_equal(s.world.all_seen, 0);
     discovery_gossip.stop(a, NULL, NULL);
@@ -112,7 +112,7 @@ static void nodes_of_different_groups_do_not_see_each_other(void **state)
     other.multicast_addr = "239.7.7.8";
     stage_open(&s);
     struct discovery *a = start(&s, &s.world, ONE, &options), *b = start(&s, &others, TWO, &other);
-    while (count(a, "packets_own") < 2 || count(b, "packets_own") < 2)
+    while (count(a, GOSSIP_OWN) < 2 || count(b, GOSSIP_OWN) < 2)
         stage_step(&s);
     assert_int_equal(s.world.all_seen, 0);
     assert_int_equal(others.all_seen, 0);
@@ -163,11 +163,11 @@ static void invalid_packet_is_counted_and_skipped(void **state)
     gossip_codec_fini(&codec);
     while (s.world.seen[0] == 0)
         stage_step(&s);
-    assert_int_equal(count(d, "packets_foreign"), 2);
-    assert_int_equal(count(d, "packets_too_long"), 1);
-    assert_int_equal(count(d, "packets_bad_term"), 1);
-    assert_int_equal(count(d, "packets_bad_name"), 1);
-    assert_int_equal(count(d, "packets_good"), 1);
+    assert_int_equal(count(d, GOSSIP_FOREIGN), 2);
+    assert_int_equal(count(d, GOSSIP_LONG), 1);
+    assert_int_equal(count(d, GOSSIP_BADTERM), 1);
+    assert_int_equal(count(d, GOSSIP_BADNAME), 1);
+    assert_int_equal(count(d, GOSSIP_GOOD), 1);
     discovery_gossip.stop(d, NULL, NULL);
     close(fd);
     stage_close(&s);

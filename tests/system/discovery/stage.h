@@ -6,6 +6,8 @@
 
 #include <uv.h>
 
+#include "net/discovery/driver_io.h"
+#include "net/discovery/poller.h"
 #include "net/discovery/strategy.h"
 #include "support/check.h"
 #include "unit/net/discovery/world.h"
@@ -89,14 +91,10 @@ static inline void stage_close(struct stage *s)
     assert_int_equal(stage_descriptors(), s->descriptors);
 }
 
-/* The value of a counter of a running strategy. */
-static inline uint64_t stage_count(const struct discovery_strategy *strategy, const struct discovery *d,
-                                   const char *name)
+/* The value of a counter of a running strategy that polls epmd or DNS. */
+static inline uint64_t stage_count(const struct discovery *d, enum poller_counter counter)
 {
-    struct discovery_count counts[32];
-    size_t n = strategy->counts(d, counts, 32);
-    assert_in_range(n, 1, 32);
-    return world_count(counts, n, name);
+    return ((const struct poller *)d->source)->counts[counter];
 }
 
 #endif

@@ -141,7 +141,6 @@ static void strategy_reports_a_node_until_it_is_connected(struct stage *s, const
     while (s->world.seen[0] == before)
         stage_step(s);
     assert_int_equal(s->world.seen[1], 0);
-    assert_int_equal(stage_count(subject->strategy, d, "nodes_seen"), s->world.all_seen);
     subject->strategy->stop(d, stage_on_stopped, s);
     while (s->stopped == 0)
         stage_step(s);

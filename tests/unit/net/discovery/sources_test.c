@@ -12,6 +12,7 @@
 #include "net/discovery/epmd_list.h"
 #include "net/discovery/epmd_poll.h"
 #include "net/discovery/gossip.h"
+#include "net/discovery/poller.h"
 #include "support/check.h"
 #include "unit/net/discovery/world.h"
 
@@ -360,23 +361,9 @@ static void many_nodes_are_all_reported_but_not_at_once(const struct subject *su
     end(&r);
 }
 
-static void counters_track_activity(const struct subject *subject)
+static uint64_t count_of(const struct run *r, enum poller_counter counter)
 {
-    struct run r;
-    struct discovery_count counts[32];
-    begin(&r, subject, peer_alive, 2);
-    pass(&r, MINUTE_MS);
-    r.alive_count = 0;
-    pass(&r, MINUTE_MS);
-    size_t n = source_counts(r.source, counts, 32);
-    assert_in_range(n, 4, 32);
-    assert_int_equal(world_count(counts, n, "nodes_seen"), r.world.all_seen);
-    assert_int_equal(world_count(counts, n, "nodes_gone"), r.world.all_gone);
-    struct discovery_count first[2] = {{NULL, 0}, {NULL, 77}};
-    assert_int_equal(source_counts(r.source, first, 1), n); /* no more than there is room for is written */
-    assert_string_equal(first[0].name, counts[0].name);
-    assert_int_equal(first[1].value, 77);
-    end(&r);
+    return ((const struct poller *)r->source)->counts[counter];
 }
 
 static void rejects_an_invalid_own_name(const struct subject *subject)
@@ -451,9 +438,7 @@ static void a_flood_of_forged_names_is_bounded_and_blocks_no_real_node(void **st
     assert_in_range(r.most_in_a_second, 1, 2 * DISCOVERY_PER_SECOND);
     pass(&r, DEFAULT_DISCOVERY_MS);
     assert_true(r.world.seen[0] >= 1);
-    struct discovery_count counts[32];
-    size_t n = source_counts(r.source, counts, 32);
-    assert_true(world_count(counts, n, "names_displaced") > 20000);
+    assert_true(r.source->evicted > 20000);
     gossip_codec_fini(&codec);
     end(&r);
 }
@@ -480,7 +465,6 @@ static void invalid_epmd_replies_are_counted(void **state)
     (void)state;
     struct run r;
     struct source_action action;
-    struct discovery_count counts[32];
     begin(&r, &subjects[3], NULL, 0);
     assert_true(source_next(r.source, r.now_ms, &action));
     assert_int_equal(action.kind, ACTION_QUERY);
@@ -498,12 +482,11 @@ static void invalid_epmd_replies_are_counted(void **state)
         if (action.kind == ACTION_QUERY)
             break;
     epmd_poll_answer(r.source, 0, (mesh_bytes){"cut", 3}, r.now_ms);
-    size_t n = source_counts(r.source, counts, 32);
-    assert_int_equal(world_count(counts, n, "questions_asked"), 2);
-    assert_int_equal(world_count(counts, n, "answers_good"), 1);
-    assert_int_equal(world_count(counts, n, "answers_bad"), 1);
-    assert_int_equal(world_count(counts, n, "lines_bad"), 1);
-    assert_int_equal(world_count(counts, n, "names_bad"), 1);
+    assert_int_equal(count_of(&r, POLLER_QUERIES), 2);
+    assert_int_equal(count_of(&r, POLLER_GOOD_ANSWERS), 1);
+    assert_int_equal(count_of(&r, POLLER_BAD_ANSWERS), 1);
+    assert_int_equal(count_of(&r, POLLER_BAD_LINES), 1);
+    assert_int_equal(count_of(&r, POLLER_BAD_NAMES), 1);
     source_destroy(r.source);
 }
 
@@ -551,7 +534,6 @@ static void names_outlive_all_failures_of_dns(void **state)
     (void)state;
     struct run r;
     struct source_action action;
-    struct discovery_count counts[32];
     begin(&r, &subjects[6], peer_alive, 1);
     pass(&r, 0);
     world_forget(&r.world);
@@ -565,9 +547,8 @@ static void names_outlive_all_failures_of_dns(void **state)
                 dns_answer(r.source, action.host, (mesh_bytes){"a.b", 4}, false, r.now_ms);
         }
     assert_true(r.world.all_seen > 60 * MINUTE_MS / DEFAULT_DISCOVERY_MS);
-    size_t n = source_counts(r.source, counts, 32);
-    assert_in_range(world_count(counts, n, "questions_failed"), 100, 1000);
-    assert_in_range(world_count(counts, n, "answers_cut"), 100, 1000);
+    assert_in_range(count_of(&r, POLLER_FAILED_QUERIES), 100, 1000);
+    assert_in_range(count_of(&r, POLLER_BAD_ANSWERS), 100, 1000);
     pass(&r, DEFAULT_DISCOVERY_MS); /* a whole answer, that has PEER, and not the other */
     assert_int_equal(r.world.gone[0], 0);
     assert_int_equal(r.world.all_gone, 1);
@@ -608,7 +589,6 @@ static void invalid_dns_records_are_counted(void **state)
     char hosts[1 + 254 + 2];
     struct run r;
     struct source_action action;
-    struct discovery_count counts[32];
     begin(&r, &subjects[6], NULL, 0);
     memset(hosts, 'a', sizeof hosts);
     hosts[0] = hosts[sizeof hosts - 1] = 0;
@@ -616,9 +596,8 @@ static void invalid_dns_records_are_counted(void **state)
     assert_int_equal(action.kind, ACTION_QUERY);
     dns_answer(r.source, 0, (mesh_bytes){hosts, sizeof hosts}, true, r.now_ms);
     assert_false(source_next(r.source, r.now_ms, &action));
-    size_t n = source_counts(r.source, counts, 32);
-    assert_int_equal(world_count(counts, n, "records"), 2);
-    assert_int_equal(world_count(counts, n, "names_bad"), 2);
+    assert_int_equal(count_of(&r, POLLER_RECORDS), 2);
+    assert_int_equal(count_of(&r, POLLER_BAD_NAMES), 2);
     source_destroy(r.source);
 }
 
@@ -638,7 +617,6 @@ OVER_ALL(is_silent_while_connected_and_reports_again_after_a_loss)
 OVER_ALL(a_node_that_went_away_is_found_when_it_is_back)
 OVER_ALL(a_connected_node_that_the_source_forgets_is_gone_after_its_loss)
 OVER_ALL(many_nodes_are_all_reported_but_not_at_once)
-OVER_ALL(counters_track_activity)
 OVER_ALL(rejects_an_invalid_own_name)
 
 int main(void)
@@ -650,7 +628,6 @@ int main(void)
         cmocka_unit_test(a_node_that_went_away_is_found_when_it_is_back_all),
         cmocka_unit_test(a_connected_node_that_the_source_forgets_is_gone_after_its_loss_all),
         cmocka_unit_test(many_nodes_are_all_reported_but_not_at_once_all),
-        cmocka_unit_test(counters_track_activity_all),
         cmocka_unit_test(rejects_an_invalid_own_name_all),
         cmocka_unit_test(gossip_sends_at_start_and_then_every_2_5_seconds_on_average),
         cmocka_unit_test(a_flood_of_forged_names_is_bounded_and_blocks_no_real_node),

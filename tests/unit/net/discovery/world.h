@@ -89,13 +89,4 @@ static inline struct discovery_env world_env(struct world *w, const char *node)
                                   .random = world_random};
 }
 
-/* The counter of this name; a test without it is wrong, and gets a number that no counter has. */
-static inline uint64_t world_count(const struct discovery_count *counts, size_t n, const char *name)
-{
-    for (size_t i = 0; i < n; i++)
-        if (strcmp(counts[i].name, name) == 0)
-            return counts[i].value;
-    return UINT64_MAX;
-}
-
 #endif
