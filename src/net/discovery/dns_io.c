@@ -259,15 +259,11 @@ static int dns_io_dns_poll_start(const struct discovery_env *env, const void *op
     return dns_io_start(env, &o, out, reason);
 }
 
-const struct discovery_strategy discovery_kubernetes_dns = {.name = "kubernetes_dns",
-                                                            .check = dns_io_kubernetes_dns_check,
-                                                            .start = dns_io_kubernetes_dns_start,
-                                                            .stop = driver_close};
+const struct discovery_strategy discovery_kubernetes_dns = {
+    .name = "kubernetes_dns", .check = dns_io_kubernetes_dns_check, .start = dns_io_kubernetes_dns_start};
 
-const struct discovery_strategy discovery_kubernetes_dns_srv = {.name = "kubernetes_dns_srv",
-                                                                .check = dns_io_kubernetes_dns_srv_check,
-                                                                .start = dns_io_kubernetes_dns_srv_start,
-                                                                .stop = driver_close};
+const struct discovery_strategy discovery_kubernetes_dns_srv = {
+    .name = "kubernetes_dns_srv", .check = dns_io_kubernetes_dns_srv_check, .start = dns_io_kubernetes_dns_srv_start};
 
 const struct discovery_strategy discovery_dns_poll = {
-    .name = "dns_poll", .check = dns_io_dns_poll_check, .start = dns_io_dns_poll_start, .stop = driver_close};
+    .name = "dns_poll", .check = dns_io_dns_poll_check, .start = dns_io_dns_poll_start};

@@ -105,7 +105,7 @@ static void driver_on_timer_closed(uv_handle_t *handle)
     driver_release(handle->data);
 }
 
-void driver_close(struct discovery *d, void (*stopped)(void *context), void *context)
+void discovery_stop(struct discovery *d, void (*stopped)(void *context), void *context)
 {
     assert(!d->stopping);
     d->stopping = true;

@@ -1,8 +1,8 @@
 /* Driver that runs a discovery source (source.h) on a libuv loop, with one timer and a callback for socket actions.
  * Every strategy embeds a struct discovery as its first member, and starts it with driver_open.
  *
- * A strategy calls driver_hold before it opens a handle, and driver_release when that has closed. driver_close closes
- * the timer and the strategy's handles. After the last has closed, the strategy is freed and `stopped` is called. */
+ * A strategy calls driver_hold before it opens a handle, and driver_release when that has closed. discovery_stop
+ * closes the timer and the strategy's handles. After the last one, the strategy is freed and `stopped` is called. */
 #ifndef NET_DISCOVERY_DRIVER_IO_H
 #define NET_DISCOVERY_DRIVER_IO_H
 
@@ -56,8 +56,5 @@ static inline void driver_hold(struct discovery *d)
 
 /* May free d. */
 void driver_release(struct discovery *d);
-
-/* The `stop` function of every strategy; see strategy.h. */
-void driver_close(struct discovery *d, void (*stopped)(void *context), void *context);
 
 #endif

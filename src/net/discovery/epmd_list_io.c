@@ -29,4 +29,4 @@ static int epmd_list_start(const struct discovery_env *given, const void *option
 }
 
 const struct discovery_strategy discovery_epmd = {
-    .name = "epmd", .check = epmd_list_check_options, .start = epmd_list_start, .stop = driver_close};
+    .name = "epmd", .check = epmd_list_check_options, .start = epmd_list_start};

@@ -226,7 +226,7 @@ static int epmd_poll_io_hosts_start(const struct discovery_env *env, const void 
 }
 
 const struct discovery_strategy discovery_local_epmd = {
-    .name = "local_epmd", .check = epmd_poll_io_local_check, .start = epmd_poll_io_local_start, .stop = driver_close};
+    .name = "local_epmd", .check = epmd_poll_io_local_check, .start = epmd_poll_io_local_start};
 
 const struct discovery_strategy discovery_erlang_hosts = {
-    .name = "erlang_hosts", .check = epmd_poll_io_hosts_check, .start = epmd_poll_io_hosts_start, .stop = driver_close};
+    .name = "erlang_hosts", .check = epmd_poll_io_hosts_check, .start = epmd_poll_io_hosts_start};

@@ -168,7 +168,7 @@ static int gossip_io_start(const struct discovery_env *given, const void *option
     uv_udp_init(env.loop, &io->socket); /* opens nothing yet, and so cannot fail */
     error = gossip_io_open_socket(io, o, &addresses, reason);
     if (error != MESH_OK) {
-        driver_close(&io->base, NULL, NULL);
+        discovery_stop(&io->base, NULL, NULL);
         return error;
     }
     *out = &io->base;
@@ -176,4 +176,4 @@ static int gossip_io_start(const struct discovery_env *given, const void *option
 }
 
 const struct discovery_strategy discovery_gossip = {
-    .name = "gossip", .check = gossip_io_check, .start = gossip_io_start, .stop = driver_close};
+    .name = "gossip", .check = gossip_io_check, .start = gossip_io_start};

@@ -7,7 +7,7 @@
  *    mesh_gossip_options options = {.secret = "s3cret"};
  *    int error = gossip->start(&env, &options, &d, &reason);
  *    ...
- *    gossip->stop(d, stopped, context);
+ *    discovery_stop(d, stopped, context);
  *
  * All calls are on the loop's thread. Several strategies, also of the same kind, can share a loop. */
 #ifndef NET_DISCOVERY_STRATEGY_H
@@ -29,12 +29,12 @@ struct discovery_strategy {
      * Errors, described in *reason (may be NULL): MESH_EINVAL (an option), MESH_EBADNAME (env->node), MESH_ESYSTEM (a
      * socket or file), MESH_ENOMEM. After an error, any remaining handles close in the next loop iteration. */
     int (*start)(const struct discovery_env *env, const void *options, struct discovery **out, mesh_reason *reason);
-
-    /* Closes the sockets immediately, and ends all callbacks to env. The strategy is freed when its handles have
-     * closed, usually in the next loop iteration or after a pending host lookup; then stopped (may be NULL) is called.
-     * Call exactly once per successful start. */
-    void (*stop)(struct discovery *d, void (*stopped)(void *context), void *context);
 };
+
+/* Closes the sockets immediately, and ends all callbacks to env. The strategy is freed when its handles have
+ * closed, usually in the next loop iteration or after a pending host lookup; then stopped (may be NULL) is called.
+ * Call exactly once per successful start. */
+void discovery_stop(struct discovery *d, void (*stopped)(void *context), void *context);
 
 extern const struct discovery_strategy discovery_gossip, discovery_epmd, discovery_local_epmd, discovery_erlang_hosts,
     discovery_kubernetes_dns, discovery_kubernetes_dns_srv, discovery_dns_poll;

@@ -237,5 +237,5 @@ void join_discovery_stop(struct join *j)
 {
     join_discovery_end_wait(j);
     for (size_t i = 0; i < j->strategy_count; i++)
-        j->strategies[i].ops->stop(j->strategies[i].running, join_part_closed, j);
+        discovery_stop(j->strategies[i].running, join_part_closed, j);
 }

@@ -141,7 +141,7 @@ static void gossip_both_ways(const mesh_gossip_options *given, const char *minor
     assert_int_equal(gossip_count(d->source, GOSSIP_BADTERM), 0);
     assert_int_equal(gossip_count(d->source, GOSSIP_FOREIGN), 0);
     assert_int_equal(gossip_count(d->source, GOSSIP_UNDECIPHERED), 0);
-    discovery_gossip.stop(d, NULL, NULL);
+    discovery_stop(d, NULL, NULL);
     end(&s, &beam);
     stage_close(&s);
 }
@@ -192,7 +192,7 @@ static void follow_a_node(const struct discovery_strategy *strategy, struct stag
             stage_step(s);
     }
     assert_int_equal(stage_count(d, POLLER_BAD_ANSWERS) + stage_count(d, POLLER_BAD_LINES), 0);
-    strategy->stop(d, NULL, NULL);
+    discovery_stop(d, NULL, NULL);
 }
 
 static void node_at_a_real_epmd_is_rediscovered_after_a_restart(void **state)

@@ -79,7 +79,7 @@ static void begin_poll(struct scene *c, const char *query)
 static void close_scene(struct scene *c)
 {
     assert_int_equal(c->stage.world.seen[2], 0); /* our own name is never reported */
-    c->strategy->stop(c->running, stage_on_stopped, &c->stage);
+    discovery_stop(c->running, stage_on_stopped, &c->stage);
     while (c->stage.stopped == 0)
         stage_step(&c->stage);
     dnsmasq_close(&c->dns);

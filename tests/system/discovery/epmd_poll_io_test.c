@@ -52,7 +52,7 @@ static void expect_count(enum fake_epmd_mode mode, const char *answer, enum poll
     while (stage_count(d, counter) < 3)
         stage_step(&s);
     assert_true(epmd.requests >= 3);
-    discovery_local_epmd.stop(d, stage_on_stopped, &s);
+    discovery_stop(d, stage_on_stopped, &s);
     while (s.stopped == 0)
         stage_step(&s);
     fake_epmd_close(&epmd);
@@ -97,7 +97,7 @@ static void absent_epmd_is_retried(void **state)
     assert_int_equal(messages[0], 1);
     assert_int_equal(messages[1], 0);
     assert_int_equal(stage_count(d, POLLER_GOOD_ANSWERS), 0);
-    discovery_local_epmd.stop(d, NULL, NULL);
+    discovery_stop(d, NULL, NULL);
     stage_close(&s);
 }
 
@@ -113,14 +113,14 @@ static void query_to_a_silent_epmd_times_out_and_can_be_cancelled(void **state)
     struct discovery *second = start(&s, &discovery_local_epmd, &options);
     while (epmd.requests < 2)
         stage_step(&s);
-    discovery_local_epmd.stop(second, stage_on_stopped, &s); /* in the middle of its question */
+    discovery_stop(second, stage_on_stopped, &s); /* in the middle of its question */
     while (s.stopped == 0)
         stage_step(&s);
     while (stage_count(first, POLLER_FAILED_QUERIES) < 1)
         stage_step(&s);
     const uint64_t failed = stage_count(first, POLLER_FAILED_QUERIES);
     assert_in_range(stage_count(first, POLLER_QUERIES), failed, failed + 1); /* one at a time */
-    discovery_local_epmd.stop(first, NULL, NULL);
+    discovery_stop(first, NULL, NULL);
     fake_epmd_close(&epmd);
     stage_close(&s);
 }
@@ -178,7 +178,7 @@ static void expect_node(const char *node)
     struct discovery *d = start(&s, &discovery_erlang_hosts, &options);
     while (s.world.seen[0] == 0)
         stage_step(&s);
-    discovery_erlang_hosts.stop(d, NULL, NULL);
+    discovery_stop(d, NULL, NULL);
     fake_epmd_close(&epmd);
     stage_close(&s);
 }
@@ -227,13 +227,13 @@ static void epmd_port_defaults_to_the_environment(void **state)
     struct discovery *d = start(&s, &discovery_local_epmd, &given); /* ERL_EPMD_PORT is not looked at */
     while (stage_count(d, POLLER_GOOD_ANSWERS) == 0)
         stage_step(&s);
-    discovery_local_epmd.stop(d, NULL, NULL);
+    discovery_stop(d, NULL, NULL);
     snprintf(text, sizeof text, "%u", (unsigned)epmd.port);
     setenv("ERL_EPMD_PORT", text, 1);
     d = start(&s, &discovery_local_epmd, &zero);
     while (stage_count(d, POLLER_GOOD_ANSWERS) == 0)
         stage_step(&s);
-    discovery_local_epmd.stop(d, NULL, NULL);
+    discovery_stop(d, NULL, NULL);
     unsetenv("ERL_EPMD_PORT");
     fake_epmd_close(&epmd);
     stage_close(&s);

@@ -45,8 +45,8 @@ static void find_each_other(const mesh_gossip_options *options)
         stage_step(&s);
     assert_int_equal(s.world.all_seen, s.world.seen[0]);
     assert_int_equal(two.all_seen, two.seen[0]);
-    discovery_gossip.stop(first, NULL, NULL);
-    discovery_gossip.stop(second, NULL, NULL);
+    discovery_stop(first, NULL, NULL);
+    discovery_stop(second, NULL, NULL);
     stage_close(&s);
 }
 
@@ -94,9 +94,9 @@ static void nodes_with_different_secrets_do_not_see_each_other(void **state)
            count(c, GOSSIP_UNDECIPHERED) + count(c, GOSSIP_FOREIGN) < 2 || count(a, GOSSIP_OWN) == 0)
         stage_step(&s);
     assert_int_equal(s.world.all_seen, 0);
-    discovery_gossip.stop(a, NULL, NULL);
-    discovery_gossip.stop(b, NULL, NULL);
-    discovery_gossip.stop(c, NULL, NULL);
+    discovery_stop(a, NULL, NULL);
+    discovery_stop(b, NULL, NULL);
+    discovery_stop(c, NULL, NULL);
     stage_close(&s);
 }
 
@@ -116,8 +116,8 @@ static void nodes_of_different_groups_do_not_see_each_other(void **state)
         stage_step(&s);
     assert_int_equal(s.world.all_seen, 0);
     assert_int_equal(others.all_seen, 0);
-    discovery_gossip.stop(a, NULL, NULL);
-    discovery_gossip.stop(b, NULL, NULL);
+    discovery_stop(a, NULL, NULL);
+    discovery_stop(b, NULL, NULL);
     stage_close(&s);
 }
 
@@ -168,7 +168,7 @@ static void invalid_packet_is_counted_and_skipped(void **state)
     assert_int_equal(count(d, GOSSIP_BADTERM), 1);
     assert_int_equal(count(d, GOSSIP_BADNAME), 1);
     assert_int_equal(count(d, GOSSIP_GOOD), 1);
-    discovery_gossip.stop(d, NULL, NULL);
+    discovery_stop(d, NULL, NULL);
     close(fd);
     stage_close(&s);
 }

@@ -104,7 +104,7 @@ static void close_sources(struct sources *c)
 {
     fake_epmd_close(&c->epmd);
     dnsmasq_close(&c->dns);
-    discovery_gossip.stop(c->speaker, NULL, NULL);
+    discovery_stop(c->speaker, NULL, NULL);
     unlink(c->hosts_path);
 }
 
@@ -141,7 +141,7 @@ static void strategy_reports_a_node_until_it_is_connected(struct stage *s, const
     while (s->world.seen[0] == before)
         stage_step(s);
     assert_int_equal(s->world.seen[1], 0);
-    subject->strategy->stop(d, stage_on_stopped, s);
+    discovery_stop(d, stage_on_stopped, s);
     while (s->stopped == 0)
         stage_step(s);
 }
@@ -149,7 +149,7 @@ static void strategy_reports_a_node_until_it_is_connected(struct stage *s, const
 static void strategy_can_stop_before_its_first_poll(struct stage *s, const struct subject *subject)
 {
     struct discovery *d = start(s, subject);
-    subject->strategy->stop(d, stage_on_stopped, s);
+    discovery_stop(d, stage_on_stopped, s);
     while (s->stopped == 0)
         stage_step(s);
     assert_int_equal(s->world.all_seen + s->world.all_gone + s->world.asked, 0);
@@ -161,7 +161,7 @@ static void stopped_strategy_reports_nothing(struct stage *s, const struct subje
     struct discovery *d = start(s, subject);
     while (s->world.all_seen == 0)
         stage_step(s);
-    subject->strategy->stop(d, NULL, NULL);
+    discovery_stop(d, NULL, NULL);
     unsigned before = s->world.all_seen + s->world.asked;
     for (int i = 0; i < 3; i++)
         uv_run(&s->loop, UV_RUN_NOWAIT);
@@ -180,7 +180,7 @@ static void stop_at_once(void *context, const char *node)
     struct stopper *stopper = context;
     (void)node;
     stopper->calls++;
-    stopper->strategy->stop(stopper->running, stage_on_stopped, stopper->stage);
+    discovery_stop(stopper->running, stage_on_stopped, stopper->stage);
 }
 
 static bool nobody(void *context, const char *node)
