@@ -15,7 +15,6 @@
 
 struct dns {
     struct poller poller;
-    enum dns_type types[DNS_TYPES_MAX];
     struct poller_query queries[DNS_TYPES_MAX];
     char base[DNS_BASE_MAX_BYTES + 1];
 };
@@ -112,8 +111,7 @@ void dns_options_name(const struct dns_options *o, char out[DNS_NAME_MAX_BYTES +
 
 static const struct source_ops dns_ops = {.next = poller_next, .next_ms = poller_next_ms, .ready = poller_is_ready};
 
-int dns_create(const struct discovery_env *env, const struct dns_options *o, const enum dns_type *types, size_t count,
-               struct source **out)
+int dns_create(const struct discovery_env *env, const struct dns_options *o, size_t count, struct source **out)
 {
     assert(count > 0 && count <= DNS_TYPES_MAX);
     struct dns *d = must_calloc(1, sizeof *d);
@@ -122,16 +120,9 @@ int dns_create(const struct discovery_env *env, const struct dns_options *o, con
         free(d);
         return error;
     }
-    for (size_t i = 0; i < count; i++)
-        d->types[i] = types[i];
     snprintf(d->base, sizeof d->base, "%s", o->base);
     *out = &d->poller.source;
     return MESH_OK;
-}
-
-enum dns_type dns_type_of(const struct source *s, size_t index)
-{
-    return ((const struct dns *)s)->types[index];
 }
 
 void dns_answer(struct source *s, size_t index, mesh_bytes hosts, bool complete, uint64_t now_ms)

@@ -36,11 +36,7 @@ void dns_options_name(const struct dns_options *o, char out[DNS_NAME_MAX_BYTES +
 
 /* Creates a source that queries 1 to DNS_TYPES_MAX record types, and lists BASE@HOST for the address or host name in
  * each record. The options must be validated. Free it with source_destroy. May return MESH_EBADNAME. */
-int dns_create(const struct discovery_env *env, const struct dns_options *o, const enum dns_type *types, size_t count,
-               struct source **out);
-
-/* Returns the record type for the index of an ACTION_QUERY. */
-enum dns_type dns_type_of(const struct source *s, size_t index);
+int dns_create(const struct discovery_env *env, const struct dns_options *o, size_t count, struct source **out);
 
 /* Call exactly one of these for each ACTION_QUERY. hosts has zero or more NUL-terminated strings, one per record. Names
  * missing from it are unlisted only if the answer is `complete`. */

@@ -152,7 +152,7 @@ static int dns_io_start(const struct discovery_env *given, const struct dns_opti
     if (!node_name_valid(mesh_str(env.node)))
         return driver_fail(o->strategy, given, MESH_EBADNAME, reason);
     size_t count = dns_io_types_for(o, env.node, types);
-    error = dns_create(&env, o, types, count, &source);
+    error = dns_create(&env, o, count, &source);
     if (error != MESH_OK)
         return driver_fail(o->strategy, given, error, reason);
     struct dns_io *io = must_calloc(1, sizeof *io);

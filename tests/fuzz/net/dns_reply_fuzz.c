@@ -19,7 +19,7 @@ static void check(mesh_bytes reply, enum dns_type type)
     mesh_buf hosts;
     mesh_buf_init(&hosts);
     if (mesh_buf_append(&hosts, before, sizeof before) != MESH_OK ||
-        dns_create(&env, &(struct dns_options){.base = "game"}, &type, 1, &s) != MESH_OK || !source_next(s, 0, &action))
+        dns_create(&env, &(struct dns_options){.base = "game"}, 1, &s) != MESH_OK || !source_next(s, 0, &action))
         abort();
     enum dns_reply_kind kind = dns_reply_read(reply, type, &hosts);
     size_t count = 0;

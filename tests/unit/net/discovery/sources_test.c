@@ -108,26 +108,26 @@ static bool dns_connected(void *context, const char *name)
     return world_connected(context, plain_name(name, plain));
 }
 
-static struct source *make_dns(const struct discovery_env *env, const enum dns_type *types, size_t count)
+static struct source *make_dns(const struct discovery_env *env, size_t count)
 {
     struct source *s = NULL;
     struct discovery_env own = *env;
     own.node = "game@own.127.0.0.1";
     own.connected = dns_connected;
-    assert_int_equal(dns_create(&own, &(struct dns_options){.base = "game"}, types, count, &s), MESH_OK);
+    assert_int_equal(dns_create(&own, &(struct dns_options){.base = "game"}, count, &s), MESH_OK);
     return s;
 }
 
 static struct source *make_addresses(struct run *r, const struct discovery_env *env)
 {
     (void)r;
-    return make_dns(env, (const enum dns_type[]){DNS_AAAA, DNS_A}, 2);
+    return make_dns(env, 2);
 }
 
 static struct source *make_services(struct run *r, const struct discovery_env *env)
 {
     (void)r;
-    return make_dns(env, (const enum dns_type[]){DNS_SRV}, 1);
+    return make_dns(env, 1);
 }
 
 static void send_heartbeats(struct run *r, const char *secret)
@@ -173,7 +173,7 @@ static void dns_answers(struct run *r, size_t question)
 {
     static char hosts[MANY * 64];
     size_t len = 0;
-    bool has_none = dns_type_of(r->source, question) == DNS_AAAA;
+    bool has_none = question == 0 && ((const struct poller *)r->source)->count == 2;
     for (size_t i = 0; i < r->alive_count && !has_none; i++) {
         const char *at = strchr(r->alive[i], '@');
         len += 1 + (size_t)snprintf(hosts + len, sizeof hosts - len, "%.*s.%s", (int)(at - r->alive[i]), r->alive[i],
@@ -379,8 +379,7 @@ static void rejects_an_invalid_own_name(const struct subject *subject)
     else if (subject->show != NULL)
         assert_int_equal(gossip_create(&env, &(mesh_gossip_options){0}, &s), MESH_EBADNAME);
     else if (subject->answer == dns_answers)
-        assert_int_equal(dns_create(&env, &(struct dns_options){.base = "game"}, (const enum dns_type[]){DNS_A}, 1, &s),
-                         MESH_EBADNAME);
+        assert_int_equal(dns_create(&env, &(struct dns_options){.base = "game"}, 1, &s), MESH_EBADNAME);
     else
         assert_int_equal(epmd_poll_create(&env, &host, 1, 0, 0, &s), MESH_EBADNAME);
     assert_null(s);
@@ -559,14 +558,12 @@ static void names_outlive_all_failures_of_dns(void **state)
 static void an_answer_affects_only_its_record_type(void **state)
 {
     (void)state;
-    static const enum dns_type types[] = {DNS_A, DNS_AAAA};
     struct world w = {.random = 1};
     struct discovery_env env = world_env(&w, OWN);
     struct source *s = NULL;
     struct source_action action;
     uint64_t now_ms = 1000;
-    assert_int_equal(dns_create(&env, &(struct dns_options){.base = "game"}, types, 2, &s), MESH_OK);
-    assert_int_equal(dns_type_of(s, 1), DNS_AAAA);
+    assert_int_equal(dns_create(&env, &(struct dns_options){.base = "game"}, 2, &s), MESH_OK);
     world_watch(&w, 0, "game@10.0.0.1");
     world_watch(&w, 1, "game@fd00::1");
     for (int round = 0; round < 3; round++, now_ms += DEFAULT_DISCOVERY_MS)
