@@ -155,7 +155,6 @@ static void spawn_job_run(struct spawn *spawn, struct spawn_job *job)
     job->token = job_token(spawn);
     spawn->calls++;
     const enum spawn_outcome outcome = spawn_run_function(spawn, job, &result);
-    spawn->undefined += outcome == SPAWN_UNDEF;
     if (outcome != SPAWN_LATER)
         spawn_job_end(spawn, job, outcome, outcome == SPAWN_UNDEF ? nothing : mesh_buf_term(&result));
     else if (!job_save(spawn, job))
@@ -208,7 +207,6 @@ static void spawn_reply(const struct spawn *spawn, mesh_bytes peer, const struct
 static void spawn_refuse(struct spawn *spawn, mesh_bytes peer, const struct control *request, const char *why)
 {
     LOCAL_BUF(atom);
-    spawn->refused++;
     spawn_reply(spawn, peer, request, 0, mesh_put_atom(&atom, mesh_str(why)), &atom);
 }
 
@@ -279,7 +277,6 @@ static void spawn_rex_run(struct spawn *spawn, struct spawn_job *job)
         return;
     }
     limit_reached(spawn->service->limits, LIMIT_INCOMING_CALLS);
-    spawn->refused++;
     if (job->form == FORM_CAST)
         return;
     LOCAL_BUF(reply);

@@ -90,9 +90,9 @@ struct spawn {
     struct spawn_peer *peers;
     struct spawn_job **jobs; /* indexed by the low half of the token; NULL if unused */
     uint32_t cap;
-    uint32_t free;                      /* first index that may be unused */
-    uint32_t last;                      /* high half of the last token */
-    uint64_t calls, undefined, refused; /* counters: all; undef; badopt, badarg or system_limit */
+    uint32_t free;  /* first index that may be unused */
+    uint32_t last;  /* high half of the last token */
+    uint64_t calls; /* functions that were run, for tests */
 };
 
 /* Starts with an empty table; fill it with spawn_table_add. The arguments are borrowed and must outlive spawn. */

@@ -79,20 +79,14 @@ void system_fini(struct system *sys)
 
 /* ---- small services ---------------------------------------------------------------------------------------------- */
 
-static void system_drop(struct system *sys)
-{
-    sys->counts.dropped++;
-}
-
 static void system_to_net_kernel(struct system *sys, mesh_bytes peer, mesh_term message)
 {
     struct service_call call;
     mesh_bytes node;
     if (!service_is_call(message, &call) || mesh_match(call.request, "{:is_auth, ~a}", &node) != MESH_OK) {
-        system_drop(sys);
+        sys->dropped++;
         return;
     }
-    sys->counts.queries++;
     LOCAL_BUF(yes);
     const int built = mesh_build(&yes, ":yes");
     service_reply(&sys->service, peer, system_number_of(sys, SYSTEM_NET_KERNEL), &call, built, &yes);
@@ -104,7 +98,6 @@ static void system_to_rex(struct system *sys, mesh_bytes peer, mesh_term message
     struct service_call call;
     mesh_term from, request;
     if (mesh_match(message, "{~t, :features_request}", &from) == MESH_OK && service_type(from) == MESH_TYPE_PID) {
-        sys->counts.queries++;
         LOCAL_BUF(reply);
         const int built = mesh_build(&reply, "{:features_reply, ~a, [:erpc]}", service_self(&sys->service));
         service_send(&sys->service, peer, rex, from, built, &reply);
@@ -118,7 +111,7 @@ static void system_to_rex(struct system *sys, mesh_bytes peer, mesh_term message
     else
         taken = spawn_rex_info(&sys->spawn, peer, rex, message);
     if (!taken)
-        system_drop(sys);
+        sys->dropped++;
 }
 
 /* Erlang's I/O protocol. The writer blocks until it receives a reply. */
@@ -127,13 +120,12 @@ static void system_to_leader(struct system *sys, mesh_bytes peer, mesh_term mess
     mesh_term from, as, request;
     if (mesh_match(message, "{:io_request, ~t, ~t, ~t}", &from, &as, &request) != MESH_OK ||
         service_type(from) != MESH_TYPE_PID) {
-        system_drop(sys);
+        sys->dropped++;
         return;
     }
     const bool output = mesh_match(request, "{:put_chars, _, _}") == MESH_OK ||
                         mesh_match(request, "{:put_chars, _, _, _, _}") == MESH_OK ||
                         mesh_match(request, "{:put_chars, _}") == MESH_OK;
-    sys->counts.output++;
     LOCAL_BUF(reply);
     const int built = output ? mesh_build(&reply, "{:io_reply, ~t, :ok}", as)
                              : mesh_build(&reply, "{:io_reply, ~t, {:error, :enotsup}}", as);
@@ -185,7 +177,7 @@ static void system_on_unlink(struct system *sys, mesh_bytes peer, const struct c
 {
     const struct control ack = {.kind = CONTROL_UNLINK_ACK, .id = c->id, .from = c->to, .to = c->from};
     if (!bytes_equal(service_node(c->to), service_self(&sys->service))) {
-        system_drop(sys); /* the target is not a local process */
+        sys->dropped++; /* the target is not a local process */
         return;
     }
     if (which == SYSTEM_PIDS)
@@ -206,7 +198,6 @@ static void system_on_relation(struct system *sys, mesh_bytes peer, const struct
 {
     if (which != SYSTEM_PIDS || system_deliver(sys, peer, c))
         return;
-    sys->counts.noproc++;
     service_noproc(&sys->service, peer, c);
 }
 
@@ -224,7 +215,7 @@ void system_message(struct system *sys, mesh_bytes peer, const struct control *c
         if (which != SYSTEM_PIDS)
             system_to_service(sys, peer, which, c->message, now_ms);
         else if (!system_deliver(sys, peer, c))
-            system_drop(sys);
+            sys->dropped++;
         break;
     case CONTROL_MONITOR:
     case CONTROL_LINK:
@@ -242,7 +233,7 @@ void system_message(struct system *sys, mesh_bytes peer, const struct control *c
         if (which == SYSTEM_SERVER && c->kind == CONTROL_DOWN)
             global_monitor_down(sys->global, peer, c, now_ms);
         else if (which == SYSTEM_PIDS && !system_deliver(sys, peer, c))
-            system_drop(sys);
+            sys->dropped++;
         break;
     }
 }

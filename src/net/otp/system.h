@@ -53,19 +53,12 @@ struct system_config {
     struct limits *limits; /* as in struct service */
 };
 
-struct system_counts {
-    uint64_t dropped; /* undeliverable messages */
-    uint64_t noproc;  /* monitors and links on missing processes */
-    uint64_t queries; /* is_auth and features_request */
-    uint64_t output;  /* requests to the group leader */
-};
-
 struct system {
     struct service service;
     struct system_config config;
     struct spawn spawn;
     struct global *global; /* for the requests of global.h */
-    struct system_counts counts;
+    uint64_t dropped;      /* undeliverable messages */
 };
 
 /* Copies the config and its functions, which must be distinct; other referenced objects must outlive sys. sys must not

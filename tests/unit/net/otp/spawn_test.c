@@ -95,7 +95,6 @@ static void calls_end_as_erpc_expects(void **state)
         heard(&p, "");
     }
     assert_int_equal(spawn_of(&p)->calls, 8);
-    assert_int_equal(spawn_of(&p)->undefined, 4);
     fabric_fini(&p.f);
 }
 
@@ -150,7 +149,6 @@ static void bad_requests_are_refused(void **state)
         heard(&p, rows[i].reply);
         heard(&p, "");
     }
-    assert_int_equal(spawn_of(&p)->refused, sizeof rows / sizeof *rows);
     assert_int_equal(spawn_of(&p)->calls, 0);
     spawn_mfa(&p, "t", "outcome", 2, "[]", "[:a]"); /* not as many as it says */
     heard(&p, "spawn_reply :badarg");
@@ -343,7 +341,7 @@ static void rex_answers_with_the_value(void **state)
     rex_call(&p, "{:call, :t, :outcome, :no_list, :user}", false); /* not answered, as by a BEAM */
     rex_call(&p, ":stop", false);
     heard(&p, "");
-    assert_int_equal(p.f.nodes[p.us].system.counts.dropped, 2);
+    assert_int_equal(p.f.nodes[p.us].system.dropped, 2);
     mesh_buf_fini(&pid);
     fabric_fini(&p.f);
 }

@@ -72,8 +72,7 @@ static void net_kernel_accepts_is_auth(void **state)
     mesh_buf_init(&m);
     fabric_say(&p.f, p.script, p.us, "net_kernel", mesh_build(&m, "{:\"$gen_call\", {~t, ~t}, :other}", from, tag), &m);
     silent(p.peer);
-    assert_int_equal(p.own->system.counts.queries, 3);
-    assert_int_equal(p.own->system.counts.dropped, 1);
+    assert_int_equal(p.own->system.dropped, 1);
     mesh_buf_fini(&pid);
     mesh_buf_fini(&ref);
     fabric_fini(&p.f);
@@ -121,7 +120,6 @@ static void the_group_leader_accepts_output(void **state)
     c.message = parsed(&m, ":other");
     fabric_control(&p.f, p.script, p.us, &c);
     silent(p.peer);
-    assert_int_equal(p.own->system.counts.output, sizeof rows / sizeof *rows);
     mesh_buf_fini(&m);
     mesh_buf_fini(&pid);
     mesh_buf_fini(&to);
@@ -200,8 +198,8 @@ static void missing_processes_get_noproc(void **state)
     heard(p.peer, "down :noproc", "");
     control(&p, CONTROL_LINK, NULL, FABRIC_FIRST_PID);
     heard(p.peer, "exit :noproc", "");
-    assert_int_equal(p.own->system.counts.noproc, 5);
-    assert_int_equal(p.own->system.counts.dropped, 4);
+    silent(p.peer);
+    assert_int_equal(p.own->system.dropped, 4);
     fabric_fini(&p.f);
 }
 
@@ -226,7 +224,7 @@ static void other_messages_reach_user_processes(void **state)
             heard(p.peer, "unlink_ack", "");
     }
     silent(p.peer);
-    assert_int_equal(p.own->system.counts.dropped, 0);
+    assert_int_equal(p.own->system.dropped, 0);
     fabric_fini(&p.f);
 }
 
