@@ -237,7 +237,7 @@ void net_note_reply_sent(struct net_link *link, mesh_term alias);
 struct net_stats {
     uint64_t accepted, dialled;
     uint64_t rejected; /* connections over the half-open limit */
-    uint64_t ups, downs;
+    uint64_t ups;
     uint64_t resumptions; /* connections that replaced a broken one */
     uint64_t bytes_in, bytes_out, messages_in;
     uint64_t skipped;                  /* messages over a limit */

@@ -542,7 +542,6 @@ void net_read_stats(struct net *net, struct net_stats *out)
                               .dialled = net_load_counter(&net->dialled),
                               .rejected = net_load_counter(&net->rejected),
                               .ups = net_load_counter(&net->ups),
-                              .downs = net_load_counter(&net->downs),
                               .resumptions = net_load_counter(&net->resumptions),
                               .bytes_in = net_load_counter(&net->bytes_in),
                               .bytes_out = net_load_counter(&net->bytes_out),

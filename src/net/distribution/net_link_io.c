@@ -234,7 +234,6 @@ void link_end(struct net_link *link, enum net_end_reason why, enum refusal refus
         buffer_pool_fini(&link->part->pool);
     atoms_out_destroy(link->atoms);
     link->atoms = NULL;
-    net_count(&net->downs, 1);
     net->ops->down(net->context, link, &reason);
     worker_defer_to_poll(&net->runtime->workers[0], &link->unlist);
 }

@@ -32,7 +32,6 @@ enum {
 
 /* The arguments of mesh_cluster_join, valid while it waits. */
 struct join_startup {
-    struct join *join;
     const mesh_cluster_options *options;
     mesh_reason *reason;
     int error; /* from discovery */
@@ -258,7 +257,7 @@ int join_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh
     if (!rights_create(options, &node->rights, reason))
         return MESH_EINVAL;
     struct join *j = must_calloc(1, sizeof *j);
-    struct join_startup b = {.join = j, .options = options, .reason = reason};
+    struct join_startup b = {.options = options, .reason = reason};
     const struct net_options net = join_net_options_of(node, options);
     j->node = node;
     j->hidden = options->hidden;
