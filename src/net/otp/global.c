@@ -113,7 +113,7 @@ static void global_peer_remove(struct global *g, struct peer_state *p)
 }
 
 /* Sends in_sync, which confirms that this node has the peer's names. Connects first if necessary. */
-void global_sync_with(struct global *g, mesh_bytes node)
+static void global_sync_with(struct global *g, mesh_bytes node)
 {
     struct peer_state *p = peer_get(g, node);
     if (!p)
@@ -135,8 +135,8 @@ static bool global_read_known(mesh_term element, mesh_bytes *node, uint32_t *ver
     return mesh_match(element, "{~a, ~u}", node, version) == MESH_OK || mesh_match(element, "~a", node) == MESH_OK;
 }
 
-/* Marks a list of nodes as known. With and_sync, also sends in_sync to the newly known nodes. */
-void global_add_known(struct global *g, mesh_term nodes, bool and_sync)
+/* Marks a list of nodes as known, and sends in_sync to the newly known nodes. */
+void global_add_known(struct global *g, mesh_term nodes)
 {
     mesh_term element;
     mesh_bytes node;
@@ -149,7 +149,7 @@ void global_add_known(struct global *g, mesh_term nodes, bool and_sync)
         p->known = true;
         if (version > 0 || added)
             p->version = version;
-        if (added && and_sync)
+        if (added)
             global_sync_with(g, node);
     }
 }

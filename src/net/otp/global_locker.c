@@ -24,12 +24,12 @@ void locker_schedule(struct global *g, bool just_synced)
     g->locker_due_ms = g->now_ms + (just_synced ? 0 : wait_ms);
 }
 
-void locker_idle(struct global *g, bool just_synced)
+void locker_idle(struct global *g)
 {
     g->locking = NULL;
     g->locker = LOCKER_IDLE;
     multilock_release(g, &g->locker_lock);
-    locker_schedule(g, just_synced);
+    locker_schedule(g, false);
 }
 
 /* Lists the nodes to lock for the session with p: the known nodes, this node and, on the active side, p. */
@@ -82,7 +82,7 @@ static void locker_handle_peer_lock(struct global *g, struct peer_state *p)
     if (state == PEER_LOCK_SET)
         session_locked(g, p);
     else if (state == PEER_LOCK_FAILED)
-        locker_idle(g, false);
+        locker_idle(g);
 }
 
 static void locker_on_lock_result(struct global *g, enum multilock_result result)
@@ -95,7 +95,7 @@ static void locker_on_lock_result(struct global *g, enum multilock_result result
     if (result == MULTILOCK_FAILED) {
         if (!active)
             locker_send_lock_set(g, p, false);
-        locker_idle(g, false);
+        locker_idle(g);
         return;
     }
     locker_send_lock_set(g, p, true);
@@ -125,7 +125,7 @@ static void locker_begin(struct global *g, struct peer_state *p, bool active)
     if (!locker_reaches_all(g))
         locker_on_lock_result(g, MULTILOCK_FAILED);
     else if (locker_prepare(g, p, active) != MESH_OK)
-        locker_idle(g, false);
+        locker_idle(g);
     else
         locker_on_lock_result(g, multilock_run(g, &g->locker_lock));
 }

@@ -59,7 +59,7 @@ void session_end(struct global *g, struct peer_state *p)
         session_send_cancel(g, p, p->peer_tag);
     session_clear(p);
     if (g->locking == p)
-        locker_idle(g, false);
+        locker_idle(g);
 }
 
 static void session_restart(struct global *g, struct peer_state *p)
@@ -158,7 +158,7 @@ static void session_finish(struct global *g, struct peer_state *p)
     p->pending = false;
     session_end(g, p);
     p->known = p->synced = true;
-    global_add_known(g, peer_known, true);
+    global_add_known(g, peer_known);
     g->counts.sessions++;
     locker_schedule(g, true);
     mesh_term_release(&peer_known);
@@ -229,7 +229,7 @@ static void session_new_nodes(struct global *g, mesh_term ops, mesh_term nodes, 
     for (struct item_cursor at = items_of(extra); items_next(&at, &element);)
         if (mesh_match(element, "{:lock, {:global, ~t}}", &requester) == MESH_OK)
             break;
-    global_add_known(g, nodes, true);
+    global_add_known(g, nodes);
     names_apply(g, ops, requester);
 }
 

@@ -143,8 +143,7 @@ void global_cast(struct global *g, const struct peer_state *p, int built, const 
 void global_info(struct global *g, const struct peer_state *p, int built, const mesh_buf *message);
 void global_send_call(struct global *g, mesh_bytes node, const char *name, uint64_t from, uint64_t ref,
                       mesh_term request);
-void global_sync_with(struct global *g, mesh_bytes node);
-void global_add_known(struct global *g, mesh_term nodes, bool and_sync);
+void global_add_known(struct global *g, mesh_term nodes);
 int global_put_known(const struct global *g, mesh_buf *out, bool versions);
 
 void global_node_down(struct global *g, struct peer_state *p);
@@ -217,7 +216,7 @@ void session_tick(struct global *g);
 /* global_locker.c */
 bool locker_reaches_all(const struct global *g);
 void locker_schedule(struct global *g, bool just_synced);
-void locker_idle(struct global *g, bool just_synced);
+void locker_idle(struct global *g);
 void locker_poll(struct global *g);
 void locker_on_lock_set(struct global *g, struct peer_state *p, bool set, int64_t tag);
 bool locker_on_reply(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value);
