@@ -22,6 +22,16 @@ struct store_entry {
     struct store_row row; /* value.data NULL: it was deleted during the listing, and only serves as `after` */
 };
 
+/* qsort's comparison for the entries of one capability, in the order of a listing. */
+static inline int store_compare_entries(const void *one, const void *other)
+{
+    const struct store_entry *a = one, *b = other;
+    if (a->row.due_ms != b->row.due_ms)
+        return a->row.due_ms > b->row.due_ms ? 1 : -1;
+    const int order = store_compare_ids(&a->of, &b->of);
+    return order != 0 ? order : bytes_compare(a->row.name, b->row.name);
+}
+
 struct store_rows_query {
     struct store_id like;            /* the required capability, module and id; data NULL: any */
     uint8_t part;                    /* enum store_part */

@@ -16,6 +16,7 @@
 #include <mesh/module.h>
 #include <mesh/stats.h>
 
+#include "base/util/bytes.h"
 #include "base/util/list.h"
 
 struct logger;
@@ -36,6 +37,13 @@ static inline bool store_version_same(struct store_version a, struct store_versi
 struct store_id {
     mesh_bytes capability, module, id;
 };
+
+static inline int store_compare_ids(const struct store_id *a, const struct store_id *b)
+{
+    int order = bytes_compare(a->capability, b->capability);
+    order = order != 0 ? order : bytes_compare(a->module, b->module);
+    return order != 0 ? order : bytes_compare(a->id, b->id);
+}
 
 /* The kinds of rows that a process has in a store. */
 enum store_part {
@@ -75,6 +83,13 @@ struct store_row {
      * this value, such as the time of its save. */
     uint64_t due_ms;
 };
+
+/* qsort's comparison for the rows of one process, in the order of their keys. */
+static inline int store_compare_rows(const void *one, const void *other)
+{
+    const struct store_row *a = one, *b = other;
+    return a->part != b->part ? a->part - b->part : bytes_compare(a->name, b->name);
+}
 
 enum { STORE_DUE_AT_ONCE = 1 }; /* a due_ms that has passed on every clock */
 

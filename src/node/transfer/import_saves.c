@@ -24,12 +24,6 @@ void import_choose_generation(struct import *im, struct import_process *p, const
 
 /* ---- Comparing ---- */
 
-static int import_compare_rows(const void *left, const void *right)
-{
-    const struct store_row *a = left, *b = right;
-    return a->part != b->part ? a->part - b->part : bytes_compare(a->name, b->name);
-}
-
 /* Whether a stored row needs a deletion when its process is replaced, unless the input has it too. */
 static bool import_is_deletable(const struct store_row *row)
 {
@@ -56,7 +50,7 @@ static int import_on_stored(void *context, const struct store_scanned *found)
         p->in_steps = p->in_steps || p->is_placeholder;
     }
     if (inspection->im->options->existing != MESH_EXISTING_OVERWRITE || p->in_steps || !import_is_deletable(row) ||
-        (p->given_count > 0 && bsearch(row, p->rows.at, p->given_count, sizeof *row, import_compare_rows) != NULL))
+        (p->given_count > 0 && bsearch(row, p->rows.at, p->given_count, sizeof *row, store_compare_rows) != NULL))
         return MESH_OK;
     p->in_steps = import_is_full(inspection->rows++, inspection->bytes += row->name.len);
     return p->in_steps ? MESH_OK : import_rows_add(&p->rows, &(struct store_row){.part = row->part, .name = row->name});
@@ -74,7 +68,7 @@ static int import_inspect(struct import *im, struct import_process *processes, u
         ids[p - processes] = p->save.of;
         p->given_count = p->rows.count;
         if (p->given_count > 1)
-            qsort(p->rows.at, p->given_count, sizeof *p->rows.at, import_compare_rows);
+            qsort(p->rows.at, p->given_count, sizeof *p->rows.at, store_compare_rows);
     }
     int rc = serving_check(&im->serving, ids, count, im->why);
     rc = rc == MESH_OK ? store_scan(im->store, &query, import_on_stored, &inspection, im->why) : rc;

@@ -28,13 +28,13 @@ static int list_top_compare(const void *a, const void *b)
 {
     const struct store_due *x = a, *y = b;
     return x->due_ms != y->due_ms ? (x->due_ms > y->due_ms) - (x->due_ms < y->due_ms)
-                                  : unmerged_compare_ids(&x->of, &y->of);
+                                  : store_compare_ids(&x->of, &y->of);
 }
 
 static int list_top_compare_ids(const void *a, const void *b)
 {
     const struct store_due *x = a, *y = b;
-    const int order = unmerged_compare_ids(&x->of, &y->of);
+    const int order = store_compare_ids(&x->of, &y->of);
     return order != 0 ? order : list_top_compare(a, b);
 }
 
@@ -66,7 +66,7 @@ static void list_top_sort(struct list_top *p)
         return;
     qsort(p->all, p->count, sizeof *p->all, list_top_compare_ids);
     for (size_t i = 0; i < p->count; i++)
-        if (kept > 0 && unmerged_compare_ids(&p->all[kept - 1].of, &p->all[i].of) == 0)
+        if (kept > 0 && store_compare_ids(&p->all[kept - 1].of, &p->all[i].of) == 0)
             list_top_free(&p->all[i]);
         else
             p->all[kept++] = p->all[i];

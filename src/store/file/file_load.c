@@ -24,11 +24,6 @@ struct file_loading {
     void *context;
 };
 
-static int file_compare_rows(const void *a, const void *b)
-{
-    return unmerged_compare_rows(a, b);
-}
-
 /* Adds a row, unless newer_p (may be NULL) overrides it. file->lock must be held. Returns false if out of memory. */
 static bool file_loading_add_row(struct file_loading *load, const struct unmerged_process *newer_p,
                                  const struct store_row *row)
@@ -78,7 +73,7 @@ static bool file_loading_begin(struct file *f, const struct store_id *of, struct
     }
     pthread_mutex_unlock(&f->lock);
     if (load->row_count > 1)
-        qsort(load->rows, load->row_count, sizeof *load->rows, file_compare_rows);
+        qsort(load->rows, load->row_count, sizeof *load->rows, store_compare_rows);
     return ok;
 }
 
@@ -89,7 +84,7 @@ static bool file_loading_overrides(const struct file_loading *load, const struct
         return load->has_generation;
     if (unmerged_kind_of(row) == UNMERGED_OTHERS)
         return load->row_count > 0 &&
-               bsearch(row, load->rows, load->row_count, sizeof *load->rows, file_compare_rows) != NULL;
+               bsearch(row, load->rows, load->row_count, sizeof *load->rows, store_compare_rows) != NULL;
     return load->found && file_is_overridden(load->file, &load->pinned, load->of, row);
 }
 

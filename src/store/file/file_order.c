@@ -27,7 +27,7 @@ static const void *file_order_older_due(const void *entry)
 static int file_order_compare_processes(const void *a, const void *b)
 {
     const struct unmerged_process *x = *(const void *const *)a, *y = *(const void *const *)b;
-    return unmerged_compare_ids(&x->of, &y->of);
+    return store_compare_ids(&x->of, &y->of);
 }
 
 static int file_order_compare_dues(const void *a, const void *b)
@@ -35,7 +35,7 @@ static int file_order_compare_dues(const void *a, const void *b)
     const struct unmerged_due *x = *(const void *const *)a, *y = *(const void *const *)b;
     if (x->due_ms != y->due_ms && bytes_equal(x->process->of.capability, y->process->of.capability))
         return x->due_ms > y->due_ms ? 1 : -1;
-    return unmerged_compare_ids(&x->process->of, &y->process->of);
+    return store_compare_ids(&x->process->of, &y->process->of);
 }
 
 static const struct file_order_kind file_order_processes = {file_order_older_process, file_order_compare_processes},
@@ -130,7 +130,7 @@ static enum file_step file_order_keep_first(void *context, const void *entry)
 {
     const struct store_id **first = (const struct store_id **)context;
     const struct store_id *of = &((const struct unmerged_process *)entry)->of;
-    if (*first == NULL || unmerged_compare_ids(of, *first) < 0)
+    if (*first == NULL || store_compare_ids(of, *first) < 0)
         *first = of;
     return FILE_STEP_END;
 }

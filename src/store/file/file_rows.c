@@ -21,20 +21,11 @@ struct file_rows {
     bool failed; /* out of memory */
 };
 
-static int file_rows_compare(const void *a, const void *b)
-{
-    const struct store_entry *x = a, *y = b;
-    if (x->row.due_ms != y->row.due_ms)
-        return x->row.due_ms > y->row.due_ms ? 1 : -1;
-    const int order = unmerged_compare_ids(&x->of, &y->of);
-    return order != 0 ? order : bytes_compare(x->row.name, y->row.name);
-}
-
 static bool file_rows_matches(const struct store_range *range, const struct store_entry *key)
 {
     return key->row.part == range->part && key->row.due_ms >= range->from_ms && key->row.due_ms <= range->until_ms &&
            store_id_is_like(&key->of, &range->like) &&
-           (range->after == NULL || file_rows_compare(key, range->after) > 0);
+           (range->after == NULL || store_compare_entries(key, range->after) > 0);
 }
 
 static void file_rows_add(struct file_rows *list, const struct store_entry *key)
@@ -143,9 +134,9 @@ int file_list_rows(void *context, const struct store_range *range, struct store_
     int error = file_rows_collect_merged(&list, why);
     page->failed = list.failed;
     if (list.count > 1)
-        qsort(list.keys, list.count, sizeof *list.keys, file_rows_compare);
+        qsort(list.keys, list.count, sizeof *list.keys, store_compare_entries);
     for (size_t i = 0; i < list.count && error == MESH_OK && !store_page_is_full(page); i++)
-        if (i == 0 || file_rows_compare(&list.keys[i - 1], &list.keys[i]) != 0) /* a row may regain a due time */
+        if (i == 0 || store_compare_entries(&list.keys[i - 1], &list.keys[i]) != 0) /* a row may regain a due time */
             error = file_rows_read_value(list.file, list.keys[i], page, why);
     free(list.keys);
     store_page_fini(&list.merged);

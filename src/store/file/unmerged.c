@@ -437,19 +437,6 @@ void unmerged_add(struct unmerged *r, void *commit, size_t len, uint64_t number,
 
 /* ---- Sorting ---- */
 
-int unmerged_compare_ids(const struct store_id *a, const struct store_id *b)
-{
-    int order = bytes_compare(a->capability, b->capability);
-    if (order == 0)
-        order = bytes_compare(a->module, b->module);
-    return order != 0 ? order : bytes_compare(a->id, b->id);
-}
-
-int unmerged_compare_rows(const struct store_row *a, const struct store_row *b)
-{
-    return a->part != b->part ? a->part - b->part : bytes_compare(a->name, b->name);
-}
-
 /* Sort key that orders most processes without following their pointers. */
 struct unmerged_rank {
     uint64_t names;    /* hash of capability and module */
@@ -468,7 +455,7 @@ static int unmerged_compare(const void *one, const void *other)
 {
     const struct unmerged_rank *a = one, *b = other;
     const int order = a->names == b->names ? memcmp(a->start, b->start, sizeof a->start) : 0;
-    return order != 0 ? order : unmerged_compare_ids(&a->process->of, &b->process->of);
+    return order != 0 ? order : store_compare_ids(&a->process->of, &b->process->of);
 }
 
 struct unmerged_process **unmerged_sort(const struct unmerged *r)

@@ -140,10 +140,6 @@ const struct unmerged_row *unmerged_next_row(const struct unmerged_process *p, c
 /* The same for its keys that are not deleted, earliest due time first. */
 const struct unmerged_row *unmerged_next_key(const struct unmerged_process *p, const struct unmerged_row *key);
 
-/* Comparisons in the table's key order. */
-int unmerged_compare_ids(const struct store_id *a, const struct store_id *b);
-int unmerged_compare_rows(const struct store_row *a, const struct store_row *b);
-
 /* Part of store_check. r must hold exactly the commits after number `after`. */
 const char *unmerged_check(const struct unmerged *r, uint64_t after);
 

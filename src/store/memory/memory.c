@@ -7,32 +7,20 @@
 
 /* ---- Orders ---- */
 
-int memory_compare_ids(const struct store_id *a, const struct store_id *b)
-{
-    int order = bytes_compare(a->capability, b->capability);
-    order = order != 0 ? order : bytes_compare(a->module, b->module);
-    return order != 0 ? order : bytes_compare(a->id, b->id);
-}
-
 int memory_order_by_id(const void *key, const struct tree_node *node)
 {
-    return memory_compare_ids(key, &memory_process_at(node)->of);
-}
-
-static int memory_compare_names(const struct store_row *a, const struct store_row *b)
-{
-    return a->part != b->part ? a->part - b->part : bytes_compare(a->name, b->name);
+    return store_compare_ids(key, &memory_process_at(node)->of);
 }
 
 int memory_order_by_name(const void *key, const struct tree_node *node)
 {
-    return memory_compare_names(key, &memory_row_at(node)->row);
+    return store_compare_rows(key, &memory_row_at(node)->row);
 }
 
 static int memory_order_by_time(const void *key, const struct tree_node *node)
 {
     const struct store_row *a = key, *b = &memory_indexed_at(node)->row;
-    return a->due_ms != b->due_ms ? (a->due_ms > b->due_ms ? 1 : -1) : memory_compare_names(a, b);
+    return a->due_ms != b->due_ms ? (a->due_ms > b->due_ms ? 1 : -1) : store_compare_rows(a, b);
 }
 
 /* ---- Rows ---- */

@@ -78,8 +78,6 @@ static inline struct memory_table *memory_table_at(const struct tree_node *node)
 
 /* ---- memory.c ---- */
 
-int memory_compare_ids(const struct store_id *a, const struct store_id *b);
-
 /* The orders of `processes`, whose key is a store_id, and of the sets of rows, whose key is a store_row. */
 int memory_order_by_id(const void *key, const struct tree_node *node);
 int memory_order_by_name(const void *key, const struct tree_node *node);

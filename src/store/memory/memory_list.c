@@ -110,17 +110,17 @@ int memory_list_ids(void *context, const struct store_ids_query *query, store_id
 {
     struct memory *memory = context;
     const struct store_id *like = query->like, *after = query->after;
-    const struct store_id first = {like->capability, like->module, like->module.data != NULL ? like->id : mesh_str("")};
+    const struct store_id first = like->module.data != NULL ? *like : (struct store_id){.capability = like->capability};
     uint32_t room = query->limit;
     (void)why;
     pthread_mutex_lock(&memory->lock);
     const struct memory_process *p =
-        memory_first_from(memory, after != NULL && memory_compare_ids(after, &first) > 0 ? after : &first);
+        memory_first_from(memory, after != NULL && store_compare_ids(after, &first) > 0 ? after : &first);
     for (; room > 0 && memory_is_of(p, like->capability); p = memory_next(p)) {
         if (like->module.data != NULL && !bytes_equal(p->of.module, like->module))
             break;
         if (p->of.id.len < like->id.len || !bytes_equal((mesh_bytes){p->of.id.data, like->id.len}, like->id) ||
-            (after != NULL && memory_compare_ids(&p->of, after) <= 0) ||
+            (after != NULL && store_compare_ids(&p->of, after) <= 0) ||
             memory_find_row(p, STORE_STATE, mesh_str("")) == NULL)
             continue;
         id(id_context, &p->of);
@@ -138,19 +138,10 @@ struct memory_entries {
     size_t count, capacity;
 };
 
-static int memory_compare_entries(const void *one, const void *other)
-{
-    const struct store_entry *a = one, *b = other;
-    if (a->row.due_ms != b->row.due_ms)
-        return a->row.due_ms > b->row.due_ms ? 1 : -1;
-    const int order = memory_compare_ids(&a->of, &b->of);
-    return order != 0 ? order : bytes_compare(a->row.name, b->row.name);
-}
-
 /* Appends an entry if it follows `after`, which may be NULL. */
 static void memory_add_entry(struct memory_entries *entries, struct store_entry entry, const struct store_entry *after)
 {
-    if (after != NULL && memory_compare_entries(&entry, after) <= 0)
+    if (after != NULL && store_compare_entries(&entry, after) <= 0)
         return;
     if (entries->count == entries->capacity)
         ARRAY_MUST_GROW(entries->all, entries->capacity, 16);
@@ -160,7 +151,7 @@ static void memory_add_entry(struct memory_entries *entries, struct store_entry 
 static void memory_sort_entries(struct memory_entries *entries)
 {
     if (entries->count > 0)
-        qsort(entries->all, entries->count, sizeof *entries->all, memory_compare_entries);
+        qsort(entries->all, entries->count, sizeof *entries->all, store_compare_entries);
 }
 
 /* Returns the time of the earliest row that a query asks for, or 0. */
