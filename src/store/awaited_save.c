@@ -52,9 +52,7 @@ struct awaited_save *awaited_save_create(struct store *store, const struct store
     *s = (struct awaited_save){.watched = {.save = *save, .on_stall = awaited_save_on_stall}, .store = store};
     struct store_save *copy = &s->watched.save;
     uint8_t *to = (uint8_t *)(s->rows + save->row_count);
-    copy->of.capability = bytes_pack(&to, save->of.capability);
-    copy->of.module = bytes_pack(&to, save->of.module);
-    copy->of.id = bytes_pack(&to, save->of.id);
+    copy->of = store_pack_id(&to, save->of);
     copy->rows = s->rows;
     copy->done = awaited_save_on_done;
     for (uint32_t i = 0; i < save->row_count; i++) {

@@ -25,9 +25,7 @@ void store_page_add(struct store_page *page, const struct store_entry *entry)
     if (page->failed)
         return;
     struct store_entry *copy = &page->entries[page->count++];
-    copy->of.capability = bytes_pack(&to, of->capability);
-    copy->of.module = bytes_pack(&to, of->module);
-    copy->of.id = bytes_pack(&to, of->id);
+    copy->of = store_pack_id(&to, *of);
     copy->row = store_unpark(row);
     copy->row.name = bytes_pack(&to, row->name);
     if (row->value.data != NULL)

@@ -45,6 +45,15 @@ static inline int store_compare_ids(const struct store_id *a, const struct store
     return order != 0 ? order : bytes_compare(a->id, b->id);
 }
 
+/* Like bytes_pack, for the three names. The capability comes first. */
+static inline struct store_id store_pack_id(uint8_t **cursor, struct store_id of)
+{
+    of.capability = bytes_pack(cursor, of.capability);
+    of.module = bytes_pack(cursor, of.module);
+    of.id = bytes_pack(cursor, of.id);
+    return of;
+}
+
 /* The kinds of rows that a process has in a store. */
 enum store_part {
     STORE_STATE,          /* the state: one row with an empty name */

@@ -114,9 +114,7 @@ static int import_begin_process(struct import *im, const struct records_row *r, 
     uint8_t *to = must_calloc(len, 1);
     struct import_process *p = &im->batch[im->count++];
     *p = (struct import_process){.line = line, .version = r->version};
-    p->save.of.capability = bytes_pack(&to, r->of.capability);
-    p->save.of.module = bytes_pack(&to, r->of.module);
-    p->save.of.id = bytes_pack(&to, r->of.id);
+    p->save.of = store_pack_id(&to, r->of);
     p->save.shard = (uint16_t)(phash2_binary(r->of.id) % STORE_SHARDS);
     im->bytes += len;
     im->result->processes++;

@@ -41,16 +41,11 @@ static int list_top_compare_ids(const void *a, const void *b)
 /* Copies an entry's names into one allocation. capability.data is NULL if out of memory. */
 static struct store_due list_top_copy(const struct store_due *due)
 {
-    const mesh_bytes names[] = {due->of.capability, due->of.module, due->of.id};
-    char *own = malloc(names[0].len + names[1].len + names[2].len + 1), *to = own;
-    mesh_bytes kept[3] = {{NULL, 0}};
-    for (int i = 0; i < 3 && own != NULL; i++) {
-        if (names[i].len > 0)
-            memcpy(to, names[i].data, names[i].len);
-        kept[i] = (mesh_bytes){to, names[i].len};
-        to += names[i].len;
-    }
-    return (struct store_due){{kept[0], kept[1], kept[2]}, due->due_ms};
+    struct store_due copy = {.due_ms = due->due_ms};
+    uint8_t *to = malloc(due->of.capability.len + due->of.module.len + due->of.id.len + 1);
+    if (to != NULL)
+        copy.of = store_pack_id(&to, due->of);
+    return copy;
 }
 
 static void list_top_free(struct store_due *due)

@@ -369,9 +369,7 @@ static void unmerged_add_plain(struct unmerged *r, const struct record_save *sav
     struct unmerged_process *p = unmerged_find_or_add(r, of, hash);
     if (p->of.id.data == of->id.data) { /* it is new */
         uint8_t *names = unmerged_alloc(r, of->capability.len + of->module.len + of->id.len);
-        p->of.capability = bytes_pack(&names, of->capability);
-        p->of.module = bytes_pack(&names, of->module);
-        p->of.id = bytes_pack(&names, of->id);
+        p->of = store_pack_id(&names, *of);
     }
     const bool overwrites = r->refs <= 1 && state.value.len < p->copy_capacity;
     const size_t capacity =

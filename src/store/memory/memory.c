@@ -80,9 +80,7 @@ static struct memory_process *memory_add_process(struct memory *memory, const st
 {
     struct memory_process *process = must_calloc(1, sizeof *process + of->capability.len + of->module.len + of->id.len);
     uint8_t *to = (uint8_t *)(process + 1);
-    process->of.capability = bytes_pack(&to, of->capability);
-    process->of.module = bytes_pack(&to, of->module);
-    process->of.id = bytes_pack(&to, of->id);
+    process->of = store_pack_id(&to, *of);
     tree_insert(&memory->processes, &process->by_id, of, memory_order_by_id);
     return process;
 }

@@ -236,9 +236,7 @@ static void memory_copy_scanned(struct memory_copy *copy, const struct memory_pr
         ARRAY_MUST_GROW(copy->all, copy->capacity, 16);
     struct store_scanned *scanned = &copy->all[copy->count++];
     *scanned = (struct store_scanned){.index = index, .version = process->version, .row = *row};
-    scanned->of.capability = bytes_pack(&to, of->capability);
-    scanned->of.module = bytes_pack(&to, of->module);
-    scanned->of.id = bytes_pack(&to, of->id);
+    scanned->of = store_pack_id(&to, *of);
     scanned->row.name = bytes_pack(&to, row->name);
     if (row->value.data != NULL)
         scanned->row.value = bytes_pack(&to, row->value);
