@@ -6,10 +6,10 @@
 #include <math.h>
 
 #include "base/term/fields.h"
+#include "base/term/head.h"
 #include "base/term/local_buf.h"
 #include "base/term/pattern.h"
 #include "base/term/wire.h"
-#include "base/util/utf8.h"
 
 #define BUILD_SLACK 16
 
@@ -37,20 +37,13 @@ static inline bool build_text_of(uint8_t hole, const mesh_arg *arg, mesh_bytes *
     return false;
 }
 
-static bool build_is_atom(mesh_bytes name)
-{
-    size_t characters;
-    return name.len <= (size_t)4 * MESH_ATOM_MAX_CHARS && utf8_count(name.data, name.len, &characters) &&
-           characters <= MESH_ATOM_MAX_CHARS;
-}
-
 /* Maximum encoded size of a pid or reference: tag, atom, five words and creation. */
 #define IDENTIFIER_MAX (3 + 3 + 255 + 24)
 
 static bool build_is_node_name(const char *node, size_t size)
 {
     const char *end = memchr(node, '\0', size);
-    return end && build_is_atom((mesh_bytes){node, (size_t)(end - node)});
+    return end && head_is_atom_name((mesh_bytes){node, (size_t)(end - node)});
 }
 
 static bool build_fits_identifier(uint8_t hole, const mesh_arg *arg)
@@ -82,7 +75,7 @@ static inline size_t build_size_of(uint8_t hole, const mesh_arg *arg)
     case HOLE_TEXT:
         return build_text_of(hole, arg, &text) && text.len <= MESH_BUF_MAX_BYTES ? 5 + text.len : 0;
     case HOLE_ATOM:
-        return build_text_of(hole, arg, &text) && build_is_atom(text) ? 3 + text.len : 0;
+        return build_text_of(hole, arg, &text) && head_is_atom_name(text) ? 3 + text.len : 0;
     case HOLE_TERM:
         return arg->type == MESH_ARG_TERM && arg->as.bytes.len <= MESH_BUF_MAX_BYTES ? arg->as.bytes.len : 0;
     case HOLE_STRUCT:

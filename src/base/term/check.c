@@ -8,10 +8,10 @@
  * it. */
 #include <stdlib.h>
 
+#include "base/term/head.h"
 #include "base/term/order.h"
 #include "base/term/quick.h"
 #include "base/term/wire.h"
-#include "base/util/utf8.h"
 
 struct term_check_open {
     uint64_t left;   /* children not yet read */
@@ -41,20 +41,11 @@ struct term_checker {
     struct term_check_open local_open[16];
 };
 
-static bool term_check_atom(const struct head *h)
-{
-    size_t characters;
-    if (h->tag == TAG_ATOM || h->tag == TAG_SMALL_ATOM)
-        return h->count <= MESH_ATOM_MAX_CHARS;
-    return h->count <= 4 * MESH_ATOM_MAX_CHARS && utf8_count(h->data, h->count, &characters) &&
-           characters <= MESH_ATOM_MAX_CHARS;
-}
-
 /* Validates the atom at p, which lies within a scalar that head_read has bounds-checked. */
 static bool term_check_atom_at(const uint8_t *p, const uint8_t *end, const uint8_t **next)
 {
     struct head atom;
-    if (head_read(p, end, &atom) != MESH_OK || !term_check_atom(&atom))
+    if (head_read(p, end, &atom) != MESH_OK || !head_is_valid_atom(&atom))
         return false;
     *next = atom.next;
     return true;
@@ -70,7 +61,7 @@ static bool term_check_scalar(const struct head *h)
     case MESH_TYPE_FLOAT:
         return head_double(h, &value);
     case MESH_TYPE_ATOM:
-        return term_check_atom(h);
+        return head_is_valid_atom(h);
     case MESH_TYPE_BINARY:
     case MESH_TYPE_BITS:
         return h->tag == TAG_BINARY || (h->bits >= 1 && h->bits <= 8 && h->count > 0);

@@ -6,6 +6,7 @@
 #include <mesh/term.h>
 
 #include "base/term/wire.h"
+#include "base/util/utf8.h"
 
 struct head {
     enum mesh_type type;
@@ -83,6 +84,22 @@ bool head_uint64(const struct head *h, uint64_t *out);
 
 /* Returns false if the float is malformed or not finite. */
 bool head_double(const struct head *h, double *out);
+
+/* Whether name is UTF-8, and short enough for an atom. */
+static inline bool head_is_atom_name(mesh_bytes name)
+{
+    size_t characters;
+    return name.len <= (size_t)4 * MESH_ATOM_MAX_CHARS && utf8_count(name.data, name.len, &characters) &&
+           characters <= MESH_ATOM_MAX_CHARS;
+}
+
+/* Validates an atom's encoding and length. */
+static inline bool head_is_valid_atom(const struct head *h)
+{
+    if (h->tag == TAG_ATOM || h->tag == TAG_SMALL_ATOM) /* Latin-1: one byte per character */
+        return h->count <= MESH_ATOM_MAX_CHARS;
+    return head_is_atom_name((mesh_bytes){h->data, h->count});
+}
 
 /* Returns an atom's name in UTF-8. It points into the term, or into scratch for a non-ASCII Latin-1 atom. */
 #define HEAD_ATOM_SCRATCH 512

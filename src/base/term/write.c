@@ -2,9 +2,10 @@
 #include <math.h>
 
 #include "base/term/wire.h"
-#include "base/util/utf8.h"
 
 #include <mesh/term.h>
+
+#include "base/term/head.h"
 
 /* Appends a tag, a length of `width` bytes, and the data. */
 static int term_write_put_counted(mesh_buf *buf, uint8_t tag, unsigned width, const void *data, size_t len)
@@ -103,9 +104,7 @@ int mesh_put_empty(mesh_buf *buf)
 
 int mesh_put_atom(mesh_buf *buf, mesh_bytes name)
 {
-    size_t characters;
-    if (name.len > (size_t)4 * MESH_ATOM_MAX_CHARS || !utf8_count(name.data, name.len, &characters) ||
-        characters > MESH_ATOM_MAX_CHARS)
+    if (!head_is_atom_name(name))
         return MESH_EINVAL;
     if (name.len > 255)
         return term_write_put_counted(buf, TAG_ATOM_UTF8, 2, name.data, name.len);

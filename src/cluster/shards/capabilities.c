@@ -10,16 +10,14 @@
 
 #include "base/placement/capped.h"
 #include "base/placement/strategy.h"
+#include "base/term/head.h"
 #include "base/util/bytes.h"
 #include "base/util/log/limits.h"
-#include "base/util/utf8.h"
 #include "cluster/shards/state.h"
 
 static bool capabilities_valid_name(mesh_bytes name)
 {
-    size_t characters;
-    return name.len > 0 && name.len <= (size_t)4 * MESH_ATOM_MAX_CHARS &&
-           utf8_count(name.data, name.len, &characters) && characters <= MESH_ATOM_MAX_CHARS;
+    return name.len > 0 && head_is_atom_name(name);
 }
 
 enum { CAPABILITY_INDEX_SIZE = 2 * CLUSTER_CAPABILITIES_MAX };

@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
+#include "base/term/head.h"
 #include "base/util/array.h"
-#include "base/util/utf8.h"
 #include "net/distribution/codec/token.h"
 
 struct atoms_in_entry {
@@ -17,7 +17,7 @@ struct atoms_in {
     struct atoms_in_entry *slots[ATOMS_SLOTS]; /* NULL: never defined */
 };
 
-enum { ATOMS_IN_FLAG_NEW = 8, FLAG_SEGMENT = 7, FLAG_LONG = 1, SHORT_TEXT_BYTES = 255, CHARACTERS_MAX = 255 };
+enum { ATOMS_IN_FLAG_NEW = 8, FLAG_SEGMENT = 7, FLAG_LONG = 1, SHORT_TEXT_BYTES = 255 };
 
 static struct atoms_in_entry *atoms_in_atom_create(mesh_bytes text)
 {
@@ -72,12 +72,11 @@ void atoms_refs_free(struct atoms_refs *refs)
 /* Reads the text of a new atom into its cache slot. */
 static enum refusal atoms_in_define(struct atoms_in_entry **slot, struct cursor *c, bool is_long)
 {
-    size_t characters = 0;
     const size_t len = is_long ? cursor_u16(c) : cursor_u8(c);
     const mesh_bytes text = cursor_bytes(c, len);
     if (c->failed)
         return REFUSAL_MALFORMED;
-    if (!utf8_count(text.data, text.len, &characters) || characters > CHARACTERS_MAX)
+    if (!head_is_atom_name(text))
         return REFUSAL_ATOM_TEXT;
     struct atoms_in_entry *atom = atoms_in_atom_create(text);
     if (atom == NULL)

@@ -6,7 +6,6 @@
 #include "base/term/head.h"
 #include "base/term/quick.h"
 #include "base/term/wire.h"
-#include "base/util/utf8.h"
 
 /* The type and role of a tuple element. */
 enum control_element {
@@ -111,15 +110,6 @@ static enum refusal control_read_any(mesh_reader *r, const mesh_limits *limits, 
     return mesh_read_term(r, out) == MESH_OK ? control_check(*out, limits) : REFUSAL_TERM;
 }
 
-/* Validates an atom's encoding and length. */
-static bool control_is_atom(const struct head *h)
-{
-    size_t characters;
-    if (h->tag == TAG_ATOM || h->tag == TAG_SMALL_ATOM) /* Latin-1: one byte per character */
-        return h->count <= MESH_ATOM_MAX_CHARS;
-    return utf8_count(h->data, h->count, &characters) && characters <= MESH_ATOM_MAX_CHARS;
-}
-
 /* Reads an atom, pid or reference of type a or b. Each consists of an atom and numbers, so only the atom needs
  * validation. */
 static enum refusal control_read_scalar(mesh_reader *r, enum mesh_type a, enum mesh_type b, mesh_term *out)
@@ -130,8 +120,8 @@ static enum refusal control_read_scalar(mesh_reader *r, enum mesh_type a, enum m
         return REFUSAL_TERM;
     if (h.type != a && h.type != b)
         return REFUSAL_SHAPE;
-    bool good = h.type == MESH_TYPE_ATOM ? control_is_atom(&h)
-                                         : head_read(h.data, h.next, &node) == MESH_OK && control_is_atom(&node);
+    bool good = h.type == MESH_TYPE_ATOM ? head_is_valid_atom(&h)
+                                         : head_read(h.data, h.next, &node) == MESH_OK && head_is_valid_atom(&node);
     if (!good)
         return REFUSAL_TERM;
     r->at = h.next;
