@@ -79,3 +79,25 @@ bool utf8_is_invisible(uint32_t character)
             return true;
     return false;
 }
+
+bool utf8_parse_digits(const char *text, size_t len, uint64_t *out)
+{
+    uint64_t number = 0;
+    for (size_t i = 0; i < len; i++) {
+        const unsigned digit = (unsigned)text[i] - '0';
+        if (digit > 9 || number > (UINT64_MAX - digit) / 10)
+            return false;
+        number = 10 * number + digit;
+    }
+    *out = number;
+    return len > 0;
+}
+
+bool utf8_parse_port(const char *text, size_t len, uint16_t *port)
+{
+    uint64_t number;
+    if (len > 5 || !utf8_parse_digits(text, len, &number) || number > UINT16_MAX)
+        return false;
+    *port = (uint16_t)number;
+    return true;
+}

@@ -19,6 +19,12 @@ bool utf8_count(const uint8_t *text, size_t len, size_t *characters);
  * id. Control characters are not included, nor are the variation selectors of emoji. */
 bool utf8_is_invisible(uint32_t character);
 
+/* Parses one or more decimal digits. Returns false for any other text, and on overflow. */
+bool utf8_parse_digits(const char *text, size_t len, uint64_t *out);
+
+/* Parses a number from 0 to 65535 that has at most five digits. */
+bool utf8_parse_port(const char *text, size_t len, uint16_t *port);
+
 /* ---- Classes of bytes, which unlike those of <ctype.h> ignore the locale ---- */
 
 static inline bool utf8_is_digit(char c)

@@ -9,6 +9,7 @@
 #include <mesh/admin.h>
 
 #include "base/util/phrases.h"
+#include "base/util/utf8.h"
 #include "cli/commands/invocation.h"
 
 static const char cli_epmd_description[] =
@@ -69,7 +70,7 @@ static int cli_epmd_run(struct invocation *in)
     uint64_t port = 0;
     unsigned nodes = 0;
     if (text != NULL && text[0] != '\0' &&
-        (!scalar_parse_digits(text, strlen(text), &port) || port == 0 || port > UINT16_MAX))
+        (!utf8_parse_digits(text, strlen(text), &port) || port == 0 || port > UINT16_MAX))
         return command_bad_value(&command_epmd, text, "%s: expected a number from 1 to 65535",
                                  o->port != NULL ? "--port" : "ERL_EPMD_PORT");
     mesh_epmd_options options = {.size = sizeof options, .address = o->address, .port = (uint16_t)port};

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/util/alloc.h"
+#include "base/util/utf8.h"
 #include "cli/config/flags.h"
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"
@@ -178,7 +179,7 @@ static int invocation_parse_field(struct invocation_parser *p, const struct flag
         *(const char **)field = value;
     else if (flag->kind == FLAG_LIST)
         (*(const char ***)field)[before] = value;
-    else if (scalar_parse_digits(value, strlen(value), &number) && number >= 1 && number <= flag->max)
+    else if (utf8_parse_digits(value, strlen(value), &number) && number >= 1 && number <= flag->max)
         *(uint32_t *)field = (uint32_t)number;
     else
         return command_bad_value(p->command, value, "--%s: expected %s from 1 to %" PRIu32, flag->name,

@@ -57,19 +57,6 @@ static bool scalar_multiply_overflows(uint64_t *number, uint64_t factor)
     return false;
 }
 
-bool scalar_parse_digits(const char *text, size_t len, uint64_t *out)
-{
-    uint64_t number = 0;
-    for (size_t i = 0; i < len; i++) {
-        const unsigned digit = (unsigned)text[i] - '0';
-        if (digit > 9 || number > (UINT64_MAX - digit) / 10)
-            return false;
-        number = 10 * number + digit;
-    }
-    *out = number;
-    return len > 0;
-}
-
 /* The value digits x 10^exponent. */
 struct scalar_decimal {
     uint64_t digits;

@@ -12,9 +12,6 @@
 /* The unit of the result, and of a number without a suffix. */
 enum scalar_unit { SCALAR_PLAIN, SCALAR_US, SCALAR_MS, SCALAR_SECONDS, SCALAR_BYTES };
 
-/* Parses decimal digits only. */
-bool scalar_parse_digits(const char *text, size_t len, uint64_t *number);
-
 /* Returns false unless the text is a whole number of `unit`. */
 bool scalar_parse_number(const char *text, size_t len, enum scalar_unit unit, uint64_t *number);
 

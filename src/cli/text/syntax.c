@@ -104,13 +104,13 @@ static bool syntax_is_domain(const char *text, size_t len)
 
 static bool syntax_is_server(const char *text, size_t len)
 {
-    uint64_t port;
+    uint16_t port;
     size_t end = len; /* end of the address, including brackets */
     while (end > 0 && text[end - 1] != ':')
         end--;
     if (syntax_is_ipv4(text, len) || syntax_is_ipv6(text, len))
         return true;
-    if (end < 2 || len - end > 5 || !scalar_parse_digits(text + end, len - end, &port) || port < 1 || port > 65535)
+    if (end < 2 || !utf8_parse_port(text + end, len - end, &port) || port == 0)
         return false;
     end--;
     return syntax_is_ipv4(text, end) || (text[0] == '[' && text[end - 1] == ']' && syntax_is_ipv6(text + 1, end - 2));
@@ -143,7 +143,7 @@ static bool syntax_is_authority(const char *text, size_t len)
     uint64_t port = 1;
     const char *colon = len > 0 && text[len - 1] != ']' ? memrchr(text, ':', len) : NULL;
     const size_t host = colon != NULL ? (size_t)(colon - text) : len;
-    if (host == 0 || (colon != NULL && !scalar_parse_digits(colon + 1, len - host - 1, &port)) || port < 1 ||
+    if (host == 0 || (colon != NULL && !utf8_parse_digits(colon + 1, len - host - 1, &port)) || port < 1 ||
         port > 65535)
         return false;
     return text[0] == '[' ? text[host - 1] == ']' && syntax_is_ipv6(text + 1, host - 2) : syntax_is_domain(text, host);

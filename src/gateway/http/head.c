@@ -120,13 +120,11 @@ bool head_asks_plain(const char *query)
 
 bool head_number(const char *text, uint32_t max, uint32_t *number)
 {
-    uint32_t value = 0;
-    size_t i = 0;
-    for (; text[i] >= '0' && text[i] <= '9' && i < 7; i++)
-        value = 10 * value + (uint32_t)(text[i] - '0');
-    if (text[i] != '\0' || value == 0 || value > max)
+    const size_t len = strlen(text);
+    uint64_t value;
+    if (len > 7 || !utf8_parse_digits(text, len, &value) || value == 0 || value > max)
         return false;
-    *number = value;
+    *number = (uint32_t)value;
     return true;
 }
 

@@ -6,17 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
-static bool listen_address_parse_port(const char *text, size_t len, uint16_t *port)
-{
-    unsigned number = 0;
-    for (size_t i = 0; i < len; i++) {
-        if (text[i] < '0' || text[i] > '9' || i == 5)
-            return false;
-        number = 10 * number + (unsigned)(text[i] - '0');
-    }
-    *port = (uint16_t)number;
-    return len > 0 && number <= 65535;
-}
+#include "base/util/utf8.h"
 
 static bool listen_address_is_loopback(const struct in6_addr *a)
 {
@@ -32,7 +22,7 @@ bool listen_address_parse_any_port(const char *text, size_t len, struct listen_a
     struct listen_address e = {.loopback = false};
     uint16_t port;
     if (host_len == 0 || host_len >= sizeof host || memchr(text, '\0', len) != NULL ||
-        !listen_address_parse_port(colon + 1, len - host_len - 1, &port))
+        !utf8_parse_port(colon + 1, len - host_len - 1, &port))
         return false;
     const size_t brackets = v6 ? 2 : 0;
     memcpy(host, text + brackets / 2, host_len - brackets);

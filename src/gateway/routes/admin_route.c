@@ -11,6 +11,7 @@
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
+#include "base/util/utf8.h"
 #include "gateway/http/head.h"
 
 enum {
@@ -84,14 +85,8 @@ const struct admin_route *admin_route_find(const char *path)
 /* Parses one to five digits. Returns UINT32_MAX for any other text. */
 static uint32_t admin_route_number(mesh_bytes text)
 {
-    const char *digits = text.data;
-    uint32_t number = 0;
-    for (size_t i = 0; i < text.len; i++) {
-        if (digits[i] < '0' || digits[i] > '9' || i == 5)
-            return UINT32_MAX;
-        number = 10 * number + (uint32_t)(digits[i] - '0');
-    }
-    return text.len > 0 ? number : UINT32_MAX;
+    uint64_t number;
+    return text.len <= 5 && utf8_parse_digits(text.data, text.len, &number) ? (uint32_t)number : UINT32_MAX;
 }
 
 static bool admin_route_is_dots(const char *segment)

@@ -18,6 +18,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/os/os_file.h"
+#include "base/util/utf8.h"
 #include "net/discovery/dns_reply_io.h"
 #include "net/discovery/dns_search.h"
 
@@ -335,10 +336,8 @@ void dns_query_cancel(struct dns_query *q)
 
 static bool dns_query_is_port(const char *text)
 {
-    unsigned port = 0, digits = 0;
-    for (; digits < 5 && '0' <= text[digits] && text[digits] <= '9'; digits++)
-        port = 10 * port + (unsigned)(text[digits] - '0');
-    return digits > 0 && text[digits] == 0 && port >= 1 && port <= 65535;
+    uint16_t port;
+    return utf8_parse_port(text, strlen(text), &port) && port != 0;
 }
 
 static bool dns_query_is_address(int family, const char *text, size_t len)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/util/utf8.h"
 #include "net/distribution/codec/cursor.h"
 #include "net/distribution/codec/names.h"
 
@@ -17,15 +18,8 @@ enum {
 /* Parses a port number; returns 0 if it is invalid. */
 static uint16_t epmd_read_port(const char *text, size_t len)
 {
-    uint32_t port = 0;
-    if (len < 1 || len > 5)
-        return 0;
-    for (size_t i = 0; i < len; i++) {
-        if (text[i] < '0' || text[i] > '9')
-            return 0;
-        port = 10 * port + (uint32_t)(text[i] - '0');
-    }
-    return port <= UINT16_MAX ? (uint16_t)port : 0;
+    uint16_t port;
+    return utf8_parse_port(text, len, &port) ? port : 0;
 }
 
 bool epmd_port(uint16_t option, uint16_t *port, const char **text)
