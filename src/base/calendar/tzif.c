@@ -9,20 +9,11 @@
 #include <string.h>
 
 #include "base/calendar/civil.h"
+#include "base/util/bytes.h"
 #include "base/util/load.h"
 
 enum { TZIF_UT_FLAGS, TZIF_STANDARD_FLAGS, TZIF_LEAPS, TZIF_TIMES, TZIF_TYPES, TZIF_CHARS, TZIF_COUNTS };
 enum { TZIF_HEADER_BYTES = 20 + 4 * TZIF_COUNTS, TZIF_TYPE_BYTES = 6, TZIF_RULE_SIZE = 256 };
-
-/* Returns the next len bytes, or NULL if the input has fewer. */
-static const uint8_t *tzif_take(mesh_bytes *in, uint64_t len)
-{
-    const uint8_t *at = in->data;
-    if (len > in->len)
-        return NULL;
-    *in = (mesh_bytes){at + len, in->len - len};
-    return at;
-}
 
 /* ---- The TZ string, such as CET-1CEST,M3.5.0,M10.5.0/3 ---- */
 
@@ -122,17 +113,18 @@ static int32_t tzif_offset(const struct tzif *z, size_t type)
 static const uint8_t *tzif_read_block(mesh_bytes *in, uint32_t time_bytes, struct tzif *z)
 {
     uint64_t n[TZIF_COUNTS];
-    const uint8_t *header = tzif_take(in, TZIF_HEADER_BYTES);
+    const uint8_t *header = bytes_take(in, TZIF_HEADER_BYTES);
     if (header == NULL || memcmp(header, "TZif", 4) != 0)
         return NULL;
     for (size_t i = 0; i < TZIF_COUNTS; i++)
         n[i] = load_be32(header + 20 + 4 * i);
     *z = (struct tzif){.count = (uint32_t)n[TZIF_TIMES], .time_bytes = time_bytes};
-    z->times = tzif_take(in, n[TZIF_TIMES] * time_bytes);
-    z->indices = tzif_take(in, n[TZIF_TIMES]);
-    z->types = tzif_take(in, n[TZIF_TYPES] * TZIF_TYPE_BYTES);
+    z->times = bytes_take(in, n[TZIF_TIMES] * time_bytes);
+    z->indices = bytes_take(in, n[TZIF_TIMES]);
+    z->types = bytes_take(in, n[TZIF_TYPES] * TZIF_TYPE_BYTES);
     bool valid = z->times != NULL && z->indices != NULL && z->types != NULL && n[TZIF_TYPES] > 0 &&
-                 n[TZIF_LEAPS] == 0 && tzif_take(in, n[TZIF_CHARS] + n[TZIF_STANDARD_FLAGS] + n[TZIF_UT_FLAGS]) != NULL;
+                 n[TZIF_LEAPS] == 0 &&
+                 bytes_take(in, n[TZIF_CHARS] + n[TZIF_STANDARD_FLAGS] + n[TZIF_UT_FLAGS]) != NULL;
     for (size_t i = 0; valid && i < z->count; i++)
         valid = z->indices[i] < n[TZIF_TYPES] && (i == 0 || tzif_time(z, i - 1) < tzif_time(z, i));
     for (size_t i = 0; valid && i < n[TZIF_TYPES]; i++)

@@ -16,6 +16,7 @@
 
 #include "base/term/key_order.h"
 #include "base/term/local_buf.h"
+#include "base/util/bytes.h"
 #include "base/util/load.h"
 
 enum { KEY_DEPTH_MAX = 16, KEY_ARITY_MAX = 255 };
@@ -191,25 +192,15 @@ mesh_bytes mesh_key_uint_in(mesh_key_space *space, uint64_t value)
 
 /* ---- Decoding. MESH_ENOMATCH and MESH_EINVAL: the bytes are not an encoding ---- */
 
-/* Consumes len bytes of *rest, and returns them; or NULL if there are fewer. */
-static const uint8_t *key_take(mesh_bytes *rest, size_t len)
-{
-    const uint8_t *taken = rest->data;
-    if (len > rest->len)
-        return NULL;
-    *rest = (mesh_bytes){taken + len, rest->len - len};
-    return taken;
-}
-
 static int key_read_int(mesh_bytes *rest, mesh_buf *term)
 {
     uint8_t magnitude[KEY_INT_BYTES_MAX];
-    const uint8_t *head = key_take(rest, 1);
+    const uint8_t *head = bytes_take(rest, 1);
     if (head == NULL)
         return MESH_ENOMATCH;
     const bool negative = *head < KEY_INT_ZERO;
     const size_t len = (size_t)(negative ? KEY_INT_ZERO - *head : *head - KEY_INT_ZERO);
-    const uint8_t *digits = len <= sizeof magnitude ? key_take(rest, len) : NULL;
+    const uint8_t *digits = len <= sizeof magnitude ? bytes_take(rest, len) : NULL;
     if (digits == NULL)
         return MESH_ENOMATCH;
     for (size_t i = 0; i < len; i++)
@@ -222,7 +213,7 @@ static int key_read_int(mesh_bytes *rest, mesh_buf *term)
 static int key_read_float(mesh_bytes *rest, mesh_buf *term)
 {
     double value;
-    const uint8_t *bytes = key_take(rest, sizeof value);
+    const uint8_t *bytes = bytes_take(rest, sizeof value);
     if (bytes == NULL)
         return MESH_ENOMATCH;
     const uint64_t stored = load_be64(bytes), bits = stored >= KEY_SIGN ? stored ^ KEY_SIGN : ~stored;
@@ -235,9 +226,9 @@ static int key_read_text(mesh_bytes *rest, unsigned type, mesh_buf *term)
     uint8_t text[MESH_TABLE_KEY_MAX];
     size_t len = 0;
     const uint8_t *byte;
-    while ((byte = key_take(rest, 1)) != NULL && *byte != KEY_END) {
+    while ((byte = bytes_take(rest, 1)) != NULL && *byte != KEY_END) {
         const bool escaped = *byte == KEY_ESCAPE;
-        if (escaped && ((byte = key_take(rest, 1)) == NULL || *byte == KEY_END || *byte > KEY_ESCAPE + 1))
+        if (escaped && ((byte = bytes_take(rest, 1)) == NULL || *byte == KEY_END || *byte > KEY_ESCAPE + 1))
             return MESH_ENOMATCH;
         text[len++] = (uint8_t)(*byte - escaped);
     }
@@ -261,7 +252,7 @@ static int key_read_tuple(mesh_bytes *rest, mesh_buf *term)
     size_t arity_at[KEY_DEPTH_MAX], depth = 1;
     int rc = mesh_put_tuple(term, 0);
     arity_at[0] = term->len - 1;
-    for (const uint8_t *type; rc == MESH_OK && (type = key_take(rest, 1)) != NULL;) {
+    for (const uint8_t *type; rc == MESH_OK && (type = bytes_take(rest, 1)) != NULL;) {
         if (*type == KEY_END && depth > 1) {
             depth--;
         } else if (term->data[arity_at[depth - 1]]++ == KEY_ARITY_MAX) {
@@ -286,7 +277,7 @@ int mesh_key_to_term(mesh_bytes key, mesh_buf *term)
     if (key.len > MESH_TABLE_KEY_MAX)
         return MESH_ETOOBIG;
     mesh_bytes rest = key;
-    const uint8_t *type = key_take(&rest, 1);
+    const uint8_t *type = bytes_take(&rest, 1);
     int rc = MESH_ENOMATCH;
     if (type != NULL && *type != KEY_BINARY)
         rc = *type == KEY_TUPLE ? key_read_tuple(&rest, term) : key_read_scalar(&rest, *type, term);
@@ -302,7 +293,7 @@ int mesh_key_to_int(mesh_bytes key, int64_t *value)
     if (value == NULL || (key.data == NULL && key.len > 0))
         return MESH_EINVAL;
     mesh_buf_init(&term);
-    const uint8_t *type = key_take(&key, 1);
+    const uint8_t *type = bytes_take(&key, 1);
     if (type == NULL || *type != KEY_INT || key_read_int(&key, &term) != MESH_OK || key.len > 0)
         return MESH_ENOMATCH;
     mesh_reader r = mesh_reader_of(mesh_buf_term(&term));

@@ -48,6 +48,16 @@ static inline bool bytes_text_is_among(const char *text, const char *const *text
     return false;
 }
 
+/* Consumes len bytes of *rest, and returns them; or NULL if there are fewer. */
+static inline const uint8_t *bytes_take(mesh_bytes *rest, uint64_t len)
+{
+    const uint8_t *taken = rest->data;
+    if (len > rest->len)
+        return NULL;
+    *rest = (mesh_bytes){taken + len, rest->len - len};
+    return taken;
+}
+
 /* Copies len bytes and returns the end of the copy. */
 static inline uint8_t *bytes_put(uint8_t *to, const void *from, size_t len)
 {
