@@ -12,6 +12,7 @@
 #include "base/term/elixir_values.h"
 #include "base/term/fields.h"
 #include "base/term/local_buf.h"
+#include "base/util/bytes.h"
 #include "base/util/load.h"
 
 enum { FIELDS_SHOWN_BYTES = 80 }; /* of a term in a fault's text */
@@ -151,8 +152,7 @@ static int fields_read_string(const mesh_field *row, void *at, mesh_reader *r, s
         copy = owned ? malloc(text.len + 1) : memset(at, 0, row->size);
         if (copy == NULL)
             return fields_no_memory(fault);
-        memcpy(copy, text.data, text.len);
-        copy[text.len] = '\0';
+        bytes_to_text(copy, text);
     }
     if (owned) {
         free(*(char **)at); /* the default */

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/util/alloc.h"
+#include "base/util/bytes.h"
 #include "base/util/os/os_clock.h"
 #include "cli/text/text.h"
 
@@ -41,10 +42,7 @@ void dev_words_add_all(struct dev_words *words, const struct dev_words *more)
 
 bool dev_words_has(const struct dev_words *words, const char *word)
 {
-    for (size_t i = 0; i < words->count; i++)
-        if (strcmp(words->at[i], word) == 0)
-            return true;
-    return false;
+    return bytes_text_is_among(word, (const char *const *)words->at, words->count);
 }
 
 bool dev_words_equal(const struct dev_words *a, const struct dev_words *b)

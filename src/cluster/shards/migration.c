@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "base/util/bytes.h"
+
 enum { MIGRATION_COST = 64 }; /* overhead per snapshot, in bytes */
 
 struct migration *migration_create(const struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
@@ -24,8 +26,7 @@ struct migration *migration_create(const struct cluster *c, struct cluster_cap *
     p->deleted = state->deleted;
     memcpy(p->bytes, key->module.data, key->module.len);
     memcpy(p->bytes + p->module_len, key->id.data, key->id.len);
-    if (snapshot.len > 0)
-        memcpy(p->bytes + p->module_len + p->id_len, snapshot.data, snapshot.len);
+    bytes_put(p->bytes + p->module_len + p->id_len, snapshot.data, snapshot.len);
     return p;
 }
 

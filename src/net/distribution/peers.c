@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/util/array.h"
+#include "base/util/bytes.h"
 
 static const struct peers_attempt peers_no_attempt = {0, 0};
 
@@ -63,18 +64,10 @@ bool peers_outstanding(const struct peers *peers, uint32_t challenge)
     return false;
 }
 
-/* Compares this node's name with the peer's bytewise, as all Erlang nodes do. */
-static int peers_compare_self(const struct peers *peers, mesh_bytes name)
-{
-    size_t len = strlen(peers->self);
-    int c = memcmp(peers->self, name.data, len < name.len ? len : name.len);
-    return c ? c : (len > name.len) - (len < name.len);
-}
-
 enum peers_answer peers_dial(struct peers *peers, mesh_bytes name, uint64_t conn, uint32_t challenge)
 {
     assert(conn != 0);
-    if (peers_compare_self(peers, name) == 0)
+    if (bytes_equal_text(name, peers->self))
         return PEERS_IS_SELF;
     struct net_peer *p = peers_look_up(peers, name);
     if (p)
@@ -108,7 +101,7 @@ enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_
 {
     assert(conn != 0);
     *abort = 0;
-    int order = peers_compare_self(peers, name);
+    int order = bytes_compare(mesh_str(peers->self), name); /* bytewise, as all Erlang nodes compare */
     if (order == 0)
         return HANDSHAKE_NOT_ALLOWED;
     struct net_peer *p = peers_look_up(peers, name);

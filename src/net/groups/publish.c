@@ -11,6 +11,7 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
+#include "base/util/bytes.h"
 #include "base/util/defs/defaults.h"
 #include "net/groups/groups_state.h"
 
@@ -221,8 +222,7 @@ static int publish_defer(struct groups *g, struct coroutine *c, mesh_bytes topic
     if (p == NULL)
         return MESH_ENOMEM;
     *p = (struct publish_pending){{.emit = publish_emit}, g, actor_number(c->self.actor), topic.len, message.len};
-    if (topic.len > 0)
-        memcpy(p->bytes, topic.data, topic.len);
+    bytes_put(p->bytes, topic.data, topic.len);
     memcpy(p->bytes + topic.len, message.data, message.len);
     c->gate->has_effect = true;
     gate_add_output(c->gate, &p->output, sizeof *p + topic.len + message.len);

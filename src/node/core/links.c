@@ -295,8 +295,7 @@ int node_link_capabilities(struct node_link *link, const mesh_bytes *names, size
         return MESH_ENOMEM;
     char *at = (char *)block->bytes;
     for (size_t i = 0; i < count; i++) {
-        memcpy(at, names[i].data, names[i].len);
-        at[names[i].len] = '\0';
+        bytes_to_text(at, names[i]);
         at += names[i].len + 1;
     }
     return link_queue_block(link, EVENT_CAPABILITIES, block, shards);

@@ -256,8 +256,7 @@ static struct incoming_entry *incoming_create(const struct control *request, con
                                  .res_len = (uint32_t)call->res.len};
     memcpy(a->bytes, request->from.data, request->from.len);
     memcpy(a->bytes + a->from_len, request->ref.data, request->ref.len);
-    if (call->res.len > 0)
-        memcpy(a->bytes + a->from_len + a->ref_len, call->res.data, call->res.len);
+    bytes_put(a->bytes + a->from_len + a->ref_len, call->res.data, call->res.len);
     uint8_t *names = a->bytes + len;
     a->module = bytes_pack(&names, call->module);
     a->function = bytes_pack(&names, call->function);

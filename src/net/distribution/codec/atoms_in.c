@@ -5,6 +5,7 @@
 
 #include "base/term/head.h"
 #include "base/util/array.h"
+#include "base/util/bytes.h"
 #include "net/distribution/codec/token.h"
 
 struct atoms_in_entry {
@@ -35,8 +36,7 @@ static struct atoms_in_entry *atoms_in_atom_create(mesh_bytes text)
         atom->bytes[0] = TAG_SMALL_ATOM_UTF8;
         atom->bytes[1] = (uint8_t)text.len;
     }
-    if (text.len > 0)
-        memcpy(atom->bytes + head, text.data, text.len);
+    bytes_put(atom->bytes + head, text.data, text.len);
     return atom;
 }
 

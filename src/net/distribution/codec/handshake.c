@@ -554,8 +554,7 @@ static bool handshake_fill(struct handshake *h, mesh_bytes *in, size_t until)
 {
     size_t missing = until - h->in_len;
     size_t n = in->len < missing ? in->len : missing;
-    if (n > 0)
-        memcpy(h->in + h->in_len, in->data, n);
+    bytes_put(h->in + h->in_len, in->data, n);
     h->in_len += n;
     in->data = (const uint8_t *)in->data + n;
     in->len -= n;

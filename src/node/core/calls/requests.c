@@ -301,8 +301,7 @@ bool request_reroute(struct membership *m, struct request *q)
 
 bool request_is_in(const struct request *q, mesh_bytes capability, uint32_t shard)
 {
-    return (shard == CLUSTER_ALL || q->shard == shard) && q->capability.len == capability.len &&
-           memcmp(q->capability.data, capability.data, capability.len) == 0;
+    return (shard == CLUSTER_ALL || q->shard == shard) && bytes_equal(q->capability, capability);
 }
 
 const struct request *request_parked_before(struct membership *m, const struct request *q)

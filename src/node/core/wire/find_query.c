@@ -5,6 +5,7 @@
 
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
+#include "base/util/quote.h"
 #include "base/util/utf8.h"
 
 static const char find_query_digits[16] = {'0', '1', '2', '3', '4', '5', '6', '7',
@@ -46,11 +47,7 @@ int find_query_write(const mesh_query *query, mesh_buf *out)
 
 static void find_query_put_hex(mesh_buf *out, mesh_bytes bytes)
 {
-    for (size_t i = 0; i < bytes.len; i++) {
-        const uint8_t byte = ((const uint8_t *)bytes.data)[i];
-        out->data[out->len++] = (uint8_t)find_query_digits[byte >> 4];
-        out->data[out->len++] = (uint8_t)find_query_digits[byte & 15];
-    }
+    out->len += quote_hex(bytes.data, bytes.len, (char *)out->data + out->len).len;
 }
 
 int find_query_write_cursor(const struct store_tagged *last, mesh_buf *cursor)
