@@ -83,24 +83,19 @@ bool store_is_used(struct store *store)
 
 /* ---- Stalls ---- */
 
-static uint64_t store_age_ms(uint64_t since_ns, uint64_t now_ns)
-{
-    return now_ns > since_ns ? (now_ns - since_ns) / NS_PER_MS : 0;
-}
-
 /* The next three functions need the lock. */
 
 static uint64_t store_oldest_unsaved_ms(const struct store *store, uint64_t now_ns)
 {
     if (store->health.waiting == 0)
         return 0;
-    return store_age_ms(store->in_flight > 0 ? store->taken_ns : store->queued_ns, now_ns);
+    return duration_ms_between(store->in_flight > 0 ? store->taken_ns : store->queued_ns, now_ns);
 }
 
 static uint64_t store_oldest_load_ms(const struct store *store, uint64_t now_ns)
 {
     const struct store_query *oldest = store_oldest_query(&store->loads);
-    return oldest != NULL ? store_age_ms(oldest->began_ns, now_ns) : 0;
+    return oldest != NULL ? duration_ms_between(oldest->began_ns, now_ns) : 0;
 }
 
 /* Records a stall that has lasted age_ms. Returns whether to log it. */
@@ -110,7 +105,7 @@ static bool store_note_stall(struct store_stall *stall, uint64_t age_ms, uint64_
         return false;
     if (stall->logged_ns == 0)
         stall->since_ns = now_ns - age_ms * NS_PER_MS;
-    else if (store_age_ms(stall->logged_ns, now_ns) < STORE_LOG_INTERVAL_MS)
+    else if (duration_ms_between(stall->logged_ns, now_ns) < STORE_LOG_INTERVAL_MS)
         return false;
     stall->logged_ns = now_ns;
     return true;
@@ -119,7 +114,7 @@ static bool store_note_stall(struct store_stall *stall, uint64_t age_ms, uint64_
 /* Returns for how long saves have waited without a successful commit. The lock must be held. */
 static uint64_t store_standstill_ms(const struct store *store, uint64_t now_ns)
 {
-    return store->health.waiting > 0 ? store_age_ms(store->progress_ns, now_ns) : 0;
+    return store->health.waiting > 0 ? duration_ms_between(store->progress_ns, now_ns) : 0;
 }
 
 const struct store_query *store_oldest_query(const struct list *queries)
@@ -189,7 +184,7 @@ void store_read_health(struct store *store, struct store_health *health)
     const uint64_t expired_ns = store->stop.expired_ns;
     pthread_mutex_unlock(&store->lock);
     if (health->failing_since_ms == 0 && expired_ns != 0) {
-        health->failing_since_ms = clock_wall_ms() - store_age_ms(expired_ns, now_ns);
+        health->failing_since_ms = clock_wall_ms() - duration_ms_between(expired_ns, now_ns);
         reason_fail(&health->why, "the stop has given up waiting for the store");
     }
     const bool saves = standstill_ms >= store_stall_ms;
@@ -255,7 +250,8 @@ void store_record_system_load(struct store *store, int error, const store_reason
 {
     pthread_mutex_lock(&store->lock);
     const uint64_t now_ns = clock_now_ns(), logged_ns = store->unreadable.logged_ns;
-    const bool logs = error != MESH_OK && (logged_ns == 0 || store_age_ms(logged_ns, now_ns) >= STORE_LOG_INTERVAL_MS);
+    const bool logs =
+        error != MESH_OK && (logged_ns == 0 || duration_ms_between(logged_ns, now_ns) >= STORE_LOG_INTERVAL_MS);
     store->unreadable = (struct store_unreadable){logs ? now_ns : error != MESH_OK ? logged_ns : 0, *why};
     pthread_mutex_unlock(&store->lock);
     if (logs)
@@ -306,5 +302,5 @@ void store_record_load_recovery(struct store *store)
         store->load_stall = (struct store_stall){0};
     pthread_mutex_unlock(&store->lock);
     if (recovers)
-        store_log_recovery(store, store_age_ms(since_ns, now_ns));
+        store_log_recovery(store, duration_ms_between(since_ns, now_ns));
 }

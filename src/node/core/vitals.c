@@ -160,11 +160,6 @@ int vitals_set_report(struct vitals *v, const char *name, mesh_term report)
 
 /* ---- The reply ---- */
 
-static uint64_t vitals_ms_between(uint64_t then_ns, uint64_t now_ns)
-{
-    return now_ns > then_ns ? (now_ns - then_ns) / NS_PER_MS : 0;
-}
-
 /* The names of a class keep their addresses. The search begins at `hint`, since both lists have the same order. */
 static uint64_t vitals_errors_before(const mesh_module_stats_list *then, const mesh_module_stats *s, int error,
                                      size_t *hint)
@@ -201,7 +196,7 @@ static int vitals_put_limits(const struct vitals_sample *then, const struct vita
 
 static int vitals_put_rare(struct vitals_rare rare, uint64_t now_ns, mesh_buf *out)
 {
-    return mesh_build(out, "%{count: ~u, ago_ms: ~u}", rare.count, vitals_ms_between(rare.rose_ns, now_ns));
+    return mesh_build(out, "%{count: ~u, ago_ms: ~u}", rare.count, duration_ms_between(rare.rose_ns, now_ns));
 }
 
 static int vitals_put_records(struct vitals *v, uint64_t now_ns, mesh_buf *losses_out, mesh_buf *reports_out)
@@ -212,7 +207,7 @@ static int vitals_put_records(struct vitals *v, uint64_t now_ns, mesh_buf *losse
     for (size_t i = 0; i < v->loss_count && i < VITALS_LOSSES; i++) {
         const struct vitals_loss *loss = &v->losses[(v->loss_count - 1 - i) % VITALS_LOSSES];
         ITEMS_ADD(&losses, "%{node: ~s, creation: ~u, ago_ms: ~u, is_back: ~o}", (const char *)loss->node,
-                  loss->creation, vitals_ms_between(loss->at_ns, now_ns), loss->is_back);
+                  loss->creation, duration_ms_between(loss->at_ns, now_ns), loss->is_back);
     }
     for (const struct vitals_report *r = v->reports; r < v->reports + MESH_REPORTS_MAX; r++)
         if (r->name[0] != '\0')
@@ -255,7 +250,7 @@ int vitals_build(struct vitals *v, uint64_t now_ns, mesh_buf *out)
                            "lost_states: ~t, schema_refusals: ~t, "
                            "memory_bytes: ~u, memory_limit_bytes: ~u, open_files: ~u, max_files: ~u, stopping: ~o, "
                            "left_open: ~o, losses: ~t, partial_partition: ~o, fetches: ~t, reports: ~t}",
-                           vitals_ms_between(then.at_ns, now_ns), mesh_buf_term(&errors), mesh_buf_term(&limits),
+                           duration_ms_between(then.at_ns, now_ns), mesh_buf_term(&errors), mesh_buf_term(&limits),
                            mesh_buf_term(&spans), mesh_buf_term(&lost), mesh_buf_term(&refusals), os_resident_bytes(),
                            os_memory_limit(), os_open_files(), descriptors_limit(),
                            state_stop_began_ns(&v->node->runtime) != 0, store != NULL && store_was_left_open(store),
