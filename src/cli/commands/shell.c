@@ -107,14 +107,6 @@ static void cli_shell_cut_around(const char *line, size_t len, size_t at, size_t
         --*to;
 }
 
-static size_t cli_shell_characters_of(const char *text, size_t len)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < len; i++)
-        count += !cli_shell_is_continuation(text[i]);
-    return count;
-}
-
 /* Prints an error with a caret under its position; for scripts, also the line and column numbers. The source line is
  * repeated unless it was just typed and fits on one row. */
 static void cli_shell_print_error(struct cli_shell *s, const struct shell_diagnostic *diag)
@@ -131,7 +123,7 @@ static void cli_shell_print_error(struct cli_shell *s, const struct shell_diagno
         s->interactive && begin + len + 1 >= s->len && s->prompt + cli_shell_width_of(s->text + begin, len) < screen;
     fflush(stdout);
     if (!s->interactive) {
-        fprintf(stderr, "shell:%u:%zu: ", line, cli_shell_characters_of(s->text + begin, at - begin) + 1);
+        fprintf(stderr, "shell:%u:%zu: ", line, text_count_chars(s->text + begin, at - begin) + 1);
         cli_shell_put_line(diag->why, strlen(diag->why));
         fputc('\n', stderr);
     }

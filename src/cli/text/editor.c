@@ -180,14 +180,6 @@ static void editor_list(const struct shell_candidates *found)
         printf("and %zu more\n", found->count - shown);
 }
 
-static size_t editor_characters(const char *text, size_t len)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < len; i++)
-        count += ((unsigned char)text[i] & 0xc0) != 0x80;
-    return count;
-}
-
 /* Tab: inserts the common prefix, or lists the candidates if it adds nothing. */
 static unsigned char editor_complete(EditLine *line, int key)
 {
@@ -207,7 +199,7 @@ static unsigned char editor_complete(EditLine *line, int key)
                (found.common == word && memcmp(found.list[0].text, typed->buffer + found.at, word) != 0)) {
         char *text = strndup(found.list[0].text, found.common);
         if (word > 0)
-            el_deletestr(line, (int)editor_characters(typed->buffer + found.at, word));
+            el_deletestr(line, (int)text_count_chars(typed->buffer + found.at, word));
         if (text == NULL || el_insertstr(line, text) != 0)
             result = CC_ERROR;
         free(text);

@@ -48,6 +48,14 @@ size_t text_next_char(const char *text, size_t len, int *width)
     return n;
 }
 
+size_t text_count_chars(const char *text, size_t len)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < len; i++)
+        count += ((unsigned char)text[i] & 0xc0) != 0x80;
+    return count;
+}
+
 const char *text_quote(const char *text, size_t len, char *out, size_t size)
 {
     size_t used = 0, n;

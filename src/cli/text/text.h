@@ -13,6 +13,9 @@ void text_use_utf8(void);
  * a control or invisible character, or an invalid byte (length 1), which must not reach a terminal. */
 size_t text_next_char(const char *text, size_t len, int *width);
 
+/* Counts the bytes that begin a UTF-8 character. */
+size_t text_count_chars(const char *text, size_t len);
+
 /* Quotes untrusted bytes, escaping unprintable ones as \xHH and truncating with "...". Returns `out` (size >= 8). */
 const char *text_quote(const char *text, size_t len, char *out, size_t size);
 
