@@ -66,10 +66,8 @@ const char *records_describe(const struct store_id *of, mesh_reason *text)
 
 /* ---- Records to rows ---- */
 
-static int records_fail(mesh_reason *why, const char *format, ...) __attribute__((format(printf, 2, 3)));
-
 /* Appends to why, and returns MESH_EBADTERM. */
-static int records_fail(mesh_reason *why, const char *format, ...)
+__attribute__((format(printf, 2, 3))) static int records_fail(mesh_reason *why, const char *format, ...)
 {
     const size_t len = strlen(why->text);
     va_list args;

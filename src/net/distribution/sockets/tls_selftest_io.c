@@ -22,10 +22,8 @@ int64_t tls_selftest_seconds(const ASN1_TIME *time)
 
 /* ---- Faults ---- */
 
-static void tls_selftest_note(struct tls_selftest *t, unsigned fault, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
-
-static void tls_selftest_note(struct tls_selftest *t, unsigned fault, const char *format, ...)
+__attribute__((format(printf, 3, 4))) static void tls_selftest_note(struct tls_selftest *t, unsigned fault,
+                                                                    const char *format, ...)
 {
     const bool is_first_new = (fault & ~t->tolerated) != 0 && (t->faults & ~t->tolerated) == 0;
     if (t->faults == 0 || is_first_new)
