@@ -1,7 +1,6 @@
 /* mesh dev: builds the project in the working directory, runs a node with its modules, and reloads them on every save.
  * This file reads the command line; cli/dev/ has the loop. */
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 

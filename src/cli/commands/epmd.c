@@ -1,6 +1,5 @@
 /* mesh epmd: runs the library's Erlang port mapper as a standalone program. */
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>

@@ -1,5 +1,4 @@
 /* mesh stats: prints the counters and latencies of every node. */
-#include <stdio.h>
 
 #include "base/term/local_buf.h"
 #include "cli/client/reports.h"

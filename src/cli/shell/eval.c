@@ -2,7 +2,6 @@
  * wire order. A match decodes them again and binds its variables only if the whole pattern matches. */
 #include "cli/shell/eval.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

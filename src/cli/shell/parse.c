@@ -1,7 +1,6 @@
 /* Recursive-descent parser, limited to SHELL_MAX_DEPTH levels. It finds where a literal ends; mesh_parse decodes it. */
 #include "cli/shell/parse.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/term/local_buf.h"

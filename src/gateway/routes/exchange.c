@@ -3,7 +3,6 @@
 #include "gateway/routes/exchange.h"
 
 #include <stddef.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include <mesh/process.h>

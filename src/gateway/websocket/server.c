@@ -1,7 +1,6 @@
 /* Lifecycle of the WebSocket server, the admission of sockets, and its metrics. */
 #include <assert.h>
 #include <inttypes.h>
-#include <string.h>
 #include <sys/resource.h>
 
 #include "base/util/alloc.h"

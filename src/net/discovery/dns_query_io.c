@@ -14,7 +14,6 @@
 #include <unistd.h>
 
 #include <ares.h>
-#include <mesh/error.h>
 
 #include "base/util/alloc.h"
 #include "base/util/os/os_file.h"

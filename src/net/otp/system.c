@@ -2,7 +2,6 @@
 #include "net/otp/system.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"

@@ -3,8 +3,6 @@
 
 #include <string.h>
 
-#include <mesh/durable.h>
-
 #include "actor/live/clients.h"
 #include "base/term/text/name.h"
 #include "base/util/bytes.h"

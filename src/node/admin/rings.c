@@ -1,9 +1,6 @@
 /* The mesh_admin functions ring, leave and drain, which show a capability's placement, preview a node's departure, and
  * hand this node's shards over. They run on helper threads. */
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/placement/ring.h"
 #include "base/placement/strategy.h"

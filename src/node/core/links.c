@@ -2,7 +2,6 @@
  * a message or goes down. Dispatches each message to routing, recalls, deadlock probes or the cluster. */
 #include "node/core/links.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 

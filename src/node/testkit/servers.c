@@ -2,7 +2,6 @@
 #include "node/testkit/servers.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "actor/fetch/transfer.h"
 #include "actor/runtime/runtime.h"

@@ -16,7 +16,6 @@
 #include "node/transport/join.h"
 
 #include "actor/runtime/scheduler/worker.h"
-#include "base/util/reason.h"
 
 static bool join_discovery_on_connected(void *context, const char *node)
 {

@@ -9,8 +9,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "store/engine.h"
-
 int directory_sync(const char *path, store_reason *why)
 {
     char name[PATH_MAX];

@@ -4,7 +4,6 @@
  * Rows that have a newer unmerged version are skipped. The lock is held for one row at a time, so that a listing never
  * stalls commits. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/util/alloc.h"
 #include "base/util/array.h"

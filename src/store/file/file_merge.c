@@ -9,7 +9,6 @@
  */
 
 #include <assert.h>
-#include <stdlib.h>
 #if defined(__GLIBC__)
 #include <malloc.h>
 #endif

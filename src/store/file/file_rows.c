@@ -6,7 +6,6 @@
 
 #include "base/util/alloc.h"
 #include "base/util/array.h"
-#include "base/util/bytes.h"
 #include "store/file/file.h"
 #include "store/file/sqlite/sqlite.h"
 #include "store/page.h"

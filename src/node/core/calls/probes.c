@@ -1,8 +1,6 @@
 /* Sending and receiving of the probes that detect deadlocked calls across C nodes. */
 #include "node/core/calls/probes.h"
 
-#include <string.h>
-
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/call.h"
 #include "actor/runtime/routing/route.h"

@@ -1,8 +1,6 @@
 /* Sends and receives quarantine records, and passes changes to the store: see quarantine_spread.h. */
 #include "node/core/storage/quarantine_spread.h"
 
-#include <string.h>
-
 #include "actor/durable/delivery/due.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/crash/quarantine.h"
