@@ -177,7 +177,7 @@ static bool awake_count_restart(struct step *s)
             step_commit_rows(s) == MESH_OK);
 }
 
-bool awake_restart(struct step *s, struct message *m, const struct store_row *row)
+enum fate awake_restart(struct step *s, struct message *m, const struct store_row *row)
 {
     struct coroutine *c = s->coroutine;
     (void)row;

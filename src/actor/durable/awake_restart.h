@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "actor/runtime/process/fate.h"
 #include "actor/runtime/scheduler/background.h"
 
 struct actor;
@@ -40,6 +41,6 @@ void awake_drop_stale_mark(struct step *s);
 
 /* A source of the agenda: starts the module of a marked, dormant process. */
 uint64_t awake_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row);
-bool awake_restart(struct step *s, struct message *m, const struct store_row *row);
+enum fate awake_restart(struct step *s, struct message *m, const struct store_row *row);
 
 #endif

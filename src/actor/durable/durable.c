@@ -88,28 +88,29 @@ static int durable_admit(struct runtime *rt, struct actor *a, const struct messa
     return durable_start_delay_ms(rt, a) > 0 ? MESH_EBACKOFF : MESH_OK;
 }
 
-/* Ends a dormant process that has nothing left to do. False: the actor is gone. */
-static bool durable_keep_or_end(struct coroutine *c, struct actor *a)
+/* Ends a dormant process that has nothing left to do. */
+static enum fate durable_keep_or_end(struct coroutine *c, struct actor *a)
 {
     if (!actor_is_dormant(a) || process_has_messages(a) || posts_are_pending(a->relations->gate->posts) ||
         keys_are_expiring(a->relations->gate))
-        return true;
+        return ACTOR_KEPT;
     uint8_t space[MESSAGE_INLINE];
     const struct process_ending e = {.counter = COUNT_PASSIVATIONS, .reason = process_atom_term("passivate", space)};
-    return !process_end(c->self.runtime, c->worker, c, a, &e);
+    return process_end(c, &e);
 }
 
-static bool durable_refuse_step(struct coroutine *c, struct actor *a, struct message *m, int error, const char *signal)
+static enum fate durable_refuse_step(struct coroutine *c, struct actor *a, struct message *m, int error,
+                                     const char *signal)
 {
     uint8_t space[MESSAGE_INLINE];
     const mesh_term reason = signal != NULL ? process_atom_term(signal, space) : (mesh_term){0};
     tracing_fail(c, error, reason);
     process_refuse(c->self.runtime, c->worker, a->class, m, error, reason);
-    return process_keep_or_remove(c->self.runtime, c->worker, a) && durable_keep_or_end(c, a);
+    return process_keep_or_remove(c->self.runtime, c->worker, a) == ACTOR_KEPT ? durable_keep_or_end(c, a) : ACTOR_GONE;
 }
 
-/* Handles m in a step. False: the actor is gone. */
-static bool durable_run_step(struct coroutine *c, struct actor *a, struct message *m)
+/* Handles m in a step. */
+static enum fate durable_run_step(struct coroutine *c, struct actor *a, struct message *m)
 {
     struct step step;
     struct savepoint begun;
@@ -121,15 +122,15 @@ static bool durable_run_step(struct coroutine *c, struct actor *a, struct messag
     if ((m->client || actor_has_clients(a) || actor_has_transfers(a)) && message_has_trait(m, RUNS_HANDLER) &&
         m->once != MESSAGE_ONCE_POST && step.gate->has_snapshot)
         undo_begin(&step, &undo);
-    bool alive = process_dispatch(c, a, m);
+    enum fate fate = process_dispatch(c, a, m);
     while (step.phase != STEP_CLOSED) { /* a step is undone in place at most once */
         const int rc = step_end(&step);
-        alive = rc == MESH_OK ? durable_keep_or_end(c, a) : step_fail(&step, STEP_CRASH, NULL, rc);
+        fate = rc == MESH_OK ? durable_keep_or_end(c, a) : step_fail(&step, STEP_CRASH, NULL, rc);
     }
-    return alive;
+    return fate;
 }
 
-static bool durable_step(struct coroutine *c, struct actor *a, struct message *m)
+static enum fate durable_step(struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = c->self.runtime;
     const char *signal = NULL;
@@ -140,11 +141,11 @@ static bool durable_step(struct coroutine *c, struct actor *a, struct message *m
     if (a->relations == NULL || a->relations->gate == NULL)
         rc = durable_begin(rt, a);
     if (rc != MESH_OK)
-        return !process_fail_start(rt, c->worker, c, a, m, rc);
+        return process_fail_start(c, m, rc);
     return durable_run_step(c, a, m);
 }
 
-static bool durable_handle(struct coroutine *c, struct actor *a, struct message *m)
+static enum fate durable_handle(struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = c->self.runtime;
     assert(c->gate != NULL);

@@ -53,8 +53,8 @@ void step_on_suspend(struct worker *w, struct coroutine *c, bool flush);
 int step_end(struct step *s);
 
 /* Ends a step without its save: see step_failure.c. The cause may be a general one, such as STEP_CRASH. Consumes m,
- * which is NULL if step_end has failed. The step is closed, unless it was undone in place. False: the actor is gone. */
-bool step_fail(struct step *s, enum step_cause cause, struct message *m, int error);
+ * which is NULL if step_end has failed. The step is closed, unless it was undone in place. */
+enum fate step_fail(struct step *s, enum step_cause cause, struct message *m, int error);
 
 /* ---- For step_failure.c ---- */
 

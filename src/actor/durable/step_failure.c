@@ -216,7 +216,7 @@ static void step_end_attempt(struct step *s, struct message *m)
         message_unref(c->self.runtime, c->worker, m);
 }
 
-__attribute__((noinline, cold)) bool step_fail(struct step *s, enum step_cause cause, struct message *m, int error)
+__attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_cause cause, struct message *m, int error)
 {
     struct coroutine *c = s->coroutine;
     struct step_failure f = {.message = m,
@@ -236,7 +236,7 @@ __attribute__((noinline, cold)) bool step_fail(struct step *s, enum step_cause c
         rule->keep(s, &f);
     if (continues) {
         step_set_phase(s, STEP_OPEN);
-        return true;
+        return ACTOR_KEPT;
     }
     step_save_remains(s, &f);
     if (cause != STEP_FATAL_SIGNAL)
@@ -244,10 +244,10 @@ __attribute__((noinline, cold)) bool step_fail(struct step *s, enum step_cause c
     step_set_phase(s, STEP_CLOSED);
 
     gate_hold(s->gate);
-    const bool alive = !rule->ends_activation || !process_end(c->self.runtime, c->worker, c, c->self.actor, &f.ending);
+    const enum fate fate = rule->ends_activation ? process_end(c, &f.ending) : ACTOR_KEPT;
     const bool retries_calls = cause == STEP_VOID && s->void_error == MESH_ENOTSAVED;
     gate_discard_list(s->gate, cause != STEP_FATAL_SIGNAL ? c->worker : NULL, &f.output,
                       retries_calls ? MESH_ENOTSAVED : MESH_OK, s->gate->effect_step);
     gate_release(s->gate);
-    return alive;
+    return fate;
 }

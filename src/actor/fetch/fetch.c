@@ -105,7 +105,7 @@ int fetch_start(struct coroutine *c, mesh_bytes name, struct fetch_record record
 
 /* Runs handle_info, unless `info` could not be built, and consumes m. A durable process that fails loses only its
  * attempts, not the messages that are queued for it. */
-static bool fetch_run_handler(struct coroutine *c, struct message *m, const mesh_buf *info, int rc)
+static enum fate fetch_run_handler(struct coroutine *c, struct message *m, const mesh_buf *info, int rc)
 {
     struct actor *a = c->self.actor;
     if (rc == MESH_OK)
@@ -117,8 +117,8 @@ static bool fetch_run_handler(struct coroutine *c, struct message *m, const mesh
 }
 
 /* event: NULL for the start of the attempt. */
-static bool fetch_deliver_news(struct coroutine *c, struct message *m, const struct transfer *t,
-                               const struct web_event *event)
+static enum fate fetch_deliver_news(struct coroutine *c, struct message *m, const struct transfer *t,
+                                    const struct web_event *event)
 {
     LOCAL_BUF(info);
     const int rc = event != NULL ? mesh_build(&info, "{:fetch_event, ~b, %{data: ~b, name: ~b, id: ~b}, ~t}", t->name,
@@ -143,7 +143,7 @@ static bool fetch_retry_unsaved(struct coroutine *c, struct transfer *t)
 }
 
 /* Retries a fetch that is not saved, or delivers its outcome. The caller has a reference to t. */
-static bool fetch_end_unsaved(struct coroutine *c, struct message *m, struct transfer *t)
+static enum fate fetch_end_unsaved(struct coroutine *c, struct message *m, struct transfer *t)
 {
     struct actor *a = c->self.actor;
     const bool is_interrupted = t->result.error == FETCH_INTERRUPTED;
@@ -162,20 +162,20 @@ static bool fetch_end_unsaved(struct coroutine *c, struct message *m, struct tra
 }
 
 /* Not inlined: the span would enlarge the frame of every event. */
-__attribute__((noinline)) static bool fetch_end(struct coroutine *c, struct message *m, struct transfer *t)
+__attribute__((noinline)) static enum fate fetch_end(struct coroutine *c, struct message *m, struct transfer *t)
 {
     struct span span;
     if (c->gate != NULL)
         return fetch_saved_end(c, m, t);
     if (t->record.trace.len > 0)
         tracing_begin_saved(c, traceparent_view(t->record.trace), SPAN_FETCHED, &span);
-    const bool alive = fetch_end_unsaved(c, m, t);
+    const enum fate fate = fetch_end_unsaved(c, m, t);
     tracing_end(c);
-    return alive;
+    return fate;
 }
 
 /* The transfer gets m back for its next notification, so a lack of memory cannot lose one. */
-static bool fetch_handle_news(struct coroutine *c, struct message *m, struct transfer *t)
+static enum fate fetch_handle_news(struct coroutine *c, struct message *m, struct transfer *t)
 {
     struct web_event event;
     if (c->gate != NULL && gate_is_full(c->self.runtime)) /* events cannot be refused, as calls are */
@@ -183,12 +183,13 @@ static bool fetch_handle_news(struct coroutine *c, struct message *m, struct tra
     transfer_hold(t);
     atomic_fetch_add_explicit(&m->refs, 1, memory_order_relaxed);
     const enum transfer_news news = transfer_poll(t, &event);
-    const bool alive = news == TRANSFER_ENDED     ? fetch_end(c, m, t)
-                       : news == TRANSFER_NOTHING ? process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK)
-                                                  : fetch_deliver_news(c, m, t, news == TRANSFER_EVENT ? &event : NULL);
+    const enum fate fate = news == TRANSFER_ENDED ? fetch_end(c, m, t)
+                           : news == TRANSFER_NOTHING
+                               ? process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK)
+                               : fetch_deliver_news(c, m, t, news == TRANSFER_EVENT ? &event : NULL);
     transfer_continue(t, c->worker, m);
     transfer_release(t);
-    return alive;
+    return fate;
 }
 
 /* A superseded process runs no more handlers. But one that is only overdue moves with its state, and unless it is
@@ -224,7 +225,7 @@ static bool fetch_delays_end(struct coroutine *c, struct message *m)
     return false;
 }
 
-static bool fetch_handle(struct coroutine *c, struct message *m)
+static enum fate fetch_handle(struct coroutine *c, struct message *m)
 {
     struct actor *a = c->self.actor;
     struct transfer *t = m->from != 0 ? owned_find_subject(a, m) : NULL;
@@ -240,7 +241,7 @@ static bool fetch_handle(struct coroutine *c, struct message *m)
     else if (t != NULL)
         return fetch_handle_news(c, m, t);
     message_unref(c->self.runtime, c->worker, m);
-    return true;
+    return ACTOR_KEPT;
 }
 
 /* A fetch that has replaced another stays, because the earlier state still expects an outcome of that name. */

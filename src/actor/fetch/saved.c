@@ -160,7 +160,7 @@ static int fetch_give_up(struct step *s, void *letter)
 
 /* Delivers the outcome in a readable row. If it has none yet, only starts the module, since a request is sent only for
  * a process that can handle its results. The start may change the rows, so the claim is a step of its own. */
-static bool fetch_deliver(struct step *s, struct message *m, const struct store_row *row)
+static enum fate fetch_deliver(struct step *s, struct message *m, const struct store_row *row)
 {
     static const struct letter_ops start = {.given_up = fetch_give_up};
     static const struct letter_ops outcome = {
@@ -202,7 +202,7 @@ static int fetch_withdraw_claim(struct gate *g, const struct transfer *t)
                                                 : fetch_put(g, t->name, record, STORE_DUE_AT_ONCE);
 }
 
-bool fetch_saved_end(struct coroutine *c, struct message *m, struct transfer *t)
+enum fate fetch_saved_end(struct coroutine *c, struct message *m, struct transfer *t)
 {
     struct fetch_result result = t->result;
     if (result.error == FETCH_UNAVAILABLE)
@@ -253,7 +253,7 @@ static int fetch_begin_attempt(struct coroutine *c, mesh_bytes name, const struc
     return fetch_hold(c->gate, name, *record, why.text);
 }
 
-bool fetch_saved_fire(struct coroutine *c, struct message *m, const struct store_row *row)
+enum fate fetch_saved_fire(struct coroutine *c, struct message *m, const struct store_row *row)
 {
     struct fetch_record record;
     int rc = MESH_OK;

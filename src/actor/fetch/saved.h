@@ -14,6 +14,7 @@
 #define ACTOR_FETCH_SAVED_H
 
 #include "actor/fetch/transfer.h"
+#include "actor/runtime/process/fate.h"
 
 /* In user code. The first replaces a fetch of the same name. Errors: MESH_ENOMEM, MESH_ETOOBIG. */
 int fetch_saved_start(struct coroutine *c, mesh_bytes name, const struct fetch_record *record,
@@ -25,10 +26,10 @@ bool fetch_saved_is_current(const struct coroutine *c, const struct transfer *t)
 
 /* Removes a current transfer that has ended, and schedules a retry or delivers the outcome. The caller has a reference
  * to t. */
-bool fetch_saved_end(struct coroutine *c, struct message *m, struct transfer *t);
+enum fate fetch_saved_end(struct coroutine *c, struct message *m, struct transfer *t);
 
 /* Members of struct fetch_hooks. */
-bool fetch_saved_fire(struct coroutine *c, struct message *m, const struct store_row *row);
+enum fate fetch_saved_fire(struct coroutine *c, struct message *m, const struct store_row *row);
 void fetch_saved_withdraw(struct coroutine *c);
 
 #endif

@@ -20,7 +20,7 @@
 
 enum { CLIENTS_WRAPPING = 8 }; /* the levels and elements that a message adds to a term */
 
-static bool clients_handle(struct coroutine *c, struct actor *a, struct message *m)
+static enum fate clients_handle(struct coroutine *c, struct actor *a, struct message *m)
 {
     if (clients_is_endpoint(a->class))
         return endpoint_handle(c, a, m);

@@ -219,7 +219,7 @@ static void endpoint_terminate(mesh_process *self, void *state, mesh_term reason
     endpoint_release(e);
 }
 
-bool endpoint_handle(struct coroutine *c, struct actor *a, struct message *m)
+enum fate endpoint_handle(struct coroutine *c, struct actor *a, struct message *m)
 {
     mesh_endpoint *e = *(mesh_endpoint **)actor_state(a);
     if (m->ref == CLIENTS_GAP)

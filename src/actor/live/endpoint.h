@@ -14,6 +14,7 @@
 
 #include <mesh/endpoint.h>
 
+#include "actor/runtime/process/fate.h"
 #include "base/util/hash_table.h"
 #include "base/util/list.h"
 #include "base/util/threads/lock.h"
@@ -85,7 +86,7 @@ bool endpoint_submit(mesh_endpoint *e, struct endpoint_command *command);
 bool endpoint_submit_on(mesh_endpoint *e, struct worker *w, struct endpoint_command *command);
 
 /* client_hooks.handle for an endpoint. */
-bool endpoint_handle(struct coroutine *c, struct actor *a, struct message *m);
+enum fate endpoint_handle(struct coroutine *c, struct actor *a, struct message *m);
 
 /* ---- Between endpoint.c and joins.c ---- */
 

@@ -304,7 +304,7 @@ static void serve_signal(struct coroutine *c, struct actor *a, const struct mess
         serve_settle(c, c->worker, &outcome, true);
 }
 
-bool serve_handle(struct coroutine *c, struct actor *a, struct message *m)
+enum fate serve_handle(struct coroutine *c, struct actor *a, struct message *m)
 {
     if (actor_has_clients(a))
         serve_signal(c, a, m);

@@ -21,6 +21,7 @@
 
 #include "actor/runtime/message/fanout.h"
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/process/fate.h"
 #include "actor/runtime/state_ops.h"
 #include "base/containers/id_table.h"
 #include "base/util/build_id.h"

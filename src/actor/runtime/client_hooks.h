@@ -10,6 +10,8 @@
 
 #include <mesh/term.h>
 
+#include "actor/runtime/process/fate.h"
+
 struct actor;
 struct coroutine;
 struct message;
@@ -42,8 +44,8 @@ struct client_hooks {
     /* Sees, and may change, the outcome of a watched call before it is delivered. Runs on the replying thread. w: the
      * running worker or NULL. */
     void (*on_reply)(struct runtime *rt, struct worker *w, struct message *m);
-    /* Handles and consumes a MESSAGE_CLIENTS. False: the actor is gone. */
-    bool (*handle)(struct coroutine *c, struct actor *a, struct message *m);
+    /* Handles and consumes a MESSAGE_CLIENTS. */
+    enum fate (*handle)(struct coroutine *c, struct actor *a, struct message *m);
     /* Whether the MESSAGE_DOWN m is about an endpoint, and so is not for the handler. Does not consume m. */
     bool (*on_down)(struct coroutine *c, struct actor *a, const struct message *m);
     /* Tells all clients to join again. They hear no later event. */

@@ -7,6 +7,8 @@
 
 #include <stdbool.h>
 
+#include "actor/runtime/process/fate.h"
+
 struct actor;
 struct coroutine;
 struct fetches;
@@ -15,10 +17,10 @@ struct store_row;
 struct worker;
 
 struct fetch_hooks {
-    /* Handles and consumes a MESSAGE_FETCH. False: the actor is gone. */
-    bool (*handle)(struct coroutine *c, struct message *m);
+    /* Handles and consumes a MESSAGE_FETCH. */
+    enum fate (*handle)(struct coroutine *c, struct message *m);
     /* Likewise a MESSAGE_DUE, for the saved row of a fetch that is due. */
-    bool (*fire)(struct coroutine *c, struct message *m, const struct store_row *row);
+    enum fate (*fire)(struct coroutine *c, struct message *m, const struct store_row *row);
     /* Whether it keeps m, a request to end, and sends it again when the process has no transfer. */
     bool (*delays_end)(struct coroutine *c, struct message *m);
     /* A durable activation is about to end: withdraws the claims that were not sent, by changes to its rows.

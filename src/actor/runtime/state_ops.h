@@ -17,6 +17,7 @@
 
 #include <mesh/call.h>
 
+#include "actor/runtime/process/fate.h"
 #include "actor/runtime/running_step.h"
 
 struct actor;
@@ -40,9 +41,9 @@ struct state_ops {
 
     /* Whether there is capacity to start a process for a call. Only the durable kind has it. */
     bool (*may_start)(struct runtime *rt);
-    /* Whether the start for m has to wait for capacity. If so, m is back in the mailbox, and unless *owned is set, the
+    /* Whether the start for m has to wait for capacity. If so, m is back in the mailbox, and with ACTOR_GONE, the
      * kind owns the actor and schedules it later. */
-    bool (*defer_start)(struct coroutine *c, struct actor *a, struct message *m, bool *owned);
+    bool (*defer_start)(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate);
     /* Loads the saved state into the process, or only prepares its deletion if `discard` is set. MESH_ENOPROCESS: there
      * is none. */
     int (*restore)(struct coroutine *c, struct actor *a, bool discard);
@@ -60,32 +61,31 @@ struct state_ops {
     void (*on_dropped)(struct runtime *rt, struct actor *a, const struct message *failed,
                        const struct message *refused);
 
-    /* ---- Moves and merges. A bool result is false if the actor is gone ---- */
+    /* ---- Moves and merges ---- */
 
     /* Ends the process for the MESSAGE_RELEASE m, and passes its state to the shard's release. */
-    bool (*release)(struct coroutine *c, struct actor *a, struct message *m, const struct process_ending *e);
+    enum fate (*release)(struct coroutine *c, struct actor *a, struct message *m, const struct process_ending *e);
     /* A MESSAGE_RELEASE or MESSAGE_ANSWER will not be handled. Does not consume m. w may be NULL. */
     void (*refuse)(struct runtime *rt, struct worker *w, const struct class *class, struct message *m);
     /* Runs before a process's first message during a partition, so that reads can be told from changes. */
     void (*mark)(struct coroutine *c, struct actor *a);
     /* Handles m for a process with ACTOR_COMPARES: first merges a state that another node has saved meanwhile. */
-    bool (*compare)(struct coroutine *c, struct actor *a, struct message *m);
+    enum fate (*compare)(struct coroutine *c, struct actor *a, struct message *m);
     /* Merges the conflicting state in m, and consumes m. */
-    bool (*merge)(struct coroutine *c, struct actor *a, struct message *m);
+    enum fate (*merge)(struct coroutine *c, struct actor *a, struct message *m);
     /* Returns the conflicting state in m to the cluster, because its process has ended. Does not consume m. */
     void (*requeue)(struct runtime *rt, const struct class *class, mesh_bytes id, const struct message *m);
 
     /* ---- Durable steps. The runtime calls most of them only while the coroutine or the message has a gate ---- */
 
-    /* Handles m as a step: sets c->step, calls process_dispatch, and saves. False: the actor is gone. */
-    bool (*step)(struct coroutine *c, struct actor *a, struct message *m);
-    /* Handles a post, a call with a key, a MESSAGE_EDIT, MESSAGE_ANSWER, MESSAGE_POSTS or MESSAGE_DUE. False: the actor
-     * is gone. */
-    bool (*handle)(struct coroutine *c, struct actor *a, struct message *m);
+    /* Handles m as a step: sets c->step, calls process_dispatch, and saves. */
+    enum fate (*step)(struct coroutine *c, struct actor *a, struct message *m);
+    /* Handles a post, a call with a key, a MESSAGE_EDIT, MESSAGE_ANSWER, MESSAGE_POSTS or MESSAGE_DUE. */
+    enum fate (*handle)(struct coroutine *c, struct actor *a, struct message *m);
     /* Whether the post m was sent ahead of its turn, so that refusing it costs no delay. Any thread. */
     bool (*is_follower)(const struct message *m);
-    /* Ends the step without its save, and consumes m, which may be NULL. False: the actor is gone. */
-    bool (*fail)(struct step *s, enum step_cause cause, struct message *m, int error);
+    /* Ends the step without its save, and consumes m, which may be NULL. */
+    enum fate (*fail)(struct step *s, enum step_cause cause, struct message *m, int error);
     /* Precedes a restore whose process survives a refusal: reload.h. The step is not saved before it ends. */
     struct savepoint_trial *(*begin_trial)(struct coroutine *c);
     /* Follows that restore, and unless `accepted` undoes what it has done in the step. That may make it void. */

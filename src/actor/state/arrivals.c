@@ -229,7 +229,7 @@ bool arrivals_has_module(struct runtime *rt, const char *capability, const char 
     return has;
 }
 
-bool arrivals_defer_start(struct coroutine *c, struct actor *a, struct message *m, bool *owned)
+bool arrivals_defer_start(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate)
 {
     struct runtime *rt = c->self.runtime;
     struct arrivals *s = &rt->state->arrivals;
@@ -239,7 +239,7 @@ bool arrivals_defer_start(struct coroutine *c, struct actor *a, struct message *
     process_put_back(c, a, m);
     pthread_mutex_lock(&s->lock);
     struct arrival *latest = arrivals_find(rt, &key);
-    *owned = latest == NULL; /* it has been saved meanwhile */
+    *fate = latest == NULL ? ACTOR_KEPT : ACTOR_GONE; /* it may have been saved meanwhile */
     if (latest != NULL) {
         assert(latest->starting == NULL);
         latest->starting = a;

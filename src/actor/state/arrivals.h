@@ -11,6 +11,7 @@
 
 #include <mesh/module.h>
 
+#include "actor/runtime/process/fate.h"
 #include "actor/state/saved.h"
 #include "base/util/list.h"
 
@@ -63,6 +64,6 @@ bool arrivals_has(struct runtime *rt, const mesh_store_key *key);
 bool arrivals_has_module(struct runtime *rt, const char *capability, const char *module);
 
 /* Like state_ops.defer_start, until the process has no arrivals. It waits without a stack, which their saves need. */
-bool arrivals_defer_start(struct coroutine *c, struct actor *a, struct message *m, bool *owned);
+bool arrivals_defer_start(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate);
 
 #endif

@@ -118,9 +118,9 @@ static int kind_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_
     return rc;
 }
 
-bool state_store_defer_start(struct coroutine *c, struct actor *a, struct message *m, bool *owned)
+bool state_store_defer_start(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate)
 {
-    return arrivals_defer_start(c, a, m, owned) || load_slots_defer_start(c, a, m, owned);
+    return arrivals_defer_start(c, a, m, fate) || load_slots_defer_start(c, a, m, fate);
 }
 
 static int kind_restore(struct coroutine *c, struct actor *a, bool discard)
@@ -421,8 +421,8 @@ static int kind_let_store_decide(struct runtime *rt, struct actor *a, mesh_buf *
     return only_loaded ? MESH_ENOPROCESS : MESH_OK;
 }
 
-/* Merges a state that another node has saved. MESH_OK: m is back in the mailbox, and *alive is set. */
-static int kind_merge_stored(struct coroutine *c, struct actor *a, struct message *m, bool *alive)
+/* Merges a state that another node has saved. MESH_OK: m is back in the mailbox, and *fate is set. */
+static int kind_merge_stored(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate)
 {
     struct runtime *rt = c->self.runtime;
     struct merge merge = {.peer = mesh_str("the store")};
@@ -440,22 +440,22 @@ static int kind_merge_stored(struct coroutine *c, struct actor *a, struct messag
         conflict->kind = MESSAGE_CAST;
         conflict->conflict = true;
         process_put_back(c, a, m);
-        *alive = process_after_handler(rt, c, a, conflict, merge_apply(c, a, conflict, &merge));
+        *fate = process_after_handler(rt, c, a, conflict, merge_apply(c, a, conflict, &merge));
     }
     return rc == MESH_OK && conflict == NULL ? MESH_ENOMEM : rc;
 }
 
 /* While the store cannot be read, requests are refused: they might run on the state that is going to lose. */
-static bool kind_compare(struct coroutine *c, struct actor *a, struct message *m)
+static enum fate kind_compare(struct coroutine *c, struct actor *a, struct message *m)
 {
     const mesh_module *module = &a->class->module->ops;
     const uint16_t flags = atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_COMPARES, memory_order_relaxed);
-    bool alive = true;
+    enum fate fate = ACTOR_KEPT;
     int rc = MESH_ENOPROCESS;
     if ((flags & ACTOR_FRESH) == 0 && module->snapshot != NULL && module->restore != NULL)
-        rc = kind_merge_stored(c, a, m, &alive);
+        rc = kind_merge_stored(c, a, m, &fate);
     if (rc == MESH_OK)
-        return alive;
+        return fate;
     if (rc == MESH_ENOPROCESS || !message_has_trait(m, IS_ORDINARY) || m->conflict) {
         atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_COMPARES, memory_order_relaxed);
         return process_admit(c->worker, c, a, m);
@@ -465,7 +465,7 @@ static bool kind_compare(struct coroutine *c, struct actor *a, struct message *m
     atomic_fetch_or_explicit(&a->flags, ACTOR_COMPARES, memory_order_relaxed);
     tracing_fail(c, MESH_EINIT, reason);
     process_refuse(c->self.runtime, c->worker, a->class, m, MESH_EINIT, reason);
-    return true;
+    return ACTOR_KEPT;
 }
 
 const struct state_ops state_store_ops = {

@@ -107,7 +107,7 @@ void load_slots_await(struct runtime *rt, const struct store *store, bool is_que
     spin_unlock(&loads->lock);
 }
 
-bool load_slots_defer_start(struct coroutine *c, struct actor *a, struct message *m, bool *owned)
+bool load_slots_defer_start(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate)
 {
     struct runtime *rt = c->self.runtime;
     struct load_slots *loads = &rt->state->loads;
@@ -125,13 +125,14 @@ bool load_slots_defer_start(struct coroutine *c, struct actor *a, struct message
     struct load_slots_deferred *deferred = must_calloc(1, sizeof *deferred);
     deferred->actor = a;
     spin_lock(&loads->lock);
-    *owned = loads->waiters.count == 0; /* the last waiter has left meanwhile, so no release would resume it */
-    if (!*owned) {
+    /* If the last waiter has left meanwhile, no release would resume this one. */
+    *fate = loads->waiters.count == 0 ? ACTOR_KEPT : ACTOR_GONE;
+    if (*fate == ACTOR_GONE) {
         *(loads->first_deferred != NULL ? &loads->last_deferred->next : &loads->first_deferred) = deferred;
         loads->last_deferred = deferred;
     }
     spin_unlock(&loads->lock);
-    if (*owned)
+    if (*fate == ACTOR_KEPT)
         free(deferred);
     return true;
 }

@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "actor/runtime/process/fate.h"
 #include "base/containers/fair_queue.h"
 #include "base/util/threads/lock.h"
 
@@ -53,6 +54,6 @@ void load_slots_read_now(void *arg);
 
 /* Members of struct state_ops. A call may not start a process while loads are stalled and half of the stacks wait. */
 bool load_slots_may_start(struct runtime *rt);
-bool load_slots_defer_start(struct coroutine *c, struct actor *a, struct message *m, bool *owned);
+bool load_slots_defer_start(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate);
 
 #endif

@@ -196,7 +196,7 @@ static bool merge_decide(struct runtime *rt, struct actor *a, struct merge *merg
     return true;
 }
 
-bool merge_handle(struct coroutine *c, struct actor *a, struct message *m)
+enum fate merge_handle(struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = c->self.runtime;
     struct merge merge;

@@ -55,7 +55,7 @@ int merge_apply(struct coroutine *c, struct actor *a, struct message *m, const s
 
 /* Members of struct state_ops. */
 void merge_mark(struct coroutine *c, struct actor *a);
-bool merge_handle(struct coroutine *c, struct actor *a, struct message *m);
+enum fate merge_handle(struct coroutine *c, struct actor *a, struct message *m);
 void merge_requeue(struct runtime *rt, const struct class *class, mesh_bytes id, const struct message *m);
 
 #endif

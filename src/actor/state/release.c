@@ -114,7 +114,7 @@ static void release_before_removal(const struct process_ending *ending)
     release_emit(release_of(e->request), e->class, id, e->state);
 }
 
-bool release_process(struct coroutine *c, struct actor *a, struct message *m, const struct process_ending *e)
+enum fate release_process(struct coroutine *c, struct actor *a, struct message *m, const struct process_ending *e)
 {
     const struct state_ops *kind = a->class->state_ops;
     const mesh_module *module = &a->class->module->ops;
@@ -135,8 +135,8 @@ bool release_process(struct coroutine *c, struct actor *a, struct message *m, co
     }
     /* A process whose snapshot has failed is not restarted: it would begin with an empty state. */
     end.state.awake = module->awake && !actor_is_dormant(a) && (taken || module->restore == NULL || kind->load == NULL);
-    const bool gone = process_end(c->self.runtime, c->worker, c, a, &end.ending);
-    return !gone;
+    const enum fate fate = process_end(c, &end.ending);
+    return fate;
 }
 
 /* ---- The shard ---- */

@@ -30,7 +30,7 @@ void release_shard(struct runtime *rt, struct capability *cap, uint32_t shard, c
                    void *context);
 
 /* Members of struct state_ops. */
-bool release_process(struct coroutine *c, struct actor *a, struct message *m, const struct process_ending *e);
+enum fate release_process(struct coroutine *c, struct actor *a, struct message *m, const struct process_ending *e);
 void release_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m);
 
 #endif

@@ -118,7 +118,7 @@ bool state_save(struct coroutine *c, struct actor *a, bool is_last);
 void state_forget(struct coroutine *c, struct actor *a, struct message *request);
 
 /* The member defer_start of every kind that loads from a store. */
-bool state_store_defer_start(struct coroutine *c, struct actor *a, struct message *m, bool *owned);
+bool state_store_defer_start(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate);
 
 /* Writes an entry of unsaved.h to the store, and reports it if a change is lost. MESH_EMOVED: the store has a later
  * state. */

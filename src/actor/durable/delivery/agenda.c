@@ -26,8 +26,8 @@ enum { AGENDA_RETRY_MS = 1000 };
 static const struct agenda_source {
     /* Returns the Unix time of its next work, or UINT64_MAX. Sets *row if that work is a saved message. */
     uint64_t (*next_ms)(const struct gate *g, uint64_t now_ms, const struct store_row **row);
-    /* Does that work, and consumes m. False: the actor is gone. */
-    bool (*run)(struct step *s, struct message *m, const struct store_row *row);
+    /* Does that work, and consumes m. */
+    enum fate (*run)(struct step *s, struct message *m, const struct store_row *row);
 } agenda_sources[] = {
     {awake_next_ms, awake_restart},
     {reminders_next_ms, reminders_fire}, /* and fetches */
@@ -60,7 +60,7 @@ static void agenda_schedule(struct runtime *rt, struct class *class, mesh_bytes 
         due_add(rt, class, id, at_ms);
 }
 
-bool agenda_handle(struct step *s, struct message *m)
+enum fate agenda_handle(struct step *s, struct message *m)
 {
     struct coroutine *c = s->coroutine;
     s->woken_ms = clock_wall_ms();

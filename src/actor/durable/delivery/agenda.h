@@ -11,8 +11,8 @@
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
 
-/* Handles and consumes a MESSAGE_DUE: does one piece of due work. False: the actor is gone. */
-bool agenda_handle(struct step *s, struct message *m);
+/* Handles and consumes a MESSAGE_DUE: does one piece of due work. */
+enum fate agenda_handle(struct step *s, struct message *m);
 
 /* Whether agenda_settle must precede the step's save. */
 static inline bool agenda_is_unsettled(const struct step *s)

@@ -131,7 +131,7 @@ static int dead_letters_keep(struct step *s, void *letter)
     return dead_letters_put(s->coroutine, l->name, l->dead.info, l->dead.every);
 }
 
-bool dead_letters_retry(struct step *s, struct message *m, const struct store_row *row)
+enum fate dead_letters_retry(struct step *s, struct message *m, const struct store_row *row)
 {
     static const struct letter_ops ops = {
         .before = dead_letters_resume, .handled = dead_letters_delete, .given_up = dead_letters_keep};

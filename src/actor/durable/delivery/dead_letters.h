@@ -12,6 +12,8 @@
 #include <mesh/bytes.h>
 #include <mesh/term.h>
 
+#include "actor/runtime/process/fate.h"
+
 struct coroutine;
 struct gate;
 struct message;
@@ -27,7 +29,7 @@ int dead_letters_add(struct coroutine *c, mesh_term info, mesh_bytes repeating, 
 
 /* A source of the agenda: the dead letters whose retry is requested. */
 uint64_t dead_letters_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row);
-bool dead_letters_retry(struct step *s, struct message *m, const struct store_row *row);
+enum fate dead_letters_retry(struct step *s, struct message *m, const struct store_row *row);
 
 /* The outcome of a fetch counts as a reminder: it has the same retries, and ends with the state. */
 bool dead_letters_is_reminder(const struct store_row *row);

@@ -508,8 +508,8 @@ static int delivery_try(struct step *s, struct message *m, const struct delivery
     return rc == MESH_OK && ops->handled != NULL ? ops->handled(s, letter) : rc;
 }
 
-bool deliver(struct step *s, struct message *m, const struct delivery_message *message, const struct letter_ops *ops,
-             void *letter)
+enum fate deliver(struct step *s, struct message *m, const struct delivery_message *message,
+                  const struct letter_ops *ops, void *letter)
 {
     struct coroutine *c = s->coroutine;
     const enum delivery_verdict verdict = delivery_begin(c, message);
@@ -528,15 +528,16 @@ bool deliver(struct step *s, struct message *m, const struct delivery_message *m
 }
 
 /* Not inlined: the span would enlarge the frame of all housekeeping. */
-__attribute__((noinline)) bool deliver_traced(struct step *s, struct message *m, const struct delivery_message *message,
-                                              const struct letter_ops *ops, void *letter)
+__attribute__((noinline)) enum fate deliver_traced(struct step *s, struct message *m,
+                                                   const struct delivery_message *message, const struct letter_ops *ops,
+                                                   void *letter)
 {
     const enum span_kind kind = message->kind == LETTER_OUTGOING ? SPAN_RETURNED
                                 : message->kind == LETTER_FETCH  ? SPAN_FETCHED
                                                                  : SPAN_REMINDER;
     struct span span;
     tracing_begin_saved(s->coroutine, message->trace, kind, &span);
-    const bool alive = deliver(s, m, message, ops, letter);
+    const enum fate fate = deliver(s, m, message, ops, letter);
     tracing_end(s->coroutine);
-    return alive;
+    return fate;
 }

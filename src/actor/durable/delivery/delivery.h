@@ -22,6 +22,7 @@
 
 #include "actor/durable/delivery/attempts.h"
 #include "actor/durable/delivery/letter_rows.h"
+#include "actor/runtime/process/fate.h"
 
 struct coroutine;
 struct step;
@@ -78,13 +79,13 @@ struct letter_ops {
 };
 
 /* Offers a saved message to the process: applies the retry rule, starts the module, checks the types, and runs the
- * handler. Consumes m, which has prompted it. May suspend. False: the actor is gone. */
-bool deliver(struct step *s, struct message *m, const struct delivery_message *message, const struct letter_ops *ops,
-             void *letter);
+ * handler. Consumes m, which has prompted it. May suspend. */
+enum fate deliver(struct step *s, struct message *m, const struct delivery_message *message,
+                  const struct letter_ops *ops, void *letter);
 
 /* The same in a span of its own. */
-bool deliver_traced(struct step *s, struct message *m, const struct delivery_message *message,
-                    const struct letter_ops *ops, void *letter);
+enum fate deliver_traced(struct step *s, struct message *m, const struct delivery_message *message,
+                         const struct letter_ops *ops, void *letter);
 
 /* Writes the row of a failed attempt, if one is active, after the step's rollback. Unless `started`, it only delays the
  * message. */

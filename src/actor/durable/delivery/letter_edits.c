@@ -170,7 +170,7 @@ int letter_edits_apply(struct rows *rows, mesh_term edit, mesh_buf *result)
 
 /* The process waits for the save, and only then acts on the edit. Otherwise it could send the successor of a deleted
  * post, whose deletion is then refused: the receiver would take that post for a duplicate. */
-bool letter_edits_handle(struct coroutine *c, struct message *m)
+enum fate letter_edits_handle(struct coroutine *c, struct message *m)
 {
     struct gate *g = c->gate;
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
@@ -188,10 +188,10 @@ bool letter_edits_handle(struct coroutine *c, struct message *m)
     if (step_commit_rows(c->step) == MESH_ENOMEM)
         return step_fail(c->step, STEP_CRASH, NULL, MESH_ENOMEM);
     if (gate_is_stale(g))
-        return true; /* its next message ends the activation */
+        return ACTOR_KEPT; /* its next message ends the activation */
     posts_reload(c);
     const struct signal tick = {.kind = MESSAGE_FETCH}; /* ends the transfer of a deleted fetch */
     if (actor_has_transfers(c->self.actor))
         (void)signal_push(c->self.runtime, c->worker, actor_number(c->self.actor), &tick);
-    return true;
+    return ACTOR_KEPT;
 }

@@ -18,6 +18,8 @@
 
 #include <mesh/term.h>
 
+#include "actor/runtime/process/fate.h"
+
 struct coroutine;
 struct message;
 struct rows;
@@ -30,8 +32,7 @@ bool letter_edits_is_valid(mesh_term edit);
  * of it may be applied. */
 int letter_edits_apply(struct rows *rows, mesh_term edit, mesh_buf *result);
 
-/* Handles and consumes a MESSAGE_EDIT, in a step of the process. The reply is sent when the edit is saved. Returns
- * false if the process has ended. */
-bool letter_edits_handle(struct coroutine *c, struct message *m);
+/* Handles and consumes a MESSAGE_EDIT, in a step of the process. The reply is sent when the edit is saved. */
+enum fate letter_edits_handle(struct coroutine *c, struct message *m);
 
 #endif

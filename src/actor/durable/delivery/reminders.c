@@ -306,7 +306,7 @@ static int reminders_give_up(struct step *s, void *letter)
 
 /* This is where a reminder fires: the handler gets it as an info message, in the step that updates its row. A cron
  * reminder whose zone this node lacks is postponed without an attempt, so it is never given up. */
-bool reminders_fire(struct step *s, struct message *m, const struct store_row *row)
+enum fate reminders_fire(struct step *s, struct message *m, const struct store_row *row)
 {
     static const struct letter_ops ops = {.before = reminders_consume,
                                           .handled = reminders_promote_successor,

@@ -13,11 +13,12 @@
 #ifndef ACTOR_DURABLE_DELIVERY_REMINDERS_H
 #define ACTOR_DURABLE_DELIVERY_REMINDERS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <mesh/bytes.h>
 #include <mesh/term.h>
+
+#include "actor/runtime/process/fate.h"
 
 struct coroutine;
 struct gate;
@@ -48,6 +49,6 @@ int reminders_forget(struct rows *rows);
 
 /* A source of the agenda: the reminders, and the fetches that are not being sent. */
 uint64_t reminders_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row);
-bool reminders_fire(struct step *s, struct message *m, const struct store_row *row);
+enum fate reminders_fire(struct step *s, struct message *m, const struct store_row *row);
 
 #endif

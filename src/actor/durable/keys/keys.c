@@ -315,14 +315,14 @@ static int keys_end(struct coroutine *c, struct message *m)
                     actor_is_tentative(c->self.actor));
 }
 
-bool keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
+enum fate keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
 {
     mesh_term payload;
     m->pid = actor_number(a);
     if (!keys_begin(c, m, &payload))
         return process_after_handler(rt, c, a, m, MESH_OK);
     if (durable_start(c, m) != MESH_OK)
-        return !process_fail_start(rt, c->worker, c, a, m, MESH_EINIT);
+        return process_fail_start(c, m, MESH_EINIT);
     const int rc = process_run_handler(c->worker, c, a, m, payload);
     const bool leaves_nothing = c->self.requests.forget && actor_is_tentative(a); /* it has refused a stranger */
     const bool has_failed = (rc != MESH_OK && rc != MESH_EREPLIED) || c->step->void_error != MESH_OK;
@@ -358,14 +358,14 @@ void keys_count_failure(struct gate *g, const struct message *m)
         keys_count_outcome(g, call.payload, true);
 }
 
-bool keys_handle_reply(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
+enum fate keys_handle_reply(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
 {
     struct message *call = m->done_context;
     (void)a;
     gate_add_reply(c->gate, call);
     keys_store_reply(c->gate, c->worker, call);
     message_unref(rt, c->worker, m);
-    return true;
+    return ACTOR_KEPT;
 }
 
 void keys_forward_reply(struct runtime *rt, struct worker *w, struct message *m)

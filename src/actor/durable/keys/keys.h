@@ -36,6 +36,8 @@
 
 #include <mesh/call.h>
 
+#include "actor/runtime/process/fate.h"
+
 struct actor;
 struct coroutine;
 struct gate;
@@ -75,12 +77,11 @@ struct keys;
 /* Accepts NULL. Any thread may call it after the last use. */
 void keys_free(struct keys *keys);
 
-/* Handles m, a call with a key: runs the handler or repeats the stored reply. Returns false if the process has
- * ended. */
-bool keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
+/* Handles m, a call with a key: runs the handler or repeats the stored reply. */
+enum fate keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
 /* Handles m, a MESSAGE_ANSWER from keys_forward_reply. Returns true. */
-bool keys_handle_reply(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
+enum fate keys_handle_reply(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
 /* Stores the deferred reply in m with its key, as part of the running step, and answers the waiting repeats. */
 void keys_store_reply(struct gate *g, struct worker *w, struct message *m);
@@ -96,7 +97,7 @@ void keys_refuse(struct runtime *rt, struct worker *w, struct message *m);
 
 /* A source of the agenda. keys_expire deletes a batch of the keys past their time, which calls already ignore. */
 uint64_t keys_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row);
-bool keys_expire(struct step *s, struct message *m, const struct store_row *row);
+enum fate keys_expire(struct step *s, struct message *m, const struct store_row *row);
 
 /* Whether keys_expire will continue after a save. Needs ownership of the process, but no step. */
 bool keys_are_expiring(const struct gate *g);

@@ -149,11 +149,11 @@ static bool keys_may_sweep(struct gate *g, uint64_t now_ms)
     return g->rows->expiry_ms <= now_ms || (g->rows->keys_incomplete && (!has_asked || g->hash == 0));
 }
 
-bool keys_expire(struct step *s, struct message *m, const struct store_row *row)
+enum fate keys_expire(struct step *s, struct message *m, const struct store_row *row)
 {
     (void)row;
     if (s->gate->rows != NULL && keys_may_sweep(s->gate, s->woken_ms))
         keys_sweep(s->coroutine, s->woken_ms);
     message_unref(s->gate->runtime, s->coroutine->worker, m);
-    return true;
+    return ACTOR_KEPT;
 }

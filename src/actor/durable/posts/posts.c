@@ -424,8 +424,8 @@ static int posts_give_up_return(struct step *s, void *letter)
 
 /* Returns the head of the queue to the sender's handler, as a {:returned, ...} info message. Not inlined: its buffer
  * would enlarge the frame of every acknowledgement. */
-__attribute__((noinline)) static bool posts_return(struct coroutine *c, struct message *m, struct posts_queue *queue,
-                                                   const struct posts_view *v)
+__attribute__((noinline)) static enum fate posts_return(struct coroutine *c, struct message *m,
+                                                        struct posts_queue *queue, const struct posts_view *v)
 {
     static const struct letter_ops ops = {
         .handled = posts_end_return, .postponed = posts_postpone_return, .given_up = posts_give_up_return};
@@ -528,7 +528,8 @@ static int posts_end_delivery(struct coroutine *c, const struct message *m, stru
 }
 
 /* Handles the outcome of the head of a queue, and consumes m. */
-static bool posts_complete_head(struct coroutine *c, struct message *m, struct posts_queue *queue, struct posts_view *v)
+static enum fate posts_complete_head(struct coroutine *c, struct message *m, struct posts_queue *queue,
+                                     struct posts_view *v)
 {
     const bool is_final = posts_is_final(m->from);
     const bool must_release = is_final && v->tag != 0 && posts_phase_of(v) == POSTS_DELIVERING;
@@ -551,10 +552,10 @@ static bool posts_complete_head(struct coroutine *c, struct message *m, struct p
     if (!advanced)
         posts_fail(c, m, queue, v);
     message_unref(c->self.runtime, c->worker, m);
-    return true;
+    return ACTOR_KEPT;
 }
 
-static bool posts_handle_completion(struct runtime *rt, struct coroutine *c, struct message *m)
+static enum fate posts_handle_completion(struct runtime *rt, struct coroutine *c, struct message *m)
 {
     struct posts *p = c->gate->posts;
     const struct store_row *row = posts_row(c->gate->rows, m->ref);
@@ -577,10 +578,10 @@ static bool posts_handle_completion(struct runtime *rt, struct coroutine *c, str
         }
     }
     message_unref(rt, c->worker, m);
-    return true;
+    return ACTOR_KEPT;
 }
 
-bool posts_handle_event(struct runtime *rt, struct coroutine *c, struct message *m)
+enum fate posts_handle_event(struct runtime *rt, struct coroutine *c, struct message *m)
 {
     if (c->gate->posts != NULL && m->from >= POSTS_REFUSED)
         return posts_handle_completion(rt, c, m);
@@ -589,5 +590,5 @@ bool posts_handle_event(struct runtime *rt, struct coroutine *c, struct message 
     else if (c->gate->posts != NULL)
         posts_end_pauses(c);
     message_unref(rt, c->worker, m);
-    return true;
+    return ACTOR_KEPT;
 }

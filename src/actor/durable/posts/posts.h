@@ -27,6 +27,7 @@
 #include <mesh/call.h>
 
 #include "actor/durable/gate.h"
+#include "actor/runtime/process/fate.h"
 
 struct actor;
 struct coroutine;
@@ -72,11 +73,11 @@ void posts_resume(struct coroutine *c);
 /* Rebuilds the queues from rows that were edited, and ends all pauses. Every step must be saved. */
 void posts_reload(struct coroutine *c);
 
-/* Handles and consumes a MESSAGE_POSTS. Returns false if the process has ended. */
-bool posts_handle_event(struct runtime *rt, struct coroutine *c, struct message *m);
+/* Handles and consumes a MESSAGE_POSTS. */
+enum fate posts_handle_event(struct runtime *rt, struct coroutine *c, struct message *m);
 
-/* Handles and consumes an incoming post. Returns false if the process has ended. */
-bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
+/* Handles and consumes an incoming post. */
+enum fate posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
 /* state_ops.is_follower. */
 bool posts_is_follower(const struct message *m);

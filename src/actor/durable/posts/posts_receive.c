@@ -146,7 +146,7 @@ static int posts_give_up(struct step *s, void *letter)
 }
 
 /* Consumes a post that no handler gets. After an error, its sender retries. */
-static bool posts_finish(struct coroutine *c, struct message *m, int rc)
+static enum fate posts_finish(struct coroutine *c, struct message *m, int rc)
 {
     if (rc != MESH_OK) {
         tracing_fail(c, rc, (mesh_term){0});
@@ -155,8 +155,8 @@ static bool posts_finish(struct coroutine *c, struct message *m, int rc)
     return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
 }
 
-/* Handles a post that is no duplicate. Returns false if the process has ended. */
-static bool posts_receive_new(struct coroutine *c, struct message *m, struct posts_incoming *post)
+/* Handles a post that is no duplicate. */
+static enum fate posts_receive_new(struct coroutine *c, struct message *m, struct posts_incoming *post)
 {
     static const struct letter_ops ops = {
         .handled = posts_accept, .postponed = posts_postpone, .given_up = posts_give_up};
@@ -191,8 +191,8 @@ static int posts_reserve(struct coroutine *c, struct message *m, mesh_bytes name
 }
 
 /* Not inlined: the name would enlarge the frame of every other post. */
-__attribute__((noinline)) static bool posts_receive_reserved(struct coroutine *c, struct message *m,
-                                                             struct posts_incoming post)
+__attribute__((noinline)) static enum fate posts_receive_reserved(struct coroutine *c, struct message *m,
+                                                                  struct posts_incoming post)
 {
     char name[POSTS_KEY_BYTES];
     struct letter_attempt reservation;
@@ -227,7 +227,7 @@ static bool posts_is_due(struct coroutine *c, const struct message *m, const str
                                       worker_clock(c->worker) < m->since_ns + POSTS_FOLLOWER_WAIT_NS);
 }
 
-bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
+enum fate posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
 {
     char key[POSTS_KEY_BYTES];
     struct posts_incoming post;

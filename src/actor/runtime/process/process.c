@@ -123,9 +123,8 @@ static OFF_PATH bool process_excuse(struct coroutine *c, struct actor *a, struct
     return true;
 }
 
-/* Carries out the handler's request for a snapshot or a stop. False: the actor is gone. */
-__attribute__((noinline)) static bool process_checkpoint_or_stop(struct runtime *rt, struct coroutine *c,
-                                                                 struct actor *a)
+/* Carries out the handler's request for a snapshot or a stop. */
+__attribute__((noinline)) static enum fate process_checkpoint_or_stop(struct coroutine *c, struct actor *a)
 {
     const struct state_ops *kind = a->class->state_ops;
     const bool checkpoint = c->self.requests.checkpoint;
@@ -133,37 +132,38 @@ __attribute__((noinline)) static bool process_checkpoint_or_stop(struct runtime 
     if (checkpoint && kind->save != NULL)
         (void)kind->save(c, a, c->self.requests.stop);
     if (!c->self.requests.stop)
-        return true;
+        return ACTOR_KEPT;
     if (kind->forget != NULL && !checkpoint) /* after a failed checkpoint, the previous snapshot stays */
         kind->forget(c, a, NULL);
     uint8_t space[MESSAGE_INLINE];
     struct process_ending e = {.counter = COUNT_STOPS, .started = true, .reason = process_reason_of(c, MESH_OK, space)};
-    return !process_end(rt, c->worker, c, a, &e);
+    return process_end(c, &e);
 }
 
-static ON_PATH bool process_apply_requests(struct runtime *rt, struct coroutine *c, struct actor *a)
+static ON_PATH enum fate process_apply_requests(struct coroutine *c, struct actor *a, enum fate fate)
 {
-    return __builtin_expect(!c->self.requests.checkpoint && !c->self.requests.stop, 1) ||
-           process_checkpoint_or_stop(rt, c, a);
+    const bool has_requests = c->self.requests.checkpoint || c->self.requests.stop;
+    return __builtin_expect(has_requests, 0) && fate == ACTOR_KEPT ? process_checkpoint_or_stop(c, a) : fate;
 }
 
-ON_PATH bool process_after_handler(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m, int rc)
+ON_PATH enum fate process_after_handler(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m,
+                                        int rc)
 {
     struct worker *w = c->worker;
     if (__builtin_expect(rc != MESH_OK, 0) && !process_excuse(c, a, m, rc))
-        return !process_crash(rt, w, c, a, m, rc);
+        return process_crash(c, m, rc);
     deferred_reply_on_return(rt, w, a, m);
-    return process_apply_requests(rt, c, a);
+    return process_apply_requests(c, a, ACTOR_KEPT);
 }
 
-__attribute__((noinline)) bool process_keep_or_remove(struct runtime *rt, struct worker *w, struct actor *a)
+__attribute__((noinline)) enum fate process_keep_or_remove(struct runtime *rt, struct worker *w, struct actor *a)
 {
-    return !actor_is_fresh(a) || process_has_messages(a) || !route_remove(rt, w, a);
+    return actor_is_fresh(a) && !process_has_messages(a) && route_remove(rt, w, a) ? ACTOR_GONE : ACTOR_KEPT;
 }
 
 /* Rejects a message to an activation that has ended. */
-__attribute__((noinline)) static bool process_reject_stale_pid(struct runtime *rt, struct worker *w, struct actor *a,
-                                                               struct message *m)
+__attribute__((noinline)) static enum fate process_reject_stale_pid(struct runtime *rt, struct worker *w,
+                                                                    struct actor *a, struct message *m)
 {
     uint8_t space[MESSAGE_INLINE];
     tracing_fail(worker_running(w), MESH_ENOPROCESS, (mesh_term){0});
@@ -171,15 +171,15 @@ __attribute__((noinline)) static bool process_reject_stale_pid(struct runtime *r
     return process_keep_or_remove(rt, w, a);
 }
 
-static OFF_PATH bool process_skip_tick(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
+static OFF_PATH enum fate process_skip_tick(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
     message_unref(rt, w, m);
     return process_keep_or_remove(rt, w, a);
 }
 
 /* Skips a call whose caller has already timed out. */
-__attribute__((noinline)) static bool process_reject_expired(struct runtime *rt, struct worker *w, struct actor *a,
-                                                             struct message *m)
+__attribute__((noinline)) static enum fate process_reject_expired(struct runtime *rt, struct worker *w, struct actor *a,
+                                                                  struct message *m)
 {
     overload_note_expired(w, a, m);
     tracing_fail(worker_running(w), MESH_ETIMEOUT, (mesh_term){0});
@@ -193,8 +193,8 @@ static ON_PATH bool process_is_overloaded(const struct actor *a)
     return a->relations != NULL && a->relations->overload != NULL;
 }
 
-/* Refuses a call that would be late. False: the actor is gone. */
-static OFF_PATH bool process_shed(struct worker *w, struct actor *a, struct message *m)
+/* Refuses a call that would be late. */
+static OFF_PATH enum fate process_shed(struct worker *w, struct actor *a, struct message *m)
 {
     struct runtime *rt = w->runtime;
     uint8_t space[MESSAGE_INLINE];
@@ -213,15 +213,15 @@ static bool process_is_routable(const struct message *m)
 /* Refuses or defers a request that would start the process while there is no capacity for its load. Only a call is
  * refused: a cast has been accepted, and its sender could not learn of it. False: the process starts now. */
 static OFF_PATH bool process_delay_start(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
-                                         bool *owned)
+                                         enum fate *fate)
 {
     struct runtime *rt = w->runtime;
     const struct state_ops *kind = a->class->state_ops;
     if (m->kind != MESSAGE_CALL || kind->may_start == NULL || kind->may_start(rt))
-        return kind->defer_start != NULL && kind->defer_start(c, a, m, owned);
+        return kind->defer_start != NULL && kind->defer_start(c, a, m, fate);
     tracing_fail(c, MESH_EBUSY, (mesh_term){0});
     process_refuse(rt, w, a->class, m, stats_note_refused(rt, w, a->class, MESH_EBUSY), (mesh_term){0});
-    *owned = process_keep_or_remove(rt, w, a);
+    *fate = process_keep_or_remove(rt, w, a);
     return true;
 }
 
@@ -262,13 +262,14 @@ static OFF_PATH bool process_needs_lease(struct actor *a, const struct message *
     return !actor_is_fresh(a) || shard_is_held(a->class->capability, a->shard);
 }
 
-/* Stalls the process, or disposes of m if it is superseded. False: this coroutine has lost the actor. */
-static OFF_PATH bool process_handle_unleased(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+/* Stalls the process, or disposes of m if it is superseded. */
+static OFF_PATH enum fate process_handle_unleased(struct worker *w, struct coroutine *c, struct actor *a,
+                                                  struct message *m)
 {
     struct runtime *rt = w->runtime;
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) == 0) {
         process_put_back(c, a, m);
-        return !lease_stall(rt, a, w->now_ns);
+        return lease_stall(rt, a, w->now_ns) ? ACTOR_GONE : ACTOR_KEPT;
     }
     if (!process_is_routable(m))
         return process_reject_stale_pid(rt, w, a, m);
@@ -303,7 +304,7 @@ static ON_PATH void process_accept_call(struct worker *w, struct actor *a, struc
         m->local = m->home == w;
 }
 
-ON_PATH bool process_dispatch(struct coroutine *c, struct actor *a, struct message *m)
+ON_PATH enum fate process_dispatch(struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = c->self.runtime;
     struct worker *w = c->worker;
@@ -314,12 +315,12 @@ ON_PATH bool process_dispatch(struct coroutine *c, struct actor *a, struct messa
         const int rc = (flags & ACTOR_FRESH) != 0 ? process_start(rt, w, c, a, m) : MESH_OK;
         w = c->worker;
         if (rc != MESH_OK)
-            return !process_fail_start(rt, w, c, a, m, rc);
+            return process_fail_start(c, m, rc);
         if (m->once == MESSAGE_ONCE_POST || m->once == MESSAGE_ONCE_KEY)
-            return a->class->state_ops->handle(c, a, m) && process_apply_requests(rt, c, a);
+            return process_apply_requests(c, a, a->class->state_ops->handle(c, a, m));
     }
     if (__builtin_expect(!message_has_trait(m, IS_ORDINARY), 0)) /* it may run `init` or `restore`, and no handler */
-        return process_handle_signal(rt, w, c, a, m) && process_apply_requests(rt, c, a);
+        return process_apply_requests(c, a, process_handle_signal(rt, w, c, a, m));
     if (m->kind == MESSAGE_CALL)
         process_accept_call(w, a, m);
     else if (__builtin_expect(m->conflict, 0))
@@ -331,7 +332,7 @@ ON_PATH bool process_dispatch(struct coroutine *c, struct actor *a, struct messa
     return process_after_handler(rt, c, a, m, process_run_handler(w, c, a, m, payload_term(&m->body)));
 }
 
-bool process_admit(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+enum fate process_admit(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = w->runtime;
     if (__builtin_expect(m->by_pid, 0)) {
@@ -347,9 +348,9 @@ bool process_admit(struct worker *w, struct coroutine *c, struct actor *a, struc
         process_needs_lease(a, m))
         return process_handle_unleased(w, c, a, m);
     if (__builtin_expect((flags & PROCESS_UNUSUAL) != 0 || m->client, 0)) {
-        bool owned;
-        if (a->class->reloadable && reload_intercept(c, a, m, &owned))
-            return owned;
+        enum fate fate;
+        if (a->class->reloadable && reload_intercept(c, a, m, &fate))
+            return fate;
         if ((flags & ACTOR_PAUSED) != 0 && process_divert_paused(rt, w, a, m))
             return process_keep_or_remove(rt, w, a);
         if (m->client && !rt->clients.admit(c, a, m))
@@ -361,8 +362,8 @@ bool process_admit(struct worker *w, struct coroutine *c, struct actor *a, struc
             actor_confirm(a);
         if ((flags & ACTOR_COMPARES) != 0 && m->kind != MESSAGE_RELOAD)
             return a->class->state_ops->compare(c, a, m);
-        if ((flags & ACTOR_FRESH) != 0 && process_delay_start(w, c, a, m, &owned))
-            return owned;
+        if ((flags & ACTOR_FRESH) != 0 && process_delay_start(w, c, a, m, &fate))
+            return fate;
         if (a->class->durable)
             return a->class->state_ops->step(c, a, m);
     }
@@ -370,14 +371,14 @@ bool process_admit(struct worker *w, struct coroutine *c, struct actor *a, struc
 }
 
 /* Out of line: the span would make the frame of every call larger. */
-__attribute__((noinline)) static bool process_admit_traced(struct worker *w, struct coroutine *c, struct actor *a,
-                                                           struct message *m)
+__attribute__((noinline)) static enum fate process_admit_traced(struct worker *w, struct coroutine *c, struct actor *a,
+                                                                struct message *m)
 {
     struct span span;
     tracing_begin(c, m, &span);
-    const bool alive = process_admit(w, c, a, m);
+    const enum fate fate = process_admit(w, c, a, m);
     tracing_end(c);
-    return alive;
+    return fate;
 }
 
 /* Whether process_admit would only run the call's handler. */
@@ -389,26 +390,26 @@ static ON_PATH bool process_is_plain_call(struct worker *w, struct actor *a, con
 }
 
 /* Handles a message in its trace. The coroutine goes on to other processes, so it keeps no request, reason or trace. */
-static ON_PATH bool process_take(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
-    bool alive;
+    enum fate fate;
     if (__builtin_expect(process_is_plain_call(w, a, m), 1)) {
         c->self.requests = (struct process_requests){.access = ACCESS_UNDECLARED};
         process_accept_call(w, a, m);
         const int rc = process_run_call(w, c, a, m, payload_term(&m->body), true);
-        alive = process_after_handler(c->self.runtime, c, a, m, rc);
+        fate = process_after_handler(c->self.runtime, c, a, m, rc);
     } else {
         c->self.requests = (struct process_requests){0};
-        alive = m->traced ? process_admit_traced(w, c, a, m) : process_admit(w, c, a, m);
-        alive = alive && process_apply_requests(c->self.runtime, c, a);
-        if (alive && process_is_overloaded(a))
+        fate = m->traced ? process_admit_traced(w, c, a, m) : process_admit(w, c, a, m);
+        fate = process_apply_requests(c, a, fate);
+        if (fate == ACTOR_KEPT && process_is_overloaded(a))
             overload_after_message(c->worker, a);
     }
     assert(!c->self.requests.stop && !c->self.requests.checkpoint && !c->self.requests.forget);
     if (__builtin_expect(c->self.reason.data != NULL, 0))
         payload_drop(&c->self.reason);
     tracing_set(c, NULL);
-    return alive;
+    return fate;
 }
 
 /* Picks the worker on which a busy process continues: that of its latest caller. Calls and replies then stay in one
@@ -456,7 +457,7 @@ ON_PATH void process_run(struct worker *w, struct coroutine *c, struct actor *a,
     const uint64_t began_ns = w->now_ns;
     struct message *m = first != NULL ? first : process_next(w, a, 0, began_ns);
     c->self.actor = a;
-    for (uint32_t count = 1; m != NULL && process_take(c->worker, c, a, m); count++)
+    for (uint32_t count = 1; m != NULL && process_take(c->worker, c, a, m) == ACTOR_KEPT; count++)
         m = process_next(c->worker, a, count, began_ns);
     c->self.actor = NULL;
 }

@@ -17,18 +17,17 @@ void process_run(struct worker *w, struct coroutine *c, struct actor *a, struct 
 /* The rest is for process_*.c and the implementations of state_ops.h. a is the process that c runs. Reload c->worker
  * after any function that runs user code. */
 
-/* Refuses, diverts or delays m, or else dispatches it, in a step if the process is durable. Consumes m. False: the
- * actor is gone, or stalled. */
-bool process_admit(struct worker *w, struct coroutine *c, struct actor *a, struct message *m);
+/* Refuses, diverts or delays m, or else dispatches it, in a step if the process is durable. Consumes m. */
+enum fate process_admit(struct worker *w, struct coroutine *c, struct actor *a, struct message *m);
 
-/* Starts the process if necessary, and handles and consumes a message that was admitted. False: the actor is gone. */
-bool process_dispatch(struct coroutine *c, struct actor *a, struct message *m);
+/* Starts the process if necessary, and handles and consumes a message that was admitted. */
+enum fate process_dispatch(struct coroutine *c, struct actor *a, struct message *m);
 
 /* Returns m to the front of the mailbox. */
 void process_put_back(struct coroutine *c, struct actor *a, struct message *m);
 
-/* Removes an actor that has not started and has no messages, after one was dropped. False: it is gone. */
-bool process_keep_or_remove(struct runtime *rt, struct worker *w, struct actor *a);
+/* Removes an actor that has not started and has no messages, after one was dropped. */
+enum fate process_keep_or_remove(struct runtime *rt, struct worker *w, struct actor *a);
 
 /* Runs the handler for m (a call, cast, info or conflict) with `term`, and returns its result. */
 int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, struct message *m, mesh_term term);
@@ -36,12 +35,12 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
 /* Runs handle_call with the term that client_hooks.run has made of m. */
 int process_run_client_call(struct coroutine *c, struct actor *a, struct message *m, mesh_term term);
 
-/* Acts on the handler's result rc and on its requests, and consumes m. False: the actor is gone. */
-bool process_after_handler(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m, int rc);
+/* Acts on the handler's result rc and on its requests, and consumes m. */
+enum fate process_after_handler(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m, int rc);
 
-/* Handles and consumes a signal (see IS_ORDINARY). False: the actor is gone. */
-bool process_handle_signal(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
-                           struct message *m);
+/* Handles and consumes a signal (see IS_ORDINARY). */
+enum fate process_handle_signal(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
+                                struct message *m);
 
 /* Answers a request of OTP's sys (sys.c). */
 void sys_handle(struct mesh_process *self, mesh_from from, mesh_term request);

@@ -270,20 +270,20 @@ void process_lost(struct runtime *rt, struct actor *a, mesh_term reason)
     process_notify_exit(rt, NULL, a, reason);
 }
 
-__attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
-                                           const struct process_ending *e)
+__attribute__((noinline)) enum fate process_end(struct coroutine *c, const struct process_ending *e)
 {
+    struct runtime *rt = c->self.runtime;
+    struct actor *a = c->self.actor;
     const struct class *class = a->class;
     const struct state_ops *kind = class->state_ops;
     const bool dormant = actor_is_dormant(a); /* its start was not counted, and it has nothing to terminate */
-    assert(c->self.actor == a);
     c->ending = e;
     const bool is_saved = kind->flush == NULL || kind->flush(c, a);
     if (e->save && kind->save != NULL)
         (void)kind->save(c, a, true);
     if (e->started && !dormant && !c->self.is_terminated)
         callback_terminate(c, is_saved ? IN_TERMINATE : IN_UNSAVED_TERMINATE, e->reason);
-    w = c->worker;
+    struct worker *w = c->worker;
     if (class->reloadable)
         instance_end(rt, a);
     struct message *refused = e->error != MESH_OK ? process_take_mailbox(a) : NULL;
@@ -304,7 +304,7 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
         id.data = must_copy(actor_id(a), a->id_len); /* the id is needed after a is freed */
     /* The queued requests of an interrupted durable step are not to blame for its crash. */
     const bool moves = e->error == MESH_EMOVED || (e->error == MESH_ECRASHED && actor_is_overdue(a));
-    bool gone = route_remove(rt, w, a);
+    const enum fate fate = route_remove(rt, w, a) ? ACTOR_GONE : ACTOR_KEPT;
     if (e->failed != NULL)
         process_refuse_or_pass_on(rt, w, class, e->failed, e, id, e->error == MESH_EMOVED);
     while (refused != NULL) {
@@ -319,11 +319,11 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
     c->self.is_terminated = false;
     c->saved_message = 0;
     c->ending = NULL;
-    return gone;
+    return fate;
 }
 
-__attribute__((noinline, cold)) bool process_end_forgotten(struct runtime *rt, struct coroutine *c, struct actor *a,
-                                                           struct message *m)
+__attribute__((noinline, cold)) enum fate process_end_forgotten(struct runtime *rt, struct coroutine *c,
+                                                                struct actor *a, struct message *m)
 {
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
     uint8_t space[MESSAGE_INLINE];
@@ -335,7 +335,7 @@ __attribute__((noinline, cold)) bool process_end_forgotten(struct runtime *rt, s
     (void)ticket_answer(from, (mesh_term){0});
     process_after_user(c);
     message_unref(rt, c->worker, m);
-    return process_end(rt, c->worker, c, a, &e);
+    return process_end(c, &e);
 }
 
 mesh_term process_reason_of(struct coroutine *c, int rc, uint8_t space[MESSAGE_INLINE])
@@ -439,22 +439,20 @@ struct process_ending process_note_failed_start(struct coroutine *c, struct mess
     return e;
 }
 
-__attribute__((noinline, cold)) bool process_crash(struct runtime *rt, struct worker *w, struct coroutine *c,
-                                                   struct actor *a, struct message *m, int rc)
+__attribute__((noinline, cold)) enum fate process_crash(struct coroutine *c, struct message *m, int rc)
 {
     uint8_t space[MESSAGE_INLINE];
     if (c->step != NULL)
-        return !coroutine_step_ops(c)->fail(c->step, STEP_CRASH, m, rc);
+        return coroutine_step_ops(c)->fail(c->step, STEP_CRASH, m, rc);
     const struct process_ending e = process_note_crash(c, m, rc, space);
-    return process_end(rt, w, c, a, &e);
+    return process_end(c, &e);
 }
 
-__attribute__((noinline, cold)) bool process_fail_start(struct runtime *rt, struct worker *w, struct coroutine *c,
-                                                        struct actor *a, struct message *m, int rc)
+__attribute__((noinline, cold)) enum fate process_fail_start(struct coroutine *c, struct message *m, int rc)
 {
     uint8_t space[MESSAGE_INLINE];
     if (c->step != NULL)
-        return !coroutine_step_ops(c)->fail(c->step, STEP_FAILED_START, m, rc);
+        return coroutine_step_ops(c)->fail(c->step, STEP_FAILED_START, m, rc);
     const struct process_ending e = process_note_failed_start(c, m, rc, space);
-    return process_end(rt, w, c, a, &e);
+    return process_end(c, &e);
 }

@@ -12,6 +12,7 @@
 
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/process/fate.h"
 
 struct actor;
 struct class;
@@ -55,21 +56,17 @@ enum replacement { REPLACE_RELOAD, REPLACE_UNDO, REPLACE_MERGE };
  * the old state in place, and in the other cases the activation must end. */
 int process_replace_state(struct coroutine *c, mesh_term snapshot, enum replacement why, struct module_version *v);
 
-/* Ends the activation. Returns true if the actor is gone, and false if queued messages will start a new activation.
- * Callers are notified last, so that their next request finds the next activation. */
-bool process_end(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
-                 const struct process_ending *e);
+/* Ends the activation. Callers are notified last, so that their next request finds the next activation. */
+enum fate process_end(struct coroutine *c, const struct process_ending *e);
 
 /* process_end for a MESSAGE_FORGET, which is consumed. Also deletes the saved state. */
-bool process_end_forgotten(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
+enum fate process_end_forgotten(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
 /* process_end after the handler of m has returned the error rc. Consumes m, which may be NULL. */
-bool process_crash(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
-                   int rc);
+enum fate process_crash(struct coroutine *c, struct message *m, int rc);
 
 /* process_end after a failed start. m and the queued messages fail with rc. */
-bool process_fail_start(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
-                        int rc);
+enum fate process_fail_start(struct coroutine *c, struct message *m, int rc);
 
 /* The first halves of those two, for a durable step: they report the failure, and return the ending, which takes m. */
 struct process_ending process_note_crash(struct coroutine *c, struct message *m, int rc, uint8_t space[MESSAGE_INLINE]);

@@ -45,8 +45,8 @@ static bool process_save_idle(struct coroutine *c, struct actor *a, struct wait_
     return false;
 }
 
-static bool process_passivate(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
-                              struct message *m)
+static enum fate process_passivate(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
+                                   struct message *m)
 {
     struct wait_group *d = m->done_context;
     const struct state_ops *kind = a->class->state_ops;
@@ -59,14 +59,14 @@ static bool process_passivate(struct runtime *rt, struct worker *w, struct corou
             0)
             lru_cancel_eviction(rt);
         wait_group_done(d, false);
-        return true;
+        return ACTOR_KEPT;
     }
     uint8_t space[MESSAGE_INLINE];
     struct process_ending e = {.counter = COUNT_PASSIVATIONS, .started = true};
     e.reason = process_atom_term("passivate", space);
-    bool gone = process_end(rt, c->worker, c, a, &e);
+    const enum fate fate = process_end(c, &e);
     wait_group_done(d, true);
-    return !gone;
+    return fate;
 }
 
 /* A process leaves after its deferred replies and its queued requests. Returns whether the release m comes again. */
@@ -88,25 +88,25 @@ static bool process_waits_for_transfers(struct coroutine *c, struct actor *a, st
     return a->relations != NULL && a->relations->transfers != NULL && c->self.runtime->fetches.delays_end(c, m);
 }
 
-__attribute__((noinline)) static bool process_release(struct runtime *rt, struct worker *w, struct coroutine *c,
-                                                      struct actor *a, struct message *m)
+__attribute__((noinline)) static enum fate process_release(struct runtime *rt, struct worker *w, struct coroutine *c,
+                                                           struct actor *a, struct message *m)
 {
     uint8_t space[MESSAGE_INLINE];
     bool shutdown = m->kind == MESSAGE_SHUTDOWN;
     if (process_waits_for_transfers(c, a, m))
-        return true;
+        return ACTOR_KEPT;
     if (!shutdown && process_postpones_release(rt, w, a, m))
-        return true;
+        return ACTOR_KEPT;
     deferred_reply_count_given_up(rt, a);
     const struct process_ending e = {.error = shutdown ? MESH_ESTOPPING : MESH_EMOVED,
                                      .counter = COUNT_STOPS,
                                      .reason = process_atom_term("shutdown", space),
                                      .started = true,
                                      .save = shutdown};
-    const bool alive = shutdown ? !process_end(rt, w, c, a, &e) : a->class->state_ops->release(c, a, m, &e);
+    const enum fate fate = shutdown ? process_end(c, &e) : a->class->state_ops->release(c, a, m, &e);
     wait_group_done(m->done_context, true);
     message_unref(rt, c->worker, m);
-    return alive;
+    return fate;
 }
 
 /* Whether a signal is from the process's remote supervisor. Like a GenServer, the process obeys it even if it traps. */
@@ -117,9 +117,9 @@ static bool process_is_of_parent(const struct actor *a, const struct message *m)
            mesh_term_equal(payload_term(&m->init_arg), (mesh_term){parent->bytes, parent->len, NULL});
 }
 
-/* Ends the process for an exit signal, or sets *info if it is trapped. False: the actor is gone. */
-static bool process_exit_signal(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
-                                struct message *m, bool *info)
+/* Ends the process for an exit signal, or sets *info if it is trapped. */
+static enum fate process_exit_signal(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
+                                     struct message *m, bool *info)
 {
     uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
     bool linked = !m->by_link || (a->relations != NULL && relation_remove(&a->relations->links, m->from, 0));
@@ -129,10 +129,10 @@ static bool process_exit_signal(struct runtime *rt, struct worker *w, struct cor
     if (!ends) /* it began to trap exits, or unlinked, after the signal was sent */
         atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_ENDING, memory_order_relaxed);
     if (*info)
-        return true;
+        return ACTOR_KEPT;
     if (!ends) {
         message_unref(rt, w, m);
-        return true;
+        return ACTOR_KEPT;
     }
     uint8_t space[MESSAGE_INLINE];
     struct process_ending e = {.error = MESH_ECRASHED, .counter = COUNT_STOPS, .started = true};
@@ -141,9 +141,9 @@ static bool process_exit_signal(struct runtime *rt, struct worker *w, struct cor
         e.save = true;     /* the other process has only moved, or its node stops */
         e.error = MESH_OK; /* so the next activation handles the queued requests */
     }
-    bool gone = process_end(rt, w, c, a, &e);
+    const enum fate fate = process_end(c, &e);
     message_unref(rt, c->worker, m);
-    return !gone;
+    return fate;
 }
 
 /* ---- Signals that become infos ---- */
@@ -227,8 +227,8 @@ static int process_link_to_parent(struct runtime *rt, struct coroutine *c, struc
 }
 
 /* Links a started process to its supervisor and replies. The supervisor gets the link before any other signal. */
-static bool process_run_start(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
-                              struct message *m)
+static enum fate process_run_start(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
+                                   struct message *m)
 {
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
     m->pid = actor_number(a);
@@ -243,8 +243,8 @@ static bool process_run_start(struct runtime *rt, struct worker *w, struct corou
     return process_after_handler(rt, c, a, m, MESH_OK);
 }
 
-static bool process_run_system(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
-                               struct message *m)
+static enum fate process_run_system(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
+                                    struct message *m)
 {
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
     stats_count(worker_stats(w, class_index_of(a->class)), COUNT_CALLS);
@@ -253,8 +253,8 @@ static bool process_run_system(struct runtime *rt, struct worker *w, struct coro
     return process_after_handler(rt, c, a, m, MESH_OK);
 }
 
-__attribute__((noinline)) bool process_handle_signal(struct runtime *rt, struct worker *w, struct coroutine *c,
-                                                     struct actor *a, struct message *m)
+__attribute__((noinline)) enum fate process_handle_signal(struct runtime *rt, struct worker *w, struct coroutine *c,
+                                                          struct actor *a, struct message *m)
 {
     bool info = false;
     signal_settled(rt, m);
@@ -264,18 +264,18 @@ __attribute__((noinline)) bool process_handle_signal(struct runtime *rt, struct 
     case MESSAGE_EXPIRE_REPLIES:
         deferred_reply_expire(rt, w, a);
         message_unref(rt, w, m);
-        return true;
+        return ACTOR_KEPT;
     case MESSAGE_RETRY_RELEASE:
         deferred_reply_retry_releases(rt, w, a, m);
         message_unref(rt, w, m);
-        return true;
+        return ACTOR_KEPT;
     case MESSAGE_RELEASE:
     case MESSAGE_SHUTDOWN:
         return process_release(rt, w, c, a, m);
     case MESSAGE_EXIT:
-        if (!process_exit_signal(rt, w, c, a, m, &info))
-            return false;
-        return !info || process_after_handler(rt, c, a, m, process_run_info(w, c, a, m));
+        if (process_exit_signal(rt, w, c, a, m, &info) == ACTOR_GONE)
+            return ACTOR_GONE;
+        return info ? process_after_handler(rt, c, a, m, process_run_info(w, c, a, m)) : ACTOR_KEPT;
     case MESSAGE_DOWN:
         if (actor_has_clients(a) && rt->clients.on_down(c, a, m))
             return process_after_handler(rt, c, a, m, MESH_OK);
@@ -289,7 +289,7 @@ __attribute__((noinline)) bool process_handle_signal(struct runtime *rt, struct 
     case MESSAGE_START:
         return process_run_start(rt, w, c, a, m);
     case MESSAGE_FORGET:
-        return !process_end_forgotten(rt, c, a, m);
+        return process_end_forgotten(rt, c, a, m);
     case MESSAGE_EDIT:
     case MESSAGE_ANSWER:
     case MESSAGE_POSTS:
@@ -299,12 +299,12 @@ __attribute__((noinline)) bool process_handle_signal(struct runtime *rt, struct 
         return reload_switch(c, a, m);
     case MESSAGE_WAKE:
         message_unref(rt, w, m);
-        return true;
+        return ACTOR_KEPT;
     default:
         process_update_relation(a, m);
         if (m->kind == MESSAGE_DEMONITOR)
             deferred_reply_on_demonitor(rt, w, a, m->from, m->ref);
         message_unref(rt, w, m);
-        return true;
+        return ACTOR_KEPT;
     }
 }

@@ -147,7 +147,7 @@ bool reload_find_switch(struct runtime *rt, uint64_t began_ns, mesh_reason *proc
     return a != NULL;
 }
 
-bool reload_switch(struct coroutine *c, struct actor *a, struct message *m)
+enum fate reload_switch(struct coroutine *c, struct actor *a, struct message *m)
 {
     struct module_version *v = versions_newest(a->class->module);
     struct reloads *r = c->self.runtime->reloads;
@@ -203,10 +203,10 @@ static bool reload_postpones(struct coroutine *c, struct actor *a, struct messag
     return instance->is_parked;
 }
 
-bool reload_intercept(struct coroutine *c, struct actor *a, struct message *m, bool *alive)
+bool reload_intercept(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate)
 {
     struct runtime *rt = c->self.runtime;
-    *alive = true;
+    *fate = ACTOR_KEPT;
     if (m->kind == MESSAGE_RELOAD)
         return reload_postpones(c, a, m);
     if (!reload_is_due(rt, a) || !message_has_trait(m, FOLLOWS_RELOAD) || reload_owes_reply(a) ||
@@ -217,6 +217,6 @@ bool reload_intercept(struct coroutine *c, struct actor *a, struct message *m, b
         return false;
     reload->kind = MESSAGE_RELOAD;
     process_put_back(c, a, m);
-    *alive = process_admit(c->worker, c, a, reload);
+    *fate = process_admit(c->worker, c, a, reload);
     return true;
 }

@@ -29,11 +29,11 @@ struct reload_trial {
 };
 
 /* Runs first for each message m of a reloadable class's process, outside a step. Returns false if m is to be handled as
- * usual. Otherwise it has consumed m or put it back, and *alive is the result for process_admit. */
-bool reload_intercept(struct coroutine *c, struct actor *a, struct message *m, bool *alive);
+ * usual. Otherwise it has consumed m or put it back, and *fate is the result for process_admit. */
+bool reload_intercept(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate);
 
-/* Switches the process, and consumes the MESSAGE_RELOAD m. False: the actor is gone. */
-bool reload_switch(struct coroutine *c, struct actor *a, struct message *m);
+/* Switches the process, and consumes the MESSAGE_RELOAD m. */
+enum fate reload_switch(struct coroutine *c, struct actor *a, struct message *m);
 
 /* Whether a switch that had begun by began_ns is still running. If so, *process names its capability, module and id.
  * Any thread. */
