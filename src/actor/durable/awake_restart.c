@@ -133,11 +133,11 @@ static int awake_put_row(struct gate *g, struct awake_mark mark)
 int awake_end_step(struct coroutine *c, struct actor *a)
 {
     if (c->ending != NULL && !awake_mark_stays(c, a))
-        return rows_drop(c->gate->rows, STORE_AWAKE, mesh_str(""));
-    const struct store_row *row = awake_find_row(c->gate);
-    if (row == NULL || c->gate->version.count < AWAKE_FIRST_VERSION ||
+        return rows_drop(c->step->gate->rows, STORE_AWAKE, mesh_str(""));
+    const struct store_row *row = awake_find_row(c->step->gate);
+    if (row == NULL || c->step->gate->version.count < AWAKE_FIRST_VERSION ||
         (c->ending != NULL && awake_mark_read(row->value).restarts > 0))
-        return awake_put_row(c->gate, (struct awake_mark){0});
+        return awake_put_row(c->step->gate, (struct awake_mark){0});
     return MESH_OK;
 }
 

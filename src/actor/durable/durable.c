@@ -148,7 +148,7 @@ static enum fate durable_step(struct coroutine *c, struct actor *a, struct messa
 static enum fate durable_handle(struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = c->self.runtime;
-    assert(c->gate != NULL);
+    assert(c->step != NULL);
     if (m->once == MESSAGE_ONCE_POST)
         return posts_receive(rt, c, a, m);
     if (m->once == MESSAGE_ONCE_KEY)
@@ -188,7 +188,7 @@ static bool durable_is_busy(struct runtime *rt, const struct actor *a)
 static bool durable_flush(struct coroutine *c, struct actor *a)
 {
     const bool has_failed = c->step == NULL;
-    if (c->gate != NULL && actor_has_transfers(a))
+    if (c->step != NULL && actor_has_transfers(a))
         c->self.runtime->fetches.withdraw(c);
     const int rc = c->step != NULL ? step_end(c->step) : MESH_OK;
     if (rc != MESH_OK)

@@ -146,8 +146,8 @@ static size_t gate_reply_bytes(const struct message *m)
 void gate_reply(struct runtime *rt, struct worker *w, struct message *m)
 {
     struct gate *g = m->gate;
-    const struct thread_slot *thread = thread_slot_current();
-    const bool own = thread != NULL && thread->running != NULL && thread->running->gate == g;
+    const struct coroutine *c = coroutine_here();
+    const bool own = c != NULL && c->step != NULL && c->step->gate == g;
     m->gated = false;
     m->item.deliver = gate_emit_reply;
     if (m->error != MESH_OK && m->client)
@@ -213,7 +213,7 @@ void gate_add_output(struct gate *g, struct pending_output *out, size_t bytes)
 void gate_note_send(const struct coroutine *c)
 {
     if (c->self.callback == IN_HANDLER)
-        atomic_store_explicit(&c->gate->has_sent, true, memory_order_relaxed);
+        atomic_store_explicit(&c->step->gate->has_sent, true, memory_order_relaxed);
 }
 
 bool gate_has_output(struct gate *g)

@@ -43,7 +43,7 @@ static void durable_on_row(void *context, const struct store_row *row)
 /* Whether the step has kept its worker for long. The watchdog takes each load for progress, so a scan must yield. */
 static bool durable_should_yield(const struct coroutine *c)
 {
-    return c->gate->overlay != NULL && clock_now_ns() > c->worker->now_ns + DURABLE_READ_SLICE_NS;
+    return c->step->gate->overlay != NULL && clock_now_ns() > c->worker->now_ns + DURABLE_READ_SLICE_NS;
 }
 
 /* The file store usually responds from memory, so it is queried in place; if it is slow, the worker gets a new thread.
@@ -93,13 +93,13 @@ int durable_look_up(struct coroutine *c, struct store_read *read)
     } else {
         (void)durable_run_read(c, read);
     }
-    gate_note_lookup(c->gate, read->version);
+    gate_note_lookup(c->step->gate, read->version);
     return read->error;
 }
 
 static int durable_read_process(struct coroutine *c, struct durable_query *q, struct store_version *version)
 {
-    const struct store_id of = gate_id(c->gate);
+    const struct store_id of = gate_id(c->step->gate);
     struct store_read read = {.kind = STORE_READ_PROCESS, .of = &of, .row = durable_on_row, .context = q};
     const int rc = durable_run_read(c, &read);
     *version = read.version;
@@ -130,8 +130,8 @@ static int durable_drop_outdated_rows(struct gate *g)
 /* A node on which the module is not durable may have handed over a snapshot that the store has yet to take. */
 static int durable_settle_snapshot(struct coroutine *c)
 {
-    const struct class *class = c->gate->class;
-    const mesh_store_key key = {class->capability->name, class->module->ops.name, gate_id(c->gate).id};
+    const struct class *class = c->step->gate->class;
+    const mesh_store_key key = {class->capability->name, class->module->ops.name, gate_id(c->step->gate).id};
     if (!unsaved_has(c->self.runtime, &key))
         return MESH_OK;
     step_begin_load(c);
@@ -144,7 +144,7 @@ static int durable_settle_snapshot(struct coroutine *c)
 
 int durable_load(struct coroutine *c, mesh_buf *state)
 {
-    struct gate *g = c->gate;
+    struct gate *g = c->step->gate;
     struct store_version version;
     struct durable_query q = {.gate = g, .state = state};
     durable_note_load(g);
@@ -166,7 +166,7 @@ int durable_load(struct coroutine *c, mesh_buf *state)
 
 bool durable_read_state(struct coroutine *c, mesh_buf *state)
 {
-    struct gate *g = c->gate;
+    struct gate *g = c->step->gate;
     struct durable_query q = {.gate = g, .state = state, .only_state = true};
     gate_wait(g, c->worker, c);
     return durable_read_process(c, &q, &(struct store_version){0}) == MESH_OK &&

@@ -42,7 +42,7 @@ static void durable_collect_names(struct coroutine *c, durable_names_fn ahead, s
         if (m->item.next == NULL)
             m->item.next = (struct deferred *)actor_take(a);
         if (m->kind == MESSAGE_CALL)
-            ahead(c->gate, m, names);
+            ahead(c->step->gate, m, names);
     }
 }
 
@@ -56,7 +56,7 @@ static void durable_on_named(void *context, const struct store_row *row)
 /* Loads the rows of the first `count` names. Sets *found to the number that were looked up, which may be smaller. */
 static int durable_query_names(struct coroutine *c, struct durable_names *names, uint32_t count, uint32_t *found)
 {
-    const struct store_id of = gate_id(c->gate);
+    const struct store_id of = gate_id(c->step->gate);
     const struct store_named_query query = {names->part, names->at, count};
     struct store_read read = {STORE_READ_NAMED, &of, .named = &query, .row = durable_on_named, .context = names};
     names->rc = MESH_OK;
@@ -69,7 +69,7 @@ int durable_find(struct coroutine *c, enum store_part part, mesh_bytes name, dur
 {
     struct durable_names names;
     uint32_t found;
-    names.rows = gate_rows(c->gate);
+    names.rows = gate_rows(c->step->gate);
     names.part = part;
     names.count = 1;
     names.at[0] = name;

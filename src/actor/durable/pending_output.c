@@ -72,8 +72,8 @@ int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const
     cast->request.id.data = output_copy(&at, request->id.data, request->id.len);
     cast->request.payload = output_copy_term(&at, request->payload);
     cast->request.init_arg = output_copy_term(&at, request->init_arg);
-    c->gate->has_effect = true;
-    gate_add_output(c->gate, &cast->output, bytes);
+    c->step->gate->has_effect = true;
+    gate_add_output(c->step->gate, &cast->output, bytes);
     return MESH_OK;
 }
 
@@ -120,8 +120,8 @@ int output_server_cast(struct coroutine *c, const struct call_server *to)
     s->to.name.data = output_copy(&at, to->name.data, to->name.len);
     s->to.node.data = output_copy(&at, to->node.data, to->node.len);
     s->to.message = output_copy_term(&at, to->message);
-    c->gate->has_effect = true;
-    gate_add_output(c->gate, &s->output, bytes);
+    c->step->gate->has_effect = true;
+    gate_add_output(c->step->gate, &s->output, bytes);
     return MESH_OK;
 }
 
@@ -154,7 +154,7 @@ int output_signal(struct coroutine *c, const mesh_pid *pid, const struct signal 
     s->signal = *signal;
     s->signal.from = actor_number(c->self.actor);
     s->signal.term = output_copy_term(&at, signal->term);
-    c->gate->has_effect = true;
-    gate_add_output(c->gate, &s->output, bytes);
+    c->step->gate->has_effect = true;
+    gate_add_output(c->step->gate, &s->output, bytes);
     return MESH_OK;
 }

@@ -1,7 +1,7 @@
 /* Pending output of a durable process: its casts and signals are copied into its gate (gate.h), and sent when their
  * step is saved. They are dropped silently if the receiver is gone by then.
  *
- * The process's handler calls these functions, with c->gate set. It may be an overrunning handler. */
+ * The process's handler calls these functions, in a step. It may be an overrunning handler. */
 #ifndef ACTOR_DURABLE_PENDING_OUTPUT_H
 #define ACTOR_DURABLE_PENDING_OUTPUT_H
 

@@ -13,7 +13,7 @@
 
 void retry_forbid(const struct coroutine *c)
 {
-    struct gate *g = c->gate;
+    struct gate *g = c->step->gate;
     g->has_effect = true;
     spin_lock(&g->lock);
     g->effect_step = g->step;

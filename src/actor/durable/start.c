@@ -26,7 +26,7 @@ bool durable_is_housekeeping(const struct message *m)
 
 static void durable_make_dormant(struct coroutine *c, struct actor *a, const mesh_buf *state)
 {
-    c->gate->dormant_state =
+    c->step->gate->dormant_state =
         (mesh_bytes){state != NULL ? must_copy(state->data, state->len) : NULL, state != NULL ? state->len : 0};
     atomic_store_explicit(&a->last_use, (uint32_t)(c->worker->now_ns >> TICK_SHIFT), memory_order_relaxed);
     actor_set_phase(a, PHASE_DORMANT);
@@ -44,7 +44,7 @@ int durable_restore(struct coroutine *c, struct actor *a, bool discard)
         durable_make_dormant(c, a, rc == MESH_OK ? &saved : NULL);
         rc = MESH_OK;
     } else if (rc == MESH_OK && !discard) {
-        rc = stray_mark_restore(c, mesh_buf_term(&saved), c->gate->may_be_mark);
+        rc = stray_mark_restore(c, mesh_buf_term(&saved), c->step->gate->may_be_mark);
     } else if (rc != MESH_ENOPROCESS && !discard) {
         process_blame(&c->self, "load", rc, NULL);
     }
@@ -56,17 +56,17 @@ int durable_start(struct coroutine *c, struct message *m)
     struct actor *a = c->self.actor;
     if (!actor_is_dormant(a))
         return MESH_OK;
-    const mesh_bytes state = c->gate->dormant_state;
+    const mesh_bytes state = c->step->gate->dormant_state;
     actor_set_phase(a, PHASE_RUNNING);
     c->load_failed = false;
     c->current = m;
     c->deadline_ns = message_inherited_deadline_ns(m);
     const mesh_term snapshot = {.data = state.data, .len = state.len};
-    const int rc = state.data != NULL ? stray_mark_restore(c, snapshot, c->gate->may_be_mark) : MESH_ENOPROCESS;
+    const int rc = state.data != NULL ? stray_mark_restore(c, snapshot, c->step->gate->may_be_mark) : MESH_ENOPROCESS;
     c->refused = rc == MESH_ENOPROCESS ? process_run_init(c, a, m) : rc;
     shard_note_start(a);
     c->current = NULL;
-    c->gate->dormant_state = (mesh_bytes){0};
+    c->step->gate->dormant_state = (mesh_bytes){0};
     free((void *)state.data);
     return c->refused == MESH_OK && c->step->void_error == MESH_OK ? MESH_OK : MESH_EINIT;
 }

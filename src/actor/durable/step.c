@@ -57,7 +57,6 @@ void step_set_phase(struct step *s, enum step_phase phase)
         tables_end_step(s->gate);
     undo_end(s);
     delivery_free(s);
-    s->coroutine->gate = NULL;
     s->coroutine->step = NULL;
 }
 
@@ -70,7 +69,6 @@ bool step_open(struct step *s, struct savepoint *begun, struct coroutine *c, str
                        .is_of_client = m->client,
                        .begun = begun};
     c->step = s;
-    c->gate = s->gate;
     const bool is_current = gate_begin(s->gate, c->worker) == MESH_OK;
     *begun = savepoint_of(s->gate);
     if (is_current && (m->kind == MESSAGE_CALL || m->kind == MESSAGE_START))

@@ -50,7 +50,7 @@ void undo_end(struct step *s)
 /* A step that has changed rows, tables or timers may have noted that behind a pointer, where no comparison sees it. */
 static bool undo_shows_change(struct coroutine *c, const struct undo *u)
 {
-    struct gate *g = c->gate;
+    struct gate *g = c->step->gate;
     if (u->object_len == 0 || !bytes_equal(undo_object_of(c), (mesh_bytes){u->object, u->object_len}) ||
         u->trial.timers != NULL || rows_are_changed(g->rows) || gate_has_table_changes(g))
         return true;

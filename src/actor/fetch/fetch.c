@@ -22,20 +22,20 @@
 
 bool fetch_is_pending(const struct coroutine *c, mesh_bytes name)
 {
-    return c->gate != NULL ? rows_find(c->gate->rows, STORE_FETCH, name) != NULL
+    return c->step != NULL ? rows_find(c->step->gate->rows, STORE_FETCH, name) != NULL
                            : owned_find(c->self.runtime, c->self.actor, name, NULL) != NULL;
 }
 
 static uint32_t fetch_count(const struct coroutine *c)
 {
-    if (c->gate != NULL)
-        return rows_count(c->gate->rows, STORE_FETCH);
+    if (c->step != NULL)
+        return rows_count(c->step->gate->rows, STORE_FETCH);
     return owned_of(c->self.actor) != NULL ? owned_of(c->self.actor)->by_name.count : 0;
 }
 
 int fetch_cancel(struct coroutine *c, mesh_bytes name)
 {
-    if (c->gate != NULL)
+    if (c->step != NULL)
         return fetch_saved_cancel(c, name);
     struct transfer *t = owned_find(c->self.runtime, c->self.actor, name, NULL);
     if (t != NULL)
@@ -95,7 +95,7 @@ int fetch_start(struct coroutine *c, mesh_bytes name, struct fetch_record record
         return MESH_ESYSTEM;
     record.key = (mesh_bytes){key, sizeof key};
     record.since_ms = clock_wall_ms();
-    rc = c->gate != NULL ? fetch_saved_start(c, name, &record, &lane) : fetch_start_unsaved(c, name, &record, &lane);
+    rc = c->step != NULL ? fetch_saved_start(c, name, &record, &lane) : fetch_start_unsaved(c, name, &record, &lane);
     if (rc == MESH_ELIMIT)
         return reason_set(why, rc, "too many requests wait for %s (the limit \"fetch_bytes\")", lane.name);
     return rc;
@@ -111,7 +111,7 @@ static enum fate fetch_run_handler(struct coroutine *c, struct message *m, const
     if (rc == MESH_OK)
         rc = process_run_handler(c->worker, c, a, m, mesh_buf_term(info));
     owned_of(a)->handles_interruption = false;
-    if (c->gate != NULL && rc != MESH_OK && rc != MESH_EREPLIED)
+    if (c->step != NULL && rc != MESH_OK && rc != MESH_EREPLIED)
         return step_fail(c->step, STEP_FAILED_ATTEMPT, m, rc);
     return process_after_handler(c->self.runtime, c, a, m, rc);
 }
@@ -165,7 +165,7 @@ static enum fate fetch_end_unsaved(struct coroutine *c, struct message *m, struc
 __attribute__((noinline)) static enum fate fetch_end(struct coroutine *c, struct message *m, struct transfer *t)
 {
     struct span span;
-    if (c->gate != NULL)
+    if (c->step != NULL)
         return fetch_saved_end(c, m, t);
     if (t->record.trace.len > 0)
         tracing_begin_saved(c, traceparent_view(t->record.trace), SPAN_FETCHED, &span);
@@ -178,8 +178,8 @@ __attribute__((noinline)) static enum fate fetch_end(struct coroutine *c, struct
 static enum fate fetch_handle_news(struct coroutine *c, struct message *m, struct transfer *t)
 {
     struct web_event event;
-    if (c->gate != NULL && gate_is_full(c->self.runtime)) /* events cannot be refused, as calls are */
-        gate_wait(c->gate, c->worker, c);
+    if (c->step != NULL && gate_is_full(c->self.runtime)) /* events cannot be refused, as calls are */
+        gate_wait(c->step->gate, c->worker, c);
     transfer_hold(t);
     atomic_fetch_add_explicit(&m->refs, 1, memory_order_relaxed);
     const enum transfer_news news = transfer_poll(t, &event);
@@ -206,7 +206,7 @@ static bool fetch_is_abandoned(struct coroutine *c)
 static void fetch_abandon_all(struct coroutine *c)
 {
     struct actor *a = c->self.actor;
-    if (c->gate != NULL)
+    if (c->step != NULL)
         fetch_saved_withdraw(c);
     for (struct transfer *t, *next = owned_next(a, NULL); (t = next) != NULL;) {
         next = owned_next(a, t);
@@ -229,14 +229,14 @@ static enum fate fetch_handle(struct coroutine *c, struct message *m)
 {
     struct actor *a = c->self.actor;
     struct transfer *t = m->from != 0 ? owned_find_subject(a, m) : NULL;
-    for (struct transfer *each = NULL; m->from == 0 && c->gate != NULL && (each = owned_next(a, each)) != NULL;)
+    for (struct transfer *each = NULL; m->from == 0 && c->step != NULL && (each = owned_next(a, each)) != NULL;)
         if (!fetch_saved_is_current(c, each)) /* an operator has deleted its row */
             transfer_notify(each, c->worker);
     if (fetch_is_abandoned(c))
         fetch_abandon_all(c);
     else if (m->from == 0)
         owned_on_tick(c->worker, a);
-    else if (t != NULL && c->gate != NULL && !fetch_saved_is_current(c, t))
+    else if (t != NULL && c->step != NULL && !fetch_saved_is_current(c, t))
         owned_remove(a, t);
     else if (t != NULL)
         return fetch_handle_news(c, m, t);
@@ -257,7 +257,7 @@ static void fetch_withdraw_trial(struct coroutine *c)
 
 static void fetch_withdraw(struct coroutine *c)
 {
-    if (c->gate != NULL)
+    if (c->step != NULL)
         fetch_saved_withdraw(c);
     else
         fetch_withdraw_trial(c);

@@ -54,24 +54,24 @@ static int fetch_claim(struct coroutine *c, mesh_bytes name, const struct fetch_
     claim.is_claimed = 1;
     int rc = transfer_create(c->self.runtime->fetches.context, lane, actor_number(a), name, &claim, false, &t);
     if (rc == MESH_ELIMIT)
-        return fetch_hold(c->gate, name, *record, "too many requests wait for its server");
+        return fetch_hold(c->step->gate, name, *record, "too many requests wait for its server");
     if (rc != MESH_OK)
         return rc;
     const struct store_row row = {STORE_FETCH, t->name, transfer_encoded_record(t),
                                   clock_wall_ms() + fetch_retry_delay_ms(&t->record, 0)};
-    rc = rows_put_claim(gate_rows(c->gate), &row);
+    rc = rows_put_claim(gate_rows(c->step->gate), &row);
     if (rc != MESH_OK) {
         transfer_release(t);
         return rc;
     }
     owned_add(a, t);
-    transfer_submit_after_save(t, c->gate);
+    transfer_submit_after_save(t, c->step->gate);
     return MESH_OK;
 }
 
 bool fetch_saved_is_current(const struct coroutine *c, const struct transfer *t)
 {
-    const struct store_row *row = rows_find(c->gate->rows, STORE_FETCH, t->name);
+    const struct store_row *row = rows_find(c->step->gate->rows, STORE_FETCH, t->name);
     struct fetch_record record;
     return row != NULL && rows_is_own_claim(row) && fetch_record_read(row->value, &record) == MESH_OK &&
            record.attempts == t->record.attempts && bytes_equal(record.key, t->record.key);
@@ -95,15 +95,15 @@ int fetch_saved_start(struct coroutine *c, mesh_bytes name, const struct fetch_r
     const int rc = fetch_supersede(c, name);
     if (rc != MESH_OK)
         return rc;
-    c->gate->has_effect = true;
-    return fetch_is_ending(c) ? fetch_put(c->gate, name, *record, STORE_DUE_AT_ONCE)
+    c->step->gate->has_effect = true;
+    return fetch_is_ending(c) ? fetch_put(c->step->gate, name, *record, STORE_DUE_AT_ONCE)
                               : fetch_claim(c, name, record, lane);
 }
 
 int fetch_saved_cancel(struct coroutine *c, mesh_bytes name)
 {
     const int rc = fetch_supersede(c, name);
-    return rc == MESH_OK ? rows_drop(c->gate->rows, STORE_FETCH, name) : rc;
+    return rc == MESH_OK ? rows_drop(c->step->gate->rows, STORE_FETCH, name) : rc;
 }
 
 /* ---- Outcomes ---- */
@@ -119,7 +119,7 @@ static int fetch_put_outcome(struct coroutine *c, mesh_bytes name, struct fetch_
     record.headers = mesh_constant("[]");
     record.start_message = record.event_message = mesh_constant("nil"); /* their methods may now be removed */
     record.body = record.reason = mesh_str("");
-    return rc == MESH_OK ? fetch_put(c->gate, name, record, clock_wall_ms()) : rc;
+    return rc == MESH_OK ? fetch_put(c->step->gate, name, record, clock_wall_ms()) : rc;
 }
 
 struct fetch_letter {
@@ -190,7 +190,8 @@ static int fetch_put_retry(struct coroutine *c, mesh_bytes name, struct fetch_re
     mesh_reason text;
     fetch_report_attempt(c, name, &record, result, false);
     record.reason = mesh_str(fetch_result_describe(result, text.text, sizeof text.text));
-    return fetch_put(c->gate, name, record, clock_wall_ms() + fetch_retry_delay_ms(&record, result->retry_after_ms));
+    return fetch_put(c->step->gate, name, record,
+                     clock_wall_ms() + fetch_retry_delay_ms(&record, result->retry_after_ms));
 }
 
 /* Gives back the attempt of a transfer that was not sent. */
@@ -212,11 +213,11 @@ enum fate fetch_saved_end(struct coroutine *c, struct message *m, struct transfe
     const bool is_outcome = t->is_sent && !fetch_record_retries(&t->record, &result);
     const int rc = is_outcome   ? fetch_put_outcome(c, t->name, t->record, &result)
                    : t->is_sent ? fetch_put_retry(c, t->name, t->record, &result)
-                                : fetch_withdraw_claim(c->gate, t);
+                                : fetch_withdraw_claim(c->step->gate, t);
     if (rc == MESH_OK) /* or else the activation ends, and its claim makes the next one start */
         owned_remove(c->self.actor, t);
     if (rc == MESH_OK && is_outcome)
-        return fetch_deliver(c->step, m, rows_find(c->gate->rows, STORE_FETCH, t->name));
+        return fetch_deliver(c->step, m, rows_find(c->step->gate->rows, STORE_FETCH, t->name));
     return process_after_handler(c->self.runtime, c, c->self.actor, m, rc);
 }
 
@@ -225,7 +226,7 @@ void fetch_saved_withdraw(struct coroutine *c)
 {
     for (struct transfer *t = NULL; (t = owned_next(c->self.actor, t)) != NULL;)
         if (!transfer_interrupt(t, true) && fetch_saved_is_current(c, t))
-            (void)fetch_withdraw_claim(c->gate, t);
+            (void)fetch_withdraw_claim(c->step->gate, t);
 }
 
 /* ---- Rows that are due ---- */
@@ -250,7 +251,7 @@ static int fetch_begin_attempt(struct coroutine *c, mesh_bytes name, const struc
     if (rc == MESH_OK)
         return fetch_claim(c, name, record, &lane);
     fetch_report_held(c, name, why.text);
-    return fetch_hold(c->gate, name, *record, why.text);
+    return fetch_hold(c->step->gate, name, *record, why.text);
 }
 
 enum fate fetch_saved_fire(struct coroutine *c, struct message *m, const struct store_row *row)
@@ -260,7 +261,7 @@ enum fate fetch_saved_fire(struct coroutine *c, struct message *m, const struct 
     if (row->name.len >= MESH_NAME_SIZE || fetch_record_decode(row->value, &record) != MESH_OK) {
         const struct store_row later = {row->part, row->name, row->value, clock_wall_ms() + FETCH_UNREADABLE_MS};
         fetch_report_held(c, row->name, "the row is unreadable");
-        rc = rows_put(c->gate->rows, &later);
+        rc = rows_put(c->step->gate->rows, &later);
     } else if (fetch_record_has_response(&record)) {
         return fetch_deliver(c->step, m, row);
     } else if (record.is_claimed && !fetch_record_retries(&record, &fetch_lost)) {
@@ -268,7 +269,7 @@ enum fate fetch_saved_fire(struct coroutine *c, struct message *m, const struct 
     } else if (!fetch_is_ending(c)) {
         if (actor_is_dormant(c->self.actor))
             return fetch_deliver(c->step, m, row);
-        rc = delivery_drop_row(c->gate->rows, LETTER_FETCH, row->name); /* of failed starts */
+        rc = delivery_drop_row(c->step->gate->rows, LETTER_FETCH, row->name); /* of failed starts */
         rc = rc ? rc : fetch_begin_attempt(c, row->name, &record);
     }
     return process_after_handler(c->self.runtime, c, c->self.actor, m, rc);

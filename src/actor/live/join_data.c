@@ -71,7 +71,7 @@ int join_data_set(mesh_process *self, uint64_t id, enum join_data_kind kind, mes
         mesh_term_release(&slot->term);
     slot->is_provisional = is_provisional;
     slot->term = copy;
-    client->data->step = self->coroutine->gate != NULL ? self->coroutine->gate->step : 0;
+    client->data->step = self->coroutine->step != NULL ? self->coroutine->step->gate->step : 0;
     return MESH_OK;
 }
 

@@ -122,7 +122,7 @@ static bool outlet_revoke(struct coroutine *c, const struct outlet_output *o)
     const int rc = mesh_match(body, "{:ended, ~u, _}", &id) == MESH_OK
                        ? mesh_build(&message, "{~u, ~u, {:ended, ~u, ~i}}", o->route.stream, number, id, MESH_ELOST)
                        : mesh_build(&message, "{~u, ~u, nil}", o->route.stream, number);
-    return rc == MESH_OK && outlet_add_to_gate(c->gate, &o->route, mesh_buf_term(&message)) == MESH_OK;
+    return rc == MESH_OK && outlet_add_to_gate(c->step->gate, &o->route, mesh_buf_term(&message)) == MESH_OK;
 }
 
 /* After a refused save, CLIENTS_UNSENT makes the process begin a step, and so notice that it must end. */
@@ -154,7 +154,7 @@ void outlet_verify(struct coroutine *c, const struct outlet *o)
 {
     const struct outlet_route route = {
         .runtime = c->self.runtime, .process = actor_number(c->self.actor), .stream = o->stream};
-    (void)outlet_add_to_gate(c->gate, &route, (mesh_term){.data = (const uint8_t *)"", .len = 0});
+    (void)outlet_add_to_gate(c->step->gate, &route, (mesh_term){.data = (const uint8_t *)"", .len = 0});
 }
 
 static void outlet_send_next(struct coroutine *c, struct worker *w, struct outlet *o, int built, const mesh_buf *body,
@@ -168,8 +168,8 @@ static void outlet_send_next(struct coroutine *c, struct worker *w, struct outle
     int rc = built;
     if (rc == MESH_OK)
         rc = mesh_build(&message, "{~u, ~u, ~t}", o->stream, o->sent, mesh_buf_term(body));
-    if (rc == MESH_OK && c->gate != NULL)
-        rc = outlet_add_to_gate(c->gate, &route, mesh_buf_term(&message));
+    if (rc == MESH_OK && c->step != NULL)
+        rc = outlet_add_to_gate(c->step->gate, &route, mesh_buf_term(&message));
     else if (rc == MESH_OK && !outlet_transmit(w, &route, mesh_buf_term(&message)))
         rc = MESH_ELOST;
     if (rc != MESH_OK)

@@ -119,10 +119,10 @@ static void serve_on_tick(struct coroutine *c, struct actor *a)
     struct audience *r = audience_of(a);
     if (r->tick_ns == 0 || clock_now_ns() < r->tick_ns)
         return;
-    assert(c->gate != NULL);
+    assert(c->step != NULL);
     serve_schedule_tick(c, a);
     /* A save in flight checks the version too. More checks would only pile up behind a store that does not answer. */
-    if (list_is_empty(&r->outlets) || gate_is_busy(c->gate) || store_is_stalled(c->self.runtime->durable->store))
+    if (list_is_empty(&r->outlets) || gate_is_busy(c->step->gate) || store_is_stalled(c->self.runtime->durable->store))
         return;
     outlet_verify(c, container_of(r->outlets.next, struct outlet, link));
 }
@@ -137,9 +137,9 @@ static uint32_t serve_count_jobs(const struct gate *g)
 /* What `init` has done does not count, or its timer or reminder would let any stranger leave a state. */
 static void serve_watch(struct coroutine *c, struct actor *a, struct message *m)
 {
-    if (audience_of(a)->watched++ == 0 && c->gate != NULL) {
-        c->gate->has_effect = false;
-        audience_of(a)->init_jobs = serve_count_jobs(c->gate);
+    if (audience_of(a)->watched++ == 0 && c->step != NULL) {
+        c->step->gate->has_effect = false;
+        audience_of(a)->init_jobs = serve_count_jobs(c->step->gate);
     }
     m->watched = true;
 }
@@ -213,10 +213,10 @@ static bool serve_confirms(const struct coroutine *c, uint64_t outcome)
 {
     if (outcome == CLIENTS_ACCEPTED || outcome == CLIENTS_REFUSED)
         return outcome == CLIENTS_ACCEPTED;
-    assert((c->gate != NULL) == c->self.actor->class->durable);
-    return c->gate != NULL &&
-           (c->gate->posts != NULL || serve_count_jobs(c->gate) > audience_of(c->self.actor)->init_jobs ||
-            (outcome == CLIENTS_EXPIRED && c->gate->has_effect));
+    assert((c->step != NULL) == c->self.actor->class->durable);
+    return c->step != NULL &&
+           (c->step->gate->posts != NULL || serve_count_jobs(c->step->gate) > audience_of(c->self.actor)->init_jobs ||
+            (outcome == CLIENTS_EXPIRED && c->step->gate->has_effect));
 }
 
 /* Acts on the outcome of a watched call. id: of its join, or 0. is_late: it comes as a signal. */
@@ -333,7 +333,7 @@ static void serve_lose_changed(struct coroutine *c, struct list *clients, bool a
     for (struct list *next, *link = clients->next; link != clients; link = next) {
         struct audience_client *client = container_of(link, struct audience_client, link);
         next = link->next;
-        if (all || join_data_is_of_step(client, c->gate->step))
+        if (all || join_data_is_of_step(client, c->step->gate->step))
             audience_end(c, c->worker, client, MESH_ELOST);
     }
 }

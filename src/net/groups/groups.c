@@ -376,7 +376,7 @@ static bool groups_is_local(const struct groups *g, const struct pg_part *part)
 static int groups_send_to_part(struct groups *g, const struct pg_part *part, mesh_term message)
 {
     const struct coroutine *c = coroutine_here();
-    if (groups_is_local(g, part) && (c == NULL || c->gate == NULL))
+    if (groups_is_local(g, part) && (c == NULL || c->step == NULL))
         return fanout_send(g->rt, part->numbers, part->count, message);
     mesh_pid pid = part->pid;
     for (uint32_t i = 0; i < part->count; i++) {

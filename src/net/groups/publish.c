@@ -224,8 +224,8 @@ static int publish_defer(struct groups *g, struct coroutine *c, mesh_bytes topic
     *p = (struct publish_pending){{.emit = publish_emit}, g, actor_number(c->self.actor), topic.len, message.len};
     bytes_put(p->bytes, topic.data, topic.len);
     memcpy(p->bytes + topic.len, message.data, message.len);
-    c->gate->has_effect = true;
-    gate_add_output(c->gate, &p->output, sizeof *p + topic.len + message.len);
+    c->step->gate->has_effect = true;
+    gate_add_output(c->step->gate, &p->output, sizeof *p + topic.len + message.len);
     return MESH_OK;
 }
 
@@ -238,7 +238,7 @@ int groups_publish(struct groups *g, mesh_bytes topic, mesh_term message)
     int rc = topics_admit(g->topics, topic);
     if (rc != MESH_OK)
         return rc;
-    if (c != NULL && c->gate != NULL && c->self.runtime == g->rt)
+    if (c != NULL && c->step != NULL && c->self.runtime == g->rt)
         return publish_defer(g, c, topic, message);
     rc = publish_to_peers(g, signal_running(g->rt), topic, message);
     return rc == MESH_OK ? topics_send(g->topics, topic, message) : rc;

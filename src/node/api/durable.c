@@ -50,7 +50,7 @@ static bool api_durable_may_remind(mesh_process *self, const char *name, mesh_te
 {
     struct coroutine *c = self->coroutine;
     const bool is_repeat =
-        callback_is_start(&c->self) && rows_find(c->gate->rows, STORE_REMINDER, mesh_str(name)) != NULL;
+        callback_is_start(&c->self) && rows_find(c->step->gate->rows, STORE_REMINDER, mesh_str(name)) != NULL;
     *rc = schemas_admit_saving(c, NULL, message, is_repeat);
     if (*rc != MESH_ENOMATCH || !is_repeat)
         return *rc == MESH_OK && callback_may(self, OPERATION_SAVE_MESSAGE);

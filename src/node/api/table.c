@@ -18,7 +18,7 @@ static int api_table_check_step(const mesh_process *self)
         return MESH_ECONTEXT;
     if (!self->actor->class->durable)
         return MESH_ENOTDURABLE;
-    return c->gate == NULL || !callback_may(self, OPERATION_TABLE) ? MESH_ECONTEXT : tables_check_step(c);
+    return c->step == NULL || !callback_may(self, OPERATION_TABLE) ? MESH_ECONTEXT : tables_check_step(c);
 }
 
 static int api_table_check_key(mesh_bytes key)
@@ -80,7 +80,7 @@ int mesh_cpp_table_admit(mesh_process *self, const char *table, const mesh_cpp_r
                          enum mesh_cpp_access access, mesh_bytes key, mesh_reason *why)
 {
     if (table != NULL && api_table_check_step(self) == MESH_OK &&
-        tables_is_admitted(self->coroutine->gate, table, types, access))
+        tables_is_admitted(self->coroutine->step->gate, table, types, access))
         return MESH_OK;
     const int rc = api_table_check(self, table, key);
     return rc == MESH_OK

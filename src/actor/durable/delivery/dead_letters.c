@@ -51,7 +51,7 @@ static int dead_letters_put(struct coroutine *c, mesh_bytes name, mesh_term info
                                .attempts = attempts_next_number(&d->attempt.history) - 1,
                                .died_ms = clock_wall_ms(),
                                .reason = mesh_str(d->attempt.reason)};
-    struct rows *rows = gate_rows(c->gate);
+    struct rows *rows = gate_rows(c->step->gate);
     LOCAL_BUF(value);
     int rc = letter_encode_dead(&dead, &value);
     const struct store_row row = {.part = STORE_DEAD_LETTER, .name = name, .value = mesh_buf_bytes(&value)};
@@ -70,10 +70,10 @@ static int dead_letters_put(struct coroutine *c, mesh_bytes name, mesh_term info
 int dead_letters_add(struct coroutine *c, mesh_term info, mesh_bytes repeating, mesh_term stopped)
 {
     char space[DEAD_LETTERS_NAME_BYTES];
-    const struct rows *rows = c->gate->rows;
+    const struct rows *rows = c->step->gate->rows;
     const mesh_bytes name = repeating.len > 0 && repeating.len < sizeof space
                                 ? letter_name(LETTER_REMINDER, repeating, space)
-                                : dead_letters_new_name(c->gate, clock_wall_ms(), space);
+                                : dead_letters_new_name(c->step->gate, clock_wall_ms(), space);
     if (rows_count(rows, STORE_DEAD_LETTER) < DEAD_LETTERS_MAX || rows_find(rows, STORE_DEAD_LETTER, name) != NULL)
         return dead_letters_put(c, name, info, stopped);
     return limit_refuse(c->self.runtime->limits, LIMIT_DEAD_LETTERS, MESH_ELIMIT);

@@ -217,7 +217,7 @@ int delivery_read_key(struct coroutine *c, uint8_t key[LETTER_KEY_BYTES])
     if (d == NULL)
         return MESH_ECONTEXT;
     if (d->kind == LETTER_REMINDER) {
-        const int rc = delivery_reads_keys(c->gate->rows) ? MESH_OK : delivery_begin_reading_keys(c->step);
+        const int rc = delivery_reads_keys(c->step->gate->rows) ? MESH_OK : delivery_begin_reading_keys(c->step);
         if (rc != MESH_OK)
             return rc;
         d->key_read = true;
@@ -296,14 +296,14 @@ static struct delivery *delivery_create(struct coroutine *c, const struct delive
     d->kind = message->kind;
     d->name = (mesh_bytes){d->row_name + 1, message->name.len};
     d->policy = delivery_policy(c->self.runtime, &actor_module(c->self.actor)->ops, message->is_reminder);
-    (void)delivery_read_row(c->gate->rows, d->kind, d->name, message->subject, &d->attempt);
+    (void)delivery_read_row(c->step->gate->rows, d->kind, d->name, message->subject, &d->attempt);
     d->attempt.returned = message->returned;
     d->due_ms = message->due_ms;
     d->only_starts = message->term.data == NULL;
     if (message->key != NULL)
         memcpy(d->key, message->key, sizeof d->key);
     else
-        delivery_derive_key(c->gate, d, message->content);
+        delivery_derive_key(c->step->gate, d, message->content);
     return d;
 }
 
@@ -328,7 +328,8 @@ static struct attempts_decision delivery_decide(struct coroutine *c, struct deli
         .blocked_ms = durable_start_delay_ms(rt, a),
         .since_unclean_ms = quarantine_since_unclean_ms(rt),
         .blamed = blame.signals,
-        .random = (uint32_t)((c->gate->version.activation + c->gate->step) * UINT64_C(0x9e3779b97f4a7c15) >> 32),
+        .random =
+            (uint32_t)((c->step->gate->version.activation + c->step->gate->step) * UINT64_C(0x9e3779b97f4a7c15) >> 32),
         .is_first = is_first,
         .suspect_running = suspect && d->turn_ns == 0};
     const struct attempts_decision decision = attempts_decide(history, &d->policy, &situation);
@@ -364,7 +365,7 @@ enum delivery_verdict { DELIVERY_RUN, DELIVERY_WAIT, DELIVERY_GIVE_UP };
 /* Sets c->step->delivery, and decides about an attempt. May suspend c. */
 static enum delivery_verdict delivery_begin(struct coroutine *c, const struct delivery_message *message)
 {
-    struct gate *g = c->gate;
+    struct gate *g = c->step->gate;
     assert(c->step->delivery == NULL && c->saved_message == 0);
     struct delivery *d = c->step->delivery = delivery_create(c, message);
     if (message->undeliverable != NULL) {
@@ -411,7 +412,7 @@ static int delivery_run(struct coroutine *c, struct message *m, mesh_term term)
 {
     struct delivery *d = c->step->delivery;
     const bool is_post = d->kind == LETTER_INCOMING;
-    int rc = delivery_drop_row(c->gate->rows, d->kind, d->name);
+    int rc = delivery_drop_row(c->step->gate->rows, d->kind, d->name);
     if (rc != MESH_OK || d->only_starts)
         return rc;
     if (schemas_admit_delivery(c, term, !is_post, d->attempt.reason, sizeof d->attempt.reason) != MESH_OK)

@@ -172,7 +172,7 @@ int letter_edits_apply(struct rows *rows, mesh_term edit, mesh_buf *result)
  * post, whose deletion is then refused: the receiver would take that post for a duplicate. */
 enum fate letter_edits_handle(struct coroutine *c, struct message *m)
 {
-    struct gate *g = c->gate;
+    struct gate *g = c->step->gate;
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
     LOCAL_BUF(result);
     step_track_call(c->step, m);

@@ -168,11 +168,11 @@ void note_begin(struct coroutine *c)
     struct delivery *d = c->step->delivery;
     assert(d->note == NULL && d->attempt.history.started);
     struct note *n = d->note = must_calloc(1, sizeof *n + d->name.len);
-    gate_hold(c->gate);
+    gate_hold(c->step->gate);
     *n = (struct note){.alarm.expired = note_on_alarm,
                        .stop_check.expired = note_check_stop,
                        .refs = 1,
-                       .gate = c->gate,
+                       .gate = c->step->gate,
                        .probe_ms = d->policy.probe_ms,
                        .attempt = d->attempt,
                        .kind = d->kind};
@@ -230,7 +230,7 @@ static void note_withdraw(struct coroutine *c, const struct note *n)
 
 void note_end(struct coroutine *c)
 {
-    struct gate *g = c->gate;
+    struct gate *g = c->step->gate;
     struct note *n = c->step->delivery != NULL ? c->step->delivery->note : NULL;
     if (n == NULL)
         return;

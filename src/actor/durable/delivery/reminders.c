@@ -130,7 +130,7 @@ static int reminders_promote_successor(struct step *s, void *letter)
 
 static int reminders_schedule(struct coroutine *c, mesh_bytes name, uint64_t at_ms, mesh_term every, mesh_term message)
 {
-    struct rows *rows = gate_rows(c->gate);
+    struct rows *rows = gate_rows(c->step->gate);
     const struct store_row *pending = rows_find(rows, STORE_REMINDER, name);
     if (pending == NULL && rows_count(rows, STORE_REMINDER) >= REMINDERS_MAX)
         return limit_refuse(c->self.runtime->limits, LIMIT_REMINDERS, MESH_ELIMIT);
@@ -158,7 +158,7 @@ int reminders_set(struct coroutine *c, mesh_bytes name, uint64_t at_ms, uint64_t
 
 int reminders_set_every(struct coroutine *c, mesh_bytes name, uint64_t every_ms, mesh_term message)
 {
-    const struct store_row *pending = rows_find(c->gate->rows, STORE_REMINDER, name);
+    const struct store_row *pending = rows_find(c->step->gate->rows, STORE_REMINDER, name);
     const uint64_t now_ms = clock_wall_ms();
     LOCAL_BUF(every);
     (void)mesh_put_uint(&every, every_ms); /* it fits the inline space */
@@ -179,16 +179,17 @@ static int reminders_begin_cron(struct coroutine *c, mesh_bytes name, uint64_t a
     const int rc = reminders_advance(every, 0, after_ms, &at_ms, &(uint64_t){0}, &why);
     if (rc != MESH_OK)
         log_limited(&c->self.runtime->log, &c->self.runtime->durable->log_cron, clock_now_ns(), MESH_LOG_WARN,
-                    "cron reminder refused", log_name("module", c->gate->class->module_name),
-                    log_name("capability", c->gate->class->capability_name), log_bytes("id", gate_id(c->gate).id),
-                    log_bytes("name", name), log_bytes("why", mesh_str(why.text)));
+                    "cron reminder refused", log_name("module", c->step->gate->class->module_name),
+                    log_name("capability", c->step->gate->class->capability_name),
+                    log_bytes("id", gate_id(c->step->gate).id), log_bytes("name", name),
+                    log_bytes("why", mesh_str(why.text)));
     return rc ? rc : reminders_schedule(c, name, at_ms, every, message);
 }
 
 /* Keeping the time needs no zone, so a process can also start on a node that lacks it. */
 int reminders_set_cron(struct coroutine *c, mesh_bytes name, mesh_bytes cron, mesh_bytes zone, mesh_term message)
 {
-    const struct store_row *pending = rows_find(c->gate->rows, STORE_REMINDER, name);
+    const struct store_row *pending = rows_find(c->step->gate->rows, STORE_REMINDER, name);
     const uint64_t now_ms = clock_wall_ms();
     LOCAL_BUF(built);
     const int rc = mesh_build(&built, REMINDERS_CRON, cron, zone);
@@ -202,7 +203,7 @@ int reminders_set_cron(struct coroutine *c, mesh_bytes name, mesh_bytes cron, me
 
 int reminders_cancel(struct coroutine *c, mesh_bytes name)
 {
-    const int rc = delivery_drop_letter(c->gate->rows, LETTER_REMINDER, name);
+    const int rc = delivery_drop_letter(c->step->gate->rows, LETTER_REMINDER, name);
     return rc == MESH_OK ? delivery_supersede(c->step, LETTER_REMINDER, name) : rc;
 }
 
@@ -215,7 +216,7 @@ int reminders_resume(struct coroutine *c, mesh_term info, mesh_term every)
     const bool is_cron = mesh_match(every, "~u", &every_ms) != MESH_OK;
     if ((!is_cron && every_ms == 0) ||
         mesh_match(info, "{:reminder, ~b, ~u, _, ~t}", &name, &at_ms, &message) != MESH_OK ||
-        rows_find(c->gate->rows, STORE_REMINDER, name) != NULL)
+        rows_find(c->step->gate->rows, STORE_REMINDER, name) != NULL)
         return MESH_OK;
     if (is_cron)
         return reminders_begin_cron(c, name, at_ms > now_ms ? at_ms : now_ms, every, message);

@@ -197,16 +197,16 @@ static void keys_fail(struct coroutine *c, struct message *m, int error, enum li
     uint8_t space[MESSAGE_INLINE];
     const mesh_term reason = error == MESH_EBUSY ? process_atom_term(limit_name(limit), space) : (mesh_term){0};
     if (error == MESH_EBUSY)
-        limit_reached(c->gate->runtime->limits, limit);
+        limit_reached(c->step->gate->runtime->limits, limit);
     tracing_fail(c, error, reason);
-    ticket_fail(c->gate->runtime, c->worker, m, error, reason);
+    ticket_fail(c->step->gate->runtime, c->worker, m, error, reason);
 }
 
 /* Handles m, a repeat of the call that `row` records. */
 static void keys_handle_repeat(struct coroutine *c, struct message *m, const struct keys_call *call,
                                const struct store_row *row)
 {
-    struct gate *g = c->gate;
+    struct gate *g = c->step->gate;
     const uint8_t *value = row->value.data;
     const mesh_term reply = {.data = value + KEYS_HASH_BYTES, .len = row->value.len - KEYS_HASH_BYTES};
     int rc = MESH_OK;
@@ -266,7 +266,7 @@ static int keys_adopt_hash(struct coroutine *c, struct keys_call *call, uint64_t
  * suspend c. */
 static bool keys_begin(struct coroutine *c, struct message *m, mesh_term *payload)
 {
-    struct keys *keys = keys_of(c->gate);
+    struct keys *keys = keys_of(c->step->gate);
     struct keys_call call;
     const struct store_row *row = NULL;
     int rc = keys_decode(m, &call) ? keys_find_live(c, &call, &row) : MESH_EINVAL;
@@ -288,7 +288,7 @@ static bool keys_begin(struct coroutine *c, struct message *m, mesh_term *payloa
         keys_fail(c, m, MESH_EBUSY, LIMIT_KEY_WAITERS);
         return false;
     }
-    if (m->client && !keys_has_allowance(c->gate, call.payload)) {
+    if (m->client && !keys_has_allowance(c->step->gate, call.payload)) {
         keys_fail(c, m, MESH_EBUSY, LIMIT_REFUSED_KEYS);
         return false;
     }
@@ -299,7 +299,7 @@ static bool keys_begin(struct coroutine *c, struct message *m, mesh_term *payloa
 /* Records the key of m after its handler has returned, with the reply unless that is deferred. */
 static int keys_end(struct coroutine *c, struct message *m)
 {
-    struct gate *g = c->gate;
+    struct gate *g = c->step->gate;
     struct keys_call call;
     if (!keys_decode(m, &call))
         return MESH_EINVAL;
@@ -362,8 +362,8 @@ enum fate keys_handle_reply(struct runtime *rt, struct coroutine *c, struct acto
 {
     struct message *call = m->done_context;
     (void)a;
-    gate_add_reply(c->gate, call);
-    keys_store_reply(c->gate, c->worker, call);
+    gate_add_reply(c->step->gate, call);
+    keys_store_reply(c->step->gate, c->worker, call);
     message_unref(rt, c->worker, m);
     return ACTOR_KEPT;
 }

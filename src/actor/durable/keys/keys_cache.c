@@ -114,21 +114,21 @@ static int keys_scan_task(mesh_node *node, void *arg)
  * scan sees the keys that were evicted before it, and the filter gets the later ones. */
 static void keys_count_lookup(struct coroutine *c, struct keys_uncached *u)
 {
-    struct runtime *rt = c->gate->runtime;
+    struct runtime *rt = c->step->gate->runtime;
     if (++u->lookups < keys_cached / 4 || u->scan != NULL || !store_can_digest(rt->durable->store) ||
         atomic_exchange_explicit(&rt->durable->scans_keys, true, memory_order_relaxed))
         return;
     struct keys_scan *scan = must_calloc(1, sizeof *scan);
-    scan->gate = c->gate;
+    scan->gate = c->step->gate;
     scan->ok = true;
-    gate_hold(c->gate);
+    gate_hold(c->step->gate);
     if (task_start_unless_stopping(rt, c->worker, keys_scan_task, scan)) {
         u->scan = scan;
         u->filtering = true;
         return;
     }
     atomic_store_explicit(&rt->durable->scans_keys, false, memory_order_relaxed);
-    gate_release(c->gate);
+    gate_release(c->step->gate);
     free(scan);
 }
 
@@ -186,19 +186,19 @@ void keys_add_name(struct gate *g, mesh_bytes key, struct durable_names *names)
 /* Whether the store may have a key that is not in memory. */
 static bool keys_need_lookup(struct coroutine *c, mesh_bytes key)
 {
-    if (!c->gate->rows->keys_incomplete)
+    if (!c->step->gate->rows->keys_incomplete)
         return false;
-    struct keys_uncached *u = keys_uncached_of(c->gate);
+    struct keys_uncached *u = keys_uncached_of(c->step->gate);
     keys_adopt_scan(u);
     if (keys_have_filter(u))
-        return keys_filter_may_have(&u->filter, keys_filter_hash(c->gate, key));
+        return keys_filter_may_have(&u->filter, keys_filter_hash(c->step->gate, key));
     keys_count_lookup(c, u);
     return true;
 }
 
 int keys_find(struct coroutine *c, mesh_bytes key, durable_names_fn ahead, const struct store_row **row)
 {
-    struct gate *g = c->gate;
+    struct gate *g = c->step->gate;
     const struct store_row *found = rows_find(g->rows, STORE_KEY, key);
     if (found == NULL && g->rows != NULL) {
         const bool is_absent = rows_was_looked_up(g->rows, STORE_KEY, key);
@@ -252,7 +252,7 @@ static void keys_query_size(void *arg)
 
 int keys_measure(struct coroutine *c, uint32_t limit, struct store_size *size)
 {
-    struct keys_measurement q = {.gate = c->gate, .limit = limit, .size = size};
+    struct keys_measurement q = {.gate = c->step->gate, .limit = limit, .size = size};
     durable_read(c, keys_query_size, &q);
     return q.rc;
 }
@@ -273,7 +273,7 @@ static bool keys_are_limited(const struct gate *g, struct keys_uncached *u)
 
 int keys_check_room(struct coroutine *c)
 {
-    struct gate *g = c->gate;
+    struct gate *g = c->step->gate;
     if (g->rows == NULL || (!g->rows->keys_incomplete && keys_cost_in_memory(g->rows) < KEYS_BYTES_MAX))
         return MESH_OK;
     struct keys_uncached *u = keys_uncached_of(g);

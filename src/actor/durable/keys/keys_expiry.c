@@ -104,7 +104,7 @@ static void keys_query_expired(void *arg)
 /* Ends a sweep that has found no more expired keys in the store, and whose deletions are committed. */
 static void keys_end_sweep(struct coroutine *c, uint64_t now_ms, bool has_deleted)
 {
-    struct gate *g = c->gate;
+    struct gate *g = c->step->gate;
     struct keys_uncached *u = g->keys->uncached;
     const uint64_t step_ms = keys_lifetime_ms(g) / KEYS_EXPIRY_STEPS;
     struct store_size stored;
@@ -123,7 +123,7 @@ static void keys_end_sweep(struct coroutine *c, uint64_t now_ms, bool has_delete
 /* After an error the keys stay due in the store, and a poll wakes the process again. */
 static void keys_sweep(struct coroutine *c, uint64_t now_ms)
 {
-    struct gate *g = c->gate;
+    struct gate *g = c->step->gate;
     const uint32_t size = keys_cached / 4 + 1;
     const bool incomplete = g->rows->keys_incomplete, has_deleted = keys_are_expiring(g);
     struct keys *keys = keys_of(g);

@@ -22,7 +22,7 @@ bool keys_is_refusal(const struct message *m)
 
 bool keys_step_has_effect(struct coroutine *c, const struct message *m)
 {
-    struct gate *g = c->gate;
+    struct gate *g = c->step->gate;
     spin_lock(&g->lock);
     const bool only_replies = g->current.first == &m->item && m->item.next == NULL;
     spin_unlock(&g->lock);

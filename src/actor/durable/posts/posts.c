@@ -113,11 +113,11 @@ static struct posts_copy posts_copy_of(struct runtime *rt, const struct posts_it
 /* Fills the window. Reserved posts come after all others, and are never followers. */
 static void posts_send_followers(struct coroutine *c, struct posts_queue *queue)
 {
-    struct posts *p = c->gate->posts;
+    struct posts *p = c->step->gate->posts;
     for (struct posts_item *item; (item = posts_window_next(p, queue)) != NULL; queue->newest_sent = item) {
-        const struct store_row *row = posts_row(c->gate->rows, item->number);
+        const struct store_row *row = posts_row(c->step->gate->rows, item->number);
         struct posts_view v;
-        if (posts_read(row, &v) != MESH_OK || v.tag != 0 || !posts_window_enter(c->gate, item, row->value.len))
+        if (posts_read(row, &v) != MESH_OK || v.tag != 0 || !posts_window_enter(c->step->gate, item, row->value.len))
             return;
         const struct posts_copy copy = posts_copy_of(c->worker->runtime, item, &v, queue->newest_sent->number);
         if (posts_send_copy(c->worker, c->self.actor, copy, &v) != MESH_OK) {
@@ -135,12 +135,12 @@ static void posts_send(struct coroutine *c, struct posts_queue *queue)
     struct posts_view v;
     const uint64_t number = queue->first->number;
     queue->state = POSTS_QUEUE_IN_FLIGHT;
-    c->gate->posts->in_flight++;
-    if (posts_saved_return(c->gate->rows, number) != LETTER_NOT_RETURNED) {
+    c->step->gate->posts->in_flight++;
+    if (posts_saved_return(c->step->gate->rows, number) != LETTER_NOT_RETURNED) {
         posts_notify(w->runtime, w, actor_number(a), POSTS_REFUSED, number);
         return;
     }
-    int rc = posts_read(posts_row(c->gate->rows, number), &v);
+    int rc = posts_read(posts_row(c->step->gate->rows, number), &v);
     const struct posts_copy copy =
         rc == MESH_OK ? posts_copy_of(w->runtime, queue->first, &v, 0) : (struct posts_copy){0};
     if (rc == MESH_OK)
@@ -155,7 +155,7 @@ static void posts_send(struct coroutine *c, struct posts_queue *queue)
 
 static void posts_send_ready(struct coroutine *c)
 {
-    struct posts *p = c->gate->posts;
+    struct posts *p = c->step->gate->posts;
     while (p->ready != NULL && p->in_flight < POSTS_IN_FLIGHT_MAX) {
         struct posts_queue *queue = p->ready;
         p->ready = queue->next;
@@ -169,7 +169,7 @@ static void posts_send_ready(struct coroutine *c)
  * for their turn, a window is not refilled, so that its queue becomes idle. */
 static void posts_advance(struct coroutine *c, struct posts_queue *queue)
 {
-    struct posts *p = c->gate->posts;
+    struct posts *p = c->step->gate->posts;
     if (queue->first == NULL) {
         posts_drop_queue(p, queue);
     } else if (queue->state == POSTS_QUEUE_IN_FLIGHT || queue->first->weight > 0) {
@@ -205,7 +205,7 @@ static uint64_t posts_back_off_ms(struct posts_queue *queue, uint64_t event)
 
 static void posts_pause(struct coroutine *c, struct posts_queue *queue, uint64_t delay_ms)
 {
-    struct posts *p = c->gate->posts;
+    struct posts *p = c->step->gate->posts;
     struct worker *w = c->worker;
     queue->state = POSTS_QUEUE_PAUSED;
     queue->window = 0;
@@ -217,7 +217,7 @@ static void posts_pause(struct coroutine *c, struct posts_queue *queue, uint64_t
 
 static void posts_end_pauses(struct coroutine *c)
 {
-    struct posts *p = c->gate->posts;
+    struct posts *p = c->step->gate->posts;
     struct posts_queue *next, *queue = p->paused;
     const uint64_t now_ns = worker_clock(c->worker);
     p->paused = NULL;
@@ -250,18 +250,18 @@ static void posts_on_step_done(struct worker *w, struct pending_output *out, int
 
 void posts_end_step(struct coroutine *c)
 {
-    struct posts *p = c->gate->posts;
+    struct posts *p = c->step->gate->posts;
     if (p == NULL || !p->fresh)
         return;
     struct posts_step *step = must_calloc(1, sizeof *step);
     *step = (struct posts_step){{.emit = posts_on_step_done}, actor_number(c->self.actor), p->step++};
     p->fresh = false;
-    gate_add_output(c->gate, &step->output, sizeof *step);
+    gate_add_output(c->step->gate, &step->output, sizeof *step);
 }
 
 static void posts_handle_saved(struct coroutine *c, uint64_t step)
 {
-    struct posts *p = c->gate->posts;
+    struct posts *p = c->step->gate->posts;
     p->saved = step;
     while (p->steps != NULL && p->steps->step <= step) {
         struct posts_item *item = p->steps;
@@ -280,7 +280,7 @@ static void posts_handle_saved(struct coroutine *c, uint64_t step)
  * number, so the time keeps an operator's edit from naming a later post. Errors: MESH_ENOMEM. */
 static int posts_assign_number(struct coroutine *c, struct posts_view *v, uint64_t *number)
 {
-    struct gate *g = c->gate;
+    struct gate *g = c->step->gate;
     struct posts *p = g->posts;
     if (!g->class->module->ops.short_lived && p->reserved == 0) {
         *number = posts_mark_of(g->rows, (mesh_bytes){0}).number + 1;
@@ -294,8 +294,8 @@ static int posts_assign_number(struct coroutine *c, struct posts_view *v, uint64
 
 int posts_add(struct coroutine *c, const mesh_request *request)
 {
-    struct posts *p = posts_of(c->gate);
-    struct rows *rows = gate_rows(c->gate);
+    struct posts *p = posts_of(c->step->gate);
+    struct rows *rows = gate_rows(c->step->gate);
     struct posts_view v = {.capability = mesh_str(request->capability),
                            .module = mesh_str(request->module),
                            .id = request->id,
@@ -328,7 +328,7 @@ static int posts_compare(const void *a, const void *b)
 /* Queues the posts in the rows. confirmed: they need not wait for the running step. */
 static void posts_queue_rows(struct coroutine *c, bool confirmed)
 {
-    const struct rows *rows = c->gate->rows;
+    const struct rows *rows = c->step->gate->rows;
     const uint32_t count = rows_count(rows, STORE_POST);
     if (count == 0)
         return;
@@ -338,7 +338,7 @@ static void posts_queue_rows(struct coroutine *c, bool confirmed)
     for (const struct store_row *row = NULL; (row = rows_next(rows, STORE_POST, row)) != NULL;)
         numbers[n++] = posts_number_of(row->name);
     qsort(numbers, count, sizeof *numbers, posts_compare);
-    struct posts *p = posts_of(c->gate);
+    struct posts *p = posts_of(c->step->gate);
     if (numbers[count - 1] > POSTS_RESERVED && numbers[count - 1] > p->reserved)
         p->reserved = numbers[count - 1];
     for (uint32_t i = 0; i < count; i++) {
@@ -364,13 +364,13 @@ void posts_resume(struct coroutine *c)
  * good as that of the new one, if it is of the same phase. */
 void posts_reload(struct coroutine *c)
 {
-    struct posts *old = c->gate->posts;
+    struct posts *old = c->step->gate->posts;
     if (old == NULL)
         return;
-    c->gate->posts = posts_create();
-    c->gate->posts->step = old->step;
-    c->gate->posts->saved = old->saved;
-    c->gate->posts->reserved = old->reserved;
+    c->step->gate->posts = posts_create();
+    c->step->gate->posts->step = old->step;
+    c->step->gate->posts->saved = old->saved;
+    c->step->gate->posts->reserved = old->reserved;
     posts_free(old);
     posts_queue_rows(c, true);
 }
@@ -436,7 +436,7 @@ __attribute__((noinline)) static enum fate posts_return(struct coroutine *c, str
         .name = posts_number_name(item->number, name),
         .content = v->tag != 0 ? posts_number_name(v->tag, tag) : (mesh_bytes){0}, /* a reserved number can recur */
         .trace = v->trace,
-        .returned = posts_return_reason(c->gate->rows, item->number, m->from, v),
+        .returned = posts_return_reason(c->step->gate->rows, item->number, m->from, v),
         .undeliverable = durable_is_forgotten(c->self.actor)                    ? "the sender was forgotten"
                          : actor_module(c->self.actor)->ops.handle_info == NULL ? "the sender has no handle_info"
                                                                                 : NULL};
@@ -454,11 +454,13 @@ static void posts_report_waiting(struct coroutine *c, uint64_t number, const str
     uint8_t space[POSTS_NUMBER_BYTES];
     const mesh_bytes name = posts_number_name(number, space);
     struct letter_attempt attempt;
-    if (delivery_read_row(c->gate->rows, LETTER_OUTGOING, name, 0, &attempt) && strcmp(attempt.reason, reason) == 0)
+    if (delivery_read_row(c->step->gate->rows, LETTER_OUTGOING, name, 0, &attempt) &&
+        strcmp(attempt.reason, reason) == 0)
         return;
     attempt.history.since_ms = attempt.history.since_ms != 0 ? attempt.history.since_ms : clock_wall_ms();
     snprintf(attempt.reason, sizeof attempt.reason, "%s", reason);
-    (void)delivery_put_row(c->gate->rows, LETTER_OUTGOING, name, &attempt); /* without memory: after the next failure */
+    (void)delivery_put_row(c->step->gate->rows, LETTER_OUTGOING, name,
+                           &attempt); /* without memory: after the next failure */
     log_limited(&rt->log, &rt->durable->log_posts, clock_now_ns(), MESH_LOG_WARN, "a post waits for its receiver",
                 log_name("capability", v->capability), log_name("module", v->module), log_bytes("id", v->id),
                 log_bytes("error", mesh_str(reason)));
@@ -481,7 +483,7 @@ static void posts_fail(struct coroutine *c, const struct message *m, struct post
         posts_report_waiting(c, number, v, reason);
     if (error == MESH_ECRASHED && v->crashes < POSTS_CRASHES) {
         v->crashes++;
-        (void)posts_write(c->gate->rows, number, v); /* if out of memory, the crash is not counted */
+        (void)posts_write(c->step->gate->rows, number, v); /* if out of memory, the crash is not counted */
     }
     const uint64_t post[] = {actor_number(c->self.actor), number};
     posts_pause(c, queue, due_jitter_ms(c->self.runtime, error, (mesh_bytes){post, sizeof post}, delay_ms));
@@ -502,26 +504,26 @@ static int posts_end_phase(struct coroutine *c, const struct message *m, struct 
     if (m->from == POSTS_NONCE)
         rc = mesh_match(payload_term(&m->body), "{_, ~u}", &v.nonce);
     else
-        v.returned = posts_return_reason(c->gate->rows, number, m->from, &v);
+        v.returned = posts_return_reason(c->step->gate->rows, number, m->from, &v);
     if (rc == MESH_OK)
-        rc = posts_write(c->gate->rows, number, &v);
+        rc = posts_write(c->step->gate->rows, number, &v);
     if (rc == MESH_OK) {
         queue->failures = 0;
-        posts_await_step(c->gate->posts, queue->first);
+        posts_await_step(c->step->gate->posts, queue->first);
     }
     return rc;
 }
 
 static int posts_end_delivery(struct coroutine *c, const struct message *m, struct posts_queue *queue, size_t bytes)
 {
-    const int rc = posts_drop(c->gate->rows, queue->first->number);
+    const int rc = posts_drop(c->step->gate->rows, queue->first->number);
     if (rc == MESH_OK) {
         if (m->body.data != NULL) /* :more */
-            posts_window_widen(c->gate, queue, bytes);
+            posts_window_widen(c->step->gate, queue, bytes);
         else
             queue->window = 0;
         queue->failures = 0;
-        posts_pop(c->gate->posts, queue);
+        posts_pop(c->step->gate->posts, queue);
         posts_advance(c, queue);
     }
     return rc;
@@ -534,7 +536,7 @@ static enum fate posts_complete_head(struct coroutine *c, struct message *m, str
     const bool is_final = posts_is_final(m->from);
     const bool must_release = is_final && v->tag != 0 && posts_phase_of(v) == POSTS_DELIVERING;
     bool advanced = false;
-    c->gate->posts->in_flight--;
+    c->step->gate->posts->in_flight--;
     queue->state = POSTS_QUEUE_IDLE;
     if (m->from != POSTS_COMPLETED)
         posts_window_interrupt(queue);
@@ -557,8 +559,8 @@ static enum fate posts_complete_head(struct coroutine *c, struct message *m, str
 
 static enum fate posts_handle_completion(struct runtime *rt, struct coroutine *c, struct message *m)
 {
-    struct posts *p = c->gate->posts;
-    const struct store_row *row = posts_row(c->gate->rows, m->ref);
+    struct posts *p = c->step->gate->posts;
+    const struct store_row *row = posts_row(c->step->gate->rows, m->ref);
     struct posts_view v;
     struct posts_queue *queue = row != NULL && posts_read(row, &v) == MESH_OK ? posts_queue_of(rt, p, &v) : NULL;
     struct posts_item *item = queue != NULL ? queue->first : NULL;
@@ -583,11 +585,11 @@ static enum fate posts_handle_completion(struct runtime *rt, struct coroutine *c
 
 enum fate posts_handle_event(struct runtime *rt, struct coroutine *c, struct message *m)
 {
-    if (c->gate->posts != NULL && m->from >= POSTS_REFUSED)
+    if (c->step->gate->posts != NULL && m->from >= POSTS_REFUSED)
         return posts_handle_completion(rt, c, m);
-    if (c->gate->posts != NULL && m->from == POSTS_SAVED)
+    if (c->step->gate->posts != NULL && m->from == POSTS_SAVED)
         posts_handle_saved(c, m->ref);
-    else if (c->gate->posts != NULL)
+    else if (c->step->gate->posts != NULL)
         posts_end_pauses(c);
     message_unref(rt, c->worker, m);
     return ACTOR_KEPT;

@@ -75,13 +75,13 @@ static void posts_name_ahead(struct gate *g, const struct message *m, struct dur
 
 int posts_load_mark(struct coroutine *c, mesh_bytes sender, struct posts_mark *mark)
 {
-    struct rows *rows = c->gate->rows;
+    struct rows *rows = c->step->gate->rows;
     *mark = posts_mark_of(rows, sender);
     if (rows == NULL || mark->number != 0 || rows_find(rows, STORE_MARK, sender) != NULL ||
         rows_was_looked_up(rows, STORE_MARK, sender))
         return MESH_OK;
     if (rows_count(rows, STORE_MARK) >= posts_marks_cached + rows->kept_marks &&
-        store_can_find(c->gate->runtime->durable->store)) {
+        store_can_find(c->step->gate->runtime->durable->store)) {
         rows_evict(rows, STORE_MARK);
         rows->kept_marks = rows_count(rows, STORE_MARK);
     }

@@ -174,7 +174,7 @@ static enum fate posts_receive_new(struct coroutine *c, struct message *m, struc
 
 static int posts_reserve(struct coroutine *c, struct message *m, mesh_bytes name, struct letter_attempt *reservation)
 {
-    struct gate *g = c->gate;
+    struct gate *g = c->step->gate;
     int rc = MESH_OK;
     if (reservation->nonce == 0) {
         if (g->rows != NULL && g->rows->reservations >= posts_reservations_max)
@@ -199,11 +199,11 @@ __attribute__((noinline)) static enum fate posts_receive_reserved(struct corouti
     uint64_t nonce;
     int rc = MESH_OK;
     post.sender = posts_reservation_name(name, post.sender, post.number);
-    (void)delivery_read_row(c->gate->rows, LETTER_INCOMING, post.sender, post.number, &reservation);
+    (void)delivery_read_row(c->step->gate->rows, LETTER_INCOMING, post.sender, post.number, &reservation);
     if (mesh_match(post.phase, ":reserve") == MESH_OK) {
         rc = posts_reserve(c, m, post.sender, &reservation);
     } else if (mesh_match(post.phase, ":release") == MESH_OK) {
-        rc = delivery_drop_row(c->gate->rows, LETTER_INCOMING, post.sender);
+        rc = delivery_drop_row(c->step->gate->rows, LETTER_INCOMING, post.sender);
         if (rc == MESH_OK)
             posts_acknowledge(c, &post, true);
     } else if (mesh_match(post.phase, "~u", &nonce) != MESH_OK || nonce == 0) {

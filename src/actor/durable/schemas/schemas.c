@@ -101,7 +101,7 @@ void schemas_note_refusal(struct coroutine *c, const char *text)
 {
     struct runtime *rt = c->self.runtime;
     const struct schema_build *b = actor_module(c->self.actor)->schemas;
-    if (c->gate != NULL && c->step->delivery != NULL)
+    if (c->step != NULL && c->step->delivery != NULL)
         c->step->delivery->is_refused = true;
     stats_note_shared(rt, class_index_of(c->self.actor->class), COUNT_SCHEMA_REFUSALS);
     if (b != NULL)
@@ -257,7 +257,7 @@ __attribute__((noinline)) static int schemas_admit_state(mesh_process *self, str
     struct schemas_refusal why;
     struct coroutine *c = self->coroutine;
     const int rc = schemas_admit(c, b, &(struct schema_access){.id.name = mesh_str(""), .writes = writes}, &why);
-    if (rc != MESH_OK && rc != MESH_ENOMATCH && writes && c->gate == NULL) {
+    if (rc != MESH_OK && rc != MESH_ENOMATCH && writes && c->step == NULL) {
         b->owes_record = true;
         return MESH_OK;
     }
@@ -265,7 +265,7 @@ __attribute__((noinline)) static int schemas_admit_state(mesh_process *self, str
         c->load_failed = true; /* it is logged, and the back-off stays short */
         process_blame(self, rc == MESH_ENOMATCH ? "restore" : "load", rc, rc == MESH_ENOMATCH ? why.text : NULL);
     }
-    return c->gate != NULL ? schemas_fail_step(c, rc) : rc;
+    return c->step != NULL ? schemas_fail_step(c, rc) : rc;
 }
 
 /* A new id is refused too, because the recorded build would misread its state. The record follows the start, so that a

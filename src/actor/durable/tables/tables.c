@@ -35,7 +35,7 @@ int tables_check_step(struct coroutine *c)
 
 struct overlay_table *tables_use(struct coroutine *c, mesh_bytes table)
 {
-    struct overlay *o = gate_overlay(c->gate, 0);
+    struct overlay *o = gate_overlay(c->step->gate, 0);
     spin_lock(&o->lock);
     struct overlay_table *t = overlay_use_table(o, table);
     overlay_unlock(o);
@@ -92,7 +92,7 @@ static void tables_begin_generation(const struct coroutine *c, const struct over
 {
     const bool records = t->name_len > 0 ? (t->admitted & MESH_CPP_PUT) != 0
                                          : mesh_module_details_(actor_module(c->self.actor)->declared.shape) != NULL;
-    c->gate->overlay->generation = (c->gate->version.activation >> 3 << 2) | (records ? 2 : 1);
+    c->step->gate->overlay->generation = (c->step->gate->version.activation >> 3 << 2) | (records ? 2 : 1);
 }
 
 static int tables_change(struct coroutine *c, mesh_bytes table, const mesh_cpp_row_types *types,
@@ -100,7 +100,7 @@ static int tables_change(struct coroutine *c, mesh_bytes table, const mesh_cpp_r
 {
     if (e == NULL)
         return MESH_ENOMEM;
-    struct overlay *o = gate_overlay(c->gate, 0);
+    struct overlay *o = gate_overlay(c->step->gate, 0);
     spin_lock(&o->lock);
     struct overlay_table *t = overlay_use_table(o, table);
     if (t == NULL || (types != NULL && (t->types != types || (t->admitted & MESH_CPP_PUT) == 0))) {
@@ -134,7 +134,7 @@ int tables_delete_range(struct coroutine *c, mesh_bytes table, const mesh_range 
 
 int tables_write_tag(struct coroutine *c, mesh_bytes tag, mesh_bytes value)
 {
-    struct overlay *o = gate_overlay(c->gate, 0);
+    struct overlay *o = gate_overlay(c->step->gate, 0);
     spin_lock(&o->lock);
     const struct overlay_table *tags = overlay_use_table(o, mesh_str(""));
     const struct overlay_entry *e = overlay_floor(tags, tag);
@@ -173,7 +173,7 @@ static int tables_make_result(struct coroutine *c, mesh_bytes value, mesh_result
 
 int tables_get_row(struct coroutine *c, mesh_bytes table, mesh_bytes key, mesh_result *result)
 {
-    struct overlay *o = gate_overlay(c->gate, 0);
+    struct overlay *o = gate_overlay(c->step->gate, 0);
     struct tables_reader r;
     *bytes_put(r.to, key.data, key.len) = 0;
     tables_set_keys(&r, (struct store_key_range){key, {r.to, key.len + 1}});
@@ -195,7 +195,7 @@ int tables_get_row(struct coroutine *c, mesh_bytes table, mesh_bytes key, mesh_r
 
 int tables_count_rows(struct coroutine *c, mesh_bytes table, uint64_t *count)
 {
-    struct overlay *o = gate_overlay(c->gate, 0);
+    struct overlay *o = gate_overlay(c->step->gate, 0);
     spin_lock(&o->lock);
     struct overlay_table *t = overlay_use_table(o, table);
     const int rc = t != NULL ? tables_read_count(c, t) : tables_refuse(c, LIMIT_TABLES);
@@ -224,7 +224,7 @@ static uint64_t tables_step_id(const struct gate *g)
 
 int tables_open_cursor(struct coroutine *c, mesh_bytes table, const mesh_range *range, mesh_cursor *cursor)
 {
-    struct overlay *o = gate_overlay(c->gate, 0);
+    struct overlay *o = gate_overlay(c->step->gate, 0);
     if (o->cursor_count == MESH_CURSORS_MAX)
         return tables_refuse(c, LIMIT_CURSORS);
     struct overlay_table *t = tables_use(c, table);
@@ -241,7 +241,7 @@ int tables_open_cursor(struct coroutine *c, mesh_bytes table, const mesh_range *
     scan->next = o->cursors;
     o->cursors = scan;
     o->cursor_count++;
-    *cursor = (mesh_cursor){tables_step_id(c->gate), scan->number};
+    *cursor = (mesh_cursor){tables_step_id(c->step->gate), scan->number};
     return MESH_OK;
 }
 
@@ -270,8 +270,8 @@ static void tables_free_cursor(struct overlay *o, struct tables_cursor **at)
 
 int tables_next_row(struct coroutine *c, const mesh_cursor *cursor, mesh_row *row)
 {
-    struct overlay *o = c->gate->overlay;
-    struct tables_cursor **at = tables_find_cursor(c->gate, cursor);
+    struct overlay *o = c->step->gate->overlay;
+    struct tables_cursor **at = tables_find_cursor(c->step->gate, cursor);
     if (at == NULL || *at == NULL)
         return at == NULL ? MESH_ECONTEXT : MESH_ENOROW;
     struct tables_cursor *scan = *at;
@@ -291,9 +291,9 @@ int tables_next_row(struct coroutine *c, const mesh_cursor *cursor, mesh_row *ro
 bool tables_is_in_row(const void *at)
 {
     const struct coroutine *c = coroutine_here();
-    if (c == NULL || c->gate == NULL)
+    if (c == NULL || c->step == NULL)
         return false;
-    const struct overlay *o = c->gate->overlay;
+    const struct overlay *o = c->step->gate->overlay;
     for (const struct tables_cursor *scan = o != NULL ? o->cursors : NULL; scan != NULL; scan = scan->next) {
         const mesh_bytes value = scan->reader.row != NULL ? overlay_value(scan->reader.row) : (mesh_bytes){0};
         if ((uintptr_t)at - (uintptr_t)value.data < value.len)
@@ -307,12 +307,12 @@ bool tables_is_in_row(const void *at)
 
 void tables_close_cursor(struct coroutine *c, const mesh_cursor *cursor)
 {
-    struct tables_cursor **at = tables_find_cursor(c->gate, cursor);
+    struct tables_cursor **at = tables_find_cursor(c->step->gate, cursor);
     if (at == NULL || *at == NULL)
         return;
-    spin_lock(&c->gate->overlay->lock);
-    tables_free_cursor(c->gate->overlay, at);
-    spin_unlock(&c->gate->overlay->lock);
+    spin_lock(&c->step->gate->overlay->lock);
+    tables_free_cursor(c->step->gate->overlay, at);
+    spin_unlock(&c->step->gate->overlay->lock);
 }
 
 void tables_end_step(struct gate *g)

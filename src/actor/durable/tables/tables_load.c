@@ -34,7 +34,7 @@ static struct store_table tables_stored(const struct gate *g, const struct overl
  * overlay_end_load. */
 static int tables_try_load(struct coroutine *c, struct store_read *read, const int *rows_error)
 {
-    struct gate *g = c->gate;
+    struct gate *g = c->step->gate;
     struct overlay *o = g->overlay;
     o->is_loading = true;
     if (o->generation == 0) /* the process has never had a row */
@@ -135,15 +135,15 @@ static void tables_fill(struct overlay *o, const struct tables_reader *r, struct
 static int tables_load_page(struct coroutine *c, struct tables_reader *r)
 {
     struct tables_page page;
-    tables_init_page(&page, c->gate, r->table, r->keys, r->page_rows);
+    tables_init_page(&page, c->step->gate, r->table, r->keys, r->page_rows);
     page.query.reverse = r->reverse;
     r->page_rows = r->page_rows < TABLES_PAGE_ROWS_MAX / 2 ? 2 * r->page_rows : TABLES_PAGE_ROWS_MAX;
     const int rc = tables_load(c, &page.read, &page.rc);
     if (rc == MESH_OK)
-        tables_fill(c->gate->overlay, r, r->keys, &page);
+        tables_fill(c->step->gate->overlay, r, r->keys, &page);
     else
         tables_free_page(&page);
-    overlay_end_load(c->gate->overlay);
+    overlay_end_load(c->step->gate->overlay);
     return rc;
 }
 
@@ -158,7 +158,7 @@ static bool tables_is_single_key(struct store_key_range keys)
  * miss, until the cache evicts such rows unused. If those were of other tables, only a busy process continues. */
 static uint32_t tables_count_miss(const struct coroutine *c, struct overlay_table *t)
 {
-    _Atomic int32_t *waste = &c->gate->overlay->cache->waste;
+    _Atomic int32_t *waste = &c->step->gate->overlay->cache->waste;
     if (atomic_load_explicit(waste, memory_order_relaxed) > 0) {
         atomic_fetch_sub_explicit(waste, 1, memory_order_relaxed);
         if (t->misses >= 0 && (c->self.actor == NULL || !process_has_messages(c->self.actor)))
@@ -180,27 +180,27 @@ static bool tables_load_ahead(struct coroutine *c, struct tables_reader *r)
     struct tables_page page;
     if (rows == 1)
         return false;
-    tables_init_page(&page, c->gate, r->table, keys, rows);
+    tables_init_page(&page, c->step->gate, r->table, keys, rows);
     const int rc = tables_try_load(c, &page.read, &page.rc);
     for (struct list *link = page.rows.next; link != &page.rows; link = link->next)
         overlay_entry_in(link)->is_unused = true;
     if (rc == MESH_OK)
-        tables_fill(c->gate->overlay, r, keys, &page);
+        tables_fill(c->step->gate->overlay, r, keys, &page);
     else
         tables_free_page(&page);
     if (rc == MESH_ESYSTEM)
         r->table->misses = -OVERLAY_WASTE_MAX;
-    overlay_end_load(c->gate->overlay);
+    overlay_end_load(c->step->gate->overlay);
     return rc == MESH_OK;
 }
 
 int tables_read_saved(struct coroutine *c, const struct tables_reader *r, struct overlay_entry **row)
 {
     struct tables_page page;
-    tables_init_page(&page, c->gate, r->table, r->keys, 1);
+    tables_init_page(&page, c->step->gate, r->table, r->keys, 1);
     page.query.reverse = r->reverse;
     const int rc = tables_load(c, &page.read, &page.rc);
-    overlay_end_load(c->gate->overlay);
+    overlay_end_load(c->step->gate->overlay);
     *row = page.count > 0 ? overlay_entry_in(page.rows.next) : NULL;
     return rc == MESH_OK && *row == NULL ? MESH_ENOROW : rc;
 }
@@ -220,7 +220,7 @@ void tables_set_keys(struct tables_reader *r, struct store_key_range keys)
 
 int tables_read_next(struct coroutine *c, struct tables_reader *r)
 {
-    struct overlay *o = c->gate->overlay;
+    struct overlay *o = c->step->gate->overlay;
     struct store_key_range keys = r->keys;
     struct overlay_entry *row = r->row;
     enum overlay_outcome outcome;
@@ -251,9 +251,9 @@ int tables_read_next(struct coroutine *c, struct tables_reader *r)
 
 static int tables_load_count(struct coroutine *c, struct overlay_table *t)
 {
-    struct overlay *o = c->gate->overlay;
+    struct overlay *o = c->step->gate->overlay;
     struct overlay_pending pending = {0};
-    struct store_count_query query = {.table = tables_stored(c->gate, t)};
+    struct store_count_query query = {.table = tables_stored(c->step->gate, t)};
     struct store_read read = {STORE_READ_COUNT, &query.table.of, .counted = &query};
     int rc = overlay_list_pending(o, t, &pending);
     if (rc == MESH_OK) {
@@ -275,11 +275,11 @@ static int tables_load_count(struct coroutine *c, struct overlay_table *t)
  * find their keys known. */
 static int tables_resolve_doubt(struct coroutine *c, struct overlay_table *t, uint32_t rows)
 {
-    struct overlay *o = c->gate->overlay;
+    struct overlay *o = c->step->gate->overlay;
     struct tables_reader r = {.table = t};
     struct tables_page page;
     tables_set_keys(&r, (struct store_key_range){.from = overlay_key(overlay_entry_in(t->doubts.next))});
-    tables_init_page(&page, c->gate, t, r.keys, rows);
+    tables_init_page(&page, c->step->gate, t, r.keys, rows);
     const int rc = tables_load(c, &page.read, &page.rc);
     if (rc == MESH_OK) {
         overlay_resolve_doubt(o, t, &page.rows);
@@ -295,7 +295,7 @@ static int tables_resolve_doubt(struct coroutine *c, struct overlay_table *t, ui
  * step that exceeds it, since a new count passes all rows that the step has deleted. */
 int tables_read_count(struct coroutine *c, struct overlay_table *t)
 {
-    struct overlay *o = c->gate->overlay;
+    struct overlay *o = c->step->gate->overlay;
     if (o->is_stale)
         return tables_void_step(c, MESH_ENOTSAVED);
     size_t loads = overlay_doubt_budget(o, t) + ((size_t)1 << t->recounts) - 1;

@@ -40,14 +40,14 @@ static int tables_check_end(struct coroutine *c, const struct schemas_check *a, 
                             unsigned *numbers, mesh_reason *why)
 {
     struct overlay_table *t = a->subject;
-    struct overlay *o = c->gate->overlay;
+    struct overlay *o = c->step->gate->overlay;
     struct tables_reader r = {.table = t, .keys.from = {"", 1}, .page_rows = 1, .reverse = last};
     char printed[48];
     LOCAL_BUF(key);
     if (t->is_unchecked && (t->is_cleared || c->step->checks_write))
         return t->is_cleared ? MESH_ENOROW : MESH_EBUSY;
     if (t->is_unchecked) {
-        gate_wait(c->gate, user_end(c), c);
+        gate_wait(c->step->gate, user_end(c), c);
         user_begin(c->worker);
     }
     spin_lock(&o->lock);
@@ -87,7 +87,8 @@ static int tables_check_keys(struct coroutine *c, const struct schemas_check *a,
                              mesh_reason *why)
 {
     const struct overlay_table *t = a->subject;
-    const bool predates = c->gate->overlay->generation % 2 == 1, is_string = a->types->key->kind == MESH_SHAPE_STRING_;
+    const bool predates = c->step->gate->overlay->generation % 2 == 1,
+               is_string = a->types->key->kind == MESH_SHAPE_STRING_;
     if (records->is_mixed && !records->in_key)
         return MESH_OK;
     if (!records->doubts_key && !tables_must_check_ends(a, predates || !records->knows_key))

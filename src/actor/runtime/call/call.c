@@ -142,7 +142,7 @@ static ON_PATH int call_make(struct runtime *rt, struct worker *w, struct corout
         return MESH_ECONTEXT;
     if (__builtin_expect(call_must_stop(rt, c), 0))
         return MESH_ESTOPPING;
-    if (__builtin_expect(c->gate != NULL, 0))
+    if (__builtin_expect(c->step != NULL, 0))
         coroutine_step_ops(c)->on_suspend(w, c, true);
     if (!coroutine_reserve(w)) {
         limit_reached(rt->limits, LIMIT_SUSPENDED);
@@ -382,7 +382,7 @@ int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *r
 /* Whether the casts of c (may be NULL) are delayed until its durable step is saved. */
 static bool call_is_gated(const struct runtime *rt, const struct coroutine *c)
 {
-    return __builtin_expect(c != NULL && c->gate != NULL, 0) && c->self.runtime == rt;
+    return __builtin_expect(c != NULL && c->step != NULL, 0) && c->self.runtime == rt;
 }
 
 int call_cast(struct runtime *rt, const mesh_request *request)

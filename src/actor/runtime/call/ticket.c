@@ -87,7 +87,7 @@ static ON_PATH void ticket_write(struct runtime *rt, struct worker *w, struct me
 static void ticket_note_deferred_reply(const struct message *m)
 {
     const struct coroutine *c = coroutine_here();
-    if (c != NULL && (!m->gated || m->gate != c->gate))
+    if (c != NULL && c->step != NULL && (!m->gated || m->gate != c->step->gate))
         coroutine_note_effect(c);
 }
 

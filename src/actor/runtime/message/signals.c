@@ -100,7 +100,7 @@ int signal_push_to_pid(struct runtime *rt, struct worker *w, const mesh_pid *pid
 static bool signal_try_gate(struct runtime *rt, const mesh_pid *pid, const struct signal *signal, int *rc)
 {
     struct coroutine *c = coroutine_here();
-    if (__builtin_expect(c == NULL || c->gate == NULL || c->self.runtime != rt, 1))
+    if (__builtin_expect(c == NULL || c->step == NULL || c->self.runtime != rt, 1))
         return false;
     coroutine_note_send(c);
     if (!signal_is_remote(rt, pid) && !route_is_alive(rt, runtime_number(rt, pid)))

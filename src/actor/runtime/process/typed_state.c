@@ -39,7 +39,7 @@ static int typed_state_init(mesh_process *self, void *state, mesh_term init_arg)
 /* In a durable step the failure crashes the process, and its callers get the reason. Elsewhere only the log does. */
 void typed_state_report_text(mesh_process *self, int rc, const char *problem)
 {
-    if (self->coroutine->gate != NULL && self->coroutine->ending == NULL) {
+    if (self->coroutine->step != NULL && self->coroutine->ending == NULL) {
         process_blame(self, "snapshot", rc, problem);
         return;
     }

@@ -24,7 +24,6 @@
 
 struct actor;
 struct class;
-struct gate;
 struct process_ending;
 struct reload_trial;
 struct route;
@@ -92,7 +91,7 @@ struct coroutine {
     struct message *current; /* the message being handled, or NULL */
     uint64_t deadline_ns;    /* of current, and of the calls that its handler makes. 0: none */
     struct message *results; /* that the handler has not released: result.h */
-    struct gate *gate;       /* of the running durable step, or NULL */
+    struct step *step;       /* the running durable step, or NULL */
     uint32_t index;
     int outcome; /* of the wait: MESH_OK, MESH_ETIMEOUT, MESH_ESTOPPING, or why the call was refused */
 
@@ -115,7 +114,6 @@ struct coroutine {
     uint8_t helper;         /* enum helper_kind of mesh_blocking in the running code; HELPER_USER while idle */
     bool load_failed;       /* the last start failed because the store could not be read */
     int refused;            /* the last return value of init or restore */
-    struct step *step;      /* the running durable step, or NULL */
     struct mesh_task *task; /* the running task, if a handler may await it (deadlock.h), or NULL */
     uint64_t saved_message; /* identifies, on every node, the post or reminder being delivered; 0: none */
     struct mesh_process self;
@@ -135,7 +133,7 @@ struct coroutine {
     mesh_trace trace;
 };
 
-/* The operations on the durable step that c runs. c->gate is not NULL. */
+/* The operations on the durable step that c runs. c->step is not NULL. */
 static inline const struct state_ops *coroutine_step_ops(const struct coroutine *c)
 {
     return c->self.actor->class->state_ops;
@@ -150,7 +148,7 @@ static inline int coroutine_void_error(const struct coroutine *c)
 /* The code on c (may be NULL) has an effect that is visible at once, even if its durable step is never saved. */
 static inline void coroutine_note_effect(const struct coroutine *c)
 {
-    if (c != NULL && c->gate != NULL)
+    if (c != NULL && c->step != NULL)
         coroutine_step_ops(c)->on_effect(c);
 }
 
@@ -162,7 +160,7 @@ size_t coroutine_stack_bytes(size_t wanted_bytes);
  * must not depend. */
 static inline void coroutine_note_send(const struct coroutine *c)
 {
-    if (c != NULL && c->gate != NULL)
+    if (c != NULL && c->step != NULL)
         coroutine_step_ops(c)->on_send(c);
 }
 

@@ -286,7 +286,7 @@ static int task_await_in_coroutine(struct worker *w, struct coroutine *c, struct
     struct actor *a = c->self.actor;
     if (c->must_not_suspend)
         return MESH_ECONTEXT;
-    if (c->gate != NULL)
+    if (c->step != NULL)
         coroutine_step_ops(c)->on_suspend(w, c, false);
     if (!coroutine_reserve(w))
         return limit_refuse(w->runtime->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
@@ -435,7 +435,7 @@ static int task_job_init(struct task_job *job, struct worker *w, struct coroutin
 {
     if (c->must_not_suspend)
         return MESH_ECONTEXT;
-    if (c->gate != NULL)
+    if (c->step != NULL)
         coroutine_step_ops(c)->on_suspend(w, c, false);
     if (reserves && !coroutine_reserve(w))
         return limit_refuse(w->runtime->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);

@@ -18,7 +18,7 @@ static int api_fetch_check(const mesh_process *self, const char *name)
 {
     if (self == NULL || self->actor == NULL)
         return MESH_EINVAL;
-    const bool is_in_step = !self->actor->class->durable || self->coroutine->gate != NULL;
+    const bool is_in_step = !self->actor->class->durable || self->coroutine->step != NULL;
     const bool is_refused =
         callback_permits(self->callback, OPERATION_FETCH) == REFUSE || self->coroutine->ending != NULL;
     return is_in_step && !is_refused ? check_name(name) : MESH_ECONTEXT;
@@ -103,7 +103,7 @@ static int api_fetch_start(mesh_process *self, const char *name, const mesh_fetc
     struct fetch_record record = api_fetch_record(c, r);
     LOCAL_ITEMS(headers);
     int rc = api_fetch_list_headers(r, &headers, &record.headers);
-    for (int i = 0; i < (r->stream != MESH_FETCH_WHOLE ? 3 : 1) && rc == MESH_OK && c->gate != NULL; i++)
+    for (int i = 0; i < (r->stream != MESH_FETCH_WHOLE ? 3 : 1) && rc == MESH_OK && c->step != NULL; i++)
         rc = schemas_admit_saving(c, NULL, FETCH_MESSAGES(&record)[i], false);
     return rc == MESH_OK ? fetch_start(c, mesh_str(name), record, r->replace, why) : rc;
 }

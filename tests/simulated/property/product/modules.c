@@ -261,7 +261,7 @@ static int kill_node(const struct script_step *s)
 static bool is_bare_refusal(const struct script_step *s)
 {
     return s->script->refuses && s->script->delay_ms == 0 && is_durable(s->process) &&
-           version_at(version_at(*s->state)->parent)->parent == 0 && !s->self->coroutine->gate->has_snapshot;
+           version_at(version_at(*s->state)->parent)->parent == 0 && !s->self->coroutine->step->gate->has_snapshot;
 }
 
 /* from.call is NULL unless the op is a call. */
@@ -273,7 +273,7 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
     const enum ending ending = op->script.ending;
     s.op = op;
     s.may_split = op->via != VIA_KEY && op->via < VIA_POST && !op->is_keyed_request;
-    op->has_started |= op->is_keyed_request && !self->coroutine->gate->has_snapshot;
+    op->has_started |= op->is_keyed_request && !self->coroutine->step->gate->has_snapshot;
     op->has_started |= op->is_hook && is_bare_refusal(&s);
     fetches_check_names(&s);
     history_on_run(op, nodes_find(mesh_process_node(self))->number);

@@ -383,7 +383,7 @@ static void keys_are_limited_only_beside_an_older_node(void **state)
 
 static void fill_the_filter(mesh_process *self)
 {
-    keys_uncached_of(self->coroutine->gate)->filter.capacity = KEYS_FILTER_MAX;
+    keys_uncached_of(self->coroutine->step->gate)->filter.capacity = KEYS_FILTER_MAX;
 }
 
 static void keys_beyond_a_full_filter_are_looked_up(void **state)
@@ -421,7 +421,7 @@ static void post_too_often(mesh_process *self)
 {
     const mesh_request request = {.capability = capability, .module = till.name, .id = mesh_str("b")};
     assert_int_equal(mesh_post(self, &request), MESH_OK);
-    struct posts *posts = self->coroutine->gate->posts;
+    struct posts *posts = self->coroutine->step->gate->posts;
     posts->count += POSTS_MAX - 2;
     assert_int_equal(mesh_post(self, &request), MESH_OK);
     assert_int_equal(mesh_post(self, &request), MESH_ELIMIT);
@@ -431,7 +431,7 @@ static void post_too_often(mesh_process *self)
 /* The earlier posts are acknowledged, so their room is free. */
 static void post_too_often_again(mesh_process *self)
 {
-    assert_int_equal(self->coroutine->gate->posts->count, 0);
+    assert_int_equal(self->coroutine->step->gate->posts->count, 0);
     post_too_often(self);
 }
 
@@ -459,13 +459,13 @@ static void add_dead_letters(mesh_process *self)
     for (int i = 0; i < DEAD_LETTERS_MAX; i++) {
         snprintf(name, sizeof name, "%c%08d", LETTER_DEAD, i);
         const struct store_row row = {.part = STORE_DEAD_LETTER, .name = mesh_str(name), .value = mesh_str("-")};
-        assert_int_equal(rows_put(gate_rows(self->coroutine->gate), &row), MESH_OK);
+        assert_int_equal(rows_put(gate_rows(self->coroutine->step->gate), &row), MESH_OK);
     }
 }
 
 static void drop_a_dead_letter(mesh_process *self)
 {
-    struct rows *rows = self->coroutine->gate->rows;
+    struct rows *rows = self->coroutine->step->gate->rows;
     assert_int_equal(rows_drop(rows, STORE_DEAD_LETTER, rows_next(rows, STORE_DEAD_LETTER, NULL)->name), MESH_OK);
 }
 

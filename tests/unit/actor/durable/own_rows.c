@@ -5,5 +5,5 @@
 
 struct rows *own_rows(mesh_process *self)
 {
-    return gate_rows(self->coroutine->gate);
+    return gate_rows(self->coroutine->step->gate);
 }

@@ -171,7 +171,7 @@ static void a_table_serves_as_a_queue(void **state)
 
 static size_t runs_of_deleted_keys(const mesh_process *self)
 {
-    return self->coroutine->gate->overlay->used->runs.count;
+    return self->coroutine->step->gate->overlay->used->runs.count;
 }
 
 static int pop_both_ends(mesh_process *self)
