@@ -5,9 +5,9 @@
 #include <mesh/error.h>
 
 /* A call has no outcome yet, was handled, has had no effect, or may have been handled. */
-enum fate { FATE_OPEN, FATE_DONE, FATE_REFUSED, FATE_UNKNOWN, FATES };
+enum call_fate { FATE_OPEN, FATE_DONE, FATE_REFUSED, FATE_UNKNOWN, FATES };
 
-static inline enum fate fate_of(int error)
+static inline enum call_fate fate_of(int error)
 {
     switch (error) {
     case MESH_OK:

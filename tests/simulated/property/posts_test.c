@@ -141,14 +141,14 @@ static mesh_module account = {.size = sizeof account,
 static void while_late(const struct testbed_node *late);
 
 static struct testbed testbed = {.module = &account, .capability = "bank", .on_unconfirmed_commit = while_late};
-static enum fate fate[OPS + 1]; /* of each payment */
+static enum call_fate fate[OPS + 1]; /* of each payment */
 static int ops;
 static uint64_t fates[FATES]; /* of all seeds */
 
 static void note(void *context, int error, const mesh_result *result)
 {
     (void)result;
-    *(enum fate *)context = fate_of(error);
+    *(enum call_fate *)context = fate_of(error);
 }
 
 static void pay(void)

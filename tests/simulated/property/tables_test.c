@@ -35,7 +35,7 @@ struct op {
     uint32_t number;
     char id;
     enum manner manner;
-    enum fate fate;
+    enum call_fate fate;
     uint32_t least;    /* the newest version of its id that was answered when it was called */
     uint32_t answered; /* the version in its reply */
 };
