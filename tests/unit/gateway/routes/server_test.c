@@ -194,7 +194,6 @@ static void an_unreachable_database_is_reported(void **state)
     answers(w, "GET /metrics", "", 200, "mesh_node_state{state=\"store_unreachable\"} 1\n");
     fake_set(&fake, &fake.load_fails, 0);
     await_health(w, 200, "{\"status\":\"ok\"}");
-    w->node->durable.store = NULL;
     end(w);
     store_close(store, 60000);
     fake_fini(&fake);
