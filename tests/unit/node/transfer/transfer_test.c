@@ -671,14 +671,16 @@ static void an_import_adds_the_schema_for_tables_if_its_role_may(void **state)
     assert_store_has_input();
 }
 
+static int save_holders(void *added, const struct store_try *loaded)
+{
+    return quarantine_rows_save(loaded->store, loaded->save.expected, NULL, 0, added, loaded->until_ns);
+}
+
 static void add_holder(struct store *store, const char *capability)
 {
-    struct quarantine_rows rows;
     struct quarantine_holders added = {0};
     quarantine_holders_add(&added, 1, mesh_str(capability), false);
-    assert_int_equal(quarantine_rows_load(store, &rows), MESH_OK);
-    assert_int_equal(quarantine_rows_save(store, rows.version, NULL, 0, &added, UINT64_MAX), MESH_OK);
-    quarantine_rows_fini(&rows);
+    assert_int_equal(system_rows_edit(store, save_holders, &added, UINT64_MAX), MESH_OK);
     free(added.at);
 }
 
