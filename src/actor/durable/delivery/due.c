@@ -15,6 +15,7 @@
 #include "actor/runtime/process/sweep.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/shard.h"
+#include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/background.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -267,8 +268,10 @@ bool due_find_wakeup(struct runtime *rt, struct class *class, mesh_bytes id, uin
     spin_unlock(&s->lock);
     *now_ms = clock_now_ns() / NS_PER_MS + (uint64_t)s->offset_ms;
     *at_ms = at_ns / NS_PER_MS + (uint64_t)s->offset_ms;
-    return !is_busy && !atomic_load_explicit(&rt->stopping, memory_order_relaxed) &&
-           shard_is_held(class->capability, phash2_range(id, class->capability->shards));
+    struct local_shard *shard = shard_lock(class->capability, phash2_range(id, class->capability->shards));
+    const bool is_served = shard->held && !shard->guarded; /* the end of a guard brings a poll */
+    spin_unlock(&shard->lock);
+    return is_served && !is_busy && !atomic_load_explicit(&rt->stopping, memory_order_relaxed);
 }
 
 void due_poll_soon(struct runtime *rt)

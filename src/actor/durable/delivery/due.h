@@ -39,7 +39,7 @@ void due_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at
 void due_poll_later(struct runtime *rt);
 
 /* For agenda_check: sets the scheduler's Unix time, and that of the next poll or wake-up of a process. False: it is
- * polling or waking now, or no longer serves that process. */
+ * polling or waking now, or does not serve that process. */
 bool due_find_wakeup(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t *now_ms, uint64_t *at_ms);
 
 /* Schedules a poll, because shards or modules were added. Does nothing without a store. Thread-safe. */
