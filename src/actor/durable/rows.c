@@ -219,7 +219,8 @@ const struct store_row *rows_find(const struct rows *rows, enum store_part part,
 
 uint32_t rows_count(const struct rows *rows, enum store_part part)
 {
-    return rows != NULL ? rows->table[rows_table_of_part(part)].count : 0;
+    const unsigned table = rows_table_of_part(part);
+    return rows != NULL && table < ROWS_PARTS ? rows->table[table].count : 0;
 }
 
 const struct store_row *rows_next(const struct rows *rows, enum store_part part, const struct store_row *row)
