@@ -143,6 +143,14 @@ static int fetch_put_back(struct step *s, void *letter, uint64_t wait_ms)
     return s->delivery->retry_requested ? rows_put(s->gate->rows, ((struct fetch_letter *)letter)->row) : MESH_OK;
 }
 
+static int fetch_report_held_start(struct step *s, void *letter, uint64_t wait_ms)
+{
+    (void)wait_ms;
+    if (s->delivery->retry_requested)
+        fetch_report_held(s->coroutine, ((struct fetch_letter *)letter)->row->name, s->delivery->attempt.reason);
+    return MESH_OK;
+}
+
 /* Makes the outcome a dead letter. If the start for a request is given up, the fetch ends without another attempt. */
 static int fetch_give_up(struct step *s, void *letter)
 {
@@ -162,7 +170,7 @@ static int fetch_give_up(struct step *s, void *letter)
  * a process that can handle its results. The start may change the rows, so the claim is a step of its own. */
 static enum fate fetch_deliver(struct step *s, struct message *m, const struct store_row *row)
 {
-    static const struct letter_ops start = {.given_up = fetch_give_up};
+    static const struct letter_ops start = {.postponed = fetch_report_held_start, .given_up = fetch_give_up};
     static const struct letter_ops outcome = {
         .before = fetch_consume, .postponed = fetch_put_back, .given_up = fetch_give_up};
     struct fetch_letter l = {.row = row};

@@ -397,7 +397,7 @@ static enum delivery_verdict delivery_begin(struct coroutine *c, const struct de
 
 /* ---- The end of an attempt ---- */
 
-/* Delays a message that this build would misread, without using up an attempt. */
+/* Delays a message that the process cannot take now, without using up an attempt. */
 static int delivery_hold(struct step *s)
 {
     struct delivery *d = s->delivery;
@@ -413,6 +413,10 @@ static int delivery_run(struct coroutine *c, struct message *m, mesh_term term)
     struct delivery *d = c->step->delivery;
     const bool is_post = d->kind == LETTER_INCOMING;
     int rc = delivery_drop_row(c->step->gate->rows, d->kind, d->name);
+    if (rc == MESH_OK && d->only_starts && c->self.requests.stop && !c->self.requests.forget) {
+        delivery_set_reason(d, "its process stops when it starts");
+        return delivery_hold(c->step);
+    }
     if (rc != MESH_OK || d->only_starts)
         return rc;
     if (schemas_admit_delivery(c, term, !is_post, d->attempt.reason, sizeof d->attempt.reason) != MESH_OK)
@@ -450,7 +454,7 @@ void delivery_record_failure(struct step *s, mesh_term reason, bool started)
         return;
     d->active = false;
     s->gate->has_failed_work = d->kind != LETTER_INCOMING;
-    if (started && !d->is_refused && !delivery_is_interrupted(c)) {
+    if (started && !d->only_starts && !d->is_refused && !delivery_is_interrupted(c)) {
         attempts_on_failure(&d->attempt.history, &d->policy, clock_wall_ms());
         stats_count(worker_stats(c->worker, class_index_of(a->class)), COUNT_FAILED_ATTEMPTS);
     } else {
