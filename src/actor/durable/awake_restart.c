@@ -110,10 +110,10 @@ void awake_init_scans(struct awake_scans *scans, struct runtime *rt)
     background_init(&scans->job, rt, &type);
 }
 
-void awake_request_scan(struct runtime *rt)
+void awake_request_scan(struct runtime *rt, uint32_t delay_ms)
 {
     rt->durable->awake.passes = 0;
-    background_request(&rt->durable->awake.job, clock_now_ns() + DUE_SOON_MS * NS_PER_MS);
+    background_request(&rt->durable->awake.job, clock_now_ns() + delay_ms * NS_PER_MS);
 }
 
 /* ---- Steps ---- */

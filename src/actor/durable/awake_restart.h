@@ -28,8 +28,8 @@ struct awake_scans {
 
 void awake_init_scans(struct awake_scans *scans, struct runtime *rt);
 
-/* Requests a scan, because shards have arrived. Thread-safe. */
-void awake_request_scan(struct runtime *rt);
+/* Requests a scan, because shards have arrived or a process has crashed. Thread-safe. */
+void awake_request_scan(struct runtime *rt, uint32_t delay_ms);
 
 /* ---- In a step of a durable process ---- */
 

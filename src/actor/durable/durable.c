@@ -255,6 +255,7 @@ void durable_init(struct durable *durable, struct runtime *rt, const mesh_store 
     awake_init_scans(&durable->awake, rt);
     rt->durable = durable;
     rt->kinds.durable = &durable_ops;
+    rt->kinds.restart_awake = awake_request_scan;
     if (durable->store != NULL)
         schemas_init(rt);
 }

@@ -132,6 +132,8 @@ struct state_kinds {
     const struct state_ops *durable;
     /* Whether a stopping node waits for its store, which has a deadline of its own. */
     bool (*delays_stop)(struct runtime *rt);
+    /* Restarts the processes that have an awake mark and are not running: durable/awake_restart.h. */
+    void (*restart_awake)(struct runtime *rt, uint32_t delay_ms);
     /* Both are NULL without a built-in store: durable/schemas/schemas.h. The first adds the checks of types to a new
      * module, under runtime->lock. The second must succeed before a snapshot is written, and may block. */
     void (*wrap)(struct runtime *rt, struct module *m);

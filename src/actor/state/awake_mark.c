@@ -2,6 +2,7 @@
 #include "actor/state/awake_mark.h"
 
 #include "actor/runtime/process/process.h"
+#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
@@ -100,14 +101,30 @@ void awake_mark_on_start(struct coroutine *c, struct actor *a)
     awake_mark_edit(c, a, restarts ? awake_mark_count_restart : awake_mark_set);
 }
 
+/* Whether a process that was running has crashed, or has failed to restart. */
+static bool awake_mark_has_crashed(const struct coroutine *c, const struct actor *a)
+{
+    return c->ending != NULL && c->ending->counter == COUNT_CRASHES && !actor_is_tentative(a) &&
+           (c->ending->started || (a->relations != NULL && a->relations->was_restarted));
+}
+
 /* A process whose start was refused has not touched its mark. */
 bool awake_mark_on_end(struct coroutine *c, struct actor *a)
 {
-    if (!a->class->module->ops.awake || actor_is_fresh(a))
+    if (!a->class->module->ops.awake || actor_is_fresh(a) || awake_mark_has_crashed(c, a))
         return true;
     if (!awake_mark_stays(c, a))
         awake_mark_edit(c, a, awake_mark_delete);
     else if (a->relations != NULL && a->relations->was_restarted)
         awake_mark_edit(c, a, awake_mark_clear_count);
     return true;
+}
+
+void awake_mark_after_end(struct runtime *rt, struct actor *a, const struct message *failed,
+                          const struct message *refused)
+{
+    (void)failed, (void)refused;
+    if (a->class->module->ops.awake && store_of(&rt->state->store) != NULL &&
+        awake_mark_has_crashed(coroutine_here(), a))
+        rt->kinds.restart_awake(rt, AWAKE_AFTER_CRASH_MS);
 }

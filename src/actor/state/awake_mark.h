@@ -17,9 +17,12 @@
 
 struct actor;
 struct coroutine;
+struct message;
+struct runtime;
 
 enum {
     AWAKE_FREE_RESTARTS = 8, /* then the interval is a second, and doubles */
+    AWAKE_AFTER_CRASH_MS = 1000,
     AWAKE_DELAY_MAX_MS = 3600000,
     AWAKE_STABLE_MS = 60000, /* a restart that comes this much later than it could starts a new count */
 };
@@ -49,5 +52,9 @@ bool awake_mark_stays(const struct coroutine *c, struct actor *a);
  * the store, log a failure, and do nothing unless the module is `.awake` and the store is built in. */
 void awake_mark_on_start(struct coroutine *c, struct actor *a);
 bool awake_mark_on_end(struct coroutine *c, struct actor *a);
+
+/* Implements state_ops.on_dropped: a process that has crashed keeps its mark, and is restarted. */
+void awake_mark_after_end(struct runtime *rt, struct actor *a, const struct message *failed,
+                          const struct message *refused);
 
 #endif

@@ -476,6 +476,7 @@ const struct state_ops state_store_ops = {
     .forget = state_forget,
     .is_busy = kind_is_full,
     .flush = awake_mark_on_end,
+    .on_dropped = awake_mark_after_end,
     .release = release_process,
     .refuse = release_refuse,
     .mark = merge_mark,

@@ -185,6 +185,24 @@ static void a_durable_process_restarts_after_each_crash(void **state)
     }
 }
 
+static void a_crashed_process_restarts_unless_it_never_ran(void **state)
+{
+    (void)state;
+    mesh_node *node = start("a@test");
+    failing_starts = 1;
+    assert_string_equal(mesh_test_call(node, "radio", "Listener", "0", ":hello"), "MESH_EINIT");
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(count_listeners(node), 0);
+    tell(node, 0, ":hello");
+    mesh_test_advance(4 * (uint64_t)SETTLE_MS);
+    for (int failures = 0; failures < 3; failures++) {
+        failing_starts = failures;
+        assert_string_equal(mesh_test_call(node, "radio", "Listener", "0", ":crash"), "MESH_ECRASHED");
+        mesh_test_advance(2 * (uint64_t)SETTLE_MS);
+        assert_int_equal(count_listeners(node), 1);
+    }
+}
+
 static void a_durable_start_that_fails_is_repeated(void **state)
 {
     (void)state;
@@ -276,6 +294,8 @@ int main(void)
         WITH(a_node_that_keeps_dying_restarts_them_ever_later, durable),
         WITH(a_node_that_keeps_dying_restarts_them_ever_later, not_durable),
         WITH(a_durable_process_restarts_after_each_crash, durable),
+        WITH(a_crashed_process_restarts_unless_it_never_ran, durable),
+        WITH(a_crashed_process_restarts_unless_it_never_ran, not_durable),
         WITH(a_durable_start_that_fails_is_repeated, durable),
         WITH(the_idle_time_counts_from_a_restart, durable),
         WITH(the_idle_time_counts_from_a_restart, not_durable),

@@ -278,7 +278,7 @@ void due_poll_soon(struct runtime *rt)
 {
     if (rt->durable->store == NULL)
         return;
-    awake_request_scan(rt);
+    awake_request_scan(rt, DUE_SOON_MS);
     rt->durable->scheduler->needs_scan = true;
     due_poll_after(rt->durable->scheduler, DUE_SOON_MS);
 }
