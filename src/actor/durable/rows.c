@@ -483,6 +483,8 @@ void rows_roll_back(struct rows *rows, struct rows_position to)
             continue;
         rows_unlink(rows, k);
         atomic_fetch_sub_explicit(&k->refs, 1, memory_order_relaxed); /* the list has the other */
+        if (k->row.part == STORE_KEY && k->row.due_ms == rows->expiry_ms && rows_count(rows, STORE_KEY) == 0)
+            rows->expiry_ms = UINT64_MAX; /* so that the next key schedules its expiry */
     }
     while (rows->removed != to.removed) {
         struct rows_entry *k = rows_pop_removed(rows);
