@@ -53,9 +53,9 @@ struct audience {
     uint64_t tick_ns; /* of the next CLIENTS_TICK; 0: none */
     size_t held_bytes;
     uint32_t joined_count;
-    uint32_t watched;   /* calls whose outcome the process has not seen yet */
-    uint32_t init_jobs; /* the reminders and saved fetches before the first of these calls */
-    bool scheduled;     /* a CLIENTS_DEPARTED is in the mailbox */
+    uint32_t watched;                      /* calls whose outcome the process has not seen yet */
+    uint32_t init_reminders, init_fetches; /* their numbers before the first of these calls */
+    bool scheduled;                        /* a CLIENTS_DEPARTED is in the mailbox */
 };
 
 /* Returns the process's audience, and creates it if necessary. */

@@ -129,17 +129,13 @@ static void serve_on_tick(struct coroutine *c, struct actor *a)
 
 /* ---- Calls that run the handler ---- */
 
-static uint32_t serve_count_jobs(const struct gate *g)
-{
-    return rows_count(g->rows, STORE_REMINDER) + rows_count(g->rows, STORE_FETCH);
-}
-
 /* What `init` has done does not count, or its timer or reminder would let any stranger leave a state. */
 static void serve_watch(struct coroutine *c, struct actor *a, struct message *m)
 {
     if (audience_of(a)->watched++ == 0 && c->step != NULL) {
         c->step->gate->has_effect = false;
-        audience_of(a)->init_jobs = serve_count_jobs(c->step->gate);
+        audience_of(a)->init_reminders = rows_count(c->step->gate->rows, STORE_REMINDER);
+        audience_of(a)->init_fetches = rows_count(c->step->gate->rows, STORE_FETCH);
     }
     m->watched = true;
 }
@@ -214,9 +210,11 @@ static bool serve_confirms(const struct coroutine *c, uint64_t outcome)
     if (outcome == CLIENTS_ACCEPTED || outcome == CLIENTS_REFUSED)
         return outcome == CLIENTS_ACCEPTED;
     assert((c->step != NULL) == c->self.actor->class->durable);
-    return c->step != NULL &&
-           (c->step->gate->posts != NULL || serve_count_jobs(c->step->gate) > audience_of(c->self.actor)->init_jobs ||
-            (outcome == CLIENTS_EXPIRED && c->step->gate->has_effect));
+    const struct gate *g = c->step != NULL ? c->step->gate : NULL;
+    const struct audience *r = audience_of(c->self.actor);
+    return g != NULL &&
+           (g->posts != NULL || rows_count(g->rows, STORE_REMINDER) > r->init_reminders ||
+            rows_count(g->rows, STORE_FETCH) > r->init_fetches || (outcome == CLIENTS_EXPIRED && g->has_effect));
 }
 
 /* Acts on the outcome of a watched call. id: of its join, or 0. is_late: it comes as a signal. */

@@ -46,7 +46,9 @@ struct order {
     {
         placed++;
         waiting = std::move(reply);
-        if (work == "fetch")
+        if (work == "fetch without expiry")
+            self.cancel_reminder("expiry");
+        if (work == "fetch" || work == "fetch without expiry")
             self.fetch("charge", http::post("api", "/charge"), &order::charged);
         else if (work == "reminder")
             self.remind("ship", 1s, &order::finish);
@@ -108,7 +110,7 @@ void expect_work_to_outlast(text work, text second_request, const char *key = nu
     mesh::test test(options());
     const auto placed = place(test, work);
     assert_true(test.connect("ada").request(placed, "repeat", second_request, key).refused);
-    if (work == "fetch")
+    if (work == "fetch" || work == "fetch without expiry")
         test.next_fetch().respond(200, "{}");
     test.advance(work == "cron" ? 60s : 2s);
     const auto [count, done] = placed.call(&order::look);
@@ -126,7 +128,7 @@ void a_failed_request_erases_nothing_that_an_earlier_one_has_saved(void **)
 
 void a_dropped_request_cancels_no_saved_work(void **)
 {
-    for (const char *work : {"fetch", "reminder", "cron"})
+    for (const char *work : {"fetch", "fetch without expiry", "reminder", "cron"})
         expect_work_to_outlast(work, "drop and refuse");
 }
 
