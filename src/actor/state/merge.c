@@ -145,6 +145,18 @@ void merge_log(struct runtime *rt, const mesh_store_key *key, mesh_bytes peer, b
                 log_name("module", mesh_str(key->module)), log_bytes("id", key->id));
 }
 
+/* Leaves both states to the next activation, which starts from the winner and is sent the loser. */
+static void merge_postpone(struct coroutine *c, struct actor *a, const struct merge *merge)
+{
+    const mesh_store_key key = state_key_of(a);
+    user_begin(c->worker);
+    const int rc = state_adopt(c->self.runtime, &key, &merge->incoming, &(bool){false});
+    (void)process_after_user(c);
+    if (rc != MESH_OK)
+        state_report_failure(c, a, "cannot save snapshot", rc);
+    merge_defer(c->self.runtime, a->class, key.id, &merge->incoming, &merge->own);
+}
+
 /* A failure has left no state, so it must be a crash, whatever restore has returned. */
 static int merge_replace_state(struct coroutine *c, struct actor *a, const struct merge *merge)
 {
@@ -154,6 +166,8 @@ static int merge_replace_state(struct coroutine *c, struct actor *a, const struc
     /* Of a state in a store without epoch_of, it is only known that it was changed no earlier than the loser. */
     const bool undated = merge->incoming.version.epoch == 0 && own > incoming;
     atomic_store_explicit(&a->last_use, undated ? own : incoming, memory_order_relaxed);
+    if (rc != MESH_OK && merge->own.snapshot.data != NULL && !a->class->durable)
+        merge_postpone(c, a, merge);
     return rc == MESH_OK ? MESH_OK : MESH_ECRASHED;
 }
 

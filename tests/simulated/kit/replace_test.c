@@ -12,11 +12,13 @@
 enum { ROOMS = 8, TICK_MS = 5000 };
 
 static struct script {
-    bool is_reloadable, is_durable;
-    bool rearms; /* each tick sets a timer for the next */
+    bool is_reloadable, is_durable, adds_losers;
+    mesh_store *store; /* for snapshots, of both nodes */
+    bool rearms;       /* each tick sets a timer for the next */
     uint32_t tick_ms, refusal_takes_ms;
     bool has_name, releases; /* the last: terminate gives up the name and the timer */
     int start_error;
+    bool fails_once[ROOMS], fails_in_merge; /* the last: the start after a losing state's terminate fails */
     int ticks, states;
 } script;
 
@@ -42,6 +44,10 @@ static int room_start(mesh_process *self, void *state, mesh_term term)
     (void)term;
     mesh_self(self, &pid);
     room->name[0] = *(const char *)mesh_id(self).data;
+    if (script.fails_once[room->name[0] - 'a']) {
+        script.fails_once[room->name[0] - 'a'] = false;
+        return MESH_ETIMEOUT;
+    }
     int rc = script.start_error != MESH_OK ? script.start_error : room_set_timer(self, room);
     if (rc == MESH_OK && script.has_name)
         rc = mesh_register_name(node, room->name, &pid);
@@ -54,6 +60,8 @@ static void room_terminate(mesh_process *self, void *state, mesh_term reason)
     const struct room *room = state;
     (void)reason;
     script.states--;
+    if (script.fails_in_merge && room->calls == 1)
+        script.fails_once[room->name[0] - 'a'] = true;
     assert_int_equal(mesh_stop(self, (mesh_term){0}), MESH_OK);
     if (script.releases) {
         (void)mesh_unregister_name(mesh_process_node(self), room->name);
@@ -83,6 +91,15 @@ static int room_info(mesh_process *self, void *state, mesh_term message)
     return script.rearms ? room_set_timer(self, state) : MESH_OK;
 }
 
+static int room_conflict(mesh_process *self, void *state, mesh_term loser)
+{
+    int calls = 0;
+    const int rc = mesh_match(loser, "%{calls: ~i}", &calls);
+    (void)self;
+    ((struct room *)state)->calls += calls;
+    return rc;
+}
+
 static int silent_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     (void)self, (void)state, (void)from, (void)message;
@@ -99,12 +116,13 @@ static mesh_node *start(const char *name)
                         .init = room_start,
                         .restore = room_start,
                         .terminate = room_terminate,
+                        .conflict = script.adds_losers ? room_conflict : NULL,
                         .handle_call = room_call,
                         .handle_info = room_info};
     const mesh_node_options options = {.size = sizeof options,
                                        .name = name,
                                        .log = logged_sink,
-                                       .store = script.is_durable ? mesh_test_store() : NULL,
+                                       .store = script.is_durable ? mesh_test_store() : script.store,
                                        .reloadable = script.is_reloadable};
     const mesh_module silent = {.size = sizeof silent, .name = "Silent", .handle_call = silent_call};
     mesh_node *node;
@@ -194,6 +212,43 @@ static void a_failed_merge_terminates_each_state_once(void **state)
     assert_logged("WARN process crashed *restore*MESH_EREPLIED*");
 }
 
+static void a_failed_merge_keeps_the_winner(void **state)
+{
+    (void)state;
+    mesh_node *node = diverge();
+    script.fails_in_merge = true;
+    heal();
+    assert_logged("WARN process crashed *restore*MESH_ETIMEOUT*");
+    memset(script.fails_once, 0, sizeof script.fails_once);
+    call_all(node, script.adds_losers ? "{:ok, 4}" : "{:ok, 3}");
+}
+
+static void a_failed_merge_passes_the_loser_to_the_next_activation(void **state)
+{
+    script.adds_losers = true;
+    a_failed_merge_keeps_the_winner(state);
+}
+
+static void a_failed_merge_keeps_both_states_with_a_store(void **state)
+{
+    script.store = mesh_test_store();
+    a_failed_merge_passes_the_loser_to_the_next_activation(state);
+}
+
+static void the_winner_outlasts_many_failed_starts(void **state)
+{
+    (void)state;
+    script.adds_losers = true;
+    mesh_node *node = diverge();
+    script.start_error = MESH_ETIMEOUT;
+    heal();
+    script.start_error = MESH_OK;
+    for (char id[] = "a"; id[0] < 'a' + ROOMS; id[0]++) {
+        const char *reply = mesh_test_call(node, "c", "Room", id, "nil");
+        assert_true(strcmp(reply, "{:ok, 3}") == 0 || strcmp(reply, "{:ok, 4}") == 0);
+    }
+}
+
 static mesh_test_client *join_durable_room(void)
 {
     script.is_durable = true;
@@ -274,6 +329,10 @@ int main(void)
         BOTH(a_merge_keeps_a_name),
         BOTH(a_merge_may_release_and_acquire_again),
         BOTH(a_failed_merge_terminates_each_state_once),
+        BOTH(a_failed_merge_keeps_the_winner),
+        BOTH(a_failed_merge_passes_the_loser_to_the_next_activation),
+        BOTH(a_failed_merge_keeps_both_states_with_a_store),
+        BOTH(the_winner_outlasts_many_failed_starts),
         BOTH(undone_steps_keep_the_phase_of_a_repeating_timer),
         BOTH(undone_steps_do_not_delay_a_single_timer),
         BOTH(undone_steps_keep_names),
