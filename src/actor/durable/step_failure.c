@@ -229,7 +229,7 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
     const struct step_rule *rule = &step_rules[cause];
     rule->describe(s, &f);
 
-    const bool continues = f.refusal.may_continue && undo_in_place(s);
+    const bool continues = f.refusal.may_continue && undo_in_place(s, &f.refusal);
     if (!continues)
         step_roll_back(s, &f, s->begun->rows);
     if (rule->keep != NULL)

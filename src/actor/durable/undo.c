@@ -60,12 +60,12 @@ static bool undo_shows_change(struct coroutine *c, const struct undo *u)
     return rc != MESH_OK || !gate_has_state(g, mesh_buf_bytes(&state));
 }
 
-bool undo_in_place(struct step *s)
+bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
 {
     struct coroutine *c = s->coroutine;
     struct undo *u = s->undo;
     struct actor *a = c->self.actor;
-    const bool restores = c->self.requests.access != ACCESS_READS && undo_shows_change(c, u);
+    const bool restores = refusal->ends_chain || (c->self.requests.access != ACCESS_READS && undo_shows_change(c, u));
     LOCAL_BUF(saved);
     /* Only a destructor would drop the deferred replies that the discarded state holds. */
     if (restores && !actor_is_typed(a) && atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0)
@@ -131,6 +131,7 @@ bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal 
     }
     const bool may_owe_reply = m == NULL && s->handles_call && call == NULL; /* it would report undone work as done */
     refusal->may_continue = s->undo != NULL && !may_owe_reply;
+    refusal->ends_chain = m != NULL && m->kind == MESSAGE_INFO && m->expired && m->is_chained;
     if (m != NULL)
         message_unref(c->self.runtime, c->worker, m);
     return true;

@@ -25,6 +25,7 @@ struct undo {
 struct undo_refusal {
     struct message *call; /* with its reply; or NULL */
     bool uses_key;
+    bool ends_chain;   /* the message is a chained timer, which only restore can set again */
     bool may_continue; /* undo_in_place may be tried */
 };
 
@@ -37,7 +38,7 @@ void undo_end(struct step *s);
 bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal *refusal);
 
 /* Takes back the recorded step. False: the activation cannot continue. */
-bool undo_in_place(struct step *s);
+bool undo_in_place(struct step *s, const struct undo_refusal *refusal);
 
 /* Adds the refusal to the step, after its rollback. */
 void undo_reply(struct step *s, const struct undo_refusal *refusal);

@@ -175,6 +175,17 @@ static int timers_admit(struct runtime *rt, mesh_term term)
     return shortage_strikes(SHORTAGE_TIMER) ? limit_refuse(rt->limits, LIMIT_TIMERS, MESH_ELIMIT) : MESH_OK;
 }
 
+/* Marks a single timer that a process sets for itself at its start, or for another timer. That one then has its
+ * successor, unless a durable step takes it back. */
+static void timers_note_chain(struct runtime *rt, uint64_t number, struct message *m)
+{
+    const struct coroutine *c = callback_of(rt, number) != IN_RUNTIME ? coroutine_here() : NULL;
+    const bool follows = c != NULL && c->current != NULL && c->current->kind == MESSAGE_INFO && c->current->expired;
+    m->is_chained = timers_series_of(m) == NULL && (follows || (c != NULL && callback_is_start(&c->self)));
+    if (follows && c->step == NULL)
+        c->current->is_chained = false;
+}
+
 int timers_send_after(struct runtime *rt, struct timers_delay delay, uint64_t number, mesh_term term, mesh_timer *timer)
 {
     const int rc = timers_admit(rt, term);
@@ -198,6 +209,7 @@ int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_
         m->kind = MESSAGE_INFO;
         m->ref = runtime_ref(rt); /* its serial: reload.h */
         m->delay_ms = delay.ms;
+        timers_note_chain(rt, number, m);
         backlog_charge_payload(rt, m);
         timers_start(rt, own, number, m, clock_now_ns() + delay.ms * 1000000, timer);
     } else if (m != NULL) {
@@ -321,6 +333,7 @@ static void timers_send_tick(struct worker *w, const struct message *timer)
     }
     tick->kind = MESSAGE_INFO;
     tick->pid = timer->pid;
+    tick->is_chained = false;
     tick->ref = timer->ref;
     tick->delay_ms = timer->delay_ms;
     tick->deadline.timer.deadline_ns = timer->deadline.timer.deadline_ns;

@@ -85,7 +85,8 @@ bool bad_value_fail_message(struct coroutine *c, struct message *m, int rc)
 {
     uint8_t space[MESSAGE_INLINE];
     LOCAL_BUF(refusal);
-    if (!bad_value_explains(c, m, rc, &refusal))
+    const bool ends_chain = m->kind == MESSAGE_INFO && m->expired && m->is_chained; /* only a new start renews it */
+    if (ends_chain || !bad_value_explains(c, m, rc, &refusal))
         return false;
     /* The stop of a tentative process that has refused its last client is not the handler's request. */
     if (!actor_is_tentative(c->self.actor) || atomic_load_explicit(&c->self.actor->unreplied, memory_order_relaxed) > 0)

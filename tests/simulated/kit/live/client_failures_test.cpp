@@ -301,6 +301,69 @@ void an_untyped_room_survives_a_bad_value_in_a_leave(void **)
     }
 }
 
+// ---- A timer whose handler sets the next one ----
+
+int ticks, failing_tick;
+bool rearms_first;
+
+struct metronome {
+    int snapshot(mesh::process &) const
+    {
+        return 0;
+    }
+    void init(mesh::process &self)
+    {
+        self.send_after(1s, &metronome::tick);
+    }
+    void restore(mesh::process &self, mesh::term)
+    {
+        init(self);
+    }
+    void join(const mesh::client &)
+    {
+    }
+    void tick(mesh::process &self)
+    {
+        if (rearms_first)
+            init(self);
+        if (++ticks == failing_tick)
+            throw mesh::error(MESH_EBADID);
+        if (!rearms_first)
+            init(self);
+    }
+    int clients(mesh::process &self) const
+    {
+        return static_cast<int>(self.client_count());
+    }
+};
+MESH_METHODS(metronome, join, tick, clients);
+
+void expect_ticks_to_continue(bool is_durable)
+{
+    mesh::test test(options());
+    test.add<metronome>("Metronome", [=](mesh_module &module) { module.durable = is_durable; });
+    prepare(test);
+    const auto room = test.get<metronome>("c", "a");
+    mesh::test_client player = test.connect("player");
+    ticks = 0;
+    assert_int_equal(player.join(room).error, MESH_OK);
+    test.advance(2500ms);
+    const int clients = room.call(&metronome::clients);
+    ticks = failing_tick;
+    test.advance(2200ms);
+    assert_int_equal(ticks, failing_tick + 2);
+    assert_int_equal(clients, is_durable || rearms_first);
+}
+
+template <bool is_durable> void a_bad_value_does_not_end_a_chain_of_timers(void **)
+{
+    for (const bool first : {false, true}) {
+        rearms_first = first;
+        for (failing_tick = 1; failing_tick <= 2; failing_tick++)
+            expect_ticks_to_continue(is_durable);
+    }
+}
+
 } // namespace
 
 int main()
@@ -312,6 +375,8 @@ int main()
         cmocka_unit_test(a_bad_value_fails_only_its_message),
         cmocka_unit_test(a_value_that_makes_the_state_too_large_fails_only_its_message),
         cmocka_unit_test(an_untyped_room_survives_a_bad_value_in_a_leave),
+        cmocka_unit_test(a_bad_value_does_not_end_a_chain_of_timers<false>),
+        cmocka_unit_test(a_bad_value_does_not_end_a_chain_of_timers<true>),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);
 }
