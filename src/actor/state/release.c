@@ -135,8 +135,7 @@ enum fate release_process(struct coroutine *c, struct actor *a, struct message *
     }
     /* A process whose snapshot has failed is not restarted: it would begin with an empty state. */
     end.state.awake = module->awake && !actor_is_dormant(a) && (taken || module->restore == NULL || kind->load == NULL);
-    const enum fate fate = process_end(c, &end.ending);
-    return fate;
+    return process_end(c, &end.ending);
 }
 
 /* ---- The shard ---- */
