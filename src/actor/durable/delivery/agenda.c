@@ -191,6 +191,18 @@ void agenda_on_dropped(struct runtime *rt, struct actor *a, const struct message
         agenda_schedule(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, clock_wall_ms() + AGENDA_RETRY_MS);
 }
 
+/* The time of the keys is only a lower bound, since the earliest one may have been renewed. */
+static bool agenda_has_work_before(const struct gate *g, uint64_t now_ms, uint64_t until_ms)
+{
+    const struct agenda_item next = agenda_next(g, now_ms);
+    if (next.at_ms >= until_ms || next.source->run != keys_expire)
+        return next.at_ms < until_ms;
+    const struct store_row *key = rows_next(g->rows, STORE_KEY, NULL);
+    while (key != NULL && key->due_ms >= until_ms)
+        key = rows_next(g->rows, STORE_KEY, key);
+    return key != NULL;
+}
+
 /* Blocked work is tried again within DURABLE_QUARANTINE_POLL_MS. The rows of another node may wait for a poll. */
 const char *agenda_check(struct gate *g)
 {
@@ -202,7 +214,7 @@ const char *agenda_check(struct gate *g)
         return NULL;
     const bool may_be_foreign = store_is_shared(rt->durable->store) && g->loaded.count > 0;
     const uint64_t slack_ms = DURABLE_QUARANTINE_POLL_MS + (may_be_foreign ? DUE_POLL_MS : 0);
-    if (wake_ms - slack_ms <= now_ms || wake_ms - slack_ms <= agenda_next(g, now_ms).at_ms ||
+    if (wake_ms - slack_ms <= now_ms || !agenda_has_work_before(g, now_ms, wake_ms - slack_ms) ||
         !route_inspect(rt, route_number(rt, g->class, gate_id(g).id), &info, NULL) || info.activity != ACTIVITY_IDLE)
         return NULL;
     return "agenda: an idle process has due work, but neither a wake-up nor a poll in time";
