@@ -140,10 +140,15 @@ __attribute__((noinline)) static enum fate process_checkpoint_or_stop(struct cor
     return process_end(c, &e);
 }
 
+/* A request to forget comes with one to stop. */
+static ON_PATH bool process_has_requests(const struct coroutine *c)
+{
+    return __builtin_expect((c->self.requests.checkpoint | c->self.requests.stop) != 0, 0);
+}
+
 static ON_PATH enum fate process_apply_requests(struct coroutine *c, struct actor *a, enum fate fate)
 {
-    const bool has_requests = c->self.requests.checkpoint || c->self.requests.stop;
-    return __builtin_expect(has_requests, 0) && fate == ACTOR_KEPT ? process_checkpoint_or_stop(c, a) : fate;
+    return process_has_requests(c) && fate == ACTOR_KEPT ? process_checkpoint_or_stop(c, a) : fate;
 }
 
 ON_PATH enum fate process_after_handler(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m,
@@ -404,8 +409,9 @@ static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, str
         fate = process_apply_requests(c, a, fate);
         if (fate == ACTOR_KEPT && process_is_overloaded(a))
             overload_after_message(c->worker, a);
+        assert(!c->self.requests.forget); /* only a durable process can set it */
     }
-    assert(!c->self.requests.stop && !c->self.requests.checkpoint && !c->self.requests.forget);
+    assert(!process_has_requests(c));
     if (__builtin_expect(c->self.reason.data != NULL, 0))
         payload_drop(&c->self.reason);
     tracing_set(c, NULL);
