@@ -161,7 +161,7 @@ ON_PATH struct message *call_batch_take_for(struct worker *w, struct actor *a)
     const struct route *r = c->route;
     if (__builtin_expect(r->known != a, 1) || c->ready || routing_has_waiting(&w->runtime->routing) ||
         !actor_has_started(a) || /* needs init_arg */
-        !route_key_matches(&a->entry, &(struct route_key){r->class, r->id}))
+        !route_has_key(a, r->class, r->id))
         return NULL;
     call_batch_stamp(w);
     call_batch_drop_oldest(s);

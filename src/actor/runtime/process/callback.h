@@ -18,7 +18,7 @@ void callback_terminate(struct coroutine *c, enum callback callback, mesh_term r
 /* Makes the running step, if there is one, save the state. */
 static ON_PATH void callback_mark_step(struct coroutine *c)
 {
-    if (c->step != NULL)
+    if (__builtin_expect(c->step != NULL, 0))
         c->step->ran_user_code = true;
 }
 

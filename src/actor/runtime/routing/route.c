@@ -26,10 +26,9 @@ static OFF_PATH void route_put_back(struct worker *w, struct actor *a)
 static ON_PATH bool route_acquire_known(struct worker *w, const struct route *r)
 {
     struct actor *a = r->known;
-    const struct route_key want = {r->class, r->id};
     if (!actor_acquire(a))
         return false;
-    if (__builtin_expect(route_key_matches(&a->entry, &want), 1))
+    if (__builtin_expect(route_has_key(a, r->class, r->id), 1))
         return true;
     route_put_back(w, a);
     return false;

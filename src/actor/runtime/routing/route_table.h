@@ -41,11 +41,15 @@ static ON_PATH bool route_same_id(const char *a, const char *b, size_t len)
     return x == y;
 }
 
+static ON_PATH bool route_has_key(struct actor *a, const struct class *class, mesh_bytes id)
+{
+    return a->class == class && a->id_len == id.len && route_same_id(actor_id(a), id.data, a->id_len);
+}
+
 static inline bool route_key_matches(const struct id_table_entry *entry, const void *key)
 {
-    struct actor *a = (struct actor *)entry;
     const struct route_key *want = key;
-    return a->class == want->class && a->id_len == want->id.len && route_same_id(actor_id(a), want->id.data, a->id_len);
+    return route_has_key((struct actor *)entry, want->class, want->id);
 }
 
 static inline uint64_t route_hash_of(const struct runtime *rt, const struct class *class, mesh_bytes id)
