@@ -69,6 +69,15 @@ void fibers_add(struct fibers *fibers, void (*fn)(void *arg), void *arg)
     list_append(&fibers->queued, &f->link);
 }
 
+void fibers_set_skew(struct fibers *fibers, uint16_t origin, int64_t skew_ms)
+{
+    struct list *lists[] = {&fibers->queued, &fibers->suspended};
+    for (int i = 0; i < 2; i++)
+        for (struct list *at = lists[i]->next; at != lists[i]; at = at->next)
+            if (container_of(at, struct fiber, link)->origin == origin)
+                container_of(at, struct fiber, link)->skew_ms = skew_ms;
+}
+
 static void fibers_enter(void *arg, void *data)
 {
     struct fiber *f = arg;

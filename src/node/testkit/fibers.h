@@ -26,6 +26,9 @@ void fibers_use_stacks(struct fibers *fibers);
 /* Queues a job, which inherits the node and the wall clock of the running code. */
 void fibers_add(struct fibers *fibers, void (*fn)(void *arg), void *arg);
 
+/* Steps the wall clock of the jobs that the node `origin` has started. */
+void fibers_set_skew(struct fibers *fibers, uint16_t origin, int64_t skew_ms);
+
 /* Starts a job, or resumes one whose wait has timed out. Returns false if there is none. */
 bool fibers_step(struct fibers *fibers);
 
