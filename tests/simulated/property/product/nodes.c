@@ -277,7 +277,7 @@ void nodes_start(void)
     EXPECT(nodes.started < STARTS_MAX, "the test has started too many nodes");
     struct node *node = &nodes.all[nodes.started];
     char name[16];
-    *node = (struct node){.number = nodes.started++, .life = NODE_STOPPED, .started_ms = mesh_test_now_ms()};
+    *node = (struct node){.number = nodes.started++, .life = NODE_STOPPED};
     snprintf(name, sizeof name, "n%d@test", node->number);
     const mesh_node_options options = {.size = sizeof options,
                                        .name = name,
@@ -306,6 +306,7 @@ void nodes_start(void)
     join_cluster(node);
     browsers_open(node);
     node->life = NODE_SERVING;
+    node->started_ms = mesh_test_now_ms();
     EXPECT_OK(mesh_register_capability(node->handle, CAPABILITY, &shards));
     counters_serve(node);
     mesh_test_settle();
