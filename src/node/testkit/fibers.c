@@ -61,11 +61,10 @@ void fibers_use_stacks(struct fibers *fibers)
     fibers->has_stacks = true;
 }
 
-void fibers_add(struct fibers *fibers, void (*fn)(void *arg), void *arg)
+void fibers_add(struct fibers *fibers, void (*fn)(void *arg), void *arg, int64_t skew_ms)
 {
-    const struct simulation *s = fibers->simulation;
     struct fiber *f = must_calloc(1, sizeof *f);
-    *f = (struct fiber){.fn = fn, .arg = arg, .skew_ms = s->skew_ms, .origin = s->origin};
+    *f = (struct fiber){.fn = fn, .arg = arg, .skew_ms = skew_ms, .origin = fibers->simulation->origin};
     list_append(&fibers->queued, &f->link);
 }
 

@@ -23,8 +23,8 @@ void fibers_destroy(struct fibers *fibers);
 /* Gives each job that starts from now on a stack. Call it once. */
 void fibers_use_stacks(struct fibers *fibers);
 
-/* Queues a job, which inherits the node and the wall clock of the running code. */
-void fibers_add(struct fibers *fibers, void (*fn)(void *arg), void *arg);
+/* Queues a job, which inherits the node of the running code. skew_ms: of its wall clock. */
+void fibers_add(struct fibers *fibers, void (*fn)(void *arg), void *arg, int64_t skew_ms);
 
 /* Steps the wall clock of the jobs that the node `origin` has started. */
 void fibers_set_skew(struct fibers *fibers, uint16_t origin, int64_t skew_ms);

@@ -274,7 +274,10 @@ static void world_wait_turn(struct simulation *s, uint64_t until_ns, bool for_ev
 
 static void world_run(struct simulation *s, void (*fn)(void *arg), void *arg)
 {
-    fibers_add(((struct world *)s)->fibers, fn, arg);
+    const struct world_member *m = ((struct world *)s)->members;
+    while (m != NULL && m->number != s->origin)
+        m = m->next;
+    fibers_add(((struct world *)s)->fibers, fn, arg, m != NULL ? m->skew_ms : s->skew_ms);
 }
 
 static void world_begin(struct simulation *s, void *runtime)
@@ -285,6 +288,7 @@ static void world_begin(struct simulation *s, void *runtime)
         world_fail(world, "mesh_node_start", "a test can start 65,535 nodes");
     *m = (struct world_member){
         .next = world->members, .runtime = runtime, .skew_ms = s->skew_ms, .number = world->started};
+    m->runtime->threads.simulated_origin = m->number;
     world->members = m;
     world->member_count++;
     servers_attach(world->servers, runtime);

@@ -183,7 +183,10 @@ static int threads_run_simulated(struct simulation *s, struct threads *pool, voi
     struct threads_thread *thread = must_calloc(1, sizeof *thread);
     *thread = (struct threads_thread){.pool = pool, .fn = fn, .arg = arg};
     pool->simulated_count++;
+    const uint16_t origin = s->origin;
+    s->origin = pool->simulated_origin != 0 ? pool->simulated_origin : origin;
     s->run(s, threads_main_simulated, thread);
+    s->origin = origin;
     return MESH_OK;
 }
 

@@ -9,6 +9,7 @@
 #include <pthread.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "base/util/threads/shortage.h"
 
@@ -37,6 +38,7 @@ struct threads {
     size_t count;
     size_t idle_count;
     size_t simulated_count;       /* unfinished jobs of a simulation that bounds pools */
+    uint16_t simulated_origin;    /* the node that such jobs belong to; 0: whoever starts them */
     struct threads_thread *idle;  /* LIFO, so that warm threads are reused and cold ones time out */
     struct threads_thread *ended; /* the last thread to exit, not joined yet, or NULL */
     bool stopping;
