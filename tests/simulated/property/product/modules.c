@@ -274,7 +274,8 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
     s.op = op;
     s.may_split = op->via != VIA_KEY && op->via < VIA_POST && !op->is_keyed_request;
     op->has_started |= op->is_keyed_request && !self->coroutine->step->gate->has_snapshot;
-    op->has_started |= op->is_hook && is_bare_refusal(&s);
+    if (op->is_hook) /* a retry after a conflict finds the state of another node */
+        op->has_started = is_bare_refusal(&s);
     fetches_check_names(&s);
     history_on_run(op, nodes_find(mesh_process_node(self))->number);
     nodes_note_windows();
