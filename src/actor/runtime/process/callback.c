@@ -33,6 +33,7 @@ int callback_start(struct coroutine *c, enum callback callback, const mesh_term 
     struct actor *a = c->self.actor;
     const mesh_module *ops = &a->class->module->ops;
     int rc = MESH_OK;
+    callback_mark_step(c);
     callback_enter(c->worker, c, callback);
     if (snapshot != NULL)
         rc = ops->restore(&c->self, actor_state(a), *snapshot);
@@ -71,6 +72,7 @@ void callback_terminate(struct coroutine *c, enum callback callback, mesh_term r
         return;
     c->current = NULL;
     c->deadline_ns = 0;
+    callback_mark_step(c);
     callback_enter(c->worker, c, callback);
     module->ops.terminate(&c->self, actor_state(c->self.actor), reason);
     (void)process_after_user(c);

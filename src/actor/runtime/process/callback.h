@@ -15,10 +15,10 @@ int callback_start(struct coroutine *c, enum callback callback, const mesh_term 
 int callback_snapshot(struct coroutine *c, mesh_buf *out);
 void callback_terminate(struct coroutine *c, enum callback callback, mesh_term reason);
 
-/* Makes the running step, if there is one, save the state. */
+/* Makes the running step, if there is one, save the state. `snapshot` does not, since an inspection runs it. */
 static ON_PATH void callback_mark_step(struct coroutine *c)
 {
-    if (__builtin_expect(c->step != NULL, 0))
+    if (c->step != NULL)
         c->step->ran_user_code = true;
 }
 
@@ -26,8 +26,6 @@ static ON_PATH void callback_mark_step(struct coroutine *c)
 static ON_PATH void callback_enter(struct worker *w, struct coroutine *c, enum callback callback)
 {
     c->self.callback = (uint8_t)callback;
-    if (callback != IN_SNAPSHOT) /* an inspection must save nothing */
-        callback_mark_step(c);
     user_begin(w);
 }
 

@@ -1,6 +1,8 @@
 /* The message loop of a process: runs a handler for each message. Runs on the coroutine that owns the actor. */
 #include "actor/runtime/process/process.h"
 
+#include <string.h>
+
 #include <assert.h>
 
 #include "actor/runtime/actor.h"
@@ -86,6 +88,7 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
     const bool only_read = c->self.requests.access == ACCESS_NONE || c->self.requests.access == ACCESS_READS;
     c->self.requests.access =
         only_read && !m->conflict ? ACCESS_UNDECLARED : ACCESS_WRITES; /* a merge may replace the state */
+    callback_mark_step(c);
     if (m->kind == MESSAGE_CALL)
         return process_result_of(c, m->client ? w->runtime->clients.run(c, a, m, term)
                                               : process_run_call(w, c, a, m, term, true));
@@ -140,10 +143,11 @@ __attribute__((noinline)) static enum fate process_checkpoint_or_stop(struct cor
     return process_end(c, &e);
 }
 
-/* A request to forget comes with one to stop. */
+/* Tests `stop` and `checkpoint` with one instruction. A request to forget comes with one to stop. */
 static ON_PATH bool process_has_requests(const struct coroutine *c)
 {
-    return __builtin_expect((c->self.requests.checkpoint | c->self.requests.stop) != 0, 0);
+    static const struct process_requests none;
+    return __builtin_expect(memcmp(&c->self.requests, &none, offsetof(struct process_requests, forget)) != 0, 0);
 }
 
 static ON_PATH enum fate process_apply_requests(struct coroutine *c, struct actor *a, enum fate fate)
