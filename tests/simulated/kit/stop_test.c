@@ -435,6 +435,34 @@ static void a_stop_fails_if_casts_may_still_be_on_their_way(void **state)
     assert_logged("WARN stopping before handover is complete *");
 }
 
+static int call_patiently(mesh_node *node, void *room)
+{
+    mesh_request r = request_to(room);
+    mesh_result result;
+    r.timeout_ms = 4 * DRAIN_MS;
+    (void)mesh_callf(node, &r, &result, "0");
+    mesh_result_release(&result);
+    return MESH_OK;
+}
+
+/* The calls arrive after their shards have moved, and their origin is gone before it can recall them. */
+static void a_stop_awaits_no_recall_from_a_departed_caller(void **state)
+{
+    static int64_t rooms[ROOMS];
+    mesh_node *caller = start_caller("caller@test"), *other = start("b@test");
+    (void)state;
+    mesh_test_delay(caller, run.node, QUICK_MS);
+    for (int room = 0; room < ROOMS; room++) {
+        rooms[room] = room;
+        assert_int_equal(mesh_spawn(caller, call_patiently, &rooms[room], NULL), MESH_OK);
+    }
+    mesh_test_advance(QUICK_MS / 2);
+    assert_int_equal(mesh_drain(run.node, QUICK_MS / 2 + STEP_MS), MESH_ETIMEOUT);
+    mesh_test_crash(caller);
+    assert_int_equal(stop_within(run.node, 2 * QUICK_MS), 0);
+    assert_no_state_is_lost(other);
+}
+
 /* As after a restart, the caller has a link to the holder, but does not know its features yet. */
 static void a_keyed_call_waits_for_the_hello_of_its_holder(void **state)
 {
@@ -490,6 +518,7 @@ int main(void)
         TEST(a_drain_fails_until_its_receiver_returns, MEMBER | IN_MEMORY),
         TEST(a_drain_names_the_peer_that_has_yet_to_confirm, MEMBER),
         TEST(a_stop_fails_if_casts_may_still_be_on_their_way, MEMBER),
+        TEST(a_stop_awaits_no_recall_from_a_departed_caller, MEMBER),
         TEST(a_keyed_call_waits_for_the_hello_of_its_holder, MEMBER | DURABLE),
         TEST(an_idle_node_waits_for_no_fixed_time, MEMBER),
     };

@@ -20,6 +20,7 @@
 #include "base/util/minmax.h"
 #include "node/core/beam/beam.h"
 #include "node/core/calls/pending_calls.h"
+#include "node/core/calls/recalls.h"
 #include "node/core/calls/relay.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
@@ -322,8 +323,10 @@ uint64_t request_count_unsettled(struct membership *m)
 {
     uint64_t count = m->recalls.suspended + beam_count_casts(m) + (m->recalls.leaving && m->runner.running);
     for (const struct list *bucket = m->requests.parked; bucket < m->requests.parked + REQUEST_BUCKETS; bucket++)
-        for (const struct list *at = bucket->next; at != bucket; at = at->next)
-            count += ((const struct request *)at)->cast || ((const struct request *)at)->redirected;
+        for (const struct list *at = bucket->next; at != bucket; at = at->next) {
+            const struct request *q = (const struct request *)at;
+            count += q->cast || (q->redirected && recalls_is_recallable(m, q)); /* its origin may have left since */
+        }
     return count;
 }
 
