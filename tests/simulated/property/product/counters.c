@@ -11,6 +11,7 @@
 
 /* The ids below TICKERS tick, and get no other load, which would wake them. Those from ACTIVE on only have a state. */
 enum { TICKERS = 3, ACTIVE = 12, MANY = 200, FEW_SHARDS = 8, MANY_SHARDS = 256, HOPS_MAX = 2, STREAM_LENGTH = 30 };
+enum { SLOW_CHAINS_MAX = 2 }; /* open chains of calls in a run with many states */
 
 struct counter {
     uint32_t count;
@@ -38,7 +39,7 @@ struct model {
 static struct counters {
     struct build current, builds[STARTS_MAX];
     struct model models[MANY];
-    uint32_t ids, tick_ms;
+    uint32_t ids, tick_ms, open_chains;
     bool repeats;                              /* the timer; otherwise each tick sets the next one */
     bool was_absent, was_volatile, was_asleep; /* some build */
 } counters;
@@ -97,11 +98,17 @@ static int cast_to_counter(mesh_node *node, uint32_t id, uint32_t hops)
     return rc;
 }
 
-/* A chain of large calls needs more bandwidth than a long handover leaves. */
+/* A chain of large calls needs more bandwidth than a long handover leaves. Even a small hop blocks its counter while a
+ * window of states crosses the link, so many chains at once would overload the counters. */
 static int call_from_task(mesh_node *node, void *model)
 {
-    const uint32_t hops = run.has[USES_MANY_STATES] && run.has[USES_LARGE_MESSAGES] ? 0 : run_below(HOPS_MAX + 1);
-    return call_counter(node, (uint32_t)((struct model *)model - counters.models), hops);
+    uint32_t hops = run.has[USES_MANY_STATES] && run.has[USES_LARGE_MESSAGES] ? 0 : run_below(HOPS_MAX + 1);
+    if (run.has[USES_MANY_STATES] && counters.open_chains == SLOW_CHAINS_MAX)
+        hops = 0;
+    counters.open_chains += hops > 0;
+    const int rc = call_counter(node, (uint32_t)((struct model *)model - counters.models), hops);
+    counters.open_chains -= hops > 0;
+    return rc;
 }
 
 static void stream_to_counters(void *arg)
