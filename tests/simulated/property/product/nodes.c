@@ -257,8 +257,21 @@ static void join_cluster(struct node *node)
     mesh_test_settle();
 }
 
+static bool is_known_to_peers(const struct node *one)
+{
+    int aware = 0;
+    FOR_EACH_NODE (NODE_SERVING) {
+        mesh_names *names = NULL;
+        EXPECT_OK(mesh_nodes_for(node->handle, CAPABILITY, &names));
+        for (size_t i = 0; i < names->count; i++)
+            aware += strcmp(names->name[i], one->handle->runtime.name) == 0;
+        mesh_names_free(names);
+    }
+    return aware == nodes_count(NODE_SERVING);
+}
+
 /* An operator makes the next change only when the new node passes its health check. Without discovery, it does so
- * even before its peers have heard of it. */
+ * even before its peers have heard of it, and a peer that left then would act as the last node. */
 static void await_readiness(const struct node *node)
 {
     mesh_health health = {.size = sizeof health};
@@ -267,7 +280,7 @@ static void await_readiness(const struct node *node)
         EXPECT(mesh_test_now_ms() < began_ms + PLAN_TIMEOUT_MS, "n%d does not become ready", node->number);
         mesh_test_advance(run.has[USES_LATENCY] ? 10 * LATENCY_MAX_MS : 10);
         EXPECT_OK(mesh_health_read(node->handle, &health));
-    } while (health.state != MESH_HEALTH_SERVING);
+    } while (health.state != MESH_HEALTH_SERVING || !is_known_to_peers(node));
 }
 
 void nodes_start(void)
