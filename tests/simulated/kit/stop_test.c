@@ -90,6 +90,11 @@ static int room_cast(mesh_process *self, void *sum, mesh_term message)
         assert_int_equal(task_sleep((uint32_t)n), MESH_OK);
         return mesh_cancel_timer(node, run.timer);
     }
+    if (mesh_match(message, "{:ask, ~i}", &n) == MESH_OK) {
+        const mesh_request r = request_to(&n);
+        assert_int_equal(task_sleep(STEP_MS), MESH_OK);
+        return mesh_callf(node, &r, &(mesh_result){0}, ":refused");
+    }
     if (mesh_match(message, "{:fetch, _}") == MESH_OK)
         return mesh_fetch(self, "page", &(mesh_fetch_request){sizeof(mesh_fetch_request), .url = "https://a.test/"},
                           NULL);
@@ -109,6 +114,8 @@ static int room_call(mesh_process *self, void *sum, mesh_from from, mesh_term me
 {
     int64_t n;
     (void)self;
+    if (mesh_match(message, ":refused") == MESH_OK) /* as after a call to a shard that no node holds */
+        return MESH_ENOCAPABILITY;
     assert_int_equal(mesh_match(message, "~i", &n), MESH_OK);
     return mesh_replyf(from, "~i", *(int64_t *)sum += n);
 }
@@ -330,6 +337,15 @@ static void endless_work_ends_with_its_state(void **state)
     assert_no_state_is_lost(start("b@test"));
 }
 
+static void the_caller_of_a_refused_handler_keeps_its_state(void **state)
+{
+    (void)state;
+    assert_int_equal(cast_room(run.node, 0, "ask", 1), MESH_OK);
+    assert_int_equal(stop_within(run.node, DRAIN_MS), 0);
+    assert_logged("WARN handler interrupted; its state is kept module=Room *MESH_ENOREPLY*");
+    assert_no_state_is_lost(start("b@test"));
+}
+
 static void an_interrupted_durable_cast_is_reported(void **state)
 {
     (void)state;
@@ -507,6 +523,7 @@ int main(void)
         TESTS(new_casts_are_refused, 0),
         TEST(casts_in_flight_are_handled, MEMBER),
         TESTS(endless_work_ends_with_its_state, 0),
+        TESTS(the_caller_of_a_refused_handler_keeps_its_state, 0),
         TESTS(an_interrupted_durable_cast_is_reported, DURABLE),
         TESTS(linked_processes_keep_their_states, 0),
         TEST(linked_processes_keep_their_states, MEMBER | IN_MEMORY),

@@ -373,11 +373,13 @@ bool process_is_interrupted(const struct coroutine *c, const struct actor *a, in
         actor_is_overdue(a) || atomic_load_explicit(&rt->stopping, memory_order_relaxed) || (has_left && is_closing);
     if (rc == MESH_ETIMEOUT) /* the reply may have needed a timer */
         return is_closing;
+    if (rc == MESH_ENOREPLY) /* the callee may have needed a shard that the last node never got */
+        return is_forced || is_closing;
     if (rc == MESH_ESTOPPING && (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0)
         return true;
     if (rc == MESH_ESTOPPING || rc == MESH_ENOCAPABILITY)
         return is_forced || has_left || (runtime_is_leaving(rt) && !a->class->capability->supervised);
-    return is_forced && (rc == MESH_ENOREPLY || rc == MESH_EINIT || rc == MESH_EBACKOFF || rc == MESH_ELOST ||
+    return is_forced && (rc == MESH_EINIT || rc == MESH_EBACKOFF || rc == MESH_ELOST ||
                          (rc == MESH_ECRASHED && c->self.reason.data == NULL));
 }
 
