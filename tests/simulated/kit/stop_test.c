@@ -277,7 +277,7 @@ static void timers_do_not_delay_a_stop(void **state)
     (void)state;
     cast_all(run.node, "every", 1);
     cast_all(run.node, "tick", 1);
-    mesh_test_advance(5 * STEP_MS);
+    mesh_test_advance(5 * (uint64_t)STEP_MS);
     assert_int_equal(stop_within(run.node, QUICK_MS), 0);
     assert_true(run.steps >= ROOMS);
     assert_all_steps_are_whole(start("b@test"));
@@ -296,7 +296,7 @@ static void assert_a_stop_ends_the_casts_of(mesh_node *sender)
 {
     int64_t accepted = 0;
     assert_int_equal(mesh_spawn(sender, keep_casting, &accepted, NULL), MESH_OK);
-    mesh_test_advance(5 * STEP_MS);
+    mesh_test_advance(5 * (uint64_t)STEP_MS);
     assert_int_equal(stop_within(run.node, QUICK_MS), 0);
     assert_true(accepted > 0);
     assert_int_equal(run.steps, accepted);
