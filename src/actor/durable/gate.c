@@ -15,7 +15,6 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
-#include "actor/state/state.h"
 #include "base/placement/phash2.h"
 #include "base/util/hot_path.h"
 

@@ -7,7 +7,6 @@
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/retry.h"
 #include "actor/durable/tables/overlay.h"
-#include "actor/runtime/actor.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"

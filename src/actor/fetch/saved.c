@@ -5,7 +5,6 @@
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/schemas/schemas.h"
-#include "actor/durable/step.h"
 #include "actor/fetch/owned.h"
 #include "actor/fetch/report.h"
 #include "actor/runtime/process/process.h"

@@ -4,8 +4,6 @@
 #include <stdlib.h>
 
 #include "actor/live/clients.h"
-#include "actor/live/rooms.h"
-#include "actor/runtime/classes.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/modules.h"

@@ -12,7 +12,6 @@
 #include "actor/durable/start.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/process/process.h"
-#include "actor/runtime/process/relations.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"

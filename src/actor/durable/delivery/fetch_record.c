@@ -8,7 +8,6 @@
 #include <mesh/pattern.h>
 #include <mesh/trace.h>
 
-#include "base/term/nil.h"
 #include "base/util/load.h"
 #include "base/util/minmax.h"
 #include "base/util/retry_policy.h"

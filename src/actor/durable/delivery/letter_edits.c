@@ -14,7 +14,6 @@
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/message/signals.h"
-#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/term/items.h"

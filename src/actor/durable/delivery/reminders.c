@@ -8,7 +8,6 @@
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/rows.h"
-#include "actor/durable/start.h"
 #include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/process/callback.h"

@@ -20,7 +20,6 @@
 #include "actor/durable/durable.h"
 #include "actor/durable/posts/posts_marks.h"
 #include "actor/durable/rows.h"
-#include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/message.h"

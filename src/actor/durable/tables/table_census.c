@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "base/term/items.h"
-#include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"

@@ -13,7 +13,6 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/ticket.h"
-#include "actor/runtime/message/message.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
