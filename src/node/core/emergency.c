@@ -6,8 +6,6 @@
  * (actor/state/spares.h). */
 #include "node/core/emergency.h"
 
-#include <stdlib.h>
-
 #include "actor/runtime/crash/crash_drain.h"
 #include "actor/runtime/runtime.h"
 #include "actor/state/spares.h"
@@ -17,7 +15,6 @@
 #include "node/core/leaving.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
-#include "node/core/membership_view.h"
 #include "node/core/node.h"
 #include "node/core/services/exports.h"
 #include "node/core/storage/quarantine_store.h"
@@ -36,24 +33,14 @@ static bool emergency_step(struct mesh_node *node, void (*step)(void *node), enu
 
 /* ---- Leaving the cluster ---- */
 
-/* Whether a handover would only pass the states to this node's own store, which takes one commit for each. */
-static bool emergency_is_last_holder(struct mesh_node *node)
-{
-    mesh_names *own = NULL;
-    bool last = !node->runtime.kinds.snapshots->in_memory && capabilities_names(&node->capabilities, &own) == MESH_OK &&
-                own->count > 0;
-    for (size_t i = 0; last && i < own->count; i++)
-        last = !membership_has_taker(node->membership, own->name[i]);
-    free(own);
-    return last;
-}
-
 /* Returns before its deadline only if the handover succeeds, is pointless, or a normal stop has given it up. */
 static void emergency_hand_over(void *arg)
 {
     struct mesh_node *node = arg;
     links_announce_crash(node->membership);
-    if (!emergency_is_last_holder(node) && leaving_drain(node, CRASH_DRAIN_MS, NULL) != MESH_ETIMEOUT)
+    /* The last node would only pass the states to its own store, which takes one commit for each. */
+    const bool is_pointless = !node->runtime.kinds.snapshots->in_memory && leaving_is_last(node);
+    if (!is_pointless && leaving_drain(node, CRASH_DRAIN_MS, NULL) != MESH_ETIMEOUT)
         return;
     spares_save(&node->runtime); /* a normal stop may be releasing shards */
     runtime_end_processes(&node->runtime, 0);

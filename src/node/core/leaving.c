@@ -2,6 +2,7 @@
 #include "node/core/leaving.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/overdue.h"
@@ -13,10 +14,12 @@
 #include "node/core/handover.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
+#include "node/core/membership_view.h"
 #include "node/core/node.h"
 
 enum {
     LEAVING_POLL_MS = 10,
+    LEAVING_CLAIMS_MS = 250,
     LEAVING_LAST_STEP_MS = 1000, /* for a step of a stop that begins near the deadline, or after it */
     LEAVING_SUSPENDED_MS = 250,  /* see leaving_finish_mailboxes */
 };
@@ -188,11 +191,38 @@ static bool leaving_is_unconfirmed(const struct membership *m)
     return m->drained ? !m->handover.confirmed : stats.held + stats.releasing + stats.handoffs_queued > 0;
 }
 
+bool leaving_is_last(struct mesh_node *node)
+{
+    mesh_names *own = NULL;
+    bool last = capabilities_names(&node->capabilities, &own) == MESH_OK && own->count > 0;
+    for (size_t i = 0; last && i < own->count; i++)
+        last = !membership_has_taker(node->membership, own->name[i]);
+    free(own);
+    return last;
+}
+
+/* A draining node claims nothing. So the last one first takes the shards of the peers that have only just left. */
+static void leaving_await_claims(struct mesh_node *node)
+{
+    struct membership *m = node->membership;
+    const uint64_t began_ns = clock_now_ns();
+    for (; clock_now_ns() < began_ns + LEAVING_CLAIMS_MS * NS_PER_MS; leaving_await_poll(began_ns)) {
+        struct cluster_stats stats;
+        pthread_mutex_lock(&m->lock);
+        cluster_read_stats(m->cluster, &stats);
+        const bool may_gain = !m->draining && stats.held > 0 && (!stats.synced || stats.claiming > 0);
+        pthread_mutex_unlock(&m->lock);
+        if (!may_gain || handover_is_end_of_test() || !leaving_is_last(node))
+            return;
+    }
+}
+
 static void leaving_hand_over(struct mesh_node *node)
 {
     struct membership *m = node->membership;
     char busy[HANDOVER_BUSY_SIZE];
     struct owed rest;
+    leaving_await_claims(node);
     membership_drain(m);
     uint64_t until_ns = leaving_allow(node, state_stop_wait_ms(&node->runtime));
     do {

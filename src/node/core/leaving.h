@@ -33,4 +33,7 @@ uint64_t leaving_finish_casts(struct mesh_node *node, uint64_t until_ns); /* ret
  * messages that the stop has given up, and returns their number; all untaken bytes count as one. */
 uint64_t leaving_finish_output(struct mesh_node *node);
 
+/* Whether a cluster's node has capabilities, and no other node would take any of them. */
+bool leaving_is_last(struct mesh_node *node);
+
 #endif

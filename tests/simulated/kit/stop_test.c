@@ -346,6 +346,19 @@ static void the_caller_of_a_refused_handler_keeps_its_state(void **state)
     assert_no_state_is_lost(start("b@test"));
 }
 
+/* The slow link delays its claims. */
+static void the_last_node_first_claims_the_shards_of_a_departed_peer(void **state)
+{
+    mesh_node *caller = start_caller("caller@test"), *other = start("b@test");
+    (void)state;
+    mesh_test_advance(DRAIN_MS);
+    mesh_test_delay(caller, run.node, 20);
+    mesh_test_crash(other);
+    mesh_test_advance(1);
+    cast_all(run.node, "step", 2);
+    assert_int_equal(stop_within(run.node, DRAIN_MS), 0);
+}
+
 static void an_interrupted_durable_cast_is_reported(void **state)
 {
     (void)state;
@@ -524,6 +537,7 @@ int main(void)
         TEST(casts_in_flight_are_handled, MEMBER),
         TESTS(endless_work_ends_with_its_state, 0),
         TESTS(the_caller_of_a_refused_handler_keeps_its_state, 0),
+        TEST(the_last_node_first_claims_the_shards_of_a_departed_peer, MEMBER),
         TESTS(an_interrupted_durable_cast_is_reported, DURABLE),
         TESTS(linked_processes_keep_their_states, 0),
         TEST(linked_processes_keep_their_states, MEMBER | IN_MEMORY),
