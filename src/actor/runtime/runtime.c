@@ -24,6 +24,7 @@
 #include "actor/runtime/process/sweep.h"
 #include "actor/runtime/reload/versions.h"
 #include "actor/runtime/routing/absent.h"
+#include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/thread_slot.h"
@@ -338,19 +339,18 @@ int runtime_stop(struct runtime *rt)
     runtime_close_shards(rt);
     enum { RUNTIME_STORE_POLL_MS = 250 };
     bool quiet, ending = true, waits = false, waited;
-    do { /* repeat while processes keep ending or wait for the store, and once more for those that it has released */
-        const uint64_t live = runtime_live(rt);
+    /* Repeat while processes end, shorten their mailboxes or wait for the store, and once more after that wait. */
+    do {
+        const uint64_t live = runtime_live(rt), queued = live > 0 ? closing_find_work(rt).queued : 0;
         quiet = runtime_drain(rt, ending ? rt->options.drain_ms : RUNTIME_STORE_POLL_MS);
-        ending = runtime_live(rt) < live;
+        ending = !quiet && (runtime_live(rt) < live || closing_find_work(rt).queued < queued);
         waited = waits;
         waits = !quiet && rt->kinds.delays_stop(rt);
     } while (!quiet && (ending || waits || waited));
     crash_await_end(rt);
-    if (!quiet) {
+    if (!quiet)
         runtime_report_stuck(rt);
-        return MESH_ESTUCK;
-    }
-    return MESH_OK;
+    return quiet ? MESH_OK : MESH_ESTUCK;
 }
 
 void runtime_finish_calls(struct runtime *rt, uint64_t until_ns)

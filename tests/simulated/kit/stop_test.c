@@ -11,6 +11,9 @@
 #include <mesh_test.h>
 
 #include "actor/runtime/scheduler/task.h"
+#include "base/util/clock.h"
+#include "base/util/durations.h"
+#include "base/util/threads/wait.h"
 #include "node/admin/jobs.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
@@ -76,6 +79,14 @@ static int room_step(mesh_process *self, int64_t *sum, int64_t steps)
     return rc == MESH_OK && steps > 1 ? cast_room(node, next_room(self), "step", steps - 1) : rc;
 }
 
+static void block(void *arg)
+{
+    (void)arg;
+    const uint64_t until_ns = clock_now_ns() + QUICK_MS * NS_PER_MS;
+    for (uint64_t now_ns; (now_ns = clock_now_ns()) < until_ns;)
+        wait_ns(until_ns - now_ns);
+}
+
 static int room_cast(mesh_process *self, void *sum, mesh_term message)
 {
     mesh_node *node = mesh_process_node(self);
@@ -84,6 +95,12 @@ static int room_cast(mesh_process *self, void *sum, mesh_term message)
     mesh_self(self, &pid);
     if (mesh_match(message, "{:step, ~i}", &n) == MESH_OK)
         return room_step(self, sum, n);
+    if (mesh_match(message, "{:block, ~i}", &n) == MESH_OK) {
+        run.steps++;
+        ++*(int64_t *)sum;
+        assert_int_equal(mesh_blocking(node, block, NULL), MESH_OK);
+        return cast_room(node, n, "block", n);
+    }
     if (mesh_match(message, "{:every, ~i}", &n) == MESH_OK)
         return mesh_send_everyf(node, (uint32_t)n, &pid, NULL, "{:step, 1}");
     if (mesh_match(message, "{:cancel, ~i}", &n) == MESH_OK) {
@@ -246,6 +263,16 @@ static void a_backlog_may_outlast_the_deadline(void **state)
     assert_int_equal(stop_within(run.node, 2 * DRAIN_MS + QUICK_MS), 0);
     assert_int_equal(run.steps, 2 * DRAIN_MS / STEP_MS);
     assert_all_steps_are_whole(start("b@test"));
+}
+
+/* Each cast queues another, until the stop refuses that. */
+static void a_backlog_may_begin_to_shrink_at_the_deadline(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4 * DRAIN_MS / QUICK_MS; i++)
+        assert_int_equal(cast_room(run.node, 0, "block", 0), MESH_OK);
+    assert_int_equal(stop_within(run.node, 6 * DRAIN_MS), 0);
+    assert_no_state_is_lost(start("b@test"));
 }
 
 static void a_delayed_timer_can_be_cancelled(void **state)
@@ -528,6 +555,7 @@ int main(void)
         TESTS(accepted_casts_finish_with_their_consequences, 0),
         TESTS(accepted_casts_finish_with_their_consequences, DURABLE),
         TESTS(a_backlog_may_outlast_the_deadline, 0),
+        TESTS(a_backlog_may_begin_to_shrink_at_the_deadline, 0),
         TESTS(a_delayed_timer_can_be_cancelled, 0),
         TEST(a_cast_by_pid_is_refused_or_reported, MEMBER),
         TESTS(timers_do_not_delay_a_stop, 0),
