@@ -10,7 +10,6 @@
 #include "actor/durable/gate_output.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/tables/overlay.h"
-#include "actor/runtime/actor.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/state/awake_mark.h"

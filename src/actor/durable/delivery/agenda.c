@@ -10,6 +10,7 @@
 #include "actor/durable/durable.h"
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/start.h"
+#include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/routing/route.h"
@@ -202,7 +203,7 @@ static bool agenda_has_work_before(const struct gate *g, uint64_t now_ms, uint64
     return key != NULL;
 }
 
-/* Blocked work is tried again within DURABLE_QUARANTINE_POLL_MS. The rows of another node may wait for a poll. */
+/* Blocked work is tried again within DURABLE_QUARANTINE_POLL_MS. What another node has saved may wait for a poll. */
 const char *agenda_check(struct gate *g)
 {
     struct runtime *rt = g->runtime;
@@ -211,9 +212,10 @@ const char *agenda_check(struct gate *g)
     if (g->rows == NULL || g->has_ended || gate_is_busy(g) || gate_is_stale(g) ||
         !due_find_wakeup(rt, g->class, gate_id(g).id, &now_ms, &wake_ms))
         return NULL;
-    const bool may_be_foreign = store_is_shared(rt->durable->store) && g->loaded.count > 0;
-    const uint64_t slack_ms = DURABLE_QUARANTINE_POLL_MS + (may_be_foreign ? DUE_POLL_MS : 0);
-    if (wake_ms - slack_ms <= now_ms || !agenda_has_work_before(g, now_ms, wake_ms - slack_ms) ||
+    const bool may_be_stale = g->loaded.count > 0 || quarantine_since_unclean_ms(rt) != UINT64_MAX;
+    const uint64_t poll_ms = may_be_stale && store_is_shared(rt->durable->store) ? DUE_POLL_MS : 0;
+    wake_ms -= DURABLE_QUARANTINE_POLL_MS + poll_ms;
+    if (wake_ms <= now_ms || !agenda_has_work_before(g, now_ms, wake_ms) ||
         !route_inspect(rt, route_number(rt, g->class, gate_id(g).id), &info, NULL) || info.activity != ACTIVITY_IDLE)
         return NULL;
     return "agenda: an idle process has due work, but neither a wake-up nor a poll in time";
