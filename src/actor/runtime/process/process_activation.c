@@ -60,8 +60,8 @@ OFF_PATH void process_log_dropped_cast(struct runtime *rt, mesh_bytes capability
     const bool is_unroutable =
         error == MESH_ENOCAPABILITY || error == MESH_ETIMEOUT || error == MESH_ELOST || error == MESH_EMOVED;
     const uint64_t late_ns = atomic_load_explicit(&rt->given_up.late_ns, memory_order_relaxed);
-    if (is_unroutable || error == MESH_ESTOPPING || (late_ns != 0 && clock_now_ns() >= late_ns) ||
-        atomic_load_explicit(&rt->stopping, memory_order_relaxed))
+    const bool is_late = error != MESH_ENOMODULE && late_ns != 0 && clock_now_ns() >= late_ns;
+    if (is_unroutable || is_late || error == MESH_ESTOPPING || atomic_load(&rt->stopping))
         atomic_fetch_add_explicit(&rt->given_up.casts, 1, memory_order_relaxed);
     log_limited(&rt->log, &rt->log_dropped, clock_now_ns(), MESH_LOG_WARN, "cast dropped",
                 log_name("capability", capability), log_name("module", module),
