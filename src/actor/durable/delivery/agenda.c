@@ -203,7 +203,7 @@ static bool agenda_has_work_before(const struct gate *g, uint64_t now_ms, uint64
     return key != NULL;
 }
 
-/* Blocked work is tried again within DURABLE_QUARANTINE_POLL_MS. What another node has saved may wait for a poll. */
+/* Blocked work is tried again within DURABLE_QUARANTINE_POLL_MS. Rows that another node saves may wait for a poll. */
 const char *agenda_check(struct gate *g)
 {
     struct runtime *rt = g->runtime;

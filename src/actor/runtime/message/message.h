@@ -49,7 +49,7 @@ enum message_kind {
 #include "actor/runtime/message/kinds.def"
 };
 
-/* What the runtime asks about a kind, with message_has_trait. kinds.def says why the lists differ. */
+/* The traits of a message's kind, for message_has_trait. kinds.def says why the lists differ. */
 enum message_trait {
     IS_REQUEST = 1,        /* it can be addressed to an id, and then follows its process to another node */
     IS_ORDINARY = 2,       /* it counts against the mailbox's limit. Every other message is a *signal* */

@@ -1,4 +1,4 @@
-/* What the handling of a message has done to its actor. */
+/* The ownership of an actor after a message has been handled. */
 #ifndef ACTOR_RUNTIME_PROCESS_FATE_H
 #define ACTOR_RUNTIME_PROCESS_FATE_H
 

@@ -47,7 +47,7 @@ void background_init(struct background *job, struct runtime *rt, const struct ba
 /* Requests a run at at_ns, of clock_now_ns; 0: now. Of several requests only the earliest counts. Does not block. */
 void background_request(struct background *job, uint64_t at_ns);
 
-/* For a job that renews a cached result when somebody reads it. Requests a run and returns true, unless one is in
+/* For a job that renews a cached result when a caller reads it. Requests a run and returns true, unless one is in
  * progress or the job rests: for 2 s, or after a success for 20 times its duration, up to max_rest_ms. */
 enum { BACKGROUND_REST_MS = 2000, BACKGROUND_REST_FACTOR = 20 };
 bool background_refresh(struct background *job, uint32_t max_rest_ms);

@@ -42,7 +42,7 @@ enum state_access {
     ACCESS_WRITES,     /* the step needs a snapshot, whatever its handlers declare from now on */
 };
 
-/* What the callbacks of one message have requested. Nothing of it outlasts that message. */
+/* The requests of one message's callbacks. None outlasts that message. */
 struct process_requests {
     bool stop, checkpoint, forget;
     uint8_t access; /* enum state_access */
