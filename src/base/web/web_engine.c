@@ -5,11 +5,15 @@
  * never share a connection or a TLS session, and libcurl can repeat a request only on a new socket, which is refused.
  * A connection has one transfer at a time, also with HTTP/2, so ending a transfer affects no other.
  *
+ * An idle connection is closed once it is readable. libcurl 7.88 takes a TLS close_notify for a sign of life, and would
+ * send a request after it. An HTTP/2 PING looks the same from outside TLS; session tickets precede the first response.
+ *
  * libcurl starts a thread for each name that is not in its cache. While a job resolves, new ones with its key wait. It
  * outlives its transfer until the lookup ends, so a silent name server costs one thread for each key. */
 #include "base/web/web_engine.h"
 
 #include <netinet/in.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
@@ -39,7 +43,7 @@ struct web_lane {
 /* libcurl may wait for a socket after its transfer has ended: from 8.9 on, it closes TLS gracefully. */
 struct web_socket {
     struct web_lane *lane; /* NULL unless libcurl waits for it */
-    struct web_job *job;   /* whose silence its events end; or NULL */
+    struct web_job *job;   /* whose silence its events end, or whose idle connection it is; or NULL */
     struct list link;      /* in the job */
     uint32_t events;       /* for which it is in the epoll set; or 0 */
     int fd;
@@ -123,6 +127,7 @@ static struct web_socket *web_engine_socket(struct web_engine *e, int fd)
     }
     if (e->sockets[fd] == NULL)
         e->sockets[fd] = must_calloc(1, sizeof(struct web_socket));
+    e->sockets[fd]->fd = fd;
     return e->sockets[fd];
 }
 
@@ -150,8 +155,7 @@ static int web_engine_on_close(void *engine, int fd)
     return close(fd);
 }
 
-/* A connection that has had a response stays in the epoll set until it is closed, or has an event that libcurl does not
- * wait for. */
+/* A connection that has had a response stays in the epoll set, since it is also watched while it is idle. */
 static int web_engine_on_socket(void *easy, int fd, int wanted, void *context, void *unused)
 {
     struct web_lane *lane = context;
@@ -159,7 +163,6 @@ static int web_engine_on_socket(void *easy, int fd, int wanted, void *context, v
     (void)unused;
     (void)libcurl.easy_getinfo(easy, CURLINFO_PRIVATE, &job);
     struct web_socket *s = web_engine_socket(lane->engine, fd);
-    s->fd = fd;
     s->wanted = (wanted & CURL_POLL_IN ? EPOLLIN : 0U) | (wanted & CURL_POLL_OUT ? EPOLLOUT : 0U);
     if (wanted != CURL_POLL_REMOVE || job == NULL || !job->has_head)
         web_engine_watch(lane->engine, fd, s->wanted);
@@ -270,6 +273,31 @@ static void web_engine_discard(struct web_engine *e, struct web_job *job)
     free(job);
 }
 
+/* Keeps the handle of a job that has succeeded, and watches its connection if that is still open. */
+static void web_engine_make_idle(struct web_engine *e, struct web_job *job)
+{
+    int fd = -1;
+    (void)libcurl.easy_getinfo(job->easy, CURLINFO_ACTIVESOCKET, &fd);
+    web_engine_detach(job, true);
+    if (fd >= 0) {
+        web_socket_assign(web_engine_socket(e, fd), job);
+        web_engine_watch(e, fd, EPOLLIN);
+    }
+    list_append(&e->idle, &job->link);
+    e->idle_count++;
+    wheel_add(&e->wheel, &job->timer, e->now_ns + (uint64_t)WEB_IDLE_MS * NS_PER_MS);
+}
+
+/* Discards an idle job if its connection is readable. Asks the kernel, because epoll's events may be out of date. */
+static bool web_engine_discard_if_closed(struct web_engine *e, struct web_job *job)
+{
+    const int fd = list_is_empty(&job->sockets) ? -1 : container_of(job->sockets.next, struct web_socket, link)->fd;
+    if (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 0) == 0)
+        return false;
+    web_engine_discard(e, job);
+    return true;
+}
+
 static void web_engine_end(struct web_engine *e, struct web_job *job, int code)
 {
     struct web_transfer *t = job->transfer;
@@ -283,10 +311,7 @@ static void web_engine_end(struct web_engine *e, struct web_job *job, int code)
     job->transfer = NULL;
     wheel_remove(&e->wheel, &job->timer);
     if (end.error == WEB_OK) {
-        web_engine_detach(job, true);
-        list_append(&e->idle, &job->link);
-        e->idle_count++;
-        wheel_add(&e->wheel, &job->timer, e->now_ns + (uint64_t)WEB_IDLE_MS * NS_PER_MS);
+        web_engine_make_idle(e, job);
     } else if (!job->is_resolving) {
         list_remove(&job->link);
         web_engine_discard(e, job);
@@ -344,6 +369,8 @@ static struct web_job *web_engine_find(struct list *jobs, const struct web_job *
 static void web_engine_begin(struct web_engine *e, struct web_job *job)
 {
     struct web_job *other = job->refusals == 0 ? web_engine_find(&e->idle, job) : NULL;
+    while (other != NULL && web_engine_discard_if_closed(e, other))
+        other = web_engine_find(&e->idle, job);
     if (other != NULL) {
         job->easy = other->easy;
         job->share = other->share;
@@ -362,7 +389,7 @@ static void web_engine_begin(struct web_engine *e, struct web_job *job)
         libcurl.easy_setopt(job->easy, CURLOPT_RESOLVER_START_FUNCTION, web_engine_on_lookup) != 0 ||
         libcurl.multi_add_handle(job->lane->multi, job->easy) != 0)
         web_engine_end(e, job, CURLE_FAILED_INIT);
-    else if (other == NULL) /* the next job with this key has to find its lookup */
+    else /* at once: an idle connection was open just now, and the next job with this key has to find a lookup */
         web_engine_drive(job->lane, CURL_SOCKET_TIMEOUT, 0);
 }
 
@@ -429,6 +456,8 @@ static void web_engine_on_event(struct web_engine *e, int fd, uint32_t events)
         s->job->active_ns = e->now_ns;
     if (s->lane != NULL)
         web_engine_drive(s->lane, fd, ready);
+    else if (s->job != NULL)
+        (void)web_engine_discard_if_closed(e, s->job);
     else
         web_engine_watch(e, fd, 0);
 }

@@ -14,7 +14,7 @@ struct web_job {
     atomic_bool is_cancelled;      /* relaxed: it publishes nothing, and the job is also queued under the lock */
     struct list all, link;         /* link: among the idle or the resolving jobs, or in another job's waiters */
     struct list waiters;           /* the jobs that wait for this one's name lookup */
-    struct list sockets;           /* that libcurl waits for on its behalf */
+    struct list sockets;           /* that libcurl waits for on its behalf; or that of its idle connection */
     struct timer timer;
     uint64_t deadline_ns, active_ns;
     mesh_buf key; /* the origin and the route; jobs with equal keys may use the same connection */

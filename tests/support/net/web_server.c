@@ -105,6 +105,11 @@ void web_peer_cut(struct web_peer *peer)
     shutdown(peer->fd, SHUT_RDWR);
 }
 
+void web_peer_close_tls(struct web_peer *peer)
+{
+    (void)SSL_shutdown(peer->tls);
+}
+
 static bool web_peer_read(struct web_peer *peer, char *to, size_t len)
 {
     for (size_t done = 0; done < len;) {

@@ -48,5 +48,6 @@ bool web_peer_chunk(struct web_peer *peer, mesh_bytes bytes); /* an empty one en
 bool web_peer_await_gate(struct web_peer *peer, unsigned gate);
 void web_peer_delay(struct web_peer *peer, int ms); /* ends early with the connection; -1: only then */
 void web_peer_cut(struct web_peer *peer);
+void web_peer_close_tls(struct web_peer *peer); /* sends close_notify, and leaves the TCP connection open */
 
 #endif

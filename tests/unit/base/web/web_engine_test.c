@@ -29,6 +29,7 @@ struct call {
     struct web_transfer transfer;
     char url[128], headers[256];
     enum { TAKES, PAUSES_ONCE, ALTERNATES, CANCELS } manner;
+    struct call *next; /* on_end starts it once the server has closed, so the engine cannot poll in between */
     unsigned status, heads, offers, ends;
     mesh_buf request_headers, body;
     struct web_end end;
@@ -37,6 +38,7 @@ struct call {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
 static unsigned lookups, lookups_allowed, lookups_ended;
+static unsigned closes_allowed, closes, hangups; /* of idle connections: by the server, and then by the engine */
 static struct web_engine *engine;
 static struct web_server *server;
 static struct call *calls[1024];
@@ -100,7 +102,22 @@ static void on_end(struct web_transfer *t, const struct web_end *end)
 {
     struct call *c = container_of(t, struct call, transfer);
     c->end = *end;
+    if (c->next != NULL) {
+        count_up(&closes_allowed);
+        (void)reaches(&closes, 1);
+        web_engine_start(engine, &c->next->transfer);
+    }
     count_up(&c->ends);
+}
+
+static void await_turn_to_close(void)
+{
+    (void)reaches(&closes_allowed, 1);
+}
+
+static void count_close(void)
+{
+    count_up(&closes);
 }
 
 static void script(struct web_peer *peer, const struct web_seen *request, void *context)
@@ -111,6 +128,13 @@ static void script(struct web_peer *peer, const struct web_seen *request, void *
         web_peer_cut(peer);
     } else if (strcmp(request->path, "/cut") == 0) {
         web_peer_cut(peer);
+    } else if (strcmp(request->path, "/last") == 0) {
+        web_peer_reply(peer, 200, "", mesh_str("ok"));
+        await_turn_to_close();
+        web_peer_close_tls(peer);
+        count_close();
+        web_peer_delay(peer, -1);
+        count_up(&hangups);
     } else if (strcmp(request->path, "/silent") == 0) {
         web_peer_delay(peer, -1);
     } else if (strcmp(request->path, "/gate") == 0) {
@@ -200,7 +224,7 @@ static int set_up(void **state)
     mesh_reason why;
     (void)state;
     pthread_mutex_lock(&lock);
-    lookups = lookups_allowed = lookups_ended = 0;
+    lookups = lookups_allowed = lookups_ended = closes_allowed = closes = hangups = 0;
     pthread_mutex_unlock(&lock);
     server = web_server_start(script, NULL);
     return web_engine_create("agent/1", &engine, &why);
@@ -605,6 +629,50 @@ static void presents_a_client_certificate(void **state)
     web_server_stop(s);
 }
 
+static struct call *call_tls(struct web_server *to, const char *path)
+{
+    static char ca[CERTIFICATES_PATH];
+    struct call *c = call_at(web_server_url(to), path);
+    if (ca[0] == '\0')
+        certificates_path("ca.pem", ca);
+    c->transfer.request.route.ca_file = ca;
+    return c;
+}
+
+/* A server that stops gracefully waits for this. */
+static void closes_an_idle_connection_after_the_server(void **state)
+{
+    (void)state;
+    struct web_server *s = serve_tls("127.0.0.1", 1, false);
+    assert_int_equal(run(call_tls(s, "/last")), WEB_OK);
+    const uint64_t idle_since_ns = os_now_ns();
+    count_up(&closes_allowed);
+    assert_true(reaches(&hangups, 1));
+    assert_in_range(os_now_ns() - idle_since_ns, 0, UINT64_C(25000) * NS_PER_MS); /* before it expires */
+    assert_int_equal(run(call_tls(s, "/")), WEB_OK);
+    assert_int_equal(web_server_requests(s), 2);
+    web_server_stop(s);
+}
+
+static void skips_a_closed_connection_for_an_open_one(void **state)
+{
+    (void)state;
+    struct web_server *s = serve_tls("127.0.0.1", 1, false);
+    struct call *first = call_tls(s, "/gate"), *second = call_tls(s, "/gate"), *last = call_tls(s, "/last");
+    last->next = call_tls(s, "/");
+    start(first);
+    start(second);
+    web_server_await(s, 1);
+    web_server_open_gate(s, 1);
+    assert_int_equal(finish(first), WEB_OK);
+    assert_int_equal(finish(second), WEB_OK);
+    assert_int_equal(run(last), WEB_OK);
+    assert_int_equal(finish(last->next), WEB_OK);
+    assert_int_equal(web_server_requests(s), 4);
+    assert_int_equal(web_server_connections(s), 2);
+    web_server_stop(s);
+}
+
 /* ---- HTTP/2 ---- */
 
 static struct call *post_http2(const struct http2_server *to)
@@ -639,6 +707,20 @@ static void repeats_only_what_http2_has_refused(void **state)
         if (error != cases[i / 2].error || requests != strlen(script))
             fail_msg("%s: error %d after %zu requests", script, error, requests);
     }
+}
+
+static void skips_a_closed_http2_connection(void **state)
+{
+    (void)state;
+    struct http2_server *s = http2_server_start("ana");
+    s->before_close = await_turn_to_close;
+    s->after_close = count_close;
+    assert_int_equal(run(post_http2(s)), WEB_OK);
+    struct call *last = post_http2(s);
+    last->next = post_http2(s);
+    assert_int_equal(run(last), WEB_OK);
+    assert_int_equal(finish(last->next), WEB_OK);
+    assert_int_equal(http2_server_stop(s), 3);
 }
 
 static void uses_http1_unless_both_sides_allow_http2(void **state)
@@ -706,7 +788,10 @@ int main(void)
         TEST(verifies_certificates),
         TEST(loses_no_byte_in_pauses_over_tls),
         TEST(presents_a_client_certificate),
+        TEST(closes_an_idle_connection_after_the_server),
+        TEST(skips_a_closed_connection_for_an_open_one),
         TEST(repeats_only_what_http2_has_refused),
+        TEST(skips_a_closed_http2_connection),
         TEST(uses_http1_unless_both_sides_allow_http2),
         TEST(a_cancel_leaves_other_http2_transfers_alone),
     };

@@ -5,7 +5,7 @@
  *     h  sends only the head                   g  sends a GOAWAY that excludes the request, and closes
  *     r  resets with REFUSED_STREAM            k  sends a GOAWAY that includes the request, and cuts
  *     e  resets with INTERNAL_ERROR            c  cuts the connection
- *     d  resets with HTTP_1_1_REQUIRED
+ *     d  resets with HTTP_1_1_REQUIRED         n  answers, and sends a PING and close_notify, but no GOAWAY
  */
 #ifndef TESTS_WEB_HTTP2_SERVER_H
 #define TESTS_WEB_HTTP2_SERVER_H
@@ -23,12 +23,13 @@
 #include "support/check.h"
 #include "support/net/certificates.h"
 
-enum { HTTP2_HEADERS = 1, HTTP2_RESET = 3, HTTP2_SETTINGS = 4, HTTP2_GOAWAY = 7, HTTP2_PEERS_MAX = 8 };
+enum { HTTP2_HEADERS = 1, HTTP2_RESET = 3, HTTP2_SETTINGS = 4, HTTP2_PING = 6, HTTP2_GOAWAY = 7, HTTP2_PEERS_MAX = 8 };
 enum { HTTP2_END_STREAM = 1, HTTP2_ACK = 1, HTTP2_END_HEADERS = 4 };
 
 struct http2_server {
     char url[32];
     const char *script;
+    void (*_Atomic before_close)(void), (*_Atomic after_close)(void); /* for the letter n */
     SSL_CTX *tls;
     int listener;
     pthread_t thread;
@@ -67,9 +68,15 @@ static bool http2_answer(struct http2_server *s, SSL *ssl, uint8_t stream)
         http2_send(ssl, HTTP2_GOAWAY, 0, 0, (uint8_t[8]){[3] = last}, 8);
     if (strchr("red", act) != NULL)
         http2_send(ssl, HTTP2_RESET, 0, stream, (uint8_t[4]){[3] = act == 'r' ? 7 : act == 'e' ? 2 : 13}, 4);
-    if (strchr("alh", act) != NULL)
+    if (strchr("alhn", act) != NULL)
         http2_send(ssl, HTTP2_HEADERS, HTTP2_END_HEADERS | (act != 'h' ? HTTP2_END_STREAM : 0), stream, status_200, 1);
-    return strchr("gkc", act) == NULL;
+    if (act == 'n') {
+        s->before_close();
+        http2_send(ssl, HTTP2_PING, 0, 0, (uint8_t[8]){0}, 8);
+        (void)SSL_shutdown(ssl);
+        s->after_close();
+    }
+    return strchr("gkcn", act) == NULL;
 }
 
 static void http2_serve_frames(struct http2_server *s, SSL *ssl)
