@@ -70,7 +70,7 @@ typedef struct mesh_stats {
     uint64_t schema_refusals; /* accesses to saved data that were refused, because changed types would misread it */
 
     uint64_t fetch_attempts;    /* attempts of fetches that have ended */
-    uint64_t fetch_errors;      /* those without a response, or with a status that calls for a retry */
+    uint64_t fetch_errors;      /* those without a response, with a status to retry, or a service's 401, 403 or 407 */
     uint64_t failed_fetches;    /* fetches whose last attempt was such an error */
     uint64_t open_transfers;    /* of the whole node */
     uint64_t waiting_transfers; /* attempts that wait because their service has max_transfers */
