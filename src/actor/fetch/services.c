@@ -199,7 +199,7 @@ static int services_check_options(const mesh_service_options *o, mesh_reason *wh
             return reason_set(why, MESH_EINVAL, "TLS files require an https:// URL");
         if (files[i] != NULL && access(files[i], R_OK) != 0)
             return reason_set(why, MESH_EINVAL, "%s: %s",
-                              files[i] == o->key_file ? secret_shown_path(files[i]) : files[i], strerror(errno));
+                              files[i] != o->ca_file ? secret_shown_path(files[i]) : files[i], strerror(errno));
     }
     return MESH_OK;
 }

@@ -164,7 +164,7 @@ static bool trace_config_can_read_files(const mesh_trace_options *o, mesh_reason
     for (size_t i = 0; i < sizeof files / sizeof *files; i++)
         if (files[i] != NULL && access(files[i], R_OK) != 0)
             return reason_fail(why, "expected a readable file at %.300s: %s",
-                               files[i] == o->key_file ? secret_shown_path(files[i]) : files[i], strerror(errno));
+                               files[i] != o->ca_file ? secret_shown_path(files[i]) : files[i], strerror(errno));
     return true;
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
+#include "base/util/os/secret_file.h"
 #include "cli/commands/invocation.h"
 #include "cli/text/text.h"
 #include "gateway/ports/jwt.h"
@@ -118,7 +119,7 @@ static int cli_token_create_key(const char *path)
     line[sizeof line - 1] = '\n';
     const int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
-        return errno == EEXIST ? EXIT_DONE : cli_token_fail(path, strerror(errno));
+        return errno == EEXIST ? EXIT_DONE : cli_token_fail(secret_shown_path(path), strerror(errno));
     const bool is_written = write(fd, line, sizeof line) == (ssize_t)sizeof line;
     if (close(fd) == 0 && is_written)
         return EXIT_DONE;

@@ -110,7 +110,7 @@ void outside_print(const struct resolved *r, enum setting which, const char *ite
         const mesh_bytes text = mesh_str(option);
         const size_t visible = bytes_have_prefix(text, "headers.") ? 0 : secrets_visible_before_path(option, text.len);
         fputs(option != options ? "," : "", to);
-        if (bytes_have_prefix(text, "key="))
+        if (bytes_have_prefix(text, "key=") || bytes_have_prefix(text, "cert=")) /* which may hold the key */
             outside_print_file(r, which, option, to);
         else
             fprintf(to, "%.*s%s", (int)visible, option, visible < text.len ? SECRETS_HIDDEN : "");

@@ -121,13 +121,17 @@ never_shown() {
 never_shown --service a,url=$url --service a,url=$url
 never_shown --service a url=$url
 never_shown --service a,url=https://a.test,cert=app/ca.pem,key=s3cret
+never_shown --service a,url=https://a.test,cert=s3cret # this file may hold the key
 never_shown --secret k=s3cret --secret k=s3cret
 never_shown --name a@127.0.0.1 --cookie-file s3cret
 never_shown --name a@127.0.0.1 --listen 127.0.0.1 --no-epmd --port "$port" --cookie c \
     --tls-cert app/key.txt --tls-ca app/key.txt --tls-key s3cret
 never_shown --otlp "https://127.0.0.1:$port" --otlp-cert app/ca.pem --otlp-key s3cret
+never_shown --otlp "https://127.0.0.1:$port" --otlp-cert s3cret
 never_shown --http "127.0.0.1:$port" --http-token-file s3cret
 never_shown --public "127.0.0.1:$port" --public-module M --jwt-key-file s3cret
+run 1 "$program" token ada --create-key --jwt-key-file a/s3cret+b==
+hides_secret
 
 # ---- Without libcurl
 

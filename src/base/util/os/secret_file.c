@@ -14,7 +14,7 @@
 
 const char *secret_shown_path(const char *path)
 {
-    static const char *const suffixes[] = {".txt", ".key", ".pem", ".json"};
+    static const char *const suffixes[] = {".txt", ".key", ".pem", ".crt", ".json"};
     const char *slash = strrchr(path, '/'), *dot = strrchr(path, '.');
     const int error = errno;
     char *folder = must_copy(path, slash != NULL ? (size_t)(slash - path) : 0);
