@@ -42,6 +42,13 @@ static void accepts_their_public_neighbours(void **state)
            NULL, true);
 }
 
+static void refuses_the_public_address_of_a_cloud_host(void **state)
+{
+    (void)state;
+    expect("168.63.129.16 ::ffff:168.63.129.16 64:ff9b::168.63.129.16", NULL, false);
+    expect("168.63.129.15 168.63.129.17", NULL, true);
+}
+
 static void sees_through_embedded_addresses(void **state)
 {
     (void)state;
@@ -90,6 +97,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(refuses_both_ends_of_special_ranges),
         cmocka_unit_test(accepts_their_public_neighbours),
+        cmocka_unit_test(refuses_the_public_address_of_a_cloud_host),
         cmocka_unit_test(sees_through_embedded_addresses),
         cmocka_unit_test(allows_further_ranges),
         cmocka_unit_test(refuses_malformed_ranges),
