@@ -44,7 +44,7 @@ typedef struct mesh_gateway_options {
     /* The limits of WebSockets (docs/reference/limits.md). A value over its maximum is lowered to it. */
     uint32_t max_sockets;              /* open sockets; default 100,000, or less if the limit on open files is low */
     uint32_t max_subject_sockets;      /* open sockets of one subject; default 32 */
-    uint32_t socket_message_bytes;     /* size of a client's message; default 64 KiB, at most 1 MiB */
+    uint32_t socket_message_bytes;     /* size of a client's message; default 64 KiB, for hooks 1 MiB; at most 1 MiB */
     uint32_t socket_queue_bytes;       /* unsent bytes of one socket; default 1 MiB */
     uint32_t socket_total_queue_bytes; /* memory of the unsent messages of all sockets; default 256 MiB */
     uint32_t socket_backlog_bytes;     /* events that wait for one thread; default 64 MiB */

@@ -81,6 +81,8 @@ void options_init(struct settings_options *o, const struct settings *s)
     o->gateway.starting = !settings_on(s, SETTING_HTTP_WHEN_READY);
     if (o->gateway.public_address == NULL)
         o->gateway.jwt_key_file = NULL; /* it is only for `mesh token` */
+    if (s->values[SETTING_SOCKET_MESSAGE_BYTES].origin == FROM_DEFAULT)
+        o->gateway.socket_message_bytes = 0; /* hooks have another default */
     options_derive_discovery(o, s);
     options_derive_trace(&o->trace, s);
 }

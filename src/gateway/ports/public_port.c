@@ -14,6 +14,8 @@
 #include "gateway/ports/address_rule.h"
 #include "gateway/routes/exchange.h"
 
+enum { PUBLIC_HOOK_BYTES = 1 << 20 }; /* more than for a client, since the user does not control a hook's sender */
+
 static const struct {
     const char *label;
     unsigned status;
@@ -278,6 +280,8 @@ struct public_port *public_port_create(const mesh_gateway_options *options, stru
     struct public_port *port = must_calloc(1, sizeof *port);
     port->sockets = sockets;
     port->timeout_ms = options->public_timeout_ms != 0 ? options->public_timeout_ms : DEFAULT_PUBLIC_TIMEOUT_MS;
+    port->hook_bytes =
+        options->socket_message_bytes != 0 ? ws_limit_value(sockets, WS_LIMIT_MESSAGE) : PUBLIC_HOOK_BYTES;
     port->http = (struct http_options){.endpoint = at,
                                        .max_threads = options->max_threads,
                                        .max_connections = options->public_max_connections,

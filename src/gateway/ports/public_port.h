@@ -42,6 +42,7 @@ struct public_port {
     size_t module_count, origin_count, hook_count;
     bool admits_anonymous; /* some module does */
     uint32_t timeout_ms;
+    uint32_t hook_bytes; /* the limit on a hook's body */
     struct http_options http;
 
     /* Relaxed counters. */

@@ -215,11 +215,16 @@ static bool public_route_identify(struct public_exchange *p)
     return p->client != NULL;
 }
 
+static uint32_t public_route_body_limit(const struct public_exchange *p)
+{
+    return p->hook != NULL ? p->port->hook_bytes : ws_limit_value(p->port->sockets, WS_LIMIT_MESSAGE);
+}
+
 static void public_route_reject_body(struct public_exchange *p)
 {
     char message[80];
     snprintf(message, sizeof message, "the body is too large: %s is %u", ws_limit_name(WS_LIMIT_MESSAGE),
-             (unsigned)ws_limit_value(p->port->sockets, WS_LIMIT_MESSAGE));
+             (unsigned)public_route_body_limit(p));
     refusal_set(&p->x->refusal, MESH_ETOOBIG, message);
     ws_limit_reached(p->port->sockets, WS_LIMIT_MESSAGE);
 }
@@ -254,7 +259,7 @@ static void public_route_check_request(struct public_exchange *p)
         exchange_reject(x, 400, "HTTP_KEY", "Idempotency-Key: requires a token");
     else if (key != NULL && (!head_key(key, &x->key) || subject_len + x->key.len > MESH_PUBLIC_KEY_MAX))
         exchange_reject(x, 400, "HTTP_KEY", "Idempotency-Key: expected 1 to 253 bytes, including the token's subject");
-    else if (x->request->length > ws_limit_value(p->port->sockets, WS_LIMIT_MESSAGE))
+    else if (x->request->length > public_route_body_limit(p))
         public_route_reject_body(p);
     else if (subject_len > 0 && public_route_admit(p))
         connection_protect(x->connection, true);
@@ -295,7 +300,7 @@ static void public_route_check_head(struct public_exchange *p)
     } else if (x->server->state == HTTP_STARTING) {
         exchange_reject(x, 503, "HTTP_STARTING", "the node is starting: clients are served when /health is 200");
     } else if (kind == TARGET_HOOK) {
-        if (x->request->length > ws_limit_value(p->port->sockets, WS_LIMIT_MESSAGE))
+        if (x->request->length > public_route_body_limit(p))
             public_route_reject_body(p);
     } else if (public_route_identify(p) && kind == TARGET_CALL) {
         public_route_check_request(p);
@@ -532,7 +537,7 @@ static void public_route_receive(void *exchange, mesh_bytes piece)
     const size_t len = x->body.len + piece.len;
     if (x->refusal.status != 0 || (p->client == NULL && !p->lacks_key && p->hook == NULL) || piece.len == 0)
         return;
-    if (len > ws_limit_value(p->port->sockets, WS_LIMIT_MESSAGE))
+    if (len > public_route_body_limit(p))
         public_route_reject_body(p);
     else if (len > PUBLIC_ROUTE_SMALL_BYTES &&
              !quota_add_body(&p->server->quota, &p->ticket, public_route_holder(p), piece.len))

@@ -21,6 +21,7 @@ FIXED = "/hooks/main=billing:Webhook:main"
 HTTP = ["--http", f"127.0.0.1:{PRIVATE}"]
 PORTS = [*HTTP, "--public", f"127.0.0.1:{PUBLIC}"]
 MODULE = ["--module", WEBHOOK, "--capability", "billing", "--spin-us", "0"]
+MIB = 1 << 20
 
 
 @contextmanager
@@ -126,12 +127,13 @@ def the_guards_of_the_port_apply() -> None:
         assert error_of(path) == (404, "HTTP_PATH")
     assert error_of("/hooks/pay/%zz") == (400, "MESH_EINVAL")
     assert error_of("/hooks/pay/" + "x" * 4097) == (400, "MESH_EBADID")
-    assert error_of("/hooks/main", b"x" * 65537) == (413, "MESH_ETOOBIG")
+    assert error_of("/hooks/main", b"x" * (MIB + 1)) == (413, "MESH_ETOOBIG")
     head = b"POST /hooks/main HTTP/1.1\r\nHost: a\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n"
-    assert exchange(head + b"10001\r\n" + b"x" * 65537 + b"\r\n0\r\n\r\n").startswith(b"HTTP/1.1 413 ")
+    assert exchange(head + b"100001\r\n" + b"x" * (MIB + 1) + b"\r\n0\r\n\r\n").startswith(b"HTTP/1.1 413 ")
     assert metric('public_requests_total{code="413"}') == 2
     assert metric('public_requests_total{code="204"}') == 1
-    assert ask("/hooks/main", b"x" * 65536)[0].status == 200
+    assert ask("/hooks/main", b"x" * MIB)[1] == b"x" * MIB
+    assert exchange(head + b"100000\r\n" + b"x" * MIB + b"\r\n0\r\n\r\n").startswith(b"HTTP/1.1 200 ")
     record_recovery("messages of hooks")
     assert error_of("/request/billing/Webhook/main/hook") == (401, "HTTP_TOKEN")
     assert ask("/hooks/main", port=PRIVATE)[0].status == 404
@@ -179,6 +181,17 @@ def dev_serves_hooks_on_its_own_port() -> None:
         assert ask("/call/billing/Webhook/ada", b"0", {"Content-Type": "application/json"}, port=PRIVATE)[1] == b"2\n"
 
 
+def only_an_explicit_limit_is_shared_with_clients() -> None:
+    flags = ["--store", "store.db", "--public-hook", FIXED]
+    flags += ["--module", PLAZA, "--public-module", "billing:Plaza=anonymous"]
+    body, typed = b"1".ljust(65537), {"Content-Type": "application/json"}
+    for limit, status in (("", 200), ("--socket-message-bytes 65536", 413)):
+        with running(["run", *MODULE, *PORTS, *flags, *limit.split()]):
+            assert ask("/hooks/main", body)[0].status == status
+            assert ask("/hooks/main", body[:-1])[0].status == 200
+            assert ask("/request/billing/Plaza/main/number", body, typed)[0].status == 413
+
+
 def a_late_reply_times_out() -> None:
     hasty = ["--public-timeout-ms", "50", "--store", "store.db", "--public-hook", FIXED]
     with running(["run", *MODULE, *PORTS, *hasty]):
@@ -201,5 +214,6 @@ def bad_settings_are_refused_with_their_cause() -> None:
 a_port_with_only_hooks_serves_them()
 a_slow_hook_starves_nobody()
 dev_serves_hooks_on_its_own_port()
+only_an_explicit_limit_is_shared_with_clients()
 a_late_reply_times_out()
 bad_settings_are_refused_with_their_cause()
