@@ -73,6 +73,11 @@ MESH_API int mesh_hmac_base64(mesh_bytes key, char signature[MESH_HMAC_SIZE], co
  * Errors: MESH_EDENIED (it has not, or is empty), and those of mesh_hmac_hex. */
 MESH_API int mesh_hmac_check(mesh_bytes key, mesh_bytes signatures, const mesh_bytes *pieces, size_t count);
 
+/* Decodes base64, such as a key, and appends the bytes to *out. The text may be in either alphabet of RFC 4648, with or
+ * without padding, and has no blanks or line breaks. It must not point into *out.
+ * Errors: MESH_EINVAL (NULL, or it is not base64), and those of mesh_buf_reserve. */
+MESH_API int mesh_base64_decode(mesh_bytes text, mesh_buf *out);
+
 /* ---- For gateways ---- */
 
 /* The outcome of a request to a hook. */

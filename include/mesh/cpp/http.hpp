@@ -159,6 +159,14 @@ inline std::string hmac_base64(std::string_view key, std::initializer_list<std::
     return detail::with_hmac(mesh_hmac_check, key, detail::bytes_of(signatures), pieces) == MESH_OK;
 }
 
+// Decodes a text such as a key; see mesh_base64_decode. Throws MESH_EINVAL if it is not base64.
+inline std::string base64_decoded(std::string_view text)
+{
+    buffer out;
+    check(mesh_base64_decode(detail::bytes_of(text), &out), "decoding base64");
+    return std::string(detail::view_of(mesh_buf_bytes(&out)));
+}
+
 // ---- Codecs. They read only tuples, which the JSON of a live client cannot give ----
 
 template <> struct codec<http::headers> {

@@ -6,6 +6,7 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 
+#include "base/json/convert.h"
 #include "base/web/web_text.h"
 
 enum { HMAC_BYTES = 32, HMAC_HEX_LEN = 64, HMAC_BASE64_LEN = 43 /* without its padding */ };
@@ -82,4 +83,18 @@ int mesh_hmac_check(mesh_bytes key, mesh_bytes signatures, const mesh_bytes *pie
     while (rc == MESH_OK && signatures.data != NULL && signatures.len > 0)
         found |= hmac_is_spelled(web_text_until(&signatures, ",; \t="), hex, base64);
     return rc ? rc : found ? MESH_OK : MESH_EDENIED;
+}
+
+int mesh_base64_decode(mesh_bytes text, mesh_buf *out)
+{
+    size_t len;
+    if (out == NULL || (text.data == NULL && text.len > 0))
+        return MESH_EINVAL;
+    const int rc = mesh_buf_reserve(out, text.len);
+    if (rc != MESH_OK)
+        return rc;
+    if (!convert_decode_base64(text, out->data + out->len, &len))
+        return MESH_EINVAL;
+    out->len += len;
+    return MESH_OK;
 }

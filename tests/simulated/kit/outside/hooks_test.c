@@ -5,6 +5,7 @@
 
 #include <mesh_test.h>
 
+#include "base/term/local_buf.h"
 #include "support/record.h"
 
 #define assert_bytes(bytes, text)                                                                                      \
@@ -227,14 +228,35 @@ static void signatures_are_checked_in_each_spelling(void **state)
                      MESH_EINVAL);
 }
 
+static void base64_is_appended_only_if_it_is_valid(void **state)
+{
+    static const char *const wrong[] = {"a", "YQ=", "YQ===", "=", "YQ==YQ==", "YW Jj", "YWJj\n", "YWJ*"};
+    LOCAL_BUF(out);
+    (void)state;
+    assert_int_equal(mesh_base64_decode(mesh_str(NULL), &out), MESH_OK);
+    assert_int_equal(mesh_base64_decode(mesh_str("YQ=="), &out), MESH_OK);
+    assert_int_equal(mesh_base64_decode(mesh_str("YmM"), &out), MESH_OK);
+    assert_int_equal(mesh_base64_decode(mesh_str("+/8A-_8A"), &out), MESH_OK);
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
+        assert_int_equal(mesh_base64_decode(mesh_str(wrong[i]), &out), MESH_EINVAL);
+    assert_int_equal(mesh_base64_decode((mesh_bytes){NULL, 4}, &out), MESH_EINVAL);
+    assert_int_equal(mesh_base64_decode(mesh_str("YQ=="), NULL), MESH_EINVAL);
+    assert_int_equal(out.len, 9);
+    assert_memory_equal(out.data, "abc\xfb\xff\0\xfb\xff\0", 9);
+}
+
 #define WITH_NODES(test) cmocka_unit_test_setup_teardown(test, begin, end)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH_NODES(headers_keep_their_order_in_lower_case),   WITH_NODES(only_a_status_below_400_leaves_a_new_id),
-        WITH_NODES(a_deferred_refusal_erases_the_saved_step), WITH_NODES(a_client_cannot_forge_a_hook),
-        cmocka_unit_test(items_of_a_header_are_found),        cmocka_unit_test(signatures_are_checked_in_each_spelling),
+        WITH_NODES(headers_keep_their_order_in_lower_case),
+        WITH_NODES(only_a_status_below_400_leaves_a_new_id),
+        WITH_NODES(a_deferred_refusal_erases_the_saved_step),
+        WITH_NODES(a_client_cannot_forge_a_hook),
+        cmocka_unit_test(items_of_a_header_are_found),
+        cmocka_unit_test(signatures_are_checked_in_each_spelling),
+        cmocka_unit_test(base64_is_appended_only_if_it_is_valid),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

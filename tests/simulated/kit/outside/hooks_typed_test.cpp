@@ -121,6 +121,13 @@ void an_empty_key_is_refused()
     }
 }
 
+void base64_is_decoded()
+{
+    CHECK(mesh::base64_decoded("").empty());
+    CHECK(mesh::base64_decoded("YQBi") == std::string("a\0b", 3));
+    CHECK(error_of([] { mesh::base64_decoded("a key"); }) == MESH_EINVAL);
+}
+
 } // namespace
 
 int main()
@@ -134,5 +141,6 @@ int main()
     a_reply_may_be_deferred(test);
     hooks_and_clients_reach_only_their_own_methods(test);
     an_empty_key_is_refused();
+    base64_is_decoded();
     return failures != 0;
 }
