@@ -30,10 +30,19 @@ MESH_FIELDS(conversation, history, current);
 struct agent {
     mesh::log<turn> history{"history", mesh::keep_last(1000)};
     turn current; // empty unless an answer is on its way
+    // The tokens of that answer. Each step saves the fields as a whole, but only the new entries of a log.
+    mesh::log<std::string> tokens{"tokens"};
 
+    turn so_far() const
+    {
+        turn whole = current;
+        for (const std::string &each : tokens.all().values())
+            whole.answer += each;
+        return whole;
+    }
     conversation join(const mesh::client &) const
     {
-        return {history.last(25), current};
+        return {history.last(25), so_far()};
     }
     void ask(mesh::process &self, const mesh::client &, const std::string &text)
     {
@@ -59,12 +68,13 @@ struct agent {
     void reset(mesh::process &self)
     {
         current = {current.question, "", "incomplete"};
+        tokens.clear();
         self.broadcast("started", current);
     }
     void token(mesh::process &self, const chunk &next)
     {
         for (const choice &each : next.choices) {
-            current.answer += each.delta.content;
+            tokens.append(each.delta.content);
             current.ending = each.finish_reason.value_or(current.ending);
             self.broadcast("token", each.delta);
         }
@@ -75,17 +85,20 @@ struct agent {
     {
         if (!r.ok())
             return end(self, r.status != 0 ? "status " + std::to_string(r.status) : r.error + ": " + r.detail);
-        end(self, current.answer.empty() && current.ending == "stop" ? "empty" : current.ending);
+        end(self, so_far().answer.empty() && current.ending == "stop" ? "empty" : current.ending);
     }
     void end(mesh::process &self, const std::string &ending)
     {
         self.cancel_fetch("answer");
         current.ending = ending;
-        history.append(current);
-        self.broadcast("ended", std::exchange(current, {}));
+        const turn ended = so_far();
+        history.append(ended);
+        current = {};
+        tokens.clear();
+        self.broadcast("ended", ended);
     }
 };
 MESH_FIELDS(agent, current);
-MESH_TABLES(agent, history);
+MESH_TABLES(agent, history, tokens);
 MESH_METHODS(agent, join, ask, stop, reset, token, done);
 MESH_ACTOR(agent, "Agent", mesh::durable);

@@ -6,6 +6,7 @@ mesh_script_test(wordcount_counts wordcount_counts_test.sh wordcount SLOW_IN tsa
 mesh_script_test(wordcount_demo wordcount_demo_test.sh wordcount SLOW_IN asan tsan)
 mesh_script_test(wordcount_usage wordcount_usage_test.sh wordcount)
 mesh_script_test(routing routing_test.sh routing SLOW_IN asan tsan)
+mesh_script_test(agent_writes agent_writes_test.py mesh agent LABELS long SLOW_IN asan tsan)
 if(MESH_PRESET MATCHES "^(release|coverage)$")
     mesh_script_test(demo_chat demo_chat_test.sh mesh chat)
     mesh_script_test(demo_agent demo_agent_test.sh mesh agent)
