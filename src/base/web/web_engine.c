@@ -31,7 +31,7 @@
 #include "base/web/web_curl.h"
 #include "base/web/web_job.h"
 
-enum { WEB_IDLE_MAX = 256, WEB_IDLE_MS = 30000, WEB_BATCH = 64, WEB_REFUSALS_MAX = 3 };
+enum { WEB_IDLE_MAX = 256, WEB_IDLE_MS = 30000, WEB_BATCH = 64, WEB_REFUSALS_MAX = 3, WEB_SLACK_MS = 100 };
 
 /* A multi handle, with its DNS cache. */
 struct web_lane {
@@ -168,6 +168,8 @@ static int web_engine_on_socket(void *easy, int fd, int wanted, void *context, v
         web_engine_watch(lane->engine, fd, s->wanted);
     s->lane = wanted != CURL_POLL_REMOVE ? lane : NULL;
     web_socket_assign(s, wanted != CURL_POLL_REMOVE ? job : NULL);
+    if (wanted == CURL_POLL_REMOVE && job != NULL && job->transfer != NULL && !job->has_head)
+        wheel_add(&lane->engine->wheel, &job->timer, lane->engine->now_ns); /* for web_engine_try_next_address */
     return 0;
 }
 
@@ -215,6 +217,7 @@ static int web_engine_on_connect(void *context, int purpose, const struct web_cu
         web_job_fail(job, WEB_ERROR_BROKEN, "the connection was closed without a response");
         return -1;
     }
+    wheel_add(&job->engine->wheel, &job->timer, job->engine->now_ns); /* for web_engine_try_next_address */
     struct web_address address = {{[10] = 0xff, 0xff}};
     if (to->family == AF_INET)
         memcpy(address.bytes + 12, (const char *)&to->v6 + offsetof(struct sockaddr_in, sin_addr), 4);
@@ -312,7 +315,9 @@ static void web_engine_end(struct web_engine *e, struct web_job *job, int code)
     wheel_remove(&e->wheel, &job->timer);
     if (end.error == WEB_OK) {
         web_engine_make_idle(e, job);
-    } else if (!job->is_resolving) {
+    } else if (job->is_resolving) {
+        (void)libcurl.easy_setopt(job->easy, CURLOPT_CONNECTTIMEOUT_MS, 0L); /* or libcurl would abandon the lookup */
+    } else {
         list_remove(&job->link);
         web_engine_discard(e, job);
     }
@@ -366,6 +371,13 @@ static struct web_job *web_engine_find(struct list *jobs, const struct web_job *
     return NULL;
 }
 
+/* Activity does not move a job's timer, so an expired one is checked against this. */
+static uint64_t web_engine_deadline_ns(const struct web_job *job)
+{
+    const uint64_t silence_ns = (uint64_t)job->transfer->request.silence_ms * NS_PER_MS;
+    return job->is_paused ? job->deadline_ns : min_u64(job->deadline_ns, job->active_ns + silence_ns);
+}
+
 static void web_engine_begin(struct web_engine *e, struct web_job *job)
 {
     struct web_job *other = job->refusals == 0 ? web_engine_find(&e->idle, job) : NULL;
@@ -382,7 +394,10 @@ static void web_engine_begin(struct web_engine *e, struct web_job *job)
         return;
     }
     job->lane = &e->lanes[job->transfer->request.route.is_untrusted];
+    /* libcurl gives an address half of the remaining time to connect. The slack lets the job's timer expire first. */
+    const uint64_t left_ms = (max_u64(web_engine_deadline_ns(job), e->now_ns) - e->now_ns) / NS_PER_MS + WEB_SLACK_MS;
     if (!web_job_prepare(job, e->agent) ||
+        libcurl.easy_setopt(job->easy, CURLOPT_CONNECTTIMEOUT_MS, (long)min_u64(left_ms, INT32_MAX)) != 0 ||
         libcurl.easy_setopt(job->easy, CURLOPT_OPENSOCKETFUNCTION, web_engine_on_connect) != 0 ||
         libcurl.easy_setopt(job->easy, CURLOPT_CLOSESOCKETFUNCTION, web_engine_on_close) != 0 ||
         libcurl.easy_setopt(job->easy, CURLOPT_CLOSESOCKETDATA, e) != 0 ||
@@ -391,13 +406,6 @@ static void web_engine_begin(struct web_engine *e, struct web_job *job)
         web_engine_end(e, job, CURLE_FAILED_INIT);
     else /* at once: an idle connection was open just now, and the next job with this key has to find a lookup */
         web_engine_drive(job->lane, CURL_SOCKET_TIMEOUT, 0);
-}
-
-/* Activity does not move a job's timer, so an expired one is checked against this. */
-static uint64_t web_engine_deadline_ns(const struct web_job *job)
-{
-    const uint64_t silence_ns = (uint64_t)job->transfer->request.silence_ms * NS_PER_MS;
-    return job->is_paused ? job->deadline_ns : min_u64(job->deadline_ns, job->active_ns + silence_ns);
 }
 
 /* Serves a job from the queue. */
@@ -421,12 +429,21 @@ static void web_engine_serve(struct web_engine *e, struct web_job *job)
         web_engine_begin(e, job);
 }
 
+/* After an address has failed, libcurl 7.88 waits without a socket or a timer. The end of a pause makes it continue. */
+static void web_engine_try_next_address(struct web_job *job)
+{
+    if (job->lane != NULL && list_is_empty(&job->sockets) && !web_job_has_sent(job) &&
+        libcurl.easy_pause(job->easy, CURLPAUSE_SEND) == 0)
+        (void)libcurl.easy_pause(job->easy, 0);
+}
+
 static void web_engine_expire(struct web_engine *e, struct web_job *job)
 {
     if (job->transfer == NULL) {
         web_engine_discard(e, job);
     } else if (web_engine_deadline_ns(job) > e->now_ns) {
         wheel_add(&e->wheel, &job->timer, web_engine_deadline_ns(job));
+        web_engine_try_next_address(job);
     } else {
         const bool is_late = job->deadline_ns <= e->now_ns;
         web_job_fail(job, WEB_ERROR_TIMEOUT,

@@ -63,7 +63,8 @@ static bool reaches(const unsigned *count, unsigned least)
     return has_reached;
 }
 
-/* Once the test allows it, here.test is 127.0.0.1, and other names are unknown. */
+/* Once the test allows it, here.test is 127.0.0.1, many.test is 127.0.0.4 down to 127.0.0.1, and other names are
+ * unknown. */
 __attribute__((visibility("default"))) int getaddrinfo(const char *name, const char *service,
                                                        const struct addrinfo *req, struct addrinfo **pai)
 {
@@ -71,8 +72,12 @@ __attribute__((visibility("default"))) int getaddrinfo(const char *name, const c
     void *symbol = dlsym(RTLD_NEXT, "getaddrinfo");
     memcpy(&real, &symbol, sizeof real);
     count_up(&lookups);
-    const bool is_known = reaches(&lookups_allowed, 1) && strcmp(name, "here.test") == 0;
+    const bool has_many = strcmp(name, "many.test") == 0;
+    const bool is_known = reaches(&lookups_allowed, 1) && (has_many || strcmp(name, "here.test") == 0);
     count_up(&lookups_ended);
+    for (char other[] = "127.0.0.4"; has_many && other[8] > '1'; other[8]--, pai = &(*pai)->ai_next)
+        if (real(other, service, req, pai) != 0)
+            abort();
     return is_known ? real("127.0.0.1", service, req, pai) : EAI_NONAME;
 }
 
@@ -474,7 +479,7 @@ static void bounds_the_idle_connections(void **state)
 static void untrusted_routes_reach_only_allowed_addresses(void **state)
 {
     static struct web_ranges allowed = {.count = 1};
-    static const char *const hosts[] = {"127.0.0.1", "here.test", "2130706433", "[::ffff:127.0.0.1]"};
+    static const char *const hosts[] = {"127.0.0.1", "here.test", "many.test", "2130706433", "[::ffff:127.0.0.1]"};
     (void)state;
     count_up(&lookups_allowed);
     assert_true(web_range_parse(mesh_str("127.0.0.1"), &allowed.range[0]));
@@ -503,6 +508,20 @@ static void only_trusted_routes_use_a_proxy(void **state)
     c->transfer.request.route.is_untrusted = true;
     assert_int_equal(run(c), WEB_ERROR_CONNECT);
     assert_int_equal(web_server_requests(server), 1);
+}
+
+static void a_lookup_outlives_the_timeout(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 3; i++) {
+        struct call *c = call_host("here.test");
+        c->transfer.request.timeout_ms = 200;
+        assert_int_not_equal(run(c), WEB_OK);
+    }
+    assert_true(reaches(&lookups, 1));
+    count_up(&lookups_allowed);
+    assert_int_equal(run(call_host("here.test")), WEB_OK);
+    assert_int_equal(lookups, 1);
 }
 
 static void a_burst_shares_one_lookup(void **state)
@@ -637,6 +656,35 @@ static struct call *call_tls(struct web_server *to, const char *path)
         certificates_path("ca.pem", ca);
     c->transfer.request.route.ca_file = ca;
     return c;
+}
+
+/* Three addresses refuse the connection, or the first drops its packets because the queue of its listener is full. */
+static void tries_each_address(void **state)
+{
+    char origin[64], ca[CERTIFICATES_PATH];
+    (void)state;
+    count_up(&lookups_allowed);
+    for (int is_silent = 0; is_silent < 2; is_silent++) {
+        struct web_server *s = serve_tls("many.test", 1, false);
+        const struct sockaddr_in first = {.sin_family = AF_INET,
+                                          .sin_port = htons((uint16_t)web_server_port(s)),
+                                          .sin_addr.s_addr = htonl(INADDR_LOOPBACK + 3)};
+        const int listener = socket(AF_INET, SOCK_STREAM, 0), queued = socket(AF_INET, SOCK_STREAM, 0);
+        assert_int_equal(bind(listener, (const struct sockaddr *)&first, sizeof first), 0);
+        if (is_silent) {
+            assert_int_equal(listen(listener, 0), 0);
+            assert_int_equal(connect(queued, (const struct sockaddr *)&first, sizeof first), 0);
+        }
+        snprintf(origin, sizeof origin, "https://many.test:%u", web_server_port(s));
+        struct call *c = call_at(origin, "/");
+        c->transfer.request.route.ca_file = certificates_path("ca.pem", ca);
+        c->transfer.request.silence_ms = 6000;
+        assert_int_equal(run(c), WEB_OK);
+        assert_int_equal(web_server_requests(s), 1);
+        close(queued);
+        close(listener);
+        web_server_stop(s);
+    }
 }
 
 /* A server that stops gracefully waits for this. */
@@ -782,12 +830,14 @@ int main(void)
         TEST(bounds_the_idle_connections),
         TEST(untrusted_routes_reach_only_allowed_addresses),
         TEST(only_trusted_routes_use_a_proxy),
+        TEST(a_lookup_outlives_the_timeout),
         TEST(a_burst_shares_one_lookup),
         TEST(destroy_does_not_wait_for_a_lookup),
         TEST(names_a_lack_of_descriptors),
         TEST(verifies_certificates),
         TEST(loses_no_byte_in_pauses_over_tls),
         TEST(presents_a_client_certificate),
+        TEST(tries_each_address),
         TEST(closes_an_idle_connection_after_the_server),
         TEST(skips_a_closed_connection_for_an_open_one),
         TEST(repeats_only_what_http2_has_refused),
