@@ -4,6 +4,8 @@
  * libcurl has loaded. */
 #include "base/web/web_job.h"
 
+#include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -256,8 +258,24 @@ bool web_job_has_sent(const struct web_job *job)
     return job->lane != NULL && (libcurl.easy_getinfo(job->easy, CURLINFO_REQUEST_SIZE, &bytes) != 0 || bytes > 0);
 }
 
+static char web_job_proxy_details[600][40]; /* by status, because a detail outlives its job; immutable once written */
+
+static void web_job_write_proxy_details(void)
+{
+    for (int status = 300; status < 600; status++)
+        snprintf(web_job_proxy_details[status], sizeof *web_job_proxy_details, "the proxy refused with the status %d",
+                 status);
+}
+
 static size_t web_job_explain(struct web_job *job, int code)
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    long status = 0;
+    (void)libcurl.easy_getinfo(job->easy, CURLINFO_HTTP_CONNECTCODE, &status);
+    if (status >= 300 && status < 600) {
+        pthread_once(&once, web_job_write_proxy_details);
+        return web_job_fail(job, WEB_ERROR_CONNECT, web_job_proxy_details[status]);
+    }
     if (web_job_has_sent(job) && !web_curl_is_certificate_error(code)) { /* a proxy's CONNECT counts as sent */
         if (code == CURLE_OUT_OF_MEMORY || code == CURLE_TOO_LARGE)      /* libcurl's own limit on a line */
             return web_job_fail(job, WEB_ERROR_TOO_BIG, "the head of the response is too large");

@@ -140,6 +140,9 @@ static void script(struct web_peer *peer, const struct web_seen *request, void *
         count_close();
         web_peer_delay(peer, -1);
         count_up(&hangups);
+    } else if (strncmp(request->head, "CONNECT", 7) == 0) { /* the port is the status */
+        web_peer_reply(peer, (unsigned)strtoul(strchr(request->path, ':') + 1, NULL, 10), "", mesh_str(""));
+        web_peer_cut(peer);
     } else if (strcmp(request->path, "/silent") == 0) {
         web_peer_delay(peer, -1);
     } else if (strcmp(request->path, "/gate") == 0) {
@@ -249,7 +252,7 @@ static int tear_down(void **state)
         mesh_buf_fini(&c->request_headers);
         free(c);
     }
-    return unsetenv("http_proxy");
+    return unsetenv("http_proxy") | unsetenv("https_proxy");
 }
 
 /* ---- Requests and responses ---- */
@@ -508,6 +511,19 @@ static void only_trusted_routes_use_a_proxy(void **state)
     c->transfer.request.route.is_untrusted = true;
     assert_int_equal(run(c), WEB_ERROR_CONNECT);
     assert_int_equal(web_server_requests(server), 1);
+}
+
+static void reports_the_refusal_of_a_proxy(void **state)
+{
+    (void)state;
+    assert_int_equal(setenv("https_proxy", web_server_url(server), 1), 0);
+    struct call *login = call_at("https://unknown.test:407", "/"), *gateway = call_at("https://unknown.test:502", "/");
+    assert_int_equal(run(login), WEB_ERROR_CONNECT);
+    assert_int_equal(run(gateway), WEB_ERROR_CONNECT);
+    assert_string_equal(login->end.detail, "the proxy refused with the status 407");
+    assert_string_equal(gateway->end.detail, "the proxy refused with the status 502");
+    assert_int_equal(login->heads + gateway->heads, 0);
+    assert_int_equal(web_server_requests(server), 2);
 }
 
 static void a_lookup_outlives_the_timeout(void **state)
@@ -830,6 +846,7 @@ int main(void)
         TEST(bounds_the_idle_connections),
         TEST(untrusted_routes_reach_only_allowed_addresses),
         TEST(only_trusted_routes_use_a_proxy),
+        TEST(reports_the_refusal_of_a_proxy),
         TEST(a_lookup_outlives_the_timeout),
         TEST(a_burst_shares_one_lookup),
         TEST(destroy_does_not_wait_for_a_lookup),
