@@ -537,6 +537,9 @@ static void web_engine_free(struct web_engine *e)
 static bool web_engine_init_lane(struct web_engine *e, struct web_lane *lane)
 {
     *lane = (struct web_lane){.engine = e, .multi = libcurl.multi_init(), .due_ns = UINT64_MAX};
+    /* From libcurl 8.20 on, lookups share 20 threads, which silent names would fill, and the cleanup joins them. */
+    (void)libcurl.multi_setopt(lane->multi, CURLMOPT_RESOLVE_THREADS_MAX, (long)INT32_MAX);
+    (void)libcurl.multi_setopt(lane->multi, CURLMOPT_QUICK_EXIT, 1L);
     return lane->multi != NULL &&
            libcurl.multi_setopt(lane->multi, CURLMOPT_SOCKETFUNCTION, web_engine_on_socket) == 0 &&
            libcurl.multi_setopt(lane->multi, CURLMOPT_SOCKETDATA, lane) == 0 &&

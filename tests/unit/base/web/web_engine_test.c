@@ -540,6 +540,22 @@ static void a_lookup_outlives_the_timeout(void **state)
     assert_int_equal(lookups, 1);
 }
 
+static void silent_names_delay_no_other(void **state)
+{
+    enum { NAMES = 40 }; /* libcurl 8.20 has 20 threads for them by default */
+    char host[32];
+    (void)state;
+    for (unsigned i = 0; i < NAMES; i++) {
+        snprintf(host, sizeof host, "unknown%u.test", i);
+        start(call_host(host));
+    }
+    assert_true(reaches(&lookups, NAMES));
+    assert_int_equal(lookups_ended, 0);
+    count_up(&lookups_allowed);
+    for (unsigned i = 0; i < NAMES; i++)
+        assert_int_equal(finish(calls[i]), WEB_ERROR_CONNECT);
+}
+
 static void a_burst_shares_one_lookup(void **state)
 {
     (void)state;
@@ -848,6 +864,7 @@ int main(void)
         TEST(only_trusted_routes_use_a_proxy),
         TEST(reports_the_refusal_of_a_proxy),
         TEST(a_lookup_outlives_the_timeout),
+        TEST(silent_names_delay_no_other),
         TEST(a_burst_shares_one_lookup),
         TEST(destroy_does_not_wait_for_a_lookup),
         TEST(names_a_lack_of_descriptors),
