@@ -148,7 +148,7 @@ static size_t web_job_on_line(const char *data, size_t size, size_t count, void 
         return web_job_fail(job, WEB_ERROR_TOO_BIG, "the head of the response is too large");
     if (job->has_head) /* a trailer */
         return len;
-    if (data[0] == '\r' || data[0] == '\n') {
+    if (data[0] == '\n' || (data[0] == '\r' && len > 1)) { /* libcurl 8.23 also passes a line that is cut */
         long status = 0;
         (void)libcurl.easy_getinfo(job->easy, CURLINFO_RESPONSE_CODE, &status);
         if (status >= 200)
