@@ -31,7 +31,9 @@ linter_tools="clang clang++ clang-format clang-tidy ctags shellcheck mypy pyflak
 # dnsmasq-base: a DNS server for tests of discovery; it brings no service
 # tzdata: the time zones in which cron times are compared with Python's
 # postgresql, pgbouncer: servers that the tests of stores start for themselves
-tests="$quick $linters llvm lld dnsmasq-base erlang-crypto curl jq libcurl4 postgresql libpq5 pgbouncer tzdata"
+# libcurl4-openssl-dev, libpq-dev, zlib1g-dev: the headers with which our own declarations are compared
+tests="$quick $linters llvm lld dnsmasq-base erlang-crypto curl jq libcurl4 postgresql libpq5 pgbouncer tzdata
+    libcurl4-openssl-dev libpq-dev zlib1g-dev"
 test_tools="$linter_tools curl jq gcc g++ dnsmasq"
 
 # libboost-context-dev: the switch of bench/baselines/floor.c
