@@ -5,36 +5,10 @@
 #   newer-otp.sh RELEASE     uses the release with this codename
 #   newer-otp.sh FOLDER      uses erl, epmd, escript and elixir from FOLDER/bin
 #
-# An apt with private lists and status downloads the packages from MIRROR or apt's mirror. They are unpacked below
-# build/ with their libraries, including the C library, and run by that release's loader. The system's packages are not
-# changed.
+# unpack.sh puts the packages below build/, and they are run by that release's loader.
 set -eu
 cd "$(dirname "$0")/../.."
 release="${1:-trixie}"
-packages="erlang-base erlang-crypto elixir"
-
-# Downloads the packages and all that they need into $apt/archives.
-download() {
-    uri="${MIRROR:-$(scripts/test/mirror.sh)}"
-    keyring=/usr/share/keyrings/debian-archive-keyring.gpg
-    [ ! -e "$keyring" ] || signed="[signed-by=$keyring] "
-    mkdir -p "$apt/archives/partial" "$apt/lists/partial"
-    echo "deb ${signed:-}$uri $release main" >"$apt/sources.list"
-    : >"$apt/status"
-    cat >"$apt/apt.conf" <<CONF
-APT::Sandbox::User "";
-APT::Install-Recommends "false";
-Debug::NoLocking "true";
-Dir::Etc::sourcelist "$apt/sources.list";
-Dir::Etc::sourceparts "-";
-Dir::State "$apt";
-Dir::State::status "$apt/status";
-Dir::Cache "$apt";
-CONF
-    APT_CONFIG="$apt/apt.conf" apt-get update -qq
-    # shellcheck disable=SC2086 # a list of words
-    APT_CONFIG="$apt/apt.conf" apt-get install -qq --yes --download-only $packages
-}
 
 # Puts a script in the place of each program, which starts it with the loader and the libraries of its release.
 wrap_programs() {
@@ -60,13 +34,9 @@ wrap_programs() {
 
 # .complete names what is there.
 fill_root() {
-    rm -rf "$root" "$apt"
-    mkdir -p "$root" "$apt"
-    download
-    for deb in "$apt"/archives/*.deb; do dpkg -x "$deb" "$root"; done
+    scripts/test/unpack.sh "$release" "$root" erlang-base erlang-crypto elixir
     wrap_programs
-    (cd "$apt/archives" && ls erlang-base_*.deb elixir_*.deb) >"$root/.complete"
-    rm -rf "$apt"
+    grep -E '^(erlang-base|elixir)_' "$root/.packages" >"$root/.complete"
 }
 
 if [ -x "$release/bin/erl" ]; then
@@ -77,7 +47,6 @@ else
         exit 1
     }
     root="$PWD/build/newer-otp/$release"
-    apt="$PWD/build/newer-otp/apt"
     [ -e "$root/.complete" ] || fill_root
 fi
 scripts/deps.sh test-all
