@@ -96,6 +96,11 @@ fetches)
     tools="$build_tools $chaos_tools nginx nsenter openssl pg_dump python3 setpriv"
     libs="$build_libs"
     ;;
+servers)
+    wanted="$build $chaos $javascript debian-archive-keyring libcurl4 nginx-light openssl python3 python3-uvicorn"
+    tools="$build_tools $chaos_tools $javascript_tools nginx openssl python3 setpriv"
+    libs="$build_libs"
+    ;;
 restarts)
     wanted="$build $chaos python3"
     tools="$build_tools $chaos_tools nsenter python3 setpriv tc"
@@ -158,7 +163,7 @@ aarch64)
     libs=""
     ;;
 *)
-    echo "usage: deps.sh [build|test|test-all|lint|chaos|fetches|restarts|beam|chat|agent|benchmark|packages|docs|browser|clients|fresh|deploy|oldest|aarch64]" >&2
+    echo "usage: deps.sh [build|test|test-all|lint|chaos|fetches|servers|restarts|beam|chat|agent|benchmark|packages|docs|browser|clients|fresh|deploy|oldest|aarch64]" >&2
     exit 2
     ;;
 esac

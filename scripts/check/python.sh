@@ -13,6 +13,7 @@ types)
     mypy --strict --no-error-summary --cache-dir build/mypy examples/agent/demo.py examples/support/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/support/net/machines.py tests/chaos/fetches/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/support/net/machines.py tests/chaos/restarts/*.py
+    mypy --strict --no-error-summary --cache-dir build/mypy tests/support/net/machines.py tests/chaos/servers/*.py
     ;;
 *)
     echo "usage: python.sh lint | types" >&2

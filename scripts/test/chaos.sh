@@ -6,13 +6,14 @@
 # It does the same with the balances in tables. `upgrade` builds releases 0.2 to 0.4, and runs them beside this one.
 # `mixed` has Elixir and C nodes: tests/chaos/mixed/. `poison` has handlers that fail: tests/chaos/poison.c.
 # `live` has WebSocket clients: tests/chaos/live.mjs. `fetches` calls a provider behind nginx: tests/chaos/fetches/.
+# `servers` fetches from nginx, uvicorn and Node.js, also with the libcurl of Debian 13: tests/chaos/servers/.
 # `restarts` stops and starts nodes on slow links: tests/chaos/restarts/.
 # `failover` and `failover_pooled` mostly wait, so they run side by side.
 set -eu
 cd "$(dirname "$0")/../.."
 export PYTHONPATH="$PWD/tests/support/net" # for machines.py
 kills=200 quarantine_ms=30000 brief=""
-durable="" upgrade="" mixed="" poison="" live="" fetches="" restarts="" failovers="" others="" flags=""
+durable="" upgrade="" mixed="" poison="" live="" fetches="" servers="" restarts="" failovers="" others="" flags=""
 for arg in "$@"; do
     case "$arg" in
     --brief) kills=20 quarantine_ms=5000 brief=--brief flags="$flags $arg" ;;
@@ -24,13 +25,14 @@ for arg in "$@"; do
     poison) poison=yes ;;
     live) live=yes ;;
     fetches) fetches=yes ;;
+    servers) servers=yes ;;
     restarts) restarts=yes ;;
     failover | failover_pooled) failovers="$failovers $arg" ;;
     *) others=yes ;;
     esac
 done
-[ -n "$durable$upgrade$mixed$poison$live$fetches$restarts$failovers$others" ] ||
-    durable=yes upgrade=yes mixed=yes poison=yes live=yes fetches=yes restarts=yes \
+[ -n "$durable$upgrade$mixed$poison$live$fetches$servers$restarts$failovers$others" ] ||
+    durable=yes upgrade=yes mixed=yes poison=yes live=yes fetches=yes servers=yes restarts=yes \
         failovers="failover failover_pooled" others=yes
 
 mkdir -p build/chaos
@@ -83,6 +85,22 @@ if [ -n "$fetches" ]; then
         tests/chaos/fetches/main.py ${brief:+"$brief"} build/release/mesh build/release/chaos/fetcher_1.so \
         build/release/chaos/fetcher_2.so build/chaos/fetches || code=1
 fi
+fetch_from_servers() { # FOLDER [FLAG]...
+    tests/support/workers.sh chaos.servers python3 -B tests/chaos/servers/main.py ${brief:+"$brief"} \
+        build/release/mesh build/release/chaos/requester.so "$@"
+}
+if [ -n "$servers" ]; then
+    scripts/deps.sh servers
+    fetch_from_servers build/chaos/servers || code=1
+    # The node runs on the C library of Debian 13, which suits only programs that were built on an older one.
+    if grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
+        root=build/libcurl/trixie
+        [ -e "$root/.packages" ] || scripts/test/unpack.sh trixie "$root" libcurl4 libstdc++6
+        fetch_from_servers build/chaos/servers_trixie --libraries "$root/usr/lib/$(cc -print-multiarch)" || code=1
+    else
+        echo "servers: skipped: the run with the libcurl of Debian 13 needs Debian 12"
+    fi
+fi
 if [ -n "$restarts" ]; then
     scripts/deps.sh restarts
     tests/support/workers.sh chaos.restarts build/release/chaos/with_database "$(command -v python3)" -B \
@@ -106,7 +124,7 @@ done
 for arg in "$@"; do # without these names
     shift
     case "$arg" in
-    durable | upgrade | mixed | poison | live | fetches | restarts | failover | failover_pooled) ;;
+    durable | upgrade | mixed | poison | live | fetches | servers | restarts | failover | failover_pooled) ;;
     *) set -- "$@" "$arg" ;;
     esac
 done

@@ -20,6 +20,9 @@ foreach(build 1 2)
     add_dependencies(chaos_programs chaos_fetcher_${build})
 endforeach()
 
+mesh_module(chaos_requester modules/requester.c AS chaos/requester)
+add_dependencies(chaos_programs chaos_requester)
+
 mesh_module(chaos_station modules/station.c AS chaos/station)
 add_dependencies(chaos_programs chaos_station)
 

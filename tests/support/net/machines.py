@@ -1,4 +1,4 @@
-"""The network and the nodes of the chaos scenarios `fetches` and `restarts`.
+"""The network and the nodes of the chaos scenarios `fetches`, `restarts` and `servers`.
 
 This program enters a network namespace of its own, with a bridge. Each node has another one. The namespaces are
 anonymous and have no route to the outside, and the kernel kills all children when this program exits.
