@@ -133,10 +133,13 @@ static bool fetch_retry_unsaved(struct coroutine *c, struct transfer *t)
 {
     struct actor *a = c->self.actor;
     struct services_lane lane;
-    const uint64_t delay_ms = owned_is_leaving(a) ? 0 : fetch_retry_delay_ms(&t->record, t->result.retry_after_ms);
-    const uint64_t start_ns = clock_now_ns() + delay_ms * 1000000;
-    if (transfer_check(t->fetches, &t->record, &lane, NULL) != MESH_OK ||
-        fetch_add_attempt(c, t->name, t->record, &lane, t, start_ns) != MESH_OK)
+    struct fetch_record record = t->record;
+    if (!fetch_record_retries(&record, &t->result, clock_wall_ms()))
+        return false;
+    const uint64_t delay_ms = fetch_record_schedule_retry(&record, &t->result, clock_wall_ms());
+    const uint64_t start_ns = clock_now_ns() + (owned_is_leaving(a) ? 0 : delay_ms * 1000000);
+    if (transfer_check(t->fetches, &record, &lane, NULL) != MESH_OK ||
+        fetch_add_attempt(c, t->name, record, &lane, t, start_ns) != MESH_OK)
         return false;
     owned_tick_at(c->worker, a, start_ns);
     return true;
@@ -147,7 +150,7 @@ static enum fate fetch_end_unsaved(struct coroutine *c, struct message *m, struc
 {
     struct actor *a = c->self.actor;
     const bool is_interrupted = t->result.error == FETCH_INTERRUPTED;
-    const bool retries = !is_interrupted && fetch_record_retries(&t->record, &t->result) && fetch_retry_unsaved(c, t);
+    const bool retries = !is_interrupted && fetch_retry_unsaved(c, t);
     fetch_report_attempt(c, t->name, &t->record, &t->result, !retries);
     if (retries)
         return process_after_handler(c->self.runtime, c, a, m, MESH_OK);

@@ -118,6 +118,7 @@ static int fetch_put_outcome(struct coroutine *c, mesh_bytes name, struct fetch_
     record.headers = mesh_constant("[]");
     record.start_message = record.event_message = mesh_constant("nil"); /* their methods may now be removed */
     record.body = record.reason = mesh_str("");
+    record.conflict_ms = 0;
     return rc == MESH_OK ? fetch_put(c->step->gate, name, record, clock_wall_ms()) : rc;
 }
 
@@ -197,8 +198,8 @@ static int fetch_put_retry(struct coroutine *c, mesh_bytes name, struct fetch_re
     mesh_reason text;
     fetch_report_attempt(c, name, &record, result, false);
     record.reason = mesh_str(fetch_result_describe(result, text.text, sizeof text.text));
-    return fetch_put(c->step->gate, name, record,
-                     clock_wall_ms() + fetch_retry_delay_ms(&record, result->retry_after_ms));
+    const uint64_t now_ms = clock_wall_ms(), delay_ms = fetch_record_schedule_retry(&record, result, now_ms);
+    return fetch_put(c->step->gate, name, record, now_ms + delay_ms);
 }
 
 /* Gives back the attempt of a transfer that was not sent. */
@@ -217,7 +218,7 @@ enum fate fetch_saved_end(struct coroutine *c, struct message *m, struct transfe
         fetch_report_held(c, t->name, result.detail);
     if (result.error == FETCH_INTERRUPTED) /* the same outcome as after a kill */
         result.error = FETCH_UNKNOWN;
-    const bool is_outcome = t->is_sent && !fetch_record_retries(&t->record, &result);
+    const bool is_outcome = t->is_sent && !fetch_record_retries(&t->record, &result, clock_wall_ms());
     const int rc = is_outcome   ? fetch_put_outcome(c, t->name, t->record, &result)
                    : t->is_sent ? fetch_put_retry(c, t->name, t->record, &result)
                                 : fetch_withdraw_claim(c->step->gate, t);
@@ -242,12 +243,14 @@ void fetch_saved_withdraw(struct coroutine *c)
 static const struct fetch_result fetch_lost = {.error = FETCH_UNKNOWN,
                                                .detail = "its process has ended during the attempt"};
 
-static int fetch_begin_attempt(struct coroutine *c, mesh_bytes name, const struct fetch_record *record)
+static int fetch_begin_attempt(struct coroutine *c, mesh_bytes name, struct fetch_record *record)
 {
     struct services_lane lane;
     mesh_reason why;
-    if (record->is_claimed)
+    if (record->is_claimed) {
         fetch_report_attempt(c, name, record, &fetch_lost, false);
+        fetch_record_note_retry(record, &fetch_lost, clock_wall_ms());
+    }
     user_begin(c->worker);
     int rc = transfer_check(c->self.runtime->fetches.context, record, &lane, &why);
     (void)user_end(c);
@@ -271,7 +274,7 @@ enum fate fetch_saved_fire(struct coroutine *c, struct message *m, const struct 
         rc = rows_put(c->step->gate->rows, &later);
     } else if (fetch_record_has_response(&record)) {
         return fetch_deliver(c->step, m, row);
-    } else if (record.is_claimed && !fetch_record_retries(&record, &fetch_lost)) {
+    } else if (record.is_claimed && !fetch_record_retries(&record, &fetch_lost, clock_wall_ms())) {
         rc = fetch_put_outcome(c, row->name, record, &fetch_lost); /* it is saved first: the module may have to start */
     } else if (!fetch_is_ending(c)) {
         if (actor_is_dormant(c->self.actor))

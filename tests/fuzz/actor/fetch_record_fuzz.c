@@ -24,6 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     must(fetch_record_decode(mesh_buf_bytes(&value), &again) == MESH_OK);
     must(bytes_equal(again.key, record.key) && bytes_equal(again.body, record.body));
     must(again.attempts == record.attempts && fetch_record_status(&again) == fetch_record_status(&record));
+    must(fetch_record_retries(&record, &(struct fetch_result){.status = 409}, size) <= (record.conflict_ms > size));
     must(fetch_record_server(&record, &url).len <= size);
     must(fetch_retry_delay_ms(&record, record.since_ms) > 0 && fetch_hold_delay_ms(&record, size) > 0);
     return 0;

@@ -2,18 +2,23 @@
 #include "actor/durable/delivery/fetch_record.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include <mesh/fetch.h>
 #include <mesh/pattern.h>
 #include <mesh/trace.h>
 
+#include "base/util/bytes.h"
 #include "base/util/load.h"
 #include "base/util/minmax.h"
 #include "base/util/retry_policy.h"
 #include "base/util/siphash.h"
 
-enum { FETCH_HOLD_MIN_MS = 1000, FETCH_HOLD_MAX_MS = 60 * 1000 };
+#define FETCH_CONFLICT_SUFFIX "; 409 is retried until "
+
+enum { FETCH_HOLD_MIN_MS = 1000, FETCH_HOLD_MAX_MS = 60 * 1000, FETCH_CONFLICT = 409, FETCH_TIME_DIGITS = 13 };
 
 /* ---- The stored form ---- */
 
@@ -38,12 +43,36 @@ static const struct {
 
 enum { FETCH_MEMBERS = sizeof fetch_members / sizeof *fetch_members };
 
+static int fetch_encode_reason(const struct fetch_record *record, mesh_buf *out)
+{
+    char text[sizeof(mesh_reason) + sizeof FETCH_CONFLICT_SUFFIX + FETCH_TIME_DIGITS];
+    if (record->conflict_ms == 0)
+        return mesh_put_binary(out, record->reason);
+    snprintf(text, sizeof text, "%.*s" FETCH_CONFLICT_SUFFIX "%0*" PRIu64,
+             (int)min_u64(record->reason.len, sizeof(mesh_reason)), (const char *)record->reason.data,
+             FETCH_TIME_DIGITS, record->conflict_ms);
+    return mesh_put_binary(out, mesh_str(text));
+}
+
+/* Moves the suffix of a stored reason to conflict_ms. */
+static void fetch_decode_reason(struct fetch_record *record)
+{
+    char suffix[sizeof FETCH_CONFLICT_SUFFIX + FETCH_TIME_DIGITS];
+    const size_t len = min_u64(record->reason.len, sizeof suffix - 1);
+    bytes_to_text(suffix, (mesh_bytes){(const char *)record->reason.data + record->reason.len - len, len});
+    const bool has_suffix = bytes_have_prefix(mesh_str(suffix), FETCH_CONFLICT_SUFFIX);
+    record->conflict_ms = has_suffix ? strtoull(suffix + strlen(FETCH_CONFLICT_SUFFIX), NULL, 10) : 0;
+    record->reason.len -= has_suffix ? len : 0;
+}
+
 int fetch_record_encode(const struct fetch_record *record, mesh_buf *out)
 {
     int rc = mesh_put_tuple(out, FETCH_MEMBERS);
     for (size_t i = 0; i < FETCH_MEMBERS && rc == MESH_OK; i++) {
         const void *member = (const char *)record + fetch_members[i].offset;
-        if (fetch_members[i].type == FETCH_MEMBER_BYTES)
+        if (member == &record->reason)
+            rc = fetch_encode_reason(record, out);
+        else if (fetch_members[i].type == FETCH_MEMBER_BYTES)
             rc = mesh_put_binary(out, *(const mesh_bytes *)member);
         else if (fetch_members[i].type == FETCH_MEMBER_TERM)
             rc = mesh_put_term(out, *(const mesh_term *)member);
@@ -67,6 +96,8 @@ int fetch_record_read(mesh_bytes value, struct fetch_record *record)
         else
             is_read = mesh_read_uint(&r, member) == MESH_OK;
     }
+    if (is_read)
+        fetch_decode_reason(record);
     return is_read ? MESH_OK : MESH_EBADTERM;
 }
 
@@ -125,6 +156,12 @@ bool fetch_result_is_transient(const struct fetch_result *result)
     return result->error != FETCH_OK && result->error != FETCH_ADDRESS && result->error != FETCH_TOO_BIG;
 }
 
+bool fetch_record_retries(const struct fetch_record *record, const struct fetch_result *result, uint64_t now_ms)
+{
+    const bool is_in_progress = result->status == FETCH_CONFLICT && now_ms < record->conflict_ms;
+    return (fetch_result_is_transient(result) || is_in_progress) && record->attempts < record->max_attempts;
+}
+
 const char *fetch_result_describe(const struct fetch_result *result, char *text, size_t size)
 {
     if (result->error == FETCH_OK)
@@ -161,6 +198,23 @@ uint64_t fetch_retry_delay_ms(const struct fetch_record *record, uint64_t retry_
     const uint64_t full_ms = retry_delay_ms(&retry, max_u64(record->attempts, 1), 0);
     const uint64_t least_ms = max_u64(full_ms - full_ms / 2, min_u64(retry_after_ms, FETCH_RETRY_AFTER_MAX_MS));
     return least_ms + fetch_jitter(record, record->attempts, full_ms / 2);
+}
+
+/* A gateway that answers 502 or 504 may have passed the request on. */
+void fetch_record_note_retry(struct fetch_record *record, const struct fetch_result *result, uint64_t at_ms)
+{
+    if (result->error == FETCH_UNKNOWN || result->error == FETCH_TIMEOUT || result->error == FETCH_BROKEN ||
+        result->status == 502 || result->status == 504)
+        record->conflict_ms = at_ms + record->timeout_ms;
+}
+
+uint64_t fetch_record_schedule_retry(struct fetch_record *record, const struct fetch_result *result, uint64_t now_ms)
+{
+    uint64_t delay_ms = fetch_retry_delay_ms(record, result->retry_after_ms);
+    if (result->status == FETCH_CONFLICT && now_ms < record->conflict_ms && result->retry_after_ms == 0)
+        delay_ms = min_u64(delay_ms, record->conflict_ms - now_ms);
+    fetch_record_note_retry(record, result, now_ms + delay_ms);
+    return delay_ms;
 }
 
 uint64_t fetch_hold_delay_ms(const struct fetch_record *record, uint64_t now_ms)

@@ -1,8 +1,9 @@
 /* The record of a fetch, and the rule for its retries. Pure.
  *
  * A durable process stores it as a row of the part STORE_FETCH, under the fetch's name. The value is a tuple of the
- * members of struct fetch_record, in their order. The row is due when the next attempt may begin, or when `response`
- * is to be delivered. That of a claim is due after the delay that would follow its failure. */
+ * members of struct fetch_record, in their order. Release 0.4 reads no further member, so conflict_ms is stored as a
+ * suffix of `reason`. The row is due when the next attempt may begin, or when `response` is to be delivered. That of a
+ * claim is due after the delay that would follow its failure. */
 #ifndef ACTOR_DURABLE_DELIVERY_FETCH_RECORD_H
 #define ACTOR_DURABLE_DELIVERY_FETCH_RECORD_H
 
@@ -38,6 +39,7 @@ struct fetch_record {
     mesh_bytes trace; /* a mesh_trace, or empty */
     mesh_term message, start_message, event_message;
     uint64_t stream, max_attempts, retry_ms, timeout_ms, silence_ms, max_body;
+    uint64_t conflict_ms; /* the Unix time until which the status 409 is retried, or 0 */
 };
 
 /* Appends the stored form. Errors: MESH_ENOMEM, MESH_ETOOBIG. */
@@ -86,10 +88,8 @@ const char *fetch_error_name(enum fetch_error error);
 /* Whether another attempt may have a better result. */
 bool fetch_result_is_transient(const struct fetch_result *result);
 
-static inline bool fetch_record_retries(const struct fetch_record *record, const struct fetch_result *result)
-{
-    return fetch_result_is_transient(result) && record->attempts < record->max_attempts;
-}
+/* Whether another attempt follows the record's last one, which has this result at the Unix time now_ms. */
+bool fetch_record_retries(const struct fetch_record *record, const struct fetch_result *result, uint64_t now_ms);
 
 /* Writes a result for people, such as "status 503", and returns `text`. */
 const char *fetch_result_describe(const struct fetch_result *result, char *text, size_t size);
@@ -99,6 +99,13 @@ int fetch_result_build(const struct fetch_result *result, uint64_t attempts, mes
 
 /* Returns the delay after the record's last attempt. The jitter follows from the key. */
 uint64_t fetch_retry_delay_ms(const struct fetch_record *record, uint64_t retry_after_ms);
+
+/* Notes in the record that a result is retried at the Unix time at_ms. A server that is still working on an attempt of
+ * unknown result refuses its repeats with 409, so that status is then retried for timeout_ms. */
+void fetch_record_note_retry(struct fetch_record *record, const struct fetch_result *result, uint64_t at_ms);
+
+/* Returns the delay after a result that is retried, and notes that retry. */
+uint64_t fetch_record_schedule_retry(struct fetch_record *record, const struct fetch_result *result, uint64_t now_ms);
 
 /* Returns the delay of a fetch that cannot be attempted at present, which grows with its age. */
 uint64_t fetch_hold_delay_ms(const struct fetch_record *record, uint64_t now_ms);

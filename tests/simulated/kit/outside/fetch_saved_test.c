@@ -147,6 +147,21 @@ static void one_attempt_is_sent_at_most_once(void **state)
     scene_end();
 }
 
+static void the_repeat_after_a_kill_outlasts_a_conflict(void **state)
+{
+    (void)state;
+    scene_begin("Saved");
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    (void)await_request(0);
+    scene_restart();
+    respond(await_request(2100), 409, "in progress");
+    scene_restart();
+    respond(await_request(3100), 409, "in progress");
+    respond(await_request(4100), 201, "paid");
+    assert_string_equal(heard(), "done 201 paid after 4");
+    scene_end();
+}
+
 static void a_crash_keeps_the_attempt_of_a_request_that_waits(void **state)
 {
     (void)state;
@@ -404,6 +419,7 @@ int main(void)
         cmocka_unit_test(a_start_that_kills_its_node_is_given_up),
         cmocka_unit_test(a_start_for_a_retry_is_saved_with_its_output),
         cmocka_unit_test(one_attempt_is_sent_at_most_once),
+        cmocka_unit_test(the_repeat_after_a_kill_outlasts_a_conflict),
         cmocka_unit_test(a_crash_keeps_the_attempt_of_a_request_that_waits),
         cmocka_unit_test(a_fetch_outlives_a_stop_of_its_process),
         cmocka_unit_test(a_forgotten_fetch_delivers_nothing),

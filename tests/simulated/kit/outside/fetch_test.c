@@ -97,6 +97,39 @@ static void retry_after_is_obeyed(void **module)
     scene_end();
 }
 
+static void a_conflict_is_retried_only_after_an_unknown_result(void **module)
+{
+    scene_begin(*module);
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_request(0), 503, "");
+    respond(await_request(1100), 409, "taken");
+    assert_string_equal(heard(), "done 409 taken after 2");
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_end_fetch(await_request(0), MESH_TEST_CUT);
+    respond(await_request(1100), 409, "in progress");
+    respond(await_request(2100), 503, "");
+    respond(await_request(4100), 409, "in progress");
+    respond(await_request(8100), 201, "paid");
+    assert_string_equal(heard(), "done 201 paid after 5");
+    scene_end();
+}
+
+static void a_conflict_is_retried_for_the_timeout(void **module)
+{
+    scene_begin(*module);
+    scene.request.timeout_ms = 10000;
+    scene.request.attempts = 30;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_request(0), 504, "");
+    respond(await_request(1100), 409, "taken");
+    const uint64_t first_ms = mesh_test_now_ms();
+    while (strcmp(ask("{:pending, \"a\"}"), "true") == 0)
+        respond(await_request(10000), 409, "taken");
+    assert_in_range(mesh_test_now_ms() - first_ms, 9980, 10020);
+    assert_memory_equal(heard(), "done 409 taken", 14);
+    scene_end();
+}
+
 static void each_attempt_of_a_stream_begins_with_a_start(void **module)
 {
     scene_begin(*module);
@@ -522,6 +555,8 @@ int main(void)
         BOTH(a_request_keeps_its_own_idempotency_key),
         BOTH(failures_are_retried_with_one_key_and_growing_delays),
         BOTH(retry_after_is_obeyed),
+        BOTH(a_conflict_is_retried_only_after_an_unknown_result),
+        BOTH(a_conflict_is_retried_for_the_timeout),
         BOTH(each_attempt_of_a_stream_begins_with_a_start),
         BOTH(lines_and_chunks_arrive_in_order),
         BOTH(a_slow_process_pauses_its_transfer),
