@@ -8,7 +8,8 @@
  *
  * The response is %{status: s, headers: h, body: b, error: e, detail: d, attempts: n}. The headers are a list of {name,
  * value} with names in lower case. If there is no complete response, status is 0, error is an atom, and detail a text
- * for people; otherwise error is nil.
+ * for people; otherwise error is nil. Then detail is "", unless a stream is incomplete: its last event is named
+ * "error", or an event was skipped.
  *
  * In a durable process a fetch is a saved message: it is saved with the step, sent after the commit, and resumed after
  * a kill or a move. Exactly one outcome is committed. Elsewhere it starts when the handler returns, and ends with the

@@ -28,12 +28,17 @@ struct response {
     http::headers headers;
     std::string body;   // empty if it was delivered as a stream
     std::string error;  // such as "timeout" or "unknown": docs/reference/fetches.md
-    std::string detail; // of the error, for people
+    std::string detail; // for people: the error, or why a stream is not complete
     std::uint32_t attempts = 0;
 
     bool ok() const noexcept
     {
         return status >= 200 && status < 300;
+    }
+    // Like ok(), but false for a stream that has had an event skipped, or whose last event is named "error".
+    bool complete() const noexcept
+    {
+        return ok() && detail.empty();
     }
     // Returns the first value of a header, or "" if there is none.
     std::string_view header(std::string_view name) const
@@ -345,7 +350,8 @@ fetch_option on_start(M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of
 
 // These make a stream of the response, and invoke a method for each server-sent event, line or chunk. Its first
 // parameter is a std::string or std::string_view for the data, a mesh::http::event, or else a type that is read from
-// JSON. Data that does not fit is skipped, with a warning unless it is empty or [DONE].
+// JSON. Data that does not fit is skipped. Unless it is empty or [DONE], that is logged, and the response is not
+// complete().
 template <class M, class... Args> fetch_option on_event(M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of<M>)
 {
     return detail::stream_option(MESH_FETCH_EVENTS, method, std::forward<Args>(args)...);

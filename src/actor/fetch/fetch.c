@@ -103,6 +103,14 @@ int fetch_start(struct coroutine *c, mesh_bytes name, struct fetch_record record
 
 /* ---- News ---- */
 
+void fetch_note_refusal(struct coroutine *c, const struct message *m)
+{
+    const bool is_news = m != NULL && m->kind == MESSAGE_FETCH && actor_has_transfers(c->self.actor);
+    struct transfer *t = is_news ? owned_find_subject(c->self.actor, m) : NULL;
+    if (t != NULL)
+        t->has_skipped = true;
+}
+
 /* Runs handle_info, unless `info` could not be built, and consumes m. A durable process that fails loses only its
  * attempts, not the messages that are queued for it. */
 static enum fate fetch_run_handler(struct coroutine *c, struct message *m, const mesh_buf *info, int rc)
@@ -111,6 +119,8 @@ static enum fate fetch_run_handler(struct coroutine *c, struct message *m, const
     if (rc == MESH_OK)
         rc = process_run_handler(c->worker, c, a, m, mesh_buf_term(info));
     owned_of(a)->handles_interruption = false;
+    if (rc != MESH_OK && rc != MESH_EREPLIED) /* a process with clients may survive this */
+        fetch_note_refusal(c, m);
     if (c->step != NULL && rc != MESH_OK && rc != MESH_EREPLIED)
         return step_fail(c->step, STEP_FAILED_ATTEMPT, m, rc);
     return process_after_handler(c->self.runtime, c, a, m, rc);

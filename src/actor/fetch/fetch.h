@@ -11,6 +11,7 @@
 #include "actor/durable/delivery/fetch_record.h"
 
 struct coroutine;
+struct message;
 struct runtime;
 struct services;
 
@@ -24,5 +25,8 @@ void fetch_init(struct runtime *rt, struct services *services);
 int fetch_start(struct coroutine *c, mesh_bytes name, struct fetch_record record, bool replaces, mesh_reason *why);
 int fetch_cancel(struct coroutine *c, mesh_bytes name);
 bool fetch_is_pending(const struct coroutine *c, mesh_bytes name);
+
+/* The handler has refused m, which may be NULL. If that is an event of a stream, the stream is incomplete. */
+void fetch_note_refusal(struct coroutine *c, const struct message *m);
 
 #endif

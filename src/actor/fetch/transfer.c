@@ -417,6 +417,12 @@ static void transfer_take(struct transfer *t)
     t->is_paused = false;
 }
 
+/* Servers send the other events to keep a stream alive, or to end it. */
+static bool transfer_has_content(const struct web_event *event)
+{
+    return event->data.len > 0 && !bytes_equal_text(event->data, "[DONE]");
+}
+
 /* Reads the next event. It is called with the lock held, and releases it meanwhile. */
 static bool transfer_read_event(struct transfer *t, struct web_event *event)
 {
@@ -436,6 +442,8 @@ static bool transfer_read_event(struct transfer *t, struct web_event *event)
     } else if (read == WEB_STREAM_EMPTY && is_drained) {
         t->is_stream = false;
     }
+    if (read == WEB_STREAM_EVENT && (bytes_equal_text(event->name, "error") || transfer_has_content(event)))
+        t->ends_in_error = bytes_equal_text(event->name, "error");
     return read == WEB_STREAM_EVENT;
 }
 
@@ -453,6 +461,8 @@ enum transfer_news transfer_poll(struct transfer *t, struct web_event *event)
         news = TRANSFER_EVENT;
     } else if (t->has_result && !t->is_stream) {
         news = TRANSFER_ENDED;
+        if (t->result.error == FETCH_OK && (t->has_skipped || t->ends_in_error))
+            t->result.detail = t->has_skipped ? "an event was skipped" : "the last event is an error";
     }
     t->has_news = news != TRANSFER_ENDED && (t->has_result || (t->is_stream && t->unread.len + t->received.len > 0));
     pthread_mutex_unlock(&t->fetches->lock);

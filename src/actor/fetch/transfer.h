@@ -106,8 +106,10 @@ struct transfer {
     struct hash_node hashed; /* by name, in its process */
     struct list unsubmitted; /* a process that is not durable submits it at start_ns */
     uint64_t start_ns;
-    uint64_t step;     /* if its process is not durable: the `number` of the first transfer of its name */
-    bool is_announced; /* the process has had its start message */
+    uint64_t step;      /* if its process is not durable: the `number` of the first transfer of its name */
+    bool is_announced;  /* the process has had its start message */
+    bool has_skipped;   /* its handler has refused an event */
+    bool ends_in_error; /* the last event with content is named "error" */
     struct web_stream *stream;
     struct transfer_bytes taken; /* from `received` */
     mesh_bytes unread;           /* the rest of `taken` */

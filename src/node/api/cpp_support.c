@@ -8,6 +8,7 @@
 #include <mesh/pattern.h>
 #include <mesh/process.h>
 
+#include "actor/fetch/fetch.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/process/process_activation.h"
@@ -314,6 +315,7 @@ int mesh_cpp_refuse(mesh_process *self, const mesh_from *call, mesh_term reason)
         return mesh_cpp_crash(self, "refused", &reason, NULL);
     if (call == NULL) {
         cpp_log_dropped(self, reason);
+        fetch_note_refusal(self->coroutine, self->coroutine->current);
         return MESH_OK;
     }
     LOCAL_BUF(reply);

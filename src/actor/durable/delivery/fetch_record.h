@@ -75,7 +75,7 @@ enum fetch_error {
 /* The result of an attempt. */
 struct fetch_result {
     enum fetch_error error;
-    const char *detail; /* "" for FETCH_OK */
+    const char *detail; /* for FETCH_OK: why a stream is incomplete, or "" */
     unsigned status;    /* of the head, if one has arrived; else 0 */
     mesh_term headers;  /* may be empty */
     mesh_bytes body;

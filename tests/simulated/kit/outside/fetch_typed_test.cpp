@@ -56,10 +56,12 @@ template <int Version> struct reader {
     }
     void ended(const http::response &r)
     {
-        note(std::to_string(r.status));
+        note(std::to_string(r.status) + (r.complete() ? "" : " " + r.detail));
     }
     void json(const tick &t, const std::string &label)
     {
+        if (t.n < 0)
+            mesh::refuse(422, "negative");
         note(label + std::to_string(t.n * Version));
     }
     void event(const http::event &e)
@@ -231,9 +233,40 @@ void an_event_that_does_not_fit_is_logged_and_skipped(void **)
     const auto ada = prepare(test, true);
     ada.call(&first::stream, "json");
     test.next_fetch().respond(200, "data: {\"n\":\"one\"}\n\ndata: ping\n\ndata: {\"n\":2}\n\n");
-    assert_string_equal(ada.call(&first::take).c_str(), "start;j2;200;");
+    assert_string_equal(ada.call(&first::take).c_str(), "start;j2;200 an event was skipped;");
     assert_logged("WARN typed actor refused a message *:json*n: expected*");
     assert_int_equal(logged_count("WARN typed actor refused a message *"), 1);
+}
+
+void a_stream_says_whether_it_is_complete(void **)
+{
+    const std::string one = "data: {\"n\":1}\n\n", error = "event: error\ndata: {\"n\":0}\n\n";
+    const std::pair<std::string, const char *> cases[] = {
+        {one + error, "start;j1;j0;200 the last event is an error;"},
+        {one + error + "data:\n\ndata: [DONE]\n\n", "start;j1;j0;200 the last event is an error;"},
+        {error + one, "start;j0;j1;200;"},
+        {"data: {\"n\":-1}\n\n" + one, "start;j1;200 an event was skipped;"}};
+    for (const bool is_durable : {false, true}) {
+        mesh::test test(options());
+        const auto ada = prepare(test, is_durable);
+        for (const auto &[body, expected] : cases) {
+            ada.call(&first::stream, "json");
+            test.next_fetch().respond(200, body);
+            assert_string_equal(ada.call(&first::take).c_str(), expected);
+        }
+    }
+}
+
+void a_retry_of_a_stream_forgets_a_skipped_event(void **)
+{
+    mesh::test test(options());
+    const auto ada = prepare(test, true);
+    ada.call(&first::stream, "json");
+    const mesh::test_fetch request = test.next_fetch();
+    request.event("ping");
+    request.end(MESH_TEST_CUT);
+    test.next_fetch(2s).respond(200, "data: {\"n\":1}\n\n");
+    assert_string_equal(ada.call(&first::take).c_str(), "start;start;j1;200;");
 }
 
 void a_second_method_for_events_is_refused(void **)
@@ -412,6 +445,8 @@ int main()
         cmocka_unit_test(an_outcome_invokes_its_method_with_the_further_arguments),
         cmocka_unit_test(an_event_has_the_form_of_its_parameter),
         cmocka_unit_test(an_event_that_does_not_fit_is_logged_and_skipped),
+        cmocka_unit_test(a_stream_says_whether_it_is_complete),
+        cmocka_unit_test(a_retry_of_a_stream_forgets_a_skipped_event),
         cmocka_unit_test(a_second_method_for_events_is_refused),
         cmocka_unit_test(a_reload_leaves_a_stream_open),
         cmocka_unit_test(a_strict_reload_keeps_the_method_of_a_saved_stream),
