@@ -119,7 +119,8 @@ static enum fate durable_run_step(struct coroutine *c, struct actor *a, struct m
         return step_fail(&step, STEP_STALE, m, MESH_ENOTSAVED);
     if (actor_is_dormant(a) && durable_needs_module(m) && durable_start(c, m) != MESH_OK)
         return step_fail(&step, STEP_FAILED_START, m, MESH_EINIT);
-    if ((m->client || actor_has_clients(a) || actor_has_transfers(a)) && message_has_trait(m, RUNS_HANDLER) &&
+    const bool has_fetches = step.gate->rows != NULL && rows_count(step.gate->rows, STORE_FETCH) > 0;
+    if ((m->client || actor_has_clients(a) || has_fetches) && message_has_trait(m, RUNS_HANDLER) &&
         m->once != MESSAGE_ONCE_POST && step.gate->has_snapshot)
         undo_begin(&step, &undo);
     enum fate fate = process_dispatch(c, a, m);

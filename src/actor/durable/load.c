@@ -158,6 +158,9 @@ int durable_load(struct coroutine *c, mesh_buf *state)
         return rc;
     (void)delivery_drop_stale_rows(g->rows); /* without memory: at the next load */
     posts_resume(c);
+    const struct fetch_hooks *fetches = &g->runtime->fetches;
+    if (fetch_hooks_have_waiters(fetches) && fetches->resume(c) && g->rows != NULL && c->current != NULL)
+        g->rows->affects_agenda |= c->current->kind != MESSAGE_DUE; /* no poll prompts it to mark its waiting rows */
     const bool found = version.count > 0 && state->len > 0;
     g->may_be_mark = q.saved_ms == 0 && stray_mark_is_possible(mesh_buf_term(state), version.count);
     gate_set_loaded(g, version, found ? mesh_buf_bytes(state) : (mesh_bytes){0});

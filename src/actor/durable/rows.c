@@ -16,7 +16,8 @@ enum rows_origin { ROWS_LOADED, ROWS_OWN, ROWS_OWN_CLAIM };
 struct rows_entry {
     struct store_row row;    /* first member. value.data NULL: a deletion */
     _Atomic uint16_t refs;   /* the table and a list of changes */
-    bool is_undone;          /* it was added by changes that rows_roll_back takes back */
+    bool is_undone : 1;      /* it was added by changes that rows_roll_back takes back */
+    bool is_waiting : 1;     /* rows_set_waiting */
     uint8_t origin;          /* enum rows_origin */
     uint32_t order;          /* position in its save */
     struct hash_node hashed; /* in the table, or else in rows->removed */
@@ -150,6 +151,7 @@ static void rows_unlink(struct rows *rows, struct rows_entry *k)
     rows->key_bytes -= rows_key_bytes(&k->row);
     rows->reservations -= letter_is_reservation(&k->row);
     rows->due_letters -= rows_is_due_letter(&k->row);
+    rows->waiting -= k->is_waiting;
 }
 
 /* Removes a row that the running step has replaced or deleted, and keeps it for a rollback. */
@@ -176,6 +178,7 @@ static void rows_index(struct rows *rows, struct rows_entry *k)
     rows->key_bytes += rows_key_bytes(&k->row);
     rows->reservations += letter_is_reservation(&k->row);
     rows->due_letters += rows_is_due_letter(&k->row);
+    rows->waiting += k->is_waiting;
     if (k->origin == ROWS_OWN && rows_affects_agenda(rows, k))
         rows->affects_agenda = true;
     if (rows_expires_first(rows, &k->row))
@@ -327,6 +330,19 @@ int rows_put(struct rows *rows, const struct store_row *row)
 int rows_put_claim(struct rows *rows, const struct store_row *row)
 {
     return rows_put_as(rows, row, ROWS_OWN_CLAIM);
+}
+
+void rows_set_waiting(struct rows *rows, const struct store_row *row, bool is_waiting)
+{
+    struct rows_entry *k = container_of(row, struct rows_entry, row);
+    rows->waiting += (uint32_t)is_waiting - k->is_waiting;
+    rows->affects_agenda = true;
+    k->is_waiting = is_waiting;
+}
+
+bool rows_is_waiting(const struct store_row *row)
+{
+    return ((const struct rows_entry *)row)->is_waiting;
 }
 
 int rows_drop(struct rows *rows, enum store_part part, mesh_bytes name)

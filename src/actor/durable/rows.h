@@ -67,6 +67,7 @@ struct rows {
     bool keys_incomplete;                /* the store may have more keys */
     bool affects_agenda;                 /* a due time may have changed since agenda_settle */
     uint32_t due_letters;                /* the dead letters whose retry is requested */
+    uint32_t waiting;                    /* the fetches that rows_set_waiting has marked */
     uint32_t reservations;               /* of posts, among the attempts in the table */
     uint32_t anchored;                   /* the rows that need the anchor */
     uint32_t kept_marks;                 /* those that the last eviction left, because they were unsaved */
@@ -103,6 +104,11 @@ int rows_put(struct rows *rows, const struct store_row *row);
 /* rows_put for a fetch that this activation sends. Its due time is only for others, so it is not in rows->reminders. */
 int rows_put_claim(struct rows *rows, const struct store_row *row);
 bool rows_is_own_claim(const struct store_row *row);
+
+/* Marks a fetch of the table that is due but cannot be sent yet, so that the agenda passes over it; or removes the
+ * mark. That is no change: it is neither saved nor rolled back. */
+void rows_set_waiting(struct rows *rows, const struct store_row *row, bool is_waiting);
+bool rows_is_waiting(const struct store_row *row);
 
 /* Deletes a row, if it exists. MESH_ENOMEM: the row remains. */
 int rows_drop(struct rows *rows, enum store_part part, mesh_bytes name);

@@ -6,4 +6,6 @@ mesh_sources(
     saved.c
     secret.c
     services.c
-    transfer.c)
+    transfer.c
+    transfers.c
+    waiters.c)

@@ -7,6 +7,7 @@
 #include "actor/fetch/owned.h"
 #include "actor/fetch/report.h"
 #include "actor/fetch/saved.h"
+#include "actor/fetch/waiters.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/reload/reload.h"
@@ -51,7 +52,7 @@ static int fetch_add_attempt(struct coroutine *c, mesh_bytes name, struct fetch_
     struct transfer *t;
     record.attempts++;
     const int rc = transfer_create(c->self.runtime->fetches.context, lane, actor_number(a), name, &record,
-                                   record.attempts > 1, &t);
+                                   record.attempts > 1 ? TRANSFER_RETRY : TRANSFER_FIRST, &t);
     if (rc != MESH_OK)
         return rc;
     owned_add(a, t);
@@ -280,6 +281,9 @@ void fetch_init(struct runtime *rt, struct services *services)
 {
     rt->fetches = (struct fetch_hooks){.handle = fetch_handle,
                                        .fire = fetch_saved_fire,
+                                       .resume = fetch_saved_resume,
+                                       .on_agenda = waiters_on_agenda,
+                                       .next_ms = waiters_next_ms,
                                        .delays_end = fetch_delays_end,
                                        .withdraw = fetch_withdraw,
                                        .on_exit = owned_on_exit,

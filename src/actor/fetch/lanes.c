@@ -1,161 +1,176 @@
-/* The transfers of a node, and their queues: see lanes.h. */
+/* The lanes of a node, and their queues: see lanes.h. */
 #include "actor/fetch/lanes.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/fetch/fetch.h"
+#include "actor/fetch/transfer.h"
 #include "actor/runtime/runtime.h"
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
+#include "base/util/log/limits.h"
+#include "base/util/minmax.h"
 
-/* It exists while a transfer refers to it. */
-struct transfer_lane {
-    struct hash_node hashed;
-    struct transfer_lane *next; /* in which its transfers need a place too; or NULL */
-    struct list queue;
-    uint32_t open, max_open;
+struct lanes_places {
+    struct list queues[2]; /* by is_due_work */
+    bool turn;             /* the queue that goes next */
+    uint64_t taken, max;
     size_t bytes;
-    char name[];
 };
 
-/* ---- The node ---- */
+struct transfer_lane {
+    struct hash_node hashed;
+    struct transfer_lane *next; /* the shared lane, to which it has a reference; or NULL */
+    uint64_t refs;
+    struct lanes_places pools[LANES_POOLS];
+    size_t unsaved_bytes;
+    char name[]; /* "" for the shared lane */
+};
 
-static struct transfer_lane *lanes_create(const char *name, uint32_t max_open, struct transfer_lane *next)
+struct transfer_lane *lanes_find(struct fetches *f, const struct services_lane *wanted)
 {
-    const size_t size = strlen(name) + 1;
-    struct transfer_lane *lane = must_calloc(1, sizeof *lane + size);
-    *lane = (struct transfer_lane){.next = next, .max_open = max_open};
-    list_init(&lane->queue);
-    memcpy(lane->name, name, size);
+    static const struct services_lane shared = {.max_transfers = TRANSFER_UNTRUSTED_MAX};
+    const size_t len = strlen(wanted->name);
+    const uint64_t hash = siphash13(f->runtime->key, wanted->name, len);
+    for (struct hash_node *n = hash_table_find(&f->lanes, hash); n != NULL; n = hash_table_find_next(n)) {
+        struct transfer_lane *lane = container_of(n, struct transfer_lane, hashed);
+        if (strcmp(lane->name, wanted->name) == 0) {
+            lanes_hold(lane);
+            return lane;
+        }
+    }
+    const bool is_origin = wanted->max_transfers == 0;
+    struct transfer_lane *lane = must_calloc(1, sizeof *lane + len + 1);
+    *lane = (struct transfer_lane){.hashed.hash = hash, .next = is_origin ? lanes_find(f, &shared) : NULL, .refs = 1};
+    memcpy(lane->name, wanted->name, len + 1);
+    lane->pools[LANES_OPEN].max = is_origin ? TRANSFER_ORIGIN_MAX : wanted->max_transfers;
+    lane->pools[LANES_CLAIMS].max = 2 * lane->pools[LANES_OPEN].max;
+    for (struct lanes_places *p = lane->pools; p < lane->pools + LANES_POOLS; p++) {
+        list_init(&p->queues[false]);
+        list_init(&p->queues[true]);
+    }
+    hash_table_must_add(&f->lanes, &lane->hashed);
     return lane;
 }
 
-struct fetches *transfers_create(struct runtime *rt, struct services *services)
+void lanes_hold(struct transfer_lane *lane)
 {
-    struct fetches *f = must_malloc(sizeof *f);
-    *f = (struct fetches){.runtime = rt,
-                          .services = services,
-                          .lane_bytes = TRANSFER_LANE_BYTES,
-                          .process_max = FETCHES_MAX,
-                          .log_retry = LOG_LIMIT(10),
-                          .log_failed = LOG_LIMIT(10),
-                          .log_held = LOG_LIMIT(10),
-                          .log_dropped = LOG_LIMIT(10),
-                          .untrusted = lanes_create("", TRANSFER_UNTRUSTED_MAX, NULL)};
-    pthread_mutex_init(&f->engine_lock, NULL);
-    pthread_mutex_init(&f->servers_lock, NULL);
-    pthread_mutex_init(&f->lock, NULL);
-    return f;
+    lane->refs++;
 }
 
-void transfers_stop(struct fetches *f)
+void lanes_release(struct fetches *f, struct transfer_lane *lane)
 {
-    if (atomic_load_explicit(&f->has_engine, memory_order_acquire))
-        f->engine.destroy(f->engine.context);
-}
-
-void transfers_destroy(struct fetches *f)
-{
-    assert(f->lanes.count == 0 && f->open == 0 && f->waiting == 0);
-    hash_table_fini(&f->lanes, NULL);
-    free(f->untrusted);
-    pthread_mutex_destroy(&f->lock);
-    pthread_mutex_destroy(&f->engine_lock);
-    pthread_mutex_destroy(&f->servers_lock);
-    free(f);
-}
-
-void transfers_set_engine(struct fetches *f, const struct transfer_engine *engine)
-{
-    f->engine = *engine;
-    atomic_store_explicit(&f->has_engine, true, memory_order_release);
-}
-
-void transfers_read_stats(struct fetches *f, mesh_stats *stats)
-{
-    pthread_mutex_lock(&f->lock);
-    stats->open_transfers = f->open;
-    stats->waiting_transfers = f->waiting;
-    pthread_mutex_unlock(&f->lock);
-}
-
-/* ---- Lanes. The lock is held ---- */
-
-static struct transfer_lane *lanes_find(const struct fetches *f, const char *name, uint64_t hash)
-{
-    for (struct hash_node *n = hash_table_find(&f->lanes, hash); n != NULL; n = hash_table_find_next(n))
-        if (strcmp(container_of(n, struct transfer_lane, hashed)->name, name) == 0)
-            return container_of(n, struct transfer_lane, hashed);
-    return NULL;
-}
-
-bool lanes_charge(struct transfer *t, const struct services_lane *wanted, bool is_retry)
-{
-    struct fetches *f = t->fetches;
-    const uint64_t hash = siphash13(f->runtime->key, wanted->name, strlen(wanted->name));
-    struct transfer_lane *lane = lanes_find(f, wanted->name, hash);
-    struct transfer_lane *next = wanted->max_transfers == 0 ? f->untrusted : NULL;
-    if (!is_retry && ((lane != NULL && lane->bytes + t->bytes > f->lane_bytes) ||
-                      (next != NULL && next->bytes > 0 && next->bytes + t->bytes > 4 * f->lane_bytes)))
-        return false;
-    if (lane == NULL) {
-        lane = lanes_create(wanted->name, next != NULL ? TRANSFER_ORIGIN_MAX : wanted->max_transfers, next);
-        lane->hashed.hash = hash;
-        hash_table_must_add(&f->lanes, &lane->hashed);
+    for (struct transfer_lane *next; lane != NULL && --lane->refs == 0; lane = next) {
+        assert(lane->pools[LANES_OPEN].taken + lane->pools[LANES_CLAIMS].taken + lane->unsaved_bytes == 0);
+        next = lane->next;
+        hash_table_remove(&f->lanes, &lane->hashed);
+        free(lane);
     }
-    for (t->lane = lane; lane != NULL; lane = lane->next)
-        lane->bytes += t->bytes;
+}
+
+const char *lanes_name(const struct transfer_lane *lane)
+{
+    return lane->name;
+}
+
+/* ---- Bytes ---- */
+
+static bool lanes_fits(const struct fetches *f, const struct transfer_lane *lane, size_t used, size_t bytes)
+{
+    return used == 0 || used + bytes <= (lane->name[0] == '\0' ? 4 : 1) * f->lane_bytes;
+}
+
+bool lanes_charge(const struct fetches *f, struct transfer_lane *lane, size_t bytes, bool is_retry)
+{
+    for (const struct transfer_lane *each = lane; each != NULL && !is_retry; each = each->next)
+        if (!lanes_fits(f, each, each->unsaved_bytes, bytes))
+            return false;
+    for (; lane != NULL; lane = lane->next)
+        lane->unsaved_bytes += bytes;
     return true;
 }
 
-void lanes_discharge(struct transfer *t)
+void lanes_discharge(struct transfer_lane *lane, size_t bytes)
 {
-    assert(t->lane != NULL);
-    for (struct transfer_lane *lane = t->lane; lane != NULL; lane = lane->next)
-        lane->bytes -= t->bytes;
-    if (t->lane->bytes > 0)
-        return;
-    assert(t->lane->open == 0 && list_is_empty(&t->lane->queue));
-    hash_table_remove(&t->fetches->lanes, &t->lane->hashed);
-    free(t->lane);
+    for (; lane != NULL; lane = lane->next)
+        lane->unsaved_bytes -= bytes;
 }
 
-void lanes_advance(struct transfer *t, struct list *ready)
+/* ---- Places ---- */
+
+/* Returns the lane of a ticket's place with this index, or NULL if it needs none. */
+static struct transfer_lane *lanes_at(const struct lanes_ticket *ticket, unsigned index)
 {
-    struct transfer_lane *lane = t->places == 0 ? t->lane : t->lane->next;
-    for (; lane != NULL && lane->open < lane->max_open; lane = lane->next) {
-        lane->open++;
-        t->places++;
-    }
-    t->stage = lane != NULL ? TRANSFER_WAITING : TRANSFER_READY;
-    t->fetches->waiting += lane != NULL;
-    list_append(lane != NULL ? &lane->queue : ready, &t->queued);
+    return index == 0 ? ticket->lane : index == 1 ? ticket->lane->next : NULL;
 }
 
-void lanes_dequeue(struct transfer *t)
+void lanes_resize(struct lanes_ticket *ticket, size_t bytes)
 {
-    assert(t->stage == TRANSFER_WAITING);
-    list_unlink(&t->queued);
-    t->fetches->waiting--;
+    const uint32_t before = ticket->bytes;
+    ticket->bytes = (uint32_t)min_u64(bytes, UINT32_MAX);
+    for (unsigned i = 0; i < ticket->places; i++)
+        lanes_at(ticket, i)->pools[ticket->pool].bytes += (size_t)ticket->bytes - before;
 }
 
-void lanes_close(struct transfer *t, struct list *ready)
+/* Returns the ticket that gets the next place, or NULL. */
+static struct lanes_ticket *lanes_first(const struct lanes_places *p)
 {
-    t->stage = TRANSFER_CLOSED;
-    for (; t->places > 0; t->places--) {
-        struct transfer_lane *lane = t->places == 1 ? t->lane : t->lane->next;
-        lane->open--;
-        if (list_is_empty(&lane->queue))
+    const struct list *queue = &p->queues[list_is_empty(&p->queues[p->turn]) ? !p->turn : p->turn];
+    return list_is_empty(queue) ? NULL : container_of(queue->next, struct lanes_ticket, link);
+}
+
+/* Takes a ticket's place in its next lane, if that has room. */
+static bool lanes_take(const struct fetches *f, struct lanes_ticket *ticket, struct transfer_lane *lane)
+{
+    struct lanes_places *p = &lane->pools[ticket->pool];
+    if (p->taken == p->max || !lanes_fits(f, lane, p->bytes, ticket->bytes))
+        return false;
+    p->taken++;
+    p->bytes += ticket->bytes;
+    ticket->places++;
+    return true;
+}
+
+void lanes_advance(struct fetches *f, struct lanes_ticket *ticket, struct list *granted)
+{
+    for (struct transfer_lane *lane; (lane = lanes_at(ticket, ticket->places)) != NULL;) {
+        struct lanes_places *p = &lane->pools[ticket->pool];
+        if (lanes_first(p) == NULL && lanes_take(f, ticket, lane))
             continue;
-        struct transfer *first = container_of(lane->queue.next, struct transfer, queued);
-        lanes_dequeue(first);
-        lanes_advance(first, ready);
+        limit_reached(f->runtime->limits, p->taken == p->max ? LIMIT_TRANSFERS : LIMIT_FETCH_BYTES);
+        ticket->is_queued = true;
+        f->waiting += ticket->pool == LANES_OPEN;
+        list_append(&p->queues[ticket->is_due_work], &ticket->link);
+        return;
+    }
+    list_append(granted, &ticket->link);
+}
+
+static void lanes_unlink(struct fetches *f, struct lanes_ticket *ticket)
+{
+    f->waiting -= ticket->is_queued && ticket->pool == LANES_OPEN;
+    ticket->is_queued = false;
+    list_remove(&ticket->link);
+}
+
+static void lanes_fill(struct fetches *f, struct transfer_lane *lane, struct lanes_places *p, struct list *granted)
+{
+    for (struct lanes_ticket *first; (first = lanes_first(p)) != NULL && lanes_take(f, first, lane);) {
+        p->turn = !first->is_due_work;
+        lanes_unlink(f, first);
+        lanes_advance(f, first, granted);
     }
 }
 
-const char *transfer_lane_name(const struct transfer *t)
+void lanes_leave(struct fetches *f, struct lanes_ticket *ticket, struct list *granted)
 {
-    return t->lane->name;
+    lanes_unlink(f, ticket);
+    while (ticket->places > 0) {
+        struct transfer_lane *lane = lanes_at(ticket, --ticket->places);
+        struct lanes_places *p = &lane->pools[ticket->pool];
+        p->taken--;
+        p->bytes -= ticket->bytes;
+        lanes_fill(f, lane, p, granted);
+    }
 }

@@ -1,22 +1,54 @@
-/* Lanes limit the open transfers of a service, and the bytes of all its transfers. Absolute URLs have a lane for each
- * origin, and then share a second one. A transfer that is open has a *place* in each of its lanes.
+/* Lanes limit the requests of a service. Absolute URLs have a lane for each origin, and then share a second one.
  *
- * All functions need fetches->lock. `ready` collects the transfers that have got their places, which the caller starts
- * after unlocking. */
+ * A lane has two *pools* of places. A transfer needs a place in the first to be open. A saved fetch needs one in the
+ * second before it is claimed, and keeps it until its transfer ends. That pool is twice as large: the next requests are
+ * ready when a transfer ends, but a kill costs few attempts.
+ *
+ * All functions need fetches->lock. */
 #ifndef ACTOR_FETCH_LANES_H
 #define ACTOR_FETCH_LANES_H
 
-#include "actor/fetch/transfer.h"
+#include <stdbool.h>
+#include <stddef.h>
 
-/* Charges t to its lanes, and sets t->lane. False: one is full. An empty lane takes a transfer of any size. */
-bool lanes_charge(struct transfer *t, const struct services_lane *wanted, bool is_retry);
-void lanes_discharge(struct transfer *t);
+#include "actor/fetch/services.h"
+#include "base/util/list.h"
 
-/* Takes the places that t still needs. It ends up in the queue of a lane, or in `ready`. */
-void lanes_advance(struct transfer *t, struct list *ready);
-void lanes_dequeue(struct transfer *t);
+struct fetches;
+struct transfer_lane;
 
-/* Passes the places of t on to the transfers that wait for them. */
-void lanes_close(struct transfer *t, struct list *ready);
+enum lanes_pool { LANES_OPEN, LANES_CLAIMS, LANES_POOLS };
+
+/* A request for a place in one pool of a lane, and then of the shared lane. */
+struct lanes_ticket {
+    struct list link;           /* in the queue of a pool; then in the list `granted`, which is the owner's */
+    struct transfer_lane *lane; /* the ticket has a reference */
+    uint32_t bytes;             /* that it takes in the pool of claims */
+    uint8_t pool;               /* enum lanes_pool */
+    uint8_t places;             /* the number of lanes in which it has one */
+    bool is_queued;
+    bool is_due_work; /* it takes turns with the other tickets, so that a backlog does not delay callers */
+};
+
+/* Returns a reference to a lane, which it creates if necessary. */
+struct transfer_lane *lanes_find(struct fetches *f, const struct services_lane *wanted);
+void lanes_hold(struct transfer_lane *lane);
+void lanes_release(struct fetches *f, struct transfer_lane *lane);
+
+/* The name of its service, or its origin. Needs no lock. */
+const char *lanes_name(const struct transfer_lane *lane);
+
+/* Count the bytes of a transfer that is not saved. False: a lane is full. An empty lane takes any size. */
+bool lanes_charge(const struct fetches *f, struct transfer_lane *lane, size_t bytes, bool is_retry);
+void lanes_discharge(struct transfer_lane *lane, size_t bytes);
+
+/* Takes the places that a ticket still needs. It ends up in the queue of a pool, or in `granted`. */
+void lanes_advance(struct fetches *f, struct lanes_ticket *ticket, struct list *granted);
+
+/* Takes a ticket out of its list, and passes its places on. `granted` gets the tickets that then have all theirs. */
+void lanes_leave(struct fetches *f, struct lanes_ticket *ticket, struct list *granted);
+
+/* Changes the bytes of a ticket, even beyond the limit. */
+void lanes_resize(struct lanes_ticket *ticket, size_t bytes);
 
 #endif

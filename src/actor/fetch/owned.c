@@ -57,7 +57,7 @@ static void owned_end_span(struct actor *a, const struct transfer *t)
     memcpy(span.span_id, t->trace.span_id, sizeof span.span_id);
     memcpy(span.id, actor_id(a), span.id_len);
     snprintf(span.request, sizeof span.request, "%.*s %.*s", (int)min_u64(t->record.method.len, 15),
-             (const char *)t->record.method.data, (int)sizeof span.request - 17, transfer_lane_name(t));
+             (const char *)t->record.method.data, (int)sizeof span.request - 17, lanes_name(t->open.lane));
     if (has_failed)
         (void)fetch_result_describe(&t->result, span.reason, sizeof span.reason);
     spans_add(atomic_load_explicit(&t->fetches->runtime->spans, memory_order_acquire), &span);

@@ -7,6 +7,7 @@
 #include "actor/durable/schemas/schemas.h"
 #include "actor/fetch/owned.h"
 #include "actor/fetch/report.h"
+#include "actor/fetch/waiters.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/runtime.h"
 #include "actor/trace/traceparent.h"
@@ -42,7 +43,24 @@ static bool fetch_is_ending(const struct coroutine *c)
     return owned_is_leaving(c->self.actor) || atomic_load_explicit(&c->self.runtime->stopping, memory_order_relaxed);
 }
 
-/* Claims the next attempt, which is sent when the step is saved. If its lane is full, it waits in the store instead. */
+/* Asks for a place among the claims of a lane. If there is none, the fetch waits, and *rc is the result of that. row:
+ * its saved row, or NULL if the fetch is new. */
+static bool fetch_has_place(struct step *s, mesh_bytes name, const struct fetch_record *record,
+                            const struct services_lane *lane, const struct store_row *row, int *rc)
+{
+    const size_t bytes = sizeof(struct transfer) + record->url.len + record->headers.len + record->body.len;
+    const enum waiters_answer answer =
+        waiters_ask(s->gate->runtime->fetches.context, s->coroutine->self.actor, lane, bytes, s->woken_ms != 0);
+    if (answer == WAITERS_FULL)
+        *rc = fetch_hold(s->gate, name, *record, "too many processes wait to send requests");
+    else if (answer == WAITERS_QUEUED)
+        *rc = row == NULL ? fetch_put(s->gate, name, *record, clock_wall_ms()) : MESH_OK;
+    if (answer == WAITERS_QUEUED && *rc == MESH_OK)
+        rows_set_waiting(s->gate->rows, rows_find(s->gate->rows, STORE_FETCH, name), true);
+    return answer == WAITERS_OFFERED;
+}
+
+/* Claims the next attempt of a fetch that has a place. It is sent when the step is saved. */
 static int fetch_claim(struct coroutine *c, mesh_bytes name, const struct fetch_record *record,
                        const struct services_lane *lane)
 {
@@ -51,11 +69,10 @@ static int fetch_claim(struct coroutine *c, mesh_bytes name, const struct fetch_
     struct transfer *t;
     claim.attempts++;
     claim.is_claimed = 1;
-    int rc = transfer_create(c->self.runtime->fetches.context, lane, actor_number(a), name, &claim, false, &t);
-    if (rc == MESH_ELIMIT)
-        return fetch_hold(c->step->gate, name, *record, "too many requests wait for its server");
+    int rc = transfer_create(c->self.runtime->fetches.context, lane, actor_number(a), name, &claim, TRANSFER_SAVED, &t);
     if (rc != MESH_OK)
         return rc;
+    waiters_use_offer(a, t);
     const struct store_row row = {STORE_FETCH, t->name, transfer_encoded_record(t),
                                   clock_wall_ms() + fetch_retry_delay_ms(&t->record, 0)};
     rc = rows_put_claim(gate_rows(c->step->gate), &row);
@@ -91,12 +108,13 @@ static int fetch_supersede(struct coroutine *c, mesh_bytes name)
 int fetch_saved_start(struct coroutine *c, mesh_bytes name, const struct fetch_record *record,
                       const struct services_lane *lane)
 {
-    const int rc = fetch_supersede(c, name);
+    int rc = fetch_supersede(c, name);
     if (rc != MESH_OK)
         return rc;
     c->step->gate->has_effect = true;
-    return fetch_is_ending(c) ? fetch_put(c->step->gate, name, *record, STORE_DUE_AT_ONCE)
-                              : fetch_claim(c, name, record, lane);
+    if (fetch_is_ending(c))
+        return fetch_put(c->step->gate, name, *record, STORE_DUE_AT_ONCE);
+    return fetch_has_place(c->step, name, record, lane, NULL, &rc) ? fetch_claim(c, name, record, lane) : rc;
 }
 
 int fetch_saved_cancel(struct coroutine *c, mesh_bytes name)
@@ -243,25 +261,45 @@ void fetch_saved_withdraw(struct coroutine *c)
 static const struct fetch_result fetch_lost = {.error = FETCH_UNKNOWN,
                                                .detail = "its process has ended during the attempt"};
 
-static int fetch_begin_attempt(struct coroutine *c, mesh_bytes name, struct fetch_record *record)
+static int fetch_hold_and_report(struct coroutine *c, mesh_bytes name, const struct fetch_record *record,
+                                 const char *why)
+{
+    fetch_report_held(c, name, why);
+    return fetch_hold(c->step->gate, name, *record, why);
+}
+
+/* Claims an attempt for a started module. Unlike an outcome, the news of a stream cannot wait for a build that reads
+ * its messages. One check is enough, because a reload that would misread them is refused. */
+static int fetch_claim_due(struct coroutine *c, mesh_bytes name, struct fetch_record record,
+                           const struct services_lane *lane)
+{
+    mesh_reason why;
+    if (record.is_claimed)
+        fetch_report_attempt(c, name, &record, &fetch_lost, false);
+    if (schemas_admit_delivery(c, record.start_message, false, why.text, sizeof why.text) != MESH_OK ||
+        schemas_admit_delivery(c, record.event_message, false, why.text, sizeof why.text) != MESH_OK)
+        return fetch_hold_and_report(c, name, &record, why.text);
+    const int rc = delivery_drop_row(c->step->gate->rows, LETTER_FETCH, name); /* of failed starts */
+    return rc == MESH_OK ? fetch_claim(c, name, &record, lane) : rc;
+}
+
+/* The module starts only once the fetch has a place, so a process that waits runs no user code. */
+static enum fate fetch_begin_attempt(struct coroutine *c, struct message *m, const struct store_row *row,
+                                     const struct fetch_record *record)
 {
     struct services_lane lane;
     mesh_reason why;
-    if (record->is_claimed) {
-        fetch_report_attempt(c, name, record, &fetch_lost, false);
-        fetch_record_note_retry(record, &fetch_lost, clock_wall_ms());
-    }
     user_begin(c->worker);
     int rc = transfer_check(c->self.runtime->fetches.context, record, &lane, &why);
     (void)user_end(c);
-    /* Unlike an outcome, the news of a stream cannot wait for a build that reads its messages. One check is enough,
-     * because a reload that would misread them is refused. */
-    rc = rc ? rc : schemas_admit_delivery(c, record->start_message, false, why.text, sizeof why.text);
-    rc = rc ? rc : schemas_admit_delivery(c, record->event_message, false, why.text, sizeof why.text);
-    if (rc == MESH_OK)
-        return fetch_claim(c, name, record, &lane);
-    fetch_report_held(c, name, why.text);
-    return fetch_hold(c->step->gate, name, *record, why.text);
+    if (rc != MESH_OK) {
+        rc = fetch_hold_and_report(c, row->name, record, why.text);
+    } else if (fetch_has_place(c->step, row->name, record, &lane, row, &rc)) {
+        if (actor_is_dormant(c->self.actor))
+            return fetch_deliver(c->step, m, row);
+        rc = fetch_claim_due(c, row->name, *record, &lane);
+    }
+    return process_after_handler(c->self.runtime, c, c->self.actor, m, rc);
 }
 
 enum fate fetch_saved_fire(struct coroutine *c, struct message *m, const struct store_row *row)
@@ -276,11 +314,35 @@ enum fate fetch_saved_fire(struct coroutine *c, struct message *m, const struct 
         return fetch_deliver(c->step, m, row);
     } else if (record.is_claimed && !fetch_record_retries(&record, &fetch_lost, clock_wall_ms())) {
         rc = fetch_put_outcome(c, row->name, record, &fetch_lost); /* it is saved first: the module may have to start */
-    } else if (!fetch_is_ending(c)) {
-        if (actor_is_dormant(c->self.actor))
-            return fetch_deliver(c->step, m, row);
-        rc = delivery_drop_row(c->step->gate->rows, LETTER_FETCH, row->name); /* of failed starts */
-        rc = rc ? rc : fetch_begin_attempt(c, row->name, &record);
+    } else if (fetch_is_ending(c)) {
+        rows_set_waiting(c->step->gate->rows, row, true);
+    } else {
+        if (record.is_claimed)
+            fetch_record_note_retry(&record, &fetch_lost, clock_wall_ms());
+        return fetch_begin_attempt(c, m, row, &record);
     }
     return process_after_handler(c->self.runtime, c, c->self.actor, m, rc);
+}
+
+/* Returns the oldest fetch that waits for a lane to the agenda. */
+static void fetch_resume_oldest(struct fetches *f, struct rows *rows, const char *lane_name)
+{
+    for (uint32_t i = 0; rows != NULL && rows->waiting > 0 && i < rows->reminders.count; i++) {
+        const struct store_row *row = reminders_order_at(&rows->reminders, i);
+        struct fetch_record record;
+        struct services_lane lane;
+        if (rows_is_waiting(row) && fetch_record_read(row->value, &record) == MESH_OK &&
+            transfer_check(f, &record, &lane, NULL) == MESH_OK && strcmp(lane.name, lane_name) == 0) {
+            rows_set_waiting(rows, row, false);
+            return;
+        }
+    }
+}
+
+bool fetch_saved_resume(struct coroutine *c)
+{
+    struct fetches *f = c->self.runtime->fetches.context;
+    for (char lane[SERVICES_LANE_SIZE]; waiters_next_offer(f, c->self.actor, lane);)
+        fetch_resume_oldest(f, c->step->gate->rows, lane);
+    return waiters_has(f, c->self.actor);
 }

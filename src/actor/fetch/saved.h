@@ -1,6 +1,8 @@
 /* The fetches of durable processes, which are rows (fetch_record.h) and are scheduled like reminders.
  *
- * Each send follows a committed *claim*, which counts the attempt. The first is part of the step that starts the fetch.
+ * Each send follows a committed *claim*, which counts the attempt. It needs a place in a lane (waiters.h). With
+ * one, the first claim is part of the step that starts the fetch.
+ *
  * An activation that finds another's claim cannot know whether the request was sent, so that attempt is used up. An
  * activation therefore withdraws the claims that it has not sent, even when it crashes. The finder saves nothing until
  * the claim is due, since the other may be alive beyond a partition, and any save would cost it its outcome.
@@ -30,6 +32,7 @@ enum fate fetch_saved_end(struct coroutine *c, struct message *m, struct transfe
 
 /* Members of struct fetch_hooks. */
 enum fate fetch_saved_fire(struct coroutine *c, struct message *m, const struct store_row *row);
+bool fetch_saved_resume(struct coroutine *c);
 void fetch_saved_withdraw(struct coroutine *c);
 
 #endif

@@ -7,9 +7,8 @@
 #include <strings.h>
 
 #include <mesh/fetch.h>
-#include <mesh/version.h>
 
-#include "actor/fetch/lanes.h"
+#include "actor/fetch/waiters.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
 #include "base/term/items.h"
@@ -24,21 +23,6 @@
 #include "base/util/reason.h"
 #include "base/web/web_url.h"
 
-/* ---- The engine ---- */
-
-static int transfer_open_engine(struct fetches *f, mesh_reason *why)
-{
-    struct web_engine *web = NULL;
-    pthread_mutex_lock(&f->engine_lock);
-    const bool has_engine = atomic_load_explicit(&f->has_engine, memory_order_acquire);
-    const int rc = has_engine ? MESH_OK : web_engine_create("mesh/" MESH_VERSION_STRING, &web, why);
-    if (web != NULL)
-        transfers_set_engine(f, &(struct transfer_engine){web_engine_start, web_engine_cancel, web_engine_resume,
-                                                          web_engine_destroy, web});
-    pthread_mutex_unlock(&f->engine_lock);
-    return rc;
-}
-
 static struct services_request transfer_request_of(const struct fetch_record *record)
 {
     return (struct services_request){record->service, record->method, record->url, record->headers};
@@ -50,7 +34,7 @@ int transfer_check(struct fetches *f, const struct fetch_record *record, struct 
     const int rc = services_check(f->services, &request, lane, why);
     if (rc != MESH_OK || atomic_load_explicit(&f->has_engine, memory_order_acquire))
         return rc;
-    return transfer_open_engine(f, why);
+    return transfers_open_engine(f, why);
 }
 
 /* ---- Results and notifications ---- */
@@ -91,6 +75,14 @@ void transfer_notify(struct transfer *t, struct worker *w)
 /* ---- Starting ---- */
 
 static void transfer_start_all(struct list *ready, struct worker *w);
+
+/* Lock held. Passes its places on. `ready` gets the transfers that can now start. */
+static void transfer_close(struct transfer *t, struct list *ready)
+{
+    t->stage = TRANSFER_CLOSED;
+    lanes_leave(t->fetches, &t->open, ready);
+    waiters_pass_on(t->fetches, &t->claim);
+}
 
 static bool transfer_append(struct transfer_bytes *to, mesh_bytes bytes)
 {
@@ -173,7 +165,7 @@ static void transfer_on_end(struct web_transfer *web, const struct web_end *end)
         t->result.retry_after_ms = end->retry_after_ms;
     transfer_set_result(t, errors[end->error], end->detail);
     t->fetches->open--;
-    lanes_close(t, &ready);
+    transfer_close(t, &ready);
     transfer_unlock(t, NULL, is_news);
     transfer_start_all(&ready, NULL);
     transfer_release(t);
@@ -228,7 +220,7 @@ static void transfer_start(struct transfer *t, struct list *ready, struct worker
     mesh_reason why;
     const bool is_prepared = transfer_prepare(t, &why) == MESH_OK;
     pthread_mutex_lock(&f->lock);
-    assert(t->stage == TRANSFER_READY);
+    assert(t->stage == TRANSFER_SUBMITTED && !t->open.is_queued);
     const bool starts = is_prepared && !t->has_result;
     if (starts) {
         t->stage = TRANSFER_OPEN;
@@ -241,7 +233,7 @@ static void transfer_start(struct transfer *t, struct list *ready, struct worker
         if (!t->has_result)
             t->detail = must_copy(why.text, strlen(why.text) + 1);
         transfer_set_result(t, FETCH_UNAVAILABLE, t->detail);
-        lanes_close(t, ready);
+        transfer_close(t, ready);
     }
     transfer_unlock(t, w, !starts || t->record.stream != MESH_FETCH_WHOLE);
     if (is_prepared && !starts)
@@ -253,9 +245,9 @@ static void transfer_start(struct transfer *t, struct list *ready, struct worker
 static void transfer_start_all(struct list *ready, struct worker *w)
 {
     while (!list_is_empty(ready)) {
-        struct transfer *t = container_of(ready->next, struct transfer, queued);
-        list_unlink(&t->queued);
-        assert(ready->next != &t->queued);
+        struct transfer *t = container_of(ready->next, struct transfer, open.link);
+        list_unlink(&t->open.link);
+        assert(ready->next != &t->open.link);
         transfer_start(t, ready, w);
     }
 }
@@ -270,12 +262,10 @@ void transfer_submit(struct transfer *t, struct worker *w)
     if (!t->has_result) {
         t->submitted_ns = t->has_span ? clock_wall_ns() : 0;
         transfer_hold(t); /* until transfer_start has ended, or it leaves the queue */
-        lanes_advance(t, &ready);
+        t->stage = TRANSFER_SUBMITTED;
+        lanes_advance(f, &t->open, &ready);
     }
-    const bool waits = t->stage == TRANSFER_WAITING;
     pthread_mutex_unlock(&f->lock);
-    if (waits)
-        limit_reached(f->runtime->limits, LIMIT_TRANSFERS);
     transfer_start_all(&ready, w);
 }
 
@@ -302,7 +292,7 @@ void transfer_submit_after_save(struct transfer *t, struct gate *g)
 /* ---- For the process ---- */
 
 int transfer_create(struct fetches *f, const struct services_lane *lane, uint64_t process, mesh_bytes name,
-                    const struct fetch_record *record, bool is_retry, struct transfer **transfer)
+                    const struct fetch_record *record, enum transfer_kind kind, struct transfer **transfer)
 {
     LOCAL_BUF(value);
     int rc = fetch_record_encode(record, &value);
@@ -319,6 +309,8 @@ int transfer_create(struct fetches *f, const struct services_lane *lane, uint64_
                            .process = process,
                            .number = runtime_ref(f->runtime),
                            .bytes = sizeof *t + name.len + value.len,
+                           .is_saved = kind == TRANSFER_SAVED,
+                           .claim.pool = LANES_CLAIMS,
                            .message = m,
                            .hashed.hash = siphash13(f->runtime->key, name.data, name.len)};
     uint8_t *to = t->encoded;
@@ -329,7 +321,10 @@ int transfer_create(struct fetches *f, const struct services_lane *lane, uint64_
     m->from = t->number;
     m->ref = t->hashed.hash;
     pthread_mutex_lock(&f->lock);
-    const bool has_room = lanes_charge(t, lane, is_retry);
+    t->open.lane = t->claim.lane = lanes_find(f, lane);
+    const bool has_room = t->is_saved || lanes_charge(f, t->open.lane, t->bytes, kind == TRANSFER_RETRY);
+    if (!has_room)
+        lanes_release(f, t->open.lane);
     pthread_mutex_unlock(&f->lock);
     if (!has_room) {
         message_unref(f->runtime, NULL, m);
@@ -356,8 +351,11 @@ void transfer_release(struct transfer *t)
     if (atomic_fetch_sub_explicit(&t->refs, 1, memory_order_acq_rel) > 1)
         return;
     pthread_mutex_lock(&t->fetches->lock);
-    assert(t->places == 0);
-    lanes_discharge(t);
+    assert(t->open.places == 0);
+    waiters_pass_on(t->fetches, &t->claim); /* if it was never submitted */
+    if (!t->is_saved)
+        lanes_discharge(t->open.lane, t->bytes);
+    lanes_release(t->fetches, t->open.lane);
     pthread_mutex_unlock(&t->fetches->lock);
     if (t->message != NULL)
         message_unref(t->fetches->runtime, NULL, t->message);
@@ -384,7 +382,7 @@ bool transfer_interrupt(struct transfer *t, bool if_unsent)
     struct list ready;
     list_init(&ready);
     pthread_mutex_lock(&f->lock);
-    const bool is_sent = t->is_sent, was_waiting = t->stage == TRANSFER_WAITING;
+    const bool is_sent = t->is_sent, was_waiting = t->open.is_queued;
     if (!is_sent || !if_unsent) {
         if (t->is_stream)
             transfer_end_stream(t, FETCH_INTERRUPTED, detail);
@@ -392,10 +390,8 @@ bool transfer_interrupt(struct transfer *t, bool if_unsent)
         if (t->stage == TRANSFER_OPEN)
             f->engine.cancel(f->engine.context, &t->web);
     }
-    if (was_waiting) {
-        lanes_dequeue(t);
-        lanes_close(t, &ready);
-    }
+    if (was_waiting)
+        transfer_close(t, &ready);
     pthread_mutex_unlock(&f->lock);
     transfer_start_all(&ready, NULL);
     if (was_waiting)

@@ -14,7 +14,8 @@
 
 #include "actor/durable/delivery/fetch_record.h"
 #include "actor/durable/gate.h"
-#include "actor/fetch/services.h"
+#include "actor/fetch/lanes.h"
+#include "actor/runtime/scheduler/alarm.h"
 #include "actor/trace/spans.h"
 #include "base/util/hash_table.h"
 #include "base/util/list.h"
@@ -23,14 +24,13 @@
 
 struct class;
 struct runtime;
-struct transfer_lane;
 struct worker;
 
 enum {
-    TRANSFER_ORIGIN_MAX = 32,        /* open transfers to one origin of absolute URLs */
-    TRANSFER_UNTRUSTED_MAX = 512,    /* … and to all of them */
-    TRANSFER_LANE_BYTES = 64 << 20,  /* of the transfers in a lane, open or not; four times as many in the shared one */
-    TRANSFER_FAILING_MAX = 16,       /* servers whose errors are remembered; the oldest is replaced */
+    TRANSFER_ORIGIN_MAX = 32,       /* open transfers to one origin of absolute URLs */
+    TRANSFER_UNTRUSTED_MAX = 512,   /* … and to all of them */
+    TRANSFER_LANE_BYTES = 64 << 20, /* of a lane's claims, and of its other transfers; 4 times that in the shared one */
+    TRANSFER_FAILING_MAX = 16,      /* servers whose errors are remembered; the oldest is replaced */
     TRANSFER_BUFFER_BYTES = 8 << 10, /* unread bytes at which a stream pauses */
 };
 
@@ -58,6 +58,7 @@ struct fetches {
     struct services *services;
     size_t lane_bytes;                                             /* TRANSFER_LANE_BYTES, except in tests */
     uint32_t process_max;                                          /* FETCHES_MAX, likewise */
+    uint32_t waiters_max;                                          /* WAITERS_MAX, likewise */
     struct log_limit log_retry, log_failed, log_held, log_dropped; /* report.c */
 
     pthread_mutex_t servers_lock; /* a leaf; guards `servers` */
@@ -69,16 +70,16 @@ struct fetches {
     _Atomic bool has_engine; /* release and acquire: `engine` is complete, and constant */
 
     pthread_mutex_t lock; /* guards the rest, and the shared fields of transfers. Taken before the engine's lock */
-    struct hash_table lanes;
-    struct transfer_lane *untrusted;
-    uint64_t open, waiting;
+    struct hash_table lanes, waiters;
+    struct list offers, woken; /* the waiters that have a place: before and after their wake-up */
+    struct alarm alarm;        /* for both */
+    uint64_t open, waiting;    /* transfers; the rows of waiters count as waiting too */
 };
 
 enum transfer_stage {
-    TRANSFER_NEW,     /* not submitted */
-    TRANSFER_WAITING, /* in the queue of a lane */
-    TRANSFER_READY,   /* it has its places, and some thread is about to start it */
-    TRANSFER_OPEN,    /* the engine has it */
+    TRANSFER_NEW,       /* not submitted */
+    TRANSFER_SUBMITTED, /* in the queue of a lane; or it has its places, and some thread is about to start it */
+    TRANSFER_OPEN,      /* the engine has it */
     TRANSFER_CLOSED,
 };
 
@@ -93,12 +94,12 @@ struct transfer {
 
     /* Constant. */
     struct fetches *fetches;
-    struct transfer_lane *lane;
     uint64_t process; /* the number of its pid */
     uint64_t number;  /* a MESSAGE_FETCH has it in `from`, and hashed.hash in `ref` */
     mesh_bytes name;
     struct fetch_record record; /* its `attempts` is the number of this one */
     size_t bytes;               /* charged to its lanes */
+    bool is_saved;              /* its process is durable */
     mesh_trace trace;           /* for the server; all zero: none. Set before it is submitted, like has_span */
     bool has_span;
 
@@ -116,10 +117,9 @@ struct transfer {
 
     /* Under fetches->lock. Once has_result is set, the result's fields are constant. */
     enum transfer_stage stage;
-    struct list queued;
-    uint8_t places; /* the number of lanes in which it counts as open */
-    bool is_sent;   /* it was given to the engine */
-    bool is_stream; /* the head has arrived, and the body is delivered as events */
+    struct lanes_ticket open, claim; /* with one constant lane, and one reference to it */
+    bool is_sent;                    /* it was given to the engine */
+    bool is_stream;                  /* the head has arrived, and the body is delivered as events */
     bool is_paused, has_news, has_result;
     struct message *message;                  /* for the next notification; NULL while the process has it */
     uint64_t submitted_ns, sent_ns, ended_ns; /* Unix times */
@@ -134,13 +134,16 @@ struct transfer {
     uint8_t encoded[]; /* the name and the record */
 };
 
-/* transfers_stop ends the engine after the last process, and transfers_destroy follows the end of the workers. */
+/* transfers_stop ends the engine after the last process, and transfers_destroy follows runtime_fini. */
 struct fetches *transfers_create(struct runtime *rt, struct services *services);
 void transfers_stop(struct fetches *fetches);
 void transfers_destroy(struct fetches *fetches);
 
 /* Replaces the engine, before the first fetch. */
 void transfers_set_engine(struct fetches *fetches, const struct transfer_engine *engine);
+
+/* Starts the engine, unless there is one. MESH_ESYSTEM fills why. Thread-safe. */
+int transfers_open_engine(struct fetches *fetches, mesh_reason *why);
 
 /* Thread-safe. */
 void transfers_read_stats(struct fetches *fetches, mesh_stats *stats);
@@ -150,16 +153,19 @@ void transfers_read_stats(struct fetches *fetches, mesh_stats *stats);
 int transfer_check(struct fetches *fetches, const struct fetch_record *record, struct services_lane *lane,
                    mesh_reason *why);
 
-/* Creates a transfer with one reference, and a copy of the record. is_retry: it replaces one that is still charged.
- * Errors: MESH_ELIMIT (the lane is full), MESH_ETOOBIG, MESH_ENOMEM. */
+enum transfer_kind {
+    TRANSFER_FIRST, /* the first attempt of a process that is not durable */
+    TRANSFER_RETRY, /* it replaces one that is still charged */
+    TRANSFER_SAVED, /* of a durable process, which has an offer for it (waiters.h) */
+};
+
+/* Creates a transfer with one reference, and a copy of the record. Errors: MESH_ELIMIT (the lane is too full for a
+ * TRANSFER_FIRST), MESH_ETOOBIG, MESH_ENOMEM. */
 int transfer_create(struct fetches *fetches, const struct services_lane *lane, uint64_t process, mesh_bytes name,
-                    const struct fetch_record *record, bool is_retry, struct transfer **transfer);
+                    const struct fetch_record *record, enum transfer_kind kind, struct transfer **transfer);
 
 /* The stored form of its record. */
 mesh_bytes transfer_encoded_record(const struct transfer *t);
-
-/* The name of its service, or its origin. */
-const char *transfer_lane_name(const struct transfer *t);
 
 /* The next five are thread-safe. w: the running worker or NULL. */
 void transfer_hold(struct transfer *t);

@@ -1,26 +1,33 @@
 /* Hooks for fetches: the only interface of the runtime and the durable layer to src/actor/fetch.
  *
- * A function that takes a coroutine c runs on it, inside the runtime, and owns its process. Except for `fire`, they are
- * called only for a process that has relations->transfers. */
+ * A function that takes a coroutine c runs on it, inside the runtime, and owns its process. */
 #ifndef ACTOR_RUNTIME_FETCH_HOOKS_H
 #define ACTOR_RUNTIME_FETCH_HOOKS_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
+#include <stdint.h>
+
+#include <mesh/bytes.h>
 
 #include "actor/runtime/process/fate.h"
 
 struct actor;
+struct class;
 struct coroutine;
 struct fetches;
+struct gate;
 struct message;
+struct runtime;
 struct store_row;
 struct worker;
 
 struct fetch_hooks {
-    /* Handles and consumes a MESSAGE_FETCH. */
-    enum fate (*handle)(struct coroutine *c, struct message *m);
-    /* Likewise a MESSAGE_DUE, for the saved row of a fetch that is due. */
+    /* Handles and consumes a MESSAGE_DUE, for the saved row of a fetch that is due. */
     enum fate (*fire)(struct coroutine *c, struct message *m, const struct store_row *row);
+
+    /* Only for a process that has relations->transfers. The first handles and consumes a MESSAGE_FETCH. */
+    enum fate (*handle)(struct coroutine *c, struct message *m);
     /* Whether it keeps m, a request to end, and sends it again when the process has no transfer. */
     bool (*delays_end)(struct coroutine *c, struct message *m);
     /* A durable activation is about to end: withdraws the claims that were not sent, by changes to its rows.
@@ -28,7 +35,22 @@ struct fetch_hooks {
     void (*withdraw)(struct coroutine *c);
     /* The process has ended. Any thread; w: the running worker or NULL. */
     void (*on_exit)(struct worker *w, struct actor *a);
+
+    /* Only while the node has waiters (actor/fetch/waiters.h). The first runs after a durable process is loaded, and
+     * before its due work: it takes up what the node holds for the process, and returns whether that is a waiter. */
+    bool (*resume)(struct coroutine *c);
+    /* Notes the Unix time of the process's next work. is_idle: it will use no offer that it has noticed. */
+    void (*on_agenda)(struct gate *g, uint64_t next_ms, bool is_idle);
+    /* Returns that time for a waiter, and otherwise 0. Any thread. */
+    uint64_t (*next_ms)(struct runtime *rt, const struct class *class, mesh_bytes id);
+
     struct fetches *context;
+    _Atomic bool has_waiters; /* relaxed: only a process itself becomes one, and a poll may miss that */
 };
+
+static inline bool fetch_hooks_have_waiters(const struct fetch_hooks *hooks)
+{
+    return atomic_load_explicit(&hooks->has_waiters, memory_order_relaxed);
+}
 
 #endif

@@ -42,8 +42,8 @@ static void node_free(struct mesh_node *node)
     runtime_end_threads(&node->runtime); /* a process's last span is recorded after it ends */
     exporter_stop(node_exporter(node));
     state_close(&node->runtime);
-    transfers_destroy(node->runtime.fetches.context);
     runtime_fini(&node->runtime);
+    transfers_destroy(node->runtime.fetches.context);
     services_destroy(node->services);
     quarantine_store_destroy(node->quarantine_store);
     durable_fini(&node->durable);

@@ -66,6 +66,8 @@ enum fate agenda_handle(struct step *s, struct message *m)
     s->woken_ms = clock_wall_ms();
     s->is_polled = !m->by_pid;
     awake_drop_stale_mark(s);
+    if (fetch_hooks_have_waiters(&c->self.runtime->fetches))
+        (void)c->self.runtime->fetches.resume(c);
     const struct agenda_item next = agenda_next(s->gate, s->woken_ms);
     if (next.source == NULL || next.at_ms > s->woken_ms) /* a poll may have found keys that are not in memory */
         return keys_expire(s, m, NULL);
@@ -146,6 +148,8 @@ void agenda_settle(struct step *s)
                             agenda_wake_now(s->coroutine->worker, process);
     if (has_worked)
         g->rows->affects_agenda = false;
+    if (fetch_hooks_have_waiters(&g->runtime->fetches))
+        g->runtime->fetches.on_agenda(g, next.at_ms, next.at_ms > now_ms);
     if (g->rows != NULL && g->rows->keys_incomplete) /* only the store knows when the other keys expire */
         due_poll_later(g->runtime);
     /* Output makes even an idle step check its version: a shared store may have work that this activation lacks. */
@@ -179,6 +183,8 @@ void agenda_on_exit(struct actor *a, struct gate *g)
         at_ms = now_ms + durable_start_delay_ms(g->runtime, a);
     if (g->rows != NULL && agenda_is_interrupted(a, g)) /* a failed attempt delays only its own message */
         at_ms = min_u64(at_ms, now_ms + (g->has_failed_work ? 0 : AGENDA_RETRY_MS));
+    if (fetch_hooks_have_waiters(&g->runtime->fetches))
+        g->runtime->fetches.on_agenda(g, at_ms, true);
     agenda_schedule(g->runtime, g->class, gate_id(g).id, at_ms);
     g->has_ended = true;
 }

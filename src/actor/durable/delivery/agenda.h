@@ -2,7 +2,8 @@
  *
  * That time is derived from its rows, so no code that changes one arranges a wake-up. It is passed to the scheduler
  * (due.h) after each step that may have advanced it, after each MESSAGE_DUE, and when the activation ends. Outgoing
- * posts and open fetches have timers and messages of their own, and enter the agenda only at that end.
+ * posts and open fetches have timers and messages of their own, and enter the agenda only at that end. A fetch that
+ * waits for a place is woken by its lane instead.
  *
  * The functions need ownership of the process, except for agenda_check. */
 #ifndef ACTOR_DURABLE_DELIVERY_AGENDA_H

@@ -63,6 +63,7 @@ struct due_scheduler {
     struct background poll;
     struct background scan;       /* for dated posts */
     _Atomic bool needs_scan;      /* shards have arrived, so a scan follows the next complete poll */
+    _Atomic uint32_t round;       /* counts those arrivals */
     struct sweep_job job;         /* wakes the processes that are due */
     int64_t offset_ms;            /* wall clock minus monotonic clock; used only by worker 0 */
     struct due_unserved unserved; /* used only by the running poll */
@@ -280,7 +281,13 @@ void due_poll_soon(struct runtime *rt)
         return;
     awake_request_scan(rt, DUE_SOON_MS);
     rt->durable->scheduler->needs_scan = true;
+    rt->durable->scheduler->round++;
     due_poll_after(rt->durable->scheduler, DUE_SOON_MS);
+}
+
+uint32_t due_round(const struct runtime *rt)
+{
+    return rt->durable->scheduler->round;
 }
 
 void due_check_clock(struct runtime *rt)
@@ -299,7 +306,7 @@ uint64_t due_jitter_ms(const struct runtime *rt, int error, mesh_bytes name, uin
     return delay_ms - siphash13(rt->key, seed, sizeof seed) % (delay_ms / 2 + 1);
 }
 
-static void due_wake(struct runtime *rt, struct class *class, mesh_bytes id)
+void due_wake(struct runtime *rt, struct class *class, mesh_bytes id)
 {
     const struct incoming_request s = {
         .class = class, .id = id, .signal = class->durable ? MESSAGE_DUE : MESSAGE_WAKE, .permit = 1};
@@ -375,10 +382,13 @@ static void due_on_result(void *context, const struct store_due *due)
     memcpy(module, due->of.module.data, due->of.module.len);
     module[due->of.module.len] = '\0';
     const int rc = runtime_class_here(rt, module, q->at.capability->name, &class);
-    if (rc == MESH_OK && class->durable)
-        q->full = !due_add_or_poll(q->scheduler, class, due->of.id, q->at_once ? 0 : due->due_ms);
-    else if (!q->at_once && (rc == MESH_OK || rc == MESH_ENOMODULE))
+    if (rc == MESH_OK && class->durable) {
+        const bool may_wait = fetch_hooks_have_waiters(&rt->fetches); /* for a place, with a row that stays due */
+        const uint64_t at_ms = max_u64(due->due_ms, may_wait ? rt->fetches.next_ms(rt, class, due->of.id) : 0);
+        q->full = !due_add_or_poll(q->scheduler, class, due->of.id, q->at_once ? 0 : at_ms);
+    } else if (!q->at_once && (rc == MESH_OK || rc == MESH_ENOMODULE)) {
         due_unserved_note(&q->scheduler->unserved, &due->of);
+    }
 }
 
 /* Whether a listing goes on to its next page. */

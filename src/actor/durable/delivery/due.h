@@ -35,6 +35,9 @@ extern uint32_t due_items_max;
 /* Schedules a wake-up of a process. at_ms: Unix time; 0: now. Thread-safe. */
 void due_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms);
 
+/* Wakes a process now, ahead of the scheduled ones. If it cannot start yet, schedules it. Thread-safe. */
+void due_wake(struct runtime *rt, struct class *class, mesh_bytes id);
+
 /* Schedules a poll within DUE_POLL_MS, on a node with a store. Thread-safe. */
 void due_poll_later(struct runtime *rt);
 
@@ -44,6 +47,9 @@ bool due_find_wakeup(struct runtime *rt, struct class *class, mesh_bytes id, uin
 
 /* Schedules a poll, because shards or modules were added. Does nothing without a store. Thread-safe. */
 void due_poll_soon(struct runtime *rt);
+
+/* Counts the calls of due_poll_soon, before each of which another node may have changed any row. Thread-safe. */
+uint32_t due_round(const struct runtime *rt);
 
 /* Compares the clocks now. The test kit needs this: it skips the periodic comparison, since tests let months pass. */
 void due_check_clock(struct runtime *rt);

@@ -251,8 +251,8 @@ uint64_t reminders_next_ms(const struct gate *g, uint64_t now_ms, const struct s
     for (uint32_t i = 0; i < g->rows->reminders.count; i++) {
         const struct store_row *each = reminders_order_at(&g->rows->reminders, i);
         if (each->due_ms >= next_ms)
-            break; /* only a reminder that waits for a retry lets later ones pass */
-        const uint64_t due_ms = reminders_time_of(g->rows, each, now_ms);
+            break; /* only a row that waits for a retry or a place lets later ones pass */
+        const uint64_t due_ms = rows_is_waiting(each) ? UINT64_MAX : reminders_time_of(g->rows, each, now_ms);
         if (due_ms < next_ms) {
             *row = each;
             next_ms = due_ms;

@@ -47,7 +47,7 @@ static bool bad_value_build_refusal(struct coroutine *c, int rc, mesh_buf *refus
 }
 
 /* Any message may pass a client's value on. But a process without joins relies on a crash to discard a half-changed
- * state, and to set its timers anew. A refused fetch counts too: a crash would use up the attempts of the open ones. */
+ * state, and to set its timers anew. A refused fetch counts too: a crash would cut the open streams. */
 static bool bad_value_is_passed_on(const struct coroutine *c, const struct message *m, int rc)
 {
     struct actor *a = c->self.actor;
@@ -56,8 +56,8 @@ static bool bad_value_is_passed_on(const struct coroutine *c, const struct messa
         return false;
     if (actor_has_clients(a))
         return status != 0 && status < 429; /* not a limit, or the failure of another process */
-    const bool is_of_fetch =
-        actor_has_transfers(a) && (rc == MESH_EEXISTS || rc == MESH_EBADURL || rc == MESH_EBADHEADER);
+    const bool has_fetches = actor_has_transfers(a) || (c->step != NULL && c->step->undo != NULL);
+    const bool is_of_fetch = has_fetches && (rc == MESH_EEXISTS || rc == MESH_EBADURL || rc == MESH_EBADHEADER);
     return (bad_value_is_certain(rc) || is_of_fetch) && m != NULL && message_has_trait(m, IS_REQUEST) &&
            (a->class->durable || c->self.requests.access == ACCESS_READS);
 }

@@ -51,6 +51,8 @@ static int run_command(mesh_process *self, mesh_term command)
         slow_store_wait(count);
         return MESH_OK;
     }
+    if (mesh_match(command, "{:remind, ~u}", &count) == MESH_OK)
+        return mesh_remindf(self, "r", mesh_now_ms() + count, 0, "nil");
     if (mesh_match(command, "{:fetch, ~b}", &name) == MESH_OK ||
         mesh_match(command, "{:fetch, ~b, _}", &name) == MESH_OK) {
         const int rc = start(self, name);
@@ -107,6 +109,12 @@ static void summarize(mesh_term info, char *out, mesh_bytes *name)
 
 static int fetcher_info(mesh_process *self, void *state, mesh_term info)
 {
+    uint64_t due_ms;
+    if (mesh_match(info, "{:reminder, _, ~u, _, _}", &due_ms) == MESH_OK) {
+        scene.reminders++;
+        scene.late_ms = mesh_now_ms() - due_ms > scene.late_ms ? mesh_now_ms() - due_ms : scene.late_ms;
+        return scene.reminder_fetches ? start(self, mesh_str("r")) : MESH_OK;
+    }
     char *summary = messages[written++ % HEARD_MAX];
     mesh_bytes name;
     summarize(info, summary, &name);

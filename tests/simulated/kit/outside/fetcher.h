@@ -28,11 +28,13 @@ extern struct scene {
     uint32_t retry_ms;     /* the next outcome asks for a retry */
     bool refetches;        /* each outcome starts its fetch again */
     bool fetches_at_start; /* init and restore start the fetch "boot" */
+    bool reminder_fetches; /* a reminder starts the fetch "r" */
     bool fails_to_restore;
     void (*on_restore)(mesh_process *self);
     bool counts_restores; /* restore adds 100 to the state, and publishes it */
     bool has_restored;    /* in that way */
     uint64_t events, event_bytes;
+    uint64_t reminders, late_ms;     /* that have fired, and their longest delay */
     uint64_t found_state;            /* by the last handle_info */
     char key[MESH_ATTEMPT_KEY_SIZE]; /* of the last outcome in a durable process */
     struct fake database;
@@ -53,7 +55,7 @@ void scene_reload(void);
 
 /* Calls the process, and returns the reply or the name of the error. The commands are {:fetch, name}, {:fetch, name,
  * then} with :crash, :stop, :forget or :cancel, {:cancel, "a"}, {:pending, "a"}, {:many, count}, :crash, :forget,
- * {:block, ms}, :outcomes and :node. */
+ * {:block, ms}, {:remind, ms}, :outcomes and :node. */
 const char *ask(const char *command);
 
 /* Runs mesh_test_settle, and takes the oldest message that handle_info has had, in brief. "" if there is none. */

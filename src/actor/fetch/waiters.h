@@ -1,0 +1,49 @@
+/* Waiters: the durable processes whose fetches wait in the store for a place among the claims of a lane (lanes.h).
+ *
+ * The node keeps only an address for each process and lane, so the process may be passivated. When a place is free, the
+ * waiter has an *offer*, and the process is woken to use it. If more of its fetches wait, it then queues again. An
+ * offer that is not used in time passes on, so a busy or broken process holds up no lane.
+ *
+ * A waiting row stays due in the store, so polls restore the waiters after a start or a move. A poll would also load
+ * each of them again and again. So a waiter knows when its process has other work, and the poll uses that time.
+ *
+ * The functions that take an actor or a gate need ownership of the process. */
+#ifndef ACTOR_FETCH_WAITERS_H
+#define ACTOR_FETCH_WAITERS_H
+
+#include "actor/fetch/transfer.h"
+
+struct actor;
+
+enum { WAITERS_MAX = 1 << 20, WAITERS_OFFER_MS = 5000 };
+
+enum waiters_answer {
+    WAITERS_OFFERED, /* the process may claim a fetch */
+    WAITERS_QUEUED,  /* it must mark the row as waiting (rows.h), and is woken for its turn */
+    WAITERS_FULL,    /* it must try again by itself */
+};
+
+void waiters_init(struct fetches *f);
+void waiters_fini(struct fetches *f);
+
+/* Asks for a place for a request of this size. is_due_work: no caller has prompted it. */
+enum waiters_answer waiters_ask(struct fetches *f, struct actor *a, const struct services_lane *lane, size_t bytes,
+                                bool is_due_work);
+
+/* Moves the offer to a new transfer. If it has passed on meanwhile, the transfer does without. */
+void waiters_use_offer(struct actor *a, struct transfer *t);
+
+/* Takes notice of the process's next new offer, and copies the name of its lane. False: there is none. */
+bool waiters_next_offer(struct fetches *f, struct actor *a, char lane[SERVICES_LANE_SIZE]);
+
+/* Offers the places of a ticket to the next waiters. Only this function needs fetches->lock to be held. */
+void waiters_pass_on(struct fetches *f, struct lanes_ticket *claim);
+
+/* Whether a process is a waiter. */
+bool waiters_has(struct fetches *f, struct actor *a);
+
+/* Members of struct fetch_hooks. */
+void waiters_on_agenda(struct gate *g, uint64_t next_ms, bool is_idle);
+uint64_t waiters_next_ms(struct runtime *rt, const struct class *class, mesh_bytes id);
+
+#endif
