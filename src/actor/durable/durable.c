@@ -92,7 +92,7 @@ static int durable_admit(struct runtime *rt, struct actor *a, const struct messa
 static enum fate durable_keep_or_end(struct coroutine *c, struct actor *a)
 {
     if (!actor_is_dormant(a) || process_has_messages(a) || posts_are_pending(a->relations->gate->posts) ||
-        keys_are_expiring(a->relations->gate))
+        keys_are_expiring(a->relations->gate) || actor_has_transfers(a))
         return ACTOR_KEPT;
     uint8_t space[MESSAGE_INLINE];
     const struct process_ending e = {.counter = COUNT_PASSIVATIONS, .reason = process_atom_term("passivate", space)};

@@ -332,6 +332,12 @@ int rows_put_claim(struct rows *rows, const struct store_row *row)
     return rows_put_as(rows, row, ROWS_OWN_CLAIM);
 }
 
+void rows_adopt_claim(struct rows *rows, const struct store_row *row)
+{
+    reminders_order_remove(&rows->reminders, row);
+    container_of(row, struct rows_entry, row)->origin = ROWS_OWN_CLAIM;
+}
+
 void rows_set_waiting(struct rows *rows, const struct store_row *row, bool is_waiting)
 {
     struct rows_entry *k = container_of(row, struct rows_entry, row);

@@ -12,7 +12,7 @@
  *   failed end                 the row of an attempt          is ending already
  *   fatal signal               nothing                        ends with its node
  *
- * An activation that ends also withdraws the claims of the fetches that it has not sent. */
+ * An activation that ends also withdraws the claims of the fetches that it has not sent. The others go on. */
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/delivery/notes.h"
 #include "actor/durable/durable.h"

@@ -197,10 +197,18 @@ static enum fate fetch_handle_news(struct coroutine *c, struct message *m, struc
     transfer_hold(t);
     atomic_fetch_add_explicit(&m->refs, 1, memory_order_relaxed);
     const enum transfer_news news = transfer_poll(t, &event);
-    const enum fate fate = news == TRANSFER_ENDED ? fetch_end(c, m, t)
-                           : news == TRANSFER_NOTHING
-                               ? process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK)
-                               : fetch_deliver_news(c, m, t, news == TRANSFER_EVENT ? &event : NULL);
+    enum fate fate = ACTOR_KEPT;
+    if (news == TRANSFER_UNSAVED || (c->step != NULL && !fetch_saved_is_current(c->step->gate->rows, t))) {
+        if (news != TRANSFER_UNSAVED)
+            owned_remove(c->self.actor, t);
+        message_unref(c->self.runtime, c->worker, m);
+    } else if (news == TRANSFER_ENDED) {
+        fate = fetch_end(c, m, t);
+    } else if (news == TRANSFER_NOTHING) {
+        message_unref(c->self.runtime, c->worker, m);
+    } else {
+        fate = fetch_deliver_news(c, m, t, news == TRANSFER_EVENT ? &event : NULL);
+    }
     transfer_continue(t, c->worker, m);
     transfer_release(t);
     return fate;
@@ -244,14 +252,12 @@ static enum fate fetch_handle(struct coroutine *c, struct message *m)
     struct actor *a = c->self.actor;
     struct transfer *t = m->from != 0 ? owned_find_subject(a, m) : NULL;
     for (struct transfer *each = NULL; m->from == 0 && c->step != NULL && (each = owned_next(a, each)) != NULL;)
-        if (!fetch_saved_is_current(c, each)) /* an operator has deleted its row */
+        if (!fetch_saved_is_current(c->step->gate->rows, each)) /* an operator has deleted its row */
             transfer_notify(each, c->worker);
     if (fetch_is_abandoned(c))
         fetch_abandon_all(c);
     else if (m->from == 0)
         owned_on_tick(c->worker, a);
-    else if (t != NULL && c->step != NULL && !fetch_saved_is_current(c, t))
-        owned_remove(a, t);
     else if (t != NULL)
         return fetch_handle_news(c, m, t);
     message_unref(c->self.runtime, c->worker, m);
@@ -277,6 +283,13 @@ static void fetch_withdraw(struct coroutine *c)
         fetch_withdraw_trial(c);
 }
 
+static void fetch_on_exit(struct runtime *rt, struct worker *w, struct actor *a)
+{
+    if (a->class->durable)
+        fetch_saved_keep_transfers(rt, a);
+    owned_on_exit(w, a);
+}
+
 void fetch_init(struct runtime *rt, struct services *services)
 {
     rt->fetches = (struct fetch_hooks){.handle = fetch_handle,
@@ -286,6 +299,6 @@ void fetch_init(struct runtime *rt, struct services *services)
                                        .next_ms = waiters_next_ms,
                                        .delays_end = fetch_delays_end,
                                        .withdraw = fetch_withdraw,
-                                       .on_exit = owned_on_exit,
+                                       .on_exit = fetch_on_exit,
                                        .context = transfers_create(rt, services)};
 }

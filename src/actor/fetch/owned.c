@@ -75,13 +75,24 @@ static struct owned_transfers *owned_create(struct actor *a)
     return relations->transfers;
 }
 
-void owned_add(struct actor *a, struct transfer *t)
+void owned_adopt(struct actor *a, struct transfer *t)
 {
-    owned_begin_span(t);
     if (owned_create(a)->by_name.count == 0)
         owned_of(a)->since_ns = clock_now_ns();
     hash_table_must_add(&owned_of(a)->by_name, &t->hashed);
     atomic_store_explicit(&a->has_transfers, true, memory_order_relaxed);
+}
+
+void owned_add(struct actor *a, struct transfer *t)
+{
+    owned_begin_span(t);
+    owned_adopt(a, t);
+}
+
+void owned_give_up(struct actor *a, struct transfer *t)
+{
+    hash_table_remove(&owned_of(a)->by_name, &t->hashed);
+    (void)transfer_set_process(t, 0);
 }
 
 static void owned_release(struct actor *a, struct transfer *t)

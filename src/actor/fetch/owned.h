@@ -37,6 +37,10 @@ static inline bool owned_is_leaving(const struct actor *a)
 /* Takes the caller's reference to a transfer that is not submitted, and begins its span. */
 void owned_add(struct actor *a, struct transfer *t);
 
+/* Pass a transfer with its reference from an activation that is ending, and to the next one. */
+void owned_give_up(struct actor *a, struct transfer *t);
+void owned_adopt(struct actor *a, struct transfer *t);
+
 /* Interrupts a transfer, ends its span, and releases it. */
 void owned_remove(struct actor *a, struct transfer *t);
 
@@ -60,7 +64,7 @@ void owned_on_tick(struct worker *w, struct actor *a);
 /* Whether a process that has to end has exceeded twice its wait. */
 bool owned_is_overdue(struct runtime *rt, const struct actor *a);
 
-/* Members of struct fetch_hooks. */
+/* For the members of struct fetch_hooks. */
 bool owned_delays_end(struct coroutine *c, struct message *m);
 void owned_on_exit(struct worker *w, struct actor *a);
 

@@ -1,6 +1,8 @@
 /* Claims, retries and outcomes of saved fetches: see saved.h. */
 #include "actor/fetch/saved.h"
 
+#include <mesh/fetch.h>
+
 #include "actor/durable/delivery/dead_letters.h"
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/rows.h"
@@ -9,6 +11,7 @@
 #include "actor/fetch/report.h"
 #include "actor/fetch/waiters.h"
 #include "actor/runtime/process/process.h"
+#include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
 #include "actor/trace/traceparent.h"
 #include "base/term/local_buf.h"
@@ -81,16 +84,24 @@ static int fetch_claim(struct coroutine *c, mesh_bytes name, const struct fetch_
         return rc;
     }
     owned_add(a, t);
-    transfer_submit_after_save(t, c->step->gate);
+    transfer_await_save(t, c->step->gate);
     return MESH_OK;
 }
 
-bool fetch_saved_is_current(const struct coroutine *c, const struct transfer *t)
+/* Returns the row that has the claim of a transfer, or NULL. */
+static const struct store_row *fetch_find_claim(const struct rows *rows, const struct transfer *t)
 {
-    const struct store_row *row = rows_find(c->step->gate->rows, STORE_FETCH, t->name);
+    const struct store_row *row = rows_find(rows, STORE_FETCH, t->name);
     struct fetch_record record;
-    return row != NULL && rows_is_own_claim(row) && fetch_record_read(row->value, &record) == MESH_OK &&
-           record.attempts == t->record.attempts && bytes_equal(record.key, t->record.key);
+    const bool has_claim = row != NULL && fetch_record_decode(row->value, &record) == MESH_OK && record.is_claimed &&
+                           record.attempts == t->record.attempts && bytes_equal(record.key, t->record.key);
+    return has_claim ? row : NULL;
+}
+
+bool fetch_saved_is_current(const struct rows *rows, const struct transfer *t)
+{
+    const struct store_row *row = fetch_find_claim(rows, t);
+    return row != NULL && rows_is_own_claim(row);
 }
 
 /* ---- For the handler ---- */
@@ -240,8 +251,8 @@ enum fate fetch_saved_end(struct coroutine *c, struct message *m, struct transfe
     const int rc = is_outcome   ? fetch_put_outcome(c, t->name, t->record, &result)
                    : t->is_sent ? fetch_put_retry(c, t->name, t->record, &result)
                                 : fetch_withdraw_claim(c->step->gate, t);
-    if (rc == MESH_OK) /* or else the activation ends, and its claim makes the next one start */
-        owned_remove(c->self.actor, t);
+    if (rc == MESH_OK) /* if the save is refused, the next activation needs the result */
+        transfer_await_save(t, c->step->gate);
     if (rc == MESH_OK && is_outcome)
         return fetch_deliver(c->step, m, rows_find(c->step->gate->rows, STORE_FETCH, t->name));
     return process_after_handler(c->self.runtime, c, c->self.actor, m, rc);
@@ -251,7 +262,7 @@ enum fate fetch_saved_end(struct coroutine *c, struct message *m, struct transfe
 void fetch_saved_withdraw(struct coroutine *c)
 {
     for (struct transfer *t = NULL; (t = owned_next(c->self.actor, t)) != NULL;)
-        if (!transfer_interrupt(t, true) && fetch_saved_is_current(c, t))
+        if (!transfer_interrupt(t, true) && fetch_saved_is_current(c->step->gate->rows, t))
             (void)fetch_withdraw_claim(c->step->gate, t);
 }
 
@@ -324,6 +335,35 @@ enum fate fetch_saved_fire(struct coroutine *c, struct message *m, const struct 
     return process_after_handler(c->self.runtime, c, c->self.actor, m, rc);
 }
 
+/* ---- Between two activations ---- */
+
+/* A transfer that was not sent is never kept: if its claim was refused, another node may have saved an equal one. */
+void fetch_saved_keep_transfers(struct runtime *rt, struct actor *a)
+{
+    struct gate *g = a->relations->gate;
+    if (crash_has_happened(rt) || !shard_is_held(a->class->capability, a->shard))
+        return;
+    for (struct transfer *t, *next = owned_next(a, NULL); (t = next) != NULL;) {
+        next = owned_next(a, t);
+        if (t->record.stream != MESH_FETCH_WHOLE || !transfer_interrupt(t, true) ||
+            (!gate_is_stale(g) && !fetch_saved_is_current(g->rows, t)))
+            continue;
+        owned_give_up(a, t);
+        waiters_add_orphan(a, t);
+    }
+}
+
+static void fetch_adopt(struct coroutine *c, struct transfer *t)
+{
+    const struct store_row *row = fetch_find_claim(c->step->gate->rows, t);
+    if (row == NULL || rows_is_own_claim(row) || transfer_set_process(t, actor_number(c->self.actor)) != MESH_OK) {
+        transfer_abandon(t);
+        return;
+    }
+    rows_adopt_claim(c->step->gate->rows, row);
+    owned_adopt(c->self.actor, t);
+}
+
 /* Returns the oldest fetch that waits for a lane to the agenda. */
 static void fetch_resume_oldest(struct fetches *f, struct rows *rows, const char *lane_name)
 {
@@ -342,6 +382,8 @@ static void fetch_resume_oldest(struct fetches *f, struct rows *rows, const char
 bool fetch_saved_resume(struct coroutine *c)
 {
     struct fetches *f = c->self.runtime->fetches.context;
+    for (struct transfer *t; (t = waiters_take_orphan(f, c->self.actor)) != NULL;)
+        fetch_adopt(c, t);
     for (char lane[SERVICES_LANE_SIZE]; waiters_next_offer(f, c->self.actor, lane);)
         fetch_resume_oldest(f, c->step->gate->rows, lane);
     return waiters_has(f, c->self.actor);

@@ -3,20 +3,22 @@
  * Each send follows a committed *claim*, which counts the attempt. It needs a place in a lane (waiters.h). With
  * one, the first claim is part of the step that starts the fetch.
  *
- * An activation that finds another's claim cannot know whether the request was sent, so that attempt is used up. An
- * activation therefore withdraws the claims that it has not sent, even when it crashes. The finder saves nothing until
- * the claim is due, since the other may be alive beyond a partition, and any save would cost it its outcome.
+ * A request that is sent outlives its activation, and the next one on this node adopts it. Any other activation that
+ * finds a claim cannot know whether the request was sent, so that attempt is used up. An activation therefore withdraws
+ * the claims that it has not sent, even when it crashes. The finder saves nothing until the claim is due, since the
+ * other may be alive beyond a partition, and any save would cost it its outcome.
  *
  * The outcome is delivered like a reminder (delivery.h), in the step that deletes the row. The response is saved only
  * if that step fails or has to wait.
  *
- * All functions run in a step, on the process's coroutine. Those that take a message consume it, and return false if
- * the actor is gone. */
+ * All functions run in a step, on the process's coroutine. Those that take a message consume it. */
 #ifndef ACTOR_FETCH_SAVED_H
 #define ACTOR_FETCH_SAVED_H
 
 #include "actor/fetch/transfer.h"
 #include "actor/runtime/process/fate.h"
+
+struct actor;
 
 /* In user code. The first replaces a fetch of the same name. Errors: MESH_ENOMEM, MESH_ETOOBIG. */
 int fetch_saved_start(struct coroutine *c, mesh_bytes name, const struct fetch_record *record,
@@ -24,11 +26,14 @@ int fetch_saved_start(struct coroutine *c, mesh_bytes name, const struct fetch_r
 int fetch_saved_cancel(struct coroutine *c, mesh_bytes name);
 
 /* Whether the row of a transfer still has its claim. */
-bool fetch_saved_is_current(const struct coroutine *c, const struct transfer *t);
+bool fetch_saved_is_current(const struct rows *rows, const struct transfer *t);
 
-/* Removes a current transfer that has ended, and schedules a retry or delivers the outcome. The caller has a reference
- * to t. */
+/* Schedules a retry or delivers the outcome of a current transfer that has ended. The process gets news of it once more
+ * when that is saved. */
 enum fate fetch_saved_end(struct coroutine *c, struct message *m, struct transfer *t);
+
+/* Makes orphans of the requests that an ended activation has sent, other than streams. It runs in no step. */
+void fetch_saved_keep_transfers(struct runtime *rt, struct actor *a);
 
 /* Members of struct fetch_hooks. */
 enum fate fetch_saved_fire(struct coroutine *c, struct message *m, const struct store_row *row);

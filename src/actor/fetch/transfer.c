@@ -58,11 +58,12 @@ static void transfer_unlock(struct transfer *t, struct worker *w, bool has_news)
 {
     struct runtime *rt = t->fetches->runtime;
     t->has_news = t->has_news || has_news;
+    const uint64_t process = t->process;
     struct message *m = t->has_news ? t->message : NULL;
     if (m != NULL)
         t->message = NULL;
     pthread_mutex_unlock(&t->fetches->lock);
-    if (m != NULL && route_to_pid(rt, w, t->process, m) != MESH_OK)
+    if (m != NULL && route_to_pid(rt, w, process, m) != MESH_OK)
         message_unref(rt, w, m);
 }
 
@@ -272,24 +273,37 @@ void transfer_submit(struct transfer *t, struct worker *w)
 static void transfer_on_saved(struct worker *w, struct pending_output *out, int outcome)
 {
     struct transfer *t = (struct transfer *)out;
-    if (outcome == MESH_OK) {
-        transfer_submit(t, w);
-    } else {
-        pthread_mutex_lock(&t->fetches->lock);
+    pthread_mutex_lock(&t->fetches->lock);
+    t->awaits_save = false;
+    if (outcome != MESH_OK)
         transfer_set_result(t, FETCH_INTERRUPTED, "its step was not saved");
-        transfer_unlock(t, w, true);
-    }
+    const bool has_result = t->has_result;
+    transfer_unlock(t, w, has_result);
+    if (!has_result)
+        transfer_submit(t, w);
     transfer_release(t);
 }
 
-void transfer_submit_after_save(struct transfer *t, struct gate *g)
+void transfer_await_save(struct transfer *t, struct gate *g)
 {
+    pthread_mutex_lock(&t->fetches->lock);
+    assert(!t->awaits_save);
+    t->awaits_save = true;
+    pthread_mutex_unlock(&t->fetches->lock);
     t->output.emit = transfer_on_saved;
     transfer_hold(t);
     gate_add_output(g, &t->output, t->bytes);
 }
 
 /* ---- For the process ---- */
+
+static struct message *transfer_address(const struct transfer *t, struct message *m)
+{
+    m->kind = MESSAGE_FETCH;
+    m->from = t->number;
+    m->ref = t->hashed.hash;
+    return m;
+}
 
 int transfer_create(struct fetches *f, const struct services_lane *lane, uint64_t process, mesh_bytes name,
                     const struct fetch_record *record, enum transfer_kind kind, struct transfer **transfer)
@@ -311,15 +325,12 @@ int transfer_create(struct fetches *f, const struct services_lane *lane, uint64_
                            .bytes = sizeof *t + name.len + value.len,
                            .is_saved = kind == TRANSFER_SAVED,
                            .claim.pool = LANES_CLAIMS,
-                           .message = m,
                            .hashed.hash = siphash13(f->runtime->key, name.data, name.len)};
     uint8_t *to = t->encoded;
     t->name = bytes_pack(&to, name);
     rc = fetch_record_read(bytes_pack(&to, mesh_buf_bytes(&value)), &t->record);
     assert(rc == MESH_OK);
-    m->kind = MESSAGE_FETCH;
-    m->from = t->number;
-    m->ref = t->hashed.hash;
+    t->message = transfer_address(t, m);
     pthread_mutex_lock(&f->lock);
     t->open.lane = t->claim.lane = lanes_find(f, lane);
     const bool has_room = t->is_saved || lanes_charge(f, t->open.lane, t->bytes, kind == TRANSFER_RETRY);
@@ -333,6 +344,23 @@ int transfer_create(struct fetches *f, const struct services_lane *lane, uint64_
     }
     *transfer = t;
     return rc;
+}
+
+/* The former activation may still have its message, which transfer_continue then drops. */
+int transfer_set_process(struct transfer *t, uint64_t process)
+{
+    struct runtime *rt = t->fetches->runtime;
+    struct message *m = process != 0 ? message_get(&rt->messages, NULL) : NULL;
+    if (m == NULL && process != 0)
+        return MESH_ENOMEM;
+    pthread_mutex_lock(&t->fetches->lock);
+    struct message *former = t->message;
+    t->message = m != NULL ? transfer_address(t, m) : NULL;
+    t->process = process;
+    transfer_unlock(t, NULL, t->has_result);
+    if (former != NULL)
+        message_unref(rt, NULL, former);
+    return MESH_OK;
 }
 
 mesh_bytes transfer_encoded_record(const struct transfer *t)
@@ -399,6 +427,14 @@ bool transfer_interrupt(struct transfer *t, bool if_unsent)
     return is_sent;
 }
 
+void transfer_abandon(struct transfer *t)
+{
+    if (t == NULL)
+        return;
+    (void)transfer_interrupt(t, false);
+    transfer_release(t);
+}
+
 /* Lock held. Takes the bytes that have arrived, once the earlier ones are read. */
 static void transfer_take(struct transfer *t)
 {
@@ -450,7 +486,9 @@ enum transfer_news transfer_poll(struct transfer *t, struct web_event *event)
                    "a record's stream is a framing");
     enum transfer_news news = TRANSFER_NOTHING;
     pthread_mutex_lock(&t->fetches->lock);
-    if (t->is_sent && !t->is_announced && t->record.stream != MESH_FETCH_WHOLE) {
+    if (t->awaits_save) {
+        news = TRANSFER_UNSAVED;
+    } else if (t->is_sent && !t->is_announced && t->record.stream != MESH_FETCH_WHOLE) {
         t->is_announced = true;
         news = TRANSFER_STARTED;
     } else if (t->is_stream && transfer_read_event(t, event)) {
@@ -460,7 +498,8 @@ enum transfer_news transfer_poll(struct transfer *t, struct web_event *event)
         if (t->result.error == FETCH_OK && (t->has_skipped || t->ends_in_error))
             t->result.detail = t->has_skipped ? "an event was skipped" : "the last event is an error";
     }
-    t->has_news = news != TRANSFER_ENDED && (t->has_result || (t->is_stream && t->unread.len + t->received.len > 0));
+    t->has_news = news != TRANSFER_ENDED && !t->awaits_save &&
+                  (t->has_result || (t->is_stream && t->unread.len + t->received.len > 0));
     pthread_mutex_unlock(&t->fetches->lock);
     return news;
 }
@@ -468,11 +507,14 @@ enum transfer_news transfer_poll(struct transfer *t, struct web_event *event)
 /* An idle stream keeps no buffer. */
 void transfer_continue(struct transfer *t, struct worker *w, struct message *m)
 {
-    if (t->unread.len == 0) {
+    if (t->taken.data != NULL && t->unread.len == 0) {
         free(t->taken.data);
         t->taken = (struct transfer_bytes){0};
     }
     pthread_mutex_lock(&t->fetches->lock);
-    t->message = m;
+    const bool is_current = m->pid == t->process;
+    t->message = is_current ? m : t->message;
     transfer_unlock(t, w, false);
+    if (!is_current)
+        message_unref(t->fetches->runtime, w, m);
 }

@@ -89,13 +89,12 @@ struct transfer_bytes {
 };
 
 struct transfer {
-    struct pending_output output; /* first; submits the transfer of a durable process */
+    struct pending_output output; /* first; for transfer_await_save */
     _Atomic uint32_t refs;        /* the process, `output`, and the lanes with the engine */
 
     /* Constant. */
     struct fetches *fetches;
-    uint64_t process; /* the number of its pid */
-    uint64_t number;  /* a MESSAGE_FETCH has it in `from`, and hashed.hash in `ref` */
+    uint64_t number; /* a MESSAGE_FETCH has it in `from`, and hashed.hash in `ref` */
     mesh_bytes name;
     struct fetch_record record; /* its `attempts` is the number of this one */
     size_t bytes;               /* charged to its lanes */
@@ -116,11 +115,12 @@ struct transfer {
     mesh_bytes unread;           /* the rest of `taken` */
 
     /* Under fetches->lock. Once has_result is set, the result's fields are constant. */
+    uint64_t process; /* the number of its pid; 0 between two activations */
     enum transfer_stage stage;
     struct lanes_ticket open, claim; /* with one constant lane, and one reference to it */
     bool is_sent;                    /* it was given to the engine */
     bool is_stream;                  /* the head has arrived, and the body is delivered as events */
-    bool is_paused, has_news, has_result;
+    bool awaits_save, is_paused, has_news, has_result;
     struct message *message;                  /* for the next notification; NULL while the process has it */
     uint64_t submitted_ns, sent_ns, ended_ns; /* Unix times */
     struct fetch_result result;
@@ -174,8 +174,9 @@ void transfer_release(struct transfer *t);
 /* Sends the request when its lanes have room, unless it has a result. */
 void transfer_submit(struct transfer *t, struct worker *w);
 
-/* Has the transfer submitted when the running step is saved, or else interrupted. */
-void transfer_submit_after_save(struct transfer *t, struct gate *g);
+/* Withholds all news until the running step is saved. The transfer is then submitted, or its process notified if it has
+ * a result. If the step is discarded, the transfer is interrupted. */
+void transfer_await_save(struct transfer *t, struct gate *g);
 
 /* Sends the process a MESSAGE_FETCH, unless one is queued. */
 void transfer_notify(struct transfer *t, struct worker *w);
@@ -185,7 +186,14 @@ void transfer_notify(struct transfer *t, struct worker *w);
  * only. */
 bool transfer_interrupt(struct transfer *t, bool if_unsent);
 
-enum transfer_news { TRANSFER_NOTHING, TRANSFER_STARTED, TRANSFER_EVENT, TRANSFER_ENDED };
+/* Interrupts and releases a transfer that has no process. NULL is allowed. */
+void transfer_abandon(struct transfer *t);
+
+/* Passes a transfer to another activation, or with 0 to none. Only the former can fail, with MESH_ENOMEM. Owner only.
+ */
+int transfer_set_process(struct transfer *t, uint64_t process);
+
+enum transfer_news { TRANSFER_NOTHING, TRANSFER_UNSAVED, TRANSFER_STARTED, TRANSFER_EVENT, TRANSFER_ENDED };
 
 /* Takes the next news, for a MESSAGE_FETCH. *event is valid until transfer_continue. After TRANSFER_ENDED, `result` and
  * `is_sent` may be read without the lock. Owner only. */

@@ -30,13 +30,13 @@ struct fetches *transfers_create(struct runtime *rt, struct services *services)
 
 void transfers_stop(struct fetches *f)
 {
-    waiters_fini(f);
     if (atomic_load_explicit(&f->has_engine, memory_order_acquire))
         f->engine.destroy(f->engine.context);
 }
 
 void transfers_destroy(struct fetches *f)
 {
+    waiters_fini(f);
     assert(f->lanes.count == 0 && f->open == 0 && f->waiting == 0);
     hash_table_fini(&f->lanes, NULL);
     pthread_mutex_destroy(&f->lock);

@@ -24,6 +24,7 @@ struct waiter {
     struct hash_node hashed;    /* by id */
     struct lanes_ticket ticket; /* in a queue of its lane; with an offer in fetches->offers, and then in `woken` */
     struct class *class;
+    struct transfer *orphan; /* or NULL. With one, the ticket takes no place */
     uint64_t woken_ns;
     uint64_t next_ms; /* the Unix time of the process's other work; 0: unknown */
     uint32_t round;   /* of the due scheduler, in which next_ms holds */
@@ -96,27 +97,32 @@ void waiters_pass_on(struct fetches *f, struct lanes_ticket *claim)
     waiters_announce(f);
 }
 
-static void waiters_remove(struct fetches *f, struct waiter *waiter)
+/* Returns its orphan, or NULL. */
+static struct transfer *waiters_remove(struct fetches *f, struct waiter *waiter)
 {
+    struct transfer *orphan = waiter->orphan;
     waiters_pass_on(f, &waiter->ticket);
     waiters_set_rows(f, waiter, 0);
     lanes_release(f, waiter->ticket.lane);
     hash_table_remove(&f->waiters, &waiter->hashed);
-    hash_table_shrink(&f->waiters);
     atomic_store_explicit(&f->runtime->fetches.has_waiters, f->waiters.count > 0, memory_order_relaxed);
     free(waiter);
+    return orphan;
 }
 
 /* Ends an offer. The waiter queues again if it has more rows. */
 static void waiters_end_offer(struct fetches *f, struct waiter *waiter)
 {
-    if (waiter->rows == 0) {
-        waiters_remove(f, waiter);
+    if (waiter->rows == 0 && waiter->orphan == NULL) {
+        (void)waiters_remove(f, waiter);
         return;
     }
     waiter->is_noticed = false;
     lanes_leave(f, &waiter->ticket, &f->offers);
-    lanes_advance(f, &waiter->ticket, &f->offers);
+    if (waiter->orphan != NULL)
+        list_append(&f->offers, &waiter->ticket.link);
+    else
+        lanes_advance(f, &waiter->ticket, &f->offers);
     waiters_announce(f);
 }
 
@@ -151,7 +157,7 @@ enum waiters_answer waiters_ask(struct fetches *f, struct actor *a, const struct
     } else if (is_new && f->waiters.count > f->waiters_max) {
         answer = WAITERS_FULL;
         limit_reached(f->runtime->limits, LIMIT_FETCH_WAITERS);
-        waiters_remove(f, waiter);
+        (void)waiters_remove(f, waiter);
     } else {
         waiters_set_rows(f, waiter, waiter->rows + 1U);
     }
@@ -190,6 +196,26 @@ bool waiters_next_offer(struct fetches *f, struct actor *a, char lane[SERVICES_L
     }
     pthread_mutex_unlock(&f->lock);
     return waiter != NULL;
+}
+
+void waiters_add_orphan(struct actor *a, struct transfer *t)
+{
+    pthread_mutex_lock(&t->fetches->lock);
+    struct waiter *waiter = waiters_add(t->fetches, a, t->claim.lane);
+    waiter->orphan = t;
+    waiters_end_offer(t->fetches, waiter);
+    pthread_mutex_unlock(&t->fetches->lock);
+}
+
+struct transfer *waiters_take_orphan(struct fetches *f, struct actor *a)
+{
+    struct waiter *waiter = NULL;
+    pthread_mutex_lock(&f->lock);
+    while ((waiter = waiters_find(f, a->class, waiters_id_of(a), waiter)) != NULL && waiter->orphan == NULL)
+        ;
+    struct transfer *orphan = waiter != NULL ? waiters_remove(f, waiter) : NULL;
+    pthread_mutex_unlock(&f->lock);
+    return orphan;
 }
 
 bool waiters_has(struct fetches *f, struct actor *a)
@@ -246,6 +272,7 @@ static bool waiters_serve_one(struct fetches *f)
 {
     char space[MESH_ID_MAX];
     struct class *class = NULL;
+    struct transfer *dropped = NULL;
     mesh_bytes id = {0};
     pthread_mutex_lock(&f->lock);
     struct waiter *oldest = waiters_first(&f->woken), *offered = waiters_first(&f->offers);
@@ -254,17 +281,19 @@ static bool waiters_serve_one(struct fetches *f)
     if (has_lapsed) {
         waiters_end_offer(f, oldest);
     } else if (offered != NULL && waiters_has_left(f->runtime, offered)) {
-        waiters_remove(f, offered);
+        dropped = waiters_remove(f, offered);
     } else if (offered != NULL) {
         waiters_note_woken(f, offered);
         class = offered->class;
         id = (mesh_bytes){memcpy(space, offered->id, offered->id_len), offered->id_len};
     } else {
+        hash_table_shrink(&f->waiters);
         alarm_set(f->runtime, &f->alarm, lapse_ns);
     }
     pthread_mutex_unlock(&f->lock);
     if (class != NULL)
         due_wake(f->runtime, class, id);
+    transfer_abandon(dropped);
     return has_lapsed || offered != NULL;
 }
 
@@ -287,14 +316,13 @@ void waiters_init(struct fetches *f)
     f->alarm.is_prompt = true;
 }
 
-/* Each removal passes a place on, so all waiters get an offer in turn. */
 void waiters_fini(struct fetches *f)
 {
-    pthread_mutex_lock(&f->lock);
-    list_prepend_all(&f->offers, &f->woken);
-    for (struct waiter *waiter; (waiter = waiters_first(&f->offers)) != NULL;)
-        waiters_remove(f, waiter);
-    assert(f->waiters.count == 0);
+    atomic_store(&f->alarm.at_ns, 0); /* so that nothing sets it: its worker is gone */
+    for (struct hash_node *n, *next = hash_table_iterate(&f->waiters, NULL); (n = next) != NULL;) {
+        struct waiter *waiter = container_of(n, struct waiter, hashed);
+        next = hash_table_iterate(&f->waiters, n);
+        transfer_abandon(waiters_remove(f, waiter));
+    }
     hash_table_fini(&f->waiters, NULL);
-    pthread_mutex_unlock(&f->lock);
 }

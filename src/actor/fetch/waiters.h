@@ -7,6 +7,9 @@
  * A waiting row stays due in the store, so polls restore the waiters after a start or a move. A poll would also load
  * each of them again and again. So a waiter knows when its process has other work, and the poll uses that time.
  *
+ * A transfer that has outlived its activation is an *orphan*. It has a waiter of its own, which wakes the process until
+ * an activation adopts it, or the process has left the node.
+ *
  * The functions that take an actor or a gate need ownership of the process. */
 #ifndef ACTOR_FETCH_WAITERS_H
 #define ACTOR_FETCH_WAITERS_H
@@ -23,6 +26,7 @@ enum waiters_answer {
     WAITERS_FULL,    /* it must try again by itself */
 };
 
+/* The second follows the end of the engine and the workers. */
 void waiters_init(struct fetches *f);
 void waiters_fini(struct fetches *f);
 
@@ -35,6 +39,10 @@ void waiters_use_offer(struct actor *a, struct transfer *t);
 
 /* Takes notice of the process's next new offer, and copies the name of its lane. False: there is none. */
 bool waiters_next_offer(struct fetches *f, struct actor *a, char lane[SERVICES_LANE_SIZE]);
+
+/* The first takes the reference to a transfer of an ending activation. The second returns one, or NULL. */
+void waiters_add_orphan(struct actor *a, struct transfer *t);
+struct transfer *waiters_take_orphan(struct fetches *f, struct actor *a);
 
 /* Offers the places of a ticket to the next waiters. Only this function needs fetches->lock to be held. */
 void waiters_pass_on(struct fetches *f, struct lanes_ticket *claim);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "actor/fetch/transfer.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
@@ -162,7 +163,7 @@ static void the_repeat_after_a_kill_outlasts_a_conflict(void **state)
     scene_end();
 }
 
-static void a_crash_keeps_the_attempt_of_a_request_that_waits(void **state)
+static void a_crash_uses_up_no_attempt(void **state)
 {
     (void)state;
     scene_begin(NULL);
@@ -173,12 +174,95 @@ static void a_crash_keeps_the_attempt_of_a_request_that_waits(void **state)
     assert_string_equal(ask("{:many, 2}"), ":ok");
     mesh_test_fetch *first = await_request(0);
     assert_string_equal(ask("{:fetch, \"a\", :crash}"), "MESH_ECRASHED");
-    respond(await_request(1100), 200, "paid");
-    assert_false(first->is_open);
+    mesh_test_advance(3000);
+    respond(first, 200, "paid");
+    respond(await_request(0), 200, "paid");
     mesh_test_advance(600000);
     assert_null(mesh_test_next_fetch());
-    assert_int_equal(scene_stats().failed_fetches, 1);
+    assert_int_equal(scene_stats().failed_fetches, 0);
     assert_string_equal(ask(":outcomes"), "2");
+    scene_end();
+}
+
+static mesh_test_fetch *begin_with_open_request(void)
+{
+    scene_begin("Saved");
+    scene.request.attempts = 1;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    return await_request(0);
+}
+
+static void end_with_response(void)
+{
+    mesh_test_advance(5000);
+    assert_string_equal(heard(), "done 200 paid after 1");
+    assert_string_equal(ask(":outcomes"), "1");
+    assert_null(mesh_test_next_fetch());
+    assert_int_equal(stored_rows(STORE_FETCH) + scene.node->runtime.fetches.context->lanes.count, 0);
+    scene_end();
+}
+
+static void an_open_request_outlives_its_activation(void **state)
+{
+    (void)state;
+    const char *const endings[] = {":crash", ":stop", "{:fetch, \"b\", :crash}", "{:cancel, \"a\", :crash}"};
+    for (size_t i = 0; i < 2 * sizeof endings / sizeof *endings; i++) {
+        mesh_test_fetch *request = begin_with_open_request();
+        for (int times = 0; times < 2; times++) {
+            (void)ask(endings[i / 2]);
+            mesh_test_advance(i % 2 == 0 ? 0 : 20000);
+        }
+        respond(request, 200, "paid");
+        end_with_response();
+    }
+}
+
+static void a_response_waits_for_a_process_that_cannot_load(void **state)
+{
+    (void)state;
+    mesh_test_fetch *request = begin_with_open_request();
+    scene.database.load_fails = UINT32_MAX;
+    assert_string_equal(ask(":crash"), "MESH_ECRASHED");
+    mesh_test_advance(1000);
+    respond(request, 200, "paid");
+    mesh_test_advance(120000);
+    scene.database.load_fails = 0;
+    end_with_response();
+}
+
+/* Another writer, such as an operator's command, makes the save of the outcome fail. */
+static void a_response_outlives_its_refused_save(void **state)
+{
+    (void)state;
+    const struct store_id of = {mesh_str("shop"), mesh_str("Saved"), mesh_str("ada")};
+    const mesh_term zero = mesh_constant("0");
+    for (int refetches = 0; refetches < 2; refetches++) {
+        mesh_test_fetch *request = begin_with_open_request();
+        fake_write(&scene.database, &of, (struct store_version){99, 99}, (mesh_bytes){zero.data, zero.len});
+        scene.refetches = refetches;
+        respond(request, 200, "paid");
+        scene.refetches = false;
+        assert_string_equal(heard(), "done 200 paid after 1");
+        mesh_test_advance(5000);
+        assert_string_equal(heard(), "done 200 paid after 1");
+        assert_string_equal(ask(":outcomes"), "1");
+        scene_end();
+    }
+}
+
+static void a_request_ends_when_its_crashed_process_has_left(void **state)
+{
+    (void)state;
+    mesh_test_fetch *request = begin_with_open_request();
+    mesh_node *old = scene.node;
+    scene.database.load_fails = UINT32_MAX;
+    assert_string_equal(ask(":crash"), "MESH_ECRASHED");
+    scene.node = scene_add_node("b@test");
+    assert_int_equal(mesh_drain(old, 1000), MESH_OK);
+    mesh_test_advance(10000);
+    assert_false(request->is_open);
+    assert_int_equal(old->runtime.fetches.context->lanes.count, 0);
+    scene.database.load_fails = 0;
     scene_end();
 }
 
@@ -420,7 +504,11 @@ int main(void)
         cmocka_unit_test(a_start_for_a_retry_is_saved_with_its_output),
         cmocka_unit_test(one_attempt_is_sent_at_most_once),
         cmocka_unit_test(the_repeat_after_a_kill_outlasts_a_conflict),
-        cmocka_unit_test(a_crash_keeps_the_attempt_of_a_request_that_waits),
+        cmocka_unit_test(a_crash_uses_up_no_attempt),
+        cmocka_unit_test(an_open_request_outlives_its_activation),
+        cmocka_unit_test(a_response_waits_for_a_process_that_cannot_load),
+        cmocka_unit_test(a_response_outlives_its_refused_save),
+        cmocka_unit_test(a_request_ends_when_its_crashed_process_has_left),
         cmocka_unit_test(a_fetch_outlives_a_stop_of_its_process),
         cmocka_unit_test(a_forgotten_fetch_delivers_nothing),
         cmocka_unit_test(only_the_delivery_of_a_failed_outcome_is_retried),

@@ -60,6 +60,8 @@ static int run_command(mesh_process *self, mesh_term command)
             return rc;
         assert_int_equal(mesh_match(command, "{_, _, ~t}", &command), MESH_OK);
     }
+    if (mesh_match(command, "{:cancel, \"a\", :crash}") == MESH_OK)
+        assert_int_equal(mesh_cancel_fetch(self, "a"), MESH_OK);
     if (mesh_match(command, ":cancel") == MESH_OK || mesh_match(command, "{:cancel, \"a\"}") == MESH_OK)
         return mesh_cancel_fetch(self, "a");
     if (mesh_match(command, ":stop") == MESH_OK)
