@@ -2,7 +2,8 @@
  *
  * The process stays responsive during a fetch. Its handle_info receives, in this order:
  *
- *     {:fetch_started, name, attempt, start_message}     at each attempt of a stream
+ *     {:fetch_attempt, name, attempt, attempt_message}   before each attempt, if the request has that message
+ *     {:fetch_started, name, number, start_message}      at each attempt of a stream
  *     {:fetch_event, name, %{data: d, name: n, id: i}, event_message}
  *     {:fetched, name, response, message}                the outcome, once
  *
@@ -58,6 +59,10 @@ typedef struct mesh_fetch_request {
     uint32_t silence_ms; /* without a byte; default: timeout_ms, or 60,000 for a stream */
     uint32_t max_body;   /* bytes of a response, or of one event; default 4 MiB, at most half of max_message */
     bool replace;        /* cancels a pending fetch of the same name */
+
+    /* Only in a durable process. Its handler runs before each attempt, and may call mesh_attempt_header. It gets the
+     * attempt as %{number: n, key: k, method: m, url: u, body: b}, where k is the Idempotency-Key. Default: none. */
+    mesh_term attempt_message;
 } mesh_fetch_request;
 
 /* Starts a fetch. In init and restore, a pending fetch of this name continues instead, unless `replace` is set.
@@ -65,9 +70,15 @@ typedef struct mesh_fetch_request {
  * request: copied. why: explains an error; may be NULL.
  * Errors: MESH_EEXISTS (a fetch of this name is pending), MESH_ENOSERVICE, MESH_EBADURL, MESH_EBADHEADER, MESH_EINVAL
  * (NULL, a wrong size field, method or stream, or a value out of range), MESH_ECONTEXT (called from terminate),
- * MESH_EBADNAME, MESH_EBADTERM, MESH_ETOOBIG (the request exceeds max_message), MESH_ELIMIT (the process has 1,000
- * fetches; or it is not durable, and too many wait for the service), MESH_ESYSTEM (libcurl is missing), MESH_ENOMEM. */
+ * MESH_ENOTDURABLE (attempt_message), MESH_EBADNAME, MESH_EBADTERM, MESH_ETOOBIG (the request exceeds max_message),
+ * MESH_ELIMIT (the process has 1,000 fetches; or it is not durable, and too many wait for the service), MESH_ESYSTEM
+ * (libcurl is missing), MESH_ENOMEM. */
 MESH_API int mesh_fetch(mesh_process *self, const char *name, const mesh_fetch_request *request, mesh_reason *why);
+
+/* Sets a header of the attempt whose {:fetch_attempt, …} is being handled, such as a signature or a token. It replaces
+ * the request's header of that name, but not the service's, and is never saved.
+ * Errors: MESH_EINVAL (NULL), MESH_ECONTEXT (another message is being handled), MESH_EBADHEADER, MESH_ENOMEM. */
+MESH_API int mesh_attempt_header(mesh_process *self, const char *name, const char *value);
 
 /* Cancels a fetch, which delivers nothing more. Its request may have reached the server. An unknown name is no error.
  * Errors: MESH_EINVAL (NULL), MESH_ECONTEXT (called from terminate), MESH_EBADNAME, MESH_ENOMEM. */

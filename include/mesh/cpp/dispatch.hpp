@@ -92,7 +92,9 @@ template <class A> constexpr bool is_optional<std::optional<A>> = true;
 
 // How the first argument is read from the event or response of a fetch: by its codec, as the event's data, or else as
 // JSON. on_event sets the reader for that, so that other types instantiate no code for JSON.
-template <class A> constexpr bool is_term_news = std::is_same_v<A, http::response> || std::is_same_v<A, http::event>;
+template <class A>
+constexpr bool is_term_news =
+    std::is_same_v<A, http::response> || std::is_same_v<A, http::event> || std::is_same_v<A, http::attempt>;
 template <class A> constexpr bool is_text_news = std::is_same_v<A, std::string> || std::is_same_v<A, std::string_view>;
 template <class A> struct MESH_HIDDEN_ event_reader {
     static inline int (*value)(invocation &in, A &out) = nullptr;
@@ -107,6 +109,8 @@ template <class A> [[gnu::cold]] int read_news(invocation &in, A &out)
     if (in.is_trial && (is_term_news<A> || is_text_news<A> || event_reader<A>::value != nullptr))
         return MESH_OK;
     if constexpr (is_term_news<A>) {
+        if constexpr (std::is_same_v<A, http::attempt>)
+            out = A(in.self);
         if (codec<A>::get(&r, out) == MESH_OK)
             return MESH_OK;
     } else if constexpr (is_text_news<A>) {
@@ -197,7 +201,8 @@ template <class R> void reply_to(invocation &in, const R &result)
 
 template <class P>
 constexpr bool is_parameter = is_readable<P> &&
-                              (!std::is_lvalue_reference_v<P> || std::is_const_v<std::remove_reference_t<P>>);
+                              (!std::is_lvalue_reference_v<P> || std::is_const_v<std::remove_reference_t<P>> ||
+                               std::is_same_v<P, http::attempt &>);
 
 template <class T, auto Method, bool ReadOnly, class... P, std::size_t... I>
 int serve_with(T *object, invocation &in, parameters<P...>, std::index_sequence<I...>)
@@ -211,12 +216,12 @@ int serve_with(T *object, invocation &in, parameters<P...>, std::index_sequence<
         mesh_read_only(in.self.get());
     if constexpr (of::defers) {
         lent_call<returned> lent(in);
-        invoke<Method>(*object, in.self, lent.reply, std::move(given.argument<I, std::decay_t<P>>::value)...);
+        invoke<Method>(*object, in.self, lent.reply, static_cast<P &&>(given.argument<I, std::decay_t<P>>::value)...);
     } else if constexpr (std::is_void_v<returned>) {
-        invoke<Method>(*object, in.self, std::move(given.argument<I, std::decay_t<P>>::value)...);
+        invoke<Method>(*object, in.self, static_cast<P &&>(given.argument<I, std::decay_t<P>>::value)...);
         reply_to(in, atom(in.is_public ? "nil" : "ok"));
     } else {
-        reply_to(in, invoke<Method>(*object, in.self, std::move(given.argument<I, std::decay_t<P>>::value)...));
+        reply_to(in, invoke<Method>(*object, in.self, static_cast<P &&>(given.argument<I, std::decay_t<P>>::value)...));
     }
     return MESH_OK;
 }

@@ -3,6 +3,7 @@
 //     self.fetch("answer", mesh::http::post("model", "/v1/chat").json(prompt), &chat::done,
 //                mesh::on_start(&chat::reset), mesh::on_event(&chat::token));
 //
+//     void sign(mesh::http::attempt &next) const;                     // before each attempt, with on_attempt
 //     void reset();                                                   // at each attempt
 //     void token(mesh::process &self, const delta &d);                // for each event
 //     void done(mesh::process &self, const mesh::http::response &r);  // once
@@ -55,6 +56,30 @@ struct response {
 // A server-sent event, for a method that needs more than its data.
 struct event {
     std::string data, name, id;
+};
+
+// The next attempt of a fetch, for the method of on_attempt. It is valid until that returns.
+class attempt
+{
+  public:
+    attempt() = default;
+    explicit attempt(process &self) noexcept : self_(self.get())
+    {
+    }
+    // Sets a header of this attempt, which is never saved; see mesh_attempt_header.
+    attempt &header(const std::string &name, const std::string &value)
+    {
+        const bool has_nul = name.find('\0') != std::string::npos || value.find('\0') != std::string::npos;
+        check(has_nul ? MESH_EBADHEADER : mesh_attempt_header(self_, name.c_str(), value.c_str()), "setting a header");
+        return *this;
+    }
+
+    std::uint32_t number = 0; // from 1
+    std::string key;          // the Idempotency-Key, which is the same in every attempt
+    std::string method, url, body;
+
+  private:
+    mesh_process *self_ = nullptr;
 };
 
 // The request of a fetch; see mesh_fetch_request. It owns its data. Each setter returns the request.
@@ -204,6 +229,34 @@ template <> struct codec<http::event> {
     }
 };
 
+template <> struct codec<http::attempt> {
+    static constexpr bool owns = true;
+    static constexpr const char *term_kind = "attempt of a fetch";
+    static int get(mesh_reader *r, http::attempt &out)
+    {
+        mesh_reader ahead = *r;
+        term whole;
+        bytes key, method, url, body;
+        if (mesh_read_atom_named(r, "nil") == MESH_OK)
+            return MESH_OK;
+        if (mesh_read_term(&ahead, &whole) != MESH_OK ||
+            mesh_match(whole, "%{number: ~u, key: ~b, method: ~b, url: ~b, body: ~b}", &out.number, &key, &method, &url,
+                       &body) != MESH_OK)
+            return MESH_ENOMATCH;
+        out.key = detail::view_of(key);
+        out.method = detail::view_of(method);
+        out.url = detail::view_of(url);
+        out.body = detail::view_of(body);
+        *r = ahead;
+        return MESH_OK;
+    }
+};
+
+// The method of on_attempt.
+struct attempt_option {
+    value message;
+};
+
 // A further method of a fetch, from on_start, on_event, on_line or on_chunk.
 struct fetch_option {
     mesh_fetch_stream stream; // MESH_FETCH_WHOLE: the method is that of on_start
@@ -261,11 +314,12 @@ template <class M, class... Args> fetch_option stream_option(mesh_fetch_stream s
 }
 
 // Sorts the arguments of process::fetch into those of the outcome's method, and options.
-struct fetch_call {
-    const value *start = nullptr;
+struct [[gnu::abi_tag("attempt")]] fetch_call
+{
+    const value *start = nullptr, *attempt = nullptr;
     const fetch_option *events = nullptr;
 
-    template <class A> auto take(A &&given)
+    template <class A> auto take(A && given)
     {
         if constexpr (std::is_same_v<std::decay_t<A>, fetch_option>) {
             const bool is_start = given.stream == MESH_FETCH_WHOLE;
@@ -275,6 +329,10 @@ struct fetch_call {
                 start = &given.message;
             else
                 events = &given;
+            return std::tuple<>();
+        } else if constexpr (std::is_same_v<std::decay_t<A>, attempt_option>) {
+            check(attempt == nullptr ? MESH_OK : MESH_EINVAL, "a fetch has one method for its attempts");
+            attempt = &given.message;
             return std::tuple<>();
         } else {
             return std::forward_as_tuple(std::forward<A>(given));
@@ -288,7 +346,7 @@ struct fetch_call {
         return text.c_str();
     }
 
-    [[gnu::noinline]] void send(mesh_process *self, const char *name, const http::outgoing &of, term message) const
+    [[gnu::noinline]] void send(mesh_process * self, const char *name, const http::outgoing &of, term message) const
     {
         check(start == nullptr || events != nullptr ? MESH_OK : MESH_EINVAL, "on_start needs a method for the events");
         std::vector<mesh_fetch_header> headers;
@@ -308,6 +366,8 @@ struct fetch_call {
             request.event_message = events->message.view();
             request.start_message = start != nullptr ? start->view() : term(mesh_constant("nil"));
         }
+        if (attempt != nullptr)
+            request.attempt_message = attempt->view();
         mesh_reason why;
         check(mesh_fetch(self, name, &request, &why), why.text);
     }
@@ -316,7 +376,7 @@ struct fetch_call {
 // A message of a fetch.
 struct fetch_news {
     term message; // nil if the fetch has no method for it
-    term first;   // the response or the event; empty for a start
+    term first;   // the response, the event or the attempt; empty for a start
 
     // The patterns are strict, since a class may have a method with one of these names.
     [[gnu::noinline]] bool read(term info) noexcept
@@ -328,6 +388,8 @@ struct fetch_news {
             return mesh_match(first, "%{data: _, name: _, id: _}") == MESH_OK;
         if (mesh_match(info, "{:fetched, ~b, ~t, ~t}", &name, &first, &message) == MESH_OK)
             return mesh_match(first, "%{status: _, error: _, attempts: _}") == MESH_OK;
+        if (mesh_match(info, "{:fetch_attempt, ~b, ~t, ~t}", &name, &first, &message) == MESH_OK)
+            return mesh_match(first, "%{number: _, key: _, body: _}") == MESH_OK;
         return mesh_match(info, "{:fetch_started, ~b, ~u, ~t}", &name, &attempt_, &message) == MESH_OK;
     }
     bool is_unwanted_start() const noexcept
@@ -340,6 +402,16 @@ struct fetch_news {
 };
 
 } // namespace detail
+
+// Invokes a method before each attempt of a durable process's fetch. Its first parameter is a mesh::http::attempt &, to
+// which it adds headers that expire, such as a signature or a token. It may call other processes.
+template <class M, class... Args>
+attempt_option on_attempt(M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of<M>)
+{
+    static_assert(std::is_same_v<detail::first_parameter_of<M>, http::attempt>,
+                  "the method of on_attempt takes mesh::http::attempt & first");
+    return {detail::news_invocation(method, typename detail::shape<M>::arguments(), std::forward<Args>(args)...)};
+}
 
 // Invokes a method at each attempt of a stream, before its first event. It discards what earlier attempts have sent.
 template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>

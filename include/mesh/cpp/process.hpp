@@ -72,7 +72,7 @@ template <class Rep, class Period> schedule every(std::chrono::duration<Rep, Per
 
 namespace detail
 {
-struct fetch_call;
+struct [[gnu::abi_tag("attempt")]] fetch_call; // the tag keeps it apart from that of older headers
 // The name of a fetch, which is often computed. One with a NUL becomes the invalid name "".
 struct fetch_name {
     fetch_name(const char *name) noexcept : text(name)
@@ -87,6 +87,7 @@ struct process_access;
 } // namespace detail
 namespace http
 {
+class attempt;
 class outgoing;
 struct event;
 struct response;

@@ -102,6 +102,17 @@ int fetch_start(struct coroutine *c, mesh_bytes name, struct fetch_record record
     return rc;
 }
 
+int fetch_set_header(struct coroutine *c, mesh_bytes name, mesh_bytes value, mesh_reason *why)
+{
+    const struct owned_transfers *owned = owned_of(c->self.actor);
+    if (owned == NULL || owned->unclaimed == NULL || c->self.callback != IN_HANDLER)
+        return MESH_ECONTEXT;
+    const int rc = transfer_set_header(owned->unclaimed, name, value, why);
+    if (rc == MESH_EBADHEADER)
+        fetch_report_refused(c, owned->unclaimed->name, why->text);
+    return rc;
+}
+
 /* ---- News ---- */
 
 void fetch_note_refusal(struct coroutine *c, const struct message *m)

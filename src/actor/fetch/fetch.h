@@ -26,6 +26,9 @@ int fetch_start(struct coroutine *c, mesh_bytes name, struct fetch_record record
 int fetch_cancel(struct coroutine *c, mesh_bytes name);
 bool fetch_is_pending(const struct coroutine *c, mesh_bytes name);
 
+/* Implements mesh_attempt_header. MESH_EBADHEADER fills why. */
+int fetch_set_header(struct coroutine *c, mesh_bytes name, mesh_bytes value, mesh_reason *why);
+
 /* The handler has refused m, which may be NULL. If that is an event of a stream, the stream is incomplete. */
 void fetch_note_refusal(struct coroutine *c, const struct message *m);
 

@@ -13,14 +13,15 @@
 #include "actor/runtime/process/relations.h"
 
 struct owned_transfers {
-    struct hash_table by_name; /* in a durable process, a cancelled transfer may have the name of another */
-    struct list unsubmitted;   /* of a process that is not durable */
-    uint64_t since_ns;         /* when by_name last ceased to be empty */
-    uint64_t tick_ns;          /* when a timer sends the next tick; 0: none does */
-    bool has_tick;             /* a tick is at the front of the mailbox */
-    bool handles_interruption; /* the running handler has the outcome FETCH_INTERRUPTED */
-    uint64_t leave_ns;         /* when its transfers are interrupted; 0: the process need not end */
-    struct message *requests;  /* the requests to end that wait for its transfers; linked by reply_next */
+    struct hash_table by_name;  /* in a durable process, a cancelled transfer may have the name of another */
+    struct list unsubmitted;    /* of a process that is not durable */
+    struct transfer *unclaimed; /* to which the running handler may add headers; or NULL */
+    uint64_t since_ns;          /* when by_name last ceased to be empty */
+    uint64_t tick_ns;           /* when a timer sends the next tick; 0: none does */
+    bool has_tick;              /* a tick is at the front of the mailbox */
+    bool handles_interruption;  /* the running handler has the outcome FETCH_INTERRUPTED */
+    uint64_t leave_ns;          /* when its transfers are interrupted; 0: the process need not end */
+    struct message *requests;   /* the requests to end that wait for its transfers; linked by reply_next */
 };
 
 /* Returns NULL if the activation has never had a transfer. */

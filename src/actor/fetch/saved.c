@@ -17,6 +17,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/quote.h"
 
 enum { FETCH_UNREADABLE_MS = 3600 * 1000 };
 
@@ -63,29 +64,33 @@ static bool fetch_has_place(struct step *s, mesh_bytes name, const struct fetch_
     return answer == WAITERS_OFFERED;
 }
 
-/* Claims the next attempt of a fetch that has a place. It is sent when the step is saved. */
-static int fetch_claim(struct coroutine *c, mesh_bytes name, const struct fetch_record *record,
-                       const struct services_lane *lane)
+/* Adds the transfer for the next attempt of a fetch that has a place. */
+static int fetch_add_transfer(struct coroutine *c, mesh_bytes name, struct fetch_record record,
+                              const struct services_lane *lane, struct transfer **t)
 {
     struct actor *a = c->self.actor;
-    struct fetch_record claim = *record;
-    struct transfer *t;
-    claim.attempts++;
-    claim.is_claimed = 1;
-    int rc = transfer_create(c->self.runtime->fetches.context, lane, actor_number(a), name, &claim, TRANSFER_SAVED, &t);
-    if (rc != MESH_OK)
-        return rc;
-    waiters_use_offer(a, t);
+    record.attempts++;
+    record.is_claimed = 1;
+    const int rc =
+        transfer_create(c->self.runtime->fetches.context, lane, actor_number(a), name, &record, TRANSFER_SAVED, t);
+    if (rc == MESH_OK) {
+        waiters_use_offer(a, *t);
+        owned_add(a, *t);
+    }
+    return rc;
+}
+
+/* Claims the attempt of that transfer, which is sent when the step is saved. After an error it is removed. */
+static int fetch_claim(struct coroutine *c, struct transfer *t)
+{
     const struct store_row row = {STORE_FETCH, t->name, transfer_encoded_record(t),
                                   clock_wall_ms() + fetch_retry_delay_ms(&t->record, 0)};
-    rc = rows_put_claim(gate_rows(c->step->gate), &row);
-    if (rc != MESH_OK) {
-        transfer_release(t);
-        return rc;
-    }
-    owned_add(a, t);
-    transfer_await_save(t, c->step->gate);
-    return MESH_OK;
+    const int rc = rows_put_claim(gate_rows(c->step->gate), &row);
+    if (rc == MESH_OK)
+        transfer_await_save(t, c->step->gate);
+    else
+        owned_remove(c->self.actor, t);
+    return rc;
 }
 
 /* Returns the row that has the claim of a transfer, or NULL. */
@@ -119,13 +124,17 @@ static int fetch_supersede(struct coroutine *c, mesh_bytes name)
 int fetch_saved_start(struct coroutine *c, mesh_bytes name, const struct fetch_record *record,
                       const struct services_lane *lane)
 {
+    struct transfer *t;
     int rc = fetch_supersede(c, name);
     if (rc != MESH_OK)
         return rc;
     c->step->gate->has_effect = true;
-    if (fetch_is_ending(c))
-        return fetch_put(c->step->gate, name, *record, STORE_DUE_AT_ONCE);
-    return fetch_has_place(c->step, name, record, lane, NULL, &rc) ? fetch_claim(c, name, record, lane) : rc;
+    if (fetch_is_ending(c) || record->attempt_message.len > 0) /* the agenda takes it up */
+        return fetch_put(c->step->gate, name, *record, clock_wall_ms());
+    if (!fetch_has_place(c->step, name, record, lane, NULL, &rc))
+        return rc;
+    rc = fetch_add_transfer(c, name, *record, lane, &t);
+    return rc == MESH_OK ? fetch_claim(c, t) : rc;
 }
 
 int fetch_saved_cancel(struct coroutine *c, mesh_bytes name)
@@ -147,6 +156,7 @@ static int fetch_put_outcome(struct coroutine *c, mesh_bytes name, struct fetch_
     record.headers = mesh_constant("[]");
     record.start_message = record.event_message = mesh_constant("nil"); /* their methods may now be removed */
     record.body = record.reason = mesh_str("");
+    record.attempt_message = (mesh_term){0};
     record.conflict_ms = 0;
     return rc == MESH_OK ? fetch_put(c->step->gate, name, record, clock_wall_ms()) : rc;
 }
@@ -154,6 +164,7 @@ static int fetch_put_outcome(struct coroutine *c, mesh_bytes name, struct fetch_
 struct fetch_letter {
     const struct store_row *row;
     struct fetch_record record;
+    struct services_lane lane; /* of an attempt */
 };
 
 static int fetch_build_info(const struct fetch_letter *l, mesh_term response, mesh_buf *info)
@@ -195,28 +206,31 @@ static int fetch_give_up(struct step *s, void *letter)
     return rc ? rc : fetch_consume(s, letter);
 }
 
-/* Delivers the outcome in a readable row. If it has none yet, only starts the module, since a request is sent only for
- * a process that can handle its results. The start may change the rows, so the claim is a step of its own. */
-static enum fate fetch_deliver(struct step *s, struct message *m, const struct store_row *row)
+static enum fate fetch_deliver(struct step *s, struct message *m, struct fetch_letter *l, const struct letter_ops *ops,
+                               mesh_term info, int error)
 {
-    static const struct letter_ops start = {.postponed = fetch_report_held_start, .given_up = fetch_give_up};
-    static const struct letter_ops outcome = {
+    const struct delivery_message message = {.kind = LETTER_FETCH,
+                                             .name = l->row->name,
+                                             .subject = l->row->due_ms,
+                                             .key = l->record.key.data,
+                                             .term = info,
+                                             .error = error,
+                                             .trace = traceparent_view(l->record.trace),
+                                             .is_first = rows_is_own(l->row),
+                                             .is_reminder = true};
+    return (message.trace != NULL && info.data != NULL ? deliver_traced : deliver)(s, m, &message, ops, l);
+}
+
+/* The row is readable. */
+static enum fate fetch_deliver_outcome(struct step *s, struct message *m, const struct store_row *row)
+{
+    static const struct letter_ops ops = {
         .before = fetch_consume, .postponed = fetch_put_back, .given_up = fetch_give_up};
     struct fetch_letter l = {.row = row};
-    (void)fetch_record_read(row->value, &l.record);
-    struct delivery_message message = {.kind = LETTER_FETCH,
-                                       .name = row->name,
-                                       .subject = row->due_ms,
-                                       .key = l.record.key.data,
-                                       .trace = traceparent_view(l.record.trace),
-                                       .is_first = rows_is_own(row),
-                                       .is_reminder = true};
-    if (!fetch_record_has_response(&l.record))
-        return deliver(s, m, &message, &start, &l);
     LOCAL_BUF(info);
-    message.error = fetch_build_info(&l, l.record.response, &info);
-    message.term = mesh_buf_term(&info);
-    return (message.trace != NULL ? deliver_traced : deliver)(s, m, &message, &outcome, &l);
+    (void)fetch_record_read(row->value, &l.record);
+    const int rc = fetch_build_info(&l, l.record.response, &info);
+    return fetch_deliver(s, m, &l, &ops, mesh_buf_term(&info), rc);
 }
 
 /* ---- The end of an attempt ---- */
@@ -254,7 +268,7 @@ enum fate fetch_saved_end(struct coroutine *c, struct message *m, struct transfe
     if (rc == MESH_OK) /* if the save is refused, the next activation needs the result */
         transfer_await_save(t, c->step->gate);
     if (rc == MESH_OK && is_outcome)
-        return fetch_deliver(c->step, m, rows_find(c->step->gate->rows, STORE_FETCH, t->name));
+        return fetch_deliver_outcome(c->step, m, rows_find(c->step->gate->rows, STORE_FETCH, t->name));
     return process_after_handler(c->self.runtime, c, c->self.actor, m, rc);
 }
 
@@ -279,36 +293,95 @@ static int fetch_hold_and_report(struct coroutine *c, mesh_bytes name, const str
     return fetch_hold(c->step->gate, name, *record, why);
 }
 
-/* Claims an attempt for a started module. Unlike an outcome, the news of a stream cannot wait for a build that reads
- * its messages. One check is enough, because a reload that would misread them is refused. */
-static int fetch_claim_due(struct coroutine *c, mesh_bytes name, struct fetch_record record,
-                           const struct services_lane *lane)
+static int fetch_open_attempt(struct step *s, void *letter)
 {
-    mesh_reason why;
-    if (record.is_claimed)
-        fetch_report_attempt(c, name, &record, &fetch_lost, false);
-    if (schemas_admit_delivery(c, record.start_message, false, why.text, sizeof why.text) != MESH_OK ||
-        schemas_admit_delivery(c, record.event_message, false, why.text, sizeof why.text) != MESH_OK)
-        return fetch_hold_and_report(c, name, &record, why.text);
-    const int rc = delivery_drop_row(c->step->gate->rows, LETTER_FETCH, name); /* of failed starts */
-    return rc == MESH_OK ? fetch_claim(c, name, &record, lane) : rc;
+    const struct fetch_letter *l = letter;
+    struct transfer *t;
+    const int rc = fetch_add_transfer(s->coroutine, l->row->name, l->record, &l->lane, &t);
+    if (rc == MESH_OK)
+        owned_of(s->coroutine->self.actor)->unclaimed = t;
+    return rc;
 }
 
-/* The module starts only once the fetch has a place, so a process that waits runs no user code. */
-static enum fate fetch_begin_attempt(struct coroutine *c, struct message *m, const struct store_row *row,
-                                     const struct fetch_record *record)
+static int fetch_drop_attempt(struct step *s, void *letter, uint64_t wait_ms)
 {
-    struct services_lane lane;
+    struct owned_transfers *owned = owned_of(s->coroutine->self.actor);
+    (void)letter, (void)wait_ms;
+    if (owned != NULL && owned->unclaimed != NULL) {
+        owned_remove(s->coroutine->self.actor, owned->unclaimed);
+        owned->unclaimed = NULL;
+    }
+    return MESH_OK;
+}
+
+/* Unlike an outcome, the news of a stream cannot wait for a build that reads its messages. One check is enough, because
+ * a reload that would misread them is refused. */
+static int fetch_claim_attempt(struct step *s, void *letter)
+{
+    const struct fetch_letter *l = letter;
+    struct coroutine *c = s->coroutine;
     mesh_reason why;
+    if ((s->delivery != NULL && s->delivery->superseded) || c->self.requests.forget)
+        return fetch_drop_attempt(s, letter, 0);
+    if (l->record.is_claimed)
+        fetch_report_attempt(c, l->row->name, &l->record, &fetch_lost, false);
+    if (schemas_admit_delivery(c, l->record.start_message, false, why.text, sizeof why.text) != MESH_OK ||
+        schemas_admit_delivery(c, l->record.event_message, false, why.text, sizeof why.text) != MESH_OK) {
+        (void)fetch_drop_attempt(s, letter, 0);
+        return fetch_hold_and_report(c, l->row->name, &l->record, why.text);
+    }
+    struct transfer *t = owned_of(c->self.actor)->unclaimed;
+    owned_of(c->self.actor)->unclaimed = NULL;
+    return fetch_claim(c, t);
+}
+
+/* A handler that has ended nodes would end more if its process were started for the outcome. */
+static int fetch_give_up_attempt(struct step *s, void *letter)
+{
+    const struct fetch_letter *l = letter;
+    const struct fetch_result unsent = {.error = FETCH_UNAVAILABLE, .detail = s->delivery->attempt.reason};
+    if (s->delivery->attempt.history.signals >= ATTEMPTS_SIGNALS_MAX)
+        return fetch_give_up(s, letter);
+    const int rc = delivery_drop_row(s->gate->rows, LETTER_FETCH, l->row->name);
+    return rc == MESH_OK ? fetch_put_outcome(s->coroutine, l->row->name, l->record, &unsent) : rc;
+}
+
+/* Runs the handler that adds headers to an attempt, in the step that claims it. */
+static enum fate fetch_deliver_attempt(struct step *s, struct message *m, struct fetch_letter *l)
+{
+    static const struct letter_ops ops = {fetch_open_attempt, fetch_claim_attempt, fetch_drop_attempt,
+                                          fetch_give_up_attempt};
+    const struct fetch_record *r = &l->record;
+    char key[2 * FETCH_KEY_BYTES];
+    LOCAL_BUF(info);
+    const int rc = mesh_build(&info, "{:fetch_attempt, ~b, %{number: ~u, key: ~b, method: ~b, url: ~b, body: ~b}, ~t}",
+                              l->row->name, r->attempts + 1, quote_hex(r->key.data, FETCH_KEY_BYTES, key), r->method,
+                              r->url, r->body, r->attempt_message);
+    return fetch_deliver(s, m, l, &ops, mesh_buf_term(&info), rc);
+}
+
+/* A request is sent only for a process that can handle its results, so a dormant one starts first, once the fetch has a
+ * place. The start may change the rows, so the claim is a step of its own. */
+static enum fate fetch_begin_attempt(struct step *s, struct message *m, struct fetch_letter *l)
+{
+    static const struct letter_ops start = {.postponed = fetch_report_held_start, .given_up = fetch_give_up};
+    struct coroutine *c = s->coroutine;
+    mesh_reason why;
+    if (l->record.is_claimed)
+        fetch_record_note_retry(&l->record, &fetch_lost, clock_wall_ms());
     user_begin(c->worker);
-    int rc = transfer_check(c->self.runtime->fetches.context, record, &lane, &why);
+    int rc = transfer_check(c->self.runtime->fetches.context, &l->record, &l->lane, &why);
     (void)user_end(c);
     if (rc != MESH_OK) {
-        rc = fetch_hold_and_report(c, row->name, record, why.text);
-    } else if (fetch_has_place(c->step, row->name, record, &lane, row, &rc)) {
+        rc = fetch_hold_and_report(c, l->row->name, &l->record, why.text);
+    } else if (fetch_has_place(s, l->row->name, &l->record, &l->lane, l->row, &rc)) {
+        if (l->record.attempt_message.len > 0)
+            return fetch_deliver_attempt(s, m, l);
         if (actor_is_dormant(c->self.actor))
-            return fetch_deliver(c->step, m, row);
-        rc = fetch_claim_due(c, row->name, *record, &lane);
+            return fetch_deliver(s, m, l, &start, (mesh_term){0}, MESH_OK);
+        rc = delivery_drop_row(s->gate->rows, LETTER_FETCH, l->row->name); /* of failed starts */
+        rc = rc ? rc : fetch_open_attempt(s, l);
+        rc = rc ? rc : fetch_claim_attempt(s, l);
     }
     return process_after_handler(c->self.runtime, c, c->self.actor, m, rc);
 }
@@ -322,15 +395,13 @@ enum fate fetch_saved_fire(struct coroutine *c, struct message *m, const struct 
         fetch_report_held(c, row->name, "the row is unreadable");
         rc = rows_put(c->step->gate->rows, &later);
     } else if (fetch_record_has_response(&record)) {
-        return fetch_deliver(c->step, m, row);
+        return fetch_deliver_outcome(c->step, m, row);
     } else if (record.is_claimed && !fetch_record_retries(&record, &fetch_lost, clock_wall_ms())) {
         rc = fetch_put_outcome(c, row->name, record, &fetch_lost); /* it is saved first: the module may have to start */
     } else if (fetch_is_ending(c)) {
         rows_set_waiting(c->step->gate->rows, row, true);
     } else {
-        if (record.is_claimed)
-            fetch_record_note_retry(&record, &fetch_lost, clock_wall_ms());
-        return fetch_begin_attempt(c, m, row, &record);
+        return fetch_begin_attempt(c->step, m, &(struct fetch_letter){.row = row, .record = record});
     }
     return process_after_handler(c->self.runtime, c, c->self.actor, m, rc);
 }

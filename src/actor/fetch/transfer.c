@@ -172,11 +172,36 @@ static void transfer_on_end(struct web_transfer *web, const struct web_end *end)
     transfer_release(t);
 }
 
+static mesh_term transfer_headers_of(const struct transfer *t)
+{
+    return t->own_headers.len > 0 ? t->own_headers : t->record.headers;
+}
+
+int transfer_set_header(struct transfer *t, mesh_bytes name, mesh_bytes value, mesh_reason *why)
+{
+    struct services_request request = transfer_request_of(&t->record);
+    struct item_cursor at = items_of(transfer_headers_of(t));
+    mesh_bytes other;
+    LOCAL_ITEMS(headers);
+    for (mesh_term header; items_next(&at, &header);)
+        if (mesh_match(header, "{~b, _}", &other) == MESH_OK && !web_token_equal(other, name))
+            ITEMS_ADD(&headers, "~t", header);
+    ITEMS_ADD(&headers, "{~b, ~b}", name, value);
+    int rc = items_list(&headers, &request.headers);
+    rc = rc ? rc : services_check(t->fetches->services, &request, &(struct services_lane){0}, why);
+    if (rc != MESH_OK)
+        return rc;
+    free((void *)t->own_headers.data);
+    t->own_headers = request.headers;
+    t->own_headers.data = (const uint8_t *)must_copy(request.headers.data, request.headers.len);
+    return MESH_OK;
+}
+
 /* Builds the list of the record's headers and those that the node adds. */
 static int transfer_complete_headers(const struct transfer *t, mesh_buf *out)
 {
     char key[2 * FETCH_KEY_BYTES], parent[MESH_TRACE_TEXT_SIZE];
-    const mesh_term own = t->record.headers;
+    const mesh_term own = transfer_headers_of(t);
     struct item_cursor at = items_of(own);
     LOCAL_ITEMS(headers);
     for (mesh_term header; items_next(&at, &header);)
@@ -391,6 +416,7 @@ void transfer_release(struct transfer *t)
     free(t->taken.data);
     free(t->received.data);
     free(t->headers.data);
+    free((void *)t->own_headers.data);
     free(t->detail);
     free(t);
 }

@@ -101,6 +101,7 @@ struct transfer {
     bool is_saved;              /* its process is durable */
     mesh_trace trace;           /* for the server; all zero: none. Set before it is submitted, like has_span */
     bool has_span;
+    mesh_term own_headers; /* owned, and set likewise; they replace those of the record unless they are empty */
 
     /* Owner only. */
     struct hash_node hashed; /* by name, in its process */
@@ -163,6 +164,10 @@ enum transfer_kind {
  * TRANSFER_FIRST), MESH_ETOOBIG, MESH_ENOMEM. */
 int transfer_create(struct fetches *fetches, const struct services_lane *lane, uint64_t process, mesh_bytes name,
                     const struct fetch_record *record, enum transfer_kind kind, struct transfer **transfer);
+
+/* Sets a header of a transfer that is not submitted, in place of any other of that name. Errors: MESH_EBADHEADER, which
+ * fills why, and MESH_ENOMEM. */
+int transfer_set_header(struct transfer *t, mesh_bytes name, mesh_bytes value, mesh_reason *why);
 
 /* The stored form of its record. */
 mesh_bytes transfer_encoded_record(const struct transfer *t);

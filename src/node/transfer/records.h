@@ -72,7 +72,7 @@ struct records_member {
     bool is_utf8; /* bytes that are UTF-8 without a NUL */
 };
 
-enum { RECORDS_MEMBERS_MAX = 23 };
+enum { RECORDS_MEMBERS_MAX = 24 };
 
 struct records_kind {
     const char *name;

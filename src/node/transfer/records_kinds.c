@@ -115,7 +115,8 @@ const struct records_kind records_kinds[] = {
                  {"retry_ms", RECORDS_NUMBER, RECORDS_IN_TUPLE, .min = 1, .max = UINT32_MAX},
                  {"timeout_ms", RECORDS_NUMBER, RECORDS_IN_TUPLE, .min = 1, .max = UINT32_MAX},
                  {"silence_ms", RECORDS_NUMBER, RECORDS_IN_TUPLE, .min = 1, .max = UINT32_MAX},
-                 {"max_body", RECORDS_NUMBER, RECORDS_IN_TUPLE, .min = 1, .max = UINT32_MAX}}},
+                 {"max_body", RECORDS_NUMBER, RECORDS_IN_TUPLE, .min = 1, .max = UINT32_MAX},
+                 {"attempt_message", RECORDS_TERM, RECORDS_IN_TUPLE, .presence = RECORDS_OPTIONAL}}},
 
     /* actor/durable/keys/keys.c */
     {"key", STORE_KEY,

@@ -140,7 +140,7 @@ tuple="\"\$tuple\""
 bill="{$tuple:[\":bill\",{\"cents\":300}]}"
 fetch='"kind":"fetch","name":"f","key":"0123456789abcdef","method":"GET","url":"/","headers":[],"stream":1'
 fetch="$fetch"',"max_attempts":1,"retry_ms":1,"timeout_ms":1,"silence_ms":1,"max_body":1'
-for record in "$fetch,\"message\":$bill" "$fetch,\"start_message\":$bill" \
+for record in "$fetch,\"message\":$bill" "$fetch,\"start_message\":$bill" "$fetch,\"attempt_message\":$bill" \
     '"kind":"dead_letter","name":"d1","attempt_key":"0123456789abcdef","message":'"{$tuple:[\":fetched\",\"f\",{},$bill]}"; do
     printf '{"kind":"state",%s,"state":{}}\n{%s,%s}\n' "$of" "$of" "$record" >"$dir/fetch.jsonl"
     run 0 "$program" import "$dir/fetch.jsonl" --edited --overwrite --store "$dir/fetch.db"

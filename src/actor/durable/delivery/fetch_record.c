@@ -33,13 +33,14 @@ static const struct {
     size_t offset;
     enum fetch_member_type type;
 } fetch_members[] = {
-    FETCH_MEMBER(key, BYTES),         FETCH_MEMBER(attempts, NUMBER),     FETCH_MEMBER(is_claimed, NUMBER),
-    FETCH_MEMBER(since_ms, NUMBER),   FETCH_MEMBER(reason, BYTES),        FETCH_MEMBER(response, TERM),
-    FETCH_MEMBER(service, BYTES),     FETCH_MEMBER(method, BYTES),        FETCH_MEMBER(url, BYTES),
-    FETCH_MEMBER(headers, TERM),      FETCH_MEMBER(body, BYTES),          FETCH_MEMBER(trace, BYTES),
-    FETCH_MEMBER(message, TERM),      FETCH_MEMBER(start_message, TERM),  FETCH_MEMBER(event_message, TERM),
-    FETCH_MEMBER(stream, NUMBER),     FETCH_MEMBER(max_attempts, NUMBER), FETCH_MEMBER(retry_ms, NUMBER),
-    FETCH_MEMBER(timeout_ms, NUMBER), FETCH_MEMBER(silence_ms, NUMBER),   FETCH_MEMBER(max_body, NUMBER)};
+    FETCH_MEMBER(key, BYTES),           FETCH_MEMBER(attempts, NUMBER),     FETCH_MEMBER(is_claimed, NUMBER),
+    FETCH_MEMBER(since_ms, NUMBER),     FETCH_MEMBER(reason, BYTES),        FETCH_MEMBER(response, TERM),
+    FETCH_MEMBER(service, BYTES),       FETCH_MEMBER(method, BYTES),        FETCH_MEMBER(url, BYTES),
+    FETCH_MEMBER(headers, TERM),        FETCH_MEMBER(body, BYTES),          FETCH_MEMBER(trace, BYTES),
+    FETCH_MEMBER(message, TERM),        FETCH_MEMBER(start_message, TERM),  FETCH_MEMBER(event_message, TERM),
+    FETCH_MEMBER(stream, NUMBER),       FETCH_MEMBER(max_attempts, NUMBER), FETCH_MEMBER(retry_ms, NUMBER),
+    FETCH_MEMBER(timeout_ms, NUMBER),   FETCH_MEMBER(silence_ms, NUMBER),   FETCH_MEMBER(max_body, NUMBER),
+    FETCH_MEMBER(attempt_message, TERM)};
 
 enum { FETCH_MEMBERS = sizeof fetch_members / sizeof *fetch_members };
 
@@ -67,8 +68,9 @@ static void fetch_decode_reason(struct fetch_record *record)
 
 int fetch_record_encode(const struct fetch_record *record, mesh_buf *out)
 {
-    int rc = mesh_put_tuple(out, FETCH_MEMBERS);
-    for (size_t i = 0; i < FETCH_MEMBERS && rc == MESH_OK; i++) {
+    const uint32_t count = record->attempt_message.len > 0 ? FETCH_MEMBERS : FETCH_MEMBERS - 1;
+    int rc = mesh_put_tuple(out, count);
+    for (size_t i = 0; i < count && rc == MESH_OK; i++) {
         const void *member = (const char *)record + fetch_members[i].offset;
         if (member == &record->reason)
             rc = fetch_encode_reason(record, out);
@@ -86,8 +88,9 @@ int fetch_record_read(mesh_bytes value, struct fetch_record *record)
 {
     mesh_reader r = mesh_reader_of((mesh_term){.data = value.data, .len = value.len});
     uint32_t count = 0;
-    bool is_read = mesh_read_tuple(&r, &count) == MESH_OK && count == FETCH_MEMBERS;
-    for (size_t i = 0; i < FETCH_MEMBERS && is_read; i++) {
+    bool is_read = mesh_read_tuple(&r, &count) == MESH_OK && (count == FETCH_MEMBERS || count == FETCH_MEMBERS - 1);
+    record->attempt_message = (mesh_term){0};
+    for (size_t i = 0; i < count && is_read; i++) {
         void *member = (char *)record + fetch_members[i].offset;
         if (fetch_members[i].type == FETCH_MEMBER_BYTES)
             is_read = mesh_read_binary(&r, member) == MESH_OK;

@@ -1,8 +1,10 @@
 /* The record of a fetch, and the rule for its retries. Pure.
  *
  * A durable process stores it as a row of the part STORE_FETCH, under the fetch's name. The value is a tuple of the
- * members of struct fetch_record, in their order. Release 0.4 reads no further member, so conflict_ms is stored as a
- * suffix of `reason`. The row is due when the next attempt may begin, or when `response` is to be delivered. That of a
+ * members of struct fetch_record, in their order. Release 0.4 holds a row with more than 21, and does not send it.
+ * So attempt_message is left out if it is empty, and conflict_ms is stored as a suffix of `reason`.
+ *
+ * The row is due when the next attempt may begin, or when `response` is to be delivered. That of a
  * claim is due after the delay that would follow its failure. */
 #ifndef ACTOR_DURABLE_DELIVERY_FETCH_RECORD_H
 #define ACTOR_DURABLE_DELIVERY_FETCH_RECORD_H
@@ -25,7 +27,8 @@ enum {
     FETCH_BODY_BYTES = 4 << 20,
 };
 
-/* The members are views, and no term is empty. Those from `stream` on are as in mesh_fetch_request, with defaults. */
+/* The members are views, and only the last term may be empty. Those from `stream` on are as in mesh_fetch_request, with
+ * defaults. */
 struct fetch_record {
     mesh_bytes key;      /* random; the Idempotency-Key */
     uint64_t attempts;   /* that have been claimed */
@@ -39,7 +42,8 @@ struct fetch_record {
     mesh_bytes trace; /* a mesh_trace, or empty */
     mesh_term message, start_message, event_message;
     uint64_t stream, max_attempts, retry_ms, timeout_ms, silence_ms, max_body;
-    uint64_t conflict_ms; /* the Unix time until which the status 409 is retried, or 0 */
+    mesh_term attempt_message; /* for the handler that adds headers to each attempt; empty: there is none */
+    uint64_t conflict_ms;      /* the Unix time until which the status 409 is retried, or 0 */
 };
 
 /* Appends the stored form. Errors: MESH_ENOMEM, MESH_ETOOBIG. */
@@ -55,8 +59,10 @@ const char *fetch_record_status(const struct fetch_record *record); /* "waiting"
 /* Returns the service, or else the host, which is in *url. */
 mesh_bytes fetch_record_server(const struct fetch_record *record, struct web_url *url);
 
-/* The three messages of a record, each of which may invoke a method. */
-#define FETCH_MESSAGES(r) ((const mesh_term[3]){(r)->message, (r)->start_message, (r)->event_message})
+/* The messages of a record, each of which may invoke a method. Those that it lacks are nil or empty. */
+enum { FETCH_MESSAGE_COUNT = 4 };
+#define FETCH_MESSAGES(r)                                                                                              \
+    ((const mesh_term[]){(r)->message, (r)->start_message, (r)->event_message, (r)->attempt_message})
 
 /* Why an attempt has no complete response. */
 enum fetch_error {

@@ -241,10 +241,10 @@ static void letters_visit_fetch(struct letters_scan *s, const struct store_row *
     letter.since_ms = is_outcome ? row->due_ms : f.since_ms;
     letter.attempts = (uint32_t)(f.attempts - (f.is_claimed && f.attempts > 0));
     letter.reason = f.reason;
-    if (is_outcome && !s->query->brief &&
+    if ((is_outcome || f.attempt_message.len > 0) && !s->query->brief &&
         letters_find_attempt(s, &letter.of, LETTER_FETCH, &(struct letter_ref){0, row->name, row->due_ms}, &attempt))
         letters_add_attempt(&letter, &attempt);
-    if (is_outcome ? row->due_ms + LETTERS_OVERDUE_MS <= s->query->now_ms : !f.is_claimed && f.reason.len > 0)
+    if (is_outcome ? row->due_ms + LETTERS_OVERDUE_MS <= s->query->now_ms : !f.is_claimed && letter.reason.len > 0)
         letters_report(s, &letter);
     else
         letters_report_unless_in_transit(s, &letter);
@@ -359,7 +359,8 @@ static void letters_match_method(void *context, const struct letter *letter)
     if (letter->kind == LETTERS_DEAD && mesh_match(message, "{:reminder, _, _, _, ~t}", &message) != MESH_OK &&
         mesh_match(message, "{:fetched, _, _, ~t}", &message) != MESH_OK)
         (void)mesh_match(message, "{:returned, _, {_, ~b, _}, ~t}", &module, &message);
-    for (unsigned i = 0; i < (letter->fetch != NULL ? 3 : 1) && bytes_equal(module, search->module); i++)
+    for (unsigned i = 0; i < (letter->fetch != NULL ? FETCH_MESSAGE_COUNT : 1) && bytes_equal(module, search->module);
+         i++)
         if (letters_read_method(letter->fetch != NULL ? FETCH_MESSAGES(letter->fetch)[i] : message, &name))
             search->found = search->found || bytes_equal(name, search->method);
 }

@@ -238,7 +238,8 @@ int schemas_admit_delivery(struct coroutine *c, mesh_term message, bool is_info,
     struct schemas_refusal why;
     mesh_bytes module = {0};
     if (is_info && mesh_match(message, "{:reminder, _, _, _, ~t}", &message) != MESH_OK &&
-        mesh_match(message, "{:fetched, _, _, ~t}", &message) != MESH_OK)
+        mesh_match(message, "{:fetched, _, _, ~t}", &message) != MESH_OK &&
+        mesh_match(message, "{:fetch_attempt, _, _, ~t}", &message) != MESH_OK)
         (void)mesh_match(message, "{:returned, _, {_, ~b, _}, ~t}", &module, &message);
     user_begin(c->worker);
     const int rc = schemas_admit_message(c, module, message, (struct schema_access){0}, &why);

@@ -24,10 +24,16 @@ static int api_fetch_check(const mesh_process *self, const char *name)
     return is_in_step && !is_refused ? check_name(name) : MESH_ECONTEXT;
 }
 
-static int api_fetch_check_request(struct runtime *rt, const mesh_fetch_request *r, mesh_reason *why)
+/* Copies a request of any release into *r, which is zeroed, and validates it. */
+static int api_fetch_read_request(const mesh_process *self, const mesh_fetch_request *given, mesh_fetch_request *r,
+                                  mesh_reason *why)
 {
-    if (r == NULL || r->size != sizeof *r)
+    struct runtime *rt = self->runtime;
+    if (given == NULL || (given->size != sizeof *r && given->size != offsetof(mesh_fetch_request, attempt_message)))
         return reason_set(why, MESH_EINVAL, "the request is NULL, or its size is not sizeof(mesh_fetch_request)");
+    memcpy(r, given, given->size);
+    if (r->attempt_message.data != NULL && !self->actor->class->durable)
+        return reason_set(why, MESH_ENOTDURABLE, "only a durable process can add headers to each attempt");
     if (r->url == NULL || (r->body.data == NULL && r->body.len > 0) || (unsigned)r->stream > MESH_FETCH_CHUNKS)
         return reason_set(why, MESH_EINVAL, "the request has no url, or an invalid body or stream");
     if (r->body.len > 0 && r->method != NULL && strcmp(r->method, "HEAD") == 0)
@@ -39,9 +45,9 @@ static int api_fetch_check_request(struct runtime *rt, const mesh_fetch_request 
     if (r->body.len > rt->options.max_message)
         return reason_set(why, MESH_ETOOBIG, "the body exceeds the node's max_message");
     int rc = check_term_argument(rt, "mesh_fetch", "message", r->message);
-    if (rc == MESH_OK)
-        rc = check_term_argument(rt, "mesh_fetch", "start_message", r->start_message);
-    return rc == MESH_OK ? check_term_argument(rt, "mesh_fetch", "event_message", r->event_message) : rc;
+    rc = rc ? rc : check_term_argument(rt, "mesh_fetch", "start_message", r->start_message);
+    rc = rc ? rc : check_term_argument(rt, "mesh_fetch", "event_message", r->event_message);
+    return rc ? rc : check_term_argument(rt, "mesh_fetch", "attempt_message", r->attempt_message);
 }
 
 static int api_fetch_list_headers(const mesh_fetch_request *r, struct item_list *headers, mesh_term *list)
@@ -82,6 +88,7 @@ static struct fetch_record api_fetch_record(const struct coroutine *c, const mes
         .event_message = !is_stream                      ? term_nil()
                          : r->event_message.data != NULL ? r->event_message
                                                          : message,
+        .attempt_message = r->attempt_message,
         .stream = r->stream,
         .max_attempts = api_fetch_or(r->attempts, FETCH_ATTEMPTS),
         .retry_ms = api_fetch_or(r->retry_ms, FETCH_RETRY_MS),
@@ -105,6 +112,8 @@ static int api_fetch_start(mesh_process *self, const char *name, const mesh_fetc
     int rc = api_fetch_list_headers(r, &headers, &record.headers);
     for (int i = 0; i < (r->stream != MESH_FETCH_WHOLE ? 3 : 1) && rc == MESH_OK && c->step != NULL; i++)
         rc = schemas_admit_saving(c, NULL, FETCH_MESSAGES(&record)[i], false);
+    if (rc == MESH_OK && record.attempt_message.len > 0)
+        rc = schemas_admit_saving(c, NULL, record.attempt_message, false);
     return rc == MESH_OK ? fetch_start(c, mesh_str(name), record, r->replace, why) : rc;
 }
 
@@ -114,13 +123,22 @@ int mesh_fetch(mesh_process *self, const char *name, const mesh_fetch_request *r
     own.text[0] = '\0';
     int rc = api_fetch_check(self, name);
     if (rc == MESH_OK && callback_may(self, OPERATION_FETCH)) {
-        rc = api_fetch_check_request(self->runtime, request, &own);
-        if (rc == MESH_OK && !api_fetch_continues(self->coroutine, name, request))
-            rc = api_fetch_start(self, name, request, &own);
+        mesh_fetch_request r = {0};
+        rc = api_fetch_read_request(self, request, &r, &own);
+        if (rc == MESH_OK && !api_fetch_continues(self->coroutine, name, &r))
+            rc = api_fetch_start(self, name, &r, &own);
         if (rc != MESH_OK && rc != MESH_EEXISTS && own.text[0] != '\0')
             fetch_report_refused(self->coroutine, mesh_str(name), own.text);
     }
     return reason_set(why, rc, "%s", rc == MESH_OK || own.text[0] != '\0' ? own.text : mesh_strerror(rc));
+}
+
+int mesh_attempt_header(mesh_process *self, const char *name, const char *value)
+{
+    mesh_reason why;
+    if (self == NULL || self->actor == NULL || name == NULL || value == NULL)
+        return MESH_EINVAL;
+    return fetch_set_header(self->coroutine, mesh_str(name), mesh_str(value), &why);
 }
 
 int mesh_cancel_fetch(mesh_process *self, const char *name)

@@ -115,10 +115,10 @@ static int type_check_try_fetch(struct type_check *c, const struct fetch_record 
     LOCAL_BUF(event);
     v.part.kind = SCHEMA_METHOD;
     int rc = mesh_build(&event, "{:fetch_event, nil, nil, ~t}", f->event_message);
-    for (int i = 0; i < 3 && rc == MESH_OK; i++) {
+    for (int i = 0; i < FETCH_MESSAGE_COUNT && rc == MESH_OK; i++) {
         const mesh_term message = FETCH_MESSAGES(f)[i];
         v.bytes = i == 2 ? mesh_buf_bytes(&event) : (mesh_bytes){message.data, message.len};
-        if (mesh_match(message, "nil") != MESH_OK && letters_read_method(message, &v.part.name))
+        if (message.len > 0 && mesh_match(message, "nil") != MESH_OK && letters_read_method(message, &v.part.name))
             rc = trial_add(&c->next, &v, c->why);
     }
     return rc;

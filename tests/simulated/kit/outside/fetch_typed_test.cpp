@@ -46,6 +46,16 @@ template <int Version> struct reader {
         else
             self.fetch("a", request, &reader::ended, mesh::on_chunk(&reader::text));
     }
+    void hook(mesh::process &self)
+    {
+        self.fetch("a", http::post("api", "/hook").json(7), &reader::ended, mesh::on_attempt(&reader::sign, "v"));
+    }
+    void sign(http::attempt &next, const std::string &prefix) const
+    {
+        next.header("x-key", next.key)
+            .header("x-signature", prefix + std::to_string(Version) + " " + std::to_string(next.number) + next.method +
+                                       next.url + next.body);
+    }
     // It has the name and the arity of the outcome's message.
     void fetched(const http::response &r, const std::string &url, int number)
     {
@@ -99,9 +109,9 @@ template <int Version> struct reader {
 using first = reader<1>;
 using second = reader<10>;
 MESH_FIELDS(first, seen);
-MESH_METHODS(first, whole, stream, fetched, ended, json, event, text, note, take, join, redirect, again);
+MESH_METHODS(first, whole, stream, hook, sign, fetched, ended, json, event, text, note, take, join, redirect, again);
 MESH_FIELDS(second, seen);
-MESH_METHODS(second, whole, stream, fetched, ended, json, event, text, note, take, join, redirect, again);
+MESH_METHODS(second, whole, stream, hook, sign, fetched, ended, json, event, text, note, take, join, redirect, again);
 
 // A version that lacks the method `json`.
 struct deaf {
@@ -294,6 +304,46 @@ void a_reload_leaves_a_stream_open(void **)
     }
 }
 
+void each_attempt_invokes_its_method_in_the_current_version(void **)
+{
+    mesh::test test(options());
+    const auto durable = [](mesh_module &module) { module.durable = true; };
+    prepare(test, true).call(&first::hook);
+    const mesh::test_fetch request = test.next_fetch();
+    assert_true(request.header("x-signature") == "v1 1POST/hook7");
+    assert_true(request.header("x-key") == request.header("idempotency-key"));
+    test.replace<second>("Reader", durable);
+    request.respond(503);
+    test.next_fetch(2s).respond(503);
+    assert_true(test.next_fetch(3s).header("x-signature") == "v10 3POST/hook7");
+
+    const mesh_module next = mesh::typed_module<deaf>("Reader", durable);
+    const mesh_module *const list[] = {&next};
+    mesh_reload_options strict = {};
+    strict.size = sizeof strict;
+    strict.strict = true;
+    mesh_reason why;
+    assert_int_equal(mesh_replace_modules_with(test.server(0).get(), list, 1, &strict, &why), MESH_ENOMATCH);
+    assert_non_null(std::strstr(why.text, "methods.sign"));
+}
+
+void a_request_is_not_sent_without_its_method(void **)
+{
+    mesh::test test(options());
+    prepare(test, true).call(&first::hook);
+    test.next_fetch().respond(503);
+    test.restart(0, [](mesh::node_ref server) {
+        server.add<deaf>("Reader", mesh::durable);
+        server.add_capability("c");
+    });
+    assert_true(!test.next_fetch(1min));
+    test.restart(0, [](mesh::node_ref server) {
+        server.add<first>("Reader", mesh::durable);
+        server.add_capability("c");
+    });
+    assert_true(test.next_fetch(5min).header("x-signature") == "v1 2POST/hook7");
+}
+
 void a_strict_reload_keeps_the_method_of_a_saved_stream(void **)
 {
     mesh::test test(options());
@@ -329,6 +379,7 @@ bool is_readable(const std::string &message)
 void a_check_reads_the_arguments_beside_a_result(void **)
 {
     assert_true(is_readable(R"({:fetched, nil, "/x", 42})") && !is_readable(R"({:fetched, nil, "/x", "y"})"));
+    assert_true(is_readable(R"({:sign, nil, "v"})") && !is_readable("{:sign, nil, 5}"));
     for (const std::string method : {R"({:json, nil, "j"})", "{:event, nil}", "{:text, nil}"})
         assert_true(is_readable("{:fetch_event, nil, nil, " + method + "}") && !is_readable(method));
     assert_true(!is_readable("{:fetch_event, nil, nil, {:json, nil, 5}}"));
@@ -449,6 +500,8 @@ int main()
         cmocka_unit_test(a_retry_of_a_stream_forgets_a_skipped_event),
         cmocka_unit_test(a_second_method_for_events_is_refused),
         cmocka_unit_test(a_reload_leaves_a_stream_open),
+        cmocka_unit_test(each_attempt_invokes_its_method_in_the_current_version),
+        cmocka_unit_test(a_request_is_not_sent_without_its_method),
         cmocka_unit_test(a_strict_reload_keeps_the_method_of_a_saved_stream),
         cmocka_unit_test(a_check_reads_the_arguments_beside_a_result),
         cmocka_unit_test(a_stream_waits_for_a_build_that_reads_its_arguments),

@@ -117,6 +117,8 @@ static int fetcher_info(mesh_process *self, void *state, mesh_term info)
         scene.late_ms = mesh_now_ms() - due_ms > scene.late_ms ? mesh_now_ms() - due_ms : scene.late_ms;
         return scene.reminder_fetches ? start(self, mesh_str("r")) : MESH_OK;
     }
+    if (mesh_match(info, "{:fetch_attempt, _, _, _}") == MESH_OK)
+        return scene.on_attempt(self, info);
     char *summary = messages[written++ % HEARD_MAX];
     mesh_bytes name;
     summarize(info, summary, &name);

@@ -31,8 +31,9 @@ extern struct scene {
     bool reminder_fetches; /* a reminder starts the fetch "r" */
     bool fails_to_restore;
     void (*on_restore)(mesh_process *self);
-    bool counts_restores; /* restore adds 100 to the state, and publishes it */
-    bool has_restored;    /* in that way */
+    int (*on_attempt)(mesh_process *self, mesh_term info); /* handles {:fetch_attempt, …} */
+    bool counts_restores;                                  /* restore adds 100 to the state, and publishes it */
+    bool has_restored;                                     /* in that way */
     uint64_t events, event_bytes;
     uint64_t reminders, late_ms;     /* that have fired, and their longest delay */
     uint64_t found_state;            /* by the last handle_info */

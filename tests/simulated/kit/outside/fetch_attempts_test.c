@@ -1,0 +1,272 @@
+/* The handler that adds headers to each attempt of a saved fetch. */
+#include "simulated/kit/outside/fetcher.h"
+
+#include <inttypes.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actor/durable/delivery/fetch_record.h"
+#include "actor/fetch/transfer.h"
+#include "base/util/bytes.h"
+#include "node/core/node.h"
+#include "support/logged.h"
+
+static struct {
+    unsigned runs, failures;
+    uint32_t members; /* of the last saved record */
+    const char *then; /* what the handler does next: "cancel", "replace", "forget", "retry" or "call" */
+    char key[64];
+} signer;
+
+static int act(mesh_process *self, const char *action)
+{
+    mesh_fetch_request other = {.size = sizeof other, .service = "api", .url = "/other", .replace = true};
+    const mesh_request keeper = {.capability = "shop", .module = "Plain", .id = mesh_str("keeper")};
+    mesh_result reply;
+    if (strcmp(action, "call") == 0) {
+        const int rc = mesh_callf(mesh_process_node(self), &keeper, &reply, "{:block, 3000}");
+        mesh_result_release(&reply);
+        return rc;
+    }
+    return strcmp(action, "cancel") == 0    ? mesh_cancel_fetch(self, "a")
+           : strcmp(action, "replace") == 0 ? mesh_fetch(self, "a", &other, NULL)
+           : strcmp(action, "forget") == 0  ? mesh_forget(self)
+                                            : mesh_retry_after(self, 30000);
+}
+
+static int sign(mesh_process *self, mesh_term info)
+{
+    unsigned number;
+    mesh_bytes key;
+    char value[64];
+    signer.runs++;
+    assert_int_equal(mesh_match(info,
+                                "{_, _, %{number: ~u, key: ~b, method: \"POST\", url: \"/pay\", body: \"{}\"}, :sign}",
+                                &number, &key),
+                     MESH_OK);
+    bytes_to_text(signer.key, key);
+    snprintf(value, sizeof value, "signed %u at %" PRIu64, number, mesh_now_ms());
+    assert_int_equal(mesh_attempt_header(self, "X-Signature", "replaced"), MESH_OK);
+    assert_int_equal(mesh_attempt_header(self, "x-signature", value), MESH_OK);
+    if (signer.failures > 0) {
+        signer.failures--;
+        return MESH_ECRASHED;
+    }
+    const char *action = signer.then;
+    signer.then = NULL;
+    return action != NULL ? act(self, action) : MESH_OK;
+}
+
+static void inspect_save(struct fake *database, const struct store_save *save)
+{
+    (void)database;
+    for (const struct store_row *row = save->rows; row < save->rows + save->row_count; row++) {
+        mesh_reader r = mesh_reader_of((mesh_term){.data = row->value.data, .len = row->value.len});
+        assert_true(row->value.len == 0 || memmem(row->value.data, row->value.len, "signed", 6) == NULL);
+        if (row->part == STORE_FETCH && row->value.data != NULL)
+            assert_int_equal(mesh_read_tuple(&r, &signer.members), MESH_OK);
+    }
+}
+
+static void begin(uint32_t max_transfers)
+{
+    static const mesh_fetch_header headers[] = {{"X-SIGNATURE", "stale"}, {"X-Order", "7"}, {0}};
+    scene_begin(NULL);
+    scene.module = "Saved";
+    scene.max_transfers = max_transfers;
+    scene.node = scene_add_node("a@test");
+    scene.on_attempt = sign;
+    scene.database.on_save = inspect_save;
+    scene.request.headers = headers;
+    scene.request.body = mesh_str("{}");
+    scene.request.attempt_message = mesh_constant(":sign");
+    memset(&signer, 0, sizeof signer);
+}
+
+static mesh_test_fetch *await_signed(unsigned number, uint64_t max_age_ms)
+{
+    mesh_test_fetch *request = await_request(700000);
+    char prefix[32];
+    const size_t len = (size_t)snprintf(prefix, sizeof prefix, "signed %u at ", number);
+    assert_memory_equal(header_of(request, "x-signature"), prefix, len);
+    assert_in_range(mesh_now_ms() - strtoull(header_of(request, "x-signature") + len, NULL, 10), 0, max_age_ms);
+    assert_string_equal(header_of(request, "idempotency-key"), signer.key);
+    assert_string_equal(header_of(request, "x-order"), "7");
+    return request;
+}
+
+static void end(void)
+{
+    mesh_test_advance(10000);
+    assert_null(mesh_test_next_fetch());
+    assert_int_equal(stored_rows(STORE_FETCH) + scene.node->runtime.fetches.context->lanes.count, 0);
+    scene_end();
+}
+
+static void each_attempt_is_signed_anew_and_no_header_is_saved(void **state)
+{
+    (void)state;
+    begin(0);
+    scene.request.retry_ms = 100000;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_signed(1, 10), 503, "");
+    (void)await_signed(2, 10);
+    scene_restart();
+    respond(await_signed(3, 10), 200, "paid");
+    assert_string_equal(heard(), "done 200 paid after 3");
+    assert_int_equal(signer.runs, 3);
+    end();
+}
+
+/* Release 0.4 reads only the shorter form, and holds any other. */
+static void only_a_request_that_needs_the_handler_has_the_longer_record(void **state)
+{
+    (void)state;
+    begin(0);
+    scene.failing = "done";
+    scene.failures = 1;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_fetch *request = await_signed(1, 10);
+    assert_int_equal(signer.members, 22);
+    respond(request, 200, "");
+    assert_int_equal(signer.members, 21); /* its outcome */
+    scene.request.size = offsetof(mesh_fetch_request, attempt_message);
+    assert_string_equal(ask("{:fetch, \"b\"}"), ":ok");
+    request = await_request(0);
+    assert_string_equal(header_of(request, "x-signature"), "stale");
+    assert_int_equal(signer.members, 21);
+    respond(request, 200, "");
+    end();
+}
+
+static void a_fetch_is_signed_only_once_it_has_a_place(void **state)
+{
+    (void)state;
+    begin(1);
+    assert_string_equal(ask("{:many, 5}"), ":ok");
+    mesh_test_fetch *first = await_request(10);
+    mesh_test_advance(50000);
+    assert_int_equal(signer.runs, 2);
+    respond(first, 200, "");
+    for (int i = 0; i < 4; i++)
+        respond(await_request(10), 200, "");
+    assert_int_equal(signer.runs, 5);
+    end();
+}
+
+static void the_handler_may_call_another_process(void **state)
+{
+    (void)state;
+    begin(0);
+    signer.then = "call";
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_signed(1, 3010), 200, "");
+    end();
+}
+
+static void a_failed_handler_sends_nothing_and_uses_up_no_attempt(void **state)
+{
+    (void)state;
+    begin(0);
+    scene.request.attempts = 1;
+    signer.failures = 2;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_signed(1, 10), 200, "paid");
+    assert_string_equal(heard(), "done 200 paid after 1");
+    assert_int_equal(scene_stats().failed_attempts, 2);
+    end();
+}
+
+static void a_handler_that_keeps_failing_makes_the_fetch_unavailable(void **state)
+{
+    (void)state;
+    begin(0);
+    signer.failures = 100;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_advance(60000);
+    assert_string_equal(heard(), "done 0 unavailable after 0");
+    assert_int_equal(signer.runs, 3);
+    assert_logged("WARN fetch failed *unavailable*");
+    end();
+}
+
+static void the_handler_may_postpone_its_attempt(void **state)
+{
+    (void)state;
+    begin(0);
+    signer.then = "retry";
+    const uint64_t began_ms = mesh_test_now_ms();
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_signed(1, 10), 200, "");
+    assert_in_range(mesh_test_now_ms() - began_ms, 30000, 30100);
+    end();
+}
+
+static void the_handler_may_end_its_fetch(void **state)
+{
+    (void)state;
+    const char *const actions[] = {"cancel", "forget", "replace"};
+    for (size_t i = 0; i < sizeof actions / sizeof *actions; i++) {
+        begin(0);
+        signer.then = actions[i];
+        assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+        if (strcmp(actions[i], "replace") == 0) {
+            const mesh_test_fetch *request = await_request(10);
+            assert_string_equal(request->url, "https://api.test/v1/other");
+            assert_string_equal(header_of(request, "x-signature"), "");
+            assert_string_equal(ask("{:cancel, \"a\"}"), ":ok");
+        }
+        end();
+    }
+}
+
+static int set_bad_headers(mesh_process *self, mesh_term info)
+{
+    static char large[40000];
+    (void)info;
+    memset(large, 'x', sizeof large - 1);
+    assert_int_equal(mesh_attempt_header(self, "X-Token", "a\r\nHost: b"), MESH_EBADHEADER);
+    assert_int_equal(mesh_attempt_header(self, "Content-Length", "0"), MESH_EBADHEADER);
+    assert_int_equal(mesh_attempt_header(self, "X-Token", large), MESH_EBADHEADER);
+    assert_int_equal(mesh_attempt_header(self, NULL, ""), MESH_EINVAL);
+    return mesh_attempt_header(self, "Authorization", "mine");
+}
+
+static void set_header_in_restore(mesh_process *self)
+{
+    assert_int_equal(mesh_attempt_header(self, "X-Token", "a"), MESH_ECONTEXT);
+}
+
+static void bad_uses_get_named_errors(void **state)
+{
+    (void)state;
+    begin(0);
+    scene.on_attempt = set_bad_headers;
+    scene.on_restore = set_header_in_restore;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    assert_string_equal(header_of(await_request(10), "x-token"), "");
+    assert_logged("WARN fetch refused *X-Token*line break*");
+    scene_restart();
+    assert_string_equal(header_of(await_request(3000), "authorization"), "Bearer " SECRET);
+    scene.module = "Plain";
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":MESH_ENOTDURABLE");
+    scene_end();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_attempt_is_signed_anew_and_no_header_is_saved),
+        cmocka_unit_test(only_a_request_that_needs_the_handler_has_the_longer_record),
+        cmocka_unit_test(a_fetch_is_signed_only_once_it_has_a_place),
+        cmocka_unit_test(the_handler_may_call_another_process),
+        cmocka_unit_test(a_failed_handler_sends_nothing_and_uses_up_no_attempt),
+        cmocka_unit_test(a_handler_that_keeps_failing_makes_the_fetch_unavailable),
+        cmocka_unit_test(the_handler_may_postpone_its_attempt),
+        cmocka_unit_test(the_handler_may_end_its_fetch),
+        cmocka_unit_test(bad_uses_get_named_errors),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
