@@ -262,9 +262,8 @@ static enum fate fetch_handle(struct coroutine *c, struct message *m)
 {
     struct actor *a = c->self.actor;
     struct transfer *t = m->from != 0 ? owned_find_subject(a, m) : NULL;
-    for (struct transfer *each = NULL; m->from == 0 && c->step != NULL && (each = owned_next(a, each)) != NULL;)
-        if (!fetch_saved_is_current(c->step->gate->rows, each)) /* an operator has deleted its row */
-            transfer_notify(each, c->worker);
+    if (m->from == 0 && c->step != NULL)
+        fetch_saved_on_tick(c);
     if (fetch_is_abandoned(c))
         fetch_abandon_all(c);
     else if (m->from == 0)

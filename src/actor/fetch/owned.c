@@ -6,6 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <mesh/fetch.h>
+
+#include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/routing/closing.h"
@@ -18,9 +21,12 @@
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
+#include "base/util/durations.h"
 #include "base/util/minmax.h"
 
 #define OWNED_CLOSED_WAIT_NS UINT64_C(2000000000)
+
+enum { OWNED_MOVE_DRAINS = 5, OWNED_TICKS_PER_DRAIN = 20 };
 
 /* ---- Spans ---- */
 
@@ -104,6 +110,15 @@ static void owned_release(struct actor *a, struct transfer *t)
     transfer_release(t);
 }
 
+static void owned_resend_requests(struct runtime *rt, struct actor *a)
+{
+    for (struct message *m; (m = owned_of(a)->requests) != NULL;) {
+        owned_of(a)->requests = m->reply_next;
+        if (route_to_pid(rt, NULL, actor_number(a), m) != MESH_OK)
+            process_refuse(rt, NULL, a->class, m, MESH_EMOVED, (mesh_term){0});
+    }
+}
+
 void owned_remove(struct actor *a, struct transfer *t)
 {
     struct runtime *rt = t->fetches->runtime;
@@ -113,11 +128,7 @@ void owned_remove(struct actor *a, struct transfer *t)
         return;
     hash_table_shrink(&owned->by_name);
     atomic_store_explicit(&a->has_transfers, false, memory_order_relaxed);
-    for (struct message *m; (m = owned->requests) != NULL;) {
-        owned->requests = m->reply_next;
-        if (route_to_pid(rt, NULL, actor_number(a), m) != MESH_OK)
-            process_refuse(rt, NULL, a->class, m, MESH_EMOVED, (mesh_term){0});
-    }
+    owned_resend_requests(rt, a);
 }
 
 static struct transfer *owned_transfer_at(struct hash_node *node)
@@ -181,21 +192,71 @@ void owned_tick_at(struct worker *w, struct actor *a, uint64_t at_ns)
     timers_signal_at(w, at_ns, actor_number(a), MESSAGE_FETCH);
 }
 
-/* Each interrupted transfer has its outcome, or its retry, when the process handles the notification. */
-static void owned_interrupt_all(struct worker *w, struct actor *a, bool if_unsent)
-{
-    for (struct transfer *t = NULL; (t = owned_next(a, t)) != NULL;) {
-        list_remove(&t->unsubmitted);
-        if (!transfer_interrupt(t, if_unsent) || !if_unsent)
-            transfer_notify(t, w);
-    }
-}
-
 /* After a fatal signal, the node has no time to wait. */
 static uint64_t owned_wait_ns(struct runtime *rt, const struct actor *a)
 {
     const uint64_t wait_ns = crash_has_happened(rt) ? 0 : rt->options.drain_ms * UINT64_C(500000);
     return a->class->durable ? wait_ns : min_u64(wait_ns, OWNED_CLOSED_WAIT_NS);
+}
+
+static bool owned_owes_reply(const struct actor *a)
+{
+    return a->class->durable && atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0;
+}
+
+/* Returns when all transfers of a leaving process end. A move has no such time until its node stops. */
+static uint64_t owned_last_ns(struct runtime *rt, const struct actor *a)
+{
+    const uint64_t stop_ns = state_stop_began_ns(rt);
+    if (!owned_of(a)->is_moving || crash_has_happened(rt))
+        return owned_of(a)->leave_ns;
+    return stop_ns != 0 ? max_u64(owned_of(a)->leave_ns, stop_ns + owned_wait_ns(rt, a)) : UINT64_MAX;
+}
+
+/* Returns when a transfer that holds the release of a moving process is interrupted. */
+static uint64_t owned_move_end_ns(const struct runtime *rt, const struct actor *a)
+{
+    return owned_of(a)->held_ns + OWNED_MOVE_DRAINS * rt->options.drain_ms * NS_PER_MS;
+}
+
+bool owned_may_send(struct runtime *rt, const struct actor *a)
+{
+    return !atomic_load_explicit(&rt->stopping, memory_order_relaxed) &&
+           (!owned_is_leaving(a) || (owned_owes_reply(a) && clock_now_ns() < owned_last_ns(rt, a)));
+}
+
+/* Interrupts the transfers of a leaving process that are late or no longer wanted. Each has its outcome, or its retry,
+ * when the process handles the notification. Returns whether any transfer holds a release. */
+static bool owned_interrupt_late(struct worker *w, struct actor *a, uint64_t now_ns)
+{
+    const struct owned_transfers *owned = owned_of(a);
+    bool is_held = false;
+    for (struct transfer *t = NULL; (t = owned_next(a, t)) != NULL;) {
+        const bool holds = t->number < owned->held_before;
+        const bool is_late =
+            now_ns >= owned_last_ns(w->runtime, a) || (holds && now_ns >= owned_move_end_ns(w->runtime, a)) ||
+            (t->record.stream != MESH_FETCH_WHOLE && now_ns >= owned->leave_ns && !owned_owes_reply(a));
+        is_held = is_held || holds;
+        list_remove(&t->unsubmitted);
+        if ((is_late || !owned_owes_reply(a)) && (!transfer_interrupt(t, !is_late) || is_late))
+            transfer_notify(t, w);
+    }
+    return is_held;
+}
+
+/* Returns the time of the next tick. A move has regular ones, since a reply or a stop may change its deadlines. */
+static uint64_t owned_continue_leaving(struct worker *w, struct actor *a, uint64_t now_ns)
+{
+    struct runtime *rt = w->runtime;
+    const struct owned_transfers *owned = owned_of(a);
+    const bool is_held = owned_interrupt_late(w, a, now_ns);
+    if (!owned->is_moving)
+        return now_ns < owned->leave_ns ? owned->leave_ns : UINT64_MAX;
+    if (!is_held)
+        owned_resend_requests(rt, a);
+    else if (owned->requests != NULL && now_ns >= owned->closed_ns && rt->routing.reopened != NULL)
+        route_reopen(rt, a);
+    return now_ns + max_u64(rt->options.drain_ms / OWNED_TICKS_PER_DRAIN, 1) * NS_PER_MS;
 }
 
 void owned_on_tick(struct worker *w, struct actor *a)
@@ -209,10 +270,8 @@ void owned_on_tick(struct worker *w, struct actor *a)
     /* The handlers of the outcomes have to run while they can still call. A drain may yet be undone. */
     if (owned->leave_ns == 0 && capability_is_closing(a->class->capability) && state_stop_began_ns(w->runtime) != 0)
         owned->leave_ns = state_stop_began_ns(w->runtime) + owned_wait_ns(w->runtime, a);
-    if (owned->leave_ns != 0) {
-        owned_interrupt_all(w, a, now_ns < owned->leave_ns);
-        next_ns = now_ns < owned->leave_ns ? owned->leave_ns : next_ns;
-    }
+    if (owned->leave_ns != 0)
+        next_ns = owned_continue_leaving(w, a, now_ns);
     for (struct list *at = owned->unsubmitted.next; at != &owned->unsubmitted;) {
         struct transfer *t = container_of(at, struct transfer, unsubmitted);
         at = at->next;
@@ -234,23 +293,38 @@ bool owned_is_overdue(struct runtime *rt, const struct actor *a)
     return owned_is_leaving(a) && clock_now_ns() > owned_of(a)->leave_ns + owned_wait_ns(rt, a);
 }
 
+/* Lets the present transfers hold the release m. After their deadline, the process gets no new calls. */
+static void owned_hold_release(struct runtime *rt, struct actor *a, struct message *m)
+{
+    struct owned_transfers *owned = owned_of(a);
+    owned->held_ns = owned->held_ns != 0 ? owned->held_ns : clock_now_ns();
+    owned->held_before = runtime_ref(rt);
+    const bool is_late = clock_now_ns() >= owned_move_end_ns(rt, a);
+    owned->closed_ns = is_late ? UINT64_MAX : deferred_reply_end_wait(rt, a, m);
+}
+
 bool owned_delays_end(struct coroutine *c, struct message *m)
 {
     struct runtime *rt = c->self.runtime;
     struct actor *a = c->self.actor;
     struct owned_transfers *owned = owned_of(a);
     assert(m->kind == MESSAGE_RELEASE || m->kind == MESSAGE_SHUTDOWN);
+    const bool may_move = owned->leave_ns == 0 || owned->is_moving;
+    owned->is_moving = may_move && a->class->durable && m->kind == MESSAGE_RELEASE;
     if (owned->leave_ns == 0)
         owned->leave_ns = clock_now_ns() + owned_wait_ns(rt, a);
     if (actor_is_overdue(a))
         owned->leave_ns = min_u64(owned->leave_ns, clock_now_ns());
-    if (!actor_has_transfers(a))
+    const bool awaits_replies = owned->is_moving && deferred_reply_delay_release(rt, c->worker, a, m);
+    if (!awaits_replies && !actor_has_transfers(a))
         return false;
-    m->reply_next = owned->requests;
-    owned->requests = m;
+    if (!awaits_replies) {
+        m->reply_next = owned->requests;
+        owned->requests = m;
+        if (owned->is_moving)
+            owned_hold_release(rt, a, m);
+    }
     owned_on_tick(c->worker, a);
-    if (a->class->durable && m->kind == MESSAGE_RELEASE && rt->routing.reopened != NULL)
-        route_reopen(rt, a);
     return true;
 }
 

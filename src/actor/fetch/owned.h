@@ -1,8 +1,11 @@
 /* The transfers that one process owns, and the wait for them when it has to end.
  *
  * A process with transfers is not passivated. A move or a stop interrupts those that are not sent yet, and gives the
- * others half of drain_ms. A durable process serves calls meanwhile, since the fetches that they start are only saved.
- * For any other the calls wait for its next activation, so its wait is two seconds at most.
+ * others half of drain_ms. The calls to a process that is not durable wait meanwhile, so it gets two seconds at most.
+ *
+ * A durable process sends fetches as long as it owes a reply, which may depend on them. In a move, its wait for
+ * deferred replies comes first (deferred_reply.h). Its transfers then *hold* the release, and those that are no streams
+ * get five times drain_ms. It serves calls meanwhile, and waits for their replies anew when those transfers have ended.
  *
  * All functions need ownership of the process. */
 #ifndef ACTOR_FETCH_OWNED_H
@@ -20,8 +23,14 @@ struct owned_transfers {
     uint64_t tick_ns;           /* when a timer sends the next tick; 0: none does */
     bool has_tick;              /* a tick is at the front of the mailbox */
     bool handles_interruption;  /* the running handler has the outcome FETCH_INTERRUPTED */
-    uint64_t leave_ns;          /* when its transfers are interrupted; 0: the process need not end */
+    uint64_t leave_ns;          /* the end of its first half of drain_ms; 0: the process need not end */
     struct message *requests;   /* the requests to end that wait for its transfers; linked by reply_next */
+
+    /* Of a durable process that moves. */
+    bool is_moving;
+    uint64_t held_ns;     /* when its transfers first held the release; or 0 */
+    uint64_t held_before; /* the transfers with a lower number hold it */
+    uint64_t closed_ns;   /* until then its mailbox stays closed for deferred replies */
 };
 
 /* Returns NULL if the activation has never had a transfer. */
@@ -61,6 +70,9 @@ void owned_tick_at(struct worker *w, struct actor *a, uint64_t at_ns);
 
 /* Handles a tick: submits the transfers whose time has come, or interrupts all at the end of a wait. */
 void owned_on_tick(struct worker *w, struct actor *a);
+
+/* Whether a durable process may claim an attempt, or must leave it to its next activation. */
+bool owned_may_send(struct runtime *rt, const struct actor *a);
 
 /* Whether a process that has to end has exceeded twice its wait. */
 bool owned_is_overdue(struct runtime *rt, const struct actor *a);

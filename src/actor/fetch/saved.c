@@ -41,12 +41,6 @@ static int fetch_hold(struct gate *g, mesh_bytes name, struct fetch_record recor
     return fetch_put(g, name, record, now_ms + fetch_hold_delay_ms(&record, now_ms));
 }
 
-/* Whether the process must leave new attempts to its next activation. */
-static bool fetch_is_ending(const struct coroutine *c)
-{
-    return owned_is_leaving(c->self.actor) || atomic_load_explicit(&c->self.runtime->stopping, memory_order_relaxed);
-}
-
 /* Asks for a place among the claims of a lane. If there is none, the fetch waits, and *rc is the result of that. row:
  * its saved row, or NULL if the fetch is new. */
 static bool fetch_has_place(struct step *s, mesh_bytes name, const struct fetch_record *record,
@@ -129,7 +123,7 @@ int fetch_saved_start(struct coroutine *c, mesh_bytes name, const struct fetch_r
     if (rc != MESH_OK)
         return rc;
     c->step->gate->has_effect = true;
-    if (fetch_is_ending(c) || record->attempt_message.len > 0) /* the agenda takes it up */
+    if (!owned_may_send(c->self.runtime, c->self.actor) || record->attempt_message.len > 0) /* the agenda takes it up */
         return fetch_put(c->step->gate, name, *record, clock_wall_ms());
     if (!fetch_has_place(c->step, name, record, lane, NULL, &rc))
         return rc;
@@ -280,6 +274,21 @@ void fetch_saved_withdraw(struct coroutine *c)
             (void)fetch_withdraw_claim(c->step->gate, t);
 }
 
+/* A row that waits for a place is marked again when it is next tried. */
+void fetch_saved_on_tick(struct coroutine *c)
+{
+    struct actor *a = c->self.actor;
+    struct rows *rows = c->step->gate->rows;
+    for (struct transfer *t = NULL; (t = owned_next(a, t)) != NULL;)
+        if (!fetch_saved_is_current(rows, t)) /* an operator has deleted its row */
+            transfer_notify(t, c->worker);
+    if (!owned_is_leaving(a) || !owned_may_send(c->self.runtime, a))
+        return;
+    for (const struct store_row *row = NULL; (row = rows_next(rows, STORE_FETCH, row)) != NULL;)
+        if (rows_is_waiting(row)) /* a new reply may depend on it */
+            rows_set_waiting(rows, row, false);
+}
+
 /* ---- Rows that are due ---- */
 
 /* The result of the attempt that another activation has claimed. */
@@ -398,7 +407,7 @@ enum fate fetch_saved_fire(struct coroutine *c, struct message *m, const struct 
         return fetch_deliver_outcome(c->step, m, row);
     } else if (record.is_claimed && !fetch_record_retries(&record, &fetch_lost, clock_wall_ms())) {
         rc = fetch_put_outcome(c, row->name, record, &fetch_lost); /* it is saved first: the module may have to start */
-    } else if (fetch_is_ending(c)) {
+    } else if (!owned_may_send(c->self.runtime, c->self.actor)) {
         rows_set_waiting(c->step->gate->rows, row, true);
     } else {
         return fetch_begin_attempt(c->step, m, &(struct fetch_letter){.row = row, .record = record});

@@ -32,6 +32,9 @@ bool fetch_saved_is_current(const struct rows *rows, const struct transfer *t);
  * when that is saved. */
 enum fate fetch_saved_end(struct coroutine *c, struct message *m, struct transfer *t);
 
+/* At a tick (owned.h): ends the transfers of deleted rows, and resumes the fetches that a move has withheld. */
+void fetch_saved_on_tick(struct coroutine *c);
+
 /* Makes orphans of the requests that an ended activation has sent, other than streams. It runs in no step. */
 void fetch_saved_keep_transfers(struct runtime *rt, struct actor *a);
 

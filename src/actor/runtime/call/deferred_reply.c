@@ -316,6 +316,14 @@ bool deferred_reply_delay_release(struct runtime *rt, struct worker *w, struct a
     return waits;
 }
 
+uint64_t deferred_reply_end_wait(const struct runtime *rt, const struct actor *a, struct message *m)
+{
+    const struct deferred_phase phase = deferred_phase_at(rt, a, m, clock_now_ns());
+    const bool is_closed = m->deadline_ns != 0 && phase.closed;
+    m->deadline_ns = 0;
+    return is_closed ? phase.until_ns : 0;
+}
+
 void deferred_reply_retry_releases(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m)
 {
     struct spin *lock = deferred_reply_lock(rt, a);

@@ -38,6 +38,10 @@ void deferred_reply_on_sent(struct runtime *rt, struct worker *w, struct message
  * phase, then sends it again. Returns false, and leaves m with the caller, if it has none now. Owner only. */
 bool deferred_reply_delay_release(struct runtime *rt, struct worker *w, struct actor *a, struct message *m);
 
+/* Ends the wait of a request that has to wait for something else, so that its next wait begins anew. Returns the time
+ * until which its present phase keeps the mailbox closed, or 0. Owner only. */
+uint64_t deferred_reply_end_wait(const struct runtime *rt, const struct actor *a, struct message *m);
+
 /* Sends the kept requests again. m: the MESSAGE_RETRY_RELEASE that asks for it, or NULL. Owner only. */
 void deferred_reply_retry_releases(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m);
 

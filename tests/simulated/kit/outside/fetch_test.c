@@ -432,7 +432,9 @@ static void a_move_interrupts_a_transfer_that_takes_too_long(void **module)
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     mesh_test_fetch *request = await_request(0);
     mesh_node *old = begin_move();
-    assert_int_equal(mesh_drain(old, 2600), MESH_OK);
+    mesh_test_advance(is_durable() ? 24900 : 1900);
+    assert_true(request->is_open);
+    assert_int_equal(mesh_drain(old, 600), MESH_OK);
     assert_false(request->is_open);
     if (is_durable()) {
         respond(await_request(1100), 200, "paid");

@@ -4,12 +4,13 @@
 #include <string.h>
 
 #include "actor/state/store_adapter.h"
+#include "base/util/bytes.h"
 #include "base/web/web_url.h"
 #include "simulated/property/slow_store.h"
 #include "support/logged.h"
 #include "support/record.h"
 
-enum { HEARD_MAX = 64, HEARD_SIZE = 200 };
+enum { HEARD_MAX = 64, HEARD_SIZE = 200, AWAITED_MAX = 64 };
 
 struct scene scene;
 
@@ -69,6 +70,30 @@ static int run_command(mesh_process *self, mesh_term command)
     return mesh_match(command, ":forget") == MESH_OK ? mesh_forget(self) : MESH_ECRASHED;
 }
 
+static struct awaited {
+    char name[16];
+    mesh_from from;
+} awaited[AWAITED_MAX];
+
+static int await_outcome(mesh_process *self, mesh_from from, mesh_bytes name)
+{
+    struct awaited *entry = awaited;
+    while (entry->name[0] != '\0')
+        assert_true(++entry < awaited + AWAITED_MAX);
+    bytes_to_text(entry->name, name);
+    entry->from = from;
+    return mesh_is_fetching(self, entry->name) ? MESH_OK : start(self, name);
+}
+
+static void reply_with_outcome(mesh_bytes name, const char *summary)
+{
+    for (struct awaited *entry = awaited; entry < awaited + AWAITED_MAX; entry++)
+        if (bytes_equal_text(name, entry->name)) {
+            (void)mesh_replyf(entry->from, "~s", summary);
+            entry->name[0] = '\0';
+        }
+}
+
 static int fetcher_call(mesh_process *self, void *state, mesh_from from, mesh_term command)
 {
     if (mesh_match(command, ":outcomes") == MESH_OK)
@@ -77,6 +102,9 @@ static int fetcher_call(mesh_process *self, void *state, mesh_from from, mesh_te
         return mesh_replyf(from, "~a", mesh_node_name(mesh_process_node(self)));
     if (mesh_match(command, "{:pending, \"a\"}") == MESH_OK)
         return mesh_replyf(from, "~a", mesh_is_fetching(self, "a") ? "true" : "false");
+    mesh_bytes name;
+    if (mesh_match(command, "{:await, ~b}", &name) == MESH_OK)
+        return await_outcome(self, from, name);
     const int rc = run_command(self, command);
     return rc == MESH_ECRASHED ? rc : mesh_replyf(from, "~a", rc == MESH_OK ? "ok" : mesh_error_name(rc));
 }
@@ -131,6 +159,8 @@ static int fetcher_info(mesh_process *self, void *state, mesh_term info)
         scene.failures--;
         return MESH_ECRASHED;
     }
+    if (is_outcome)
+        reply_with_outcome(name, summary);
     if (is_outcome && scene.retry_ms > 0) {
         const uint32_t delay_ms = scene.retry_ms;
         scene.retry_ms = 0;
@@ -224,6 +254,7 @@ void scene_begin(const char *module)
         .options = {.size = sizeof scene.options, .store = &store, .log = logged_sink},
         .request = {.size = sizeof scene.request, .service = "api", .url = "/pay", .message = mesh_constant(":tag")}};
     written = taken = 0;
+    memset(awaited, 0, sizeof awaited);
     logged_clear();
     mesh_test_begin(1);
     fake_init(&scene.database);

@@ -56,7 +56,8 @@ void scene_reload(void);
 
 /* Calls the process, and returns the reply or the name of the error. The commands are {:fetch, name}, {:fetch, name,
  * then} with :crash, :stop, :forget or :cancel, {:cancel, "a"}, {:pending, "a"}, {:many, count}, :crash, :forget,
- * {:block, ms}, {:remind, ms}, :outcomes and :node. */
+ * {:block, ms}, {:remind, ms}, :outcomes and :node. {:await, name} starts that fetch unless it is pending, and replies
+ * with its outcome. */
 const char *ask(const char *command);
 
 /* Runs mesh_test_settle, and takes the oldest message that handle_info has had, in brief. "" if there is none. */

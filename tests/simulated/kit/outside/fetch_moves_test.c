@@ -1,0 +1,176 @@
+/* The move of a durable process whose callers wait for its fetches. drain_ms is 5,000. */
+#include "simulated/kit/outside/fetcher.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { TURN_MS = 100, RESPONSE_TURNS = 4, OPEN_MAX = 64 };
+
+static mesh_node *old;
+static unsigned asked, answered;
+
+static void on_reply(void *context, int error, const mesh_result *result)
+{
+    (void)context;
+    assert_int_equal(error, MESH_OK);
+    mesh_bytes summary;
+    assert_int_equal(mesh_match(result->value, "~b", &summary), MESH_OK);
+    assert_memory_equal(summary.data, "done 200", 8);
+    answered++;
+}
+
+static void await(const char *name)
+{
+    const mesh_request to = {.capability = "shop", .module = "Saved", .id = mesh_str(scene.id)};
+    asked++;
+    assert_int_equal(mesh_call_asyncf(scene.node, &to, on_reply, NULL, "{:await, ~s}", name), MESH_OK);
+}
+
+/* Returns the request of a charge with one attempt. */
+static mesh_test_fetch *begin(void)
+{
+    scene_begin("Saved");
+    asked = answered = 0;
+    old = scene.node;
+    scene.request.attempts = 1;
+    assert_string_equal(ask("{:fetch, \"charge\"}"), ":ok");
+    return await_request(0);
+}
+
+static void begin_move(void)
+{
+    scene.node = scene_add_node("b@test");
+    assert_int_equal(mesh_drain(old, MESH_NO_WAIT), MESH_ETIMEOUT);
+    mesh_test_settle();
+}
+
+/* Calls ten times a second, while each fetch takes 400 ms. Then waits for the replies. */
+static void call_for(unsigned ms)
+{
+    struct {
+        mesh_test_fetch *request;
+        unsigned turn;
+    } open[OPEN_MAX];
+    unsigned first = 0, last = 0;
+    for (unsigned turn = 0; turn < ms / TURN_MS || answered < asked; turn++) {
+        char name[16];
+        snprintf(name, sizeof name, "n%u", asked);
+        if (turn < ms / TURN_MS)
+            await(name);
+        mesh_test_advance(TURN_MS);
+        for (; (open[last % OPEN_MAX].request = mesh_test_next_fetch()) != NULL; last++)
+            open[last % OPEN_MAX].turn = turn;
+        while (first < last && open[first % OPEN_MAX].turn + RESPONSE_TURNS <= turn)
+            respond(open[first++ % OPEN_MAX].request, 200, "");
+    }
+}
+
+static void end(void)
+{
+    assert_int_equal(mesh_drain(old, MESH_NO_WAIT), MESH_OK);
+    assert_string_equal(ask(":node"), ":b@test");
+    assert_int_equal(answered, asked);
+    scene_end();
+}
+
+static void overlapping_calls_succeed_and_do_not_prevent_the_move(void **state)
+{
+    (void)state;
+    for (int is_stream = 0; is_stream < 2; is_stream++) {
+        respond(begin(), 200, "");
+        scene.request.stream = is_stream ? MESH_FETCH_LINES : MESH_FETCH_WHOLE;
+        await("first");
+        mesh_test_settle();
+        begin_move();
+        call_for(3000);
+        end();
+    }
+}
+
+static void calls_succeed_while_a_long_request_holds_the_move(void **state)
+{
+    (void)state;
+    for (int is_stream = 0; is_stream < 2; is_stream++) {
+        mesh_test_fetch *charge = begin();
+        scene.request.stream = is_stream ? MESH_FETCH_LINES : MESH_FETCH_WHOLE;
+        begin_move();
+        call_for(20000);
+        assert_true(charge->is_open);
+        await("charge");
+        mesh_test_settle();
+        respond(charge, 200, "paid");
+        call_for(4000);
+        end();
+    }
+}
+
+static void calls_succeed_beyond_the_deadline_of_a_long_request(void **state)
+{
+    (void)state;
+    const mesh_test_fetch *charge = begin();
+    begin_move();
+    call_for(30000);
+    assert_false(charge->is_open);
+    end();
+}
+
+static void a_reply_may_depend_on_a_fetch_that_the_move_has_withheld(void **state)
+{
+    (void)state;
+    mesh_test_fetch *charge = begin();
+    begin_move();
+    assert_string_equal(ask("{:fetch, \"later\"}"), ":ok");
+    assert_string_equal(ask("{:remind, 1000}"), ":ok");
+    mesh_test_advance(3000);
+    assert_null(mesh_test_next_fetch());
+    assert_int_equal(scene.reminders, 1);
+    await("later");
+    respond(await_request(500), 200, "");
+    respond(charge, 200, "");
+    mesh_test_advance(500);
+    end();
+}
+
+static void a_stream_gets_half_of_the_drain_time(void **state)
+{
+    (void)state;
+    mesh_test_fetch *charge = begin();
+    scene.request.stream = MESH_FETCH_LINES;
+    assert_string_equal(ask("{:fetch, \"stream\"}"), ":ok");
+    const mesh_test_fetch *stream = await_request(0);
+    begin_move();
+    mesh_test_advance(2400);
+    assert_true(stream->is_open);
+    mesh_test_advance(400);
+    assert_true(!stream->is_open && charge->is_open);
+    respond(charge, 200, "");
+    mesh_test_advance(500);
+    end();
+}
+
+static void a_stop_shortens_the_wait_of_a_move(void **state)
+{
+    (void)state;
+    const mesh_test_fetch *charge = begin();
+    begin_move();
+    mesh_test_advance(10000);
+    assert_true(charge->is_open);
+    const uint64_t began_ms = mesh_test_now_ms();
+    assert_int_equal(mesh_node_stop(old), MESH_OK);
+    assert_in_range(mesh_test_now_ms() - began_ms, 2500, 3200);
+    assert_string_equal(heard(), "done 0 unknown after 1");
+    scene_end();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(overlapping_calls_succeed_and_do_not_prevent_the_move),
+        cmocka_unit_test(calls_succeed_while_a_long_request_holds_the_move),
+        cmocka_unit_test(calls_succeed_beyond_the_deadline_of_a_long_request),
+        cmocka_unit_test(a_reply_may_depend_on_a_fetch_that_the_move_has_withheld),
+        cmocka_unit_test(a_stream_gets_half_of_the_drain_time),
+        cmocka_unit_test(a_stop_shortens_the_wait_of_a_move),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
