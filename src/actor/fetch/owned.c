@@ -86,6 +86,7 @@ void owned_adopt(struct actor *a, struct transfer *t)
     if (owned_create(a)->by_name.count == 0)
         owned_of(a)->since_ns = clock_now_ns();
     hash_table_must_add(&owned_of(a)->by_name, &t->hashed);
+    transfer_count_in(t, &owned_of(a)->responses);
     atomic_store_explicit(&a->has_transfers, true, memory_order_relaxed);
 }
 
@@ -98,6 +99,7 @@ void owned_add(struct actor *a, struct transfer *t)
 void owned_give_up(struct actor *a, struct transfer *t)
 {
     hash_table_remove(&owned_of(a)->by_name, &t->hashed);
+    transfer_count_in(t, NULL);
     (void)transfer_set_process(t, 0);
 }
 
@@ -107,6 +109,7 @@ static void owned_release(struct actor *a, struct transfer *t)
         owned_end_span(a, t);
     list_remove(&t->unsubmitted);
     hash_table_remove(&owned_of(a)->by_name, &t->hashed);
+    transfer_count_in(t, NULL);
     transfer_release(t);
 }
 

@@ -19,6 +19,7 @@ struct owned_transfers {
     struct hash_table by_name;  /* in a durable process, a cancelled transfer may have the name of another */
     struct list unsubmitted;    /* of a process that is not durable */
     struct transfer *unclaimed; /* to which the running handler may add headers; or NULL */
+    uint32_t responses;         /* that it has yet to handle; under fetches->lock */
     uint64_t since_ns;          /* when by_name last ceased to be empty */
     uint64_t tick_ns;           /* when a timer sends the next tick; 0: none does */
     bool has_tick;              /* a tick is at the front of the mailbox */

@@ -73,6 +73,32 @@ void transfer_notify(struct transfer *t, struct worker *w)
     transfer_unlock(t, w, true);
 }
 
+/* ---- The budget for responses ---- */
+
+/* Lock held. */
+static void transfer_set_unhandled(struct transfer *t, bool is_unhandled)
+{
+    if (t->responses != NULL)
+        *t->responses += (uint32_t)is_unhandled - t->is_unhandled;
+    t->is_unhandled = is_unhandled;
+}
+
+void transfer_count_in(struct transfer *t, uint32_t *responses)
+{
+    pthread_mutex_lock(&t->fetches->lock);
+    const bool is_unhandled = t->is_unhandled;
+    transfer_set_unhandled(t, false);
+    t->responses = responses;
+    transfer_set_unhandled(t, is_unhandled);
+    pthread_mutex_unlock(&t->fetches->lock);
+}
+
+/* Lock held. */
+static bool transfer_exceeds_budget(const struct transfer *t)
+{
+    return t->fetches->response_bytes > t->fetches->response_max && t->responses != NULL && *t->responses > 0;
+}
+
 /* ---- Starting ---- */
 
 static void transfer_start_all(struct list *ready, struct worker *w);
@@ -165,6 +191,11 @@ static void transfer_on_end(struct web_transfer *web, const struct web_end *end)
     if (is_news)
         t->result.retry_after_ms = end->retry_after_ms;
     transfer_set_result(t, errors[end->error], end->detail);
+    if (!t->is_stream) {
+        t->response_bytes = t->received.capacity + t->headers.capacity;
+        t->fetches->response_bytes += t->response_bytes;
+        transfer_set_unhandled(t, is_news);
+    }
     t->fetches->open--;
     transfer_close(t, &ready);
     transfer_unlock(t, NULL, is_news);
@@ -247,8 +278,13 @@ static void transfer_start(struct transfer *t, struct list *ready, struct worker
     const bool is_prepared = transfer_prepare(t, &why) == MESH_OK;
     pthread_mutex_lock(&f->lock);
     assert(t->stage == TRANSFER_SUBMITTED && !t->open.is_queued);
-    const bool starts = is_prepared && !t->has_result;
-    if (starts) {
+    const bool returns = !t->has_result && transfer_exceeds_budget(t);
+    const bool starts = is_prepared && !t->has_result && !returns;
+    if (returns) {
+        limit_reached(f->runtime->limits, LIMIT_FETCH_RESPONSES);
+        transfer_close(t, ready);
+        t->stage = TRANSFER_RETURNED;
+    } else if (starts) {
         t->stage = TRANSFER_OPEN;
         t->is_sent = true;
         t->sent_ns = t->has_span ? clock_wall_ns() : 0;
@@ -284,7 +320,7 @@ void transfer_submit(struct transfer *t, struct worker *w)
     struct list ready;
     list_init(&ready);
     pthread_mutex_lock(&f->lock);
-    assert(t->stage == TRANSFER_NEW);
+    assert(t->stage == TRANSFER_NEW || t->stage == TRANSFER_RETURNED);
     if (!t->has_result) {
         t->submitted_ns = t->has_span ? clock_wall_ns() : 0;
         transfer_hold(t); /* until transfer_start has ended, or it leaves the queue */
@@ -406,6 +442,7 @@ void transfer_release(struct transfer *t)
     pthread_mutex_lock(&t->fetches->lock);
     assert(t->open.places == 0);
     waiters_pass_on(t->fetches, &t->claim); /* if it was never submitted */
+    t->fetches->response_bytes -= t->response_bytes;
     if (!t->is_saved)
         lanes_discharge(t->open.lane, t->bytes);
     lanes_release(t->fetches, t->open.lane);
@@ -521,12 +558,16 @@ enum transfer_news transfer_poll(struct transfer *t, struct web_event *event)
         news = TRANSFER_EVENT;
     } else if (t->has_result && !t->is_stream) {
         news = TRANSFER_ENDED;
+        transfer_set_unhandled(t, false);
         if (t->result.error == FETCH_OK && (t->has_skipped || t->ends_in_error))
             t->result.detail = t->has_skipped ? "an event was skipped" : "the last event is an error";
     }
     t->has_news = news != TRANSFER_ENDED && !t->awaits_save &&
                   (t->has_result || (t->is_stream && t->unread.len + t->received.len > 0));
+    const bool has_returned = t->stage == TRANSFER_RETURNED && !t->has_result;
     pthread_mutex_unlock(&t->fetches->lock);
+    if (has_returned)
+        transfer_submit(t, NULL);
     return news;
 }
 

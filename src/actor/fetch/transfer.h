@@ -3,7 +3,10 @@
  * A transfer waits in the *lane* of its service (lanes.h) until that has room. The engine's thread then only appends
  * the response to a buffer, and notifies the process with a MESSAGE_FETCH. At most one such message is queued for a
  * transfer, so no mailbox refuses it, and a full buffer pauses the transfer. The process splits the bytes into events.
- */
+ *
+ * Whole responses that wait for their handlers have a budget for the node. Beyond it, a transfer does not start while
+ * its process has such a response. It returns to the process instead, which submits it again after it has handled
+ * those. */
 #ifndef ACTOR_FETCH_TRANSFER_H
 #define ACTOR_FETCH_TRANSFER_H
 
@@ -30,8 +33,9 @@ enum {
     TRANSFER_ORIGIN_MAX = 32,       /* open transfers to one origin of absolute URLs */
     TRANSFER_UNTRUSTED_MAX = 512,   /* … and to all of them */
     TRANSFER_LANE_BYTES = 64 << 20, /* of a lane's claims, and of its other transfers; 4 times that in the shared one */
-    TRANSFER_FAILING_MAX = 16,      /* servers whose errors are remembered; the oldest is replaced */
-    TRANSFER_BUFFER_BYTES = 8 << 10, /* unread bytes at which a stream pauses */
+    TRANSFER_RESPONSE_BYTES = 128 << 20, /* of the node's unhandled responses */
+    TRANSFER_FAILING_MAX = 16,           /* servers whose errors are remembered; the oldest is replaced */
+    TRANSFER_BUFFER_BYTES = 8 << 10,     /* unread bytes at which a stream pauses */
 };
 
 /* Has the contracts of web_engine.h. The test kit replaces the engine. */
@@ -57,6 +61,7 @@ struct fetches {
     struct runtime *runtime;
     struct services *services;
     size_t lane_bytes;                                             /* TRANSFER_LANE_BYTES, except in tests */
+    size_t response_max;                                           /* TRANSFER_RESPONSE_BYTES, likewise */
     uint32_t process_max;                                          /* FETCHES_MAX, likewise */
     uint32_t waiters_max;                                          /* WAITERS_MAX, likewise */
     struct log_limit log_retry, log_failed, log_held, log_dropped; /* report.c */
@@ -74,11 +79,13 @@ struct fetches {
     struct list offers, woken; /* the waiters that have a place: before and after their wake-up */
     struct alarm alarm;        /* for both */
     uint64_t open, waiting;    /* transfers; the rows of waiters count as waiting too */
+    size_t response_bytes;
 };
 
 enum transfer_stage {
     TRANSFER_NEW,       /* not submitted */
     TRANSFER_SUBMITTED, /* in the queue of a lane; or it has its places, and some thread is about to start it */
+    TRANSFER_RETURNED,  /* to its process, because of the budget for responses */
     TRANSFER_OPEN,      /* the engine has it */
     TRANSFER_CLOSED,
 };
@@ -116,11 +123,14 @@ struct transfer {
     mesh_bytes unread;           /* the rest of `taken` */
 
     /* Under fetches->lock. Once has_result is set, the result's fields are constant. */
-    uint64_t process; /* the number of its pid; 0 between two activations */
+    uint64_t process;      /* the number of its pid; 0 between two activations */
+    uint32_t *responses;   /* of that activation: the count of those that it has yet to handle; or NULL */
+    size_t response_bytes; /* charged to the node */
     enum transfer_stage stage;
     struct lanes_ticket open, claim; /* with one constant lane, and one reference to it */
     bool is_sent;                    /* it was given to the engine */
     bool is_stream;                  /* the head has arrived, and the body is delivered as events */
+    bool is_unhandled;               /* it counts in *responses */
     bool awaits_save, is_paused, has_news, has_result;
     struct message *message;                  /* for the next notification; NULL while the process has it */
     uint64_t submitted_ns, sent_ns, ended_ns; /* Unix times */
@@ -190,6 +200,9 @@ void transfer_notify(struct transfer *t, struct worker *w);
  * if_unsent: does nothing to one that was sent. Returns whether it was sent. The caller must notify or remove it. Owner
  * only. */
 bool transfer_interrupt(struct transfer *t, bool if_unsent);
+
+/* Sets t->responses, and moves its count there. Owner only. */
+void transfer_count_in(struct transfer *t, uint32_t *responses);
 
 /* Interrupts and releases a transfer that has no process. NULL is allowed. */
 void transfer_abandon(struct transfer *t);

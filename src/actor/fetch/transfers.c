@@ -16,6 +16,7 @@ struct fetches *transfers_create(struct runtime *rt, struct services *services)
     *f = (struct fetches){.runtime = rt,
                           .services = services,
                           .lane_bytes = TRANSFER_LANE_BYTES,
+                          .response_max = TRANSFER_RESPONSE_BYTES,
                           .process_max = FETCHES_MAX,
                           .log_retry = LOG_LIMIT(10),
                           .log_failed = LOG_LIMIT(10),
@@ -37,7 +38,7 @@ void transfers_stop(struct fetches *f)
 void transfers_destroy(struct fetches *f)
 {
     waiters_fini(f);
-    assert(f->lanes.count == 0 && f->open == 0 && f->waiting == 0);
+    assert(f->lanes.count == 0 && f->open == 0 && f->waiting == 0 && f->response_bytes == 0);
     hash_table_fini(&f->lanes, NULL);
     pthread_mutex_destroy(&f->lock);
     pthread_mutex_destroy(&f->engine_lock);

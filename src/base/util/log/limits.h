@@ -79,6 +79,7 @@ struct logger;
     X(LIMIT_SCHEMA_RECORDS, "schema_records")                                                                          \
     X(LIMIT_FETCHES, "fetches")                                                                                        \
     X(LIMIT_FETCH_BYTES, "fetch_bytes")                                                                                \
+    X(LIMIT_FETCH_RESPONSES, "fetch_responses")                                                                        \
     X(LIMIT_FETCH_WAITERS, "fetch_waiters")                                                                            \
     X(LIMIT_TRANSFERS, "max_transfers")                                                                                \
     X(LIMIT_TAG_FORMS, "tag_forms")                                                                                    \

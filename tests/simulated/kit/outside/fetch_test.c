@@ -398,6 +398,37 @@ static void a_full_lane_refuses_plain_fetches_and_holds_saved_ones(void **module
     scene_end();
 }
 
+static void unhandled_responses_hold_back_only_their_own_process(void **module)
+{
+    const mesh_request to = {.capability = "shop", .module = *module, .id = mesh_str("ada")};
+    unsigned served = 0;
+    scene_begin(NULL);
+    scene.module = *module;
+    scene.max_transfers = 2;
+    scene.node = scene_add_node("a@test");
+    scene.node->runtime.fetches.context->response_max = 1;
+    scene.request.attempts = 1;
+    assert_string_equal(ask("{:many, 20}"), ":ok");
+    mesh_test_fetch *first = await_request(0), *second = await_request(0);
+    assert_int_equal(mesh_castf(scene.node, &to, "{:block, 60000}"), MESH_OK);
+    mesh_test_settle();
+    respond(first, 200, "large");
+    respond(second, 200, "large");
+    mesh_test_advance(10000);
+    assert_null(mesh_test_next_fetch());
+    assert_true(times_reached(scene.node, "fetch_responses") > 0);
+    scene.id = "bob";
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_request(0), 200, "other");
+    assert_string_equal(heard(), "done 200 other after 1");
+    mesh_test_serve(answer_at_once, &served);
+    mesh_test_advance(60000);
+    assert_int_equal(served, 18);
+    assert_int_equal(scene_stats().fetch_errors + scene.node->runtime.fetches.context->response_bytes, 0);
+    record_recovery("fetch_responses");
+    scene_end();
+}
+
 /* ---- Moves and stops ---- */
 
 /* Makes scene.node a second node, and begins to drain the first, which has the process. */
@@ -572,6 +603,7 @@ int main(void)
         BOTH(each_origin_of_absolute_urls_has_its_own_limit),
         BOTH(a_process_has_at_most_1000_fetches),
         BOTH(a_full_lane_refuses_plain_fetches_and_holds_saved_ones),
+        BOTH(unhandled_responses_hold_back_only_their_own_process),
         BOTH(a_move_waits_for_an_open_transfer),
         BOTH(a_move_interrupts_a_transfer_that_takes_too_long),
         BOTH(an_overdue_process_moves_with_its_outcomes),
