@@ -85,6 +85,8 @@ struct agent {
     {
         if (!r.ok())
             return end(self, r.status != 0 ? "status " + std::to_string(r.status) : r.error + ": " + r.detail);
+        if (!r.complete()) // an event was skipped, or the last one is named "error"
+            return end(self, "error: " + r.detail);
         end(self, so_far().answer.empty() && current.ending == "stop" ? "empty" : current.ending);
     }
     void end(mesh::process &self, const std::string &ending)

@@ -95,6 +95,19 @@ static void the_history_says_how_each_answer_ended(mesh::test &test)
     assert(sent == "u:1 a:a u:4 a:b u:5 a:c u:6 a:d u:7 "); // many models require that the roles alternate
 }
 
+static void an_answer_with_a_gap_is_not_complete(mesh::test &test)
+{
+    const auto chat = test.get<agent>("agents", "gaps");
+    mesh::test_client tab = test.connect("ada"), later = test.connect("ada");
+    assert(tab.join(chat) && tab.push("ask", "12 * 12?"));
+    const mesh::test_fetch model = test.next_fetch();
+    model.event(R"({"choices": [{"delta": {"content": [{"type": "text", "text": "1"}]}}]})");
+    send_token(model, "44");
+    send_end(model);
+    const turn saved = later.join(chat).as<conversation>().history.at(0);
+    assert(saved.answer == "44" && saved.ending.rfind("error: ", 0) == 0);
+}
+
 int main()
 {
     mesh::test test;
@@ -107,4 +120,5 @@ int main()
     every_tab_hears_the_answer(test);
     an_answer_finishes_after_a_kill(test);
     the_history_says_how_each_answer_ended(test);
+    an_answer_with_a_gap_is_not_complete(test);
 }
