@@ -1,6 +1,7 @@
 /* Billing (docs/outside.md): signed webhooks report usage, and each customer gets a signed bill once a month, at 9:00
- * on the first in the customer's zone. X-Signature has the HMAC-SHA256 of the body. examples/README.md has the
- * commands. */
+ * on the first in the customer's zone. Both follow Standard Webhooks. examples/README.md has the commands. */
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <mesh.h>
@@ -25,6 +26,31 @@ static const mesh_field customer_fields[] = {MESH_FIELD(struct customer, url),
                                              MESH_FIELD(struct customer, bills),
                                              {0}};
 
+/* Writes the signature of ID.TIME.BODY to `out`, or if that is NULL, looks for it among the `given` ones. */
+static int hmac(mesh_process *self, const char *name, const mesh_bytes parts[3], mesh_bytes given, char *out)
+{
+    const mesh_bytes pieces[] = {parts[0], mesh_str("."), parts[1], mesh_str("."), parts[2]};
+    mesh_buf secret, key;
+    mesh_buf_init(&secret), mesh_buf_init(&key);
+    int rc = mesh_secret(self, name, &secret); /* as it is issued: "whsec_", and the key in base64 */
+    rc = rc ? rc : secret.len <= 6 ? MESH_ENOSECRET : mesh_base64_decode(mesh_str((char *)secret.data + 6), &key);
+    const mesh_bytes k = mesh_buf_bytes(&key);
+    rc = rc ? rc : out != NULL ? mesh_hmac_base64(k, out, pieces, 5) : mesh_hmac_check(k, given, pieces, 5);
+    mesh_buf_fini(&secret), mesh_buf_fini(&key);
+    return rc;
+}
+
+static int sign_bill(mesh_process *self, mesh_bytes key, mesh_bytes body)
+{
+    char id[64], now[24], signature[3 + MESH_HMAC_SIZE] = "v1,";
+    snprintf(id, sizeof id, "%.*s", (int)key.len, (const char *)key.data);
+    snprintf(now, sizeof now, "%lld", (long long)(mesh_now_ms() / 1000));
+    int rc = hmac(self, "out", (mesh_bytes[]){key, mesh_str(now), body}, mesh_str(NULL), signature + 3);
+    rc = rc ? rc : mesh_attempt_header(self, "webhook-id", id);
+    rc = rc ? rc : mesh_attempt_header(self, "webhook-timestamp", now);
+    return rc ? rc : mesh_attempt_header(self, "webhook-signature", signature);
+}
+
 /* The request is saved with the new balance, and retried for about a day. A bill that is still unconfirmed after a
  * month may have arrived, so it is sent again with the same number and amount, in place of a new one. */
 static int send_bill(mesh_process *self, struct customer *c)
@@ -33,21 +59,18 @@ static int send_bill(mesh_process *self, struct customer *c)
         return MESH_OK;
     if (c->pending == 0)
         c->pending = c->cents, c->cents = 0, c->bills++;
-    char signature[MESH_HMAC_SIZE];
-    mesh_buf body, key;
-    mesh_buf_init(&body), mesh_buf_init(&key);
+    mesh_buf body;
+    mesh_buf_init(&body);
     int rc = mesh_jsonf(&body, "%{customer: ~b, number: ~u, cents: ~i}", mesh_id(self), c->bills, c->pending);
-    rc = rc ? rc : mesh_secret(self, "out", &key);
-    rc = rc ? rc : mesh_hmac_hex(mesh_buf_bytes(&key), signature, MESH_PIECES(mesh_buf_bytes(&body)));
     const mesh_fetch_request request = {.size = sizeof request,
                                         .url = c->url,
                                         .content_type = "application/json",
-                                        .headers = (mesh_fetch_header[]){{"X-Signature", signature}, {0}},
                                         .body = mesh_buf_bytes(&body),
+                                        .attempt_message = mesh_constant(":sign"), /* since a signature expires */
                                         .attempts = 40,
                                         .replace = true};
     rc = rc ? rc : mesh_fetch(self, "bill", &request, NULL);
-    mesh_buf_fini(&body), mesh_buf_fini(&key);
+    mesh_buf_fini(&body);
     return rc;
 }
 
@@ -80,13 +103,12 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     int rc = mesh_match(message, ":bill") == MESH_OK ? send_bill(self, state) : MESH_OK;
     if (mesh_hook_read(message, &r) != MESH_OK)
         return rc ? rc : mesh_replyf(from, "~m", mesh_struct(customer_fields, (struct customer *)state));
-    mesh_buf key;
-    mesh_buf_init(&key);
-    rc = mesh_secret(self, "in", &key);
-    rc = rc ? rc : mesh_hmac_check(mesh_buf_bytes(&key), mesh_http_header(r.headers, "x-signature"), &r.body, 1);
-    mesh_buf_fini(&key);
-    if (rc == MESH_EDENIED)
-        return mesh_hook_reply(from, 401, "bad signature");
+    mesh_bytes id = mesh_http_header(r.headers, "webhook-id"), time = mesh_http_header(r.headers, "webhook-timestamp");
+    rc = hmac(self, "in", (mesh_bytes[]){id, time, r.body}, mesh_http_header(r.headers, "webhook-signature"), NULL);
+    char sent[16];
+    snprintf(sent, sizeof sent, "%.*s", (int)time.len, time.len > 0 ? (const char *)time.data : "");
+    if (rc == MESH_EDENIED || llabs(strtoll(sent, NULL, 10) - (long long)(mesh_now_ms() / 1000)) > 300)
+        return mesh_hook_reply(from, 401, "bad signature, or a timestamp that is more than five minutes off");
     return rc ? rc : count_event(self, state, from, r.body);
 }
 
@@ -94,6 +116,9 @@ static int handle_info(mesh_process *self, void *state, mesh_term message)
 {
     struct customer *c = state;
     unsigned status;
+    mesh_bytes key, body;
+    if (mesh_match(message, "{:fetch_attempt, _, %{key: ~b, body: ~b}, :sign}", &key, &body) == MESH_OK)
+        return sign_bill(self, key, body);
     if (mesh_match(message, "{:fetched, _, %{status: ~u}, _}", &status) == MESH_OK && status / 100 == 2)
         c->pending = 0;
     return mesh_match(message, "{:reminder, _, _, _, :bill}") == MESH_OK ? send_bill(self, c) : MESH_OK;

@@ -41,7 +41,8 @@ class StandIn(BaseHTTPRequestHandler):
             pass  # the answer was stopped, or the node killed
 
     def accept(self, body: str) -> None:
-        headers = [f"{key}: {self.headers[key]}" for key in ("Idempotency-Key", "X-Signature") if key in self.headers]
+        shown = "Idempotency-Key", "webhook-id", "webhook-timestamp", "webhook-signature"
+        headers = [f"{key}: {self.headers[key]}" for key in shown if key in self.headers]
         print(f"The stand-in accepts POST {self.path}", *headers, body, sep="\n    ", flush=True)
         self.send_response(204)
         self.end_headers()

@@ -63,8 +63,10 @@ def checkout(n):
 
 def billing(n):
     body = json.dumps({"id": f"e{n}", "customer": f"c{n % 20}", "cents": 5, "zone": "UTC", "url": f"{service}/bills"})
-    signature = base64.b64encode(hmac.digest(plaza.SECRET, body.encode(), "sha256")).decode()
-    assert post(plaza.PUBLIC, f"/usage/c{n % 20}", body, {"X-Signature": signature})[0] < 300
+    now = str(int(time.time()))
+    signature = base64.b64encode(hmac.digest(plaza.SECRET, f"e{n}.{now}.{body}".encode(), "sha256")).decode()
+    headers = {"webhook-id": f"e{n}", "webhook-timestamp": now, "webhook-signature": f"v1,{signature}"}
+    assert post(plaza.PUBLIC, f"/usage/c{n % 20}", body, headers)[0] < 300
     call(f"billing/Customer/c{n % 20}", ":bill")
 
 
@@ -98,7 +100,7 @@ def start(stack, name, flags):
 def start_cluster(stack):
     for name in "key", "in", "out":
         Path(name).touch(0o600)
-        Path(name).write_bytes(plaza.SECRET)
+        Path(name).write_bytes(plaza.SECRET if name == "key" else b"whsec_" + base64.b64encode(plaza.SECRET))
     front = ["--module", MODULES["greeter"], "--capability", "hall"]
     ports = (
         f"--http 127.0.0.1:{plaza.PRIVATE} --public 127.0.0.1:{plaza.PUBLIC} --jwt-key-file key "
