@@ -10,6 +10,7 @@
 #   clients.sh manual               runs the JavaScript of docs/live.md
 #   clients.sh chat                 uses the page and presence of examples/chat; SCREENSHOTS=FOLDER keeps pictures
 #   clients.sh agent                uses the page of examples/agent; SCREENSHOTS=FOLDER keeps pictures
+#   clients.sh outside [WORDS]      checks examples/billing and docs/outside.md with `standardwebhooks` and `phoenix`
 #   clients.sh downloads [WORDS]    asks for more than a socket's queue holds
 #   clients.sh slow [WORDS]         repeats the tests of sockets over a link of 2 Mbit/s with 100 ms of delay
 # MESH names a program to use instead of building one.
@@ -17,7 +18,7 @@ set -eu
 cd "$(dirname "$0")/../.."
 what="${1:-all}"
 case "$what" in
-all | openapi | websocket | phoenix | libraries | cluster | oidc | manual | chat | agent | downloads | slow) ;;
+all | openapi | websocket | phoenix | libraries | cluster | oidc | manual | chat | agent | outside | downloads | slow) ;;
 *)
     sed -n 's/^#   clients/usage: clients/p' scripts/test/clients.sh >&2
     exit 2
@@ -94,5 +95,6 @@ case "$what" in all | manual) node tests/system/gateway/clients/manual.mjs ;; es
 case "$what" in all | chat) node tests/system/gateway/clients/chat.mjs ;; esac
 case "$what" in all | chat) node tests/system/gateway/clients/presence.mjs ;; esac
 case "$what" in all | agent) agent ;; esac
+case "$what" in all | outside) node tests/system/gateway/clients/outside.mjs "${2:-}" ;; esac
 case "$what" in all | downloads) live downloads "${2:-}" ;; esac
 case "$what" in all | slow) slow "${2:-}" ;; esac

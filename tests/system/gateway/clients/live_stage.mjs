@@ -14,7 +14,7 @@ export const fromNpm = createRequire(`${process.cwd()}/build/clients/`);
 export const home = mkdtempSync(`${tmpdir()}/mesh-`);
 const ports = execFileSync("tests/support/free_ports.pl", ["9", process.pid]).toString().trim().split(" ");
 export const [epmdPort, publicPort, proxyPort, httpPort, httpProxyPort, pagePort] = ports;
-const env = {...process.env, HOME: home, ERL_EPMD_PORT: epmdPort, ERL_EPMD_ADDRESS: "127.0.0.1"};
+export const env = {...process.env, HOME: home, ERL_EPMD_PORT: epmdPort, ERL_EPMD_ADDRESS: "127.0.0.1"};
 const keyFile = `${home}/jwt.key`;
 
 /* ---- Processes ---- */
