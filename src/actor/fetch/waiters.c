@@ -20,7 +20,7 @@
 
 enum { WAITERS_BATCH = 64 }; /* wake-ups in one ring of the alarm */
 
-struct waiter {
+struct waiters_entry {
     struct hash_node hashed;    /* by id */
     struct lanes_ticket ticket; /* in a queue of its lane; with an offer in fetches->offers, and then in `woken` */
     struct class *class;
@@ -42,35 +42,36 @@ static mesh_bytes waiters_id_of(struct actor *a)
 }
 
 /* Returns the next waiter of a process. `after` is NULL at the beginning, and so is the result at the end. */
-static struct waiter *waiters_find(const struct fetches *f, const struct class *class, mesh_bytes id,
-                                   const struct waiter *after)
+static struct waiters_entry *waiters_find(const struct fetches *f, const struct class *class, mesh_bytes id,
+                                          const struct waiters_entry *after)
 {
     struct hash_node *n = after != NULL ? hash_table_find_next(&after->hashed)
                                         : hash_table_find(&f->waiters, siphash13(f->runtime->key, id.data, id.len));
     for (; n != NULL; n = hash_table_find_next(n)) {
-        struct waiter *each = container_of(n, struct waiter, hashed);
+        struct waiters_entry *each = container_of(n, struct waiters_entry, hashed);
         if (each->class == class && bytes_equal((mesh_bytes){each->id, each->id_len}, id))
             return each;
     }
     return NULL;
 }
 
-static struct waiter *waiters_find_in_lane(const struct fetches *f, struct actor *a, const struct transfer_lane *lane)
+static struct waiters_entry *waiters_find_in_lane(const struct fetches *f, struct actor *a,
+                                                  const struct transfer_lane *lane)
 {
-    struct waiter *each = NULL;
+    struct waiters_entry *each = NULL;
     while ((each = waiters_find(f, a->class, waiters_id_of(a), each)) != NULL && each->ticket.lane != lane)
         ;
     return each;
 }
 
-static struct waiter *waiters_add(struct fetches *f, struct actor *a, struct transfer_lane *lane)
+static struct waiters_entry *waiters_add(struct fetches *f, struct actor *a, struct transfer_lane *lane)
 {
-    struct waiter *added = must_calloc(1, sizeof *added + a->id_len);
-    *added = (struct waiter){.hashed.hash = siphash13(f->runtime->key, actor_id(a), a->id_len),
-                             .ticket = {.lane = lane, .pool = LANES_CLAIMS},
-                             .class = a->class,
-                             .shard = a->shard,
-                             .id_len = a->id_len};
+    struct waiters_entry *added = must_calloc(1, sizeof *added + a->id_len);
+    *added = (struct waiters_entry){.hashed.hash = siphash13(f->runtime->key, actor_id(a), a->id_len),
+                                    .ticket = {.lane = lane, .pool = LANES_CLAIMS},
+                                    .class = a->class,
+                                    .shard = a->shard,
+                                    .id_len = a->id_len};
     memcpy(added->id, actor_id(a), a->id_len);
     lanes_hold(lane);
     hash_table_must_add(&f->waiters, &added->hashed);
@@ -78,7 +79,7 @@ static struct waiter *waiters_add(struct fetches *f, struct actor *a, struct tra
     return added;
 }
 
-static void waiters_set_rows(struct fetches *f, struct waiter *waiter, uint64_t rows)
+static void waiters_set_rows(struct fetches *f, struct waiters_entry *waiter, uint64_t rows)
 {
     f->waiting -= waiter->rows;
     waiter->rows = (uint16_t)min_u64(rows, UINT16_MAX);
@@ -98,7 +99,7 @@ void waiters_pass_on(struct fetches *f, struct lanes_ticket *claim)
 }
 
 /* Returns its orphan, or NULL. */
-static struct transfer *waiters_remove(struct fetches *f, struct waiter *waiter)
+static struct transfer *waiters_remove(struct fetches *f, struct waiters_entry *waiter)
 {
     struct transfer *orphan = waiter->orphan;
     waiters_pass_on(f, &waiter->ticket);
@@ -111,7 +112,7 @@ static struct transfer *waiters_remove(struct fetches *f, struct waiter *waiter)
 }
 
 /* Ends an offer. The waiter queues again if it has more rows. */
-static void waiters_end_offer(struct fetches *f, struct waiter *waiter)
+static void waiters_end_offer(struct fetches *f, struct waiters_entry *waiter)
 {
     if (waiter->rows == 0 && waiter->orphan == NULL) {
         (void)waiters_remove(f, waiter);
@@ -127,7 +128,7 @@ static void waiters_end_offer(struct fetches *f, struct waiter *waiter)
 }
 
 /* Starts the time of an offer that the process is about to see. */
-static void waiters_note_woken(struct fetches *f, struct waiter *waiter)
+static void waiters_note_woken(struct fetches *f, struct waiters_entry *waiter)
 {
     waiter->woken_ns = clock_now_ns();
     list_unlink(&waiter->ticket.link);
@@ -142,7 +143,7 @@ enum waiters_answer waiters_ask(struct fetches *f, struct actor *a, const struct
 {
     pthread_mutex_lock(&f->lock);
     struct transfer_lane *lane = lanes_find(f, wanted);
-    struct waiter *waiter = waiters_find_in_lane(f, a, lane);
+    struct waiters_entry *waiter = waiters_find_in_lane(f, a, lane);
     const bool is_new = waiter == NULL;
     if (is_new) {
         waiter = waiters_add(f, a, lane);
@@ -170,7 +171,7 @@ void waiters_use_offer(struct actor *a, struct transfer *t)
 {
     struct fetches *f = t->fetches;
     pthread_mutex_lock(&f->lock);
-    struct waiter *waiter = waiters_find_in_lane(f, a, t->claim.lane);
+    struct waiters_entry *waiter = waiters_find_in_lane(f, a, t->claim.lane);
     if (waiter != NULL && !waiter->ticket.is_queued) {
         lanes_resize(&waiter->ticket, t->bytes);
         t->claim.bytes = waiter->ticket.bytes;
@@ -183,7 +184,7 @@ void waiters_use_offer(struct actor *a, struct transfer *t)
 
 bool waiters_next_offer(struct fetches *f, struct actor *a, char lane[SERVICES_LANE_SIZE])
 {
-    struct waiter *waiter = NULL;
+    struct waiters_entry *waiter = NULL;
     pthread_mutex_lock(&f->lock);
     while ((waiter = waiters_find(f, a->class, waiters_id_of(a), waiter)) != NULL &&
            (waiter->ticket.is_queued || waiter->is_noticed))
@@ -201,7 +202,7 @@ bool waiters_next_offer(struct fetches *f, struct actor *a, char lane[SERVICES_L
 void waiters_add_orphan(struct actor *a, struct transfer *t)
 {
     pthread_mutex_lock(&t->fetches->lock);
-    struct waiter *waiter = waiters_add(t->fetches, a, t->claim.lane);
+    struct waiters_entry *waiter = waiters_add(t->fetches, a, t->claim.lane);
     waiter->orphan = t;
     waiters_end_offer(t->fetches, waiter);
     pthread_mutex_unlock(&t->fetches->lock);
@@ -209,7 +210,7 @@ void waiters_add_orphan(struct actor *a, struct transfer *t)
 
 struct transfer *waiters_take_orphan(struct fetches *f, struct actor *a)
 {
-    struct waiter *waiter = NULL;
+    struct waiters_entry *waiter = NULL;
     pthread_mutex_lock(&f->lock);
     while ((waiter = waiters_find(f, a->class, waiters_id_of(a), waiter)) != NULL && waiter->orphan == NULL)
         ;
@@ -232,7 +233,7 @@ void waiters_on_agenda(struct gate *g, uint64_t next_ms, bool is_idle)
     const mesh_bytes id = gate_id(g).id;
     const uint32_t rows = g->rows != NULL ? g->rows->waiting : 0; /* none after a failed load */
     pthread_mutex_lock(&f->lock);
-    for (struct waiter *waiter, *next = waiters_find(f, g->class, id, NULL); (waiter = next) != NULL;) {
+    for (struct waiters_entry *waiter, *next = waiters_find(f, g->class, id, NULL); (waiter = next) != NULL;) {
         next = waiters_find(f, g->class, id, waiter);
         waiter->next_ms = rows > 0 ? next_ms : 0;
         waiter->round = due_round(g->runtime);
@@ -247,7 +248,7 @@ uint64_t waiters_next_ms(struct runtime *rt, const struct class *class, mesh_byt
 {
     struct fetches *f = rt->fetches.context;
     pthread_mutex_lock(&f->lock);
-    const struct waiter *waiter = waiters_find(f, class, id, NULL);
+    const struct waiters_entry *waiter = waiters_find(f, class, id, NULL);
     const uint64_t next_ms = waiter != NULL && waiter->round == due_round(rt) ? waiter->next_ms : 0;
     pthread_mutex_unlock(&f->lock);
     return next_ms;
@@ -255,13 +256,13 @@ uint64_t waiters_next_ms(struct runtime *rt, const struct class *class, mesh_byt
 
 /* ---- Wake-ups ---- */
 
-static struct waiter *waiters_first(const struct list *list)
+static struct waiters_entry *waiters_first(const struct list *list)
 {
-    return list_is_empty(list) ? NULL : container_of(list->next, struct waiter, ticket.link);
+    return list_is_empty(list) ? NULL : container_of(list->next, struct waiters_entry, ticket.link);
 }
 
 /* If the shard returns, a poll finds the process again. */
-static bool waiters_has_left(struct runtime *rt, const struct waiter *waiter)
+static bool waiters_has_left(struct runtime *rt, const struct waiters_entry *waiter)
 {
     return !shard_is_held(waiter->class->capability, waiter->shard) &&
            route_number(rt, waiter->class, (mesh_bytes){waiter->id, waiter->id_len}) == 0;
@@ -275,7 +276,7 @@ static bool waiters_serve_one(struct fetches *f)
     struct transfer *dropped = NULL;
     mesh_bytes id = {0};
     pthread_mutex_lock(&f->lock);
-    struct waiter *oldest = waiters_first(&f->woken), *offered = waiters_first(&f->offers);
+    struct waiters_entry *oldest = waiters_first(&f->woken), *offered = waiters_first(&f->offers);
     const uint64_t lapse_ns = oldest != NULL ? oldest->woken_ns + WAITERS_OFFER_MS * NS_PER_MS : UINT64_MAX;
     const bool has_lapsed = oldest != NULL && lapse_ns <= clock_now_ns();
     if (has_lapsed) {
@@ -320,7 +321,7 @@ void waiters_fini(struct fetches *f)
 {
     atomic_store(&f->alarm.at_ns, 0); /* so that nothing sets it: its worker is gone */
     for (struct hash_node *n, *next = hash_table_iterate(&f->waiters, NULL); (n = next) != NULL;) {
-        struct waiter *waiter = container_of(n, struct waiter, hashed);
+        struct waiters_entry *waiter = container_of(n, struct waiters_entry, hashed);
         next = hash_table_iterate(&f->waiters, n);
         transfer_abandon(waiters_remove(f, waiter));
     }
