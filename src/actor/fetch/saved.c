@@ -259,8 +259,10 @@ enum fate fetch_saved_end(struct coroutine *c, struct message *m, struct transfe
     const int rc = is_outcome   ? fetch_put_outcome(c, t->name, t->record, &result)
                    : t->is_sent ? fetch_put_retry(c, t->name, t->record, &result)
                                 : fetch_withdraw_claim(c->step->gate, t);
-    if (rc == MESH_OK) /* if the save is refused, the next activation needs the result */
+    if (rc == MESH_OK && t->is_sent) /* if the save is refused, the next activation needs the result */
         transfer_await_save(t, c->step->gate);
+    else if (rc == MESH_OK) /* the next claim will look the same */
+        owned_remove(c->self.actor, t);
     if (rc == MESH_OK && is_outcome)
         return fetch_deliver_outcome(c->step, m, rows_find(c->step->gate->rows, STORE_FETCH, t->name));
     return process_after_handler(c->self.runtime, c, c->self.actor, m, rc);

@@ -28,8 +28,8 @@ int fetch_saved_cancel(struct coroutine *c, mesh_bytes name);
 /* Whether the row of a transfer still has its claim. */
 bool fetch_saved_is_current(const struct rows *rows, const struct transfer *t);
 
-/* Schedules a retry or delivers the outcome of a current transfer that has ended. The process gets news of it once more
- * when that is saved. */
+/* Schedules a retry or delivers the outcome of a current transfer that has ended. If it was sent, the process gets news
+ * of it once more when that is saved. The caller has a reference to t. */
 enum fate fetch_saved_end(struct coroutine *c, struct message *m, struct transfer *t);
 
 /* At a tick (owned.h): ends the transfers of deleted rows, and resumes the fetches that a move has withheld. */

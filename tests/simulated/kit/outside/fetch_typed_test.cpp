@@ -446,6 +446,30 @@ void an_undone_step_neither_sends_nor_cancels(void **)
     assert_string_equal(ada.call(&first::take).c_str(), "still here;200;");
 }
 
+// The undone cancel gives a claim back, and the next one has the same key and number.
+void an_undone_cancel_of_an_unsent_request_keeps_its_claim(void **)
+{
+    mesh::test test(options());
+    mesh_service_options narrow = {};
+    narrow.size = sizeof narrow;
+    narrow.url = "https://api.test";
+    narrow.max_transfers = 1;
+    assert_int_equal(mesh_add_service(test.server(0).get(), "api", &narrow, nullptr), MESH_OK);
+    test.add<first>("Reader", mesh::durable);
+    test.add_capability("c");
+    const auto ada = test.get<first>("c", "ada");
+    test.get<first>("c", "bob").call(&first::stream, "line");
+    const mesh::test_fetch other = test.next_fetch();
+    ada.call(&first::whole, "/pay");
+    mesh::test_client tab = test.connect("ada");
+    assert_true(static_cast<bool>(tab.join(ada)));
+    assert_int_equal(tab.push("redirect", "/../x").status, 400);
+    other.respond(200);
+    test.next_fetch().respond(200, R"({"n": 1})");
+    assert_string_equal(ada.call(&first::take).c_str(), "/pay 42 1;");
+    assert_true(!test.next_fetch(1min));
+}
+
 void a_refused_fetch_of_any_caller_leaves_the_open_one_alone(void **)
 {
     mesh::test test(options());
@@ -507,6 +531,7 @@ int main()
         cmocka_unit_test(a_stream_waits_for_a_build_that_reads_its_arguments),
         cmocka_unit_test(a_dead_outcome_reaches_its_method_again),
         cmocka_unit_test(an_undone_step_neither_sends_nor_cancels),
+        cmocka_unit_test(an_undone_cancel_of_an_unsent_request_keeps_its_claim),
         cmocka_unit_test(a_refused_fetch_of_any_caller_leaves_the_open_one_alone),
         cmocka_unit_test(an_event_without_its_method_fails_the_attempt),
         cmocka_unit_test(a_nul_is_refused),
