@@ -45,6 +45,7 @@ mesh_test(unit kit_fetch_letters outside/fetch_letters_test.c outside/fetcher.c 
 mesh_test(unit kit_fetch_moves outside/fetch_moves_test.c outside/fetcher.c DETERMINISTIC)
 mesh_test(unit kit_fetch_saved outside/fetch_saved_test.c outside/fetcher.c DETERMINISTIC)
 mesh_test(unit kit_fetch_waiting outside/fetch_waiting_test.c outside/fetcher.c DETERMINISTIC)
+mesh_test(unit kit_fetch_stall outside/fetch_stall_test.c outside/fetcher.c DETERMINISTIC)
 mesh_test(unit kit_fetch_typed outside/fetch_typed_test.cpp DETERMINISTIC COSTLY)
 mesh_test(unit kit_clients live/clients_test.c DETERMINISTIC)
 mesh_test(unit kit_client_failures live/client_failures_test.cpp DETERMINISTIC COSTLY)

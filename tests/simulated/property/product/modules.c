@@ -10,9 +10,11 @@
 #include "actor/durable/gate.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
+#include "base/util/clock.h"
 #include "simulated/property/product/actions.h"
 #include "simulated/property/product/fetches.h"
 #include "simulated/property/product/nodes.h"
@@ -159,10 +161,12 @@ static int on_snapshot(mesh_process *self, const void *state, mesh_buf *out)
     return mesh_build(out, "{~u, ~t}", *(const uint32_t *)state, run_ballast());
 }
 
-/* Then it runs no more handlers. */
+/* Then it runs no more handlers. A worker that gets no stack loses the lease, as a paused one does. */
 static bool has_lost_its_shard(const mesh_process *self)
 {
-    return run.occurred[FAULT_PAUSE] && (atomic_load(&self->actor->flags) & ACTOR_SUPERSEDED) != 0;
+    return (run.occurred[FAULT_PAUSE] || run.occurred[FAULT_SHORTAGE]) &&
+           lease_has_lapsed(&self->runtime->lease, 0, clock_now_ns()) &&
+           (atomic_load(&self->actor->flags) & ACTOR_SUPERSEDED) != 0;
 }
 
 /* A process that only refused clients have started ends by itself. */
