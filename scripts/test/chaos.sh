@@ -84,6 +84,8 @@ if [ -n "$fetches" ]; then
     tests/support/workers.sh chaos.fetches build/release/chaos/with_database "$(command -v python3)" -B \
         tests/chaos/fetches/main.py ${brief:+"$brief"} build/release/mesh build/release/chaos/fetcher_1.so \
         build/release/chaos/fetcher_2.so build/chaos/fetches || code=1
+    tests/support/workers.sh chaos.fetches_upgrade tests/chaos/fetches/upgrade.sh build/release/mesh || [ $? = 77 ] ||
+        code=1
 fi
 fetch_from_servers() { # FOLDER [FLAG]...
     tests/support/workers.sh chaos.servers python3 -B tests/chaos/servers/main.py ${brief:+"$brief"} \

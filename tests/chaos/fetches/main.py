@@ -1,32 +1,38 @@
 """The scenario `fetches`: durable processes on three nodes call an unreliable provider, while the nodes fail.
 
-    main.py [--brief] MESH FIRST_BUILD SECOND_BUILD FOLDER POSTGRESQL_URL
+    main.py [--brief] [--from OLD_MESH OLD_BUILD] MESH FIRST_BUILD SECOND_BUILD FOLDER POSTGRESQL_URL
 
 MESH_TEST_SEED decides the faults, the jobs and the provider's answers. The verdict comes from an export of the store,
-so no call prompts a process to finish its fetches.
+so no call prompts a process to finish its fetches. With --from, the nodes begin with release 0.4, and are upgraded
+in turn.
 """
 import argparse
 import itertools
 import os
 import random
+import re
 import secrets
 import sys
 import threading
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from pathlib import Path
 from signal import SIGCONT, SIGKILL, SIGSTOP, SIGTERM
 from typing import Iterator
 from urllib.parse import parse_qs, urlsplit
 
 import judge
+from causes import SETTLE_S, Causes, Fault, read_exits
 from machines import HUB, Node, enter_private_network, run, until
-from provider import ANSWERS, Nginx, Provider
+from provider import ANSWERS, LONG_JOB, Nginx, Provider
 
 PROCESSES, JOBS_PER_S = 40, 15
 TWISTS = {"plain": 70, "crash": 6, "retract": 4, "stumble": 5, "chain": 15}
-FAULTS = ["kill", "stop", "drain", "partition", "freeze", "reload", "rotate", "kill_nginx"]
+FAULTS = ["kill", "stop", "drain", "join", "partition", "freeze", "reload", "rotate", "kill_nginx"]
+# What causes.py makes of the whole time that a fault takes. The others move shards.
+PERIODS = {"partition": "split", "freeze": "split", "reload": "calm", "rotate": "calm", "kill_nginx": "calm"}
 REQUEST_BODY = "the body of a saved request"  # of fetcher.c
 REREAD_S = 1.1  # a node may use a secret for a second after its file has changed
 
@@ -34,11 +40,16 @@ REREAD_S = 1.1  # a node may use a secret for a second after its file has change
 REQUIRED = {
     "faults": [*FAULTS, "kill_all"],
     "calls": ["start 200", "crash 500", "cancel 200"],
-    "fetches": ["one attempt", "resent", "retract", "stumble", "chained", "ended in another build"],
+    "fetches": ["one attempt", "resent", "retract", "stumble", "chained", "ended in another build", "signed again"],
+    "causes": ["provider", "kill", "outlived a crash", "outlived a drain", "outlived a join"],
     "sends": [*ANSWERS],
     "outcomes": ["200", "400", "broken", "unknown", "cancelled after a send"],
     "nginx": ["whole HTTP/2.0", "stream HTTP/1.1"],
     "searched": ["dump with requests", "export with requests", "database file with requests", "log"],
+}
+REQUIRED_IN_UPGRADE = {
+    "faults": ["upgrade", "kill", "drain", "kill_all"],
+    "fetches": ["saved by 0.4, ended here", "saved here, ended by 0.4", "signed, held by 0.4, sent here"],
 }
 
 
@@ -52,6 +63,7 @@ class Scenario:
         self.lock = threading.Lock()  # for the counts of calls
         self.counts: dict[str, Counter[str]] = {"faults": Counter(), "calls": Counter(), "searched": Counter()}
         self.violations: list[str] = []
+        self.faults: list[Fault] = []
         self.secrets: list[tuple[str, str]] = []
         self.oldest_secret = 0  # the index of the oldest pair that a new fetch may send
         self.acknowledged: dict[str, int] = {}  # oldest_secret at the start of each fetch
@@ -64,9 +76,10 @@ class Scenario:
         service = f"provider,url=https://{HUB}:8443/v1,ca={nginx.ca},bearer=bearer,secret-headers.x-api-key=key"
         flags = ["--capability=jobs", f"--store={args.store}", "--reloadable", "--quarantine-ms=1000",
                  "--drain-ms=5000", "--log-level=debug", f"--http-token-file={self.folder}/token",
-                 f"--service={service},max-transfers=12", f"--secret=bearer={self.folder}/bearer",
+                 f"--service={service},max-transfers=16", f"--secret=bearer={self.folder}/bearer",
                  f"--secret=key={self.folder}/key"]
         self.nodes = [Node(i, args.mesh, self.folder, flags, token) for i in range(3)]
+        self.newcomer = Node(3, args.mesh, self.folder, flags, token)
 
     # ---- Load ----
 
@@ -80,7 +93,7 @@ class Scenario:
         dice = random.Random(f"{self.seed}/{job}")
         process, oldest_secret = dice.randrange(PROCESSES), self.oldest_secret
         twist = dice.choices([*TWISTS], [*TWISTS.values()])[0]
-        order = ["start", job, dice.choice([1, 3, 5]), dice.randrange(2), twist]
+        order = ["start", job, dice.choice([1, 3, 5]), dice.randrange(2), int(dice.random() < 0.3), twist]
         name = self.call(dice.choice(self.nodes), process, "crash" if twist == "crash" else "start", order)
         if not isinstance(name, str):
             return
@@ -97,18 +110,44 @@ class Scenario:
 
     # ---- Faults. Each hits a node that has open requests ----
 
+    @contextmanager
+    def recorded(self, kind: str, node: Node) -> Iterator[None]:
+        began = time.time()
+        yield
+        self.faults.append(Fault(kind, node.host, began, time.time()))
+
+    def end(self, node: Node, kind: str) -> None:
+        with self.recorded(kind, node):
+            node.end(SIGKILL if kind == "kill" else SIGTERM)
+
     def kill(self, node: Node) -> None:
-        node.end(SIGKILL)
+        self.end(node, "kill")
         time.sleep(self.random.choice([0, 2]))
         node.start(self.nodes)
 
     def stop(self, node: Node) -> None:
-        node.end(SIGTERM)
+        self.end(node, "stop")
         node.start(self.nodes)
 
     def drain(self, node: Node) -> None:
         node.command("drain", node.name)
         node.command("drain", node.name, "--undo")
+
+    def join(self, node: Node) -> None:
+        """A fourth node stays for longer than half of drain-ms."""
+        self.newcomer.install(self.args.builds)
+        self.newcomer.start(self.nodes)
+        until("a fourth node has shards", lambda: node.ring_size("jobs") == 4, 0.2)
+        time.sleep(4)
+        self.newcomer.command("drain", self.newcomer.name)
+        self.end(self.newcomer, "stop")
+
+    def upgrade(self, node: Node) -> None:
+        """The first node is killed, so that it leaves claims."""
+        self.end(node, "stop" if self.counts["faults"]["upgrade"] else "kill")
+        node.mesh = self.args.mesh
+        node.install(self.args.builds)
+        node.start(self.nodes)
 
     def partition(self, node: Node) -> None:
         """Both sides keep the store, the provider and their callers, so both run every process."""
@@ -138,16 +177,17 @@ class Scenario:
         self.oldest_secret = len(self.secrets) - 1
         self.search_store()
 
-    def kill_nginx(self, _: Node) -> None:
-        self.nginx.kill()
-        time.sleep(1)
-        self.nginx.start()
+    def kill_nginx(self, node: Node) -> None:
+        with self.recorded("nginx", node):
+            self.nginx.kill()
+            time.sleep(1)
+            self.nginx.start()
 
     def kill_all(self, _: Node) -> None:
         """Also ends the load: the nodes have to find the pending fetches by themselves."""
         self.quiet.set()
         for node in self.nodes:
-            node.end(SIGKILL)
+            self.end(node, "kill")
         self.search_store()
         for node in self.nodes:
             node.start(self.nodes)
@@ -158,13 +198,22 @@ class Scenario:
     def await_cluster(self) -> None:
         until("all nodes share the shards", lambda: all(node.ring_size("jobs") == 3 for node in self.nodes), 0.2)
 
-    def inject(self, fault: str) -> None:
-        node = self.random.choice(self.nodes)
+    def start_long_requests(self, twist: str) -> None:
+        """They have one attempt, and begin when no partition could explain their failure."""
+        healed = max((fault.ended for fault in self.faults if fault.kind == "split"), default=0)
+        time.sleep(max(0, healed + SETTLE_S + 1 - time.time()))
+        for process in range(PROCESSES // 2):
+            self.call(self.random.choice(self.nodes), process, "start", ["start", LONG_JOB, 1, 0, 0, twist])
+
+    def inject(self, fault: str, node: Node) -> None:
         time.sleep(1 + self.random.random())
         until(f"{node.name} has open requests", lambda: self.provider.open[node.host] >= 2)
+        if fault in ("drain", "join"):
+            self.start_long_requests(fault)
         print(f"fetches: {time.strftime('%T', time.gmtime())} {fault} {node.name}", file=sys.stderr)
-        getattr(self, fault)(node)
-        self.await_cluster()
+        with self.recorded(PERIODS.get(fault, "move"), node):
+            getattr(self, fault)(node)
+            self.await_cluster()
         self.counts["faults"][fault] += 1
 
     # ---- Secrets ----
@@ -180,6 +229,8 @@ class Scenario:
         self.counts["searched"][f"{kind} with requests" if judge.contains(data, REQUEST_BODY) else kind] += 1
         if any(judge.contains(data, secret) for pair in self.secrets for secret in pair):
             self.violations.append(f"a secret is in the {kind} {where}")
+        if judge.contains(data, judge.SIGNATURE):
+            self.violations.append(f"the header of an attempt is in the {kind} {where}")
 
     def export(self) -> bytes:
         return run(self.args.mesh, "export", "--store", self.args.store)
@@ -206,19 +257,31 @@ class Scenario:
 
     # ---- The run ----
 
+    def play_faults(self) -> None:
+        for _ in range(1 if self.args.brief else 3):
+            for fault in self.random.sample(FAULTS, len(FAULTS)):
+                self.inject(fault, self.random.choice(self.nodes))
+
+    def play_upgrade(self) -> None:
+        """Processes move both ways. Release 0.4 postpones a signed fetch by an hour, which the operator cuts short."""
+        first, second, third = self.nodes
+        for fault, node in [("upgrade", first), ("drain", first), ("drain", second), ("kill", third),
+                            ("upgrade", second), ("drain", second), ("upgrade", third)]:
+            self.inject(fault, node)
+        first.command("letters", "--retry", "--all", "--kind", "fetch", "--node", first.name)
+
     def play(self) -> None:
         self.nginx.start()
         for node in self.nodes:
-            node.install(self.args.builds)
+            node.mesh = self.args.old[0] if self.args.old else node.mesh
+            node.install(self.args.old[1:] if self.args.old else self.args.builds)
             node.start(self.nodes)
         self.await_cluster()
         with ThreadPoolExecutor(1) as pool:
             load = pool.submit(self.load)
             try:
-                for _ in range(1 if self.args.brief else 3):
-                    for fault in self.random.sample(FAULTS, len(FAULTS)):
-                        self.inject(fault)
-                self.inject("kill_all")
+                (self.play_upgrade if self.args.old else self.play_faults)()
+                self.inject("kill_all", self.nodes[0])
             finally:
                 self.quiet.set()
             load.result()
@@ -229,6 +292,11 @@ class Scenario:
         for node in self.nodes:
             node.end(SIGTERM)
 
+    def find_held(self) -> set[str]:
+        """Returns the fetches that a node could not read."""
+        logs = "".join(node.log.read_text() for node in self.nodes)
+        return set(re.findall(r'fetch="(\w+)" why="the row is unreadable"', logs))
+
     def check(self) -> None:
         export = self.export()
         (self.folder / "export.jsonl").write_bytes(export)
@@ -238,16 +306,23 @@ class Scenario:
         self.violations += [f"this is left in the store: {record}" for record in unfinished]
         self.violations += judge.check_all(fetches, self.provider.sends, {*self.acknowledged})
         self.violations += [f"{name}: its acknowledged cancellation is not its last row" for name in self.cancelled
-                            if name not in fetches or fetches[name][-1] != ["cancel"]]
+                            if name not in fetches or fetches[name].rows[-1] != ["cancel"]]
         self.violations += self.check_secrets()
-        self.counts.update(judge.count_fetches(fetches, self.provider.sends))
-        self.violations += [f"{group}: `{kind}` has not occurred" for group, kinds in REQUIRED.items() for kind in kinds
+        exits = [each for node in (*self.nodes, self.newcomer) for each in read_exits(node.log, node.host)]
+        causes = Causes(self.faults, exits)
+        self.violations += causes.check(fetches, self.provider.sends)
+        self.counts.update(judge.count_fetches(fetches, self.provider.sends), causes=causes.counts)
+        self.counts["fetches"]["signed, held by 0.4, sent here"] = sum(
+            name in self.provider.sends and fetches[name].is_signed for name in self.find_held() & fetches.keys())
+        required = REQUIRED_IN_UPGRADE if self.args.old else REQUIRED
+        self.violations += [f"{group}: `{kind}` has not occurred" for group, kinds in required.items() for kind in kinds
                             if self.counts[group][kind] == 0]
 
 
 def main() -> int:
     parser = argparse.ArgumentParser()
     parser.add_argument("--brief", action="store_true")
+    parser.add_argument("--from", nargs=2, dest="old")
     parser.add_argument("mesh")
     parser.add_argument("builds", nargs=2)
     parser.add_argument("folder", type=lambda text: Path(text).resolve())
@@ -268,7 +343,7 @@ def main() -> int:
     scenario.counts["nginx"] = versions
     scenario.check()
     for group, counts in scenario.counts.items():
-        print(f"fetches: {group}: " + ", ".join(f"{kind}: {count}" for kind, count in sorted(counts.items())))
+        print(f"fetches: {group}: " + ", ".join(f"{kind}: {count}" for kind, count in sorted((+counts).items())))
     for violation in scenario.violations[:20]:
         print(f"fetches: {violation}")
     verdict = "FAILED " if scenario.violations else "ok     "

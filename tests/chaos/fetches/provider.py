@@ -1,6 +1,7 @@
 """An unreliable HTTP API that records every request, and nginx with TLS and HTTP/2 in front of it."""
 import os
 import random
+import select
 import shutil
 import socket
 import subprocess
@@ -8,15 +9,19 @@ import tempfile
 import threading
 import time
 from collections import Counter, defaultdict
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 from machines import HUB, launch, run, until
 
 # How a request is answered, with weights. A stall outlasts the silence_ms of fetcher.c. With `drop`, nginx closes the
-# connection without a response, which tempts an HTTP library to repeat the request by itself.
-ANSWERS = {"quick": 30, "slow": 30, "stall": 4, "cut": 12, "drop": 6, "429": 6, "503": 9, "400": 3}
+# connection without a response, which tempts an HTTP library to repeat the request by itself. A long answer outlasts
+# half of drain-ms.
+ANSWERS = {"quick": 30, "slow": 25, "long": 5, "stall": 4, "cut": 12, "drop": 6, "429": 6, "503": 9, "400": 3}
+FAILURES = {"stall", "cut", "drop", "429", "503"}
+PAUSES_S = {"slow": 0.3, "long": 1.1}  # before each token
+LONG_JOB = 1 << 30  # always gets a long answer
 TOKENS = 5
 
 NGINX_CONF = """daemon off; master_process off; pid nginx.pid; error_log stderr;
@@ -42,11 +47,23 @@ http {
 
 @dataclass
 class Send:
-    """A request that has reached the provider."""
+    """A request that has reached the provider. Times are those of time.time()."""
     key: str
-    secrets: tuple[str, str]
+    secrets: tuple[str, str] = field(repr=False)
     answer: str
-    tokens: list[str]  # of the complete response; no other send has them
+    tokens: list[str] = field(repr=False)  # of the complete response; no other send has them
+    signature: str
+    host: str  # of the node
+    is_of_old_release: bool
+    streams: bool
+    began: float
+    ended: float  # when the last part of the response was written, or the node had gone
+    longest_pause: float = 0
+    is_cut: bool = False  # by the node
+
+    def note_progress(self) -> None:
+        self.longest_pause = max(self.longest_pause, time.time() - self.ended)
+        self.ended = time.time()
 
 
 class Provider(ThreadingHTTPServer):
@@ -72,24 +89,28 @@ class Handler(BaseHTTPRequestHandler):
         with self.server.lock:
             number = len(self.server.sends[name])
             answer = random.Random(f"{self.server.seed}/{job}/{number}").choices([*ANSWERS], [*ANSWERS.values()])[0]
+            answer = "long" if int(job) == LONG_JOB else answer
             tokens = [f"{name}.{number}.{i}" for i in range(TOKENS)]
-            send = Send(self.headers.get("Idempotency-Key", ""), secrets, answer, tokens)
+            send = Send(self.headers.get("Idempotency-Key", ""), secrets, answer, tokens,
+                        self.headers.get("X-Signature", ""), node, self.headers["User-Agent"].startswith("mesh/0.4."),
+                        form == "stream", time.time(), time.time())
             self.server.sends[name].append(send)
             self.server.open[node] += 1
         try:
             self.rfile.read(int(self.headers["Content-Length"]))
-            self.respond(send, form == "stream")
+            self.respond(send)
         except OSError:
             pass  # the client has gone
         finally:
+            send.note_progress()
             with self.server.lock:
                 self.server.open[node] -= 1
 
-    def respond(self, send: Send, streams: bool) -> None:
+    def respond(self, send: Send) -> None:
         self.send_response_only(int(send.answer) if send.answer.isdigit() else 200)
         self.send_header("Connection", "close")
         self.send_header("Transfer-Encoding", "chunked")
-        self.send_header("Content-Type", "text/event-stream" if streams else "text/plain")
+        self.send_header("Content-Type", "text/event-stream" if send.streams else "text/plain")
         if send.answer == "429":
             self.send_header("Retry-After", "1")
         if send.answer == "drop":
@@ -98,8 +119,12 @@ class Handler(BaseHTTPRequestHandler):
         for i, token in enumerate([] if send.answer.isdigit() else send.tokens):
             if i == 2 and send.answer == "cut":
                 return
-            time.sleep(3 if i == 2 and send.answer == "stall" else 0.3 if send.answer == "slow" else 0.01)
-            chunk = (f"data: {token}\n\n" if streams else f"{token} ").encode()
+            pause_s = 3 if i == 2 and send.answer == "stall" else PAUSES_S.get(send.answer, 0.01)
+            if select.select([self.connection], [], [], pause_s)[0]:  # nginx has passed on the node's close
+                send.is_cut = True
+                return
+            send.note_progress()
+            chunk = (f"data: {token}\n\n" if send.streams else f"{token} ").encode()
             self.wfile.write(b"%x\r\n%s\r\n" % (len(chunk), chunk))
         self.wfile.write(b"0\r\n\r\n")
 

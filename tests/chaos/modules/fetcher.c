@@ -1,8 +1,8 @@
 /* The durable process of the scenario `fetches`. It appends a row to its table "journal" for everything that it does
  * and receives, so the table shows exactly the steps that were committed. tests/chaos/fetches/judge.py reads it.
  *
- *     ["start", job, attempts, streams, twist]    starts a fetch with a random name, and replies with the name
- *     ["cancel", name]                            replies whether the fetch was pending
+ *     ["start", job, attempts, streams, signs, twist]    starts a fetch with a random name, and replies with the name
+ *     ["cancel", name]                                   replies whether the fetch was pending
  *
  * Each run of a step draws a new name, which is part of the path. A request thus identifies the run that made it.
  *
@@ -11,8 +11,12 @@
  *     "retract"   the step cancels the fetch again
  *     "stumble"   the handler of the outcome crashes the first time
  *     "chain"     the handler of the outcome starts another fetch, with one attempt
+ *     any other   only a label
  *
- * FETCHER_BUILD distinguishes the two builds that the nodes reload. The state is constant. */
+ * Each attempt of a signed fetch gets a header with its key and number. A crash is printed, since no row survives it.
+ *
+ * FETCHER_BUILD distinguishes the two builds that the nodes reload, and is 0 for release 0.4, which cannot sign. The
+ * state is constant. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -26,7 +30,7 @@ enum { FETCHER_NAME_SIZE = 17 };
 
 struct fetcher_order {
     uint32_t job, attempts;
-    bool streams;
+    bool streams, signs;
     mesh_bytes twist;
 };
 
@@ -55,20 +59,24 @@ static int fetcher_start(mesh_process *self, const struct fetcher_order *order, 
     snprintf(path, sizeof path, "/%s/%" PRIu32 "/%s", order->streams ? "stream" : "whole", order->job, name);
     mesh_buf_init(&twist);
     int error = mesh_build(&twist, "{~u, ~b}", order->job, order->twist);
-    const mesh_fetch_request request = {.size = sizeof request,
-                                        .service = "provider",
-                                        .url = path,
-                                        .body = mesh_str("the body of a saved request"),
-                                        .message = mesh_buf_term(&twist),
-                                        .stream = order->streams ? MESH_FETCH_EVENTS : MESH_FETCH_WHOLE,
-                                        .attempts = order->attempts,
-                                        .retry_ms = 200,
-                                        .silence_ms = 2000};
+    mesh_fetch_request request = {.size = sizeof request,
+                                  .service = "provider",
+                                  .url = path,
+                                  .body = mesh_str("the body of a saved request"),
+                                  .message = mesh_buf_term(&twist),
+                                  .stream = order->streams ? MESH_FETCH_EVENTS : MESH_FETCH_WHOLE,
+                                  .attempts = order->attempts,
+                                  .retry_ms = 200,
+                                  .silence_ms = 2000};
+#if FETCHER_BUILD > 0
+    request.attempt_message = order->signs ? mesh_constant(":sign") : (mesh_term){0};
+#endif
     error = error ? error : mesh_fetch(self, name, &request, NULL);
     mesh_buf_fini(&twist);
     return error ? error
-                 : FETCHER_NOTE(self, "[\"start\", ~b, ~u, ~i, ~b]", mesh_str(name), order->attempts, FETCHER_BUILD,
-                                order->twist);
+                 : FETCHER_NOTE(self, "[\"start\", ~b, ~u, ~i, ~b, ~o, ~o, ~u]", mesh_str(name), order->attempts,
+                                FETCHER_BUILD, order->twist, order->streams, order->signs && FETCHER_BUILD > 0,
+                                mesh_now_ms());
 }
 
 static int fetcher_cancel(mesh_process *self, const char *name)
@@ -90,9 +98,11 @@ static int fetcher_handle_call(mesh_process *self, void *state, mesh_from from, 
         const int error = fetcher_cancel(self, name);
         return error ? error : mesh_replyf(from, "true");
     }
-    uint32_t streams = 0;
-    int error = mesh_match(message, "[\"start\", ~u, ~u, ~u, ~b]", &order.job, &order.attempts, &streams, &order.twist);
+    uint32_t streams = 0, signs = 0;
+    int error = mesh_match(message, "[\"start\", ~u, ~u, ~u, ~u, ~b]", &order.job, &order.attempts, &streams, &signs,
+                           &order.twist);
     order.streams = streams != 0;
+    order.signs = signs != 0;
     error = error ? error : fetcher_start(self, &order, name);
     if (error == MESH_OK && fetcher_is(order.twist, "crash"))
         return mesh_crash(self, mesh_constant(":after_fetch"));
@@ -110,14 +120,26 @@ static int fetcher_handle_outcome(mesh_process *self, mesh_term message)
                            &status, &body, &cause, &attempts, &job, &twist);
     error = error ? error : mesh_attempt_key(self, key);
     error = error ? error
-                  : FETCHER_NOTE(self, "[\"outcome\", ~b, ~u, ~b, ~b, ~u, ~b, ~i]", name, status, cause, body, attempts,
-                                 mesh_str(key), FETCHER_BUILD);
+                  : FETCHER_NOTE(self, "[\"outcome\", ~b, ~u, ~b, ~b, ~u, ~b, ~i, ~b, ~u]", name, status, cause, body,
+                                 attempts, mesh_str(key), FETCHER_BUILD,
+                                 mesh_str(mesh_node_name(mesh_process_node(self))), mesh_now_ms());
     if (error == MESH_OK && fetcher_is(twist, "stumble") && mesh_attempt(self) == 1)
         return mesh_crash(self, mesh_constant(":in_outcome"));
     if (error == MESH_OK && fetcher_is(twist, "chain"))
-        error = fetcher_start(self, &(struct fetcher_order){job, 1, false, mesh_str("chained")}, next);
+        error =
+            fetcher_start(self, &(struct fetcher_order){.job = job, .attempts = 1, .twist = mesh_str("chained")}, next);
     return error;
 }
+
+#if FETCHER_BUILD > 0
+static int fetcher_sign(mesh_process *self, uint32_t number, mesh_bytes key)
+{
+    char signature[96];
+    snprintf(signature, sizeof signature, "signed-for-one-attempt %.*s %" PRIu32, (int)key.len, (const char *)key.data,
+             number);
+    return mesh_attempt_header(self, "X-Signature", signature);
+}
+#endif
 
 static int fetcher_handle_info(mesh_process *self, void *state, mesh_term message)
 {
@@ -128,7 +150,20 @@ static int fetcher_handle_info(mesh_process *self, void *state, mesh_term messag
         return FETCHER_NOTE(self, "[\"attempt\", ~b, ~u]", name, attempt);
     if (mesh_match(message, "{:fetch_event, ~b, %{data: ~b}, _}", &name, &data) == MESH_OK)
         return FETCHER_NOTE(self, "[\"event\", ~b, ~b]", name, data);
+#if FETCHER_BUILD > 0
+    if (mesh_match(message, "{:fetch_attempt, _, %{number: ~u, key: ~b}, :sign}", &attempt, &data) == MESH_OK)
+        return fetcher_sign(self, attempt, data);
+#endif
     return fetcher_handle_outcome(self, message);
+}
+
+static void fetcher_terminate(mesh_process *self, void *state, mesh_term reason)
+{
+    const mesh_bytes id = mesh_id(self);
+    (void)state;
+    if (mesh_match(reason, ":after_fetch") == MESH_OK || mesh_match(reason, ":in_outcome") == MESH_OK)
+        fprintf(stderr, "fetcher: %.*s has crashed at %" PRIu64 "\n", (int)id.len, (const char *)id.data,
+                mesh_now_ms());
 }
 
 static int fetcher_snapshot(mesh_process *self, const void *state, mesh_buf *out)
@@ -147,6 +182,7 @@ static const mesh_module fetcher = {.size = sizeof fetcher,
                                     .name = "Fetcher",
                                     .handle_call = fetcher_handle_call,
                                     .handle_info = fetcher_handle_info,
+                                    .terminate = fetcher_terminate,
                                     .snapshot = fetcher_snapshot,
                                     .restore = fetcher_restore,
                                     .durable = true};
