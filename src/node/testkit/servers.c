@@ -43,6 +43,7 @@ struct servers {
     mesh_test_serve_fn serve;
     void *context;
     bool is_serving;
+    const struct servers_observer *observer; /* or NULL */
 };
 
 struct servers *servers_create(void)
@@ -100,6 +101,8 @@ static void servers_start(void *context, struct web_transfer *t)
     client->servers->last = &e->next;
     list_append(&client->servers->open, &e->open);
     t->job = (struct web_job *)(void *)e;
+    if (client->servers->observer != NULL)
+        client->servers->observer->on_start(&e->seen, client->node);
 }
 
 static void servers_cancel(void *context, struct web_transfer *t)
@@ -130,6 +133,8 @@ static void servers_end(struct servers_exchange *e, enum web_error error)
     list_unlink(&e->open);
     e->seen.is_open = false;
     e->has_end = true;
+    if (e->client->servers->observer != NULL)
+        e->client->servers->observer->on_end(&e->seen, error, e->is_head_passed ? e->status : 0);
     e->transfer->callbacks->on_end(e->transfer, &end);
 }
 
@@ -203,6 +208,8 @@ bool servers_step(struct servers *s)
     for (struct list *at = s->open.next; at != &s->open; at = at->next)
         if (servers_advance(s, container_of(at, struct servers_exchange, open)))
             return true;
+    if (s->observer != NULL)
+        s->observer->on_idle();
     return false;
 }
 
@@ -237,6 +244,11 @@ mesh_test_fetch *servers_take(struct servers *s)
 bool servers_are_serving(const struct servers *s)
 {
     return s->is_serving;
+}
+
+void servers_observe(struct servers *s, const struct servers_observer *observer)
+{
+    s->observer = observer;
 }
 
 static void servers_append(mesh_buf *to, mesh_bytes bytes)

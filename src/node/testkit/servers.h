@@ -33,6 +33,17 @@ mesh_test_fetch *servers_take(struct servers *servers);
 /* Whether that handler is running. */
 bool servers_are_serving(const struct servers *servers);
 
+/* Hooks for a test that checks why requests end. None may be NULL, wait, or call a node. */
+struct servers_observer {
+    void (*on_start)(const mesh_test_fetch *fetch, const struct mesh_node *sender);
+    /* status: 0 if the node has got no head. A kill closes requests without this call. */
+    void (*on_end)(const mesh_test_fetch *fetch, enum web_error error, unsigned status);
+    void (*on_idle)(void); /* no request can advance; at least once before the clock moves */
+};
+
+/* The observer must last until the end of the test. */
+void servers_observe(struct servers *servers, const struct servers_observer *observer);
+
 /* Append to the response; only the first head counts. headers: a list of {Name, Value}. They do nothing after the end
  * of the response or of its transfer. */
 void servers_send_head(mesh_test_fetch *fetch, unsigned status, mesh_term headers);

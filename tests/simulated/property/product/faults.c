@@ -10,6 +10,7 @@
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
 #include "simulated/property/product/actions.h"
+#include "simulated/property/product/causes.h"
 #include "simulated/property/product/load.h"
 #include "simulated/property/product/nodes.h"
 #include "store/front.h"
@@ -104,6 +105,7 @@ static void expect_merges(void)
                                  : 0;
     nodes.was_cut = true;
     history_excuse_all(mesh_test_now_ms() + MERGE_MS + busy_ms);
+    causes_on_split(mesh_test_now_ms() + MERGE_MS);
     FOR_EACH_NODE (NODE_STOPPING)
         node->has_lost_peers |= node->life != NODE_SERVING;
 }

@@ -7,11 +7,12 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/util/bytes.h"
 #include "base/util/quote.h"
+#include "simulated/property/product/causes.h"
 #include "simulated/property/product/nodes.h"
 #include "simulated/property/product/provider.h"
 #include "store/memory/memory.h"
 
-enum { FETCHES_BUDGET = 200, FETCH_ATTEMPTS_MAX = 4, FETCH_EVENTS_MAX = 5 };
+enum { FETCH_ATTEMPTS_MAX = 4, FETCH_EVENTS_MAX = 5 };
 
 static const char *const names[FETCH_NAMES] = {"f0", "f1", "f2"};
 
@@ -103,6 +104,7 @@ int fetches_start(struct script_step *s)
     fetches[++fetch_count] = f;
     /* A process that is not durable drops a fetch that would keep it from ending. */
     const bool is_dropped = !is_durable(s->process) && !mesh_is_fetching(s->self, names[f.name]);
+    causes_on_revocation(pending_of(s)[f.name].number);
     pending_of(s)[f.name] = (struct pending_fetch){.number = is_dropped ? 0 : f.number};
     run_trace("[%c] fetch%u is %s, with %u attempts and the stream %d", letter_of(s->process), f.number,
               is_dropped ? "dropped" : names[f.name], f.attempts, (int)f.stream);
@@ -114,9 +116,11 @@ int fetches_cancel(struct script_step *s)
     const uint32_t name = run_below(FETCH_NAMES);
     const int rc = mesh_cancel_fetch(s->self, names[name]);
     run_trace("[%c] cancels %s", letter_of(s->process), names[name]);
-    if (rc == MESH_OK)
-        pending_of(s)[name] = (struct pending_fetch){0};
-    return rc;
+    if (rc != MESH_OK)
+        return rc;
+    causes_on_revocation(pending_of(s)[name].number);
+    pending_of(s)[name] = (struct pending_fetch){0};
+    return MESH_OK;
 }
 
 /* ---- Messages ---- */
@@ -142,7 +146,7 @@ static void on_event(const struct fetch *f, struct pending_fetch *p, mesh_bytes 
     p->events++;
 }
 
-static void on_outcome(const struct fetch *f, const struct pending_fetch *p, mesh_term response)
+static void on_outcome(struct fetch *f, const struct pending_fetch *p, mesh_term response)
 {
     const char id = letter_of(f->process);
     uint32_t status = 0, attempts = 0;
@@ -151,13 +155,14 @@ static void on_outcome(const struct fetch *f, const struct pending_fetch *p, mes
     run_trace("[%c] fetch%u ends with %s", id, f->number, mesh_inspect_text(response, text, sizeof text));
     EXPECT_OK(mesh_match(response, "%{status: ~u, error: ~t, attempts: ~u}", &status, &error, &attempts));
     const bool is_interrupted = mesh_match(error, ":interrupted") == MESH_OK;
-    const bool is_final = status == 200 || status == 404 || is_interrupted;
+    const bool is_final = status == 200 || status == 404 || status == 409 || is_interrupted;
     EXPECT(attempts <= f->attempts && (attempts == f->attempts || is_final || run.occurred[FAULT_SHORTAGE]),
            "%c gives up fetch%u after %u of %u attempts", id, f->number, attempts, f->attempts);
     EXPECT(status == 0 || f->sends > 0, "%c has a response to fetch%u, which was not sent", id, f->number);
     EXPECT(!is_interrupted || !is_durable(f->process), "%c is durable, but fetch%u is interrupted", id, f->number);
     EXPECT(status != 200 || f->stream == MESH_FETCH_WHOLE || (p->attempt == attempts && p->events == f->events),
            "%c completes fetch%u with %u of %u events, of attempt %u", id, f->number, p->events, f->events, p->attempt);
+    causes_on_outcome(f, response);
 }
 
 void fetches_on_message(const struct script_step *s, struct fetch *f, mesh_term message)
@@ -189,8 +194,10 @@ void fetches_on_message(const struct script_step *s, struct fetch *f, mesh_term 
 void fetches_on_start(const struct script_step *s)
 {
     struct activation *a = &activations[nodes_find(s->node)->number][s->process];
-    if (a->number != actor_number(s->self->actor))
-        *a = (struct activation){.number = actor_number(s->self->actor)};
+    if (a->number == actor_number(s->self->actor))
+        return;
+    *a = (struct activation){.number = actor_number(s->self->actor)};
+    causes_on_activation(s->process, nodes_find(s->node));
 }
 
 void fetches_on_terminate(int process, int node, mesh_term reason)
@@ -232,7 +239,17 @@ void fetches_on_dead_letter(struct fetch *f, const struct letter_dead *dead)
     f->is_given_up = true;
 }
 
-void fetches_check_rows(int process, const struct memory_process *stored)
+static void on_row(struct fetch *f, int node, const struct fetch_record *record)
+{
+    if (record->attempts != f->claims || record->is_claimed != f->is_claimed)
+        run_trace("[%c] fetch%u is saved as %s, after %u claims", letter_of(f->process), f->number,
+                  fetch_record_status(record), (uint32_t)record->attempts);
+    f->claims = (uint32_t)record->attempts;
+    f->is_claimed = record->is_claimed;
+    causes_on_row(f, &nodes.all[node], record);
+}
+
+void fetches_check_rows(int process, int node, const struct memory_process *stored)
 {
     const struct version *v = version_at(history.processes[process].stored);
     for (uint32_t name = 0; name < FETCH_NAMES; name++) {
@@ -243,7 +260,7 @@ void fetches_check_rows(int process, const struct memory_process *stored)
         if (row != NULL) {
             EXPECT_OK(fetch_record_decode(row->row.value, &record));
             EXPECT_OK(mesh_match(record.message, "~u", &number));
-            fetch_at(number)->claims = (uint32_t)record.attempts;
+            on_row(fetch_at(number), node, &record);
         }
         EXPECT(number == (pending != 0 && fetch_at(pending)->is_given_up ? 0 : pending),
                "%c has saved v%u with fetch%u instead of fetch%u", letter_of(process), v->number, number, pending);

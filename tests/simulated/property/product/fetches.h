@@ -10,6 +10,8 @@
 struct letter_dead;
 struct memory_process;
 
+enum { FETCHES_BUDGET = 200 };
+
 struct fetch {
     uint32_t number;
     int process;
@@ -22,8 +24,11 @@ struct fetch {
 
     char key[33];
     uint32_t claims;        /* the attempts in its saved row */
+    bool is_claimed;        /* the last of those */
     uint32_t sends;         /* that the provider has seen */
     uint64_t not_before_ms; /* by Retry-After */
+    /* The bounds of the time until which 409 is retried; 0: it is final. */
+    uint64_t conflicts_at_least_ms, conflicts_at_most_ms;
     uint32_t runs, failures, outcomes;
     uint32_t deaths_before; /* of nodes, before its start */
     bool is_given_up;
@@ -52,8 +57,8 @@ void fetches_check_names(const struct script_step *s);
 void fetches_on_commit(const struct version *v);
 void fetches_on_dead_letter(struct fetch *f, const struct letter_dead *dead);
 
-/* Checks that the stored fetches are those of the stored version. stored may be NULL. */
-void fetches_check_rows(int process, const struct memory_process *stored);
+/* Checks that the stored fetches are those of the version that the node has saved. stored may be NULL. */
+void fetches_check_rows(int process, int node, const struct memory_process *stored);
 
 /* Returns a saved fetch that has no outcome yet, or NULL. */
 const struct fetch *fetches_find_pending(void);

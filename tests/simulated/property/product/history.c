@@ -12,6 +12,7 @@
 #include "base/util/bytes.h"
 #include "base/util/minmax.h"
 #include "simulated/property/fate.h"
+#include "simulated/property/product/causes.h"
 #include "simulated/property/product/fetches.h"
 #include "simulated/property/product/nodes.h"
 #include "simulated/property/product/plan.h"
@@ -470,6 +471,8 @@ void history_on_save(int node, const struct store_save *save, const struct memor
         else if (letter_is_reservation(row) && row->value.data != NULL)
             on_reservation(row->value);
     }
-    fetches_check_rows(process, stored);
+    if (save->row_count > 0)
+        causes_on_write(process, &nodes.all[node]);
+    fetches_check_rows(process, node, stored);
     check_anchor(process, stored);
 }

@@ -16,6 +16,7 @@
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "simulated/property/product/actions.h"
+#include "simulated/property/product/causes.h"
 #include "simulated/property/product/fetches.h"
 #include "simulated/property/product/nodes.h"
 #include "simulated/property/product/plan.h"
@@ -94,6 +95,8 @@ static void end_process(const struct script_step *s, enum ending ending)
     run_note(USES_FORGETTING);
     v->request = forgets || v->request == END_FORGET ? END_FORGET : END_STOP;
     v->forgets |= forgets && s->site == SITE_HANDLER;
+    for (int name = 0; forgets && name < FETCH_NAMES; name++)
+        causes_on_revocation(v->fetches[name].number);
     history.processes[s->process].may_be_deleted |= !is_durable(s->process);
     EXPECT_OK(forgets ? mesh_forget(s->self) : mesh_stop(s->self, (mesh_term){0}));
 }
@@ -127,6 +130,8 @@ static int start(struct script_step *s)
     if (!fails)
         return step_end(s);
     history.processes[s->process].running[nodes_find(s->node)->number] = mesh_is_reloading(s->self) ? v->parent : 0;
+    if (!mesh_is_reloading(s->self))
+        causes_on_exit(s->process, nodes_find(s->node), (mesh_term){0});
     return step_fail(s, MESH_EINVAL);
 }
 
@@ -193,7 +198,10 @@ static void on_terminate(mesh_process *self, void *state, mesh_term reason)
     if (mesh_is_reloading(self))
         return;
     history.processes[process].running[node] = 0;
-    if (self->coroutine->ending != NULL && !has_lost_its_shard(self)) /* a merge does not end the process */
+    if (self->coroutine->ending == NULL) /* a merge does not end the process */
+        return;
+    causes_on_exit(process, &nodes.all[node], reason);
+    if (!has_lost_its_shard(self))
         fetches_on_terminate(process, node, reason);
 }
 

@@ -15,6 +15,7 @@
 #include "actor/fetch/transfer.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/state/store_adapter.h"
+#include "base/util/defs/defaults.h"
 #include "base/util/log/limits.h"
 #include "net/remote/remote_state.h"
 #include "node/admin/functions.h"
@@ -23,19 +24,19 @@
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
 #include "simulated/property/product/browsers.h"
+#include "simulated/property/product/causes.h"
 #include "simulated/property/product/counters.h"
 #include "simulated/property/product/faults.h"
 #include "simulated/property/product/modules.h"
 #include "simulated/property/product/plan.h"
 #include "simulated/property/product/provider.h"
 
-enum { SHARDS = 8, STOP_MAX_MS = 600000, MARKERS_MS = 300000, LATENCY_MAX_MS = 20, USUAL_DRAIN_MS = 5000 };
+enum { STOP_MAX_MS = 600000, MARKERS_MS = 300000, LATENCY_MAX_MS = 20 };
 enum { FIRST_COMMITS_MS = 10 }; /* until the store knows that a new node holds shards */
 
 struct nodes nodes;
 
 static uint32_t tiny[TRAITS]; /* the value of each limit; 0: the default */
-static uint32_t drain_ms;     /* 0: the default */
 static mesh_task *adopted[OPS_MAX];
 static uint32_t adopted_count;
 
@@ -297,7 +298,7 @@ void nodes_start(void)
                                        .log = on_log,
                                        .log_context = node,
                                        .store = open_store(node),
-                                       .drain_ms = drain_ms,
+                                       .drain_ms = nodes.drain_ms,
                                        .reloadable = run.has[USES_RELOADS],
                                        .max_mailbox = tiny[TINY_MAILBOX],
                                        .max_suspended = tiny[TINY_SUSPENDED],
@@ -344,7 +345,7 @@ void nodes_supervise(void)
 static void draw_speeds(void)
 {
     const uint64_t bytes_per_s = run.has[USES_MANY_STATES] ? 700000 : UINT64_C(1000000) << run_below(5);
-    drain_ms = run.has[FAULT_HASTE] ? 10 + run_duration(1000) : 0;
+    nodes.drain_ms = run.has[FAULT_HASTE] ? 10 + run_duration(1000) : DEFAULT_DRAIN_MS;
     if (!run.has[USES_BANDWIDTH])
         return;
     run_trace("links carry %" PRIu64 " bytes a second", bytes_per_s);
@@ -394,6 +395,7 @@ static void stop_node(void *arg)
     }
     run_trace("n%d has stopped, with %" PRIu64 " unsaved", node->number, unsaved);
     node->life = NODE_STOPPED;
+    causes_on_node_end(node);
     reports |= unsaved > node->undelivered;
     EXPECT(!reports || may_lose_states(node), "n%d has not handed over its states", node->number);
     if (reports) {
@@ -410,7 +412,9 @@ void nodes_stop(struct node *node)
 {
     run_trace("n%d stops", node->number);
     note_limits(node);
+    causes_watch_nodes();
     node->life = NODE_STOPPING;
+    node->stopping_ms = mesh_test_now_ms();
     node->has_lost_peers |= nodes.is_cut;
     history.stops++;
     run.occurred[FAULT_HASTE] = run.has[FAULT_HASTE];
@@ -428,6 +432,7 @@ void nodes_kill(struct node *node)
     for (struct node *other = nodes.all; other < nodes.all + nodes.started; other++)
         other->has_lost_peers |= other->life != NODE_SERVING;
     history_on_death(node->number);
+    causes_on_node_end(node);
     (void)world_crash(world_require(__func__), node->handle);
 }
 
@@ -458,7 +463,7 @@ void nodes_end(void)
     FOR_EACH_NODE (NODE_DRAINING)
         note_limits(node);
     FOR_EACH_NODE (NODE_DRAINING)
-        node->handle->runtime.options.drain_ms = USUAL_DRAIN_MS; /* the kit does not repeat a hasty stop */
+        node->handle->runtime.options.drain_ms = DEFAULT_DRAIN_MS; /* the kit does not repeat a hasty stop */
     mesh_test_end();
     while (adopted_count > 0)
         (void)mesh_await(adopted[--adopted_count], MESH_NO_TIMEOUT, NULL);

@@ -7,6 +7,8 @@
 #include "simulated/property/product/history.h"
 #include "support/store/fake.h"
 
+enum { SHARDS = 8 };
+
 enum life { NODE_SERVING, NODE_DRAINING, NODE_STOPPING, NODE_STOPPED, NODE_KILLED };
 
 struct node {
@@ -18,7 +20,7 @@ struct node {
     mesh_store adapter;
     mesh_endpoint *endpoint;
     struct functions *admin;
-    uint64_t started_ms;
+    uint64_t started_ms, stopping_ms;
     uint64_t stalled_until_ms; /* its store does not respond */
     uint64_t undelivered;      /* the messages among the losses that its stop reports */
     bool owes_stopped_peer;    /* one of them is the output for a peer that has stopped too */
@@ -31,6 +33,7 @@ extern struct nodes {
     struct node all[STARTS_MAX];
     int started, wanted;
     struct fake states; /* the store that they share */
+    uint32_t drain_ms;
     bool is_cut;        /* a link is cut now */
     bool is_split;      /* by a partition, which applies to new nodes too */
     bool was_cut;       /* a link has ever been cut or broken */

@@ -21,6 +21,7 @@
 #include "node/core/node.h"
 #include "simulated/property/product/actions.h"
 #include "simulated/property/product/browsers.h"
+#include "simulated/property/product/causes.h"
 #include "simulated/property/product/counters.h"
 #include "simulated/property/product/faults.h"
 #include "simulated/property/product/fetches.h"
@@ -381,6 +382,7 @@ static uint64_t play(uint64_t seed)
     history_begin();
     actions_begin();
     fetches_begin();
+    causes_begin();
     provider_begin();
     schedules_begin();
     stamps_begin();

@@ -8,13 +8,15 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "node/testkit/servers.h"
+#include "node/testkit/world.h"
+#include "simulated/property/product/causes.h"
 #include "simulated/property/product/fetches.h"
 
 #define SECRET "s3cr3t-of-the-provider"
 
-enum { RETRY_AFTER_MS = 5000, PADDING_BYTES = 9000 }; /* two padded events pause the transfer of a busy process */
+enum { PADDING_BYTES = 9000 }; /* two padded events pause the transfer of a busy process */
 
-enum conduct { ANSWERS, REJECTS, IS_SLOW, REFUSES, FAILS, THROTTLES, CUTS, FALLS_SILENT, CONDUCTS };
+enum conduct { ANSWERS, REJECTS, IS_SLOW, REFUSES, FAILS, THROTTLES, CONFLICTS, CUTS, FALLS_SILENT, CONDUCTS };
 
 struct response {
     mesh_test_fetch *request;
@@ -82,7 +84,7 @@ static void send_body(const struct response *r)
 
 static void send_response(const struct response *r)
 {
-    static const unsigned errors[CONDUCTS] = {[REJECTS] = 404, [FAILS] = 503, [THROTTLES] = 429};
+    static const unsigned errors[CONDUCTS] = {[REJECTS] = 404, [FAILS] = 503, [THROTTLES] = 429, [CONFLICTS] = 409};
     if (r->conduct == REFUSES) {
         servers_send_end(r->request, WEB_ERROR_CONNECT);
     } else if (errors[r->conduct] == 0) {
@@ -92,7 +94,6 @@ static void send_response(const struct response *r)
         servers_send_head(r->request, errors[r->conduct],
                           r->conduct == THROTTLES ? mesh_constant("[{\"retry-after\", \"5\"}]") : mesh_constant("[]"));
         servers_send_end(r->request, WEB_OK);
-        r->fetch->not_before_ms = r->conduct == THROTTLES ? mesh_test_now_ms() + RETRY_AFTER_MS : 0;
     }
 }
 
@@ -106,7 +107,7 @@ static void respond(void *arg)
 
 /* ---- Requests ---- */
 
-/* A durable process that ends before it has saved a Retry-After cannot obey it. */
+/* A durable process saves Retry-After as a time of the wall clock. */
 static void check_request(const mesh_test_fetch *request, struct fetch *f)
 {
     const char id = letter_of(f->process);
@@ -115,8 +116,8 @@ static void check_request(const mesh_test_fetch *request, struct fetch *f)
     history_on_output(f->origin);
     EXPECT(++f->sends <= f->attempts, "%c sends fetch%u more than %u times", id, f->number, f->attempts);
     EXPECT(!is_durable(f->process) || f->sends <= f->claims, "%c sends fetch%u without a saved claim", id, f->number);
-    EXPECT(is_durable(f->process) || mesh_test_now_ms() >= f->not_before_ms, "%c sends fetch%u before Retry-After", id,
-           f->number);
+    EXPECT(mesh_test_now_ms() >= f->not_before_ms || (is_durable(f->process) && run.occurred[FAULT_CLOCK]),
+           "%c sends fetch%u before Retry-After", id, f->number);
     if (f->sends == 1)
         snprintf(f->key, sizeof f->key, "%.*s", (int)key.len, (const char *)key.data);
     EXPECT(key.len == 32 && bytes_equal_text(key, f->key), "%c has changed the key of fetch%u", id, f->number);
@@ -124,23 +125,59 @@ static void check_request(const mesh_test_fetch *request, struct fetch *f)
            "%c sends fetch%u with the wrong credentials", id, f->number);
 }
 
+static struct fetch *fetch_in(const mesh_test_fetch *request)
+{
+    return fetch_at((uint32_t)strtoul(strrchr(request->url, '/') + 1, NULL, 10));
+}
+
+/* A repeat may find the provider at work on an earlier request. */
+static enum conduct draw_conduct(const struct fetch *f)
+{
+    if (run.phase != PHASE_FAULTS)
+        return ANSWERS;
+    if (run.has[USES_CONFLICTS] && f->conflicts_at_most_ms != 0 && !run_one_in(4)) {
+        run_note(USES_CONFLICTS);
+        return CONFLICTS;
+    }
+    if (!run.has[FAULT_BAD_SERVER] || run_one_in(3))
+        return run.has[USES_SLOW_ANSWERS] && run_one_in(2) ? IS_SLOW : ANSWERS;
+    run_note(FAULT_BAD_SERVER);
+    return (enum conduct)run_below(CONDUCTS);
+}
+
 static void serve(mesh_test_fetch *request, void *context)
 {
     (void)context;
     if (run.phase == PHASE_OVER)
         return;
-    struct fetch *f = fetch_at((uint32_t)strtoul(strrchr(request->url, '/') + 1, NULL, 10));
-    const bool misbehaves = run.has[FAULT_BAD_SERVER] && run.phase == PHASE_FAULTS && !run_one_in(3);
-    const struct response r = {request, f, f->sends + 1, misbehaves ? (enum conduct)run_below(CONDUCTS) : ANSWERS};
+    struct fetch *f = fetch_in(request);
+    const struct response r = {request, f, f->sends + 1, draw_conduct(f)};
     run_trace("[%c] fetch%u arrives as send %u, and meets the conduct %d", letter_of(f->process), f->number, r.send,
               (int)r.conduct);
     check_request(request, f);
-    if (misbehaves)
-        run_note(FAULT_BAD_SERVER);
+    run.occurred[USES_SLOW_ANSWERS] |= run.has[USES_SLOW_ANSWERS] && r.conduct == IS_SLOW;
     run_spawn(respond, must_copy(&r, sizeof r));
+}
+
+static void on_start(const mesh_test_fetch *request, const mesh_node *sender)
+{
+    if (run.phase != PHASE_OVER)
+        causes_on_request(fetch_in(request), nodes_find(sender), request);
+}
+
+static void on_end(const mesh_test_fetch *request, enum web_error error, unsigned status)
+{
+    if (run.phase == PHASE_OVER)
+        return;
+    struct fetch *f = fetch_in(request);
+    run_trace("[%c] a request of fetch%u %s with the status %u and the error %d", letter_of(f->process), f->number,
+              error == WEB_ERROR_CANCELLED ? "is cancelled" : "ends", status, (int)error);
+    causes_on_end(f, request, error, status);
 }
 
 void provider_begin(void)
 {
+    static const struct servers_observer observer = {on_start, on_end, causes_watch_nodes};
+    servers_observe(world_servers(world_here(__func__)), &observer);
     mesh_test_serve(serve, NULL);
 }

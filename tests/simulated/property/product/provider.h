@@ -8,7 +8,7 @@
 #define PROVIDER_SERVICE "provider"
 #define PROVIDER_OTHER_ORIGIN "http://customer.test"
 
-enum { PROVIDER_TIMEOUT_MS = 8000 };
+enum { PROVIDER_TIMEOUT_MS = 8000, PROVIDER_RETRY_AFTER_MS = 5000 };
 
 struct provider_event {
     uint32_t send, index; /* its fetch's request, from 1; its place in the stream, from 0 */

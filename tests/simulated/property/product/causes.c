@@ -1,0 +1,335 @@
+/* The causes of failed attempts: see causes.h. The attempts of a fetch follow each other, so only its last is kept. */
+#include "simulated/property/product/causes.h"
+
+#include "actor/durable/delivery/fetch_record.h"
+#include "actor/runtime/routing/shard_table.h"
+#include "base/placement/phash2.h"
+#include "base/util/bytes.h"
+#include "base/util/clock.h"
+#include "base/util/minmax.h"
+#include "node/core/node.h"
+#include "simulated/property/product/provider.h"
+
+#define NEVER UINT64_MAX
+
+enum {
+    MOVE_DRAINS = 5,        /* the wait of a move for a whole request of a durable process, in units of drain_ms */
+    UNSAVED_WAIT_MS = 2000, /* the longest wait for a process that is not durable */
+};
+
+struct attempt {
+    uint32_t number;
+    const struct node *node;        /* that has claimed or sent it; NULL: it is judged, or given back */
+    const mesh_test_fetch *request; /* NULL: it was not sent */
+    uint64_t began_ms;
+    uint64_t leaving_ms; /* since when its shard is leaving its node, or NEVER */
+    bool may_run_twice;  /* its process */
+    bool has_failed;     /* by the provider or a timeout */
+    bool is_doubtful;    /* that failure does not tell whether the provider has carried it out */
+    bool is_orphan;      /* its activation has ended, and no other has started on its node */
+    bool is_revoked;     /* by a step, which a kill or a partition may yet leave unsaved */
+    bool is_abandoned;   /* by its node, so that later events are no cause */
+    const char *loss;    /* its cause, or NULL */
+};
+
+static struct causes {
+    struct attempt attempts[1 + FETCHES_BUDGET];
+    uint64_t split_until_ms;
+    uint64_t watched_ns; /* the last call of causes_watch_nodes */
+    struct {
+        bool is_held[SHARDS];
+        uint64_t leaving_ms[PROCESSES]; /* of the shard of its last activation, or NEVER */
+    } nodes[STARTS_MAX];
+} causes;
+
+/* Loops over the attempts that are not judged yet, in a variable called `a`. */
+#define FOR_EACH_ATTEMPT()                                                                                             \
+    for (struct attempt *a = causes.attempts; a <= causes.attempts + FETCHES_BUDGET; a++)                              \
+        if (a->node != NULL)
+
+void causes_begin(void)
+{
+    memset(&causes, 0, sizeof causes);
+    for (int node = 0; node < STARTS_MAX; node++)
+        for (int process = 0; process < PROCESSES; process++)
+            causes.nodes[node].leaving_ms[process] = NEVER;
+}
+
+static struct fetch *fetch_of(const struct attempt *a)
+{
+    return fetch_at((uint32_t)(a - causes.attempts));
+}
+
+/* ---- Losses ---- */
+
+static void lose(struct attempt *a, const char *cause)
+{
+    struct fetch *f = fetch_of(a);
+    if (a->is_abandoned || a->loss != NULL)
+        return;
+    run_trace("[%c] fetch%u may lose attempt %u: %s", letter_of(f->process), f->number, a->number, cause);
+    a->loss = cause;
+    f->not_before_ms = 0;
+}
+
+static bool is_past(uint64_t since_ms, uint64_t wait_ms)
+{
+    return since_ms != NEVER && mesh_test_now_ms() >= since_ms + wait_ms;
+}
+
+static uint64_t stopping_ms(const struct node *node)
+{
+    return node->life == NODE_STOPPING || node->life == NODE_STOPPED ? node->stopping_ms : NEVER;
+}
+
+static bool is_leaving(const struct attempt *a)
+{
+    return min_u64(a->leaving_ms, stopping_ms(a->node)) != NEVER;
+}
+
+static bool is_overdue(const struct attempt *a)
+{
+    const struct fetch *f = fetch_of(a);
+    const bool is_saved = is_durable(f->process);
+    const uint64_t half_ms = min_u64(nodes.drain_ms / 2, is_saved ? NEVER : UNSAVED_WAIT_MS);
+    const uint64_t move_ms =
+        is_saved && f->stream == MESH_FETCH_WHOLE ? (uint64_t)MOVE_DRAINS * nodes.drain_ms : half_ms;
+    return is_past(a->leaving_ms, move_ms) || is_past(stopping_ms(a->node), half_ms);
+}
+
+static void check_leaving(struct attempt *a)
+{
+    causes_watch_nodes();
+    if (a->request != NULL ? is_overdue(a) : is_past(stopping_ms(a->node), nodes.drain_ms))
+        lose(a, "deadline");
+    if (a->request != NULL && a->is_orphan && is_leaving(a))
+        lose(a, "leaving");
+}
+
+static void abandon(struct attempt *a)
+{
+    check_leaving(a);
+    a->is_abandoned |= !a->is_revoked;
+}
+
+static uint32_t shard_of(int process)
+{
+    return phash2_range(request_to(process).id, SHARDS);
+}
+
+static void note_leaving(const struct node *node, uint32_t shard)
+{
+    uint64_t *leaving_ms = causes.nodes[node->number].leaving_ms;
+    run_trace("n%d gives up the shard %u", node->number, shard);
+    for (int process = 0; process < PROCESSES; process++)
+        if (shard_of(process) == shard)
+            leaving_ms[process] = min_u64(leaving_ms[process], mesh_test_now_ms());
+    FOR_EACH_ATTEMPT () {
+        if (a->node == node && shard_of(fetch_of(a)->process) == shard)
+            a->leaving_ms = min_u64(a->leaving_ms, mesh_test_now_ms());
+    }
+}
+
+/* Without a lease, the processes of a shard that leaves run no more handlers. */
+static void note_lapse(const struct node *node)
+{
+    EXPECT(run.occurred[FAULT_PAUSE] || run.occurred[FAULT_SHORTAGE], "n%d has lost its lease", node->number);
+    FOR_EACH_ATTEMPT () {
+        if (a->node == node && is_leaving(a))
+            lose(a, "lease");
+    }
+}
+
+/* A node that stops may be freed at any time. */
+void causes_watch_nodes(void)
+{
+    if (!run.has[USES_FETCHES] || run.phase == PHASE_OVER)
+        return;
+    FOR_EACH_NODE (NODE_DRAINING) {
+        struct capability *capability = runtime_capability(&node->handle->runtime, CAPABILITY);
+        bool *is_held = causes.nodes[node->number].is_held;
+        for (uint32_t shard = 0; capability != NULL && shard < SHARDS; shard++) {
+            const bool was_held = is_held[shard];
+            is_held[shard] = shard_at(capability, shard)->held;
+            if (was_held && !is_held[shard])
+                note_leaving(node, shard);
+        }
+        if (lease_has_lapsed(&node->handle->runtime.lease, causes.watched_ns, clock_now_ns()))
+            note_lapse(node);
+    }
+    causes.watched_ns = clock_now_ns();
+}
+
+void causes_on_activation(int process, const struct node *node)
+{
+    causes_watch_nodes();
+    uint64_t *leaving_ms = &causes.nodes[node->number].leaving_ms[process];
+    const bool is_held = causes.nodes[node->number].is_held[shard_of(process)];
+    *leaving_ms = is_held ? NEVER : min_u64(*leaving_ms, mesh_test_now_ms());
+    FOR_EACH_ATTEMPT () {
+        if (a->node == node && fetch_of(a)->process == process) {
+            check_leaving(a);
+            a->is_orphan = false;
+        }
+    }
+}
+
+void causes_on_exit(int process, const struct node *node, mesh_term reason)
+{
+    const bool is_moved = reason.data != NULL && mesh_match(reason, ":shutdown") == MESH_OK;
+    causes_watch_nodes();
+    FOR_EACH_ATTEMPT () {
+        if (a->node != node || fetch_of(a)->process != process)
+            continue;
+        if (a->request != NULL && !is_moved && fetch_of(a)->stream != MESH_FETCH_WHOLE)
+            lose(a, "stream");
+        a->is_orphan = !is_moved || !is_leaving(a);
+        if (is_moved && is_leaving(a))
+            abandon(a);
+    }
+}
+
+void causes_on_revocation(uint32_t fetch)
+{
+    causes.attempts[fetch].is_revoked = true;
+}
+
+void causes_on_write(int process, const struct node *node)
+{
+    FOR_EACH_ATTEMPT () {
+        if (a->node != node && fetch_of(a)->process == process && a->may_run_twice)
+            lose(a, "partition");
+    }
+}
+
+void causes_on_split(uint64_t until_ms)
+{
+    causes.split_until_ms = until_ms;
+    FOR_EACH_ATTEMPT () {
+        a->may_run_twice = true;
+    }
+}
+
+/* The end of a link to the next holder lets a process start there, although it is still busy here. */
+void causes_on_node_end(const struct node *node)
+{
+    causes_watch_nodes();
+    FOR_EACH_ATTEMPT () {
+        if (a->node != node)
+            a->may_run_twice |= node->life == NODE_KILLED && is_leaving(a);
+        else if (node->life == NODE_KILLED)
+            lose(a, "kill");
+        if (a->node == node)
+            abandon(a);
+    }
+}
+
+/* ---- Attempts ---- */
+
+/* is_unknown: the process has learned no result, so a failure of the provider is no explanation. */
+static void expect_cause(struct attempt *a, bool is_unknown)
+{
+    const struct fetch *f = fetch_of(a);
+    if (a->node == NULL)
+        return;
+    check_leaving(a);
+    EXPECT(a->loss != NULL || (a->has_failed && !is_unknown),
+           "%c has used up attempt %u of fetch%u without a cause: n%d %s", letter_of(f->process), a->number, f->number,
+           a->node->number,
+           a->request == NULL    ? "has not sent it"
+           : a->request->is_open ? "has it still open"
+                                 : "has cut it, or lost or repeated its response");
+}
+
+/* The attempt is over, and another may follow. */
+static void use_up(struct attempt *a, bool is_unknown)
+{
+    struct fetch *f = fetch_of(a);
+    if (a->node == NULL)
+        return;
+    expect_cause(a, is_unknown);
+    if (!a->has_failed || a->is_doubtful)
+        f->conflicts_at_least_ms = a->began_ms + PROVIDER_TIMEOUT_MS;
+    if (a->loss != NULL || a->is_doubtful)
+        f->conflicts_at_most_ms = NEVER; /* until the next request */
+    a->node = NULL;
+}
+
+static void begin_attempt(struct attempt *a, const struct node *node)
+{
+    use_up(a, false);
+    causes_watch_nodes();
+    *a = (struct attempt){.number = a->number + 1,
+                          .node = node,
+                          .began_ms = mesh_test_now_ms(),
+                          .leaving_ms = causes.nodes[node->number].leaving_ms[fetch_of(a)->process],
+                          .may_run_twice = nodes.is_cut || mesh_test_now_ms() < causes.split_until_ms};
+}
+
+void causes_on_row(struct fetch *f, const struct node *node, const struct fetch_record *record)
+{
+    struct attempt *a = &causes.attempts[f->number];
+    if (record->attempts < a->number) {
+        EXPECT(a->request == NULL, "%c has given back attempt %u of fetch%u, which was sent", letter_of(f->process),
+               a->number, f->number);
+        *a = (struct attempt){.number = (uint32_t)record->attempts};
+    }
+    while (a->number < record->attempts)
+        begin_attempt(a, node);
+    if (fetch_record_has_response(record)) {
+        causes_on_outcome(f, record->response);
+        a->node = NULL;
+    } else if (!record->is_claimed) {
+        use_up(a, bytes_have_prefix(record->reason, "unknown"));
+    }
+}
+
+/* In a partition, a request may belong to an attempt that the other side has used up. */
+void causes_on_request(struct fetch *f, const struct node *node, const mesh_test_fetch *request)
+{
+    struct attempt *a = &causes.attempts[f->number];
+    if (!is_durable(f->process))
+        begin_attempt(a, node);
+    if (a->node != node)
+        return;
+    a->request = request;
+    if (f->conflicts_at_most_ms == NEVER)
+        f->conflicts_at_most_ms = mesh_test_now_ms() + PROVIDER_TIMEOUT_MS;
+}
+
+static bool has_steady_clocks(void)
+{
+    return !run.occurred[FAULT_CLOCK];
+}
+
+void causes_on_end(struct fetch *f, const mesh_test_fetch *request, enum web_error error, unsigned status)
+{
+    struct attempt *a = &causes.attempts[f->number];
+    if (a->node == NULL || a->request != request)
+        return;
+    if (error == WEB_ERROR_CANCELLED) {
+        abandon(a);
+        return;
+    }
+    const bool may_conflict =
+        mesh_test_now_ms() <= f->conflicts_at_most_ms || (f->conflicts_at_most_ms != 0 && !has_steady_clocks());
+    a->has_failed = error != WEB_OK || status == 429 || status >= 500 || (status == 409 && may_conflict);
+    a->is_doubtful = error == WEB_ERROR_TIMEOUT || error == WEB_ERROR_BROKEN;
+    if (status == 429 && a->loss == NULL)
+        f->not_before_ms = mesh_test_now_ms() + PROVIDER_RETRY_AFTER_MS;
+}
+
+void causes_on_outcome(struct fetch *f, mesh_term response)
+{
+    struct attempt *a = &causes.attempts[f->number];
+    uint32_t status = 0, attempts = 0;
+    mesh_bytes error = {0};
+    EXPECT_OK(mesh_match(response, "%{status: ~u, error: ~a, attempts: ~u}", &status, &error, &attempts));
+    if (attempts != a->number || a->node == NULL) /* an outdated activation, or a repeated delivery */
+        return;
+    EXPECT(status != 409 || attempts == f->attempts || mesh_test_now_ms() >= f->conflicts_at_least_ms ||
+               !has_steady_clocks(),
+           "%c ends fetch%u with 409 after an attempt of unknown result", letter_of(f->process), f->number);
+    if (status != 200 && status != 404 && status != 409)
+        expect_cause(a, bytes_equal_text(error, "unknown"));
+}
