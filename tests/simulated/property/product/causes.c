@@ -255,6 +255,21 @@ static void use_up(struct attempt *a, bool is_unknown)
     a->node = NULL;
 }
 
+/* A kill uses up all claims, so the fetches that have no place must wait without one. A claim that waits for its
+ * process to handle a response gives up its place. */
+static void check_claims(const struct node *node)
+{
+    uint32_t unsent = 0;
+    FOR_EACH_ATTEMPT () {
+        const struct fetch *f = fetch_of(a);
+        const struct version *stored = version_at(history.processes[f->process].stored);
+        unsent += a->node == node && a->request == NULL && !f->is_absolute && !a->is_revoked && a->loss == NULL &&
+                  stored->fetches[f->name].number == f->number;
+    }
+    EXPECT(nodes.max_transfers == 0 || run.has[TINY_FETCH_RESPONSES] || unsent <= 2 * nodes.max_transfers,
+           "n%d has %u claims that it cannot send", node->number, unsent);
+}
+
 static void begin_attempt(struct attempt *a, const struct node *node)
 {
     use_up(a, false);
@@ -274,8 +289,10 @@ void causes_on_row(struct fetch *f, const struct node *node, const struct fetch_
                a->number, f->number);
         *a = (struct attempt){.number = (uint32_t)record->attempts};
     }
-    while (a->number < record->attempts)
+    while (a->number < record->attempts) {
         begin_attempt(a, node);
+        check_claims(node);
+    }
     if (fetch_record_has_response(record)) {
         causes_on_outcome(f, record->response);
         a->node = NULL;

@@ -44,9 +44,14 @@ static struct pending_fetch *pending_of(const struct script_step *s)
                : activations[nodes_find(s->node)->number][s->process].fetches;
 }
 
+static bool may_give_up(const struct fetch *f, const struct handler *handler)
+{
+    return is_durable(f->process) && (handler->failures >= ATTEMPTS || history.deaths >= f->deaths_before + 2);
+}
+
 static bool may_be_given_up(const struct fetch *f)
 {
-    return is_durable(f->process) && (f->failures >= ATTEMPTS || history.deaths >= f->deaths_before + 2);
+    return may_give_up(f, &f->outcome);
 }
 
 /* ---- Actions ---- */
@@ -60,8 +65,18 @@ static struct fetch draw_fetch(const struct script_step *s)
     f.events = run_below(FETCH_EVENTS_MAX + 1);
     f.is_absolute = run_one_in(5);
     f.deaths_before = history.deaths;
-    f.script = run_one_in(2) ? actions_draw_script(VIA_REMINDER) : (struct script){0};
+    f.outcome.script = run_one_in(2) ? actions_draw_script(VIA_REMINDER) : (struct script){0};
+    f.is_signed = run.has[USES_SIGNATURES] && is_durable(s->process) && run_one_in(2);
+    f.attempt.script = f.is_signed && run_one_in(2) ? actions_draw_script(VIA_REMINDER) : (struct script){0};
+    if (f.attempt.script.ending == END_STOP) /* each stop would give the claim back */
+        f.attempt.script.ending = END_RETURN;
     return f;
+}
+
+static const char *url_of(const struct fetch *f, char url[64])
+{
+    snprintf(url, 64, "%s/%u", f->is_absolute ? PROVIDER_OTHER_ORIGIN : "", f->number);
+    return url;
 }
 
 static int submit(const struct script_step *s, const struct fetch *f, bool replaces)
@@ -70,15 +85,15 @@ static int submit(const struct script_step *s, const struct fetch *f, bool repla
     mesh_buf message;
     mesh_buf_init(&message);
     EXPECT_OK(mesh_build(&message, "~u", f->number));
-    snprintf(url, sizeof url, "%s/%u", f->is_absolute ? PROVIDER_OTHER_ORIGIN : "", f->number);
     mesh_fetch_request request = {.size = sizeof request,
                                   .service = f->is_absolute ? NULL : PROVIDER_SERVICE,
-                                  .url = url,
+                                  .url = url_of(f, url),
                                   .message = mesh_buf_term(&message),
                                   .stream = f->stream,
                                   .attempts = f->attempts,
                                   .timeout_ms = PROVIDER_TIMEOUT_MS,
                                   .replace = replaces};
+    request.attempt_message = f->is_signed ? request.message : (mesh_term){0};
     request.retry_ms = run_duration(3000);
     request.silence_ms = run_one_in(2) ? PROVIDER_TIMEOUT_MS / 4 : 0;
     const int rc = mesh_fetch(s->self, names[f->name], &request, NULL);
@@ -129,10 +144,31 @@ struct fetch *fetches_subject_of(mesh_term message)
 {
     uint32_t number = 0;
     if (mesh_match(message, "{:fetched, _, _, ~u}", &number) == MESH_OK ||
+        mesh_match(message, "{:fetch_attempt, _, _, ~u}", &number) == MESH_OK ||
         mesh_match(message, "{:fetch_started, _, _, ~u}", &number) == MESH_OK ||
         mesh_match(message, "{:fetch_event, _, _, ~u}", &number) == MESH_OK)
         return fetch_at(number);
     return NULL;
+}
+
+static void on_attempt(const struct fetch *f, mesh_term attempt)
+{
+    uint32_t number = 0;
+    mesh_bytes key = {0}, url = {0};
+    char own[64];
+    EXPECT_OK(mesh_match(attempt, "%{number: ~u, key: ~b, method: \"GET\", url: ~b, body: \"\"}", &number, &key, &url));
+    EXPECT(f->is_signed && number >= 1 && number <= f->attempts && bytes_equal_text(url, url_of(f, own)) &&
+               (f->sends == 0 || bytes_equal_text(key, f->key)),
+           "%c is told of a wrong attempt %u of fetch%u", letter_of(f->process), number, f->number);
+}
+
+void fetches_sign(const struct script_step *s, mesh_term message)
+{
+    uint32_t number = 0;
+    char signature[64];
+    EXPECT_OK(mesh_match(message, "{:fetch_attempt, _, %{number: ~u}, _}", &number));
+    snprintf(signature, sizeof signature, PROVIDER_SIGNATURE " %u %u", number, *s->state);
+    EXPECT_OK(mesh_attempt_header(s->self, "X-Signature", signature));
 }
 
 static void on_event(const struct fetch *f, struct pending_fetch *p, mesh_bytes data)
@@ -155,7 +191,10 @@ static void on_outcome(struct fetch *f, const struct pending_fetch *p, mesh_term
     run_trace("[%c] fetch%u ends with %s", id, f->number, mesh_inspect_text(response, text, sizeof text));
     EXPECT_OK(mesh_match(response, "%{status: ~u, error: ~t, attempts: ~u}", &status, &error, &attempts));
     const bool is_interrupted = mesh_match(error, ":interrupted") == MESH_OK;
-    const bool is_final = status == 200 || status == 404 || status == 409 || is_interrupted;
+    const bool is_unsigned = is_durable(f->process) && mesh_match(error, ":unavailable") == MESH_OK;
+    const bool is_final = status == 200 || status == 404 || status == 409 || is_interrupted || is_unsigned;
+    EXPECT(!is_unsigned || (f->is_signed && may_give_up(f, &f->attempt)),
+           "%c gives up an attempt of fetch%u after %u failures", id, f->number, f->attempt.failures);
     EXPECT(attempts <= f->attempts && (attempts == f->attempts || is_final || run.occurred[FAULT_SHORTAGE]),
            "%c gives up fetch%u after %u of %u attempts", id, f->number, attempts, f->attempts);
     EXPECT(status == 0 || f->sends > 0, "%c has a response to fetch%u, which was not sent", id, f->number);
@@ -170,7 +209,7 @@ void fetches_on_message(const struct script_step *s, struct fetch *f, mesh_term 
     struct pending_fetch *p = &pending_of(s)[f->name];
     uint32_t attempt = 0;
     mesh_bytes data;
-    mesh_term response;
+    mesh_term response, announced;
     EXPECT(f->process == s->process && p->number == f->number, "%c gets a message of fetch%u, which is not pending",
            letter_of(s->process), f->number);
     if (mesh_match(message, "{:fetch_started, _, ~u, _}", &attempt) == MESH_OK) {
@@ -178,6 +217,8 @@ void fetches_on_message(const struct script_step *s, struct fetch *f, mesh_term 
                letter_of(s->process), attempt, f->number, p->attempt);
         p->attempt = attempt;
         p->events = 0;
+    } else if (mesh_match(message, "{:fetch_attempt, _, ~t, _}", &announced) == MESH_OK) {
+        on_attempt(f, announced);
     } else if (mesh_match(message, "{:fetch_event, _, %{data: ~b}, _}", &data) == MESH_OK) {
         on_event(f, p, data);
     } else {
@@ -232,11 +273,26 @@ void fetches_on_commit(const struct version *v)
 void fetches_on_dead_letter(struct fetch *f, const struct letter_dead *dead)
 {
     EXPECT(may_be_given_up(f) && f->outcomes == 0 && !f->is_given_up, "%c has given up fetch%u after %u failures",
-           letter_of(f->process), f->number, f->failures);
+           letter_of(f->process), f->number, f->outcome.failures);
     char key[sizeof f->key];
     EXPECT(f->sends == 0 || bytes_equal_text(quote_hex(dead->key.data, dead->key.len, key), f->key),
            "the dead letter of fetch%u has another key", f->number);
     f->is_given_up = true;
+}
+
+/* A claim that is given back before its save leaves a row that is due at once. */
+void fetches_on_write(int node, const struct store_row *row)
+{
+    struct fetch_record record;
+    uint32_t number = 0;
+    EXPECT_OK(fetch_record_decode(row->value, &record));
+    EXPECT_OK(mesh_match(record.message, "~u", &number));
+    const struct fetch *f = fetch_at(number);
+    const bool waits = f->is_stored && !f->is_claimed && !record.is_claimed && record.attempts == f->claims &&
+                       !fetch_record_has_response(&record);
+    EXPECT(!waits || row->due_ms == STORE_DUE_AT_ONCE || nodes.all[node].lacks_service || run.has[TINY_FETCH_WAITERS],
+           "%c saves fetch%u again while it waits: %.*s", letter_of(f->process), number, (int)record.reason.len,
+           (const char *)record.reason.data);
 }
 
 static void on_row(struct fetch *f, int node, const struct fetch_record *record)
@@ -244,6 +300,7 @@ static void on_row(struct fetch *f, int node, const struct fetch_record *record)
     if (record->attempts != f->claims || record->is_claimed != f->is_claimed)
         run_trace("[%c] fetch%u is saved as %s, after %u claims", letter_of(f->process), f->number,
                   fetch_record_status(record), (uint32_t)record->attempts);
+    f->is_stored = true;
     f->claims = (uint32_t)record->attempts;
     f->is_claimed = record->is_claimed;
     causes_on_row(f, &nodes.all[node], record);

@@ -9,8 +9,15 @@
 
 struct letter_dead;
 struct memory_process;
+struct store_row;
 
 enum { FETCHES_BUDGET = 200 };
+
+/* Of one kind of message about a fetch. */
+struct handler {
+    struct script script;
+    uint32_t runs, failures;
+};
 
 struct fetch {
     uint32_t number;
@@ -20,16 +27,18 @@ struct fetch {
     mesh_fetch_stream stream;
     uint32_t attempts, events; /* at most; in a complete stream */
     bool is_absolute;
-    struct script script; /* of its outcome's handler */
+    bool is_signed; /* each attempt gets a header from its handler */
+    struct handler outcome, attempt;
 
     char key[33];
-    uint32_t claims;        /* the attempts in its saved row */
+    uint32_t claims; /* the attempts in its saved row */
+    bool is_stored;
     bool is_claimed;        /* the last of those */
     uint32_t sends;         /* that the provider has seen */
     uint64_t not_before_ms; /* by Retry-After */
     /* The bounds of the time until which 409 is retried; 0: it is final. */
     uint64_t conflicts_at_least_ms, conflicts_at_most_ms;
-    uint32_t runs, failures, outcomes;
+    uint32_t outcomes;
     uint32_t deaths_before; /* of nodes, before its start */
     bool is_given_up;
 };
@@ -47,6 +56,9 @@ struct fetch *fetches_subject_of(mesh_term message);
 /* Checks a message about a fetch, and applies it to the model. Call step_change first. */
 void fetches_on_message(const struct script_step *s, struct fetch *f, mesh_term message);
 
+/* Sets the header of the attempt that this message announces. */
+void fetches_sign(const struct script_step *s, mesh_term message);
+
 /* An activation begins or ends. */
 void fetches_on_start(const struct script_step *s);
 void fetches_on_terminate(int process, int node, mesh_term reason);
@@ -56,6 +68,9 @@ void fetches_check_names(const struct script_step *s);
 
 void fetches_on_commit(const struct version *v);
 void fetches_on_dead_letter(struct fetch *f, const struct letter_dead *dead);
+
+/* Checks that a fetch that only waits is not saved again. Call it for each written row, before fetches_check_rows. */
+void fetches_on_write(int node, const struct store_row *row);
 
 /* Checks that the stored fetches are those of the version that the node has saved. stored may be NULL. */
 void fetches_check_rows(int process, int node, const struct memory_process *stored);

@@ -466,6 +466,8 @@ void history_on_save(int node, const struct store_save *save, const struct memor
         provider_check_secret(row->value, "the store");
         if (row->part == STORE_DEAD_LETTER && row->value.data != NULL)
             on_dead_letter(process, row->value);
+        else if (row->part == STORE_FETCH && row->value.data != NULL)
+            fetches_on_write(node, row);
         else if (row->part == STORE_KEY && row->value.data != NULL)
             on_key(row->name);
         else if (letter_is_reservation(row) && row->value.data != NULL)

@@ -130,7 +130,7 @@ static int start(struct script_step *s)
     if (!fails)
         return step_end(s);
     history.processes[s->process].running[nodes_find(s->node)->number] = mesh_is_reloading(s->self) ? v->parent : 0;
-    if (!mesh_is_reloading(s->self))
+    if (!mesh_is_reloading(s->self) || s->self->is_terminated) /* no old state is left to terminate */
         causes_on_exit(s->process, nodes_find(s->node), (mesh_term){0});
     return step_fail(s, MESH_EINVAL);
 }
@@ -407,24 +407,30 @@ static int on_cron(mesh_process *self, void *state, uint64_t at_ms, uint64_t mis
     return mesh_attempt(self) == 1 && has_bug() ? step_fail(&s, MESH_EINVAL) : step_end(&s);
 }
 
-/* Handles the start of an attempt, an event or an outcome. Only the last runs a script. */
+/* Handles a message about a fetch. The start of a stream and its events run no script. */
 static int on_fetch(mesh_process *self, void *state, struct fetch *f, mesh_term message)
 {
     const bool is_outcome = mesh_match(message, "{:fetched, _, _, _}") == MESH_OK;
+    const bool signs = mesh_match(message, "{:fetch_attempt, _, _, _}") == MESH_OK;
+    struct handler *h = is_outcome ? &f->outcome : signs ? &f->attempt : &(struct handler){0};
     char name[40];
-    snprintf(name, sizeof name, "%s of fetch%u", is_outcome ? "the outcome" : "news", f->number);
-    struct script_step s = step_begin(self, state, is_outcome ? &f->script : &no_script, name);
+    snprintf(name, sizeof name, "%s of fetch%u", is_outcome ? "the outcome" : signs ? "an attempt" : "news", f->number);
+    struct script_step s = step_begin(self, state, &h->script, name);
     const enum ending ending = s.script->ending;
-    if (ending == END_RETRY && is_durable(s.process) && f->runs++ < s.script->times)
+    if (ending == END_RETRY && is_durable(s.process) && h->runs++ < s.script->times)
         return mesh_retry_after(self, s.script->delay_ms % DELAY_MAX_MS);
     (void)step_change(&s);
     fetches_on_message(&s, f, message);
     fetches_check_names(&s);
+    if (signs) /* the second header replaces this one */
+        fetches_sign(&s, message);
     const int rc = step_act(&s);
-    if (rc != MESH_OK || (is_outcome ? ending == END_FAIL && f->failures < s.script->times : has_bug())) {
-        f->failures += is_outcome;
+    if (rc != MESH_OK || (ending == END_FAIL && h->failures < s.script->times) || (!is_outcome && has_bug())) {
+        h->failures++;
         return step_pass_on(&s, rc);
     }
+    if (signs)
+        fetches_sign(&s, message);
     (void)step_end(&s);
     if (ending == END_STOP || ending == END_FORGET)
         end_process(&s, ending);

@@ -82,6 +82,8 @@ static void lower_limits(mesh_node *n)
     LOWER(TINY_BEAM_JOINS, n->remote->limits.joins);
     LOWER(TINY_FETCHES, n->runtime.fetches.context->process_max);
     LOWER(TINY_FETCH_BYTES, n->runtime.fetches.context->lane_bytes);
+    LOWER(TINY_FETCH_RESPONSES, n->runtime.fetches.context->response_max);
+    LOWER(TINY_FETCH_WAITERS, n->runtime.fetches.context->waiters_max);
     LOWER(TINY_WAITING_REQUESTS, n->membership->max_requests);
     n->durable.posts_window = run.has[USES_PEERS_WITHOUT_WINDOWS] && run_one_in(2) ? 0
                               : run_one_in(3)                                      ? 1 + run_below(4)
@@ -316,7 +318,7 @@ void nodes_start(void)
     counters_deploy(node);
     node->lacks_service = run.has[FAULT_NO_SERVICE] && run.phase == PHASE_FAULTS && run_one_in(3);
     if (!node->lacks_service)
-        provider_add_service(node->handle, tiny[TINY_TRANSFERS]);
+        provider_add_service(node->handle, nodes.max_transfers);
     join_cluster(node);
     browsers_open(node);
     node->life = NODE_SERVING;
@@ -332,7 +334,7 @@ void nodes_add_services(void)
 {
     FOR_EACH_NODE (NODE_DRAINING)
         if (node->lacks_service)
-            provider_add_service(node->handle, tiny[TINY_TRANSFERS]);
+            provider_add_service(node->handle, nodes.max_transfers);
 }
 
 void nodes_supervise(void)
@@ -360,6 +362,7 @@ void nodes_begin(void)
     run_note(run.has[USES_MEMORY] ? USES_MEMORY : run.has[USES_DATABASE] ? USES_DATABASE : USES_FILE_STORE);
     fake_init(&nodes.states);
     draw_limits();
+    nodes.max_transfers = tiny[TINY_TRANSFERS];
     draw_speeds();
     while (nodes.started < nodes.wanted)
         nodes_start();

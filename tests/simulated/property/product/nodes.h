@@ -34,11 +34,12 @@ extern struct nodes {
     int started, wanted;
     struct fake states; /* the store that they share */
     uint32_t drain_ms;
-    bool is_cut;        /* a link is cut now */
-    bool is_split;      /* by a partition, which applies to new nodes too */
-    bool was_cut;       /* a link has ever been cut or broken */
-    uint64_t killed_ms; /* when a node was last killed */
-    int unseen_deaths;  /* of a node without peers, of which the store did not know yet */
+    uint32_t max_transfers; /* of the provider's service; 0: the default */
+    bool is_cut;            /* a link is cut now */
+    bool is_split;          /* by a partition, which applies to new nodes too */
+    bool was_cut;           /* a link has ever been cut or broken */
+    uint64_t killed_ms;     /* when a node was last killed */
+    int unseen_deaths;      /* of a node without peers, of which the store did not know yet */
 } nodes;
 
 /* Returns the first node from `from` on whose life is at most `latest`, or NULL. */

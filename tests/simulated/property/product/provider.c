@@ -37,6 +37,8 @@ void provider_check_secret(mesh_bytes bytes, const char *where)
 {
     EXPECT(bytes.len == 0 || memmem(bytes.data, bytes.len, SECRET, strlen(SECRET)) == NULL, "the secret is in %s",
            where);
+    EXPECT(bytes.len == 0 || memmem(bytes.data, bytes.len, PROVIDER_SIGNATURE, strlen(PROVIDER_SIGNATURE)) == NULL,
+           "a signature is in %s", where);
 }
 
 /* ---- Responses ---- */
@@ -107,6 +109,25 @@ static void respond(void *arg)
 
 /* ---- Requests ---- */
 
+/* In a partition, the other side may already have made a later claim. */
+static void check_signature(const mesh_test_fetch *request, const struct fetch *f)
+{
+    const mesh_bytes header = mesh_http_header(request->headers, "x-signature");
+    const char id = letter_of(f->process);
+    char text[64], *end;
+    EXPECT(f->is_signed == (header.len > 0), "%c sends fetch%u %s a signature", id, f->number,
+           f->is_signed ? "without" : "with");
+    if (!f->is_signed)
+        return;
+    snprintf(text, sizeof text, "%.*s", (int)header.len, (const char *)header.data);
+    const uint32_t number = (uint32_t)strtoul(text + strlen(PROVIDER_SIGNATURE), &end, 10);
+    const uint32_t signer = (uint32_t)strtoul(end, NULL, 10);
+    EXPECT(number == f->claims || (number < f->claims && nodes.was_cut),
+           "%c sends attempt %u of fetch%u with the signature of attempt %u", id, f->claims, f->number, number);
+    history_on_output(signer);
+    run_note(USES_SIGNATURES);
+}
+
 /* A durable process saves Retry-After as a time of the wall clock. */
 static void check_request(const mesh_test_fetch *request, struct fetch *f)
 {
@@ -155,6 +176,7 @@ static void serve(mesh_test_fetch *request, void *context)
     run_trace("[%c] fetch%u arrives as send %u, and meets the conduct %d", letter_of(f->process), f->number, r.send,
               (int)r.conduct);
     check_request(request, f);
+    check_signature(request, f);
     run.occurred[USES_SLOW_ANSWERS] |= run.has[USES_SLOW_ANSWERS] && r.conduct == IS_SLOW;
     run_spawn(respond, must_copy(&r, sizeof r));
 }

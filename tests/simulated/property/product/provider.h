@@ -7,6 +7,7 @@
 /* The kit sends nothing to the network. */
 #define PROVIDER_SERVICE "provider"
 #define PROVIDER_OTHER_ORIGIN "http://customer.test"
+#define PROVIDER_SIGNATURE "s1gnature" /* followed by the number of its attempt, and the version that has signed */
 
 enum { PROVIDER_TIMEOUT_MS = 8000, PROVIDER_RETRY_AFTER_MS = 5000 };
 
@@ -21,7 +22,7 @@ void provider_add_service(mesh_node *node, uint32_t max_transfers);
 
 struct provider_event provider_read_event(mesh_bytes data);
 
-/* Fails the test if the bytes contain the secret. */
+/* Fails the test if the bytes contain the secret or a signature. */
 void provider_check_secret(mesh_bytes bytes, const char *where);
 
 #endif

@@ -124,6 +124,7 @@ static void draw_traits(void)
     has[USES_SHORT_LIVED] |= has[TINY_POSTS];
     has[USES_SHORT_LIVED] &= has[USES_DURABLE];
     has[USES_FETCHES] |= has[USES_STREAMS] || has[USES_CANCELS];
+    has[TINY_TRANSFERS] |= has[TINY_FETCH_WAITERS]; /* so that fetches wait */
     has[USES_SHORT_KEYS] &= !has[FAULT_CLOCK];
     has[USES_SNAPSHOTS] |= !has[USES_DURABLE];
     has[USES_PASSIVATION] |= has[TINY_SHARD]; /* nothing else makes room in a shard */
