@@ -2,6 +2,7 @@
 #include "simulated/property/product/causes.h"
 
 #include "actor/durable/delivery/fetch_record.h"
+#include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "base/placement/phash2.h"
 #include "base/util/bytes.h"
@@ -21,6 +22,7 @@ struct attempt {
     uint32_t number;
     const struct node *node;        /* that has claimed or sent it; NULL: it is judged, or given back */
     const mesh_test_fetch *request; /* NULL: it was not sent */
+    uint64_t pid;                   /* of the activation that has sent it */
     uint64_t began_ms;
     uint64_t leaving_ms; /* since when its shard is leaving its node, or NEVER */
     bool may_run_twice;  /* its process */
@@ -38,6 +40,7 @@ static struct causes {
     uint64_t watched_ns; /* the last call of causes_watch_nodes */
     struct {
         bool is_held[SHARDS];
+        uint64_t pids[PROCESSES];       /* of its last activation */
         uint64_t leaving_ms[PROCESSES]; /* of the shard of its last activation, or NEVER */
     } nodes[STARTS_MAX];
 } causes;
@@ -160,9 +163,10 @@ void causes_watch_nodes(void)
     causes.watched_ns = clock_now_ns();
 }
 
-void causes_on_activation(int process, const struct node *node)
+void causes_on_activation(int process, const struct node *node, uint64_t pid)
 {
     causes_watch_nodes();
+    causes.nodes[node->number].pids[process] = pid;
     uint64_t *leaving_ms = &causes.nodes[node->number].leaving_ms[process];
     const bool is_held = causes.nodes[node->number].is_held[shard_of(process)];
     *leaving_ms = is_held ? NEVER : min_u64(*leaving_ms, mesh_test_now_ms());
@@ -310,6 +314,7 @@ void causes_on_request(struct fetch *f, const struct node *node, const mesh_test
     if (a->node != node)
         return;
     a->request = request;
+    a->pid = causes.nodes[node->number].pids[f->process];
     if (f->conflicts_at_most_ms == NEVER)
         f->conflicts_at_most_ms = mesh_test_now_ms() + PROVIDER_TIMEOUT_MS;
 }
@@ -325,6 +330,10 @@ void causes_on_end(struct fetch *f, const mesh_test_fetch *request, enum web_err
     if (a->node == NULL || a->request != request)
         return;
     if (error == WEB_ERROR_CANCELLED) {
+        /* An undo that fails after `terminate` ends the activation without another callback. */
+        if (is_durable(f->process) && f->stream != MESH_FETCH_WHOLE && a->node->life < NODE_STOPPING &&
+            !route_is_alive(&a->node->handle->runtime, a->pid))
+            lose(a, "stream");
         abandon(a);
         return;
     }

@@ -45,7 +45,8 @@ void causes_on_outcome(struct fetch *f, mesh_term response);
 /* Notes which nodes have lost shards or their lease. Call it before the clock moves. */
 void causes_watch_nodes(void);
 
-void causes_on_activation(int process, const struct node *node);
+/* pid: its number. */
+void causes_on_activation(int process, const struct node *node, uint64_t pid);
 
 /* reason: that of terminate; data is NULL if the start has failed. */
 void causes_on_exit(int process, const struct node *node, mesh_term reason);

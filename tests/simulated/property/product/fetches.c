@@ -238,7 +238,7 @@ void fetches_on_start(const struct script_step *s)
     if (a->number == actor_number(s->self->actor))
         return;
     *a = (struct activation){.number = actor_number(s->self->actor)};
-    causes_on_activation(s->process, nodes_find(s->node));
+    causes_on_activation(s->process, nodes_find(s->node), a->number);
 }
 
 void fetches_on_terminate(int process, int node, mesh_term reason)
