@@ -71,7 +71,7 @@ static int fetch_start_unsaved(struct coroutine *c, mesh_bytes name, const struc
     struct runtime *rt = c->self.runtime;
     struct actor *a = c->self.actor;
     if (owned_is_leaving(a) && (owned_of(a)->handles_interruption || owned_is_overdue(rt, a))) {
-        fetch_report_dropped(c, name);
+        fetch_report_dropped(rt, a, name);
         return fetch_cancel(c, name);
     }
     const int rc = owned_tick_next(rt, a);
@@ -244,7 +244,7 @@ static void fetch_abandon_all(struct coroutine *c)
     for (struct transfer *t, *next = owned_next(a, NULL); (t = next) != NULL;) {
         next = owned_next(a, t);
         if (!a->class->durable)
-            fetch_report_dropped(c, t->name);
+            fetch_report_dropped(c->self.runtime, a, t->name);
         owned_remove(a, t);
     }
 }
@@ -293,10 +293,14 @@ static void fetch_withdraw(struct coroutine *c)
         fetch_withdraw_trial(c);
 }
 
-static void fetch_on_exit(struct runtime *rt, struct worker *w, struct actor *a)
+/* After a crash or its own stop, a process that is not durable expects no outcome. A state that is saved does. */
+static void fetch_on_exit(struct runtime *rt, struct worker *w, struct actor *a, mesh_term reason)
 {
     if (a->class->durable)
         fetch_saved_keep_transfers(rt, a);
+    else if (mesh_match(reason, ":shutdown") == MESH_OK || mesh_match(reason, ":passivate") == MESH_OK)
+        for (const struct transfer *t = NULL; (t = owned_next(a, t)) != NULL;)
+            fetch_report_dropped(rt, a, t->name);
     owned_on_exit(w, a);
 }
 

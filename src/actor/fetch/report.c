@@ -124,9 +124,8 @@ void fetch_report_refused(struct coroutine *c, mesh_bytes name, const char *why)
                 FETCH_LOG_FIELDS(c->self.actor, name), log_bytes("why", mesh_str(why)));
 }
 
-void fetch_report_dropped(struct coroutine *c, mesh_bytes name)
+void fetch_report_dropped(struct runtime *rt, struct actor *a, mesh_bytes name)
 {
-    struct runtime *rt = c->self.runtime;
     log_limited(&rt->log, &rt->fetches.context->log_dropped, clock_now_ns(), MESH_LOG_WARN,
-                "fetch dropped; its process is ending", FETCH_LOG_FIELDS(c->self.actor, name));
+                "fetch dropped; its process is ending", FETCH_LOG_FIELDS(a, name));
 }

@@ -6,8 +6,10 @@
 
 #include "actor/durable/delivery/fetch_record.h"
 
+struct actor;
 struct coroutine;
 struct fetches;
+struct runtime;
 
 /* An attempt has ended. is_last: its result is the outcome. */
 void fetch_report_attempt(struct coroutine *c, mesh_bytes name, const struct fetch_record *record,
@@ -20,7 +22,7 @@ void fetch_report_held(struct coroutine *c, mesh_bytes name, const char *why);
 void fetch_report_refused(struct coroutine *c, mesh_bytes name, const char *why);
 
 /* A fetch gets no outcome, because its process has to end or is superseded. */
-void fetch_report_dropped(struct coroutine *c, mesh_bytes name);
+void fetch_report_dropped(struct runtime *rt, struct actor *a, mesh_bytes name);
 
 /* Builds [%{server, capability, module, why, attempts, errors, streak}], as in struct fetch_server. A server is listed
  * for a minute after its last error, or for 15 minutes while no attempt succeeds. It is "" for the fetches that this

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include <mesh/bytes.h>
+#include <mesh/term.h>
 
 #include "actor/runtime/process/fate.h"
 
@@ -34,7 +34,7 @@ struct fetch_hooks {
      * For any other process, in user code: cancels the new fetches of c->trial, whose restore has failed. */
     void (*withdraw)(struct coroutine *c);
     /* The process has ended. Any thread; w: the running worker or NULL. */
-    void (*on_exit)(struct runtime *rt, struct worker *w, struct actor *a);
+    void (*on_exit)(struct runtime *rt, struct worker *w, struct actor *a, mesh_term reason);
 
     /* Only while the node has waiters (actor/fetch/waiters.h). The first runs after a durable process is loaded, and
      * before its due work: it takes up what the node holds for the process, and returns whether that is a waiter. */

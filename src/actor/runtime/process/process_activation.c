@@ -223,7 +223,7 @@ static void process_notify_exit(struct runtime *rt, struct worker *w, struct act
     if (actor_has_clients(a))
         rt->clients.on_exit(rt, a);
     if (relations->transfers != NULL)
-        rt->fetches.on_exit(rt, w, a);
+        rt->fetches.on_exit(rt, w, a, reason);
     struct signal signal = {.kind = MESSAGE_DOWN, .from = actor_number(a), .term = reason};
     for (uint32_t i = 0; i < relations->watchers.count; i++) {
         signal.ref = relations->watchers.relation[i].ref;

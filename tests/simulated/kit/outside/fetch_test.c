@@ -519,6 +519,23 @@ static void a_stop_starts_no_transfer_and_uses_up_no_attempt(void **module)
     scene_end();
 }
 
+static void a_process_that_ends_with_a_linked_one_loses_no_fetch_silently(void **module)
+{
+    const mesh_request to = {.capability = "shop", .module = *module, .id = mesh_str("ada")};
+    scene_begin(*module);
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_fetch *request = await_request(0);
+    scene.id = "bob";
+    assert_string_equal(ask(":node"), ":a@test");
+    assert_int_equal(mesh_castf(scene.node, &to, "{:link, ~p}", &scene.pid), MESH_OK);
+    mesh_test_settle();
+    assert_string_equal(ask(":shutdown"), ":ok");
+    respond(request, 200, "paid");
+    assert_string_equal(heard(), is_durable() ? "done 200 paid after 1" : "");
+    assert_int_equal(logged_count("WARN fetch dropped; its process is ending *"), !is_durable());
+    scene_end();
+}
+
 static void a_trace_continues_at_the_service(void **module)
 {
     static const char parent[] = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
@@ -608,6 +625,7 @@ int main(void)
         BOTH(a_move_interrupts_a_transfer_that_takes_too_long),
         BOTH(an_overdue_process_moves_with_its_outcomes),
         BOTH(a_stop_starts_no_transfer_and_uses_up_no_attempt),
+        BOTH(a_process_that_ends_with_a_linked_one_loses_no_fetch_silently),
         BOTH(a_trace_continues_at_the_service),
         BOTH(a_process_switches_before_a_queued_outcome),
         BOTH(a_refused_restore_sends_nothing_and_keeps_earlier_fetches),

@@ -46,12 +46,15 @@ static int run_command(mesh_process *self, mesh_term command)
 {
     mesh_bytes name;
     uint32_t count;
+    mesh_pid pid;
     if (mesh_match(command, "{:many, ~u}", &count) == MESH_OK)
         return start_many(self, count);
     if (mesh_match(command, "{:block, ~u}", &count) == MESH_OK) {
         slow_store_wait(count);
         return MESH_OK;
     }
+    if (mesh_match(command, "{:link, ~p}", &pid) == MESH_OK)
+        return mesh_link(self, &pid);
     if (mesh_match(command, "{:remind, ~u}", &count) == MESH_OK)
         return mesh_remindf(self, "r", mesh_now_ms() + count, 0, "nil");
     if (mesh_match(command, "{:fetch, ~b}", &name) == MESH_OK ||
@@ -65,8 +68,8 @@ static int run_command(mesh_process *self, mesh_term command)
         assert_int_equal(mesh_cancel_fetch(self, "a"), MESH_OK);
     if (mesh_match(command, ":cancel") == MESH_OK || mesh_match(command, "{:cancel, \"a\"}") == MESH_OK)
         return mesh_cancel_fetch(self, "a");
-    if (mesh_match(command, ":stop") == MESH_OK)
-        return mesh_stop(self, (mesh_term){0});
+    if (mesh_match(command, ":stop") == MESH_OK || mesh_match(command, ":shutdown") == MESH_OK)
+        return mesh_stop(self, mesh_match(command, ":stop") == MESH_OK ? (mesh_term){0} : command);
     return mesh_match(command, ":forget") == MESH_OK ? mesh_forget(self) : MESH_ECRASHED;
 }
 
@@ -98,6 +101,7 @@ static int fetcher_call(mesh_process *self, void *state, mesh_from from, mesh_te
 {
     if (mesh_match(command, ":outcomes") == MESH_OK)
         return mesh_replyf(from, "~u", *(uint64_t *)state);
+    mesh_self(self, &scene.pid);
     if (mesh_match(command, ":node") == MESH_OK)
         return mesh_replyf(from, "~a", mesh_node_name(mesh_process_node(self)));
     if (mesh_match(command, "{:pending, \"a\"}") == MESH_OK)

@@ -20,6 +20,7 @@ extern struct scene {
     uint32_t max_transfers;     /* of its service "api" */
     bool lacks_service;         /* it has no such service */
     mesh_fetch_request request; /* of the next fetch */
+    mesh_pid pid;               /* of the last process that was called */
     mesh_reason why;            /* of the last one */
 
     const char *failing;   /* handle_info fails for the messages that contain this text, … */
@@ -56,8 +57,8 @@ void scene_reload(void);
 
 /* Calls the process, and returns the reply or the name of the error. The commands are {:fetch, name}, {:fetch, name,
  * then} with :crash, :stop, :forget or :cancel, {:cancel, "a"}, {:pending, "a"}, {:many, count}, :crash, :forget,
- * {:block, ms}, {:remind, ms}, :outcomes and :node. {:await, name} starts that fetch unless it is pending, and replies
- * with its outcome. */
+ * {:block, ms}, {:remind, ms}, {:link, pid}, :stop, :shutdown, :outcomes and :node. {:await, name} starts that fetch
+ * unless it is pending, and replies with its outcome. */
 const char *ask(const char *command);
 
 /* Runs mesh_test_settle, and takes the oldest message that handle_info has had, in brief. "" if there is none. */
