@@ -331,12 +331,13 @@ static int fetch_claim_attempt(struct step *s, void *letter)
 {
     const struct fetch_letter *l = letter;
     struct coroutine *c = s->coroutine;
-    mesh_reason why;
+    mesh_reason why = {"its process stops before the request is sent"};
     if ((s->delivery != NULL && s->delivery->superseded) || c->self.requests.forget)
         return fetch_drop_attempt(s, letter, 0);
     if (l->record.is_claimed)
         fetch_report_attempt(c, l->row->name, &l->record, &fetch_lost, false);
-    if (schemas_admit_delivery(c, l->record.start_message, false, why.text, sizeof why.text) != MESH_OK ||
+    if (c->self.requests.stop || /* it would give the claim back, and start again at once */
+        schemas_admit_delivery(c, l->record.start_message, false, why.text, sizeof why.text) != MESH_OK ||
         schemas_admit_delivery(c, l->record.event_message, false, why.text, sizeof why.text) != MESH_OK) {
         (void)fetch_drop_attempt(s, letter, 0);
         return fetch_hold_and_report(c, l->row->name, &l->record, why.text);

@@ -222,6 +222,37 @@ static void the_handler_may_end_its_fetch(void **state)
     }
 }
 
+static void stop(mesh_process *self)
+{
+    signer.runs++;
+    assert_int_equal(mesh_stop(self, (mesh_term){0}), MESH_OK);
+}
+
+static int stop_instead_of_signing(mesh_process *self, mesh_term info)
+{
+    (void)info;
+    stop(self);
+    return MESH_OK;
+}
+
+static void a_process_that_keeps_stopping_only_delays_its_fetch(void **state)
+{
+    (void)state;
+    for (int in_restore = 0; in_restore < 2; in_restore++) {
+        begin(0);
+        scene.on_attempt = in_restore ? sign : stop_instead_of_signing;
+        scene.on_restore = in_restore ? stop : NULL;
+        assert_string_equal(ask("{:fetch, \"a\", :stop}"), ":ok");
+        mesh_test_advance(60000);
+        assert_in_range(signer.runs, 1, 40);
+        assert_logged("WARN cannot send a saved fetch; it waits *stops*");
+        scene.on_attempt = sign;
+        scene.on_restore = NULL;
+        respond(await_signed(1, 10), 200, "");
+        end();
+    }
+}
+
 static int set_bad_headers(mesh_process *self, mesh_term info)
 {
     static char large[40000];
@@ -266,6 +297,7 @@ int main(void)
         cmocka_unit_test(a_handler_that_keeps_failing_makes_the_fetch_unavailable),
         cmocka_unit_test(the_handler_may_postpone_its_attempt),
         cmocka_unit_test(the_handler_may_end_its_fetch),
+        cmocka_unit_test(a_process_that_keeps_stopping_only_delays_its_fetch),
         cmocka_unit_test(bad_uses_get_named_errors),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
