@@ -385,7 +385,8 @@ static void due_on_result(void *context, const struct store_due *due)
     if (rc == MESH_OK && class->durable) {
         const bool may_wait = fetch_hooks_have_waiters(&rt->fetches); /* for a place, with a row that stays due */
         const uint64_t at_ms = max_u64(due->due_ms, may_wait ? rt->fetches.next_ms(rt, class, due->of.id) : 0);
-        q->full = !due_add_or_poll(q->scheduler, class, due->of.id, q->at_once ? 0 : at_ms);
+        const bool is_added = due_add_or_poll(q->scheduler, class, due->of.id, q->at_once ? 0 : at_ms);
+        q->full = !is_added && (q->at_once || at_ms == due->due_ms); /* or else later results may be due earlier */
     } else if (!q->at_once && (rc == MESH_OK || rc == MESH_ENOMODULE)) {
         due_unserved_note(&q->scheduler->unserved, &due->of);
     }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "actor/durable/delivery/due.h"
 #include "actor/fetch/waiters.h"
 #include "node/core/node.h"
 #include "support/limits.h"
@@ -133,6 +134,26 @@ static void reminders_fire_on_time_behind_a_waiting_fetch(void **state)
         assert_in_range(scene.late_ms, 0, 50);
         scene_end();
     }
+}
+
+/* The processes are listed by the times of their fetches, which say nothing about those of their reminders. */
+static void a_full_scheduler_delays_no_reminder_of_a_waiter(void **state)
+{
+    (void)state;
+    const uint32_t usual = due_items_max;
+    begin(1000, 0);
+    ask_each(1, CLAIMS, "{:fetch, \"a\"}");
+    for (unsigned i = 10; i < 20; i++) {
+        ask_each(i, i, "{:fetch, \"a\"}");
+        ask_each(i, i, i < 19 ? "{:remind, 89000}" : "{:remind, 65000}");
+        mesh_test_advance(1);
+    }
+    due_items_max = 2 * CLAIMS;
+    mesh_test_advance(200000);
+    due_items_max = usual;
+    assert_int_equal(scene.reminders, 10);
+    assert_in_range(scene.late_ms, 0, 2000);
+    scene_end();
 }
 
 static void a_call_that_loads_a_waiter_loses_neither_its_fetch_nor_its_reminder(void **state)
@@ -283,6 +304,7 @@ int main(void)
         cmocka_unit_test(a_kill_costs_only_the_claims),
         cmocka_unit_test(a_kill_costs_only_the_claims_of_all_origins),
         cmocka_unit_test(reminders_fire_on_time_behind_a_waiting_fetch),
+        cmocka_unit_test(a_full_scheduler_delays_no_reminder_of_a_waiter),
         cmocka_unit_test(a_call_that_loads_a_waiter_loses_neither_its_fetch_nor_its_reminder),
         cmocka_unit_test(the_fetch_of_a_call_passes_a_backlog_of_due_work),
         cmocka_unit_test(processes_take_turns),
