@@ -99,7 +99,8 @@ static void agenda_on_saved(struct worker *w, struct pending_output *out, int ou
 {
     const struct agenda_wakeup *wakeup = (struct agenda_wakeup *)out;
     const struct gate *g = wakeup->gate;
-    if (outcome != MESH_OK && wakeup->is_own_work)
+    const bool may_have_misled = fetch_hooks_have_waiters(&g->runtime->fetches); /* the polls, with an unsaved time */
+    if (outcome != MESH_OK && (wakeup->is_own_work || may_have_misled))
         agenda_schedule(g->runtime, g->class, gate_id(g).id, 0);
     else if (outcome == MESH_OK && (wakeup->at_ms > clock_wall_ms() || !agenda_wake_now(w, wakeup->process)))
         agenda_schedule(g->runtime, g->class, gate_id(g).id, wakeup->at_ms);

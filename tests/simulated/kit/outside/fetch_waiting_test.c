@@ -241,6 +241,24 @@ static void blocked_processes_pass_their_offers_on(void **state)
     scene_end();
 }
 
+static void a_refused_save_hides_no_stored_reminder(void **state)
+{
+    (void)state;
+    const struct store_id of = {mesh_str("shop"), mesh_str("Saved"), mesh_str("5")};
+    const mesh_request to = {.capability = "shop", .module = "Saved", .id = of.id};
+    const mesh_term zero = mesh_constant("0");
+    begin(0, 0);
+    ask_each(1, 5, "{:fetch, \"a\"}");
+    ask_each(5, 5, "{:remind, 600000}");
+    mesh_test_advance(60000);
+    fake_write(&scene.database, &of, (struct store_version){99, 99}, (mesh_bytes){zero.data, zero.len});
+    assert_int_equal(mesh_castf(scene.node, &to, "{:remind, 30000000}"), MESH_OK);
+    mesh_test_advance(600000);
+    assert_int_equal(scene.reminders, 1);
+    assert_in_range(scene.late_ms, 0, 50);
+    scene_end();
+}
+
 static void cancelled_fetches_hold_up_nothing(void **state)
 {
     (void)state;
@@ -310,6 +328,7 @@ int main(void)
         cmocka_unit_test(processes_take_turns),
         cmocka_unit_test(a_full_lane_delays_no_other_fetch_of_the_process),
         cmocka_unit_test(blocked_processes_pass_their_offers_on),
+        cmocka_unit_test(a_refused_save_hides_no_stored_reminder),
         cmocka_unit_test(cancelled_fetches_hold_up_nothing),
         cmocka_unit_test(waiting_fetches_follow_their_shards),
         cmocka_unit_test(beyond_the_limit_of_waiters_a_fetch_is_postponed),
