@@ -5,8 +5,10 @@
 #include <stdlib.h>
 
 #include "actor/durable/delivery/due.h"
+#include "actor/durable/durable.h"
 #include "actor/durable/rows.h"
 #include "actor/runtime/actor.h"
+#include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
@@ -19,6 +21,7 @@
 #include "base/util/minmax.h"
 
 enum { WAITERS_BATCH = 64 }; /* wake-ups in one ring of the alarm */
+enum { WAITERS_ROUND_MS = 5 * 60 * 1000 };
 
 struct waiters_entry {
     struct hash_node hashed;    /* by id */
@@ -27,7 +30,7 @@ struct waiters_entry {
     struct transfer *orphan; /* or NULL. With one, the ticket takes no place */
     uint64_t woken_ns;
     uint64_t next_ms; /* the Unix time of the process's other work; 0: unknown */
-    uint32_t round;   /* of the due scheduler, in which next_ms holds */
+    uint32_t round;   /* in which next_ms holds */
     uint16_t rows;    /* that wait for this lane; at least their number while the process is loaded */
     uint16_t shard, id_len;
     bool is_noticed; /* the process knows of the offer */
@@ -227,6 +230,15 @@ bool waiters_has(struct fetches *f, struct actor *a)
     return has;
 }
 
+/* A round ends when another node may have changed the process's rows. A lost peer may do that at any time, so rounds
+ * then also end by the clock, at another moment for each id. */
+static uint32_t waiters_round(struct runtime *rt, const struct waiters_entry *waiter)
+{
+    const bool has_lost_peer = quarantine_since_unclean_ms(rt) != UINT64_MAX && store_is_shared(rt->durable->store);
+    const uint64_t shifted_ms = clock_now_ms() + waiter->hashed.hash % WAITERS_ROUND_MS;
+    return due_round(rt) + (has_lost_peer ? (uint32_t)(1 + shifted_ms / WAITERS_ROUND_MS) : 0);
+}
+
 void waiters_on_agenda(struct gate *g, uint64_t next_ms, bool is_idle)
 {
     struct fetches *f = g->runtime->fetches.context;
@@ -236,7 +248,7 @@ void waiters_on_agenda(struct gate *g, uint64_t next_ms, bool is_idle)
     for (struct waiters_entry *waiter, *next = waiters_find(f, g->class, id, NULL); (waiter = next) != NULL;) {
         next = waiters_find(f, g->class, id, waiter);
         waiter->next_ms = rows > 0 ? next_ms : 0;
-        waiter->round = due_round(g->runtime);
+        waiter->round = waiters_round(g->runtime, waiter);
         waiters_set_rows(f, waiter, min_u64(waiter->rows, rows));
         if (is_idle && waiter->is_noticed)
             waiters_end_offer(f, waiter);
@@ -249,7 +261,7 @@ uint64_t waiters_next_ms(struct runtime *rt, const struct class *class, mesh_byt
     struct fetches *f = rt->fetches.context;
     pthread_mutex_lock(&f->lock);
     const struct waiters_entry *waiter = waiters_find(f, class, id, NULL);
-    const uint64_t next_ms = waiter != NULL && waiter->round == due_round(rt) ? waiter->next_ms : 0;
+    const uint64_t next_ms = waiter != NULL && waiter->round == waiters_round(rt, waiter) ? waiter->next_ms : 0;
     pthread_mutex_unlock(&f->lock);
     return next_ms;
 }

@@ -259,6 +259,24 @@ static void a_refused_save_hides_no_stored_reminder(void **state)
     scene_end();
 }
 
+static void a_reminder_from_the_other_side_of_a_partition_fires(void **state)
+{
+    (void)state;
+    begin(1000, 0);
+    mesh_node *first = scene.node, *second = scene_add_node("b@test");
+    mesh_test_advance(3000);
+    ask_each(1, 40, "{:fetch, \"a\"}");
+    mesh_test_cut(first, second);
+    mesh_test_advance(30000);
+    scene.node = second;
+    ask_each(21, 40, "{:remind, 600000}");
+    mesh_test_crash(second);
+    scene.node = first;
+    mesh_test_advance(601000);
+    assert_int_equal(scene.reminders, 20);
+    scene_end();
+}
+
 static void cancelled_fetches_hold_up_nothing(void **state)
 {
     (void)state;
@@ -329,6 +347,7 @@ int main(void)
         cmocka_unit_test(a_full_lane_delays_no_other_fetch_of_the_process),
         cmocka_unit_test(blocked_processes_pass_their_offers_on),
         cmocka_unit_test(a_refused_save_hides_no_stored_reminder),
+        cmocka_unit_test(a_reminder_from_the_other_side_of_a_partition_fires),
         cmocka_unit_test(cancelled_fetches_hold_up_nothing),
         cmocka_unit_test(waiting_fetches_follow_their_shards),
         cmocka_unit_test(beyond_the_limit_of_waiters_a_fetch_is_postponed),
