@@ -223,6 +223,7 @@ int transfer_set_header(struct transfer *t, mesh_bytes name, mesh_bytes value, m
     if (rc != MESH_OK)
         return rc;
     free((void *)t->own_headers.data);
+    t->headers_ms = clock_now_ms();
     t->own_headers = request.headers;
     t->own_headers.data = (const uint8_t *)must_copy(request.headers.data, request.headers.len);
     return MESH_OK;
@@ -278,6 +279,8 @@ static void transfer_start(struct transfer *t, struct list *ready, struct worker
     const bool is_prepared = transfer_prepare(t, &why) == MESH_OK;
     pthread_mutex_lock(&f->lock);
     assert(t->stage == TRANSFER_SUBMITTED && !t->open.is_queued);
+    if (t->own_headers.len > 0 && clock_now_ms() > t->headers_ms + TRANSFER_HEADERS_MS)
+        transfer_set_result(t, FETCH_INTERRUPTED, "its headers may have expired");
     const bool returns = !t->has_result && transfer_exceeds_budget(t);
     const bool starts = is_prepared && !t->has_result && !returns;
     if (returns) {

@@ -34,6 +34,7 @@ enum {
     TRANSFER_UNTRUSTED_MAX = 512,   /* … and to all of them */
     TRANSFER_LANE_BYTES = 64 << 20, /* of a lane's claims, and of its other transfers; 4 times that in the shared one */
     TRANSFER_RESPONSE_BYTES = 128 << 20, /* of the node's unhandled responses */
+    TRANSFER_HEADERS_MS = 60000,         /* after which own_headers may have expired, and the attempt is given back */
     TRANSFER_FAILING_MAX = 16,           /* servers whose errors are remembered; the oldest is replaced */
     TRANSFER_BUFFER_BYTES = 8 << 10,     /* unread bytes at which a stream pauses */
 };
@@ -109,6 +110,7 @@ struct transfer {
     mesh_trace trace;           /* for the server; all zero: none. Set before it is submitted, like has_span */
     bool has_span;
     mesh_term own_headers; /* owned, and set likewise; they replace those of the record unless they are empty */
+    uint64_t headers_ms;   /* when they were set */
 
     /* Owner only. */
     struct hash_node hashed; /* by name, in its process */

@@ -156,6 +156,21 @@ static void a_fetch_is_signed_only_once_it_has_a_place(void **state)
     end();
 }
 
+static void headers_that_have_waited_for_long_are_set_again(void **state)
+{
+    (void)state;
+    begin(1);
+    scene.request.attempts = 1;
+    scene.request.timeout_ms = 3600000;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_fetch *first = await_signed(1, 10);
+    assert_string_equal(ask("{:fetch, \"b\"}"), ":ok");
+    mesh_test_advance(600000);
+    respond(first, 200, "");
+    respond(await_signed(1, 10), 200, "");
+    end();
+}
+
 static void the_handler_may_call_another_process(void **state)
 {
     (void)state;
@@ -292,6 +307,7 @@ int main(void)
         cmocka_unit_test(each_attempt_is_signed_anew_and_no_header_is_saved),
         cmocka_unit_test(only_a_request_that_needs_the_handler_has_the_longer_record),
         cmocka_unit_test(a_fetch_is_signed_only_once_it_has_a_place),
+        cmocka_unit_test(headers_that_have_waited_for_long_are_set_again),
         cmocka_unit_test(the_handler_may_call_another_process),
         cmocka_unit_test(a_failed_handler_sends_nothing_and_uses_up_no_attempt),
         cmocka_unit_test(a_handler_that_keeps_failing_makes_the_fetch_unavailable),
