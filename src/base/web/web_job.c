@@ -262,8 +262,8 @@ static char web_job_proxy_details[600][40]; /* by status, because a detail outli
 
 static void web_job_write_proxy_details(void)
 {
-    for (int status = 300; status < 600; status++)
-        snprintf(web_job_proxy_details[status], sizeof *web_job_proxy_details, "the proxy refused with the status %d",
+    for (unsigned status = 300; status < 600; status++)
+        snprintf(web_job_proxy_details[status], sizeof *web_job_proxy_details, "the proxy refused with the status %u",
                  status);
 }
 
