@@ -177,14 +177,6 @@ static int fetch_put_back(struct step *s, void *letter, uint64_t wait_ms)
     return s->delivery->retry_requested ? rows_put(s->gate->rows, ((struct fetch_letter *)letter)->row) : MESH_OK;
 }
 
-static int fetch_report_held_start(struct step *s, void *letter, uint64_t wait_ms)
-{
-    (void)wait_ms;
-    if (s->delivery->retry_requested)
-        fetch_report_held(s->coroutine, ((struct fetch_letter *)letter)->row->name, s->delivery->attempt.reason);
-    return MESH_OK;
-}
-
 /* Makes the outcome a dead letter. If the start for a request is given up, the fetch ends without another attempt. */
 static int fetch_give_up(struct step *s, void *letter)
 {
@@ -211,7 +203,8 @@ static enum fate fetch_deliver(struct step *s, struct message *m, struct fetch_l
                                              .error = error,
                                              .trace = traceparent_view(l->record.trace),
                                              .is_first = rows_is_own(l->row),
-                                             .is_reminder = true};
+                                             .is_reminder = true,
+                                             .precedes_send = !fetch_record_has_response(&l->record)};
     return (message.trace != NULL && info.data != NULL ? deliver_traced : deliver)(s, m, &message, ops, l);
 }
 
@@ -314,14 +307,21 @@ static int fetch_open_attempt(struct step *s, void *letter)
     return rc;
 }
 
-static int fetch_drop_attempt(struct step *s, void *letter, uint64_t wait_ms)
+static void fetch_drop_attempt(struct actor *a)
 {
-    struct owned_transfers *owned = owned_of(s->coroutine->self.actor);
-    (void)letter, (void)wait_ms;
+    struct owned_transfers *owned = owned_of(a);
     if (owned != NULL && owned->unclaimed != NULL) {
-        owned_remove(s->coroutine->self.actor, owned->unclaimed);
+        owned_remove(a, owned->unclaimed);
         owned->unclaimed = NULL;
     }
+}
+
+static int fetch_postpone_attempt(struct step *s, void *letter, uint64_t wait_ms)
+{
+    (void)wait_ms;
+    fetch_drop_attempt(s->coroutine->self.actor);
+    if (s->delivery->is_held)
+        fetch_report_held(s->coroutine, ((struct fetch_letter *)letter)->row->name, s->delivery->attempt.reason);
     return MESH_OK;
 }
 
@@ -331,15 +331,16 @@ static int fetch_claim_attempt(struct step *s, void *letter)
 {
     const struct fetch_letter *l = letter;
     struct coroutine *c = s->coroutine;
-    mesh_reason why = {"its process stops before the request is sent"};
-    if ((s->delivery != NULL && s->delivery->superseded) || c->self.requests.forget)
-        return fetch_drop_attempt(s, letter, 0);
+    mesh_reason why;
+    if ((s->delivery != NULL && s->delivery->superseded) || c->self.requests.forget) {
+        fetch_drop_attempt(c->self.actor);
+        return MESH_OK;
+    }
     if (l->record.is_claimed)
         fetch_report_attempt(c, l->row->name, &l->record, &fetch_lost, false);
-    if (c->self.requests.stop || /* it would give the claim back, and start again at once */
-        schemas_admit_delivery(c, l->record.start_message, false, why.text, sizeof why.text) != MESH_OK ||
+    if (schemas_admit_delivery(c, l->record.start_message, false, why.text, sizeof why.text) != MESH_OK ||
         schemas_admit_delivery(c, l->record.event_message, false, why.text, sizeof why.text) != MESH_OK) {
-        (void)fetch_drop_attempt(s, letter, 0);
+        fetch_drop_attempt(c->self.actor);
         return fetch_hold_and_report(c, l->row->name, &l->record, why.text);
     }
     struct transfer *t = owned_of(c->self.actor)->unclaimed;
@@ -361,7 +362,7 @@ static int fetch_give_up_attempt(struct step *s, void *letter)
 /* Runs the handler that adds headers to an attempt, in the step that claims it. */
 static enum fate fetch_deliver_attempt(struct step *s, struct message *m, struct fetch_letter *l)
 {
-    static const struct letter_ops ops = {fetch_open_attempt, fetch_claim_attempt, fetch_drop_attempt,
+    static const struct letter_ops ops = {fetch_open_attempt, fetch_claim_attempt, fetch_postpone_attempt,
                                           fetch_give_up_attempt};
     const struct fetch_record *r = &l->record;
     char key[2 * FETCH_KEY_BYTES];
@@ -376,7 +377,7 @@ static enum fate fetch_deliver_attempt(struct step *s, struct message *m, struct
  * place. The start may change the rows, so the claim is a step of its own. */
 static enum fate fetch_begin_attempt(struct step *s, struct message *m, struct fetch_letter *l)
 {
-    static const struct letter_ops start = {.postponed = fetch_report_held_start, .given_up = fetch_give_up};
+    static const struct letter_ops start = {.postponed = fetch_postpone_attempt, .given_up = fetch_give_up};
     struct coroutine *c = s->coroutine;
     mesh_reason why;
     if (l->record.is_claimed)

@@ -300,6 +300,7 @@ static struct delivery *delivery_create(struct coroutine *c, const struct delive
     d->attempt.returned = message->returned;
     d->due_ms = message->due_ms;
     d->only_starts = message->term.data == NULL;
+    d->precedes_send = message->precedes_send;
     if (message->key != NULL)
         memcpy(d->key, message->key, sizeof d->key);
     else
@@ -403,8 +404,17 @@ static int delivery_hold(struct step *s)
     struct delivery *d = s->delivery;
     attempts_on_failed_start(&d->attempt.history, &d->policy, clock_wall_ms());
     d->wait_ms = d->attempt.history.delay_ms;
-    d->retry_requested = true;
+    d->retry_requested = d->is_held = true;
     return delivery_save_attempt(s);
+}
+
+/* Whether the process stops before it can send, and so would start again at once. Sets the reason. */
+static bool delivery_stops_early(const struct coroutine *c, struct delivery *d)
+{
+    const bool stops = d->precedes_send && !d->superseded && c->self.requests.stop && !c->self.requests.forget;
+    if (stops)
+        delivery_set_reason(d, "its process stops before the request is sent");
+    return stops;
 }
 
 /* Runs the handler. After MESH_OK the message is handled, unless retry_requested is set. */
@@ -413,10 +423,8 @@ static int delivery_run(struct coroutine *c, struct message *m, mesh_term term)
     struct delivery *d = c->step->delivery;
     const bool is_post = d->kind == LETTER_INCOMING;
     int rc = delivery_drop_row(c->step->gate->rows, d->kind, d->name);
-    if (rc == MESH_OK && d->only_starts && c->self.requests.stop && !c->self.requests.forget) {
-        delivery_set_reason(d, "its process stops when it starts");
+    if (rc == MESH_OK && delivery_stops_early(c, d))
         return delivery_hold(c->step);
-    }
     if (rc != MESH_OK || d->only_starts)
         return rc;
     if (schemas_admit_delivery(c, term, !is_post, d->attempt.reason, sizeof d->attempt.reason) != MESH_OK)
@@ -429,7 +437,7 @@ static int delivery_run(struct coroutine *c, struct message *m, mesh_term term)
     if (rc != MESH_OK && rc != MESH_EREPLIED)
         return rc;
     if (!d->retry_requested)
-        return MESH_OK;
+        return delivery_stops_early(c, d) ? delivery_hold(c->step) : MESH_OK;
     attempts_on_retry_request(&d->attempt.history, (uint32_t)d->wait_ms, clock_wall_ms());
     delivery_set_reason(d, "the handler asked for a retry");
     return delivery_save_attempt(c->step);

@@ -45,6 +45,7 @@ struct delivery_message {
     uint64_t due_ms;           /* as in struct delivery */
     bool is_first;             /* as in struct attempts_situation */
     bool is_reminder;          /* selects the module's settings for reminders, instead of those for posts */
+    bool precedes_send;        /* of a request, which a stop would take back. The message is then held */
 };
 
 /* The delivery of the running step, which owns it. */
@@ -58,6 +59,8 @@ struct delivery {
     uint8_t key[LETTER_KEY_BYTES];
     bool active;          /* an attempt has begun: a failure of the step is recorded */
     bool only_starts;     /* the module, and runs no handler */
+    bool precedes_send;   /* as in struct delivery_message */
+    bool is_held;         /* the process cannot take the message now; retry_requested is set too */
     bool is_refused;      /* an access would have misread saved data, so a failure uses up no attempt */
     bool key_read;        /* by the handler */
     bool retry_requested; /* by the handler, after wait_ms */

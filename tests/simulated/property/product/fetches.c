@@ -68,7 +68,7 @@ static struct fetch draw_fetch(const struct script_step *s)
     f.outcome.script = run_one_in(2) ? actions_draw_script(VIA_REMINDER) : (struct script){0};
     f.is_signed = run.has[USES_SIGNATURES] && is_durable(s->process) && run_one_in(2);
     f.attempt.script = f.is_signed && run_one_in(2) ? actions_draw_script(VIA_REMINDER) : (struct script){0};
-    if (f.attempt.script.ending == END_STOP) /* each stop would give the claim back */
+    if (f.attempt.script.ending == END_STOP) /* the fetch would wait for ever */
         f.attempt.script.ending = END_RETURN;
     return f;
 }
