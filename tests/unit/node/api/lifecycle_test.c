@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "actor/runtime/routing/closing.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/util/clock.h"
@@ -291,6 +292,20 @@ static void test_eviction_with_a_stale_clock(void **state)
     assert_int_equal(act_number(node, "next", act_add, NULL), 1);
 }
 
+static int note_runtime(struct scene *s)
+{
+    *(struct runtime **)s->arg = s->self->runtime;
+    return act_add(s);
+}
+
+/* A process is busy for a moment after its reply, and while it is evicted. */
+static void await_rest(struct runtime *rt)
+{
+    const uint64_t until_ms = now_ms() + PATIENCE_MS;
+    while (closing_find_work(rt).running)
+        assert_true(keep_polling(until_ms));
+}
+
 /* A refusal only when all are busy. */
 static void test_max_processes(void **state)
 {
@@ -298,14 +313,16 @@ static void test_max_processes(void **state)
     enum { MOST = 6, WAITING = MOST - 1 }; /* and the agent that parks their calls */
     mesh_node_options o = {.max_processes = MOST};
     static struct parked parked = PARKED_INIT;
+    struct runtime *rt = NULL;
     char id[16];
     restart(&o);
     for (int i = 0; i < 50; i++) {
         snprintf(id, sizeof id, "id%d", i);
-        assert_int_equal(act_call(node, id, act_add, NULL, NULL), MESH_OK);
+        assert_int_equal(act_call(node, id, note_runtime, &rt, NULL), MESH_OK);
     }
     for (int i = 0; i < WAITING; i++) {
         snprintf(id, sizeof id, "busy%d", i);
+        await_rest(rt);
         assert_int_equal(act_cast(node, id, wait_for_answer, &parked), MESH_OK);
         gate_await(&parked.gate, i + 1);
     }
