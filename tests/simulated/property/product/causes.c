@@ -40,6 +40,7 @@ static struct causes {
     uint64_t watched_ns; /* the last call of causes_watch_nodes */
     struct {
         bool is_held[SHARDS];
+        uint64_t epochs[SHARDS];        /* of the holds */
         uint64_t pids[PROCESSES];       /* of its last activation */
         uint64_t leaving_ms[PROCESSES]; /* of the shard of its last activation, or NEVER */
     } nodes[STARTS_MAX];
@@ -143,7 +144,7 @@ static void note_lapse(const struct node *node)
     }
 }
 
-/* A node that stops may be freed at any time. */
+/* A node that stops may be freed at any time. In a heal, a shard can leave and return between two calls. */
 void causes_watch_nodes(void)
 {
     if (!run.has[USES_FETCHES] || run.phase == PHASE_OVER)
@@ -152,10 +153,12 @@ void causes_watch_nodes(void)
         struct capability *capability = runtime_capability(&node->handle->runtime, CAPABILITY);
         bool *is_held = causes.nodes[node->number].is_held;
         for (uint32_t shard = 0; capability != NULL && shard < SHARDS; shard++) {
-            const bool was_held = is_held[shard];
-            is_held[shard] = shard_at(capability, shard)->held;
-            if (was_held && !is_held[shard])
+            const struct local_shard *local = shard_at(capability, shard);
+            uint64_t *epoch = &causes.nodes[node->number].epochs[shard];
+            if (is_held[shard] && (!local->held || local->epoch != *epoch))
                 note_leaving(node, shard);
+            is_held[shard] = local->held;
+            *epoch = local->epoch;
         }
         if (lease_has_lapsed(&node->handle->runtime.lease, causes.watched_ns, clock_now_ns()))
             note_lapse(node);
