@@ -36,6 +36,7 @@ struct attempt {
 
 static struct causes {
     struct attempt attempts[1 + FETCHES_BUDGET];
+    bool was_revoked[1 + FETCHES_BUDGET]; /* perhaps by a step that was undone before the claim's save */
     uint64_t split_until_ms;
     uint64_t watched_ns; /* the last call of causes_watch_nodes */
     struct {
@@ -198,7 +199,7 @@ void causes_on_exit(int process, const struct node *node, mesh_term reason)
 
 void causes_on_revocation(uint32_t fetch)
 {
-    causes.attempts[fetch].is_revoked = true;
+    causes.attempts[fetch].is_revoked = causes.was_revoked[fetch] = true;
 }
 
 void causes_on_write(int process, const struct node *node)
@@ -270,8 +271,8 @@ static void check_claims(const struct node *node)
     FOR_EACH_ATTEMPT () {
         const struct fetch *f = fetch_of(a);
         const struct version *stored = version_at(history.processes[f->process].stored);
-        unsent += a->node == node && a->request == NULL && !f->is_absolute && !a->is_revoked && a->loss == NULL &&
-                  stored->fetches[f->name].number == f->number;
+        unsent += a->node == node && a->request == NULL && !f->is_absolute && !causes.was_revoked[f->number] &&
+                  a->loss == NULL && stored->fetches[f->name].number == f->number;
     }
     EXPECT(nodes.max_transfers == 0 || run.has[TINY_FETCH_RESPONSES] || unsent <= 2 * nodes.max_transfers,
            "n%d has %u claims that it cannot send", node->number, unsent);
