@@ -219,7 +219,7 @@ static uint64_t owned_last_ns(struct runtime *rt, const struct actor *a)
 /* Returns when a transfer that holds the release of a moving process is interrupted. */
 static uint64_t owned_move_end_ns(const struct runtime *rt, const struct actor *a)
 {
-    return owned_of(a)->held_ns + OWNED_MOVE_DRAINS * rt->options.drain_ms * NS_PER_MS;
+    return owned_of(a)->held_ns + rt->options.drain_ms * NS_PER_MS * OWNED_MOVE_DRAINS;
 }
 
 bool owned_may_send(struct runtime *rt, const struct actor *a)

@@ -31,7 +31,7 @@ void waiters_init(struct fetches *f);
 void waiters_fini(struct fetches *f);
 
 /* Asks for a place for a request of this size. is_due_work: no caller has prompted it. */
-enum waiters_answer waiters_ask(struct fetches *f, struct actor *a, const struct services_lane *lane, size_t bytes,
+enum waiters_answer waiters_ask(struct fetches *f, struct actor *a, const struct services_lane *wanted, size_t bytes,
                                 bool is_due_work);
 
 /* Moves the offer to a new transfer. If it has passed on meanwhile, the transfer does without. */

@@ -176,7 +176,7 @@ static void a_call_that_loads_a_waiter_loses_neither_its_fetch_nor_its_reminder(
 static unsigned count_before(const char *path)
 {
     for (unsigned count = 0;; count++) {
-        mesh_test_fetch *request = await_request(2 * WAITERS_OFFER_MS);
+        mesh_test_fetch *request = await_request(UINT64_C(2) * WAITERS_OFFER_MS);
         if (strstr(request->url, path) != NULL)
             return count;
         respond(request, 200, "");
