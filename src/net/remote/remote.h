@@ -68,6 +68,10 @@ struct remote *remote_create(struct runtime *rt, const struct remote_ops *ops, v
 /* Call between a successful runtime_stop and runtime_fini, once no other thread uses f. NULL is allowed. */
 void remote_destroy(struct remote *f);
 
+/* Refuses further leases to the clients of the name `mesh`. Returns when the last one ends, by clock_now_ns, or 0. Any
+ * thread. */
+uint64_t remote_end_leases(struct remote *f);
+
 /* Fails pending and future outgoing calls with MESH_ESTOPPING. Call from a plain thread. Idempotent; NULL is
  * allowed. */
 void remote_close(struct remote *f);

@@ -6,6 +6,7 @@
  *
  *      {call, …}             {ok, Pid, Reply} | {error, Reason}; see named_request.h
  *      {cast, …}             sent as a cast; no reply, so a failure is logged
+ *      lease                 ok | {error, stopping}; after ok, a stop accepts requests for REMOTE_LEASE_MS
  *      join, push, leave     see remote_joins.c
  *      {find, Query}         {ok, Page} | {error, Reason}
  *      {find_here, Query}    the same from a C node; it is not forwarded. Also named find_by_value */
@@ -29,12 +30,13 @@
 #include "base/term/nil.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/durations.h"
 #include "base/util/half_quota.h"
 #include "base/util/log/limits.h"
 #include "net/remote/named_request.h"
 #include "net/remote/remote_state.h"
 
-enum { REMOTE_LOGS_PER_SECOND = 5 };
+enum { REMOTE_LOGS_PER_SECOND = 5, REMOTE_LEASE_MS = 1000 };
 
 /* An incoming call in flight. */
 struct incoming_call {
@@ -376,13 +378,38 @@ static int remote_begin_request(struct remote *f, struct worker *w, mesh_bytes p
     return rc;
 }
 
+/* A client cannot tell whether a request that crossed the end of its link was handled. One that sends only under a
+ * lease has turned to another node by then. */
+static int remote_grant_lease(struct remote *f, const struct service_call *call)
+{
+    pthread_mutex_lock(&f->lock);
+    const bool refuses = f->refuses_leases;
+    if (!refuses)
+        f->leased_until_ns = clock_now_ns() + REMOTE_LEASE_MS * NS_PER_MS;
+    pthread_mutex_unlock(&f->lock);
+    if (refuses)
+        return MESH_ESTOPPING;
+    LOCAL_BUF(value);
+    remote_server_reply(f, PIDS_MESH, call, mesh_build(&value, ":ok"), &value);
+    return MESH_OK;
+}
+
+uint64_t remote_end_leases(struct remote *f)
+{
+    pthread_mutex_lock(&f->lock);
+    f->refuses_leases = true;
+    const uint64_t until_ns = f->leased_until_ns;
+    pthread_mutex_unlock(&f->lock);
+    return until_ns;
+}
+
 static void remote_call_mesh(struct remote *f, struct worker *w, mesh_bytes peer, const struct service_call *call)
 {
     struct named_request parsed;
     LOCAL_BUF(value);
     int rc = named_request_parse(call->request, &parsed);
     if (rc == MESH_ENOMATCH)
-        rc = remote_find(f, peer, call);
+        rc = mesh_match(call->request, ":lease") == MESH_OK ? remote_grant_lease(f, call) : remote_find(f, peer, call);
     else if (parsed.op == NAMED_CAST)
         rc = MESH_ENOMATCH;
     else if (rc == MESH_OK)

@@ -102,6 +102,8 @@ struct remote {
     uint32_t relation_peak; /* since freed relations were last reported to trim.h */
     uint64_t unlink_id;
     size_t waiting_bytes;
+    uint64_t leased_until_ns; /* the end of the latest lease of a client */
+    bool refuses_leases;
 
     struct outgoing_calls outgoing;
     struct remote_joins joins;

@@ -11,6 +11,7 @@
 #include "base/util/minmax.h"
 #include "base/util/reason.h"
 #include "base/util/threads/wait.h"
+#include "net/remote/remote.h"
 #include "node/core/handover.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
@@ -152,11 +153,15 @@ static uint64_t leaving_allow(struct mesh_node *node, uint64_t ms)
 }
 
 /* A poll sends signals, and on the test kit each of them would end a single wait without the clock advancing. */
-static void leaving_await_poll(uint64_t since_ns)
+static void leaving_sleep_until(uint64_t until_ns)
 {
-    const uint64_t until_ns = clock_now_ns() + handover_poll_interval_ns(since_ns);
     for (uint64_t now_ns; (now_ns = clock_now_ns()) < until_ns;)
         wait_ns(until_ns - now_ns);
+}
+
+static void leaving_await_poll(uint64_t since_ns)
+{
+    leaving_sleep_until(clock_now_ns() + handover_poll_interval_ns(since_ns));
 }
 
 /* Waits for the processes that no drain moves: the supervised ones, or all of a node without a cluster. A handler that
@@ -275,6 +280,9 @@ void leaving_finish_work(struct mesh_node *node)
         return;
     }
     leaving_hand_over(node);
+    /* Only now: casts that a client sends through its next node would overtake those that wait for the handover. */
+    if (node->remote != NULL)
+        leaving_sleep_until(remote_end_leases(node->remote));
     const uint64_t step_ms = min_u64(state_stop_wait_ms(&node->runtime), LEAVING_LAST_STEP_MS);
     leaving_finish_replies(node, leaving_allow(node, step_ms));
     crash_await_end(&node->runtime); /* the emergency drain closes the membership when it no longer needs it */
