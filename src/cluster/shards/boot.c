@@ -82,11 +82,17 @@ void boot_run(struct cluster *c)
     c->barred_ms = 0;
     if (c->boot_revoked)
         boot_set_revoked(c, false);
-    if (boot_is_done(c))
+    if (!c->config.discovery)
         return;
-    c->booted = c->now_ms >= boot_deadline(c);
+    c->booted |= c->now_ms >= boot_deadline(c);
     if (!c->booted)
         wake_by(c, boot_deadline(c));
+    c->knows_cluster |= c->booted && c->discovered && c->synced;
+}
+
+bool cluster_is_discovering(const struct cluster *c)
+{
+    return c->open > 0 || (c->config.discovery && !c->knows_cluster && !c->barred);
 }
 
 bool boot_is_done(const struct cluster *c)

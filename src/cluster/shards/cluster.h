@@ -82,6 +82,11 @@ void cluster_discovered(struct cluster *c);
  * at once (rule 8). */
 void cluster_all_linked(struct cluster *c);
 
+/* Whether unknown capabilities may be about to appear: the first discovery is under way, or a new peer has yet to send
+ * its hello. Meanwhile cluster_route answers a local request for one with CLUSTER_WAIT, and sets *error to
+ * MESH_ENOCAPABILITY. No CLUSTER_WAKE marks the end of this time. */
+bool cluster_is_discovering(const struct cluster *c);
+
 /* Whether peers that the settings name refuse this node. It matters only until the node may first claim (rule 8). */
 enum cluster_refusal {
     CLUSTER_NOT_REFUSED,

@@ -80,8 +80,10 @@ static enum cluster_decision cluster_route_decide(struct cluster *c, const struc
         views_refresh(c, cap);
     if (cap != NULL && cap->any && cap->node_count == 0 && cap->held == 0 && cap->awaits_proof)
         return CLUSTER_WAIT;
-    if (cap == NULL || !cap->any || (cap->node_count == 0 && cap->held == 0))
-        return c->open > 0 && r->from == SELF ? CLUSTER_WAIT : cluster_route_refuse(MESH_ENOCAPABILITY, error);
+    if (cap == NULL || !cap->any || (cap->node_count == 0 && cap->held == 0)) {
+        *error = MESH_ENOCAPABILITY;
+        return r->from == SELF && cluster_is_discovering(c) ? CLUSTER_WAIT : CLUSTER_REFUSED;
+    }
     if (views_is_closed(cap) && cap->node_count > 1) /* only the BEAM nodes know the owner */
         return cluster_route_refuse(MESH_ENOCAPABILITY, error);
     if (r->key.shard >= cap->shards)

@@ -97,6 +97,14 @@ bool membership_has_capability(void *context, const char *name)
     return membership_shards(context, name, &shards) == MESH_OK;
 }
 
+bool membership_is_discovering(struct membership *m)
+{
+    pthread_mutex_lock(&m->lock);
+    const bool discovers = cluster_is_discovering(m->cluster);
+    pthread_mutex_unlock(&m->lock);
+    return discovers;
+}
+
 bool membership_has_taker(struct membership *m, const char *capability)
 {
     mesh_names *nodes = NULL;

@@ -34,6 +34,9 @@ bool membership_busy_node(struct membership *m, const mesh_store_key *key, char 
 /* Whether another node has a capability, and is not leaving. Without memory, it is assumed. */
 bool membership_has_taker(struct membership *m, const char *capability);
 
+/* See cluster_is_discovering. */
+bool membership_is_discovering(struct membership *m);
+
 /* Returns the shard count of a capability that any node has. Errors: MESH_ENOCAPABILITY. */
 int membership_shards(struct membership *m, const char *capability, uint32_t *shards);
 

@@ -98,6 +98,10 @@ static void runner_run_cluster(struct membership *m)
     store_proof_before_run(m);
     cluster_run(m->cluster);
     store_proof_after_run(m);
+    if (m->requests.awaits_discovery && !cluster_is_discovering(m->cluster)) {
+        m->requests.awaits_discovery = false;
+        request_wake(m, (mesh_bytes){NULL, 0}, CLUSTER_ALL);
+    }
     membership_update_lease(m, false); /* before the actions, which may release shards */
     membership_observe_clock(m, cluster_clock(m->cluster));
     epochs_observe(m->runtime, membership_clock(m));

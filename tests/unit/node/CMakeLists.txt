@@ -114,6 +114,7 @@ if(CMAKE_CROSSCOMPILING_EMULATOR) # the test starts `mesh`, which needs the emul
 endif()
 target_compile_definitions(unit_join_epmd_names PRIVATE MESH_PROGRAMS="${programs}")
 add_dependencies(unit_join_epmd_names mesh)
+mesh_test(unit join_first_call transport/first_call_test.c SLOW_IN tsan)
 mesh_test(unit join_incoming_calls transport/incoming_calls_test.c SLOW_IN tsan)
 mesh_test(unit join transport/join_test.c)
 mesh_test(unit join_names transport/names_test.c SLOW_IN tsan)

@@ -51,7 +51,9 @@ static enum cluster_decision request_query_cluster(struct membership *m, struct 
     membership_refresh(m);
     *shards = request_find_shard(m, q);
     const struct cluster_request r = request_build_query(q, recallable);
+    *error = MESH_OK;
     const enum cluster_decision where = cluster_route(m->cluster, &r, peer, error);
+    m->requests.awaits_discovery |= where == CLUSTER_WAIT && *error == MESH_ENOCAPABILITY;
     if (where == CLUSTER_TO && q->from == NULL && cluster_needs_relay(m->cluster, q->capability, q->shard))
         q->relayed = true; /* a recall would only name an unconnected node */
     q->ordered = recallable || (q->from == NULL && q->hint == 0 && q->hops == 0 && !q->relayed);

@@ -337,7 +337,7 @@ static void request_wake_bucket(struct membership *m, struct list *bucket, mesh_
     for (struct list *at = bucket->next, *next; at != bucket; at = next) {
         struct request *q = (struct request *)at;
         next = at->next;
-        if (!request_is_in(q, capability, shard))
+        if (capability.data != NULL && !request_is_in(q, capability, shard))
             continue;
         assert(q->state == REQUEST_PARKED && m->requests.parked_count > 0);
         list_remove(at);

@@ -97,6 +97,7 @@ struct requests {
     struct list parked[REQUEST_BUCKETS]; /* hashed by capability and shard */
     uint32_t count;                      /* queued or parked */
     uint32_t parked_count;
+    bool awaits_discovery; /* some may be parked because of cluster_is_discovering */
     struct wheel deadlines;
     uint32_t parked_by_hash[REQUEST_CELLS];
     uint64_t reopenings; /* calls of request_on_reopened */
@@ -179,7 +180,8 @@ void request_delist(struct membership *m, struct request *q);
 /* Like request_reroute, with an open membership. Parks a request that was requeued too often in a row. */
 void request_requeue(struct membership *m, struct request *q);
 
-/* Moves a shard's parked requests (CLUSTER_ALL: all of the capability) to the front of the queue. */
+/* Moves a shard's parked requests (CLUSTER_ALL: all of the capability) to the front of the queue. A capability whose
+ * data is NULL stands for all. */
 void request_wake(struct membership *m, mesh_bytes capability, uint32_t shard);
 
 /* Returns what remains of wait_ms if it counts from the last progress of a handover. A cast or a recall may be waiting

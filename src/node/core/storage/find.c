@@ -211,13 +211,14 @@ static int find_ask(struct find_job *job, const char *peer)
 /* Asks the nodes of the capability, from an arbitrary one, until one answers. MESH_EMOVED: one may answer later. */
 static int find_ask_peers(struct find_job *job, const char *request)
 {
+    const int if_unknown = membership_is_discovering(job->node->membership) ? MESH_EMOVED : MESH_ENOCAPABILITY;
     mesh_names *names;
     mesh_buf_clear(&job->request);
     int rc = mesh_build(&job->request, "{~a, ~t}", request, mesh_buf_term(&job->term));
     rc = rc ? rc : membership_nodes_for(job->node->membership, job->query.capability, &names);
     if (rc != MESH_OK)
         return rc;
-    int otherwise = names->count > 0 ? MESH_ENOSTORE : MESH_ENOCAPABILITY;
+    int otherwise = names->count > 0 ? MESH_ENOSTORE : if_unknown;
     rc = MESH_ENOMATCH;
     for (size_t i = 0; i < names->count && (rc == MESH_EMOVED || rc == MESH_ENOMATCH); i++) {
         const char *peer = names->name[(job->deadline_ns / NS_PER_MS + i) % names->count];
