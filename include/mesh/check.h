@@ -20,6 +20,8 @@ typedef struct mesh_check_options {
     /* Called for each scanned row, with the counts so far. */
     void (*progress)(void *context, uint64_t processes, uint64_t rows);
     void *context;
+    bool strict;               /* a harmful difference behind a conversion fails too */
+    const char *const *ignore; /* the "PATH" or "MODULE PATH" of differences that do not fail the check */
 } mesh_check_options;
 
 /* Compares the types of a build with those of an earlier one, or with a store, whose data it also decodes. It changes
@@ -27,8 +29,9 @@ typedef struct mesh_check_options {
  * report: an initialized buffer, whose content is replaced with the map that `mesh check --json` prints. Its further
  * member `retire` lists the Record arguments for the function `accept` of mesh_store_admin.
  * why: may be NULL; receives an explanation of any error.
- * Errors: MESH_EINVAL (NULL, a wrong size field, both old_file and store, or no such store, module or record),
- * MESH_EEXISTS (data of an accepted path remains), MESH_EPLUGIN, MESH_ESYSTEM, MESH_ETOOBIG, MESH_ENOMEM. */
+ * Errors: MESH_EINVAL (NULL, a wrong size field, both old_file and store, no such store, module or record, or a path
+ * that several modules have), MESH_EEXISTS (data of an accepted path remains), MESH_EPLUGIN, MESH_ESYSTEM,
+ * MESH_ETOOBIG, MESH_ENOMEM. */
 MESH_API int mesh_check_types(const mesh_check_options *options, mesh_buf *report, mesh_reason *why);
 
 #ifdef __cplusplus

@@ -75,9 +75,13 @@ void compare_report(struct comparison *c, enum schema_verdict verdict, const cha
     c->steps += COMPARE_PAIR_STEPS;
     c->loses_facts |= verdict > SCHEMA_ONE_WAY;
     if (mode == COMPARE_CONVERTED && (verdict == SCHEMA_ORPHANS || verdict == SCHEMA_UNREADABLE)) {
-        verdict = SCHEMA_UNCHECKED;
         reason_write(&effect, "%s, unless the module's own code converts them", effect.text);
-        reason_write(&c->remedy, COMPARE_TRY);
+        if (c->is_strict) {
+            reason_write(&c->remedy, "if it does, add `--ignore '%s'`; otherwise %s", path.text, c->remedy.text);
+        } else {
+            verdict = SCHEMA_UNCHECKED;
+            reason_write(&c->remedy, COMPARE_TRY);
+        }
     }
     const struct schema_difference found = {verdict,   c->saved.id, mode & COMPARE_IN_KEY,
                                             path.text, effect.text, c->remedy.text};

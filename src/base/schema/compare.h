@@ -28,7 +28,8 @@ struct compare_pair {
 struct comparison {
     schema_report_fn *report;
     void *context;
-    bool advises; /* only advice is reported */
+    bool advises;   /* only advice is reported */
+    bool is_strict; /* a conversion excuses no difference */
     enum schema_verdict worst;
     bool loses_facts; /* the next part does not subsume the saved one */
     struct hash_table reported, visited;

@@ -91,6 +91,15 @@ static void compare_gone(struct comparison *c, const struct catalog_part *gone, 
                               : "saved values that have it are refused");
 }
 
+/* Queues the member that a MESH_CONVERT of the same label hides, if there is one. */
+static void compare_behind_conversion(struct comparison *c, const struct catalog_part *writer)
+{
+    const struct catalog_type *next = c->at->next;
+    for (const struct catalog_part *p = next->parts; p != next->parts + next->count; p++)
+        if (p->declared[0] != '\0' && strcmp(p->label, writer->label) == 0)
+            compare_queue(c, writer, p->type, ".%s", writer->label)->mode |= COMPARE_CONVERTED;
+}
+
 /* A name in the source may pass to a new member. Only one that passes between two existing members is a misread. */
 static void compare_kept(struct comparison *c, const struct catalog_part *writer, const struct catalog_part *reader)
 {
@@ -101,6 +110,8 @@ static void compare_kept(struct comparison *c, const struct catalog_part *writer
                        reader->declared);
     } else if (reader->type->kind != MESH_SHAPE_VOID_) {
         compare_queue(c, writer, reader->type, ".%s", writer->label);
+        if (c->is_strict && reader->declared[0] == '\0')
+            compare_behind_conversion(c, writer);
     }
     c->loses_facts |= reader->declared[0] == '\0';
 }

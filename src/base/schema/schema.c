@@ -119,6 +119,11 @@ enum schema_verdict schema_compare(mesh_term saved, mesh_term next, schema_repor
     return schema_judge_all(&(struct comparison){.report = report, .context = context}, saved, next);
 }
 
+enum schema_verdict schema_compare_strictly(mesh_term saved, mesh_term next, schema_report_fn *report, void *context)
+{
+    return schema_judge_all(&(struct comparison){.report = report, .context = context, .is_strict = true}, saved, next);
+}
+
 enum schema_verdict schema_advise(mesh_term schema, schema_report_fn *report, void *context)
 {
     return schema_judge_all(&(struct comparison){.report = report, .context = context, .advises = true}, schema,

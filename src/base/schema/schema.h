@@ -73,6 +73,9 @@ enum schema_verdict schema_compare_parts(mesh_term saved, mesh_term next, schema
  * `next`. Equal differences are reported once. */
 enum schema_verdict schema_compare(mesh_term saved, mesh_term next, schema_report_fn *report, void *context);
 
+/* Like schema_compare, but a harmful difference behind a conversion keeps its verdict. */
+enum schema_verdict schema_compare_strictly(mesh_term saved, mesh_term next, schema_report_fn *report, void *context);
+
 /* Reports the variants of a schema whose tags depend on the order of their alternatives. */
 enum schema_verdict schema_advise(mesh_term schema, schema_report_fn *report, void *context);
 

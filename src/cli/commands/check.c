@@ -16,18 +16,22 @@ static const char cli_types_description[] =
     "Prints how NEW.so would read what OLD.so has saved, or what STORE holds. With a store it also decodes\n"
     "the states, the rows of declared tables, and pending posts and reminders. It runs no handler, and nodes\n"
     "may be using the store. With NEW.so alone, it prints advice and what cannot be checked.\n\n"
-    "The exit code is 3 if data would be orphaned, unreadable or misread.\n\n"
+    "The exit code is 3 if data would be orphaned, unreadable or misread. Without --strict, a conversion\n"
+    "such as upgrade_fields is trusted to handle every change within its type.\n\n"
     "Only --accept writes to the store. It needs a node only if that has the file store open.\n";
 
 struct cli_types {
     struct transfer_run transfer;
-    const char **modules, **accept;
-    bool force;
+    const char **modules, **accept, **ignore;
+    bool force, strict;
 };
 
 static const struct flag cli_types_flags[] = {
     {"store", "FILE", "a store, a backup or a postgresql:// URL", FLAG_FIELD(struct cli_types, transfer.options.store)},
     {"module", "NAME", "check only this module", FLAG_FIELD(struct cli_types, modules)},
+    {"strict", NULL, "also fail for a harmful difference behind a conversion", FLAG_FIELD(struct cli_types, strict)},
+    {"ignore", "PATH", "excuse the difference with this path, which is converted or never saved",
+     FLAG_FIELD(struct cli_types, ignore)},
     {"accept", "PATH", "after a migration, retire the records of the state, table or method with this path",
      FLAG_FIELD(struct cli_types, accept), .needs = "store"},
     {"force", NULL, "accept although data remains that may have the old types", FLAG_FIELD(struct cli_types, force),
@@ -63,7 +67,7 @@ static bool cli_types_print(mesh_term differences, mesh_term data, mesh_term acc
     mesh_bytes text, module, path;
     mesh_term item;
     uint64_t count;
-    bool is_partial = false;
+    bool is_partial = false, is_ignored;
     for (struct item_cursor at = items_of(accepted); items_next(&at, &item);)
         if (mesh_match(item, "%{module: ~b, path: ~b}", &module, &path) == MESH_OK)
             printf("accepted: %.*s %.*s\n", (int)module.len, (const char *)module.data, (int)path.len,
@@ -75,8 +79,8 @@ static bool cli_types_print(mesh_term differences, mesh_term data, mesh_term acc
                    (const char *)path.data, count, (int)text.len, (const char *)text.data);
     for (struct item_cursor at = items_of(differences); items_next(&at, &item);) {
         is_partial |= mesh_match(item, "%{verdict: \"unchecked\"}") == MESH_OK;
-        if (mesh_match(item, "%{text: ~b}", &text) == MESH_OK)
-            printf("%.*s\n", (int)text.len, (const char *)text.data);
+        if (mesh_match(item, "%{text: ~b, ignored: ~o}", &text, &is_ignored) == MESH_OK)
+            printf("%s%.*s\n", is_ignored ? "ignored: " : "", (int)text.len, (const char *)text.data);
     }
     return is_partial;
 }
@@ -86,8 +90,9 @@ static int cli_types_run(struct invocation *in)
     struct cli_types *o = in->options;
     struct client *c = in->client;
     const char *store = o->transfer.options.store;
-    const mesh_check_options options = {sizeof options, in->words[0], in->words[1],          store,       o->modules,
-                                        o->accept,      o->force,     cli_types_on_progress, &o->transfer};
+    const mesh_check_options options = {sizeof options, in->words[0], in->words[1], store,
+                                        o->modules,     o->accept,    o->force,     cli_types_on_progress,
+                                        &o->transfer,   o->strict,    o->ignore};
     mesh_term differences, data, accepted, retire;
     mesh_reason why;
     bool ok;
@@ -99,6 +104,9 @@ static int cli_types_run(struct invocation *in)
     for (const char **name = o->modules; *name != NULL; name++)
         if (secrets_is_private_url(*name))
             return command_bad_value(c->command, *name, "--module: expected a name");
+    for (const char **path = o->ignore; *path != NULL; path++)
+        if (secrets_is_private_url(*path))
+            return command_bad_value(c->command, *path, "--ignore: expected the path of a difference");
     if (store != NULL && transfer_begin(&o->transfer, c, NULL) != EXIT_DONE)
         return EXIT_USAGE;
     const int rc = mesh_check_types(&options, &report, &why);

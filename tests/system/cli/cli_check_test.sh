@@ -67,6 +67,12 @@ has '^unchecked: Meter state: 1 .*"d".*not tried'
 run 0 check "$meter_1" --store "$store" --module Meter --json
 has '^\{"ok": true, "differences": \[\], "data": \[\{"verdict": "safe", "module": "Meter", "path": "state", "count": 4,'
 
+# A difference of types can be ignored, but not a saved value that fails.
+run 3 check "$till_2" --store "$store" --strict --ignore tables.drafts --ignore state
+has '^orphans data: Till state.euros: '
+has '^ignored: orphans data: Till tables.drafts: '
+has '^orphans data: Till state: 2 saved values'
+
 # ---- Accepting ----
 run 1 accept tables.sales.key
 has_error 'tables.sales still has data'
@@ -170,3 +176,21 @@ run 1 check "$till_1" "$dir/old.jsonl"
 run 1 check "$till_1" --module Meter
 run 2 check "$till_1" "$till_2" --store "$store"
 run 2 check "$till_1" --accept state
+
+# ---- Differences behind a conversion, and ignored ones ----
+set -- "$till_2" "$till_1" --ignore tables.sales.key --ignore tables.notes.value --ignore 'Till tables.drafts' \
+    --ignore 'methods.ring[0]' --ignore 'methods.forward[0]' --ignore 'methods.unsaved[0]'
+run 0 check "$@"
+has '^unchecked: Till state.keeper.nickname: '
+has '^ignored: misreads: Till tables.sales.key: [^;]*$'
+lacks '^advice'
+set -- "$@" --strict --ignore state.euros --ignore tables.labels.value.text
+run 3 check "$@" --ignore state.keeper --ignore 'Meter state.keeper.nickname'
+has "^orphans data: Till state.keeper.nickname: .*--ignore 'state.keeper.nickname'.*MESH_DROPPED_FIELDS"
+has '^ignored: unreadable: Till tables.labels.value.text: '
+has '^advice: \* state.keeper: .*remove its --ignore'
+run 0 check "$@" --ignore state.keeper.nickname --json
+has '^\{"ok": true, .*"verdict": "orphans data", "module": "Till", "path": "state.euros", [^}]*"ignored": true'
+run 0 check "$till_2" "$till_2" --strict
+run 0 check "$meter_2" "$meter_1" --strict --ignore state.tariff --ignore 'methods.bill[0].cents'
+run 2 check "$till_1" --ignore postgresql://ann:secret@/shop

@@ -8,7 +8,7 @@ ERL_EPMD_PORT=$("$tree/tests/support/free_ports.pl" 1 $$)
 export ERL_EPMD_PORT ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir" MESH_COOKIE=mesh MESH_SPIN_US=0
 cd "$dir" || exit
 
-# build TYPE MEMBER [ROW]
+# build TYPE MEMBER [ROW [MORE-MODULES]]
 build() {
     cat >wallet.c <<END
 #include <mesh.h>
@@ -25,7 +25,8 @@ static int add(mesh_process *self, void *state, mesh_from from, mesh_term messag
     return mesh_replyf(from, "~i", (int)++((struct wallet *)state)->$2);
 }
 static const mesh_module wallet = {.size = sizeof wallet, .name = "Wallet", .fields = fields, .handle_call = add};
-MESH_PLUGIN(&wallet);
+static const mesh_module twin = {.size = sizeof twin, .name = "Twin", .fields = fields, .handle_call = add};
+MESH_PLUGIN(&wallet ${4:-});
 END
     run 0 cc -shared -fPIC -I"$tree/include" wallet.c -o wallet.so
 }
@@ -101,3 +102,14 @@ run 0 "$program" import - --edited --store old.db <<END
 END
 run 3 "$program" check wallet.so --store old.db
 has 'after the next save, field coins: the conversion refused 5.0'
+
+# A strict check sees a later change of a converted field, in each module that has it.
+build int coins 'MESH_CONVERT("coins", merge),' ', &twin'
+mv wallet.so released.so
+build short coins 'MESH_CONVERT("coins", merge),' ', &twin'
+run 0 "$program" check wallet.so released.so
+run 0 "$program" check wallet.so wallet.so --strict
+run 3 "$program" check wallet.so released.so --strict --ignore 'Twin state.coins'
+has '^unreadable: Wallet state.coins: it was int32_t'
+run 1 "$program" check wallet.so released.so --strict --ignore state.coins
+has_error "several modules differ at state.coins: .*--ignore 'Twin state.coins'"

@@ -3,6 +3,7 @@
 #include <mesh/check.h>
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "actor/durable/delivery/fetch_record.h"
 #include "actor/durable/delivery/letter_rows.h"
@@ -12,6 +13,7 @@
 #include "actor/durable/schemas/schema_rows.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
+#include "base/util/alloc.h"
 #include "base/util/reason.h"
 #include "node/api/type_check/trial.h"
 #include "store/engine.h"
@@ -46,8 +48,10 @@ struct type_check {
     struct item_list records, retire; /* of {Module, Part, nil} and {Module, Part, Successor}; all are binaries */
     struct item_list differences, data, accepted;
     uint64_t processes, rows;
-    char module[MESH_NAME_SIZE]; /* that is being reported */
-    enum schema_verdict worst;
+    char module[MESH_NAME_SIZE];        /* that is being reported */
+    char (*ignored_in)[MESH_NAME_SIZE]; /* for each of options->ignore, the module in which it has matched, or "" */
+    size_t ignore_count;
+    bool fails, misreads;
 };
 
 struct type_check_module {
@@ -79,6 +83,13 @@ static bool type_check_selects(const struct type_check *c, mesh_bytes module)
     while (name != NULL && *name != NULL && !bytes_equal(mesh_str(*name), module))
         name++;
     return name == c->options->modules || *name != NULL;
+}
+
+/* Returns the PATH of "MODULE PATH" for this module, and any other text as it is. */
+static const char *type_check_strip_module(const char *given, mesh_bytes module)
+{
+    const size_t len = module.len;
+    return strlen(given) > len && memcmp(given, module.data, len) == 0 && given[len] == ' ' ? given + len + 1 : given;
 }
 
 /* ---- The store ---- */
@@ -249,9 +260,7 @@ static int type_check_accept(struct type_check *c, const char *given)
 {
     struct type_check_record r, chosen = {.path = ""};
     for (struct item_cursor at = type_check_records_of(&c->records); type_check_next_record(&at, &r);) {
-        const size_t len = r.module.len;
-        const bool names_module = strlen(given) > len && memcmp(given, r.module.data, len) == 0 && given[len] == ' ';
-        const char *path = names_module ? given + len + 1 : given;
+        const char *path = type_check_strip_module(given, r.module);
         if (r.path[0] == '\0')
             continue;
         schema_compare_parts(r.part, type_check_successor(c, &r), type_check_match_path, &path);
@@ -278,14 +287,34 @@ static int type_check_accept(struct type_check *c, const char *given)
 
 /* ---- The report ---- */
 
+static void type_check_add(struct type_check *c, const struct schema_difference *d, bool is_ignored)
+{
+    char text[SCHEMA_TEXT_BYTES];
+    c->fails |= d->verdict >= SCHEMA_ORPHANS && !is_ignored;
+    c->misreads |= d->verdict == SCHEMA_MISREADS;
+    ITEMS_ADD(&c->differences, "%{verdict: ~s, module: ~s, path: ~s, effect: ~s, remedy: ~s, text: ~s, ignored: ~o}",
+              schema_verdict_name(d->verdict), c->module, d->path, d->effect, d->remedy,
+              schema_format(c->module, d, text, sizeof text), is_ignored);
+}
+
+/* Adds a difference, which the options may excuse. */
 static void type_check_report(void *context, const struct schema_difference *d)
 {
     struct type_check *c = context;
-    char text[SCHEMA_TEXT_BYTES];
-    c->worst = d->verdict > c->worst ? d->verdict : c->worst;
-    ITEMS_ADD(&c->differences, "%{verdict: ~s, module: ~s, path: ~s, effect: ~s, remedy: ~s, text: ~s}",
-              schema_verdict_name(d->verdict), c->module, d->path, d->effect, d->remedy,
-              schema_format(c->module, d, text, sizeof text));
+    struct schema_difference shown = *d;
+    bool is_ignored = false;
+    for (size_t i = 0; i < c->ignore_count && d->verdict >= SCHEMA_ORPHANS; i++) {
+        if (strcmp(type_check_strip_module(c->options->ignore[i], mesh_str(c->module)), d->path) != 0)
+            continue;
+        if (c->ignored_in[i][0] != '\0' && strcmp(c->ignored_in[i], c->module) != 0)
+            c->differences.rc =
+                reason_set(c->why, MESH_EINVAL, "several modules differ at %s: name one, as in --ignore '%s %s'",
+                           d->path, c->module, d->path);
+        memcpy(c->ignored_in[i], c->module, sizeof c->module);
+        shown.remedy = "";
+        is_ignored = true;
+    }
+    type_check_add(c, &shown, is_ignored);
 }
 
 static void type_check_note(struct type_check *c, enum schema_verdict verdict, const char *path, const char *effect,
@@ -313,9 +342,10 @@ static void type_check_report_tally(struct type_check *c, const struct trial_tal
     snprintf(effect, sizeof effect, "%" PRIu64 " saved %s %s: %s", y->count,
              y->count == 1 ? "value, of the id" : "values, of ids such as", mesh_inspect_text(list, ids, sizeof ids),
              reason.text);
-    if (verdict != SCHEMA_SAFE)
-        type_check_note(c, verdict, y->path, effect,
-                        y->outcome == TRIAL_REFUSED && is_recorded ? "" : type_check_outcomes[y->outcome].remedy);
+    const char *remedy = y->outcome == TRIAL_REFUSED && is_recorded ? "" : type_check_outcomes[y->outcome].remedy;
+    if (verdict != SCHEMA_SAFE) /* saved values that fail disprove any excuse */
+        type_check_add(c, &(struct schema_difference){verdict, .path = y->path, .effect = effect, .remedy = remedy},
+                       false);
     else if (y->outcome == TRIAL_READ && !is_recorded)
         type_check_note(c, SCHEMA_UNCHECKED, y->path, "the store has no record of its types, so a misread may not show",
                         "also compare with a build of the source that wrote it");
@@ -351,7 +381,7 @@ static void type_check_compare_records(struct type_check *c, const struct type_c
             ITEMS_ADD(&parts, "~t", r.part);
     }
     if (items_list(&parts, &list) == MESH_OK)
-        schema_compare(list, m->schema, type_check_report_recorded, c);
+        (c->options->strict ? schema_compare_strictly : schema_compare)(list, m->schema, type_check_report_recorded, c);
     else
         c->differences.rc = MESH_ENOMEM;
 }
@@ -364,7 +394,7 @@ static void type_check_compare_builds(struct type_check *c, const struct type_ch
         type_check_note(c, old->saves ? SCHEMA_ORPHANS : SCHEMA_ADVICE, "state",
                         type_check_outcomes[TRIAL_NO_MODULE].effect, TYPE_CHECK_REMOVED);
     } else if (old->saves) {
-        schema_compare(old->schema, next.schema, type_check_report, c);
+        (c->options->strict ? schema_compare_strictly : schema_compare)(old->schema, next.schema, type_check_report, c);
         if (schema_find(old->schema, SCHEMA_STATE, mesh_str("")).len == 0)
             type_check_note(c, SCHEMA_UNCHECKED, "state", "its writer declares no types", "");
         if (old->hides_tables)
@@ -397,18 +427,29 @@ static int type_check_run(struct type_check *c)
         type_check_report_tally(c, &c->next.shared->tallies[i]);
     for (struct item_cursor at = items_of(c->next.modules); type_check_next_module(&at, &m);) {
         snprintf(c->module, sizeof c->module, "%.*s", (int)m.name.len, (const char *)m.name.data);
-        if (m.saves && type_check_selects(c, m.name) && c->worst < SCHEMA_MISREADS) /* it would pin the wrong tags */
+        if (m.saves && type_check_selects(c, m.name) && !c->misreads) /* it would pin the wrong tags */
             schema_advise(m.schema, type_check_report, c);
     }
+    snprintf(c->module, sizeof c->module, "*");
+    for (size_t i = 0; i < c->ignore_count; i++)
+        if (c->ignored_in[i][0] == '\0')
+            type_check_note(c, SCHEMA_ADVICE, o->ignore[i], "no failing difference of types has this path",
+                            "remove its --ignore, which would hide a later one");
     return MESH_OK;
 }
 
 int mesh_check_types(const mesh_check_options *options, mesh_buf *report, mesh_reason *why)
 {
-    if (options == NULL || options->size != sizeof *options || options->file == NULL || report == NULL ||
-        (options->old_file != NULL && options->store != NULL))
+    if (options == NULL ||
+        (options->size != sizeof *options && options->size != offsetof(mesh_check_options, strict)) ||
+        options->file == NULL || report == NULL || (options->old_file != NULL && options->store != NULL))
         return reason_set(why, MESH_EINVAL, "%s", mesh_strerror(MESH_EINVAL));
-    struct type_check c = {.options = options, .why = &(mesh_reason){""}};
+    mesh_check_options whole = {0};
+    memcpy(&whole, options, options->size);
+    struct type_check c = {.options = &whole, .why = &(mesh_reason){""}};
+    while (whole.ignore != NULL && whole.ignore[c.ignore_count] != NULL)
+        c.ignore_count++;
+    c.ignored_in = must_calloc(c.ignore_count + 1, sizeof *c.ignored_in);
     struct item_list *const lists[] = {&c.differences, &c.data, &c.accepted, &c.retire, &c.records, NULL};
     mesh_term terms[5] = {{0}};
     for (size_t i = 0; lists[i] != NULL; i++)
@@ -417,10 +458,11 @@ int mesh_check_types(const mesh_check_options *options, mesh_buf *report, mesh_r
     for (size_t i = 0; lists[i] != NULL && rc == MESH_OK; i++)
         rc = items_list(lists[i], &terms[i]);
     if (rc == MESH_OK)
-        rc = mesh_build(report, "%{ok: ~o, differences: ~t, data: ~t, accepted: ~t, retire: ~t}",
-                        (bool)(c.worst < SCHEMA_ORPHANS), terms[0], terms[1], terms[2], terms[3]);
+        rc = mesh_build(report, "%{ok: ~o, differences: ~t, data: ~t, accepted: ~t, retire: ~t}", (bool)!c.fails,
+                        terms[0], terms[1], terms[2], terms[3]);
     for (size_t i = 0; lists[i] != NULL; i++)
         items_fini(lists[i]);
+    free(c.ignored_in);
     trial_close(&c.next);
     trial_close(&c.old);
     return reason_set(why, rc, "%s", rc == MESH_OK ? "" : c.why->text[0] != '\0' ? c.why->text : mesh_strerror(rc));

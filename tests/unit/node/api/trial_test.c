@@ -8,7 +8,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include <mesh/check.h>
+
 #include "actor/loader/child_trial.h"
+#include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "node/api/type_check/trial.h"
 
@@ -92,8 +95,20 @@ static void killed_children_leave_exact_tallies(void **state)
     assert_true(kills > 0);
 }
 
+static void options_of_release_0_4_end_before_strict(void **state)
+{
+    (void)state;
+    LOCAL_BUF(report);
+    mesh_check_options options = {.size = offsetof(mesh_check_options, strict), .file = "/nonexistent.so"};
+    memset((char *)&options + options.size, 0xff, sizeof options - options.size);
+    assert_int_equal(mesh_check_types(&options, &report, NULL), MESH_EPLUGIN);
+    options.size++;
+    assert_int_equal(mesh_check_types(&options, &report, NULL), MESH_EINVAL);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(killed_children_leave_exact_tallies)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(killed_children_leave_exact_tallies),
+                                       cmocka_unit_test(options_of_release_0_4_end_before_strict)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
