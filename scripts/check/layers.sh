@@ -20,7 +20,7 @@ done | LC_ALL=C sort | awk '
         part("base", "", "util calendar term placement containers json schema web")
         part("store", "base", ".")
         part("cluster", "base", "shards elixir")
-        part("actor", "base store", "trace runtime state durable fetch supervisor live inspect loader")
+        part("actor", "base store", "loader trace runtime state durable fetch supervisor live inspect")
         part("net", "base actor", "distribution otp discovery remote groups")
         part("node", "base store cluster actor net",
              "core/wire core/services core transfer admin beam_tools transport testkit api")

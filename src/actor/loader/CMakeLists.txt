@@ -4,4 +4,5 @@ mesh_sources(
     module_file.c
     plugin_image.c
     plugin_set.c
-    private_copy.c)
+    private_copy.c
+    symbols.c)

@@ -174,3 +174,20 @@ const char *elf_find_binding(const struct elf_object *library, const struct elf_
     }
     return NULL;
 }
+
+const char *elf_find_function(mesh_bytes file, uint64_t address, uint64_t *offset)
+{
+    Elf64_Ehdr h;
+    Elf64_Sym symbol;
+    mesh_bytes sections, table, strings;
+    if (!elf_entry(file, 0, &h, sizeof h) || !elf_slice(file, h.e_shoff, h.e_shnum * sizeof(Elf64_Shdr), &sections) ||
+        !elf_find_table(file, sections, SHT_SYMTAB, &table, &strings))
+        return NULL;
+    for (size_t i = 0; elf_entry(table, i, &symbol, sizeof symbol); i++)
+        if (ELF64_ST_TYPE(symbol.st_info) == STT_FUNC && address - symbol.st_value < symbol.st_size &&
+            symbol.st_name < strings.len) {
+            *offset = address - symbol.st_value;
+            return (const char *)strings.data + symbol.st_name;
+        }
+    return NULL;
+}

@@ -34,4 +34,8 @@ mesh_plugin_problem elf_read(mesh_bytes file, struct elf_object *object);
 /* Returns the name of a definition in `module` that `library` needs or has a weak default for, or NULL. */
 const char *elf_find_binding(const struct elf_object *library, const struct elf_object *module);
 
+/* Returns the name that the full symbol table of a program or shared object has for the function at an address, and
+ * sets *offset to the distance from its start. NULL: there is none, as in a stripped file. */
+const char *elf_find_function(mesh_bytes file, uint64_t address, uint64_t *offset);
+
 #endif

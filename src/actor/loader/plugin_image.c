@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <link.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -18,6 +19,8 @@
 static pthread_mutex_t plugin_image_mutex =
     PTHREAD_RECURSIVE_MUTEX_INITIALIZER_NP;    /* a constructor may load a plugin */
 static struct plugin_image *plugin_image_list; /* newest first */
+/* The images with a copy, which are never freed. plugin_image_keep_copy releases each to plugin_image_peek_copy. */
+static const struct plugin_image *_Atomic plugin_image_copies;
 
 void plugin_image_lock(void)
 {
@@ -70,6 +73,14 @@ static struct plugin_image *plugin_image_find_needed(const char *needed)
     while (image != NULL && !(image->accepted && plugin_image_is_needed_as(image, needed)))
         image = image->next;
     return image;
+}
+
+int plugin_image_peek_copy(const char *name)
+{
+    const struct plugin_image *image = atomic_load_explicit(&plugin_image_copies, memory_order_acquire);
+    while (image != NULL && image->name != name)
+        image = image->earlier_copy;
+    return image != NULL ? image->fd : -1;
 }
 
 /* ---- Loading ---- */
@@ -144,6 +155,8 @@ static void plugin_image_keep_copy(struct plugin_image *image, const struct modu
         return;
     image->fd = copy->fd;
     copy->fd = -1;
+    image->earlier_copy = plugin_image_copies;
+    atomic_store_explicit(&plugin_image_copies, image, memory_order_release);
 }
 
 static struct plugin_image *plugin_image_add(void *handle, const char *path, const char *name,

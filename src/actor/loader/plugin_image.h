@@ -13,9 +13,10 @@
 #include "actor/loader/module_file.h"
 #include "base/util/build_id.h"
 
-/* Apart from `build` and `shared_symbol`, which are constant, the fields are guarded by the lock. */
+/* Apart from `fd` and the constant `earlier_copy`, `name`, `build` and `shared_symbol`, the lock guards the fields. */
 struct plugin_image {
     struct plugin_image *next;
+    const struct plugin_image *earlier_copy;
     void *handle; /* from dlopen */
     char *path;   /* absolute */
     char *name;   /* as the program gave it */
@@ -26,15 +27,19 @@ struct plugin_image {
     struct build build;
     char *shared_symbol; /* the first STB_GNU_UNIQUE symbol, or "" */
     bool accepted;       /* a node has registered its modules */
-    int fd;              /* of the copy until it is retired, else -1 */
+    _Atomic int fd;      /* of the copy until it is retired, else -1 */
     struct stat status;  /* of fd */
-    size_t loaded_bytes; /* the rest of the copy is only for debuggers */
+    size_t loaded_bytes; /* the rest of the copy is only for debuggers and stack traces */
 };
 
 enum plugin_image_purpose {
     PLUGIN_IMAGE_LOAD,   /* nodes share an image, and a file is loaded in place if it must be */
     PLUGIN_IMAGE_RELOAD, /* static variables start afresh, and only a copy will do */
 };
+
+/* Returns the descriptor of the copy for which dladdr gave this very pointer as dli_fname, or -1. Async-signal-safe. A
+ * reload may close the descriptor at any time, so verify what it reads. */
+int plugin_image_peek_copy(const char *name);
 
 /* One recursive lock for the program. All functions below need it. */
 void plugin_image_lock(void);

@@ -15,6 +15,10 @@ static void check_text(const uint8_t *data, size_t size, const char *text)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct elf_object object;
+    uint64_t offset;
+    const char *function = elf_find_function((mesh_bytes){data, size}, size, &offset);
+    if (function != NULL)
+        check_text(data, size, function);
     if (elf_read((mesh_bytes){data, size}, &object) != MESH_PLUGIN_FINE)
         return 0;
     if (object.loaded_bytes > size || object.needed_count > ELF_NEEDED_MAX ||

@@ -16,6 +16,9 @@ mesh_script_test(cli_records cli_records_test.sh mesh purse purse_swapped ARGS f
 mesh_script_test(cli_records_postgres cli_records_test.sh mesh purse purse_swapped ARGS postgres SLOW_IN asan tsan)
 mesh_script_test(cli_postgres cli_postgres_test.sh mesh account tally SLOW_IN release tsan)
 mesh_script_test(cli_reload cli_reload_test.sh mesh reloaded_1 reloaded_2 SLOW_IN tsan)
+if(NOT MESH_SANITIZE STREQUAL "thread") # it defers the signal that takes the stack of a stuck handler
+    mesh_script_test(cli_stacks cli_stacks_test.sh mesh ARGS ${PROJECT_SOURCE_DIR})
+endif()
 mesh_script_test(cli_reload_types cli_reload_types_test.sh mesh ARGS ${PROJECT_SOURCE_DIR} SLOW_IN release tsan)
 mesh_script_test(cli_run cli_run_test.sh mesh greeter)
 mesh_script_test(cli_services cli_services_test.sh mesh SLOW_IN release tsan)

@@ -1,11 +1,11 @@
 /* Signal handlers for crash reports and for stack traces of stuck handlers: see crash.h.
  *
- * Apart from waking the watchdog, the handlers call only async-signal-safe functions, and backtrace once its library
- * is loaded. They read only runtime data that their own thread wrote. One caveat: if this library was loaded by dlopen,
- * a foreign thread's first access to the thread-local slot pointer may allocate, and deadlock if malloc crashed. */
+ * Apart from waking the watchdog, the handlers call only async-signal-safe functions, symbols_find, and backtrace once
+ * its library is loaded. They read only runtime data that their own thread wrote. One caveat: if this library was
+ * loaded by dlopen, a foreign thread's first access to the thread-local slot pointer may allocate, and deadlock if
+ * malloc crashed. */
 #include "actor/runtime/crash/crash.h"
 
-#include <dlfcn.h>
 #include <errno.h>
 #include <execinfo.h>
 #include <linux/futex.h>
@@ -19,6 +19,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "actor/loader/symbols.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/crash/crash_drain.h"
 #include "actor/runtime/runtime.h"
@@ -31,6 +32,7 @@
 
 enum { TRACE_IDLE, TRACE_WANTED, TRACE_WRITING, TRACE_DONE };
 enum { CRASH_SIGNALS = 5, HANDLER_FRAMES = 2 }; /* our handler and the kernel's trampoline */
+enum { CRASH_WALKED = CRASH_FRAMES + 8 };       /* with room for the frames of the report itself */
 
 static const struct {
     int number;
@@ -50,7 +52,7 @@ static struct {
 } crash_installed = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static _Thread_local struct coroutine *crash_blocked; /* whose blocking function this thread runs, or NULL */
-static _Thread_local sigjmp_buf *crash_escape;        /* from a fault while the stack is being walked, or NULL */
+static _Thread_local sigjmp_buf *crash_escape;        /* from a fault while the stack is being read, or NULL */
 
 /* ---- Writing without stdio ---- */
 
@@ -150,10 +152,9 @@ static void crash_put_thread(struct crash_line *line, const void *address)
         crash_put(line, c != NULL && c->stack == stack ? ": stack overflow" : ": in the guard of another stack");
 }
 
-/* Walking a stack whose return addresses were overwritten can fault, which must not prevent the drain. */
-static void crash_write_stack(void)
+/* Runs fn(arg) until it returns or faults. Overwritten return addresses or lists must not prevent the drain. */
+static void crash_try(void (*fn)(void *arg), void *arg)
 {
-    void *frames[CRASH_FRAMES + HANDLER_FRAMES] = {NULL};
     sigjmp_buf escape;
     sigset_t faults;
     sigemptyset(&faults);
@@ -162,14 +163,86 @@ static void crash_write_stack(void)
     if (sigsetjmp(escape, 1) == 0) {
         crash_escape = &escape;
         pthread_sigmask(SIG_UNBLOCK, &faults, NULL);
-        backtrace(frames, CRASH_FRAMES + HANDLER_FRAMES);
+        fn(arg);
         siglongjmp(escape, 1); /* restores the signal mask */
     }
     crash_escape = NULL;
-    int count = 0;
-    while (count < CRASH_FRAMES + HANDLER_FRAMES && frames[count] != NULL)
-        count++;
-    backtrace_symbols_fd(frames, count, STDERR_FILENO);
+}
+
+static void crash_walk(void *addresses)
+{
+    backtrace(addresses, CRASH_WALKED);
+}
+
+struct crash_frame {
+    uintptr_t address;
+    struct symbols_place place;
+};
+
+static void crash_name_frame(void *arg)
+{
+    struct crash_frame *frame = arg;
+    symbols_find(frame->address, SYMBOLS_OF_FILES, &frame->place);
+}
+
+/* Writes "file(name+0x12)[0x1234]", as backtrace_symbols does. */
+static void crash_write_frame(const struct crash_frame *frame)
+{
+    struct crash_line line = {0};
+    if (frame->place.file != NULL) {
+        crash_put(&line, frame->place.file);
+        crash_put(&line, "(");
+        crash_put(&line, frame->place.function);
+        crash_put(&line, "+0x");
+        crash_put_hex(&line, frame->place.offset);
+        crash_put(&line, ")");
+    }
+    crash_put(&line, "[0x");
+    crash_put_hex(&line, frame->address);
+    crash_put(&line, "]");
+    crash_write_line(&line);
+}
+
+/* Writes the command for all frames in the file of the first one, and clears their entries of `files`. Even a frame
+ * with a name needs it, because the culprit may have been inlined. */
+static void crash_write_command(const char **files, const uintptr_t *in_file, size_t count)
+{
+    const char *file = files[0];
+    struct crash_line line = {0};
+    crash_put(&line, "mesh: for source lines, run on the same build: addr2line -Cfipe '");
+    crash_put(&line, file);
+    crash_put(&line, "'");
+    for (size_t i = 0; i < count; i++) {
+        if (files[i] != file)
+            continue;
+        crash_put(&line, " 0x");
+        crash_put_hex(&line, in_file[i]);
+        files[i] = NULL;
+    }
+    crash_write_line(&line);
+}
+
+/* Writes the frames beyond `trampoline`, to which the signal handler returns. */
+static void crash_write_stack(const void *trampoline)
+{
+    void *addresses[CRASH_WALKED] = {NULL};
+    const char *files[CRASH_FRAMES];
+    uintptr_t in_file[CRASH_FRAMES];
+    size_t first = 0, count = 0;
+    crash_try(crash_walk, addresses);
+    for (size_t i = 0; i < CRASH_WALKED - CRASH_FRAMES && first == 0; i++)
+        first = addresses[i] == trampoline ? i + 1 : 0;
+    for (; count < CRASH_FRAMES && addresses[first + count] != NULL; count++) {
+        /* A return address may belong to the next line or function, but the byte before it is in the call. */
+        struct crash_frame frame = {.address = (uintptr_t)addresses[first + count] - (count > 0)};
+        crash_try(crash_name_frame, &frame);
+        crash_write_frame(&frame);
+        files[count] = frame.place.file;
+        in_file[count] = frame.place.in_file;
+    }
+    for (size_t i = 0; i < count; i++)
+        if (files[i] != NULL)
+            crash_write_command(files + i, in_file + i, count - i);
 }
 
 static void crash_report(int number, size_t index, const siginfo_t *info)
@@ -185,7 +258,6 @@ static void crash_report(int number, size_t index, const siginfo_t *info)
     }
     crash_put_thread(&line, has_address ? info->si_addr : NULL);
     crash_write_line(&line);
-    crash_write_stack();
 }
 
 /* Returns the coroutine whose user code has caused a signal, or NULL if the runtime itself may be broken.
@@ -244,6 +316,7 @@ static void crash_on_signal(int number, siginfo_t *info, void *context)
     while (index + 1 < CRASH_SIGNALS && crash_signals[index].number != number)
         index++;
     crash_report(number, index, info);
+    crash_write_stack(__builtin_return_address(0));
     struct thread_slot *thread = thread_slot_current();
     struct coroutine *culprit = crash_culprit(thread, number, info);
     /* Decided before the drain starts: a crash in the drain must not replace this one in the exit status and core. */
@@ -306,18 +379,17 @@ static bool crash_get_trace(struct thread_slot *thread)
 }
 
 /* Formats a frame as "name+0x12", or as "file+0x1234" if it has no symbol. */
-static size_t crash_frame_text(const void *frame, char *text, size_t size)
+static size_t crash_frame_text(uintptr_t address, char *text, size_t size)
 {
-    Dl_info info;
+    struct symbols_place place;
     int n;
-    if (dladdr(frame, &info) == 0) {
-        n = snprintf(text, size, "0x%zx", (size_t)(uintptr_t)frame);
-    } else if (info.dli_sname != NULL) {
-        n = snprintf(text, size, "%s+0x%zx", info.dli_sname, (size_t)((uintptr_t)frame - (uintptr_t)info.dli_saddr));
+    symbols_find(address, SYMBOLS_OF_COPIES, &place);
+    if (place.file == NULL) {
+        n = snprintf(text, size, "0x%zx", (size_t)address);
     } else {
-        const char *slash = strrchr(info.dli_fname, '/');
-        n = snprintf(text, size, "%s+0x%zx", slash != NULL ? slash + 1 : info.dli_fname,
-                     (size_t)((uintptr_t)frame - (uintptr_t)info.dli_fbase));
+        const char *slash = strrchr(place.file, '/'), *file = slash != NULL ? slash + 1 : place.file;
+        n = snprintf(text, size, "%.120s+0x%zx", place.function[0] != '\0' ? place.function : file,
+                     (size_t)place.offset);
     }
     return n > 0 ? (size_t)n : 0;
 }
@@ -329,7 +401,7 @@ size_t crash_trace_text(struct thread_slot *thread, uint32_t turn, char *text, s
         return 0;
     for (int i = HANDLER_FRAMES; i < thread->trace.count; i++) {
         char frame[256];
-        size_t n = crash_frame_text(thread->trace.frame[i], frame, sizeof frame);
+        size_t n = crash_frame_text((uintptr_t)thread->trace.frame[i] - (i > HANDLER_FRAMES), frame, sizeof frame);
         size_t between = len > 0 ? 3 : 0;
         if (n >= sizeof frame || len + between + n > size)
             break;

@@ -134,7 +134,8 @@ static void a_fault_reports_address_and_stack(void **state)
     in_child(call_with_reports, ":null", &end);
     assert_killed(&end, SIGSEGV);
     assert_says(&end, "mesh: crashed by SIGSEGV at 0x0 in process module=\"Crasher\"");
-    assert_says(&end, "unit_runtime_crash(");
+    assert_says(&end, "unit_runtime_crash(crash_call");
+    assert_says(&end, "addr2line -Cfipe '");
     assert_null(strstr(end.text, "overflow"));
 }
 
