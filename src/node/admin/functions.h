@@ -9,7 +9,8 @@
  *    ring(Capability)           %{shards, strategy, disagree, nodes: [%{name, weight, owned}], owners}
  *                                 owners: a 16-bit, zero-based index into nodes for each shard
  *    leave(Capability, Node)    %{moved, least, nodes: [%{name, owned, after, gains}]}: the effect if Node left
- *    call(Capability, Module, Id, Payload, InitArg, TimeoutMs[, Key])    {:ok, %{node, value}}
+ *    call(Capability, Module, Id, Payload, InitArg, TimeoutMs[, Key])    {:ok, %{node, value}}. A payload in the form
+ *                                 of a public request (mesh/clients.h) is served as one
  *    cast(Capability, Module, Id, Payload, InitArg)                      :ok
  *    stats(), stats(Capability) the fields of mesh_stats as a map. stats() adds cluster: %{...}, the total of
  *                                 errors, the histograms call_times and handler_times: [{Ns, Count}], and

@@ -214,11 +214,24 @@ static int jobs_call(struct functions *f, const mesh_request *request, mesh_resu
     return rc;
 }
 
+/* Serves `mesh call --as` like a public request. A node that has no live clients gets an ordinary call. */
+static int jobs_call_as_client(struct functions *f, const mesh_request *request, mesh_result *answer)
+{
+    mesh_request of_client = *request;
+    of_client.reserved |= MESSAGE_FROM_CLIENT;
+    const int rc = jobs_call(f, &of_client, answer);
+    if (rc != MESH_ENOCLIENTS)
+        return rc;
+    result_release(answer);
+    return jobs_call(f, request, answer);
+}
+
 enum spawn_outcome admin_send_call(struct functions *f, mesh_term args, mesh_buf *result)
 {
     struct request_arguments a;
     mesh_request request;
     mesh_result answer = {.value = term_nil()};
+    mesh_bytes name;
     if (!arguments_request(args, true, &a))
         return outcome_badarg(result);
     int rc = jobs_make_request(f, &a, &request);
@@ -228,7 +241,10 @@ enum spawn_outcome admin_send_call(struct functions *f, mesh_term args, mesh_buf
     mesh_buf_init(&keyed.body);
     if (a.key.len > 0)
         rc = keys_make_request(&request, a.key, &keyed);
-    if (rc == MESH_OK)
+    if (rc == MESH_OK &&
+        mesh_match(request.payload, "{:request, %{id: 0, subject: _, claims: _}, ~b, _}", &name) == MESH_OK)
+        rc = jobs_call_as_client(f, &keyed.request, &answer);
+    else if (rc == MESH_OK)
         rc = jobs_call(f, &keyed.request, &answer);
     mesh_buf_fini(&keyed.body);
     enum spawn_outcome outcome = rc == MESH_OK ? OUTCOME_BUILD(result, "{:ok, %{node: ~s, value: ~t}}",

@@ -122,7 +122,8 @@ static bool keys_decode(const struct message *m, struct keys_call *call)
         return false;
     mesh_reader rest = mesh_reader_of(call->payload);
     uint32_t arity;
-    if (m->client && mesh_read_tuple(&rest, &arity) == MESH_OK && mesh_read_skip(&rest) == MESH_OK)
+    const bool key_has_subject = m->client && *(const char *)call->key.data == '\0'; /* not that of mesh call --as */
+    if (key_has_subject && mesh_read_tuple(&rest, &arity) == MESH_OK && mesh_read_skip(&rest) == MESH_OK)
         (void)mesh_read_skip(&rest); /* the client of {:request, Client, Name, Payload}, whose token may be renewed */
     call->compared = (mesh_bytes){rest.at, (size_t)(rest.end - rest.at)};
     call->hash = keys_hash_payload(call->compared);
