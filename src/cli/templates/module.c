@@ -22,7 +22,7 @@ struct product {
     int64_t quotes; /* number of quotes given */
 };
 
-/* The members that are saved when a process moves to another node or is passivated. */
+/* The members that are saved: at a checkpoint, when the process moves or is passivated, and when its node stops. */
 static const mesh_field product_fields[] = {MESH_FIELD(struct product, price),
                                             MESH_DEFAULT(struct product, price, PRICE),
                                             MESH_FIELD(struct product, quotes),
@@ -44,44 +44,41 @@ static int64_t best_price(int64_t price, int64_t qty)
 }
 
 /* Sets the price from a message. Returns an error if it contains no valid price. */
-static int set_price(struct product *p, mesh_term message)
+static int set_price(mesh_process *self, struct product *p, mesh_term message)
 {
     int64_t price;
-    int error = mesh_match(message, "%{price: ~i}", &price);
-    if (error == MESH_OK && (price < 0 || price > PRICE_MAX))
-        error = MESH_EINVAL;
-    if (error == MESH_OK)
-        p->price = price;
-    return error;
+    if (mesh_match(message, "%{price: ~i}", &price) != MESH_OK || price < 0 || price > PRICE_MAX)
+        return MESH_EINVAL;
+    p->price = price;
+    return mesh_checkpoint(self); /* saves the change, which a crash or a kill would otherwise lose */
 }
 
 /* Runs when the first message to an id starts its process. Returning an error aborts the start. */
 static int init(mesh_process *self, void *state, mesh_term init_arg)
 {
-    (void)self;
-    return mesh_match(init_arg, "nil") == MESH_OK ? MESH_OK : set_price(state, init_arg);
+    return mesh_match(init_arg, "nil") == MESH_OK ? MESH_OK : set_price(self, state, init_arg);
 }
 
 static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     struct product *p = state;
     int64_t qty;
-    (void)self;
     /* Reply to invalid input, because returning an error would crash the process. */
     if (mesh_match(message, "%{qty: ~i}", &qty) != MESH_OK || qty < 1 || qty > QTY_MAX)
         return mesh_replyf(from, "{:error, :qty}");
     p->quotes++;
+    mesh_checkpoint(self);
     return mesh_replyf(from, "{:ok, ~i}", best_price(p->price, qty));
 }
 
 static int handle_cast(mesh_process *self, void *state, mesh_term message)
 {
-    (void)self;
-    (void)set_price(state, message); /* ignore invalid messages */
+    (void)set_price(self, state, message); /* ignore invalid messages */
     return MESH_OK;
 }
 
-/* With `.durable = true` and `mesh run --store FILE`, each change is saved before its reply is sent.
+/* A checkpoint is saved after the reply, and only in memory unless the node has a store: `mesh run --store FILE`.
+ * With a store and `.durable = true`, each change is saved before its reply is sent, and needs no checkpoint.
  * If the module runs on timers, set `.awake = true`, so that its processes restart as soon as their shard moves. */
 static const mesh_module module = {.size = sizeof module,
                                    .name = "@MODULE@",

@@ -13,23 +13,27 @@ struct product {
     std::uint32_t price = 1000;
     std::int64_t quotes = 0; // number of quotes given
 
-    std::int64_t quote(int qty)
+    std::int64_t quote(mesh::process &self, int qty)
     {
         if (qty < 1 || qty > 100000)
             mesh::refuse("qty"_atom);
         quotes++;
+        self.checkpoint(); // saves the change, which a crash or a kill would otherwise lose
         return std::int64_t{price} * qty * (qty >= 6 ? 95 : 100) / 100;
     }
-    void set_price(std::uint32_t cents)
+    void set_price(mesh::process &self, std::uint32_t cents)
     {
         price = cents;
+        self.checkpoint();
     }
 };
 
-// The members that are saved when a process moves to another node or is passivated, and those that can be called.
+// The members that are saved: at a checkpoint, when the process moves or is passivated, and when its node stops.
 MESH_FIELDS(product, price, quotes);
+// The methods that can be called.
 MESH_METHODS(product, quote, set_price);
 MESH_TABLES(product); // list each mesh::table and mesh::log that you add, once the actor is durable
 
-// With mesh::durable as a third argument and `mesh run --store FILE`, each change is saved before its reply is sent.
+// A checkpoint is saved after the reply, and only in memory unless the node has a store: `mesh run --store FILE`.
+// With a store and mesh::durable as a third argument, each change is saved before its reply, and needs no checkpoint.
 MESH_ACTOR(product, "@MODULE@");

@@ -63,9 +63,9 @@ static void prices_are_per_product(void)
     expect("sku_3", "%{qty: 3}", "{:ok, 3000}");
 }
 
-static void price_survives_a_restart(void)
+static void price_survives_a_kill(void)
 {
-    mesh_node_stop(node); /* a durable module also survives mesh_test_crash(node) */
+    mesh_test_crash(node);
     start_node();
     expect("sku_2", "%{qty: 3}", "{:ok, 30}");
 }
@@ -86,7 +86,7 @@ int main(int argc, char **argv)
     start_node();
     quotes();
     prices_are_per_product();
-    price_survives_a_restart();
+    price_survives_a_kill();
     invalid_messages_are_harmless();
     mesh_test_end(); /* stops the node */
     puts(failures == 0 ? "@MODULE@: all tests passed" : "@MODULE@: FAILED");

@@ -22,7 +22,7 @@ int main()
     tea.call(&product::set_price, 10);
     assert(test.get<product>("@NAME@", "sku_2").call(&product::quote, 3) == 3000);
 
-    test.passivate("@NAME@"); // a durable module also survives test.restart(), which kills the node
+    test.restart(); // kills the node
     assert(tea.call(&product::quote, 3) == 30);
 
     std::puts("@MODULE@: all tests passed");
