@@ -2,7 +2,8 @@
 FROM mesh-builder AS build
 COPY . .
 RUN @TEST@
+RUN { cat mesh.yml && echo && cat image.yml; } >merged.yml
 
 FROM mesh
 COPY --from=build /src/@OUT@@NAME@.so /modules/
-COPY --chown=mesh:0 mesh.yml /etc/mesh/
+COPY --from=build --chown=mesh:0 /src/merged.yml /etc/mesh/mesh.yml

@@ -1,12 +1,3 @@
-# The settings of the node in this project's image. Variables such as MESH_STORE override them.
-# At its first start, the container fills the secret files that are named here with random values.
-name: @NAME@@127.0.0.1
-cookie-file: /var/lib/mesh/.erlang.cookie
-modules: [/modules/@NAME@.so]
+# The settings that this project needs wherever it runs, such as services and hooks. Its image reads them, and so does
+#     mesh dev --config mesh.yml
 capabilities: [@NAME@]
-store: /var/lib/mesh/@NAME@.db
-wait-for-store: true
-
-# The private port, for your servers and the dashboard.
-http: 0.0.0.0:8080
-http-token-file: /var/lib/mesh/http-token

@@ -60,7 +60,7 @@ written() {
     has_line "$name/$name.c"
     has_line "The module is $module. Try it: make -C $name test"
     [ "$(cd "$name" && echo .[!.]* ./*)" = \
-        ".dockerignore .gitignore ./Dockerfile ./Makefile ./README.md ./mesh.yml ./${name}.c ./${name}_test.c" ] ||
+        ".dockerignore .gitignore ./Dockerfile ./Makefile ./README.md ./image.yml ./mesh.yml ./${name}.c ./${name}_test.c" ] ||
         fail "other files than these: $(ls -A "$name")"
     ! grep -rn '@[A-Z]' "$name" || fail "a name was left out"
     grep -qF ".name = \"$module\"" "$name/$name.c" || fail "the module has another name"
@@ -71,18 +71,18 @@ written pricer MyApp.Pricer --elixir MyApp.Pricer
 grep -qF '%Mesh.Request{module: MyApp.Pricer, id: sku, payload: payload, capability: :pricer}' pricer/README.md ||
     fail "the README has no request"
 run 0 "$program" new typed --cpp --elixir MyApp.Typed
-[ "$(cd typed && echo ./*)" = "./Dockerfile ./Makefile ./README.md ./mesh.yml ./typed.cpp ./typed_test.cpp" ] ||
+[ "$(cd typed && echo ./*)" = "./Dockerfile ./Makefile ./README.md ./image.yml ./mesh.yml ./typed.cpp ./typed_test.cpp" ] ||
     fail "files: $(ls -A typed)"
 ! grep -rn '@[A-Z]' typed || fail "a name was left out"
 run 0 "$program" new votes --live
 has_line "The module is Votes. Try it: cd votes && mesh dev"
 run 0 "$program" new likes --live --cpp
 [ "$(cd likes && echo ./*.* page/*)" = \
-    "./README.md ./likes.cpp ./likes_test.cpp ./mesh.yml page/index.html page/live.js page/phoenix.js page/style.css" ] ||
+    "./README.md ./image.yml ./likes.cpp ./likes_test.cpp ./mesh.yml page/index.html page/live.js page/phoenix.js page/style.css" ] ||
     fail "files: $(ls -AR likes)"
 ! grep -rn '@[A-Z]' votes likes || fail "a name was left out"
 run 0 "$program" new rooms --cmake
-[ "$(cd rooms && echo ./*)" = "./CMakeLists.txt ./Dockerfile ./README.md ./mesh.yml ./rooms.c ./rooms_test.c" ] ||
+[ "$(cd rooms && echo ./*)" = "./CMakeLists.txt ./Dockerfile ./README.md ./image.yml ./mesh.yml ./rooms.c ./rooms_test.c" ] ||
     fail "files: $(ls -A rooms)"
 ! grep -rnE '@[A-Z]|\<make\>|Makefile' rooms || fail "a name was left out, or a CMake project mentions make"
 [ -n "$tree" ] || exit 0
