@@ -317,7 +317,7 @@ static void dev_loop_apply(struct dev_loop *l, uint64_t build_ms)
             return;
         }
         dev_say("%s", why.text);
-        dev_say("restarting the node; saved state is kept");
+        dev_say("restarting the node with the same store");
         dev_node_stop(l->node);
     }
     dev_loop_start(l);
