@@ -1,9 +1,10 @@
 /* @MODULE@: a durable counter that browsers watch. Each id has its own. Replace the state and the handler with yours.
  *
  * Calls, in Elixir syntax:
- *     {:join, client, params}            a browser joins, and gets the current state
- *     {:event, client, "add", payload}   it adds {"value": 1} to the total, and all browsers hear "changed"
- *     :read                              returns the total; browsers cannot send this */
+ *     {:join, client, params}              a browser joins, and gets the current state
+ *     {:event, client, "add", payload}     it adds {"value": 1} to the total, and all browsers hear "changed"
+ *     {:request, client, "add", payload}   the same without a join, from HTTP or `mesh call --as`
+ *     :read                                returns the total; browsers cannot send this */
 #include <stdio.h>
 
 #include <mesh.h>
@@ -34,7 +35,7 @@ static int add(mesh_process *self, struct counter *c, mesh_from from, const mesh
         return mesh_replyf(from, "{:error, 422, \"The amount must be from 1 to 100.\"}");
     c->total += amount.value;
     snprintf(c->last, sizeof c->last, "%.*s", (int)who->subject.len, (const char *)who->subject.data);
-    mesh_replyf(from, ":ok");
+    mesh_replyf(from, "{:ok, nil}");
     /* The reply and the event are sent after the change is saved. */
     return mesh_broadcastf(self, "changed", "%{total: ~i, last: ~b}", c->total, mesh_str(c->last));
 }
@@ -46,7 +47,8 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     mesh_client who;
     if (mesh_match(message, "{:join, _, _}") == MESH_OK)
         return mesh_replyf(from, "{:ok, %{total: ~i, last: ~b}}", c->total, mesh_str(c->last));
-    if (mesh_match(message, "{:event, ~t, \"add\", ~t}", &client, &payload) == MESH_OK &&
+    if ((mesh_match(message, "{:event, ~t, \"add\", ~t}", &client, &payload) == MESH_OK ||
+         mesh_match(message, "{:request, ~t, \"add\", ~t}", &client, &payload) == MESH_OK) &&
         mesh_client_read(client, &who) == MESH_OK)
         return add(self, c, from, &who, payload);
     if (mesh_match(message, ":read") == MESH_OK)

@@ -255,6 +255,26 @@ def explains_refusals(dev: Dev) -> None:
     assert call(":read") == "1305"
 
 
+def refuses_as_for_a_real_client(dev: Dev) -> None:
+    fails = "    if (amount.value == 13) return MESH_ETOOBIG;\n"
+    edit("    snprintf(", f"{fails}    snprintf(")
+    dev.expect("^mesh dev: reloaded")
+    for key in (), ("--key", "k"):
+        assert call("{:add, %{value: 13}}", "--as", "bob", *key) == '{:error, 413, %{reason: "MESH_ETOOBIG"}}'
+    assert call(":read") == "1305"
+    keyed = "call", "votes", "Votes", "other", "{:add, %{value: 1}}", "--key=k", f"--timeout-ms={PATIENCE_S}000"
+    assert mesh(*keyed, "--as=ada") == mesh(*keyed, "--as=ada") == "{:ok, nil}"
+    assert "cannot be reused" in mesh(*keyed, "--as=bob", code=1)
+
+
+def promises_no_state_after_a_rename(dev: Dev) -> None:
+    for old, new in ('"Votes"', '"Polls"'), ('"Polls"', '"Votes"'):
+        edit(old, new)
+        assert dev.expect("^mesh dev: restarting (.*)")[1] == "the node with the same store"
+        dev.expect("^mesh dev: restarted")
+    assert call(":read") == "1305"
+
+
 def reports_a_false_read_only_claim(dev: Dev) -> None:
     edit("    c->total += amount.value;", "    c->total += amount.value + mesh_read_only(self);")
     dev.expect("^mesh dev: reloaded")
@@ -295,11 +315,12 @@ def runs_the_loop() -> None:
         assert tab.receive() == ["changed", {"total": 2, "last": "ada lö"}]
         assert mesh("call", "votes", "Votes", "main", ":read", cwd="page") == "2"
         reloads_after_each_kind_of_save(dev)
-        edit("{:event,", "{:request,")
-        dev.expect("^mesh dev: reloaded")
-        assert call("{:add, %{value: 3}}", "--as", "bob") == ":ok" and "expected :NAME" in call("3", "--as", "bob", code=2)
+        assert call("{:add, %{value: 3}}", "--as", "bob") == "{:ok, nil}"
+        assert "expected :NAME" in call("3", "--as", "bob", code=2)
         assert tab.receive() == ["changed", {"total": 5, "last": "bob"}]
     explains_refusals(dev)
+    refuses_as_for_a_real_client(dev)
+    promises_no_state_after_a_rename(dev)
     restarts_after_an_overrun(dev)
     restarts_for_a_stuck_handler(dev)
     reports_a_false_read_only_claim(dev)
@@ -407,7 +428,7 @@ def recovers_from_deletions(dev: Dev) -> None:
 
 
 def compares_types(dev: Dev) -> None:
-    assert call("{:add, %{value: 5}}", "--as", "bob") == ":ok"
+    assert call("{:add, %{value: 5}}", "--as", "bob") == "{:ok, nil}"
     edit("total", "sum")
     dev.expect("^mesh dev: orphans data: Votes state.total: total is gone and sum is new")
     edit("last[256]", "last[2]")
@@ -434,12 +455,11 @@ def runs_a_cmake_project() -> None:
     Path("rules.c").write_text(RULES)
     edit("#include <mesh.h>", '#include <mesh.h>\nlong bonus(void);\nconst char *zone = "$ORIGIN a.";\n/* more */')
     edit(READ, READ.replace("c->total", "c->total + bonus()"))
-    edit("{:event,", "{:request,")
     dev = Dev()
     dev.expect("^mesh dev: capability votes$")
     dev.expect("^mesh dev: capability libvotes$")
     dev.expect_ready()
-    assert call("{:add, %{value: 5}}", "--as", "bob") == ":ok" and call(":read") == "105"
+    assert call("{:add, %{value: 5}}", "--as", "bob") == "{:ok, nil}" and call(":read") == "105"
     restarts_for_a_library(dev)
     restarts_only_for_a_valid_build(dev)
     restarts_for_a_callback(dev)
