@@ -75,3 +75,7 @@ if [ -n "$database" ]; then
     postgres createdb "$database"
 fi
 "$tree/scripts/docs/snippets.sh" "$document" "$folder/blocks" "$@"
+# No edit that a guide makes under mesh dev may harm the saved data.
+if grep -rE '^mesh dev: (orphans data|unreadable|misreads):' "$folder/blocks" --include='*.stdout'; then
+    exit 1
+fi
