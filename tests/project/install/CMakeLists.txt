@@ -4,6 +4,7 @@ function(mesh_install_test name)
 endfunction()
 
 mesh_install_test(install ${CMAKE_BINARY_DIR} ${CMAKE_BINARY_DIR}/install-test LABELS long)
+mesh_install_test(projects ${CMAKE_BINARY_DIR} LABELS long)
 mesh_install_test(units ${CMAKE_BINARY_DIR})
 mesh_install_test(within ${CMAKE_BINARY_DIR}/within-test)
 mesh_install_test(version $<TARGET_FILE:mesh> ${CMAKE_BINARY_DIR})
@@ -18,4 +19,4 @@ if(EXISTS /etc/debian_version)
 endif()
 # An installation writes mesh.pc and the units into the build folder.
 set_tests_properties(${MESH_PRESET}.install.install ${MESH_PRESET}.install.units ${MESH_PRESET}.install.version
-    PROPERTIES RESOURCE_LOCK installed)
+    ${MESH_PRESET}.install.projects PROPERTIES RESOURCE_LOCK installed)

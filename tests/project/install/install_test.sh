@@ -103,17 +103,6 @@ for program in served cmake/served; do
     [ "$(LD_LIBRARY_PATH="$libdir" "./$program")" = "HTTP/1.1 200 OK" ] || fail "$program serves no metrics"
 done
 LD_LIBRARY_PATH="$libdir" cmake/readme | diff readme.txt - || fail "the README by find_package prints something else"
-# The CMake projects of `mesh new` build without a warning, and pass.
-for kind in "" --live "--live --cpp" ${LONG_TESTS:+--cpp}; do
-    rm -rf rooms
-    # shellcheck disable=SC2086 # a list of words
-    {
-        "$prefix/bin/mesh" new rooms --cmake $kind &&
-            CFLAGS="$warnings" CXXFLAGS="$warnings" cmake -S rooms -B rooms/build -D CMAKE_PREFIX_PATH="$prefix" &&
-            cmake --build rooms/build && ctest --test-dir rooms/build --no-tests=error --output-on-failure &&
-            nm -D --defined-only rooms/build/rooms.so >symbols && ! grep -E ' u |counter|product' symbols
-    } >log 2>&1 || fail "mesh new --cmake $kind: $(cat log)"
-done
 # A part of another program, which hides its libraries, loads modules, too.
 gcc -std=gnu11 "$outside/host.c" -o host
 # shellcheck disable=SC2086 # a list of words
