@@ -170,7 +170,7 @@ static void cli_new_put(FILE *out, const char *file, const struct cli_new_projec
                  {"@OUT@", p->cmake ? "build/" : ""},
                  {"@TEST@", p->cmake ? cmake_test : "make test"},
                  {"@PUBLISH@", p->live ? " -p 4000:4000" : ""},
-                 {"@RUN@", p->live ? " --store run.db --http 127.0.0.1:4000 --http-page page" : ""}};
+                 {"@RUN@", p->live ? " --store \"$$PWD/run.db\" --http 127.0.0.1:4000 --http-page page" : ""}};
     for (size_t at = 0; at < text->len;) {
         size_t skip = 0;
         for (size_t i = 0; i < sizeof names / sizeof names[0] && skip == 0; i++) {

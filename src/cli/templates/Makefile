@@ -1,6 +1,7 @@
 # make         builds @NAME@.so and its test
 # make test    runs the test
-# make run     runs a node with the module until Ctrl-C; add ARGS="--name … --connect …" to join a cluster
+# make run     runs a node with the module until Ctrl-C; `mesh call` and other nodes reach it only with
+#              ARGS="--name … --cookie …"
 # make clean   removes the build output
 #
 # All .@EXTENSION@ files of this folder, apart from tests, are linked into the module.
@@ -21,7 +22,7 @@ else ifeq ($(shell pkg-config --exists mesh && echo installed),installed)
     MESH_LIBS := $(shell pkg-config --libs mesh)
     MESH_PROGRAM := mesh
 else ifneq ($(MAKECMDGOALS),clean)
-    $(error Mesh is not installed: point to a built source tree with "make MESH=/path/to/mesh")
+    $(error Mesh is not installed: point to a built source tree with "make MESH=/path/to/mesh", or to a prefix with PKG_CONFIG_PATH)
 endif
 
 .PHONY: all test run clean mesh-dev

@@ -108,7 +108,10 @@ for name in price_list2 pricer votes; do
     has ': all tests passed$'
     [ ! -s err ] || fail "the compiler or the test complains"
 done
-# Likewise with a library that pkg-config knows.
+# A node warns when it creates a store at a relative path.
+run 0 make -s -C votes run MESH="$tree" MESH_PROGRAM=echo
+has ' --store /.*/votes/run\.db '
+# A project also builds with a library that pkg-config knows.
 printf 'Name: mesh\nDescription: Mesh\nVersion: 0\nCflags: -I%s/include\nLibs: -L%s -lmesh\n' "$tree" "$build" >mesh.pc
 run 0 make -C price_list2 clean
 run 0 env PKG_CONFIG_PATH="$dir" LD_LIBRARY_PATH="$build" make -C price_list2 test
@@ -120,7 +123,7 @@ has_error '^%\{qty: 7\}: expected \{:ok, 6700\}, got \{:ok, 6710\}$'
 run 0 make -C pricer clean
 [ ! -e pricer/pricer.so ] || fail "clean leaves pricer.so"
 PKG_CONFIG_LIBDIR=/nowhere PKG_CONFIG_PATH='' run 2 make -C pricer
-has_error 'Mesh is not installed: .*make MESH=/path/to/mesh'
+has_error 'Mesh is not installed: .*make MESH=/path/to/mesh.*PKG_CONFIG_PATH'
 
 # What Elixir is told is Elixir.
 if command -v elixir >/dev/null; then
