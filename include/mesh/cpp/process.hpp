@@ -73,7 +73,7 @@ template <class Rep, class Period> schedule every(std::chrono::duration<Rep, Per
 namespace detail
 {
 struct [[gnu::abi_tag("attempt")]] fetch_call; // the tag keeps it apart from that of older headers
-// The name of a fetch, which is often computed. One with a NUL becomes the invalid name "".
+// The name of a fetch or a reminder, which is often computed. One with a NUL becomes the invalid name "".
 struct fetch_name {
     fetch_name(const char *name) noexcept : text(name)
     {
@@ -83,6 +83,8 @@ struct fetch_name {
     }
     const char *text;
 };
+template <class T>
+using if_string = std::enable_if_t<std::is_same_v<T, std::string> || std::is_same_v<T, std::string_view>>;
 struct process_access;
 } // namespace detail
 namespace http
@@ -233,6 +235,15 @@ class process
         const detail::message_of<M> encoded(message);
         check(encoded.error(), "setting a reminder");
         when.set(self_, name, encoded.view());
+    }
+    // Each form with a name also takes it as a std::string or a std::string_view.
+    template <class Name, class... Rest, class = detail::if_string<Name>> void remind(const Name &name, Rest &&...rest)
+    {
+        remind(detail::fetch_name(std::string(name)).text, std::forward<Rest>(rest)...);
+    }
+    template <class Name, class = detail::if_string<Name>> void cancel_reminder(const Name &name)
+    {
+        cancel_reminder(detail::fetch_name(std::string(name)).text);
     }
     void cancel_reminder(const char *name)
     {
