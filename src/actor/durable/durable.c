@@ -246,6 +246,7 @@ void durable_init(struct durable *durable, struct runtime *rt, const mesh_store 
     *durable = (struct durable){.store = store_of(store),
                                 .posts_window = POSTS_WINDOW_MAX,
                                 .log_posts = LOG_LIMIT(10),
+                                .log_returns = LOG_LIMIT(10),
                                 .log_void = LOG_LIMIT(10),
                                 .log_cron = LOG_LIMIT(10),
                                 .log_zone = LOG_LIMIT(10)};

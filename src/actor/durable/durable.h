@@ -47,11 +47,11 @@ struct durable {
     int64_t unsaved_max; /* a limit for `unsaved` in tests; 0: GATE_UNSAVED_MAX */
     /* POSTS_WINDOW_MAX, except in tests. With 0 the node sends and accepts posts as earlier releases do. */
     uint32_t posts_window;
-    struct due_scheduler *scheduler;     /* constant */
-    struct log_limit log_posts;          /* for posts that wait or are given up */
-    struct log_limit log_void;           /* for steps whose load has failed */
-    struct log_limit log_cron, log_zone; /* for cron reminders that are refused, and those that wait */
-    _Atomic uint64_t suspect_until_ns;   /* the end of the running suspect's turn (attempts.h); 0: none runs */
+    struct due_scheduler *scheduler;         /* constant */
+    struct log_limit log_posts, log_returns; /* for posts that wait or are given up */
+    struct log_limit log_void;               /* for steps whose load has failed */
+    struct log_limit log_cron, log_zone;     /* for cron reminders that are refused, and those that wait */
+    _Atomic uint64_t suspect_until_ns;       /* the end of the running suspect's turn (attempts.h); 0: none runs */
     /* By index, which classes reuse: the class for which on_first_load was called. Relaxed: it is only compared. */
     _Atomic(const struct class *) loaded[CLASSES_MAX];
     _Atomic uint64_t activations;         /* gates created. Relaxed: it orders no other data */
