@@ -1,6 +1,7 @@
 /* The test kit: runs nodes deterministically in the test's own thread, on a simulated clock.
  *
  *     mesh_test_begin(1);
+ *     mesh_test_strict();             // mistakes that would lose data fail the test
  *     mesh_node_start(NULL, &node);   // all of mesh.h works: modules, calls, timers, monitors
  *     mesh_test_advance(30000);       // runs the events of the next 30 seconds, in order, without waiting
  *     mesh_node_stop(node);
@@ -35,6 +36,12 @@ extern "C" {
 /* Starts a simulated test in the calling thread, with the clock at 0. A thread runs one test at a time.
  * seed: 0 runs events in the order of arrival; any other value selects a reproducible random order. */
 MESH_API void mesh_test_begin(uint64_t seed);
+
+/* Makes the test strict; call it before the first process starts. A hazard (docs/reference/hazards.md) then prints its
+ * message and aborts. And an idle process with snapshots is passivated and restored before each message to its id, so
+ * that it keeps only what it saves, and gets a new pid. A process is spared while it has timers of its own, links,
+ * monitors or tasks, and whenever a node would not passivate it. */
+MESH_API void mesh_test_strict(void);
 
 /* Ends the calling thread's test. Stops the nodes that are still running, newest first. */
 MESH_API void mesh_test_end(void);

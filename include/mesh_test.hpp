@@ -1,6 +1,7 @@
 // The test kit for C++: a small cluster with a store in memory, on the simulated clock of mesh_test.h.
 //
 //     mesh::test test;
+//     test.strict(); // mistakes that would lose data fail the test
 //     test.add<cart>("Cart", mesh::durable);
 //     test.add_capability("shop");
 //
@@ -264,6 +265,12 @@ class test : private detail::simulation, public node_ref
     ~test()
     {
         mesh_test_serve(nullptr, nullptr);
+    }
+
+    // Makes hazards fail the test, and restores idle processes between their messages; see mesh_test_strict.
+    void strict() noexcept
+    {
+        mesh_test_strict();
     }
 
     // ---- Modules and capabilities, for all servers and their successors ----

@@ -116,6 +116,9 @@ typedef struct mesh_module_details {
     mesh_tables_fn tables;
 } mesh_module_details;
 
+/* Writes the places of a struct's listed members to an empty field table. Returns true if it knows of further ones. */
+typedef bool (*mesh_members_fn)(struct mesh_field *rows);
+
 /* Directly follows each shape of a module that has details, because mesh_shape cannot grow. */
 typedef struct mesh_shape_details {
     uint32_t size;
@@ -124,6 +127,7 @@ typedef struct mesh_shape_details {
     const char *const *alternatives;   /* of a variant: the qualified name of each */
     const char *const *declared;       /* of a struct, an enum or a module: each part's or value's name in the source */
     const mesh_module_details *module; /* of a module */
+    mesh_members_fn list_members;      /* of a struct that its fields do not fill; since release 0.5 */
 } mesh_shape_details;
 
 #ifndef __cplusplus

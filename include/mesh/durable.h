@@ -52,6 +52,18 @@ MESH_API int mesh_remind_every(mesh_process *self, const char *name, uint64_t ev
  * MESH_ENOMEM. */
 MESH_API int mesh_cancel_reminder(mesh_process *self, const char *name);
 
+/* Undoes the running step of a durable process, and refuses its message: return mesh_roll_back(self, 409, reason). A
+ * plain reply of {:error, reason} would commit what the handler has done so far.
+ *
+ * The state, tables, posts, reminders, fetches and unsent messages return to the last save. The caller gets {:error,
+ * reason}, even if the handler has replied. For a saved message it is a failed attempt, and for a cast it is logged.
+ * The state is restored from the store, so members that are not saved start anew, and the activation may end
+ * (docs/reference/durability.md#rolling-back). A process that is not durable crashes with {:refused, reason}.
+ * status: the HTTP status for a live client or a typed route, from 400 to 599, or 0. Other callers do not see it.
+ * reason: nil if data is NULL. If it is malformed or oversized, the process crashes.
+ * Returns MESH_ECRASHED, which the handler must return in turn. */
+MESH_API int mesh_roll_back(mesh_process *self, int status, mesh_term reason);
+
 /* Returns the number of the attempt, from 1, if the running handler has a saved message. Otherwise returns 0. An
  * attempt counts if its handler failed, or if its node is known to have died during it. So 1 does not prove that the
  * handler has not run before. */

@@ -58,6 +58,7 @@ enum mesh_field_kind {
     MESH_FIELD_RENAMED_,
     MESH_FIELD_DROPPED_,
     MESH_FIELD_CONVERT_,
+    MESH_FIELD_UNSAVED_,
 };
 
 /* A conversion for MESH_CONVERT: sets members of the struct `object` from value, which is valid until it returns. It
@@ -78,7 +79,8 @@ typedef struct mesh_field {
     uint32_t name_count; /* of an enum */
     const void *details; /* a struct's table, an enum's names, or a default value */
     mesh_convert_fn convert;
-    const void *reserved[2];
+    const char *owner_name;      /* NULL in a row from before release 0.5, which had reserved the space from here on */
+    uint32_t align, owner_align; /* of the member, and of its struct */
 } mesh_field;
 
 /* Replaces the content of buf with the map of a struct, like the pattern "~m". After an error buf is empty.
@@ -141,6 +143,10 @@ MESH_API void mesh_struct_free(mesh_arg value);
 #define MESH_REST(T, member)                                                                                           \
     {MESH_ROW_(T, member, MESH_OF_(T, member)), .kind = _Generic(&MESH_OF_(T, member), mesh_term *: MESH_FIELD_REST_)}
 
+/* A member of any type that is left out on purpose, such as a cache or a timer. In a state, it is zero after each
+ * restore. A node that checks its handlers reports a member without a row, unless it fits into the struct's padding. */
+#define MESH_UNSAVED(T, member) {MESH_ROW_(T, member, __typeof__(MESH_OF_(T, member))), .kind = MESH_FIELD_UNSAVED_}
+
 /* The value of a listed member whose field is missing; in a module's state, also its value before init. member may be
  * a path such as place.floor, but not an array or a mesh_term. A string is copied. */
 #define MESH_DEFAULT(T, member, value)                                                                                 \
@@ -184,7 +190,8 @@ static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *da
 #define MESH_THIRD_(a, b, c, ...) c
 #define MESH_REQUIRE_(condition, text) (0 * sizeof(struct { _Static_assert(condition, text); int unused; }))
 #define MESH_ROW_(T, member, element)                                                                                  \
-    .name = #member, .owner_size = sizeof(T), .offset = offsetof(T, member), .size = sizeof(element)
+    .name = #member, .owner_size = sizeof(T), .offset = offsetof(T, member), .size = sizeof(element),                   \
+    .owner_name = #T, .align = __alignof__(MESH_OF_(T, member)), .owner_align = __alignof__(T)
 
 #define MESH_INTEGER_KINDS_                                                                                            \
     char *: CHAR_MIN < 0 ? MESH_FIELD_INT_ : MESH_FIELD_UINT_, signed char *: MESH_FIELD_INT_,                         \

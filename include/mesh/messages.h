@@ -17,7 +17,7 @@
  *
  * Errors: those of mesh_build, then those of the sending function. If the arguments do not fit the pattern, the result
  * is MESH_EINVAL, which is logged once per call site. If building fails, nothing is sent, and the call given to
- * mesh_replyf stays open. mesh_crashf always returns MESH_ECRASHED. */
+ * mesh_replyf stays open. mesh_crashf and mesh_roll_backf always return MESH_ECRASHED. */
 #ifndef MESH_MESSAGES_H
 #define MESH_MESSAGES_H
 
@@ -38,6 +38,10 @@
 
 /* int mesh_crashf(mesh_process *self, const char *pattern, …): see mesh_crash. */
 #define mesh_crashf(self, ...) MESH_FORMAT_SHORT_(mesh_crashf_args, mesh_process *, self, __VA_ARGS__)
+
+/* int mesh_roll_backf(mesh_process *self, int status, const char *pattern, …): see mesh_roll_back. */
+#define mesh_roll_backf(self, status, ...)                                                                             \
+    MESH_FORMAT_(mesh_roll_backf_args, 2, (mesh_process *, int), void *, (self, status), __VA_ARGS__)
 
 /* int mesh_callf(mesh_node *node, const mesh_request *to, mesh_result *result, const char *pattern, …): see mesh_call.
  */
@@ -148,6 +152,8 @@ MESH_API int mesh_stopf_args(struct mesh_pattern *site, mesh_process *self, cons
                              size_t count);
 MESH_API int mesh_crashf_args(struct mesh_pattern *site, mesh_process *self, const char *pattern, const mesh_arg *args,
                               size_t count);
+MESH_API int mesh_roll_backf_args(struct mesh_pattern *site, mesh_process *self, int status, const char *pattern,
+                                  const mesh_arg *args, size_t count);
 MESH_API int mesh_callf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, mesh_result *result,
                              const char *pattern, const mesh_arg *args, size_t count);
 MESH_API int mesh_call_asyncf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to,

@@ -132,7 +132,19 @@ typedef struct mesh_module {
     bool presence;
 
     bool ignores_init_arg; /* private: the init of a C++ class does not pass on its argument */
+
+    /* The names of the hazards that the module has on purpose, separated by commas, such as "discarded_state". They are
+     * neither logged, nor do they fail a strict test (docs/reference/hazards.md). Optional, and not copied. */
+    const char *on_purpose;
+    uint32_t traits; /* private: of a C++ class */
 } mesh_module;
+
+/* The traits of a mesh_module. The numbers are part of the ABI. Internal. */
+enum {
+    MESH_MODULE_CLASS_ = 1,        /* it is a C++ class */
+    MESH_MODULE_HAS_STATE_ = 2,    /* which is not empty */
+    MESH_MODULE_PLAIN_RESTORE_ = 4 /* whose restore only reads the fields */
+};
 
 /* The identity of a process whose snapshot a mesh_store saves or loads. */
 typedef struct mesh_store_key {

@@ -6,6 +6,7 @@
 #define MESH_CPP_DESCRIBE_HPP
 
 #include <mesh/cpp/choices.hpp>
+#include <mesh/cpp/detail/members.hpp>
 #include <mesh/cpp/dispatch.hpp>
 #include <mesh/cpp/durations.hpp>
 #include <mesh/cpp/fields.hpp>
@@ -40,6 +41,11 @@ struct detailed_shape : mesh_shape {
         details.declared = names;
         return *this;
     }
+    constexpr detailed_shape &listed_by(mesh_members_fn lister) noexcept
+    {
+        details.list_members = lister;
+        return *this;
+    }
 };
 
 // The namespace keeps the linker from choosing a shape without details, from an object file of an earlier release.
@@ -68,7 +74,7 @@ constexpr detailed_shape shape_with(mesh_shape_kind kind, std::size_t count = 0,
                                     const mesh_cpp_layout *layout = nullptr) noexcept
 {
     return {{kind, static_cast<std::uint32_t>(count), parts, min, max, name, labels, layout},
-            {sizeof(mesh_shape_details), 0, nullptr, nullptr, nullptr, nullptr}};
+            {sizeof(mesh_shape_details), 0, nullptr, nullptr, nullptr, nullptr, nullptr}};
 }
 
 // ---- Types, by the base class of their codec ----
@@ -137,10 +143,9 @@ template <class T, class... Members> constexpr detailed_shape shape_of_struct(co
         .flag(MESH_SHAPE_KEEPS_, described<T>::rests > 0)
         .flag(MESH_SHAPE_UPGRADES_, is_detected<upgrade_name, T>)
         .named(qualified_name<T>::value.text)
-        .declares(field_labels<T>::list.names);
+        .declares(field_labels<T>::list.names)
+        .listed_by(member_lister<T>(list));
 }
-
-template <class T, class... Others> constexpr bool is_one_of = (std::is_same_v<T, Others> || ...);
 
 template <class T> constexpr detailed_shape shape_of_type(T *) noexcept
 {

@@ -7,7 +7,10 @@
 //     MESH_FIELDS(item, sku, qty);     // %{sku: "tea", qty: 2}
 //
 // Write the macros of this header in the namespace of the struct or in the global one, before the first use of the
-// codec. For private members, write `friend MESH_FIELDS(…);` inside the class. Tables and logs need not be listed.
+// codec. For private members, write `friend MESH_FIELDS(…);` inside the class.
+//
+// A member that is not listed is not saved. Unless MESH_UNSAVED or MESH_TABLES has it, a node that checks its handlers
+// reports that as a hazard (docs/reference/hazards.md).
 //
 // Reading accepts binary keys too, and in a message a keyword list. A missing field keeps its default. An unknown field
 // goes to the struct's mesh::rest if it lists one, and is otherwise a mismatch, except in a reply. A struct may convert
@@ -34,6 +37,10 @@
     {                                                                                                                  \
 #x                                                                                                             \
     }
+
+// MESH_UNSAVED(type, member…) lists up to 64 data members that are left out on purpose, such as caches and timers. They
+// have their default values again after each restore.
+#define MESH_UNSAVED(...) MESH_DECLARE_(mesh_unsaved_of, members_of, MESH_FIELDS_ONE_, __VA_ARGS__)
 
 // MESH_DROPPED_FIELDS(type, name…) lists former fields, whose values are discarded when they are read.
 #define MESH_DROPPED_FIELDS(...) MESH_DECLARE_(mesh_dropped_of, members_of, MESH_DROPPED_FIELDS_ONE_, __VA_ARGS__)

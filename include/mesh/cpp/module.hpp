@@ -97,6 +97,8 @@ inline int crash_unknown(mesh_process *self) noexcept
         throw;
     } catch (const crash &e) {
         return mesh_crash(self, e.reason());
+    } catch (const rolling_back &e) {
+        return mesh_roll_back(self, e.refusal.status(), e.refusal.reason());
     } catch (const refusing &e) {
         return mesh_cpp_crash(self, "refused", &(reason = e.reason()), nullptr);
     } catch (const refusal &e) {
@@ -110,7 +112,7 @@ inline int crash_unknown(mesh_process *self) noexcept
         mesh_crashf(self, ":join_data_too_large");
         return MESH_ETOOBIG;
     } catch (const error &e) {
-        return e.number() != MESH_OK ? e.number() : MESH_EINVAL;
+        return mesh_cpp_explain(self, e.number() != MESH_OK ? e.number() : MESH_EINVAL, e.what());
     } catch (const std::exception &e) {
         return mesh_cpp_crash(self, "cpp_exception", nullptr, e.what());
     } catch (...) {
@@ -219,6 +221,9 @@ template <class T> struct entries {
     }
 };
 
+template <class T>
+constexpr std::uint32_t traits_of = MESH_MODULE_CLASS_ | (std::is_empty_v<T> ? 0u : unsigned{MESH_MODULE_HAS_STATE_});
+
 // Rejects at compile time the mistakes in a module's class that would otherwise go unnoticed. A typed class may have
 // another form of init or conflict.
 template <class T, bool OtherInit = false, bool OtherConflict = false> constexpr void check_module()
@@ -253,8 +258,8 @@ template <class T, bool OtherInit = false, bool OtherConflict = false> constexpr
 } // namespace detail
 
 // The mesh_module for the class T: use node.add(mesh::module<counter>("Counter")), or a static instance for
-// MESH_PLUGIN. You may set the fields idle_timeout_ms, max_mailbox, durable, awake, short_lived, key_ms and those for
-// retries. node.add copies the name.
+// MESH_PLUGIN. You may set the fields idle_timeout_ms, max_mailbox, durable, awake, short_lived, key_ms, on_purpose and
+// those for retries. node.add copies the name.
 template <class T> struct module : mesh_module {
     constexpr explicit module(const char *name_) noexcept : mesh_module{}
     {
@@ -263,6 +268,7 @@ template <class T> struct module : mesh_module {
         size = sizeof(mesh_module);
         name = name_;
         state_size = sizeof(T);
+        traits = detail::traits_of<T>;
         init = &e::init;
         ignores_init_arg = !detail::is_detected<detail::init_of, T>;
         if constexpr (detail::is_detected<detail::call_of, T> || detail::is_detected<detail::call_with_from_of, T>)

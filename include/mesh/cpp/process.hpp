@@ -201,20 +201,21 @@ class process
         remind(name, std::chrono::floor<clock::duration>(at), every, message);
     }
     // Schedules a persistent reminder that invokes a method of this process. It replaces a reminder of the same name,
-    // which by default is the method's.
+    // which by default is the method's. So reminders that must coexist, such as one for each seat, need names.
     template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>
     void remind(const char *name, schedule when, M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of<M>)
     {
         const value message = message_for(method, std::forward<Args>(args)...);
-        const bool keeps_phase = when.every_ms != 0 && when.at_ms != 0 && when.at_ms == when.default_at_ms;
-        check(keeps_phase ? mesh_remind_every(self_, name, when.every_ms, message.view())
-                          : mesh_remind(self_, name, when.at_ms, when.every_ms, message.view()),
-              "setting a reminder");
+        set_reminder(name, when, message.view());
     }
     template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>
     void remind(schedule when, M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of<M>)
     {
-        remind(detail::name_of_method<detail::owner_of<M>>(method).data(), when, method, std::forward<Args>(args)...);
+        const char *name = detail::name_of_method<detail::owner_of<M>>(method).data();
+        const value message = message_for(method, std::forward<Args>(args)...);
+        if (when.every_ms == 0)
+            mesh_cpp_check_reminder(self_, name, message.view());
+        set_reminder(name, when, message.view());
     }
     // The same for a reminder that repeats by the calendar; see mesh_remind_cron.
     template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>
@@ -443,6 +444,14 @@ class process
 
   private:
     friend struct detail::process_access;
+
+    void set_reminder(const char *name, const schedule &when, term message)
+    {
+        const bool keeps_phase = when.every_ms != 0 && when.at_ms != 0 && when.at_ms == when.default_at_ms;
+        check(keeps_phase ? mesh_remind_every(self_, name, when.every_ms, message)
+                          : mesh_remind(self_, name, when.at_ms, when.every_ms, message),
+              "setting a reminder");
+    }
 
     template <class T>
     bool attach(int (*set)(mesh_process *, std::uint64_t, mesh_term), const client &who, const T &what,

@@ -37,6 +37,11 @@ class refusing
     int status_;
 };
 
+// The exception that mesh::roll_back throws. The dispatch of methods lets it pass, so it ends the handler.
+struct rolling_back {
+    refusing refusal;
+};
+
 // Runs a function such as mesh_cpp_refuse. The call, which may be empty, stays open if that fails.
 template <class F, class... Args> void refuse_with(F refuser, mesh_process *self, from &call, Args... args)
 {
@@ -57,7 +62,8 @@ template <class F, class... Args> void refuse_with(F refuser, mesh_process *self
 } // namespace detail
 
 // Leaves the running method, and gives its caller {:error, reason}. The process lives on, and keeps the changes that
-// the method has made so far. For a post or a reminder it is a failed attempt, and for a cast it is logged.
+// the method has made so far: after a change, use roll_back. For a post or a reminder it is a failed attempt, and for a
+// cast it is logged.
 // status: the HTTP status for a live client or a typed route, from 400 to 599. Other callers do not see it.
 template <class T> [[noreturn]] void refuse(int status, const T &reason)
 {
@@ -68,6 +74,19 @@ template <class T> [[noreturn]] void refuse(int status, const T &reason)
 template <class T> [[noreturn]] void refuse(const T &reason)
 {
     refuse(detail::no_status, reason);
+}
+
+// Like refuse, but first undoes the step of a durable process: its changes, posts, reminders, fetches and events. A
+// process that is not durable crashes instead. See mesh_roll_back.
+template <class T> [[noreturn]] void roll_back(int status, const T &reason)
+{
+    const detail::message_of<T> encoded(reason);
+    check(encoded.error(), "rolling a step back");
+    throw detail::rolling_back{detail::refusing(encoded.view(), status)};
+}
+template <class T> [[noreturn]] void roll_back(const T &reason)
+{
+    roll_back(detail::no_status, reason);
 }
 
 // The exception of a typed call that was refused, with the code MESH_EINVAL. reason() is that of mesh::refuse, or

@@ -4,13 +4,14 @@
 //     MESH_DROPPED_TABLES(shop, carts, "old-orders");
 //
 // Write these macros beside MESH_FIELDS, with `friend` inside the class for private members. A table that is not listed
-// works too, but is compared only at its first use.
+// works too, but is compared only at its first use, and counts as an unlisted member (mesh/cpp/fields.hpp).
 //
 // A table's name is an argument of its constructor. To learn the names, the library constructs and destroys an object
 // of the class, outside any process.
 #ifndef MESH_CPP_TABLE_LIST_HPP
 #define MESH_CPP_TABLE_LIST_HPP
 
+#include <mesh/cpp/detail/members.hpp>
 #include <mesh/cpp/table.hpp>
 
 // MESH_TABLES(type, member…) lists up to 64 members that are a mesh::table or a mesh::log.
@@ -31,7 +32,6 @@ namespace mesh
 namespace detail
 {
 
-template <class T> using tables_of = decltype(mesh_tables_of(tag<T>{}));
 template <class T> using dropped_tables_of = decltype(mesh_dropped_tables_of(tag<T>{}));
 
 template <class... Members> constexpr auto checked_tables(const char *type_name, Members... each) noexcept

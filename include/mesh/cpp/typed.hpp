@@ -54,6 +54,10 @@ inline void short_lived(mesh_module &module) noexcept
 {
     module.short_lived = true;
 }
+inline auto on_purpose(const char *hazards) noexcept
+{
+    return [=](mesh_module &module) { module.on_purpose = hazards; };
+}
 inline auto idle_timeout(std::chrono::milliseconds idle) noexcept
 {
     return [=](mesh_module &module) { module.idle_timeout_ms = detail::timeout_ms(idle); };
@@ -332,6 +336,9 @@ template <class T, class... Settings> mesh_module typed_module(const char *name,
     static_assert(saves || !(std::is_same_v<Settings, durable_setting> || ...), "a durable class needs MESH_FIELDS");
     mesh_module made = module<host>(name);
     made.ignores_init_arg = !detail::is_detected<detail::init_of, T>;
+    made.traits = detail::traits_of<T>;
+    if constexpr (host::saves_fields && !detail::is_detected<detail::after_restore_of, T>)
+        made.traits |= MESH_MODULE_PLAIN_RESTORE_;
     if constexpr (saves)
         made.snapshot = &host::save;
     else

@@ -50,6 +50,7 @@ mesh_sources(
     schemas/unrecorded.c
     start.c
     step.c
+    step_digest.c
     step_failure.c
     stored_edits.c
     tables/table_census.c

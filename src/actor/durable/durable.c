@@ -94,9 +94,7 @@ static enum fate durable_keep_or_end(struct coroutine *c, struct actor *a)
     if (!actor_is_dormant(a) || process_has_messages(a) || posts_are_pending(a->relations->gate->posts) ||
         keys_are_expiring(a->relations->gate) || actor_has_transfers(a))
         return ACTOR_KEPT;
-    uint8_t space[MESSAGE_INLINE];
-    const struct process_ending e = {.counter = COUNT_PASSIVATIONS, .reason = process_atom_term("passivate", space)};
-    return process_end(c, &e);
+    return process_end_passivated(c);
 }
 
 static enum fate durable_refuse_step(struct coroutine *c, struct actor *a, struct message *m, int error,
@@ -229,6 +227,8 @@ static const struct state_ops durable_ops = {
     .fail = step_fail,
     .begin_trial = savepoint_begin_trial,
     .end_trial = savepoint_end_trial,
+    .digest = step_take_digest,
+    .has_changed = step_has_changed,
     .on_suspend = step_on_suspend,
     .on_effect = retry_forbid,
     .on_send = gate_note_send,

@@ -159,6 +159,9 @@ bool gate_has_table_changes(const struct gate *g);
 /* The memory of the unsaved changes that finished steps have made to tables. g->overlay is not NULL. */
 size_t gate_unsaved_table_bytes(struct gate *g);
 
+/* Identifies a state; never 0. The hash has the node's secret key, so that collisions cannot be crafted. */
+uint64_t gate_hash(const struct gate *g, mesh_bytes state);
+
 /* Whether these bytes are the newest state, saved or not. */
 bool gate_has_state(const struct gate *g, mesh_bytes state);
 

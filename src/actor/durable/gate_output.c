@@ -145,8 +145,11 @@ static size_t gate_reply_bytes(const struct message *m)
 void gate_reply(struct runtime *rt, struct worker *w, struct message *m)
 {
     struct gate *g = m->gate;
-    const struct coroutine *c = coroutine_here();
+    struct coroutine *c = coroutine_here();
     const bool own = c != NULL && c->step != NULL && c->step->gate == g;
+    if (__builtin_expect(rt->options.guard_states, 0) && own && c->current == m &&
+        rt->clients.is_refusal(payload_term(&m->reply)))
+        c->self.requests.notes |= NOTED_REFUSAL;
     m->gated = false;
     m->item.deliver = gate_emit_reply;
     if (m->error != MESH_OK && m->client)

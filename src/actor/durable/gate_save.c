@@ -18,8 +18,7 @@
 #include "base/util/container_of.h"
 #include "store/lanes.h"
 
-/* Identifies a state; never 0. The hash has the node's secret key, so that collisions cannot be crafted. */
-static uint64_t gate_hash(const struct gate *g, mesh_bytes state)
+uint64_t gate_hash(const struct gate *g, mesh_bytes state)
 {
     return siphash13(g->runtime->key, state.data, state.len) | 1;
 }

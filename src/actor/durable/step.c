@@ -226,10 +226,13 @@ void step_on_suspend(struct worker *w, struct coroutine *c, bool flush)
         !atomic_load_explicit(&s->gate->has_sent, memory_order_relaxed))
         return;
     assert(!callback_is_start(&c->self));
-    if (step_save_state(s, true) == MESH_OK && undo != NULL) {
+    const uint64_t version = s->gate->version.count;
+    if (step_save_state(s, true) == MESH_OK) {
         undo_end(s);
-        undo_begin(s, undo);
+        if (undo != NULL)
+            undo_begin(s, undo);
     }
+    s->is_split = s->is_split || s->gate->version.count != version;
     s->reason = (mesh_term){0};                       /* only the snapshot at the handler's end can fail the step */
     if (c->self.requests.access == ACCESS_UNDECLARED) /* it may yet undo a change that is saved now */
         c->self.requests.access = ACCESS_WRITES;

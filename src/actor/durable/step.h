@@ -46,7 +46,9 @@ int step_commit_rows(struct step *s);
 /* Deletes a process that has neither a state nor a row. The step continues. Without memory, it does nothing. */
 void step_delete_empty(struct step *s);
 
-/* Implements state_ops.on_suspend. */
+/* Implement state_ops.digest, has_changed and on_suspend. */
+struct step_digest step_take_digest(struct step *s);
+bool step_has_changed(struct step *s, const struct step_digest *before);
 void step_on_suspend(struct worker *w, struct coroutine *c, bool flush);
 
 /* Passes the step's changes to the store, and closes it. After an error, step_fail must follow. */

@@ -8,7 +8,7 @@
  *   failed attempt             its row, a fetch's outcome     ends                  wait           no
  *   refused snapshot, stale    nothing                        ends                  wait           no
  *   void                       the delay of an attempt        ends                  wait           no
- *   bad value                  a used key                     continues if it can   wait           no
+ *   bad value, roll-back       a used key                     continues if it can   wait           no
  *   failed end                 the row of an attempt          is ending already
  *   fatal signal               nothing                        ends with its node
  *
@@ -21,6 +21,7 @@
 #include "actor/durable/schemas/schemas.h"
 #include "actor/durable/step.h"
 #include "actor/durable/undo.h"
+#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
@@ -223,8 +224,13 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
                              .error = error,
                              .reply_error = MESH_ECRASHED,
                              .ending = {.counter = COUNT_STOPS, .started = cause != STEP_FAILED_START}};
+    struct undo late;
     gate_list_init(&f.output);
     step_set_phase(s, STEP_UNDOING);
+    if (s->is_split && cause == STEP_CRASH)
+        hazard_report(c, HAZARD_SPLIT_STEP, NULL);
+    if (c->self.requests.roll_back && cause == STEP_CRASH)
+        undo_begin_late(s, &late);
     cause = step_find_cause(s, cause, &f);
     const struct step_rule *rule = &step_rules[cause];
     rule->describe(s, &f);

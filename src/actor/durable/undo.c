@@ -38,8 +38,22 @@ void undo_begin(struct step *s, struct undo *u)
     s->coroutine->trial = &u->trial;
 }
 
+void undo_begin_late(struct step *s, struct undo *u)
+{
+    if (s->undo != NULL || !s->gate->has_snapshot)
+        return;
+    undo_begin(s, u);
+    u->object_len = 0;
+    u->trial.timers = s->timers;
+    s->timers = NULL;
+}
+
 void undo_end(struct step *s)
 {
+    if (s->timers != NULL) {
+        free(s->timers);
+        s->timers = NULL;
+    }
     if (s->undo == NULL)
         return;
     free(s->undo->trial.timers);
@@ -90,14 +104,15 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
 static bool undo_is_final(mesh_term outcome)
 {
     unsigned status = 0;
-    return mesh_match(outcome, "{:error, ~u, _}", &status) == MESH_OK && status != 429 && status < 500;
+    return mesh_match(outcome, "{:error, ~u, _}", &status) != MESH_OK || (status != 429 && status < 500);
 }
 
-/* A key is used up if its handler has had a lasting effect. But if a repeat may succeed, it must be able to finish the
- * work, as after a crash. */
-static bool undo_uses_key(const struct gate *g, mesh_term outcome)
+/* A client's key is used up if its handler has had a lasting effect. But if a repeat may succeed, it must be able to
+ * finish the work, as after a crash. Another caller's refusal is always stored, so that a late repeat cannot succeed.
+ */
+static bool undo_uses_key(const struct step *s, mesh_term outcome)
 {
-    return g->effect_step == g->step && undo_is_final(outcome);
+    return !s->is_of_client || (s->gate->effect_step == s->gate->step && s->gate->hash != 0 && undo_is_final(outcome));
 }
 
 void undo_reply(struct step *s, const struct undo_refusal *refusal)
@@ -106,7 +121,7 @@ void undo_reply(struct step *s, const struct undo_refusal *refusal)
     if (call == NULL)
         return;
     gate_add_reply(s->gate, call);
-    if (call->once == MESSAGE_ONCE_KEY && call->error == MESH_OK && refusal->uses_key && s->gate->hash != 0)
+    if (call->once == MESSAGE_ONCE_KEY && call->error == MESH_OK && refusal->uses_key)
         keys_store_reply(s->gate, s->coroutine->worker, call);
 }
 
@@ -120,7 +135,7 @@ bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal 
     payload_drop(&c->self.reason);
     const mesh_term reason = s->reason.data != NULL ? s->reason : process_atom_term(mesh_error_name(rc), space);
     const mesh_term outcome = reply.len > 0 ? mesh_buf_term(&reply) : reason;
-    refusal->uses_key = undo_uses_key(s->gate, outcome);
+    refusal->uses_key = undo_uses_key(s, outcome);
     if (m != NULL && m->kind == MESSAGE_CALL)
         ticket_answer_on(c->self.runtime, c->worker, (mesh_from){m, ticket_value(m)}, outcome);
     struct message *call = refusal->call = gate_take_reply(s->gate);

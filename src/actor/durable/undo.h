@@ -1,4 +1,5 @@
-/* Undoing a durable step that has failed over a client's value, such as a key that is too long to be put.
+/* Undoing a durable step that has failed over a client's value, such as a key that is too long to be put, or
+ * whose handler has called mesh_roll_back.
  *
  * A crash would discard the step too, but it would also end all joins, fail the queued calls and start a back-off.
  * Instead the client gets a refusal. The step's rows, tables, output and timers are taken back like those of a trial
@@ -29,9 +30,12 @@ struct undo_refusal {
     bool may_continue; /* undo_in_place may be tried */
 };
 
-/* Begin and end the recording of a step that has no unsaved changes yet. Without a recording, undo_end does nothing. */
+/* Begin and end the recording of a step that has no unsaved changes yet. undo_end needs no recording. */
 void undo_begin(struct step *s, struct undo *u);
 void undo_end(struct step *s);
+
+/* Lets a step that was not recorded be undone, unless it is the first. Its state then counts as changed. */
+void undo_begin_late(struct step *s, struct undo *u);
 
 /* Whether a client's value may have caused the error rc. If so, consumes m, and sets *refusal. m NULL: the handler has
  * succeeded, but not its snapshot. */

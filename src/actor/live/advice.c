@@ -6,37 +6,22 @@
 #include "actor/live/clients.h"
 #include "actor/live/serve.h"
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/reload/versions.h"
 #include "actor/runtime/runtime.h"
-#include "base/util/siphash.h"
 
-/* Returns the number of names with this one, or 0 if it is known or the table is full. */
-static uint32_t advice_add(struct advice *advice, uint64_t hash)
+static bool advice_is_on(const struct runtime *rt)
 {
-    uint32_t at = 0;
-    spin_lock(&advice->lock);
-    while (at < advice->count && advice->warned[at] != hash)
-        at++;
-    const bool is_new = at == advice->count && at < ADVICE_MAX_NAMES;
-    if (is_new)
-        advice->warned[advice->count++] = hash;
-    spin_unlock(&advice->lock);
-    return is_new ? at + 1 : 0;
+    return rt->options.reloadable && rt->options.guard_states && rt->options.check_read_only;
 }
 
-void advice_check(struct runtime *rt, const char *kind, mesh_bytes name, mesh_term payload)
+void advice_check(struct runtime *rt, const struct class *class, const char *kind, mesh_bytes name, mesh_term payload)
 {
-    struct advice *advice = &clients_of(rt)->advice;
-    if (!advice->is_on || mesh_match(payload, "%{}") == MESH_OK || mesh_match(payload, "nil") == MESH_OK ||
-        mesh_match(payload, "{:binary, _}") == MESH_OK)
+    if (!advice_is_on(rt) || class == NULL || mesh_match(payload, "%{}") == MESH_OK ||
+        mesh_match(payload, "nil") == MESH_OK || mesh_match(payload, "{:binary, _}") == MESH_OK)
         return;
-    const uint32_t count =
-        advice_add(advice, siphash13((struct siphash_key){0, (uint8_t)kind[0]}, name.data, name.len));
-    const char *hint = count < ADVICE_MAX_NAMES
-                           ? "send a struct or a map: clients in Swift, Kotlin and Dart read only objects"
-                           : "further names are not reported until the node restarts";
-    if (count > 0)
-        log_write(&rt->log, MESH_LOG_WARN, "payload for live clients is not an object", log_bytes(kind, name),
-                  log_bytes("hint", mesh_str(hint)));
+    const struct hazard_site site = {.module = &versions_latest(class->module)->declared,
+                                     .place = log_bytes(kind, name)};
+    hazard_report_at(rt, HAZARD_PLAIN_PAYLOAD, &site);
 }
 
 /* serve.c does not watch these calls. */
@@ -64,19 +49,18 @@ static void advice_on_reply(struct runtime *rt, struct worker *w, struct message
     if (advice_is_push(m, &name)) {
         m->watched = false;
         if (m->error == MESH_OK && !outcome.refused)
-            advice_check(rt, "reply", name, outcome.value);
+            advice_check(rt, runtime_class_at(rt, m->class_index), "reply", name, outcome.value);
         return;
     }
     if (m->error == MESH_OK && mesh_match(payload_term(&m->body), "{:join, _, _, _}") == MESH_OK &&
         clients_is_acceptance(reply, &welcome))
-        advice_check(rt, "reply", mesh_str("join"), welcome);
+        advice_check(rt, runtime_class_at(rt, m->class_index), "reply", mesh_str("join"), welcome);
     serve_on_reply(rt, w, m);
 }
 
-void advice_init(struct advice *advice, struct runtime *rt)
+void advice_init(struct runtime *rt)
 {
-    advice->is_on = rt->options.reloadable && rt->options.guard_states && rt->options.check_read_only;
-    if (advice->is_on) {
+    if (advice_is_on(rt)) {
         rt->clients.run = advice_run;
         rt->clients.on_reply = advice_on_reply;
     }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "actor/durable/keys/keys.h"
+#include "actor/live/advice.h"
 #include "actor/live/audience.h"
 #include "actor/live/endpoint.h"
 #include "actor/live/join_data.h"
@@ -53,7 +54,7 @@ void clients_init(struct clients *clients, struct runtime *rt)
                                         .is_refusal = serve_is_refusal,
                                         .on_exit = audience_destroy,
                                         .context = clients};
-    advice_init(&clients->advice, rt);
+    advice_init(rt);
 }
 
 struct clients *clients_of(const struct runtime *rt)

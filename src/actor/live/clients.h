@@ -29,7 +29,6 @@
 #include <mesh/endpoint.h>
 #include <mesh/stats.h>
 
-#include "actor/live/advice.h"
 #include "base/util/list.h"
 #include "base/util/threads/lock.h"
 
@@ -64,7 +63,6 @@ struct clients {
     _Atomic uint32_t running_endpoints;         /* between init and terminate; relaxed, since it orders nothing */
     _Atomic uint64_t turns[CLIENTS_TURN_CELLS]; /* counts of recent passes and rations: turns.c */
     atomic_bool has_subjects;                   /* a client with a subject has called a process of this node */
-    struct advice advice;
 };
 
 /* Installs the runtime's hooks. */

@@ -17,6 +17,10 @@ mesh_sources(
     routing/closing.c
     routing/epochs.c
     message/fanout.c
+    hazards/diagnosis.c
+    hazards/hazards.c
+    hazards/losses.c
+    hazards/unlisted.c
     process/bad_value.c
     process/callback.c
     process/guard.c

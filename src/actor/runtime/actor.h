@@ -41,6 +41,7 @@ struct module {
     uint32_t index;
     /* Set by crash_limit_repeats. Relaxed: they publish no data, and a late reader only crashes once more. */
     atomic_bool skips_snapshot, skips_terminate;
+    atomic_bool has_checked_members;  /* hazards/unlisted.h. Relaxed likewise */
     struct module_versions *versions; /* on a reloadable node, where ops forwards to one of them: versions.h */
     struct schema_build *schemas;     /* NULL: it saves no data whose types are checked */
     struct module *next;
@@ -118,7 +119,7 @@ enum actor_flags {
     ACTOR_ENDING = 8,         /* an untrapped exit signal is in the inbox: calls return MESH_ESTOPPING */
     ACTOR_ENDED = 16,         /* monitors and links have been notified of its end */
     ACTOR_PAUSED = 32,        /* requests go to routing.take first: shard_pause */
-    ACTOR_SLOW = 64,          /* no message takes the fast path: durable, reloadable or overloaded */
+    ACTOR_SLOW = 64,          /* no fast path: it is durable, reloadable, overloaded, or in a strict test */
     ACTOR_SAVED = 128,        /* this activation has saved a snapshot */
     ACTOR_EVICTING = 256,     /* chosen for eviction, and not counted against the limit: lru.h */
     ACTOR_COMPARES = 512,     /* checks the store for a later state before its next message: state_ops.compare */

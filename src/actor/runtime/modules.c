@@ -57,7 +57,8 @@ static bool module_equals(const mesh_module *one, const mesh_module *other)
            a.awake == b.awake && a.key_ms == b.key_ms && a.post_attempts == b.post_attempts &&
            a.post_retry_ms == b.post_retry_ms && a.reminder_attempts == b.reminder_attempts &&
            a.reminder_retry_ms == b.reminder_retry_ms && a.short_lived == b.short_lived && a.fields == b.fields &&
-           a.methods == b.methods && a.presence == b.presence && a.ignores_init_arg == b.ignores_init_arg;
+           a.methods == b.methods && a.presence == b.presence && a.ignores_init_arg == b.ignores_init_arg &&
+           bytes_equal(mesh_str(a.on_purpose), mesh_str(b.on_purpose));
 }
 
 /* Returns the address of one of a module's callbacks, or 0. */

@@ -23,6 +23,14 @@ enum step_cause {
     STEP_FATAL_SIGNAL,     /* its coroutine never continues, and a plain thread cleans up */
 };
 
+/* What a step has changed up to some point, only for comparing. */
+struct step_digest {
+    uint64_t state_hash; /* 0: unknown */
+    const void *rows;    /* the end of the changed rows, or NULL */
+    size_t table_bytes;
+    bool is_saved; /* it has changed nothing */
+};
+
 /* It is on the stack of its coroutine, and needs ownership of the process. */
 struct step {
     struct coroutine *coroutine;
@@ -34,10 +42,12 @@ struct step {
     bool is_polled;               /* its MESSAGE_DUE is from the scheduler, not from the process */
     bool handles_call;            /* a reply may pass on what it has read */
     bool checks_write;            /* a write to a table is being checked, and must not suspend */
+    bool is_split;                /* a suspension has saved changes */
     int void_error;               /* why it is void, or MESH_OK */
     uint64_t woken_ms;            /* when its MESSAGE_DUE has looked for work, in Unix time; otherwise 0 */
     struct savepoint *begun;      /* to which a failure rolls back */
     struct undo *undo;            /* NULL: it cannot be undone in place */
+    struct reload_timers *timers; /* that it has set without an undo, for a roll-back; owned, or NULL */
     struct delivery *delivery;    /* of its saved message, or NULL */
     struct schemas_check *checks; /* that must pass before it is saved */
     mesh_term reason;             /* of a refused snapshot or a fatal signal; otherwise data is NULL */

@@ -19,6 +19,7 @@
 #include "actor/runtime/client_hooks.h"
 #include "actor/runtime/crash/crash_drain.h"
 #include "actor/runtime/fetch_hooks.h"
+#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/message/backlog.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/samples.h"
@@ -182,6 +183,7 @@ struct runtime {
     struct watchdog watchdog;
     struct samples samples;
     struct crash_state crash;
+    struct hazards hazards;
     struct spin deferred_replies[DEFERRED_REPLY_LOCKS];
 
     /* See classes.h. Written under the lock. Nothing is freed, so the atomic links are followed without it. */

@@ -90,6 +90,9 @@ struct state_ops {
     struct savepoint_trial *(*begin_trial)(struct coroutine *c);
     /* Follows that restore, and unless `accepted` undoes what it has done in the step. That may make it void. */
     void (*end_trial)(struct coroutine *c, struct savepoint_trial *trial, bool accepted);
+    /* Run as user code before and after a handler, on a node that checks its handlers: durable/step_digest.c. */
+    struct step_digest (*digest)(struct step *s);
+    bool (*has_changed)(struct step *s, const struct step_digest *before);
     /* The handler is about to suspend. flush: its output so far must be sent first. */
     void (*on_suspend)(struct worker *w, struct coroutine *c, bool flush);
     /* The handler has an effect that a refused save cannot undo. */

@@ -147,7 +147,7 @@ static mesh_shape type_graph_table(struct type_graph *g, const mesh_field *field
     bool is_open = false;
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
         if (!fields_is_member(row)) {
-            is_open = is_open || row->kind != MESH_FIELD_DEFAULT_;
+            is_open = is_open || (row->kind != MESH_FIELD_DEFAULT_ && row->kind != MESH_FIELD_UNSAVED_);
             if (g->is_schema)
                 type_graph_version_row(g, row);
             continue;

@@ -62,7 +62,8 @@ static const mesh_field *fields_row_of_kind(const mesh_field *fields, enum mesh_
 
 static bool fields_has_key(const mesh_field *row)
 {
-    return row->name != NULL && row->kind != MESH_FIELD_REST_ && row->kind != MESH_FIELD_DEFAULT_;
+    return row->name != NULL && row->kind != MESH_FIELD_REST_ && row->kind != MESH_FIELD_DEFAULT_ &&
+           row->kind != MESH_FIELD_UNSAVED_;
 }
 
 bool fields_is_named(const mesh_field *row, mesh_bytes name)
@@ -114,9 +115,9 @@ static const char *fields_row_problem(const mesh_field *fields, const mesh_field
 {
     if (row - fields == MESH_FIELDS_MAX_ROWS)
         return "the table has too many rows, or does not end with {0}";
-    if (row->kind > MESH_FIELD_CONVERT_ || (row->name == NULL && row->kind != MESH_FIELD_CONVERT_))
+    if (row->kind > MESH_FIELD_UNSAVED_ || (row->name == NULL && row->kind != MESH_FIELD_CONVERT_))
         return "the row is invalid, or the table does not end with {0}";
-    if (row->kind <= MESH_FIELD_DEFAULT_ && row->owner_size != size)
+    if ((row->kind <= MESH_FIELD_DEFAULT_ || row->kind == MESH_FIELD_UNSAVED_) && row->owner_size != size)
         return "the table is for another struct";
     if (row->kind == MESH_FIELD_RENAMED_ &&
         (row == fields || !(fields_is_member(row - 1) || row[-1].kind == MESH_FIELD_RENAMED_)))
@@ -166,7 +167,7 @@ static int fields_check_table(const mesh_field *fields, size_t size, bool thorou
         if (error == MESH_OK && row->kind == MESH_FIELD_STRUCT_)
             error = fields_check_table(row->details, row->size, thorough, depth + 1, fault);
         if (error != MESH_OK)
-            return row->kind <= MESH_FIELD_CONVERT_ && row->name != NULL ? fields_fail_in(fault, error, row->name)
+            return row->kind <= MESH_FIELD_UNSAVED_ && row->name != NULL ? fields_fail_in(fault, error, row->name)
                                                                          : error;
     }
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {

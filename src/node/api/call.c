@@ -11,6 +11,7 @@
 #include "actor/runtime/call/queue.h"
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/call/ticket.h"
+#include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -25,7 +26,7 @@ static OFF_PATH int api_call_check_fully(mesh_node *node, const char *function, 
                                          mesh_result *result)
 {
     struct term_fault fault;
-    const int rc = check_request(node, function, r, &fault);
+    const int rc = diagnosis_result(function, check_request(node, function, r, &fault));
     return __builtin_expect(rc == MESH_OK, 1) ? rc : check_reject_call(rc, result, fault.at, fault.in_init_arg);
 }
 
@@ -38,13 +39,15 @@ static ON_PATH int api_call_check_request(mesh_node *node, const char *function,
 }
 
 /* Converts a runtime error to the public one. Names are validated only here, after a failed lookup, for speed. */
-static OFF_PATH int api_call_public_error(const mesh_request *r, int rc)
+static OFF_PATH int api_call_public_error(const char *function, const mesh_request *r, int rc)
 {
-    if (rc == MESH_ENOMODULE && check_module_name(r->module) != MESH_OK)
-        return MESH_EBADNAME;
-    if (rc == MESH_ENOCAPABILITY && check_name(r->capability) != MESH_OK)
-        return MESH_EBADNAME;
-    return rc == MESH_EMOVED ? MESH_ENOCAPABILITY : rc; /* a standalone node holds all shards or none */
+    if ((rc == MESH_ENOMODULE && check_module_name(r->module) != MESH_OK) ||
+        (rc == MESH_ENOCAPABILITY && check_name(r->capability) != MESH_OK))
+        rc = MESH_EBADNAME;
+    else if (rc == MESH_EMOVED) /* a standalone node holds all shards or none */
+        rc = MESH_ENOCAPABILITY;
+    return diagnosis_explain(function, rc, "module %.48s, capability %.32s: %s", r->module, r->capability,
+                             mesh_strerror(rc));
 }
 
 int mesh_call(mesh_node *node, const mesh_request *request, mesh_result *result)
@@ -57,7 +60,7 @@ int mesh_call(mesh_node *node, const mesh_request *request, mesh_result *result)
     result->fault_at = 0;
     result->fault_in_init_arg = false;
     rc = call_run_inline(&node->runtime, request, result);
-    return __builtin_expect(rc == MESH_OK, 1) ? MESH_OK : api_call_public_error(request, rc);
+    return __builtin_expect(rc == MESH_OK, 1) ? MESH_OK : api_call_public_error(__func__, request, rc);
 }
 
 void mesh_result_release(mesh_result *result)
@@ -71,7 +74,7 @@ int mesh_cast(mesh_node *node, const mesh_request *request)
     int rc = api_call_check_request(node, "mesh_cast", request, NULL);
     if (rc == MESH_OK)
         rc = call_cast(&node->runtime, request);
-    return rc == MESH_OK ? rc : api_call_public_error(request, rc);
+    return rc == MESH_OK ? rc : api_call_public_error(__func__, request, rc);
 }
 
 int mesh_call_async(mesh_node *node, const mesh_request *request, mesh_done_fn done, void *context)
@@ -79,7 +82,7 @@ int mesh_call_async(mesh_node *node, const mesh_request *request, mesh_done_fn d
     int rc = done == NULL ? MESH_EINVAL : api_call_check_request(node, "mesh_call_async", request, NULL);
     if (rc == MESH_OK)
         rc = call_async(&node->runtime, request, done, context);
-    return rc == MESH_OK ? rc : api_call_public_error(request, rc);
+    return rc == MESH_OK ? rc : api_call_public_error(__func__, request, rc);
 }
 
 /* ---- Calls with an idempotency key ---- */
@@ -104,7 +107,7 @@ int mesh_call_once(mesh_node *node, const mesh_request *request, mesh_bytes key,
     if (rc == MESH_OK)
         rc = call_run(&node->runtime, &once.request, result);
     mesh_buf_fini(&once.body);
-    return rc == MESH_OK ? MESH_OK : api_call_public_error(request, rc);
+    return rc == MESH_OK ? MESH_OK : api_call_public_error(__func__, request, rc);
 }
 
 static int api_call_once_async(mesh_node *node, const mesh_request *request, mesh_bytes key, bool is_header,
@@ -121,7 +124,7 @@ static int api_call_once_async(mesh_node *node, const mesh_request *request, mes
     if (rc == MESH_OK)
         rc = call_async(&node->runtime, &once.request, done, context);
     mesh_buf_fini(&once.body);
-    return rc == MESH_OK ? MESH_OK : api_call_public_error(request, rc);
+    return rc == MESH_OK ? MESH_OK : api_call_public_error(function, request, rc);
 }
 
 int mesh_call_once_async(mesh_node *node, const mesh_request *request, mesh_bytes key, mesh_done_fn done, void *context)
@@ -139,7 +142,7 @@ static OFF_PATH int api_call_reply(mesh_from from, const uint8_t *data, size_t l
     const mesh_term value = {data, len, owner};
     const struct message *m = from.call;
     const int rc = m == NULL ? MESH_EINVAL : check_term_argument(message_runtime(m), "mesh_reply", "value", value);
-    return rc == MESH_OK ? ticket_answer(from, value) : rc;
+    return rc == MESH_OK ? ticket_answer(from, value) : diagnosis_result("mesh_reply", rc);
 }
 
 int mesh_reply(mesh_from from, mesh_term value)
@@ -190,7 +193,7 @@ int mesh_call_queued(mesh_node *node, const mesh_request *request, mesh_queue *q
     int rc = queue == NULL ? MESH_EINVAL : api_call_check_request(node, "mesh_call_queued", request, NULL);
     if (rc == MESH_OK)
         rc = queue_call(&node->runtime, request, queue, tag);
-    return rc == MESH_OK ? rc : api_call_public_error(request, rc);
+    return rc == MESH_OK ? rc : api_call_public_error(__func__, request, rc);
 }
 
 /* ---- Servers: processes by pid or name ---- */

@@ -3,11 +3,13 @@
 #include <mesh/endpoint.h>
 
 #include "actor/durable/keys/keys.h"
+#include "actor/live/advice.h"
 #include "actor/live/audience.h"
 #include "actor/live/clients.h"
 #include "actor/live/endpoint.h"
 #include "actor/live/join_data.h"
 #include "actor/runtime/call/call_async.h"
+#include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/nil.h"
@@ -20,12 +22,13 @@ static int api_clients_check_event(struct runtime *rt, const char *function, mes
 }
 
 /* Checks an event that a process sends. */
-static int api_clients_check_sent(struct runtime *rt, const char *function, mesh_bytes name, mesh_term payload)
+static int api_clients_check_sent(const mesh_process *self, const char *function, mesh_bytes name, mesh_term payload)
 {
+    struct runtime *rt = self->runtime;
     const int rc = api_clients_check_event(rt, function, name, payload);
     if (rc == MESH_OK && rt->options.guard_states)
-        advice_check(rt, "event", name, term_or_nil(payload));
-    return rc;
+        advice_check(rt, self->actor->class, "event", name, term_or_nil(payload));
+    return diagnosis_result(function, rc);
 }
 
 /* ---- In handlers ---- */
@@ -55,7 +58,7 @@ int mesh_broadcast(mesh_process *self, const char *name, mesh_term payload)
 {
     if (self == NULL || name == NULL)
         return MESH_EINVAL;
-    const int rc = api_clients_check_sent(self->runtime, "mesh_broadcast", mesh_str(name), payload);
+    const int rc = api_clients_check_sent(self, "mesh_broadcast", mesh_str(name), payload);
     return rc == MESH_OK && callback_may(self, OPERATION_SEND_EVENT)
                ? audience_broadcast(self, mesh_str(name), term_or_nil(payload))
                : rc;
@@ -65,7 +68,7 @@ int mesh_client_send(mesh_process *self, uint64_t id, const char *name, mesh_ter
 {
     if (self == NULL || name == NULL)
         return MESH_EINVAL;
-    const int rc = api_clients_check_sent(self->runtime, "mesh_client_send", mesh_str(name), payload);
+    const int rc = api_clients_check_sent(self, "mesh_client_send", mesh_str(name), payload);
     return rc == MESH_OK && callback_may(self, OPERATION_SEND_EVENT)
                ? audience_send(self, id, mesh_str(name), term_or_nil(payload))
                : rc;

@@ -11,6 +11,7 @@
 #include "actor/fetch/fetch.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/ticket.h"
+#include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/typed_state.h"
 #include "actor/runtime/runtime.h"
@@ -315,6 +316,7 @@ int mesh_cpp_refuse(mesh_process *self, const mesh_from *call, mesh_term reason)
         return mesh_cpp_crash(self, "refused", &reason, NULL);
     if (call == NULL) {
         cpp_log_dropped(self, reason);
+        self->requests.notes |= NOTED_REFUSAL;
         fetch_note_refusal(self->coroutine, self->coroutine->current);
         return MESH_OK;
     }
@@ -379,6 +381,16 @@ int mesh_cpp_crash(mesh_process *self, const char *tag, const mesh_term *detail,
                  ? cpp_build_tagged(&reason, tag, *detail)
                  : mesh_build(&reason, "{~a, ~b}", tag, ((mesh_bytes){text, strnlen(text, CPP_CRASH_TEXT_BYTES)}));
     return rc ? rc : mesh_crash(self, mesh_buf_term(&reason));
+}
+
+int mesh_cpp_explain(mesh_process *self, int error, const char *text)
+{
+    if (self == NULL || self->reason.data != NULL)
+        return error;
+    const struct diagnosis *known = &self->coroutine->diagnosis;
+    if ((self->requests.notes & NOTED_CAUSE) == 0 || known->error != error)
+        return diagnosis_explain("", error, "%s", text);
+    return known->why[0] == '\0' ? diagnosis_explain(known->function, error, "%s", text) : error;
 }
 
 int mesh_cpp_snapshot_failed(mesh_process *self, int error, const mesh_cpp_layout *of, const void *object)

@@ -1,5 +1,6 @@
 /* The functions of mesh/durable.h and mesh/cron.h (posts and reminders). They validate their arguments and forward to
  * src/actor/durable. */
+#include <mesh/cpp_support.h>
 #include <mesh/cron.h>
 #include <mesh/durable.h>
 
@@ -10,15 +11,22 @@
 #include "actor/durable/rows.h"
 #include "actor/durable/schemas/schemas.h"
 #include "actor/runtime/actor.h"
+#include "actor/runtime/hazards/diagnosis.h"
+#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/calendar/cron.h"
+#include "base/term/local_buf.h"
 #include "base/util/quote.h"
 #include "base/util/reason.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
 
 #define API_DURABLE_LAST_MS UINT64_C(253402300800000) /* 1 January 10000 */
+
+/* A time between these is a delay, or is in seconds. A lower one means "at once". */
+#define API_DURABLE_DELAY_MIN_MS UINT64_C(10)
+#define API_DURABLE_DELAY_MAX_MS UINT64_C(100000000000)
 
 /* Succeeds if self is a durable process that is inside a step. */
 static int api_durable_check(const mesh_process *self)
@@ -42,7 +50,9 @@ int mesh_post(mesh_process *self, const mesh_request *request)
         rc = check_name(request->capability);
     if (rc == MESH_OK)
         rc = schemas_admit_saving(self->coroutine, request->module, request->payload, false);
-    return rc == MESH_OK && callback_may(self, OPERATION_SAVE_MESSAGE) ? posts_add(self->coroutine, request) : rc;
+    if (rc == MESH_OK && callback_may(self, OPERATION_SAVE_MESSAGE))
+        rc = posts_add(self->coroutine, request);
+    return diagnosis_durable_result(__func__, rc);
 }
 
 /* If the types refuse a reminder that a start only sets again, the saved one stays, and the process serves calls. */
@@ -68,9 +78,11 @@ int mesh_remind(mesh_process *self, const char *name, uint64_t at_ms, uint64_t e
         rc = check_name(name);
     if (rc == MESH_OK)
         rc = check_term_argument(self->runtime, "mesh_remind", "message", message);
-    return rc == MESH_OK && api_durable_may_remind(self, name, message, &rc)
-               ? reminders_set(self->coroutine, mesh_str(name), at_ms, every_ms, message)
-               : rc;
+    if (rc == MESH_OK && every_ms == 0 && at_ms >= API_DURABLE_DELAY_MIN_MS && at_ms < API_DURABLE_DELAY_MAX_MS)
+        hazard_report(self->coroutine, HAZARD_REMINDER_IN_1970, name);
+    if (rc == MESH_OK && api_durable_may_remind(self, name, message, &rc))
+        rc = reminders_set(self->coroutine, mesh_str(name), at_ms, every_ms, message);
+    return diagnosis_durable_result(__func__, rc);
 }
 
 int mesh_remind_every(mesh_process *self, const char *name, uint64_t every_ms, mesh_term message)
@@ -82,9 +94,9 @@ int mesh_remind_every(mesh_process *self, const char *name, uint64_t every_ms, m
         rc = check_name(name);
     if (rc == MESH_OK)
         rc = check_term_argument(self->runtime, "mesh_remind_every", "message", message);
-    return rc == MESH_OK && api_durable_may_remind(self, name, message, &rc)
-               ? reminders_set_every(self->coroutine, mesh_str(name), every_ms, message)
-               : rc;
+    if (rc == MESH_OK && api_durable_may_remind(self, name, message, &rc))
+        rc = reminders_set_every(self->coroutine, mesh_str(name), every_ms, message);
+    return diagnosis_durable_result(__func__, rc);
 }
 
 int mesh_remind_cron(mesh_process *self, const char *name, const char *expression, const char *zone, mesh_term message)
@@ -94,9 +106,9 @@ int mesh_remind_cron(mesh_process *self, const char *name, const char *expressio
         rc = name != NULL && expression != NULL && zone != NULL ? check_name(name) : MESH_EINVAL;
     if (rc == MESH_OK)
         rc = check_term_argument(self->runtime, "mesh_remind_cron", "message", message);
-    return rc == MESH_OK && api_durable_may_remind(self, name, message, &rc)
-               ? reminders_set_cron(self->coroutine, mesh_str(name), mesh_str(expression), mesh_str(zone), message)
-               : rc;
+    if (rc == MESH_OK && api_durable_may_remind(self, name, message, &rc))
+        rc = reminders_set_cron(self->coroutine, mesh_str(name), mesh_str(expression), mesh_str(zone), message);
+    return diagnosis_durable_result(__func__, rc);
 }
 
 int mesh_cron_next(const char *expression, const char *zone, uint64_t after_ms, uint64_t *at_ms, mesh_reason *why)
@@ -116,9 +128,29 @@ int mesh_cancel_reminder(mesh_process *self, const char *name)
     int rc = api_durable_check(self);
     if (rc == MESH_OK)
         rc = name != NULL ? check_name(name) : MESH_EINVAL;
-    return rc == MESH_OK && callback_may(self, OPERATION_SAVE_MESSAGE)
-               ? reminders_cancel(self->coroutine, mesh_str(name))
-               : rc;
+    if (rc == MESH_OK && callback_may(self, OPERATION_SAVE_MESSAGE))
+        rc = reminders_cancel(self->coroutine, mesh_str(name));
+    return diagnosis_durable_result(__func__, rc);
+}
+
+void mesh_cpp_check_reminder(mesh_process *self, const char *method, mesh_term message)
+{
+    if (api_durable_check(self) == MESH_OK && check_term(message, MESH_TERM_MAX_BYTES, &(size_t){0}) == MESH_OK)
+        reminders_check_unnamed(self->coroutine, mesh_str(method), message);
+}
+
+int mesh_roll_back(mesh_process *self, int status, mesh_term reason)
+{
+    LOCAL_BUF(refused);
+    if (self == NULL || self->actor == NULL || !callback_may(self, OPERATION_REQUEST))
+        return MESH_ECRASHED;
+    payload_drop(&self->reason);
+    if (check_term_argument(self->runtime, __func__, "reason", reason) == MESH_OK &&
+        mesh_build(&refused, "{:refused, ~t}", term_or_nil(reason)) == MESH_OK)
+        (void)mesh_crash(self, mesh_buf_term(&refused));
+    self->requests.roll_back = self->callback == IN_HANDLER;
+    self->requests.status = status >= 400 && status <= 599 ? (uint16_t)status : 0;
+    return self->actor->class->durable ? MESH_ECRASHED : diagnosis_durable_result(__func__, MESH_ECRASHED);
 }
 
 uint32_t mesh_attempt(const mesh_process *self)
@@ -135,11 +167,11 @@ int mesh_attempt_key(mesh_process *self, char key[MESH_ATTEMPT_KEY_SIZE])
         rc = delivery_read_key(self->coroutine, bytes);
     if (rc == MESH_OK)
         key[quote_hex(bytes, sizeof bytes, key).len] = '\0';
-    return rc;
+    return diagnosis_durable_result(__func__, rc);
 }
 
 int mesh_retry_after(mesh_process *self, uint32_t delay_ms)
 {
     const int rc = api_durable_check(self);
-    return rc == MESH_OK ? delivery_request_retry(self->coroutine, delay_ms) : rc;
+    return diagnosis_durable_result(__func__, rc == MESH_OK ? delivery_request_retry(self->coroutine, delay_ms) : rc);
 }

@@ -5,6 +5,7 @@
 
 #include <mesh/process.h>
 
+#include "actor/runtime/hazards/losses.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/nil.h"
@@ -26,6 +27,7 @@ int mesh_subscribe(mesh_process *self, mesh_bytes topic)
 {
     if (self == NULL || !api_groups_is_topic(topic))
         return MESH_EINVAL;
+    losses_note_setup(self->coroutine, "a subscription");
     return callback_may(self, OPERATION_RELATE) ? groups_subscribe(api_groups_of(self), self, topic) : MESH_OK;
 }
 
@@ -60,6 +62,8 @@ static int api_groups_check(struct runtime *rt, const char *function, const char
 int mesh_group_join(mesh_process *self, const char *scope, mesh_term group)
 {
     const int rc = self == NULL ? MESH_EINVAL : api_groups_check(self->runtime, "mesh_group_join", &scope, group);
+    if (rc == MESH_OK)
+        losses_note_setup(self->coroutine, "a group");
     return rc == MESH_OK && callback_may(self, OPERATION_RELATE) ? groups_join(api_groups_of(self), self, scope, group)
                                                                  : rc;
 }

@@ -40,6 +40,14 @@ int mesh_crashf_args(struct mesh_pattern *site, mesh_process *self, const char *
     return rc == MESH_OK ? mesh_crash(self, mesh_buf_term(&buf)) : MESH_ECRASHED;
 }
 
+int mesh_roll_backf_args(struct mesh_pattern *site, mesh_process *self, int status, const char *pattern,
+                         const mesh_arg *args, size_t count)
+{
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_roll_back(self, status, mesh_buf_term(&buf)) : MESH_ECRASHED;
+}
+
 int mesh_callf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, mesh_result *result,
                     const char *pattern, const mesh_arg *args, size_t count)
 {

@@ -2,6 +2,7 @@
 #include <mesh/process.h>
 
 #include "actor/runtime/actor.h"
+#include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/process/callback.h"
@@ -82,15 +83,19 @@ int mesh_crash(mesh_process *self, mesh_term reason)
     if (self != NULL && check_term_argument(self->runtime, "mesh_crash", "reason", reason) == MESH_OK &&
         (callback_may(self, OPERATION_REQUEST) || (self->callback == IN_SNAPSHOT && self->coroutine->ending == NULL)))
         process_set_reason(self, reason);
+    if (self != NULL && callback_may(self, OPERATION_REQUEST)) /* the reason replaces any earlier cause */
+        self->requests.notes = (uint8_t)((self->requests.notes | NOTED_CRASH) & ~NOTED_CAUSE);
     return MESH_ECRASHED;
 }
 
 int mesh_checkpoint(mesh_process *self)
 {
     if (self == NULL || self->actor == NULL || self->actor->class->module->ops.snapshot == NULL)
-        return MESH_EINVAL;
+        return diagnosis_explain(__func__, MESH_EINVAL, "it needs snapshots: list the fields of the state");
     if (callback_may(self, OPERATION_REQUEST))
         self->requests.checkpoint = true;
+    else
+        (void)diagnosis_result(__func__, MESH_ECONTEXT);
     return MESH_OK;
 }
 
@@ -116,7 +121,7 @@ int mesh_send(mesh_node *node, const mesh_pid *pid, mesh_term message)
     if (!is_live(node) || pid == NULL)
         return check_error(node);
     int rc = check_term_argument(&node->runtime, "mesh_send", "message", message);
-    return rc == MESH_OK ? signal_info(&node->runtime, pid, message) : rc;
+    return diagnosis_result(__func__, rc == MESH_OK ? signal_info(&node->runtime, pid, message) : rc);
 }
 
 uint64_t mesh_now_ms(void)
@@ -169,14 +174,15 @@ void mesh_trap_exits(mesh_process *self, bool trap)
 static int api_process_start_timer(mesh_node *node, struct timers_delay delay, const mesh_pid *pid, mesh_term message,
                                    mesh_timer *timer)
 {
+    const char *function = delay.repeats ? "mesh_send_every" : "mesh_send_later";
     if (!is_live(node) || pid == NULL || delay.ms > API_PROCESS_DELAY_MAX_MS || (delay.repeats && delay.ms == 0))
-        return check_error(node);
-    int rc =
-        check_term_argument(&node->runtime, delay.repeats ? "mesh_send_every" : "mesh_send_later", "message", message);
+        return diagnosis_result(function, check_error(node));
+    int rc = check_term_argument(&node->runtime, function, "message", message);
     uint64_t number = runtime_number(&node->runtime, pid);
     if (rc == MESH_OK && number == 0)
         rc = MESH_ENOPROCESS;
-    return rc == MESH_OK ? reload_timers_send_after(&node->runtime, delay, number, message, timer) : rc;
+    return diagnosis_result(function,
+                            rc ? rc : reload_timers_send_after(&node->runtime, delay, number, message, timer));
 }
 
 int mesh_send_later(mesh_node *node, uint64_t delay_ms, const mesh_pid *pid, mesh_term message, mesh_timer *timer)

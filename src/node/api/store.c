@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "actor/runtime/actor.h"
+#include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/state/store_adapter.h"
@@ -24,9 +25,11 @@ enum { API_STORE_CLOSE_MS = 5000 };
 int mesh_forget(mesh_process *self)
 {
     if (self == NULL || self->actor == NULL || !self->actor->class->durable)
-        return MESH_EINVAL;
+        return diagnosis_durable_result(__func__, MESH_EINVAL);
     if (callback_may(self, OPERATION_REQUEST))
         self->requests.forget = self->requests.stop = true;
+    else
+        (void)diagnosis_result(__func__, MESH_ECONTEXT);
     return MESH_OK;
 }
 

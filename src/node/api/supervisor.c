@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "actor/runtime/hazards/losses.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/supervisor/supervisor.h"
 #include "node/api/check.h"
@@ -107,7 +108,10 @@ int mesh_register_name(mesh_node *node, const char *name, const mesh_pid *pid)
         return MESH_EBADNAME;
     if (api_supervisor_has_kept(&node->runtime, pid, registered_find(&node->runtime, mesh_str(name))))
         return MESH_OK;
-    return registered_add(&node->runtime, mesh_str(name), runtime_number(&node->runtime, pid));
+    const uint64_t number = runtime_number(&node->runtime, pid);
+    if (callback_of(&node->runtime, number) == IN_START)
+        losses_note_setup(coroutine_here(), "a name");
+    return registered_add(&node->runtime, mesh_str(name), number);
 }
 
 int mesh_unregister_name(mesh_node *node, const char *name)

@@ -4,7 +4,10 @@
 #include "actor/durable/tables/tables.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/result.h"
+#include "actor/runtime/hazards/diagnosis.h"
+#include "actor/runtime/hazards/unlisted.h"
 #include "actor/runtime/process/callback.h"
+#include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
@@ -68,12 +71,13 @@ static inline int api_table_put(mesh_process *self, const char *table, const mes
 
 int mesh_table_put(mesh_process *self, const char *table, mesh_bytes key, mesh_term value)
 {
-    return api_table_put(self, table, NULL, key, value);
+    return diagnosis_durable_result(__func__, api_table_put(self, table, NULL, key, value));
 }
 
 int mesh_cpp_table_put(const char *table, const mesh_cpp_row_types *types, mesh_bytes key, mesh_term value)
 {
-    return api_table_put(mesh_process_here(), table, types, key, value);
+    const int rc = api_table_put(mesh_process_here(), table, types, key, value);
+    return rc == MESH_ENOMATCH ? rc : diagnosis_durable_result("mesh_table_put", rc);
 }
 
 int mesh_cpp_table_admit(mesh_process *self, const char *table, const mesh_cpp_row_types *types,
@@ -85,7 +89,7 @@ int mesh_cpp_table_admit(mesh_process *self, const char *table, const mesh_cpp_r
     const int rc = api_table_check(self, table, key);
     return rc == MESH_OK
                ? tables_admit(self->coroutine, &(struct tables_access){mesh_str(table), key, types, access}, why)
-               : rc;
+               : diagnosis_durable_result("mesh::table", rc);
 }
 
 int mesh_table_putf_args(struct mesh_pattern *site, mesh_process *self, const char *table, mesh_bytes key,
@@ -93,7 +97,11 @@ int mesh_table_putf_args(struct mesh_pattern *site, mesh_process *self, const ch
 {
     LOCAL_BUF(value);
     int rc = mesh_build_compiled(site, NULL, &value, pattern, args, count);
-    return rc ? rc : mesh_table_put(self, table, key, mesh_buf_term(&value));
+    rc = rc ? rc : mesh_table_put(self, table, key, mesh_buf_term(&value));
+    for (size_t i = 0; rc == MESH_OK && self->runtime->options.guard_states && i < count; i++)
+        if (args[i].type == MESH_ARG_STRUCT || args[i].type == MESH_ARG_TO_STRUCT)
+            unlisted_check(self->coroutine, TYPE_GRAPH_TABLE, args[i].as.object.fields);
+    return rc;
 }
 
 int mesh_table_get(mesh_process *self, const char *table, mesh_bytes key, mesh_result *result)
@@ -106,7 +114,7 @@ int mesh_table_get(mesh_process *self, const char *table, mesh_bytes key, mesh_r
     const int rc = api_table_check(self, table, key);
     if (rc == MESH_OK && key.len > MESH_TABLE_KEY_MAX)
         return MESH_ENOROW;
-    return rc == MESH_OK ? tables_get_row(self->coroutine, mesh_str(table), key, result) : rc;
+    return diagnosis_durable_result(__func__, rc ? rc : tables_get_row(self->coroutine, mesh_str(table), key, result));
 }
 
 int mesh_table_delete(mesh_process *self, const char *table, mesh_bytes key)
@@ -114,13 +122,13 @@ int mesh_table_delete(mesh_process *self, const char *table, mesh_bytes key)
     const int rc = api_table_check(self, table, key);
     return rc == MESH_OK && key.len <= MESH_TABLE_KEY_MAX
                ? tables_write_row(self->coroutine, mesh_str(table), NULL, key, (mesh_bytes){0})
-               : rc;
+               : diagnosis_durable_result(__func__, rc);
 }
 
 int mesh_table_count(mesh_process *self, const char *table, uint64_t *count)
 {
     const int rc = count != NULL ? api_table_check(self, table, (mesh_bytes){0}) : MESH_EINVAL;
-    return rc == MESH_OK ? tables_count_rows(self->coroutine, mesh_str(table), count) : rc;
+    return diagnosis_durable_result(__func__, rc ? rc : tables_count_rows(self->coroutine, mesh_str(table), count));
 }
 
 int mesh_table_delete_range(mesh_process *self, const char *table, const mesh_range *range)
@@ -128,7 +136,7 @@ int mesh_table_delete_range(mesh_process *self, const char *table, const mesh_ra
     int rc = api_table_check_range(self, table, &range);
     if (rc == MESH_OK && range->limit != 0)
         rc = MESH_EINVAL;
-    return rc == MESH_OK ? tables_delete_range(self->coroutine, mesh_str(table), range) : rc;
+    return diagnosis_durable_result(__func__, rc ? rc : tables_delete_range(self->coroutine, mesh_str(table), range));
 }
 
 int mesh_table_scan(mesh_process *self, const char *table, const mesh_range *range, mesh_cursor *cursor)
@@ -137,7 +145,8 @@ int mesh_table_scan(mesh_process *self, const char *table, const mesh_range *ran
         return MESH_EINVAL;
     *cursor = (mesh_cursor){0};
     const int rc = api_table_check_range(self, table, &range);
-    return rc == MESH_OK ? tables_open_cursor(self->coroutine, mesh_str(table), range, cursor) : rc;
+    return diagnosis_durable_result(__func__,
+                                    rc ? rc : tables_open_cursor(self->coroutine, mesh_str(table), range, cursor));
 }
 
 int mesh_table_next(mesh_process *self, const mesh_cursor *cursor, mesh_row *row)
@@ -157,11 +166,13 @@ int mesh_tag(mesh_process *self, const char *tag, mesh_bytes value)
     const int rc = api_table_check(self, tag, value);
     if (rc == MESH_OK && value.len > MESH_TABLE_KEY_MAX)
         return MESH_ETOOBIG;
-    return rc == MESH_OK ? tables_write_tag(self->coroutine, mesh_str(tag), value.len > 0 ? value : mesh_str("")) : rc;
+    return diagnosis_durable_result(
+        __func__, rc ? rc : tables_write_tag(self->coroutine, mesh_str(tag), value.len > 0 ? value : mesh_str("")));
 }
 
 int mesh_untag(mesh_process *self, const char *tag)
 {
     const int rc = api_table_check(self, tag, (mesh_bytes){0});
-    return rc == MESH_OK ? tables_write_tag(self->coroutine, mesh_str(tag), (mesh_bytes){0}) : rc;
+    return diagnosis_durable_result(__func__,
+                                    rc ? rc : tables_write_tag(self->coroutine, mesh_str(tag), (mesh_bytes){0}));
 }

@@ -8,6 +8,7 @@
 #include "actor/runtime/runtime.h"
 #include "base/placement/phash2.h"
 #include "base/term/local_buf.h"
+#include "base/util/threads/simulation.h"
 #include "node/core/node.h"
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
@@ -15,6 +16,12 @@
 void mesh_test_begin(uint64_t seed)
 {
     world_create(seed);
+}
+
+void mesh_test_strict(void)
+{
+    (void)world_here("mesh_test_strict");
+    simulation_here()->is_strict = true;
 }
 
 void mesh_test_end(void)

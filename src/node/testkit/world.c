@@ -246,6 +246,11 @@ static void world_move_clock(struct world *world, uint64_t to_ns)
 
 /* ---- Hooks for base/util/threads/simulation.h ---- */
 
+static void world_on_failure(const struct simulation *s, const char *message)
+{
+    world_fail((const struct world *)s, "mesh_test", message);
+}
+
 static bool world_is_killed(const struct simulation *s, uint16_t origin)
 {
     return (((const struct world *)s)->killed[origin / 64] >> origin % 64 & 1) != 0;
@@ -346,7 +351,8 @@ void world_create(uint64_t seed)
                                             .run = world_run,
                                             .begin = world_begin,
                                             .end = world_end,
-                                            .is_killed = world_is_killed};
+                                            .is_killed = world_is_killed,
+                                            .fail = world_on_failure};
     world->fibers = fibers_create(&world->simulation);
     world->wires = wires_create();
     world->servers = servers_create();

@@ -1,11 +1,12 @@
-# Extracts every message that a node can log from the sources, one per line: the texts of logging calls, and the reasons
-# in the lists NET_REASONS and REFUSALS. A message must be a string literal at its call. Wrappers that log an argument
-# are listed here, and their callers are read instead. Fails on an unlisted wrapper.
+# Extracts every message that a node can log from the sources, one per line: the texts of logging calls, the hazards,
+# and the reasons in the lists NET_REASONS and REFUSALS. A message must be a string literal at its call. Wrappers that
+# log an argument are listed here, and their callers are read instead. Fails on an unlisted wrapper.
 BEGIN {
-    logs = "(^|[^a-z_])(log_(write|text|limited|emit)|process_log|gateway_log|store_log|state_report_failure|action_log_snapshot|epmd_io_log_client)\\("
+    logs = "(^|[^a-z_])(log_(write|text|limited|emit)|process_log|diagnosis_log|gateway_log|store_log|state_report_failure|action_log_snapshot|epmd_io_log_client)\\("
     given["src/base/util/log/log.c"] = given["src/base/util/log/log.h"] = given["src/node/core/actions.c"] = 1
     given["src/actor/runtime/process/process_activation.c"] = given["src/actor/state/state.c"] = 1
     given["src/net/distribution/epmd/epmd_server_io.c"] = given["src/store/engine.h"] = 1
+    given["src/actor/runtime/hazards/hazards.c"] = given["src/actor/runtime/hazards/diagnosis.c"] = 1
     while ((getline <"src/base/util/phrases.h") > 0)
         if (/^#define PHRASE_/)
             phrases[$2] = substr($0, index($0, "\""))
@@ -44,4 +45,5 @@ reading {
 }
 /\{MESH_LOG_[A-Z]+, "/ { print message($0) }
 /^    X\([A-Z_0-9]+, ".*"\)/ && !/not logged/ && FILENAME ~ /distribution\/(net|codec\/refusal)\.h$/ { print message($0) }
+/^HAZARD\(/ && sub(/"[^"]*"/, "") { print message($0) }
 END { exit failed }

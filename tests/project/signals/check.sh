@@ -19,7 +19,7 @@ pages=$root/docs/reference
 documented=$(mktemp)
 trap 'rm -f "$documented"' EXIT
 awk -f "$here/documented.awk" "$pages/errors.md" "$pages/log-messages.md" "$pages/limits.md" "$pages/health.md" \
-    "$root/deploy/prometheus/alerts.yml" >"$documented"
+    "$pages/hazards.md" "$root/deploy/prometheus/alerts.yml" >"$documented"
 # A table that is no longer recognized must not pass as having nothing to check.
 for kind in log reason error transfer health alert recovery; do
     grep -q "^$kind" "$documented" || {

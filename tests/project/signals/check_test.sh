@@ -17,6 +17,7 @@ cat >"$pages/errors.md" <<'END'
 |---|---|
 | `the export had N records`, `the import of … (all) failed` | Repeat it. |
 END
+: >"$pages/hazards.md"
 cat >"$pages/log-messages.md" <<'END'
 | message | level | meaning and remedy |
 |---|---|---|

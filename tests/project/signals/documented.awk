@@ -30,6 +30,7 @@ FILENAME ~ /(errors|log-messages)[.]md$/ {
         exit 1
     }
 }
+header == "message,hazard" { spans("log warn", $2) }
 FILENAME ~ /health[.]md$/ && header ~ /^state,/ { spans("health", $2) }
 header ~ /^limit,/ { spans("recovery", $2) }
 header ~ /^limit,/ && sub(/^HTTP: /, "", $2) { print "recovery\t" $2 }

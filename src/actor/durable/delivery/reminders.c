@@ -10,6 +10,7 @@
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
+#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -144,6 +145,9 @@ static int reminders_schedule(struct coroutine *c, mesh_bytes name, uint64_t at_
     const bool has_same_time = pending->due_ms == due_ms || (fires_first && due_ms <= now_ms);
     if (has_same_time && reminders_row_has(pending, every, message)) /* it keeps its attempts and its key */
         return delivery_drop_row(rows, LETTER_SUCCESSOR, name);
+    if (callback_is_start(&c->self) && !fires_first && due_ms > pending->due_ms && mesh_match(every, "0") != MESH_OK &&
+        reminders_row_has(pending, every, message) && !rows_is_of_step(rows, pending))
+        hazard_report_in(c, HAZARD_POSTPONED_REMINDER, log_name("method", mesh_str("restore")), NULL);
     return fires_first ? reminders_put_successor(rows, pending, due_ms, every, message)
                        : reminders_replace(c->step, name, due_ms, every, message);
 }
@@ -198,6 +202,15 @@ int reminders_set_cron(struct coroutine *c, mesh_bytes name, mesh_bytes cron, me
          !reminders_row_has(pending, every, message.data != NULL ? message : term_nil())))
         return rc ? rc : reminders_begin_cron(c, name, now_ms, every, message);
     return reminders_schedule(c, name, pending->due_ms, every, message);
+}
+
+void reminders_check_unnamed(const struct coroutine *c, mesh_bytes method, mesh_term message)
+{
+    const struct store_row *pending = rows_find(c->step->gate->rows, STORE_REMINDER, method);
+    const mesh_term once = mesh_constant("0");
+    if (pending != NULL && reminders_row_has(pending, once, (mesh_term){0}) &&
+        !reminders_row_has(pending, once, message))
+        hazard_report_in(c, HAZARD_REPLACED_REMINDER, log_name("method", method), NULL);
 }
 
 int reminders_cancel(struct coroutine *c, mesh_bytes name)

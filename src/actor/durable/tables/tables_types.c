@@ -15,7 +15,9 @@
 #include "actor/durable/tables/overlay_cache.h"
 #include "actor/durable/tables/tables.h"
 #include "actor/durable/tables/tables_load.h"
+#include "actor/runtime/hazards/unlisted.h"
 #include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
 #include "base/util/reason.h"
@@ -155,6 +157,8 @@ int tables_admit(struct coroutine *c, const struct tables_access *access, mesh_r
     t->types = access->types;
     if ((t->admitted & access->kind) != 0)
         return MESH_OK;
+    if (access->kind == MESH_CPP_PUT && c->self.runtime->options.guard_states)
+        unlisted_check(c, TYPE_GRAPH_ROW, (const mesh_shape *[]){access->types->key, access->types->value});
     const bool is_plain = tables_is_text(access->key) && *(const uint8_t *)access->key.data >= ' ';
     const struct schemas_check check = {tables_judge_late, t,        access->table, access->types,
                                         access->kind,      is_plain, NULL};

@@ -155,6 +155,11 @@ ON_PATH int ticket_answer_fast(mesh_from from, const uint8_t *data, size_t len)
     return MESH_OK;
 }
 
+bool ticket_wants_status(const struct message *m)
+{
+    return status_mark_is_set(payload_term(&m->body)) || status_mark_is_set(payload_term(&m->init_arg));
+}
+
 /* Like ticket_write, for a reply that may have a status which only a typed route gets: see status_mark.h. */
 static void ticket_write_for_caller(struct runtime *rt, struct worker *w, struct message *m, mesh_term term,
                                     bool deferred)
@@ -162,8 +167,8 @@ static void ticket_write_for_caller(struct runtime *rt, struct worker *w, struct
     mesh_term reason;
     int rc = MESH_OK;
     LOCAL_BUF(plain);
-    if (status_mark_is_set(term) && !status_mark_is_set(payload_term(&m->body)) &&
-        !status_mark_is_set(payload_term(&m->init_arg)) && mesh_match(term, "{:error, _, ~t}", &reason) == MESH_OK) {
+    if (status_mark_is_set(term) && !ticket_wants_status(m) &&
+        mesh_match(term, "{:error, _, ~t}", &reason) == MESH_OK) {
         rc = mesh_build(&plain, "{:error, ~t}", reason);
         term = rc == MESH_OK ? mesh_buf_term(&plain) : term_nil();
     }

@@ -72,6 +72,7 @@ int ticket_answer(mesh_from from, mesh_term term);
 
 /* Like ticket_answer, for a process's marked refusal (base/json/status_mark.h). A closed call is ignored. */
 void ticket_answer_with_status(mesh_from from, mesh_term refusal);
+bool ticket_wants_status(const struct message *m);
 int ticket_drop(mesh_from from);
 
 /* The fast path of ticket_answer: a handler replies to its current call with 1 to MESSAGE_INLINE bytes. Returns

@@ -2,12 +2,14 @@
 #include "actor/runtime/process/bad_value.h"
 
 #include "actor/runtime/call/ticket.h"
+#include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "base/json/status_mark.h"
 #include "base/term/local_buf.h"
 
 /* Whether nothing but an unfit value causes this error. */
@@ -46,6 +48,19 @@ static bool bad_value_build_refusal(struct coroutine *c, int rc, mesh_buf *refus
     return status != 0 && mesh_build(refusal, "{:error, ~u, %{reason: ~s}}", status, name) == MESH_OK;
 }
 
+/* Builds the refusal of mesh_roll_back. Only a client and a typed route get the status. */
+static bool bad_value_build_roll_back(const struct coroutine *c, const struct message *m, mesh_buf *refusal)
+{
+    const unsigned status = c->self.requests.status;
+    mesh_term reason;
+    if (mesh_match(payload_term(&c->self.reason), "{:refused, ~t}", &reason) != MESH_OK)
+        return false;
+    if (status == 0 || !(m->client || ticket_wants_status(m)))
+        return mesh_build(refusal, "{:error, ~t}", reason) == MESH_OK;
+    return mesh_build(refusal, "{:error, ~u, ~t}", status, reason) == MESH_OK &&
+           (m->client || status_mark_set(refusal) == MESH_OK);
+}
+
 /* Any message may pass a client's value on. But a process without joins relies on a crash to discard a half-changed
  * state, and to set its timers anew. A refused fetch counts too: a crash would cut the open streams. */
 static bool bad_value_is_passed_on(const struct coroutine *c, const struct message *m, int rc)
@@ -68,16 +83,18 @@ bool bad_value_explains(struct coroutine *c, const struct message *m, int rc, me
     struct actor *a = c->self.actor;
     const bool is_of_client =
         (m != NULL ? m->client : c->step->is_of_client) || (actor_has_clients(a) && rt->clients.handles_leave(a));
-    if (is_of_client ? !bad_value_build_refusal(c, rc, refusal) : !bad_value_is_passed_on(c, m, rc))
+    if (c->self.requests.roll_back) {
+        if (!a->class->durable || m == NULL || !bad_value_build_roll_back(c, m, refusal))
+            return false;
+        if (m->kind == MESSAGE_CALL) /* its caller is told */
+            return true;
+    } else if (is_of_client ? !bad_value_build_refusal(c, rc, refusal) : !bad_value_is_passed_on(c, m, rc)) {
         return false;
+    }
     uint8_t space[MESSAGE_INLINE];
     const mesh_term reason = process_reason_of(c, rc, space);
-    mesh_reason text;
     tracing_fail(c, rc, reason);
-    log_limited(&rt->log, &rt->log_bad_values, c->worker->now_ns, MESH_LOG_WARN, "handler failed; message refused",
-                log_name("module", a->class->module_name), log_name("capability", a->class->capability_name),
-                log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}),
-                log_bytes("reason", mesh_str(mesh_inspect_text(reason, text.text, sizeof text.text))));
+    diagnosis_log(c, &rt->log_bad_values, "handler failed; message refused", reason);
     return true;
 }
 

@@ -1,8 +1,11 @@
 /* The way into the callbacks of a module: see callback.h. */
 #include "actor/runtime/process/callback.h"
 
+#include "actor/runtime/hazards/diagnosis.h"
+#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
+#include "base/util/log/log.h"
 
 /* Whatever is not listed is permitted. A test compares this table with the manual and with the API's results. */
 static const uint8_t callback_table[CALLBACK_COUNT][OPERATION_COUNT] = {
@@ -41,11 +44,24 @@ int callback_start(struct coroutine *c, enum callback callback, const mesh_term 
         rc = ops->init(&c->self, actor_state(a), payload_term(&c->current->init_arg));
     struct worker *w = process_after_user(c);
     c->self.callback = IN_RUNTIME;
+    if (rc != MESH_OK)
+        diagnosis_note_failure(c, snapshot != NULL ? "restore" : "init", (mesh_term){0}, rc);
     if (rc != MESH_OK && snapshot != NULL)
         process_blame(&c->self, "restore", rc, NULL);
     if (rc == MESH_OK && callback == IN_START)
         stats_count(worker_stats(w, class_index_of(a->class)), snapshot != NULL ? COUNT_RESTORES : COUNT_ACTIVATIONS);
     return rc;
+}
+
+/* A module need not care about trapped exits, clients that leave, or the outcomes of fetches. */
+OFF_PATH int callback_drop_message(mesh_process *self, mesh_term message)
+{
+    const struct message *m = self->coroutine->current;
+    const char *handler = m->kind == MESSAGE_CAST ? "handle_cast" : "handle_info";
+    if (!m->conflict && m->kind != MESSAGE_EXIT && mesh_match(message, "{:left, _}") != MESH_OK &&
+        mesh_match(message, "{:fetched, _, _, _}") != MESH_OK)
+        hazard_report_in(self->coroutine, HAZARD_NO_HANDLER, log_name("method", mesh_str(handler)), NULL);
+    return MESH_OK;
 }
 
 /* A step that is split takes a snapshot in the middle of its handler, whose results must stay. */

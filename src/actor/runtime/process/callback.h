@@ -15,6 +15,9 @@ int callback_start(struct coroutine *c, enum callback callback, const mesh_term 
 int callback_snapshot(struct coroutine *c, mesh_buf *out);
 void callback_terminate(struct coroutine *c, enum callback callback, mesh_term reason);
 
+/* Stands for a handle_cast, handle_info or conflict that the module lacks. Runs as user code. */
+int callback_drop_message(mesh_process *self, mesh_term message);
+
 /* Makes the running step, if there is one, save the state. `snapshot` does not, since an inspection runs it. */
 static ON_PATH void callback_mark_step(struct coroutine *c)
 {
@@ -62,6 +65,12 @@ static inline bool callback_may(const mesh_process *self, enum operation operati
 static inline bool callback_is_start(const mesh_process *self)
 {
     return self->callback == IN_START || self->callback == IN_REPLACING_RESTORE;
+}
+
+/* Whether terminate is running, and no other state of this activation follows. */
+static inline bool callback_is_last(const mesh_process *self)
+{
+    return self->callback == IN_TERMINATE || self->callback == IN_UNSAVED_TERMINATE;
 }
 
 /* Returns the callback that the calling thread runs for the process `number` of rt, or IN_RUNTIME. Any thread. */

@@ -1,4 +1,4 @@
-/* Guard bytes behind the state of a process: see guard.h. The wrappers run as user code. */
+/* The checks around the callbacks of a module: see guard.h. The wrappers run as user code. */
 #include "actor/runtime/process/guard.h"
 
 #include <stdio.h>
@@ -6,11 +6,15 @@
 #include <string.h>
 
 #include "actor/runtime/actor.h"
+#include "actor/runtime/hazards/diagnosis.h"
+#include "actor/runtime/hazards/hazards.h"
+#include "actor/runtime/hazards/unlisted.h"
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/containers/context.h"
 #include "base/util/os/journal.h"
+#include "base/util/threads/simulation.h"
 
 #if defined(CONTEXT_ASAN)
 #include <sanitizer/asan_interface.h>
@@ -69,6 +73,7 @@ struct guard_run {
     struct actor *actor;
     const char *callback;
     char id[GUARD_ID_SHOWN];
+    struct step_digest before; /* a handler of a durable process */
 };
 
 /* Returns the index of the first guard byte that has changed, or their number. */
@@ -119,30 +124,70 @@ static int guard_end(const struct guard_run *run, int rc)
     return rc;
 }
 
+/* ---- Hazards ---- */
+
+static const mesh_module *guard_begin_start(struct guard_run *run, const mesh_process *self, const char *callback)
+{
+    diagnosis_note_method(self->coroutine, callback, (mesh_term){0});
+    unlisted_check_state(self->coroutine);
+    return guard_begin(run, self, callback);
+}
+
+static const mesh_module *guard_begin_handler(struct guard_run *run, mesh_process *self, const char *callback,
+                                              mesh_term message)
+{
+    struct coroutine *c = self->coroutine;
+    const mesh_module *module = guard_begin(run, self, callback);
+    if (self->runtime->simulation != NULL && self->runtime->simulation->is_strict) /* for losses_provoke */
+        atomic_fetch_or_explicit(&self->actor->flags, ACTOR_SLOW, memory_order_relaxed);
+    if (c->step != NULL)
+        run->before = coroutine_step_ops(c)->digest(c->step);
+    diagnosis_note_method(c, callback, message);
+    self->requests.notes &= (uint8_t) ~(NOTED_REFUSAL | NOTED_CRASH);
+    return module;
+}
+
+static int guard_end_handler(const struct guard_run *run, const mesh_process *self, int rc)
+{
+    const struct coroutine *c = self->coroutine;
+    const struct process_requests *requests = &self->requests;
+    if ((guard_end(run, rc) != MESH_OK && rc != MESH_EREPLIED) || requests->roll_back || requests->forget)
+        return rc;
+    if ((requests->notes & NOTED_CRASH) != 0 && !requests->stop)
+        hazard_report(c, HAZARD_COMMITTED_CRASH, NULL);
+    else if ((requests->notes & NOTED_REFUSAL) != 0 && c->step != NULL &&
+             coroutine_step_ops(c)->has_changed(c->step, &run->before))
+        hazard_report(c, HAZARD_COMMITTED_REFUSAL, NULL);
+    return rc;
+}
+
 /* ---- The wrappers ---- */
 
 static int guard_init(mesh_process *self, void *state, mesh_term init_arg)
 {
     struct guard_run run;
-    return guard_end(&run, guard_begin(&run, self, "init")->init(self, state, init_arg));
+    return guard_end(&run, guard_begin_start(&run, self, "init")->init(self, state, init_arg));
 }
 
 static int guard_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     struct guard_run run;
-    return guard_end(&run, guard_begin(&run, self, "handle_call")->handle_call(self, state, from, message));
+    const mesh_module *module = guard_begin_handler(&run, self, "handle_call", message);
+    return guard_end_handler(&run, self, module->handle_call(self, state, from, message));
 }
 
 static int guard_handle_cast(mesh_process *self, void *state, mesh_term message)
 {
     struct guard_run run;
-    return guard_end(&run, guard_begin(&run, self, "handle_cast")->handle_cast(self, state, message));
+    const mesh_module *module = guard_begin_handler(&run, self, "handle_cast", message);
+    return guard_end_handler(&run, self, module->handle_cast(self, state, message));
 }
 
 static int guard_handle_info(mesh_process *self, void *state, mesh_term message)
 {
     struct guard_run run;
-    return guard_end(&run, guard_begin(&run, self, "handle_info")->handle_info(self, state, message));
+    const mesh_module *module = guard_begin_handler(&run, self, "handle_info", message);
+    return guard_end_handler(&run, self, module->handle_info(self, state, message));
 }
 
 static int guard_snapshot(mesh_process *self, const void *state, mesh_buf *out)
@@ -154,7 +199,7 @@ static int guard_snapshot(mesh_process *self, const void *state, mesh_buf *out)
 static int guard_restore(mesh_process *self, void *state, mesh_term snapshot)
 {
     struct guard_run run;
-    return guard_end(&run, guard_begin(&run, self, "restore")->restore(self, state, snapshot));
+    return guard_end(&run, guard_begin_start(&run, self, "restore")->restore(self, state, snapshot));
 }
 
 static int guard_conflict(mesh_process *self, void *state, mesh_term snapshot)

@@ -9,6 +9,8 @@
 #include "actor/runtime/call/call_batch.h"
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
+#include "actor/runtime/hazards/diagnosis.h"
+#include "actor/runtime/hazards/losses.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
@@ -74,13 +76,28 @@ static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struc
 
 int process_run_client_call(struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
 {
-    return process_run_call(c->worker, c, a, m, term, false);
+    const int rc = process_run_call(c->worker, c, a, m, term, false);
+    if (rc != MESH_OK && rc != MESH_EREPLIED)
+        diagnosis_note_failure(c, "handle_call", term, rc);
+    return rc;
 }
 
-/* The result of a handler in a void step is an error, so that process_crash discards the step. */
-static ON_PATH int process_result_of(const struct coroutine *c, int rc)
+static OFF_PATH int process_note_failure(struct coroutine *c, const struct message *m, const mesh_term *term, int rc)
 {
-    return coroutine_void_error(c) != MESH_OK ? c->step->void_error : rc;
+    const char *handler = m->kind == MESSAGE_CALL   ? "handle_call"
+                          : m->kind == MESSAGE_CAST ? "handle_cast"
+                                                    : "handle_info";
+    if (rc != MESH_EREPLIED && (c->self.requests.notes & NOTED_FAILURE) == 0)
+        diagnosis_note_failure(c, m->conflict ? "conflict" : handler, m->conflict ? (mesh_term){0} : *term, rc);
+    return rc;
+}
+
+/* The result of a handler whose step is void or rolled back is an error, so that process_crash discards the step. */
+static ON_PATH int process_result_of(struct coroutine *c, const struct message *m, const mesh_term *term, int rc)
+{
+    if (__builtin_expect(c->step != NULL, 0) && (c->step->void_error != MESH_OK || c->self.requests.roll_back))
+        rc = c->step->void_error != MESH_OK ? c->step->void_error : MESH_ECRASHED;
+    return __builtin_expect(rc == MESH_OK, 1) ? rc : process_note_failure(c, m, term, rc);
 }
 
 int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
@@ -90,8 +107,8 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
         only_read && !m->conflict ? ACCESS_UNDECLARED : ACCESS_WRITES; /* a merge may replace the state */
     callback_mark_step(c);
     if (m->kind == MESSAGE_CALL)
-        return process_result_of(c, m->client ? w->runtime->clients.run(c, a, m, term)
-                                              : process_run_call(w, c, a, m, term, true));
+        return process_result_of(
+            c, m, &term, m->client ? w->runtime->clients.run(c, a, m, term) : process_run_call(w, c, a, m, term, true));
     const mesh_module *ops = &a->class->module->ops;
     struct class_stats *stats = worker_stats(w, class_index_of(a->class));
     const uint64_t began_ns = w->now_ns;
@@ -104,8 +121,8 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
         handle = m->kind == MESSAGE_CAST ? ops->handle_cast : ops->handle_info;
     }
     callback_enter(w, c, IN_HANDLER);
-    const int rc = handle != NULL ? handle(&c->self, actor_state(a), term) : MESH_OK;
-    return process_result_of(c, process_end_handler(c, a, stats, began_ns, rc));
+    const int rc = handle != NULL ? handle(&c->self, actor_state(a), term) : callback_drop_message(&c->self, term);
+    return process_result_of(c, m, &term, process_end_handler(c, a, stats, began_ns, rc));
 }
 
 /* Whether a handler's error is no crash. MESH_EREPLIED only passes on that a caller gave up. An interrupted process
@@ -113,6 +130,8 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
  * step is not saved. */
 static OFF_PATH bool process_excuse(struct coroutine *c, struct actor *a, struct message *m, int rc)
 {
+    const mesh_term term = payload_term(&m->body);
+    (void)process_note_failure(c, m, &term, rc); /* the fast path has not */
     if (!a->class->durable && bad_value_fail_message(c, m, rc))
         return true;
     if (a->class->durable || !process_is_interrupted(c, a, rc))
@@ -371,6 +390,8 @@ enum fate process_admit(struct worker *w, struct coroutine *c, struct actor *a, 
             actor_confirm(a);
         if ((flags & ACTOR_COMPARES) != 0 && m->kind != MESSAGE_RELOAD)
             return a->class->state_ops->compare(c, a, m);
+        if (rt->simulation != NULL && losses_provoke(c, m, &fate))
+            return fate;
         if ((flags & ACTOR_FRESH) != 0 && process_delay_start(w, c, a, m, &fate))
             return fate;
         if (a->class->durable)

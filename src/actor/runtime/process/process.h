@@ -59,4 +59,7 @@ static inline struct worker *process_after_user(struct coroutine *c)
     return w;
 }
 
+/* Whether a process may be passivated. Owner only. */
+bool process_is_idle(struct runtime *rt, struct actor *a);
+
 #endif

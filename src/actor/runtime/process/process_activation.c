@@ -14,6 +14,8 @@
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/crash/crash_groups.h"
 #include "actor/runtime/crash/quarantine.h"
+#include "actor/runtime/hazards/diagnosis.h"
+#include "actor/runtime/hazards/losses.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
@@ -278,6 +280,8 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
     const struct state_ops *kind = class->state_ops;
     const bool dormant = actor_is_dormant(a); /* its start was not counted, and it has nothing to terminate */
     c->ending = e;
+    if (e->started && !dormant)
+        losses_check_end(c, e);
     const bool is_saved = kind->flush == NULL || kind->flush(c, a);
     if (e->save && kind->save != NULL)
         (void)kind->save(c, a, true);
@@ -320,6 +324,14 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
     c->saved_message = 0;
     c->ending = NULL;
     return fate;
+}
+
+enum fate process_end_passivated(struct coroutine *c)
+{
+    uint8_t space[MESSAGE_INLINE];
+    const struct process_ending e = {
+        .counter = COUNT_PASSIVATIONS, .started = true, .reason = process_atom_term("passivate", space)};
+    return process_end(c, &e);
 }
 
 __attribute__((noinline, cold)) enum fate process_end_forgotten(struct runtime *rt, struct coroutine *c,
@@ -399,9 +411,9 @@ void process_report_crash(struct coroutine *c, const struct process_ending *e)
     if (e->error != MESH_OK)
         backoff_note(&rt->backoff, class_index_of(a->class), id, now_ns);
     if (e->started)
-        process_log(rt, MESH_LOG_WARN, "process crashed", a, e->reason);
+        diagnosis_log(c, &rt->log_crashes, "process crashed", e->reason);
     else
-        process_log(rt, MESH_LOG_WARN, "process failed to start", a, e->reason);
+        diagnosis_log(c, &rt->log_crashes, "process failed to start", e->reason);
 }
 
 struct process_ending process_note_crash(struct coroutine *c, struct message *m, int rc, uint8_t space[MESSAGE_INLINE])

@@ -59,6 +59,9 @@ int process_replace_state(struct coroutine *c, mesh_term snapshot, enum replacem
 /* Ends the activation. Callers are notified last, so that their next request finds the next activation. */
 enum fate process_end(struct coroutine *c, const struct process_ending *e);
 
+/* process_end for an idle process whose state is saved. */
+enum fate process_end_passivated(struct coroutine *c);
+
 /* process_end for a MESSAGE_FORGET, which is consumed. Also deletes the saved state. */
 enum fate process_end_forgotten(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 

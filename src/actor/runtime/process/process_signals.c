@@ -7,6 +7,7 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
+#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/metrics/stats.h"
@@ -45,26 +46,28 @@ static bool process_save_idle(struct coroutine *c, struct actor *a, struct wait_
     return false;
 }
 
+bool process_is_idle(struct runtime *rt, struct actor *a)
+{
+    const struct state_ops *kind = a->class->state_ops;
+    return !process_has_messages(a) && !actor_has_listeners(a) &&
+           atomic_load_explicit(&a->unreplied, memory_order_acquire) == 0 &&
+           (kind->is_busy == NULL || !kind->is_busy(rt, a));
+}
+
 static enum fate process_passivate(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                                    struct message *m)
 {
     struct wait_group *d = m->done_context;
-    const struct state_ops *kind = a->class->state_ops;
     bool used = atomic_load_explicit(&a->last_use, memory_order_relaxed) != (uint32_t)m->ref;
     message_unref(rt, w, m);
-    if (used || process_has_messages(a) || actor_has_listeners(a) ||
-        atomic_load_explicit(&a->unreplied, memory_order_acquire) > 0 ||
-        (kind->is_busy != NULL && kind->is_busy(rt, a)) || !process_save_idle(c, a, d)) {
+    if (used || !process_is_idle(rt, a) || !process_save_idle(c, a, d)) {
         if ((atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_EVICTING, memory_order_relaxed) & ACTOR_EVICTING) !=
             0)
             lru_cancel_eviction(rt);
         wait_group_done(d, false);
         return ACTOR_KEPT;
     }
-    uint8_t space[MESSAGE_INLINE];
-    struct process_ending e = {.counter = COUNT_PASSIVATIONS, .started = true};
-    e.reason = process_atom_term("passivate", space);
-    const enum fate fate = process_end(c, &e);
+    const enum fate fate = process_end_passivated(c);
     wait_group_done(d, true);
     return fate;
 }
@@ -117,6 +120,18 @@ static bool process_is_of_parent(const struct actor *a, const struct message *m)
            mesh_term_equal(payload_term(&m->init_arg), (mesh_term){parent->bytes, parent->len, NULL});
 }
 
+/* Completes the ending of a process whose linked process has ended. If that has only moved or been passivated, or its
+ * node stops, this one keeps its state too, and its next activation handles the queued requests. */
+static void process_follow_link(const struct coroutine *c, const struct actor *a, struct process_ending *e)
+{
+    const bool has_checkpoint = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0;
+    e->save = mesh_match(e->reason, ":shutdown") == MESH_OK || mesh_match(e->reason, ":passivate") == MESH_OK;
+    if (e->save)
+        e->error = MESH_OK;
+    else if (!a->class->durable && a->class->module->ops.snapshot != NULL && !has_checkpoint)
+        hazard_report_in(c, HAZARD_LINKED_EXIT, log_name("cause", mesh_str("link")), NULL);
+}
+
 /* Ends the process for an exit signal, or sets *info if it is trapped. */
 static enum fate process_exit_signal(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                                      struct message *m, bool *info)
@@ -137,10 +152,8 @@ static enum fate process_exit_signal(struct runtime *rt, struct worker *w, struc
     uint8_t space[MESSAGE_INLINE];
     struct process_ending e = {.error = MESH_ECRASHED, .counter = COUNT_STOPS, .started = true};
     e.reason = m->ref == EXIT_KILL ? process_atom_term("killed", space) : payload_term(&m->body);
-    if (m->by_link && !a->class->capability->supervised && mesh_match(e.reason, ":shutdown") == MESH_OK) {
-        e.save = true;     /* the other process has only moved, or its node stops */
-        e.error = MESH_OK; /* so the next activation handles the queued requests */
-    }
+    if (m->by_link && !a->class->capability->supervised)
+        process_follow_link(c, a, &e);
     const enum fate fate = process_end(c, &e);
     message_unref(rt, c->worker, m);
     return fate;

@@ -15,6 +15,7 @@ struct block;
 struct gate;
 struct message;
 struct audience;
+struct losses_timers;
 struct overload_process;
 struct owned_transfers;
 struct reload_timers;
@@ -57,6 +58,7 @@ struct relations {
     struct owned_transfers *transfers; /* of its fetches, or NULL: fetch_hooks.h */
     struct overload_process *overload; /* owned; NULL unless calls have expired lately: overload.h */
     struct reload_timers *timers;      /* owned; those that have replaced earlier ones, or NULL: reload.h */
+    struct losses_timers *own_timers;  /* owned; NULL unless the node checks its handlers: hazards/losses.h */
 };
 
 /* Returns the actor's relations, and allocates them on first use. */

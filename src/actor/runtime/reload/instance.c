@@ -5,6 +5,7 @@
 
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/signals.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/guard.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
@@ -147,7 +148,8 @@ static int instance_handle_call(mesh_process *self, void *state, mesh_from from,
 
 static int instance_handle(mesh_process *self, int (*handler)(mesh_process *, void *, mesh_term), mesh_term message)
 {
-    return handler != NULL ? handler(self, instance_of(self->actor)->state, message) : MESH_OK;
+    return handler != NULL ? handler(self, instance_of(self->actor)->state, message)
+                           : callback_drop_message(self, message);
 }
 
 static int instance_handle_cast(mesh_process *self, void *state, mesh_term message)

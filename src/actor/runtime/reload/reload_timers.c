@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "actor/runtime/hazards/losses.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/process/callback.h"
@@ -65,6 +66,19 @@ static void reload_timers_append(struct reload_timers **list, struct reload_time
     (*list)->at[(*list)->count++] = timer;
 }
 
+/* Records a timer that a process has set for itself. One without a delay only continues the callback's work. */
+static void reload_timers_note_own(const struct coroutine *c, struct timers_delay delay, mesh_term message,
+                                   mesh_timer set)
+{
+    if (c->trial != NULL || c->step != NULL)
+        reload_timers_append(c->trial != NULL ? &c->trial->timers : &c->step->timers,
+                             (struct reload_timer){reload_timers_hash(c->self.runtime, message),
+                                                   c->trial != NULL ? c->trial->first_serial : 0, delay, set, 0});
+    if (delay.ms > 0)
+        losses_note_setup(c, "a timer");
+    losses_note_timer(c, set);
+}
+
 int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint64_t number, mesh_term message,
                              mesh_timer *timer)
 {
@@ -75,9 +89,8 @@ int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint
         rc = timers_send_after(rt, delay, number, message, &set);
     if (rc != MESH_OK)
         return rc;
-    if (set.timer != NULL && c != NULL && c->trial != NULL && signal_running(rt) == number)
-        reload_timers_append(&c->trial->timers, (struct reload_timer){reload_timers_hash(rt, message),
-                                                                      c->trial->first_serial, delay, set, 0});
+    if (set.timer != NULL && c != NULL && signal_running(rt) == number)
+        reload_timers_note_own(c, delay, message, set);
     if (timer != NULL)
         *timer = set;
     return MESH_OK;

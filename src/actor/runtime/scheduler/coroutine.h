@@ -42,10 +42,32 @@ enum state_access {
     ACCESS_WRITES,     /* the step needs a snapshot, whatever its handlers declare from now on */
 };
 
+/* What the callbacks of one message have done, for diagnosis.h and the checks of hazards. */
+enum process_note {
+    NOTED_METHOD = 1,  /* the diagnosis has a method, … */
+    NOTED_CAUSE = 2,   /* the error of a function, … */
+    NOTED_FAILURE = 4, /* and a callback has failed with that error */
+    NOTED_REFUSAL = 8, /* a handler has refused its message */
+    NOTED_CRASH = 16,  /* it has called mesh_crash */
+    NOTED_FETCH = 32,  /* it has started a fetch */
+};
+
+enum { DIAGNOSIS_METHOD_BYTES = 51 };
+
+struct diagnosis {
+    const char *function;
+    int error;
+    uint8_t method_len;
+    char method[DIAGNOSIS_METHOD_BYTES], why[192];
+};
+
 /* The requests of one message's callbacks. None outlasts that message. */
 struct process_requests {
     bool stop, checkpoint, forget;
-    uint8_t access; /* enum state_access */
+    uint8_t access;  /* enum state_access */
+    uint8_t notes;   /* enum process_note */
+    bool roll_back;  /* the reason is {:refused, Reason} */
+    uint16_t status; /* of that refusal, or 0 */
 };
 
 /* The callback that a process is running: callback.h. */
@@ -131,6 +153,8 @@ struct coroutine {
     /* See tracing.h. */
     struct span *span; /* being recorded, on the coroutine's stack; or NULL */
     mesh_trace trace;
+
+    struct diagnosis diagnosis;
 };
 
 /* The operations on the durable step that c runs. c->step is not NULL. */

@@ -25,6 +25,9 @@ struct simulation {
     void (*end)(struct simulation *s, void *runtime);
     /* Whether the test has killed the node with this number. */
     bool (*is_killed)(const struct simulation *s, uint16_t origin);
+    /* Prints a message with the seed, and aborts. */
+    void (*fail)(const struct simulation *s, const char *message);
+    bool is_strict;    /* see mesh_test_strict */
     bool bounds_pools; /* thread pools keep their maximum, and suffer injected shortages (shortage.h) */
     bool is_ending;    /* the test has ended all links, and stops the remaining nodes */
 };

@@ -6,6 +6,7 @@
 #include "actor/durable/schemas/schemas.h"
 #include "actor/fetch/fetch.h"
 #include "actor/fetch/report.h"
+#include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/runtime.h"
@@ -121,7 +122,7 @@ int mesh_fetch(mesh_process *self, const char *name, const mesh_fetch_request *r
 {
     mesh_reason own;
     own.text[0] = '\0';
-    int rc = api_fetch_check(self, name);
+    int rc = diagnosis_result(__func__, api_fetch_check(self, name));
     if (rc == MESH_OK && callback_may(self, OPERATION_FETCH)) {
         mesh_fetch_request r = {0};
         rc = api_fetch_read_request(self, request, &r, &own);
@@ -129,6 +130,10 @@ int mesh_fetch(mesh_process *self, const char *name, const mesh_fetch_request *r
             rc = api_fetch_start(self, name, &r, &own);
         if (rc != MESH_OK && rc != MESH_EEXISTS && own.text[0] != '\0')
             fetch_report_refused(self->coroutine, mesh_str(name), own.text);
+        if (rc != MESH_OK)
+            (void)diagnosis_explain(__func__, rc, "%s", own.text);
+        else if (self->callback == IN_HANDLER)
+            self->requests.notes |= NOTED_FETCH;
     }
     return reason_set(why, rc, "%s", rc == MESH_OK || own.text[0] != '\0' ? own.text : mesh_strerror(rc));
 }
@@ -144,7 +149,11 @@ int mesh_attempt_header(mesh_process *self, const char *name, const char *value)
 int mesh_cancel_fetch(mesh_process *self, const char *name)
 {
     const int rc = api_fetch_check(self, name);
-    return rc == MESH_OK && callback_may(self, OPERATION_FETCH) ? fetch_cancel(self->coroutine, mesh_str(name)) : rc;
+    if (rc != MESH_OK || !callback_may(self, OPERATION_FETCH))
+        return rc;
+    if (fetch_is_pending(self->coroutine, mesh_str(name)))
+        self->requests.notes &= (uint8_t)~NOTED_FETCH;
+    return fetch_cancel(self->coroutine, mesh_str(name));
 }
 
 bool mesh_is_fetching(mesh_process *self, const char *name)

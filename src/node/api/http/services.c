@@ -2,6 +2,7 @@
 #include <mesh/services.h>
 
 #include "actor/fetch/services.h"
+#include "actor/runtime/hazards/diagnosis.h"
 #include "base/util/reason.h"
 #include "base/util/utf8.h"
 #include "node/api/check.h"
@@ -29,7 +30,10 @@ int mesh_secret(const mesh_process *self, const char *name, mesh_buf *value)
 {
     if (self == NULL || name == NULL || value == NULL)
         return MESH_EINVAL;
-    return services_read_secret(mesh_process_node(self)->services, name, value);
+    const int rc = services_read_secret(mesh_process_node(self)->services, name, value);
+    if (rc == MESH_ENOSECRET)
+        return diagnosis_explain(__func__, rc, "this node has no secret %.64s: add it with --secret NAME=FILE", name);
+    return diagnosis_result(__func__, rc);
 }
 
 int mesh_add_service(mesh_node *node, const char *name, const mesh_service_options *options, mesh_reason *why)

@@ -105,7 +105,7 @@ static void count_warning(void *context, const mesh_log_event *event)
     (void)context;
     if (strstr(event->message, "is not an object") == NULL)
         return;
-    const mesh_bytes hint = event->fields[1].bytes, farewell = mesh_str("further names are not reported");
+    const mesh_bytes hint = event->fields[2].bytes, farewell = mesh_str("further hazards are not reported");
     warnings++;
     farewells += hint.len >= farewell.len && memcmp(hint.data, farewell.data, farewell.len) == 0;
 }

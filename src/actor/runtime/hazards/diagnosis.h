@@ -1,0 +1,33 @@
+/* What the log says about a callback that fails: its method, and the function whose error it has passed on.
+ *
+ * The exit reason has neither, because callers match on it. Both are kept in the coroutine, and are valid as long as
+ * the requests of the message say so. A callback that succeeds pays nothing. Runs on the process's coroutine. */
+#ifndef ACTOR_RUNTIME_HAZARDS_DIAGNOSIS_H
+#define ACTOR_RUNTIME_HAZARDS_DIAGNOSIS_H
+
+#include "actor/runtime/scheduler/coroutine.h"
+
+struct log_limit;
+
+/* Records the method that a message names, or else the callback's name. message may be empty. */
+void diagnosis_note_method(struct coroutine *c, const char *callback, mesh_term message);
+
+/* The same after the callback has returned the error rc. */
+void diagnosis_note_failure(struct coroutine *c, const char *callback, mesh_term message, int rc);
+
+/* Returns the recorded method, or an empty name. Before a failure, only a node that checks its handlers has one. */
+mesh_bytes diagnosis_method(const struct coroutine *c);
+
+/* Records why a public function, whose name is a literal, fails in the calling process, if there is one. An empty
+ * explanation stands for the error's description. Returns error. Any thread. */
+__attribute__((format(printf, 3, 4))) int diagnosis_explain(const char *function, int error, const char *format, ...);
+
+/* Passes on the result of a public function. After an error it records the function, and reports the hazard of a call
+ * in terminate. The second is for functions that need a durable process. Any thread. */
+int diagnosis_result(const char *function, int rc);
+int diagnosis_durable_result(const char *function, int rc);
+
+/* Logs text, a string literal, as a warning about the failure of the process on c. */
+void diagnosis_log(const struct coroutine *c, struct log_limit *limit, const char *text, mesh_term reason);
+
+#endif

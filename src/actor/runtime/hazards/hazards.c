@@ -1,0 +1,99 @@
+/* The report of a hazard: see hazards.h. */
+#include "actor/runtime/hazards/hazards.h"
+
+#include <string.h>
+
+#include "actor/runtime/hazards/diagnosis.h"
+#include "actor/runtime/reload/instance.h"
+#include "actor/runtime/runtime.h"
+#include "base/util/threads/simulation.h"
+
+static const struct hazard_row {
+    const char *name, *message, *in_c, *in_cpp;
+} hazard_rows[] = {
+#define HAZARD(constant, name, message, in_c, in_cpp) {name, message, in_c, in_cpp},
+#include "actor/runtime/hazards/hazards.def"
+};
+
+const char *hazard_remedy(enum hazard hazard, const mesh_module *module)
+{
+    const struct hazard_row *row = &hazard_rows[hazard];
+    return hazard_is_of_class(module) && row->in_cpp != NULL ? row->in_cpp : row->in_c;
+}
+
+static bool hazard_is_listed(const char *list, const char *name)
+{
+    for (size_t len; list != NULL && *list != '\0'; list += len + strspn(list + len, ", ")) {
+        len = strcspn(list, ", ");
+        if (bytes_equal((mesh_bytes){list, len}, mesh_str(name)))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the number of reports with this one, or 0 if it is known or the table is full. */
+static uint32_t hazard_add(struct hazards *hazards, enum hazard hazard, const struct hazard_site *site)
+{
+    const mesh_bytes module = mesh_str(site->module->name), place = site->place.bytes;
+    const struct siphash_key kind = {hazard, (uint8_t)site->place.key[0]};
+    const struct siphash_key scope = {siphash13(kind, module.data, module.len), 0};
+    const uint64_t hash = siphash13(scope, place.data, place.len) | 1;
+    for (uint32_t at = 0; at < HAZARDS_MAX; at++) {
+        uint64_t known = atomic_load_explicit(&hazards->reported[at], memory_order_relaxed);
+        if (known == 0 && atomic_compare_exchange_strong_explicit(&hazards->reported[at], &known, hash,
+                                                                  memory_order_relaxed, memory_order_relaxed))
+            return at + 1;
+        if (known == hash)
+            break;
+    }
+    return 0;
+}
+
+/* The id comes last, since a long line is cut. */
+static void hazard_log(struct logger *log, enum hazard hazard, const struct hazard_site *site, const char *hint)
+{
+    mesh_log_field fields[6] = {site->place, log_name("module", mesh_str(site->module->name))};
+    size_t count = 2;
+    if (site->detail.len > 0)
+        fields[count++] = log_bytes("detail", site->detail);
+    fields[count++] = log_bytes("hint", mesh_str(hint));
+    fields[count++] = log_name("hazard", mesh_str(hazard_rows[hazard].name));
+    if (site->id.len > 0)
+        fields[count++] = log_bytes("id", site->id);
+    log_emit(log, MESH_LOG_WARN, hazard_rows[hazard].message, fields, count);
+}
+
+/* The test may have turned the node's log off. */
+static OFF_PATH void hazard_fail_test(struct simulation *test, enum hazard hazard, const struct hazard_site *site)
+{
+    struct logger standard_error;
+    log_init(&standard_error, MESH_LOG_WARN, NULL, NULL);
+    hazard_log(&standard_error, hazard, site, hazard_remedy(hazard, site->module));
+    test->fail(test, "a strict test has met the hazard above; if it is intended, list it in the module's on_purpose");
+}
+
+OFF_PATH void hazard_report_at(struct runtime *rt, enum hazard hazard, const struct hazard_site *site)
+{
+    struct simulation *test = rt->simulation;
+    if (hazard_is_listed(site->module->on_purpose, hazard_rows[hazard].name) || (test != NULL && test->is_ending))
+        return;
+    if (test != NULL && test->is_strict)
+        hazard_fail_test(test, hazard, site);
+    const uint32_t count = log_enabled(&rt->log, MESH_LOG_WARN) ? hazard_add(&rt->hazards, hazard, site) : 0;
+    if (count > 0)
+        hazard_log(&rt->log, hazard, site,
+                   count < HAZARDS_MAX ? hazard_remedy(hazard, site->module)
+                                       : "further hazards are not reported until the node restarts");
+}
+
+OFF_PATH void hazard_report_in(const struct coroutine *c, enum hazard hazard, mesh_log_field place, const char *detail)
+{
+    struct actor *a = c->self.actor;
+    const struct hazard_site site = {&actor_module(a)->declared, place, mesh_str(detail), {actor_id(a), a->id_len}};
+    hazard_report_at(c->self.runtime, hazard, &site);
+}
+
+OFF_PATH void hazard_report(const struct coroutine *c, enum hazard hazard, const char *detail)
+{
+    hazard_report_in(c, hazard, log_name("method", diagnosis_method(c)), detail);
+}

@@ -1,0 +1,142 @@
+/* The hazards of a process's life cycle: see losses.h. */
+#include "actor/runtime/hazards/losses.h"
+
+#include "actor/runtime/hazards/diagnosis.h"
+#include "actor/runtime/hazards/hazards.h"
+#include "actor/runtime/message/timers.h"
+#include "actor/runtime/process/process.h"
+#include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/process/relations.h"
+#include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/reload/instance.h"
+#include "actor/runtime/routing/closing.h"
+#include "actor/runtime/routing/shard.h"
+#include "actor/runtime/runtime.h"
+#include "base/util/array.h"
+#include "base/util/threads/simulation.h"
+
+/* ---- Modules ---- */
+
+static bool losses_has_snapshots(const struct actor *a)
+{
+    const mesh_module *ops = &a->class->module->ops;
+    return ops->snapshot != NULL && ops->restore != NULL && !a->class->capability->supervised;
+}
+
+static bool losses_has_state(const struct actor *a)
+{
+    const mesh_module *module = &actor_module(a)->declared;
+    return hazard_is_of_class(module) ? (module->traits & MESH_MODULE_HAS_STATE_) != 0 : module->state_size > 0;
+}
+
+/* Whether the process is restored, and none of the program's code runs then. */
+static bool losses_has_plain_restore(const struct actor *a)
+{
+    const mesh_module *module = &actor_module(a)->declared;
+    return losses_has_snapshots(a) && (module->restore == NULL || (module->traits & MESH_MODULE_PLAIN_RESTORE_) != 0);
+}
+
+void losses_note_setup(const struct coroutine *c, const char *subject)
+{
+    if (c->self.callback == IN_START && losses_has_plain_restore(c->self.actor))
+        hazard_report_in(c, HAZARD_ONLY_IN_INIT, log_name("method", mesh_str("init")), subject);
+}
+
+/* ---- Timers. They cannot be found by their process, so it keeps a list, in which some have ended ---- */
+
+struct losses_timers {
+    size_t count, capacity;
+    char method[DIAGNOSIS_METHOD_BYTES + 1]; /* that has set the latest */
+    mesh_timer at[];
+};
+
+/* Removes the timers that have ended, and returns the number of the others. */
+static size_t losses_count_timers(const struct coroutine *c)
+{
+    const struct relations *relations = c->self.actor->relations;
+    struct losses_timers *list = relations != NULL ? relations->own_timers : NULL;
+    for (size_t i = list != NULL ? list->count : 0; i-- > 0;)
+        if (timers_due_ns(c->self.runtime, list->at[i]) == 0)
+            list->at[i] = list->at[--list->count];
+    return list != NULL ? list->count : 0;
+}
+
+void losses_note_timer(const struct coroutine *c, mesh_timer timer)
+{
+    if (!c->self.runtime->options.guard_states)
+        return;
+    struct losses_timers *list = relations_of(c->self.actor)->own_timers;
+    if (list == NULL || (list->count == list->capacity && losses_count_timers(c) > list->capacity / 2)) {
+        const size_t capacity = list != NULL ? list->capacity : 0, grown = ARRAY_DOUBLED(capacity, 2);
+        list = array_must_resize(list, list != NULL ? sizeof *list + capacity * sizeof timer : 0,
+                                 sizeof *list + grown * sizeof timer, 1);
+        list->capacity = grown;
+        c->self.actor->relations->own_timers = list;
+    }
+    const mesh_bytes method = diagnosis_method(c);
+    memcpy(list->method, method.data, method.len);
+    list->method[method.len] = '\0';
+    list->at[list->count++] = timer;
+}
+
+/* ---- The end of an activation ---- */
+
+/* Returns why an activation ends if its id is expected to continue, or else NULL. Without a store, nothing is expected
+ * to outlive the last node of a capability. */
+static const char *losses_occasion(const struct coroutine *c, const struct process_ending *e)
+{
+    if (e->counter == COUNT_PASSIVATIONS)
+        return "passivation";
+    if (e->error != MESH_EMOVED && !e->save)
+        return NULL;
+    if (e->error == MESH_ESTOPPING || capability_is_closing(c->self.actor->class->capability))
+        return c->self.runtime->kinds.snapshots->in_memory ? NULL : "stop";
+    return e->error == MESH_EMOVED ? "move" : "link";
+}
+
+void losses_check_end(const struct coroutine *c, const struct process_ending *e)
+{
+    const struct actor *a = c->self.actor;
+    const struct process_requests *requests = &c->self.requests;
+    const char *occasion = losses_occasion(c, e);
+    if ((requests->notes & (NOTED_FETCH | NOTED_FAILURE)) == NOTED_FETCH && !actor_is_tentative(a) &&
+        (a->class->durable ? requests->forget : requests->stop))
+        hazard_report(c, HAZARD_UNSENT_FETCH, NULL);
+    if (occasion == NULL || a->class->capability->supervised)
+        return;
+    if (!losses_has_snapshots(a) && losses_has_state(a))
+        hazard_report_in(c, HAZARD_DISCARDED_STATE, log_name("cause", mesh_str(occasion)), NULL);
+    else if (losses_has_plain_restore(a) && losses_count_timers(c) > 0)
+        hazard_report_in(c, HAZARD_NOT_RENEWED, log_name("method", mesh_str(a->relations->own_timers->method)),
+                         occasion);
+    else if (losses_has_plain_restore(a) && actor_is_member(a) && !actor_has_clients(a)) /* a join may subscribe */
+        hazard_report_in(c, HAZARD_NOT_RENEWED, log_name("cause", mesh_str(occasion)), "a topic or a group");
+}
+
+/* ---- Strict tests ---- */
+
+/* Whether a passivation would end a timer, a link, a monitor or a task, on which correct code may rely. */
+static bool losses_has_dependants(const struct coroutine *c)
+{
+    struct actor *a = c->self.actor;
+    const struct relations *r = a->relations;
+    return (r != NULL && r->links.count + r->watchers.count + r->watching.count > 0) || losses_count_timers(c) > 0 ||
+           state_pins_has(c->self.runtime, a->class->reloadable ? instance_of(a)->state : actor_state(a));
+}
+
+OFF_PATH bool losses_provoke(struct coroutine *c, struct message *m, enum fate *fate)
+{
+    struct runtime *rt = c->self.runtime;
+    struct actor *a = c->self.actor;
+    const struct state_ops *kind = a->class->state_ops;
+    const bool starts_process = (message_has_trait(m, IS_REQUEST) || m->kind == MESSAGE_DUE) && !m->by_pid;
+    if (!rt->simulation->is_strict || !starts_process || m->conflict || actor_phase_of(a) != PHASE_RUNNING ||
+        !losses_has_snapshots(a) || !process_is_idle(rt, a) || losses_has_dependants(c) || runtime_is_leaving(rt))
+        return false;
+    if ((kind->save != NULL && !kind->save(c, a, false)) || process_has_messages(a) ||
+        !shard_is_held(a->class->capability, a->shard))
+        return false;
+    process_put_back(c, a, m);
+    *fate = process_end_passivated(c);
+    return true;
+}

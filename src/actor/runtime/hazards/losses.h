@@ -1,0 +1,27 @@
+/* The hazards of a process's life cycle: states, timers and subscriptions that do not outlive an activation. A strict
+ * test provokes their loss, by passivating processes between messages. Runs on the process's coroutine. */
+#ifndef ACTOR_RUNTIME_HAZARDS_LOSSES_H
+#define ACTOR_RUNTIME_HAZARDS_LOSSES_H
+
+#include <mesh/process.h>
+
+#include "actor/runtime/process/fate.h"
+
+struct coroutine;
+struct message;
+struct process_ending;
+
+/* The running callback has set up `subject`, which lasts only as long as the activation. */
+void losses_note_setup(const struct coroutine *c, const char *subject);
+
+/* Records a timer that the process has set for itself, if the node checks its handlers. */
+void losses_note_timer(const struct coroutine *c, mesh_timer timer);
+
+/* Reports the losses of an activation whose module has started, and which ends now. */
+void losses_check_end(const struct coroutine *c, const struct process_ending *e);
+
+/* In a strict test: passivates the process before m if it is idle, and leaves m to the next activation. False: it has
+ * done nothing. */
+bool losses_provoke(struct coroutine *c, struct message *m, enum fate *fate);
+
+#endif

@@ -1,0 +1,98 @@
+/* The search for members that a saved struct does not list: see unlisted.h. */
+#include "actor/runtime/hazards/unlisted.h"
+
+#include <stdlib.h>
+
+#include <mesh/fields.h>
+
+#include "actor/runtime/hazards/hazards.h"
+#include "actor/runtime/reload/instance.h"
+#include "actor/runtime/scheduler/coroutine.h"
+#include "base/util/alloc.h"
+#include "base/util/log/log.h"
+#include "base/util/reason.h"
+
+/* The bytes of a listed member. */
+struct unlisted_span {
+    const char *name;
+    size_t begin, end, align;
+};
+
+/* Returns the first listed member that ends after `offset`, or else the end of the struct. */
+static struct unlisted_span unlisted_next(const mesh_field *rows, size_t offset)
+{
+    struct unlisted_span next = {NULL, rows->owner_size, rows->owner_size, rows->owner_align};
+    for (const mesh_field *row = rows; row->kind != MESH_FIELD_END_; row++) {
+        const size_t bytes = (size_t)row->size * (row->count_size != 0 ? row->capacity : 1);
+        const struct unlisted_span spans[] = {
+            {row->name, row->offset, row->offset + bytes, row->align},
+            {row->name, row->count_offset, (size_t)row->count_offset + row->count_size, row->count_size}};
+        for (size_t i = 0; i < 2 && row->kind != MESH_FIELD_DEFAULT_; i++)
+            if (spans[i].end > offset && spans[i].begin < next.begin)
+                next = spans[i];
+    }
+    return next;
+}
+
+/* Describes the first gap that is more than padding, if there is one. */
+static void unlisted_describe_gap(const mesh_field *rows, mesh_reason *gap)
+{
+    struct unlisted_span last = {0}, next = unlisted_next(rows, 0);
+    for (; next.begin < last.end + next.align; next = unlisted_next(rows, last.end)) {
+        if (next.name == NULL)
+            return;
+        last = next;
+    }
+    if (last.name != NULL && last.name[0] != '\0')
+        reason_write(gap, "the member after %s, at offset %zu", last.name, last.end);
+    else
+        reason_write(gap, "the first member");
+}
+
+/* is_incomplete: the compiler has counted more members than the rows have. */
+static void unlisted_check_rows(const struct coroutine *c, const mesh_field *rows, bool is_incomplete)
+{
+    mesh_reason gap = {""};
+    while (rows->kind != MESH_FIELD_END_ && rows->owner_name == NULL)
+        rows++;
+    if (rows->kind == MESH_FIELD_END_)
+        return;
+    unlisted_describe_gap(rows, &gap);
+    if (is_incomplete || gap.text[0] != '\0')
+        hazard_report_in(c, HAZARD_UNLISTED_MEMBER, log_name("type", mesh_str(rows->owner_name)), gap.text);
+}
+
+static void unlisted_check_shape(const struct coroutine *c, const mesh_shape_details *details)
+{
+    if (details->size <= offsetof(mesh_shape_details, list_members) || details->list_members == NULL)
+        return;
+    mesh_field *rows = must_calloc(MESH_FIELDS_MAX_ROWS, sizeof *rows);
+    unlisted_check_rows(c, rows, details->list_members(rows));
+    free(rows);
+}
+
+OFF_PATH void unlisted_check(const struct coroutine *c, enum type_graph_form form, const void *type)
+{
+    struct type_graph graph;
+    type_graph_init_schema(&graph, form, type);
+    for (const struct type_graph_node *n = &graph.root; n != NULL; n = n->next) {
+        if (n->form == TYPE_GRAPH_TABLE)
+            unlisted_check_rows(c, n->data, false);
+        else if (n->form == TYPE_GRAPH_SHAPE)
+            unlisted_check_shape(c, mesh_shape_details_(n->data));
+    }
+    type_graph_fini(&graph);
+}
+
+void unlisted_check_state(const struct coroutine *c)
+{
+    struct module *module = (struct module *)actor_module(c->self.actor);
+    const mesh_module_details *details = mesh_module_details_(module->declared.shape);
+    if (c->self.actor->class->capability->supervised ||
+        atomic_exchange_explicit(&module->has_checked_members, true, memory_order_relaxed))
+        return;
+    if (module->declared.fields != NULL)
+        unlisted_check(c, TYPE_GRAPH_TABLE, module->declared.fields);
+    else if (details != NULL && details->state != NULL)
+        unlisted_check(c, TYPE_GRAPH_SHAPE, details->state);
+}

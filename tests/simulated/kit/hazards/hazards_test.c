@@ -1,0 +1,383 @@
+/* Each hazard of a module in C is reported once, and the correct code beside it is silent. */
+#include "till.h"
+
+/* ---- Members ---- */
+
+struct seat {
+    char row;
+    int64_t price;
+    _Alignas(16) int32_t holders[3];
+    uint8_t holder_count;
+    double extra;
+};
+
+struct hall {
+    struct seat seats[2];
+    size_t count;
+};
+
+#define ROW MESH_FIELD(struct seat, row)
+#define PRICE MESH_FIELD(struct seat, price), MESH_DEFAULT(struct seat, price, 5)
+#define HOLDERS MESH_ARRAY(struct seat, holders, holder_count)
+static const mesh_field whole[] = {MESH_DROPPED("old"), MESH_UNSAVED(struct seat, extra), HOLDERS, PRICE, ROW, {0}};
+static const mesh_field without_first[] = {PRICE, HOLDERS, MESH_FIELD(struct seat, extra), {0}};
+static const mesh_field without_middle[] = {ROW, PRICE, MESH_FIELD(struct seat, extra), {0}};
+static const mesh_field without_last[] = {ROW, PRICE, HOLDERS, {0}};
+static const mesh_field nested[] = {MESH_ARRAY(struct hall, seats, count, without_last), {0}};
+
+static int put_seat(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    const struct seat seat = {0};
+    (void)state;
+    if (mesh_match(message, ":put") == MESH_OK)
+        assert_int_equal(mesh_table_putf(self, "seats", mesh_str("1"), "~m", mesh_struct(without_last, &seat)),
+                         MESH_OK);
+    return mesh_replyf(from, ":ok");
+}
+
+static void check_members(const mesh_field *fields, const char *message, const char *gap)
+{
+    till_begin((mesh_module){
+        .size = sizeof(mesh_module), .name = "Till", .fields = fields, .durable = true, .handle_call = put_seat});
+    assert_string_equal(till_call(message), ":ok");
+    assert_string_equal(scripted_call(till_node, "Till", "b", message), ":ok");
+    if (gap != NULL)
+        assert_logged("WARN member is not listed, so its value is not saved type=\"struct seat\" module=Till "
+                      "detail=\"%s*\" hint=\"add MESH_FIELD(*\" hazard=unlisted_member id=\"a\"",
+                      gap);
+    till_end();
+}
+
+static void an_unlisted_member_is_reported(void **state)
+{
+    mesh_field of_release_0_4[sizeof without_last / sizeof *without_last] = {{0}};
+    (void)state;
+    check_members(whole, "nil", NULL);
+    check_members(without_first, "nil", "the first member");
+    check_members(without_middle, "nil", "the member after price");
+    check_members(without_last, "nil", "the member after holders");
+    check_members(nested, "nil", "the member after holders");
+    check_members(whole, ":put", "the member after holders");
+    for (size_t i = 0; without_last[i].name != NULL; i++)
+        memcpy(&of_release_0_4[i], &without_last[i], offsetof(mesh_field, owner_name));
+    check_members(of_release_0_4, "nil", NULL);
+}
+
+/* ---- Steps ---- */
+
+static void a_refusal_with_its_own_changes_is_reported(void **state)
+{
+    static const char *const calls[] = {
+        "{:refuse, {:add, 1}}",
+        "{:refuse, {:put, \"k\"}}",
+        "{:refuse, {:post, {\"Till\", \"b\"}, []}}",
+        "{:refuse, {:remind, \"r\", 5000, []}}",
+        "{:refuse, {:fetch, \"f\", []}}",
+        "{:refuse, [{:add, 1}, {:broadcast, \"e\"}, {:call, {\"Other\", \"o\"}, {:reply, []}}]}"};
+    (void)state;
+    for (size_t i = 0; i < 2 * (sizeof calls / sizeof *calls); i++) {
+        till_begin(till_module(true));
+        if (i % 2 == 1)
+            assert_string_equal(till_call("{:reply, []}"), "0");
+        for (int repeat = 0; repeat < 2; repeat++)
+            (void)till_call(calls[i / 2]);
+        assert_logged("WARN handler has refused, but its changes are committed method=refuse module=Till "
+                      "hint=\"return mesh_roll_backf*\" hazard=committed_refusal id=\"a\"");
+        till_end();
+    }
+}
+
+static void the_changes_of_a_start_are_not_those_of_a_refusal(void **state)
+{
+    mesh_module module = till_module(true);
+    (void)state;
+    module.restore = till_restore;
+    till_begin(module);
+    till_scripts.init = till_scripts.restore = "[{:add, 1}, {:put, \"k\"}, {:remind, \"r\", 5000, []}]";
+    assert_string_equal(till_call("{:refuse, []}"), "{:error, :no}");
+    till_passivate();
+    assert_string_equal(till_call("{:refuse, [{:broadcast, \"e\"}, {:call, {\"Other\", \"o\"}, {:reply, []}}]}"),
+                        "{:error, :no}");
+    assert_string_equal(till_call("{:refuse, [{:add, 0}, {:get, \"k\"}]}"), "{:error, :no}");
+    till_end();
+}
+
+static void a_failure_after_a_partial_save_is_reported(void **state)
+{
+    (void)state;
+    till_begin(till_module(true));
+    (void)till_call("{:reply, [{:add, 1}, {:broadcast, \"e\"}, {:call, {\"Other\", \"o\"}, {:reply, []}}]}");
+    (void)till_call("{:roll_back, [{:add, 1}, {:call, {\"Other\", \"o\"}, {:reply, []}}, {:broadcast, \"e\"}]}");
+    assert_int_equal(logged_count("* hazard=*"), 0);
+    (void)till_call("{:roll_back, [{:add, 1}, {:broadcast, \"e\"}, {:call, {\"Other\", \"o\"}, {:reply, []}}]}");
+    assert_logged("WARN handler has failed after a part of its step was saved method=roll_back * hazard=split_step *");
+    (void)till_call("{:reply, [{:add, 1}, {:broadcast, \"e\"}, {:call, {\"Other\", \"o\"}, {:reply, []}}, :crash]}");
+    assert_logged("WARN * method=reply * hazard=split_step *");
+    till_end();
+}
+
+static void a_crash_that_is_not_returned_is_reported(void **state)
+{
+    (void)state;
+    till_begin(till_module(true));
+    assert_string_equal(till_call("{:no_return, {:add, 1}}"), "1");
+    assert_logged(
+        "WARN handler has not returned its crash, so its changes stay method=no_return * hazard=committed_crash *");
+    till_end();
+}
+
+static void a_fetch_that_its_own_handler_ends_is_reported(void **state)
+{
+    (void)state;
+    till_begin(till_module(true));
+    (void)till_call("{:reply, [{:fetch, \"f\", []}, :stop]}");
+    (void)till_call("{:reply, [{:fetch, \"g\", []}, {:cancel_fetch, \"g\"}, :forget]}");
+    assert_int_equal(logged_count("* hazard=*"), 0);
+    (void)till_call("{:reply, [{:fetch, \"h\", []}, {:cancel_fetch, \"g\"}, :forget]}");
+    assert_logged("WARN fetch is never sent, since * method=reply module=Till * hazard=unsent_fetch *");
+    (void)scripted_call(till_node, "Other", "o", "{:reply, [{:fetch, \"f\", []}, :stop]}");
+    mesh_test_settle();
+    assert_logged("WARN * module=Other * hazard=unsent_fetch *");
+    till_end();
+}
+
+/* ---- The life of a process ---- */
+
+static void a_timer_or_name_that_only_init_sets_is_reported(void **state)
+{
+    static const char *const scripts[] = {"{:every, 100, []}", "{:after, 100, []}", "{:register, \"till\"}"};
+    (void)state;
+    for (size_t i = 0; i < 2 * (sizeof scripts / sizeof *scripts); i++) {
+        mesh_module module = till_module(false);
+        module.restore = i % 2 == 1 ? till_restore : NULL;
+        till_begin(module);
+        till_scripts.init = scripts[i / 2];
+        assert_string_equal(till_call("{:reply, []}"), "0");
+        if (module.restore == NULL)
+            assert_logged("WARN timer, subscription or name of init is missing after a restore method=init * "
+                          "hint=\"make the same call in .restore\" hazard=only_in_init id=\"a\"");
+        else
+            till_passivate();
+        till_end();
+    }
+}
+
+static void a_timer_or_subscription_that_ends_with_its_process_is_reported(void **state)
+{
+    (void)state;
+    till_begin(till_module(true));
+    for (int i = 0; i < 9; i++)
+        (void)till_call("{:reply, {:after, 100, []}}");
+    mesh_test_advance(200);
+    till_passivate();
+    assert_int_equal(logged_count("* hazard=*"), 0);
+    (void)till_call("{:reply, {:after, 60000, []}}");
+    till_passivate();
+    assert_logged("WARN timer or subscription ends * method=reply * detail=\"passivation\" * hazard=not_renewed *");
+    (void)till_call("{:subscribe, []}");
+    till_end();
+    assert_logged("WARN * detail=\"a topic or a group\" * hazard=not_renewed *");
+}
+
+static int write_nil(mesh_process *self, const void *state, mesh_buf *out)
+{
+    (void)self, (void)state;
+    return mesh_build(out, "nil");
+}
+
+static void a_discarded_state_is_reported_unless_it_is_on_purpose(void **state)
+{
+    static const char *const lists[] = {NULL, "discarded, discarded_states", "split_step, discarded_state"};
+    (void)state;
+    for (size_t i = 0; i < 3; i++) {
+        mesh_module module = till_module(false);
+        module.fields = NULL;
+        module.snapshot = i == 1 ? write_nil : NULL;
+        module.on_purpose = lists[i];
+        till_begin(module);
+        for (int repeat = 0; repeat < 2; repeat++) {
+            assert_string_equal(till_call("{:reply, {:add, 1}}"), "1");
+            till_passivate();
+        }
+        if (i < 2)
+            assert_logged("WARN state is discarded, since its module has no snapshots cause=passivation module=Till *");
+        till_end();
+    }
+}
+
+static void a_state_that_a_move_discards_is_reported(void **state)
+{
+    mesh_module module = till_module(false);
+    mesh_node *nodes[2];
+    (void)state;
+    module.fields = NULL;
+    logged_clear();
+    mesh_test_begin(1);
+    for (size_t i = 0; i < 2; i++) {
+        const mesh_node_options options = {
+            .size = sizeof options, .name = i == 0 ? "a@test" : "b@test", .log = logged_sink};
+        assert_int_equal(mesh_node_start(&options, &nodes[i]), MESH_OK);
+        mesh_test_join(nodes[i]);
+        scripted_serve(nodes[i], &module);
+        (void)scripted_call(nodes[i], "Till", "a", "{:reply, {:add, 1}}");
+    }
+    assert_int_equal(mesh_node_stop(nodes[0]), MESH_OK);
+    assert_logged("WARN * cause=move module=Till * hazard=discarded_state id=\"a\"");
+    assert_string_equal(scripted_call(nodes[1], "Till", "a", "{:reply, []}"), "0");
+    assert_int_equal(mesh_node_stop(nodes[1]), MESH_OK); /* nothing outlives the last node without a store */
+    assert_int_equal(logged_count("* hazard=*"), 0);
+    mesh_test_end();
+}
+
+static void a_link_to_a_passivated_process_loses_no_state(void **state)
+{
+    (void)state;
+    till_begin(till_module(false));
+    assert_string_equal(till_call("{:link, {:add, 77}}"), "77");
+    mesh_test_settle();
+    assert_int_equal(mesh_passivate(till_node, "Other", 0, &(uint64_t){0}), MESH_OK);
+    assert_string_equal(till_call("{:link, {:add, 1}}"), "78");
+    assert_int_equal(logged_count("* hazard=*"), 0);
+    (void)scripted_call(till_node, "Other", "other", "{:quit, []}");
+    mesh_test_settle();
+    assert_string_equal(till_call("{:reply, []}"), "77");
+    assert_logged("WARN state is discarded, since a linked process has ended * hazard=linked_exit id=\"a\"");
+    till_end();
+}
+
+/* ---- Reminders and posts ---- */
+
+static bool keeps_phase;
+
+static int remind_hourly(mesh_process *self, void *state, mesh_term argument)
+{
+    (void)state, (void)argument;
+    return keeps_phase ? mesh_remind_everyf(self, "r", 3600000, "[]")
+                       : mesh_remindf(self, "r", mesh_now_ms() + 3600000, 3600000, "[]");
+}
+
+static void reminders_with_a_wrong_time_are_reported(void **state)
+{
+    mesh_module module = till_module(true);
+    (void)state;
+    module.init = module.restore = remind_hourly;
+    till_begin(module);
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(logged_count("* hazard=*"), 0);
+        keeps_phase = i < 2;
+        (void)till_call("{:reply, []}");
+        mesh_test_advance(1000);
+        till_passivate();
+    }
+    assert_logged("WARN each start postpones a repeating reminder, * hazard=postponed_reminder *");
+    (void)till_call("{:remind_in, []}");
+    assert_logged("WARN reminder fires at once, * method=remind_in * hazard=reminder_in_1970 *");
+    till_end();
+}
+
+static void a_message_without_a_handler_is_reported(void **state)
+{
+    mesh_module module = till_module(true);
+    (void)state;
+    module.handle_cast = module.handle_info = NULL;
+    for (int reloadable = 0; reloadable < 2; reloadable++) {
+        till_begin_with(module, (mesh_node_options){.reloadable = reloadable});
+        (void)till_call("{:reply, {:fetch, \"f\", []}}");
+        mesh_test_respond(mesh_test_next_fetch(), 200, NULL, mesh_str(""));
+        assert_int_equal(logged_count("* hazard=*"), 0);
+        (void)till_call("{:reply, [{:post, {\"Till\", \"b\"}, []}, {:remind, \"r\", 10, []}]}");
+        mesh_test_advance(100);
+        assert_logged("WARN message is dropped, since * method=handle_cast * hazard=no_handler id=\"b\"");
+        assert_logged("WARN message is dropped, since * method=handle_info * hazard=no_handler id=\"a\"");
+        till_end();
+    }
+}
+
+static void each_returned_post_is_logged(void **state)
+{
+    (void)state;
+    till_begin(till_module(true));
+    for (int i = 0; i < 2; i++) {
+        (void)till_call("{:reply, {:post, {\"Other\", \"o\"}, []}}");
+        mesh_test_advance(100);
+        assert_logged(
+            "WARN post returned to its sender module=Till id=\"a\" to_module=Other to_id=\"o\" reason=not_durable *");
+    }
+    till_end();
+}
+
+/* ---- Functions without an effect, and the causes of crashes ---- */
+
+static const struct {
+    const char *script, *function;
+} durable_actions[] = {{"{:post, {\"Till\", \"b\"}, []}", "mesh_post"},
+                       {"{:remind, \"r\", 10, []}", "mesh_remind"},
+                       {"{:put, \"k\"}", "mesh_table_put"},
+                       {"{:delete, \"k\"}", "mesh_table_delete"},
+                       {"{:tag, \"t\"}", "mesh_tag"},
+                       {":forget", "mesh_forget"}};
+
+static void a_function_without_an_effect_is_reported(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < sizeof durable_actions / sizeof *durable_actions; i++) {
+        const char *function = durable_actions[i].function;
+        char call[64];
+        snprintf(call, sizeof call, "{:ignore, %s}", durable_actions[i].script);
+        till_begin(till_module(false));
+        assert_string_equal(till_call(call), "0");
+        assert_logged("WARN function has no effect, * detail=\"%s\" hint=\"set .durable = true\" hazard=not_durable *",
+                      function);
+        till_end();
+
+        till_begin(till_module(true));
+        till_scripts.terminate = durable_actions[i].script;
+        (void)till_call("{:reply, []}");
+        till_passivate();
+        assert_logged("WARN function has no effect in terminate function=%s * hazard=work_in_terminate *", function);
+        till_end();
+    }
+}
+
+static void a_crash_names_its_method_function_and_cause(void **state)
+{
+    mesh_module module = till_module(false);
+    (void)state;
+    module.on_purpose = "not_durable";
+    till_begin(module);
+    (void)till_call("{:pay, {:post, {\"Till\", \"b\"}, []}}");
+    assert_logged("WARN process crashed * reason=\":MESH_EINVAL\" method=pay function=mesh_post "
+                  "why=\"it needs a durable process: set .durable = true\"");
+    (void)scripted_call(till_node, "Till", "b", "{:ignore, {:call, {\"Nobody\", \"n\"}, []}}");
+    (void)scripted_call(till_node, "Till", "b", "%{secret: 1}");
+    assert_logged("WARN process crashed * method=handle_call function=\"\" why=\"%s\"", mesh_strerror(MESH_ENOMATCH));
+    (void)scripted_call(till_node, "Till", "c", "{:ask, {:call, {\"Nobody\", \"n\"}, []}}");
+    assert_logged("WARN process crashed * method=ask function=mesh_call why=\"module Nobody, capability Nobody: *\"");
+    till_scripts.init = ":forget";
+    (void)scripted_call(till_node, "Till", "d", "{:reply, []}");
+    assert_logged("WARN process failed to start * method=init function=mesh_forget why=\"it needs a durable *\"");
+    till_end();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_unlisted_member_is_reported),
+        cmocka_unit_test(a_refusal_with_its_own_changes_is_reported),
+        cmocka_unit_test(the_changes_of_a_start_are_not_those_of_a_refusal),
+        cmocka_unit_test(a_failure_after_a_partial_save_is_reported),
+        cmocka_unit_test(a_crash_that_is_not_returned_is_reported),
+        cmocka_unit_test(a_fetch_that_its_own_handler_ends_is_reported),
+        cmocka_unit_test(a_timer_or_name_that_only_init_sets_is_reported),
+        cmocka_unit_test(a_timer_or_subscription_that_ends_with_its_process_is_reported),
+        cmocka_unit_test(a_discarded_state_is_reported_unless_it_is_on_purpose),
+        cmocka_unit_test(a_state_that_a_move_discards_is_reported),
+        cmocka_unit_test(a_link_to_a_passivated_process_loses_no_state),
+        cmocka_unit_test(reminders_with_a_wrong_time_are_reported),
+        cmocka_unit_test(a_message_without_a_handler_is_reported),
+        cmocka_unit_test(each_returned_post_is_logged),
+        cmocka_unit_test(a_function_without_an_effect_is_reported),
+        cmocka_unit_test(a_crash_names_its_method_function_and_cause),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

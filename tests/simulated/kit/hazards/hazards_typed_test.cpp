@@ -1,0 +1,265 @@
+// The hazards and the safe forms of typed C++ actors.
+#include <map>
+#include <mutex>
+
+#include <mesh_test.hpp>
+
+#include "unit/node/api/cpp/check.hpp"
+
+extern "C" {
+#include "support/logged.h"
+}
+
+using namespace std::chrono_literals;
+
+namespace
+{
+
+struct logged_test : mesh::test {
+    static mesh::test_options options()
+    {
+        mesh::test_options made;
+        made.node.log = logged_sink;
+        return made;
+    }
+    logged_test() : test(options())
+    {
+        logged_clear();
+        add_capability("app");
+    }
+    ~logged_test()
+    {
+        CHECK(logged_count("* hazard=*") == 0);
+    }
+};
+
+// ---- Members ----
+
+// clang-format off
+struct in_gap { std::int64_t coins = 0, gems = 0; };
+struct in_padding { std::string holder; int price = 0; bool sold = false; };
+struct in_row { std::optional<int> floor; std::string note; };
+struct base { std::int64_t wide; int narrow; };
+struct nothing {};
+struct derived : base { std::uint8_t letter; };
+struct aligned { std::uint8_t letter = 0; alignas(16) int number = 0; };
+struct padded { bool flag = false; std::optional<std::string> text; std::variant<int, base> either; };
+struct with_array { int number = 0; char cache[3] = {}; };
+struct polymorphic { virtual ~polymorphic() = default; int number = 0; };
+// clang-format on
+MESH_FIELDS(in_gap, coins);
+MESH_FIELDS(in_padding, holder, price);
+MESH_FIELDS(in_row, note);
+MESH_FIELDS(base, narrow, wide);
+MESH_FIELDS(nothing);
+MESH_FIELDS(derived, wide, narrow, letter);
+MESH_FIELDS(aligned, letter, number);
+MESH_FIELDS(padded, flag, text, either);
+MESH_FIELDS(with_array, number);
+MESH_UNSAVED(with_array, cache);
+MESH_FIELDS(polymorphic, number);
+
+class museum
+{
+  public:
+    void put()
+    {
+        const std::lock_guard<std::mutex> held(lock);
+        rows.put(1, {});
+    }
+    void look() const
+    {
+    }
+
+  private:
+    std::mutex lock;
+    std::map<int, std::vector<std::pair<in_gap, in_padding>>> wrong;
+    mesh::table<int, in_row> rows{"rows"};
+    std::tuple<nothing, derived, aligned, padded, with_array, polymorphic> right;
+    friend MESH_FIELDS(museum, wrong, right);
+    friend MESH_TABLES(museum, rows);
+    friend MESH_UNSAVED(museum, lock);
+};
+MESH_METHODS(museum, put, look);
+
+void unlisted_members_are_reported()
+{
+    logged_test test;
+    test.add<museum>("Museum", mesh::durable);
+    test.get<museum>("app", "m").call(&museum::put);
+    assert_logged(
+        "WARN * type=in_gap module=Museum detail=\"the member after coins, *\" hint=\"add it to MESH_FIELDS*");
+    assert_logged("WARN * type=in_padding * hazard=unlisted_member id=\"m\"");
+    assert_logged("WARN * type=in_row module=Museum detail=\"the first member\" *");
+}
+
+// ---- Refusals and reminders ----
+
+struct hall {
+    std::int64_t held = 0;
+
+    void join(const mesh::client &) const
+    {
+    }
+    void refuse()
+    {
+        held++;
+        mesh::refuse(409, "taken");
+    }
+    void refuse_too()
+    {
+        refuse();
+    }
+    void undo(mesh::process &self)
+    {
+        held++;
+        self.broadcast("held", *this);
+        mesh::roll_back(409, "taken");
+    }
+    void click(mesh::process &self, const mesh::requester &)
+    {
+        undo(self);
+    }
+    void undo_later(mesh::deferred<int> &)
+    {
+        held++;
+        mesh::roll_back("later");
+    }
+    void hold(mesh::process &self, int seat)
+    {
+        self.remind(5s, &hall::release, seat);
+    }
+    void hold_as(mesh::process &self, const std::string &name, int seat)
+    {
+        self.remind(name, 5s, &hall::release, seat);
+    }
+    void cancel(mesh::process &self, std::string_view name)
+    {
+        self.cancel_reminder(name);
+    }
+    void release(int seat)
+    {
+        held += std::vector<int>{1, 10, 100}.at(static_cast<std::size_t>(seat));
+    }
+    void sign(mesh::process &self, const mesh::requester &) const
+    {
+        (void)self.secret("hook-key");
+    }
+    std::int64_t read() const
+    {
+        return held;
+    }
+};
+MESH_FIELDS(hall, held);
+MESH_METHODS(hall, join, refuse, refuse_too, undo, click, undo_later, hold, hold_as, cancel, release, sign, read);
+
+void refuse_commits_and_roll_back_does_not()
+{
+    logged_test test;
+    test.add<hall>("Hall", mesh::durable);
+    const auto main = test.get<hall>("app", "main");
+    mesh::test_client ada = test.connect("ada");
+    CHECK(ada.request(main, "click").status == 409);
+    CHECK_TEXT(main.try_call(&hall::undo).reason().inspect(), "\"taken\"");
+    CHECK(main.try_call(&hall::undo_later).refused());
+    CHECK(static_cast<bool>(ada.join(main)));
+    CHECK(ada.push("click").status == 409 && main.try_call(&hall::undo).refused());
+    CHECK(!ada.next() && !ada.lost());
+    CHECK(main.call(&hall::read) == 0 && logged_count("WARN *") == 0);
+
+    CHECK(main.try_call(&hall::refuse).refused());
+    main.cast(&hall::refuse_too);
+    CHECK(main.call(&hall::read) == 2);
+    assert_logged(
+        "WARN * method=refuse module=Hall hint=\"call mesh::roll_back*\" hazard=committed_refusal id=\"main\"");
+    assert_logged("WARN * method=refuse_too * hazard=committed_refusal *");
+}
+
+void an_unnamed_reminder_that_replaces_another_is_reported()
+{
+    logged_test test;
+    test.add<hall>("Hall", mesh::durable, mesh::on_purpose("committed_refusal"));
+    const auto main = test.get<hall>("app", "main");
+    for (int seat = 0; seat < 3; seat++)
+        main.call(&hall::hold_as, "seat " + std::to_string(seat), seat);
+    main.call(&hall::cancel, "seat 1");
+    test.advance(6s);
+    CHECK(main.call(&hall::read) == 101);
+    main.call(&hall::hold, 0);
+    main.call(&hall::hold, 0);
+    main.call(&hall::hold_as, "release", 1);
+    CHECK(main.try_call(&hall::refuse).refused() && logged_count("WARN *") == 0);
+    main.call(&hall::hold, 2);
+    assert_logged(
+        "WARN unnamed reminder cancels a pending one with other arguments method=release * hazard=replaced_reminder *");
+}
+
+void crashes_name_their_method_and_cause()
+{
+    logged_test test;
+    test.add<hall>("Plain", mesh::on_purpose("not_durable"));
+    CHECK_TEXT(test.get<hall>("app", "a").try_call(&hall::hold, 1).reason().inspect(), ":MESH_EINVAL");
+    assert_logged("WARN process crashed * method=hold function=mesh_remind why=\"*: add mesh::durable *\"");
+    CHECK(test.connect("ada").request(test.get<hall>("app", "b"), "click").error == MESH_ECRASHED);
+    assert_logged("WARN process crashed * method=click function=mesh_roll_back why=\"*: add mesh::durable *\"");
+    (void)test.connect("ada").request(test.get<hall>("app", "c"), "sign");
+    assert_logged(
+        "WARN process crashed * method=sign function=mesh_secret why=\"this node has no secret hook-key: *\"");
+    test.add<hall>("Hall", mesh::durable);
+    test.get<hall>("app", "d").call(&hall::hold, 7);
+    test.advance(5500ms);
+    assert_logged("WARN process crashed * reason=\"{:cpp_exception, *\" method=release function=\"\" why=\"\"");
+}
+
+// ---- Restores and passivation ----
+
+struct listener {
+    void init(mesh::process &self)
+    {
+        self.subscribe("news");
+    }
+};
+struct renewing : listener {
+    void after_restore(mesh::process &self)
+    {
+        init(self);
+    }
+};
+struct stateless {
+};
+struct stateful {
+    int count = 0;
+};
+MESH_FIELDS(listener);
+MESH_FIELDS(renewing);
+MESH_METHODS(listener);
+MESH_METHODS(renewing);
+MESH_METHODS(stateless);
+MESH_METHODS(stateful);
+
+void the_library_knows_which_classes_restore_and_have_a_state()
+{
+    logged_test test;
+    test.add<listener>("Listener");
+    test.add<renewing>("Renewing");
+    test.add<stateless>("Stateless");
+    test.add<stateful>("Stateful");
+    test.add(mesh::module<stateless>("Untyped"));
+    for (const char *module : {"Listener", "Renewing", "Stateless", "Stateful", "Untyped"})
+        (void)test.try_call({"app", module, "x"}, 1);
+    CHECK(test.passivate("app") == 3);
+    assert_logged("WARN * module=Listener detail=\"a subscription\" hint=\"*after_restore*\" hazard=only_in_init *");
+    assert_logged("WARN * module=Stateful hint=\"add MESH_FIELDS*\" hazard=discarded_state *");
+}
+
+} // namespace
+
+int main()
+{
+    unlisted_members_are_reported();
+    refuse_commits_and_roll_back_does_not();
+    an_unnamed_reminder_that_replaces_another_is_reported();
+    crashes_name_their_method_and_cause();
+    the_library_knows_which_classes_restore_and_have_a_state();
+    return failures != 0;
+}

@@ -1,0 +1,125 @@
+/* mesh_roll_back undoes a step and refuses its message, for each kind of message and of process. */
+#include "till.h"
+
+#define CHANGES                                                                                                        \
+    "{:add, 5}, {:put, \"k\"}, {:post, {\"Till\", \"b\"}, {:add, 1}}, {:cast, {\"Till\", \"b\"}, {:add, 1}}, "         \
+    "{:remind, \"r\", 10, {:add, 100}}, {:fetch, \"f\", []}"
+
+static int missing_rows;
+
+static int count_missing_rows(const struct scripted_frame *frame, mesh_term action, int rc)
+{
+    (void)frame, (void)action;
+    missing_rows += rc == MESH_ENOROW;
+    return rc == MESH_ENOROW ? MESH_OK : rc;
+}
+
+static void assert_unchanged(const char *count)
+{
+    mesh_test_advance(1000);
+    assert_null(mesh_test_next_fetch());
+    scripted.on_result = count_missing_rows;
+    missing_rows = 0;
+    assert_string_equal(till_call("{:reply, {:get, \"k\"}}"), count);
+    assert_int_equal(missing_rows, 1);
+    assert_string_equal(scripted_call(till_node, "Till", "b", "{:reply, []}"), "0");
+}
+
+static void a_call_is_refused_without_an_effect(void **state)
+{
+    static const char *const calls[] = {"{:roll_back, [" CHANGES "]}", "{:roll_back_late, [" CHANGES "]}",
+                                        "{:roll_back, [" CHANGES ", :forget]}",
+                                        "{:roll_back, [" CHANGES ", {:after, 10, {:add, 100}}]}"};
+    (void)state;
+    for (size_t i = 0; i < 2 * (sizeof calls / sizeof *calls); i++) {
+        till_begin_with(till_module(true), (mesh_node_options){.reloadable = i % 2 == 1});
+        assert_string_equal(till_call(calls[i / 2]), "{:error, :no}");
+        assert_string_equal(till_call("{:reply, {:add, 1}}"), "1");
+        for (int repeat = 0; repeat < 10; repeat++) /* crashes would back off */
+            assert_string_equal(till_call(calls[i / 2]), "{:error, :no}");
+        assert_unchanged("1");
+        till_passivate();
+        assert_unchanged("1");
+        assert_int_equal(logged_count("WARN *"), 0);
+        till_end();
+    }
+}
+
+static void the_timers_of_earlier_steps_go_on(void **state)
+{
+    (void)state;
+    till_begin(till_module(true));
+    (void)till_call("{:reply, {:after, 100, {:add, 1}}}");
+    (void)till_call("{:roll_back, [{:add, 5}, {:call, {\"Other\", \"o\"}, {:reply, []}}]}");
+    (void)till_call("{:roll_back, [{:add, 5}, {:after, 50, {:add, 100}}]}");
+    assert_unchanged("1");
+    till_end();
+}
+
+static int runs;
+
+static int count_runs(const struct scripted_frame *frame)
+{
+    runs += frame->callback == SCRIPTED_HANDLER;
+    return MESH_OK;
+}
+
+static void a_repeat_with_the_same_key_gets_the_refusal(void **state)
+{
+    const mesh_request to = scripted_at("Till", "a");
+    (void)state;
+    till_begin(till_module(true));
+    scripted.hook = count_runs;
+    for (int is_running = 0; is_running < 2; is_running++) {
+        runs = 0;
+        for (int repeat = 0; repeat < 2; repeat++) {
+            mesh_result result;
+            assert_int_equal(
+                mesh_call_oncef(till_node, &to, mesh_str(is_running ? "k" : "l"), &result, "{:roll_back, {:add, 5}}"),
+                MESH_OK);
+            assert_int_equal(mesh_match(result.value, "{:error, :no}"), MESH_OK);
+            mesh_result_release(&result);
+        }
+        assert_int_equal(runs, 1);
+        assert_unchanged("0");
+    }
+    till_end();
+}
+
+static void a_cast_is_logged_and_a_post_has_a_failed_attempt(void **state)
+{
+    (void)state;
+    till_begin(till_module(true));
+    (void)till_call("{:reply, {:cast, {\"Till\", \"a\"}, {:roll_back, [" CHANGES "]}}}");
+    assert_unchanged("0");
+    assert_logged("WARN handler failed; message refused * reason=\"{:refused, :no}\" method=roll_back *");
+    (void)till_call("{:reply, {:post, {\"Till\", \"a\"}, {:roll_back, [" CHANGES "]}}}");
+    mesh_test_advance(60000);
+    assert_unchanged("0");
+    assert_logged("WARN post returned to its sender * reason=crashed *");
+    till_end();
+}
+
+static void a_process_that_is_not_durable_crashes(void **state)
+{
+    (void)state;
+    till_begin(till_module(false));
+    assert_string_equal(till_call("{:roll_back, {:add, 5}}"), "MESH_ECRASHED");
+    assert_logged("WARN process crashed * reason=\"{:refused, :no}\" method=roll_back function=mesh_roll_back "
+                  "why=\"it needs a durable process: *\"");
+    assert_logged("WARN * hazard=not_durable *");
+    assert_string_equal(till_call("{:reply, []}"), "0");
+    till_end();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_call_is_refused_without_an_effect),
+        cmocka_unit_test(the_timers_of_earlier_steps_go_on),
+        cmocka_unit_test(a_repeat_with_the_same_key_gets_the_refusal),
+        cmocka_unit_test(a_cast_is_logged_and_a_post_has_a_failed_attempt),
+        cmocka_unit_test(a_process_that_is_not_durable_crashes),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,100 @@
+/* A strict test restores idle processes between their messages, and fails for a hazard. */
+#include <signal.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "till.h"
+
+static void an_idle_process_keeps_only_its_saved_members(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        till_begin_with(till_module(i % 2 == 1), (mesh_node_options){.reloadable = i >= 2});
+        mesh_test_strict();
+        for (int repeat = 0; repeat < 3; repeat++)
+            assert_string_equal(till_call("{:scratch, {:add, 1}}"), "1");
+        assert_string_equal(till_call("{:reply, []}"), "3");
+        till_end();
+    }
+}
+
+static void saved_messages_reach_a_restored_process(void **state)
+{
+    mesh_module module = till_module(true);
+    (void)state;
+    module.restore = till_restore;
+    till_begin(module);
+    mesh_test_strict();
+    till_scripts.restore = "{:add, 10}";
+    (void)till_call("{:reply, {:remind, \"r\", 5000, {:add, 1}}}");
+    mesh_test_advance(6000);
+    (void)scripted_call(till_node, "Till", "b", "{:reply, {:post, {\"Till\", \"a\"}, {:add, 1}}}");
+    mesh_test_advance(1000);
+    assert_string_equal(till_call("{:reply, []}"), "32");
+    till_end();
+}
+
+static void a_process_that_a_passivation_would_disturb_is_spared(void **state)
+{
+    static const char *const calls[] = {"{:reply, {:after, 100, []}}", "{:link, []}", "{:subscribe, []}",
+                                        "{:reply, {:fetch, \"f\", []}}"};
+    mesh_module module = till_module(false);
+    (void)state;
+    module.restore = till_restore;
+    for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
+        till_begin(module);
+        mesh_test_strict();
+        (void)till_call(calls[i]);
+        assert_string_equal(till_call("{:scratch, []}"), "1");
+        assert_string_equal(till_call("{:scratch, []}"), "2");
+        mesh_test_advance(200);
+        assert_string_equal(till_call("{:scratch, []}"), i == 0 ? "1" : "3");
+        till_end();
+    }
+}
+
+/* Returns the status of a child that has a hazard in a strict test, and its standard error. */
+static int run_hazard(const char *on_purpose, char *printed, size_t size)
+{
+    FILE *output = tmpfile();
+    int status = 0;
+    assert_non_null(output);
+    const pid_t child = fork();
+    if (child == 0) {
+        mesh_module module = till_module(true);
+        module.on_purpose = on_purpose;
+        dup2(fileno(output), STDERR_FILENO);
+        signal(SIGABRT, SIG_DFL);
+        till_begin_with(module, (mesh_node_options){.log_level = MESH_LOG_ERROR});
+        mesh_test_strict();
+        (void)till_call("{:refuse, {:add, 1}}");
+        _exit(0);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    rewind(output);
+    printed[fread(printed, 1, size - 1, output)] = '\0';
+    fclose(output);
+    return status;
+}
+
+static void a_hazard_fails_the_test_unless_it_is_on_purpose(void **state)
+{
+    char printed[4096];
+    (void)state;
+    const int status = run_hazard(NULL, printed, sizeof printed);
+    assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
+    assert_non_null(strstr(printed, "hazard=committed_refusal"));
+    assert_non_null(strstr(printed, "mesh_test_begin(1)"));
+    assert_int_equal(run_hazard("committed_refusal", printed, sizeof printed), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_idle_process_keeps_only_its_saved_members),
+        cmocka_unit_test(saved_messages_reach_a_restored_process),
+        cmocka_unit_test(a_process_that_a_passivation_would_disturb_is_spared),
+        cmocka_unit_test(a_hazard_fails_the_test_unless_it_is_on_purpose),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
