@@ -18,6 +18,7 @@ mesh_sources(
     links.c
     membership.c
     membership_view.c
+    missing_modules.c
     node.c
     calls/pending_calls.c
     calls/probes.c

@@ -148,6 +148,7 @@ static void action_hold(struct membership *m, const struct cluster_action *a)
     if (cap == NULL || a->shard >= cap->shards)
         return; /* the nodes disagree about the shard count, which is already logged */
     quarantine_store_on_hold(m->node->quarantine_store, cap, a->abandoned);
+    missing_modules_on_hold(&m->node->missing);
     shard_set_guarded(cap, a->shard, true);
     shard_hold(cap, a->shard, a->epoch);
     action_add_guarded(m, cap, a->shard);

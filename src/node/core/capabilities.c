@@ -94,8 +94,9 @@ static int capabilities_insert(struct capabilities *caps, struct capability_entr
 
 static void capabilities_hold_all(struct capabilities *caps, struct capability *capability)
 {
-    const struct mesh_node *node = caps->runtime->owner;
+    struct mesh_node *node = caps->runtime->owner;
     uint64_t epoch = epochs_next(caps->runtime);
+    missing_modules_on_hold(&node->missing);
     quarantine_store_on_hold(node->quarantine_store, capability, false);
     for (uint32_t shard = 0; shard < capability->shards; shard++)
         shard_hold(capability, shard, epoch);

@@ -87,6 +87,7 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
     n->census = letter_census_create();
     n->largest = table_census_create();
     background_init(&n->probe, &n->runtime, &health_probe);
+    missing_modules_init(&n->missing, &n->runtime);
     n->plugins = plugin_set_create();
     n->history = stats_history_create(&n->runtime);
     n->vitals = vitals_create(n);

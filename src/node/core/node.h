@@ -11,6 +11,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/state/state.h"
 #include "node/core/capabilities.h"
+#include "node/core/missing_modules.h"
 #include "node/core/transport.h"
 
 struct exporter;
@@ -47,6 +48,7 @@ struct mesh_node {
     struct table_census *largest;  /* the store's largest tables */
     struct background letter_count, table_count; /* renew those two */
     struct background probe;                     /* of an idle database, for the health */
+    struct missing_modules missing;
     struct quarantine_store *quarantine_store;
     struct plugin_set *plugins;          /* the files of mesh_load_modules */
     _Atomic(struct exporter *) exporter; /* of trace spans, or NULL; set once */

@@ -393,6 +393,14 @@ static uint64_t join_link_transport_count_untaken(void *context, char peer[MESH_
     return total;
 }
 
+static int join_link_transport_ask(void *context, const char *peer, const char *function, mesh_buf *reply)
+{
+    LOCAL_BUF(args);
+    const int rc = mesh_build(&args, "[]");
+    return rc ? rc
+              : join_rpc(context, peer, "mesh_admin", function, mesh_buf_term(&args), MESH_DEFAULT_TIMEOUT_MS, reply);
+}
+
 const struct transport_ops join_transport_ops = {.send = join_link_transport_send,
                                                  .send_control = join_link_transport_send_control,
                                                  .has_room = join_link_transport_has_room,
@@ -406,6 +414,7 @@ const struct transport_ops join_transport_ops = {.send = join_link_transport_sen
                                                  .last_fragment_ns = join_link_transport_last_fragment_ns,
                                                  .mark_output = join_link_transport_mark_output,
                                                  .count_untaken = join_link_transport_count_untaken,
+                                                 .ask = join_link_transport_ask,
                                                  .stop = join_stop,
                                                  .destroy = join_destroy};
 
