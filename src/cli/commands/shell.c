@@ -459,9 +459,10 @@ static int cli_shell_run(struct invocation *in)
     if (code != EXIT_DONE)
         return code;
     mesh_node_options options = start_options(r, store);
-    /* The log must not bury the results, but a store's warnings are about data. */
+    /* The log must not bury the results, but with a store or in a cluster, warnings concern more than this session. */
+    const bool is_isolated = store == NULL && options.name == NULL;
     if (r->settings.values[SETTING_LOG_LEVEL].origin == FROM_DEFAULT)
-        options.log_level = store != NULL ? MESH_LOG_WARN : MESH_LOG_ERROR;
+        options.log_level = is_isolated ? MESH_LOG_ERROR : MESH_LOG_WARN;
     signal(SIGPIPE, SIG_IGN); /* stdout may be a closed pipe */
     int rc = mesh_node_start(&options, &node);
     if (rc != MESH_OK)

@@ -124,4 +124,10 @@ Mesh.register_capabilities([:game, :chat])
 text
 IN
 has_line '"hello"'
+
+# Only a shell that can be in a cluster logs warnings, such as that of a module that it lacks.
+! grep -q WARN "$dir/err" || fail "an isolated shell has logged a warning"
+run 0 "$program" shell --name shell@127.0.0.1 --cookie secret --no-epmd \
+    --port "$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)" <"$dir/in"
+has_error 'WARN process crashed'
 echo "shell: passed"
