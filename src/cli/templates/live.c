@@ -14,7 +14,7 @@ struct counter {
     char last[256]; /* the user who added last */
 };
 
-/* The members that are saved. */
+/* The members that are saved. List any other one, such as a cache, with MESH_UNSAVED. */
 static const mesh_field counter_fields[] = {MESH_FIELD(struct counter, total), MESH_FIELD(struct counter, last), {0}};
 
 /* The payload of "add". */
@@ -28,7 +28,8 @@ static int add(mesh_process *self, struct counter *c, mesh_from from, const mesh
 {
     struct amount amount = {0};
     mesh_reason why;
-    /* Refuse invalid input, because returning an error would crash the process. */
+    /* Refuse invalid input, because returning an error would crash the process. A refusal keeps the changes
+     * made so far: after a change, return mesh_roll_backf(self, 409, ":reason") instead, which undoes them. */
     if (mesh_payload_read(payload, mesh_struct(amount_fields, &amount), &why) != MESH_OK)
         return mesh_replyf(from, "{:error, 400, ~s}", why.text);
     if (amount.value < 1 || amount.value > 100)

@@ -13,6 +13,7 @@ struct counter {
     // A client sends {"value": 1}. For a struct, it would send the fields.
     void add(mesh::process &self, const mesh::requester &who, int amount)
     {
+        // A refusal keeps the changes made so far. After a change, use mesh::roll_back, which undoes them.
         if (amount < 1 || amount > 100)
             mesh::refuse(422, "The amount must be from 1 to 100.");
         total += amount;
@@ -26,6 +27,7 @@ struct counter {
 };
 
 MESH_FIELDS(counter, total, last);
-MESH_TABLES(counter); // list each mesh::table and mesh::log that you add
+MESH_TABLES(counter);  // list each mesh::table and mesh::log that you add
+MESH_UNSAVED(counter); // and each member that is not to be saved, such as a cache
 MESH_METHODS(counter, join, add, read);
 MESH_ACTOR(counter, "@MODULE@", mesh::durable);

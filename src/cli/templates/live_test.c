@@ -30,6 +30,7 @@ static mesh_node *start_node(mesh_store *store)
 int main(void)
 {
     mesh_test_begin(1);
+    mesh_test_strict(); /* mistakes that would lose data fail the test */
     mesh_store *store = mesh_test_store();
     mesh_node *node = start_node(store);
 

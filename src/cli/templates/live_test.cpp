@@ -13,6 +13,7 @@ using object = std::map<std::string, int>;
 int main()
 {
     mesh::test test;
+    test.strict(); // mistakes that would lose data fail the test
     test.add<counter>();
     test.add_capability("@NAME@");
 

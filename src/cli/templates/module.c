@@ -22,7 +22,8 @@ struct product {
     int64_t quotes; /* number of quotes given */
 };
 
-/* The members that are saved: at a checkpoint, when the process moves or is passivated, and when its node stops. */
+/* The members that are saved: at a checkpoint, when the process moves or is passivated, and when its node stops.
+ * List any other one, such as a cache, with MESH_UNSAVED. */
 static const mesh_field product_fields[] = {MESH_FIELD(struct product, price),
                                             MESH_DEFAULT(struct product, price, PRICE),
                                             MESH_FIELD(struct product, quotes),
@@ -53,7 +54,8 @@ static int set_price(mesh_process *self, struct product *p, mesh_term message)
     return mesh_checkpoint(self); /* saves the change, which a crash or a kill would otherwise lose */
 }
 
-/* Runs when the first message to an id starts its process. Returning an error aborts the start. */
+/* Runs when a process starts without a saved state. Returning an error aborts the start. With a saved state, `.restore`
+ * runs instead, so set timers and subscribe in both. */
 static int init(mesh_process *self, void *state, mesh_term init_arg)
 {
     return mesh_match(init_arg, "nil") == MESH_OK ? MESH_OK : set_price(self, state, init_arg);
@@ -79,6 +81,7 @@ static int handle_cast(mesh_process *self, void *state, mesh_term message)
 
 /* A checkpoint is saved after the reply, and only in memory unless the node has a store: `mesh run --store FILE`.
  * With a store and `.durable = true`, each change is saved before its reply is sent, and needs no checkpoint.
+ * A handler can then undo its changes and refuse the call with mesh_roll_backf.
  * If the module runs on timers, set `.awake = true`, so that its processes restart as soon as their shard moves. */
 static const mesh_module module = {.size = sizeof module,
                                    .name = "@MODULE@",

@@ -82,6 +82,7 @@ int main(int argc, char **argv)
 {
     file = argc > 1 ? argv[1] : file;
     mesh_test_begin(1);
+    mesh_test_strict(); /* mistakes that would lose data fail the test */
     store = mesh_test_store();
     start_node();
     quotes();

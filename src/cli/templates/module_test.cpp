@@ -11,6 +11,7 @@
 int main()
 {
     mesh::test test;
+    test.strict(); // mistakes that would lose data fail the test
     test.add<product>();
     test.add_capability("@NAME@");
 
