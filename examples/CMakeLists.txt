@@ -59,6 +59,7 @@ if(MESH_TESTS AND NOT MESH_FUZZ)
     endforeach()
     mesh_add_test(unit example_bank ${CMAKE_CURRENT_SOURCE_DIR}/bank/test.sh ${CMAKE_CROSSCOMPILING_EMULATOR}
         $<TARGET_FILE:bank> SLOW_IN tsan)
+    mesh_test(unit example_account bank/account_test.c DETERMINISTIC)
     mesh_test(unit example_checkout checkout/checkout_test.cpp DETERMINISTIC)
     mesh_test(unit example_chat chat/chat_test.cpp DETERMINISTIC COSTLY)
     mesh_test(unit example_agent agent/agent_test.cpp DETERMINISTIC)

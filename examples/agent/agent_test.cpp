@@ -111,6 +111,7 @@ static void an_answer_with_a_gap_is_not_complete(mesh::test &test)
 int main()
 {
     mesh::test test;
+    test.strict();
     mesh::service_options model("https://model.test/v1");
     model.bearer = "model-key";
     test.set_secret("model-key", "sk-1");

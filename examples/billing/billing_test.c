@@ -73,6 +73,7 @@ static mesh_test_fetch *next_bill(const char *expected)
 int main(void)
 {
     mesh_test_begin(1);
+    mesh_test_strict();
     const mesh_store *store = mesh_test_store();
     mesh_node *node = start(store);
     assert(report(node, "ada", "guess", "{\"id\": \"e1\", \"cents\": 250, " ADA "}") == 401);

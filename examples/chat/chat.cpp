@@ -65,9 +65,9 @@ struct room {
         require_owner(who);
         if (name.empty() || name.size() > max_name_bytes)
             mesh::refuse(422, "The name is empty or too long.");
-        if (members.size() >= max_members)
-            mesh::refuse(409, "The room is full.");
         members.insert(name);
+        if (members.size() > max_members)
+            mesh::roll_back(409, "The room is full."); // unlike refuse, it undoes the insertion
         self.broadcast("members", object<std::set<std::string>>{{"members", members}});
     }
 

@@ -56,6 +56,17 @@ static void only_members_join(mesh::test &test)
     assert(bob.join(den).status == 403);
 }
 
+static void a_full_room_admits_nobody(mesh::test &test)
+{
+    const auto club = test.get<room>("chat", "club");
+    mesh::test_client ada = test.connect("ada"), bob = test.connect("bob");
+    assert(ada.join(club));
+    for (std::size_t count = 1; count < max_members; count++)
+        assert(ada.push("invite", std::to_string(count)));
+    assert(ada.push("invite", "bob").status == 409 && bob.join(club).status == 403);
+    assert(ada.push("invite", "1")); // a member already
+}
+
 static void history_survives_a_kill(mesh::test &test)
 {
     const auto diary = test.get<room>("chat", "diary");
@@ -77,10 +88,12 @@ int main()
     mesh::test_options options;
     options.node.log_level = MESH_LOG_ERROR;
     mesh::test test(options);
+    test.strict();
     test.add<room>();
     test.add_capability("chat");
 
     lobby_shows_who_is_present(test);
     only_members_join(test);
+    a_full_room_admits_nobody(test);
     history_survives_a_kill(test);
 }

@@ -57,6 +57,7 @@ int main()
     mesh::test_options options;
     options.node.log_level = MESH_LOG_ERROR;
     mesh::test test(options);
+    test.strict();
     test.add_service("payments", "https://payments.test");
     test.serve(provide);
     test.add<stock>();

@@ -24,6 +24,16 @@ class counter
         return std::tuple("ok"_atom, count_);
     }
 
+    // These keep the count, for example when the process moves to another node.
+    std::int64_t snapshot(mesh::process &) const
+    {
+        return count_;
+    }
+    void restore(mesh::process &, mesh::term saved)
+    {
+        count_ = saved.as<std::int64_t>();
+    }
+
   private:
     std::int64_t count_ = 0;
 };

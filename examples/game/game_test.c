@@ -18,6 +18,7 @@ static void begin(uint64_t seed)
 {
     const mesh_node_options options = {.size = sizeof options, .log_level = MESH_LOG_ERROR};
     mesh_test_begin(seed);
+    mesh_test_strict();
     assert(mesh_node_start(&options, &node) == MESH_OK);
     assert(mesh_register_module(node, &ROOM) == MESH_OK);
     assert(mesh_register_module(node, &PLAYER) == MESH_OK);
@@ -65,6 +66,7 @@ int main(void)
     a_tick_tells_every_player();
     players_flee_when_the_cave_falls_in();
     mesh_test_begin(1);
+    mesh_test_strict();
     assert(game_main() == 0); /* runs the whole program in simulated time */
     assert(mesh_test_now_ms() >= END_MS);
     mesh_test_end();

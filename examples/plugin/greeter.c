@@ -19,8 +19,12 @@ static int echo(mesh_process *self, void *state, mesh_from from, mesh_term messa
     return mesh_reply(from, message);
 }
 
-static const mesh_module greeter_module = {
-    .size = sizeof greeter_module, .name = "Greeter", .state_size = sizeof(int), .handle_call = greet};
+/* A greeter lists no fields, so it counts anew after it was passivated or moved. */
+static const mesh_module greeter_module = {.size = sizeof greeter_module,
+                                           .name = "Greeter",
+                                           .state_size = sizeof(int),
+                                           .handle_call = greet,
+                                           .on_purpose = "discarded_state"};
 static const mesh_module echo_module = {.size = sizeof echo_module, .name = "Echo", .handle_call = echo};
 
 MESH_PLUGIN(&greeter_module, &echo_module);

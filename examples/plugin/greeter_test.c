@@ -17,6 +17,7 @@ int main(int argc, char **argv)
     mesh_node *node = NULL;
     assert(argc == 2);
     mesh_test_begin(1);
+    mesh_test_strict();
     assert(mesh_node_start(&options, &node) == MESH_OK);
     assert(mesh_load_modules(node, argv[1], NULL, NULL) == MESH_OK);
     assert(mesh_register_capability(node, "hall", NULL) == MESH_OK);

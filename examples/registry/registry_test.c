@@ -42,6 +42,7 @@ static void start(mesh_store *store)
 int main(void)
 {
     mesh_test_begin(1);
+    mesh_test_strict();
     mesh_store *store = mesh_test_store();
     start(store);
     expect("Device", "d1", "{:report, %{model: \"T2\", place: %{floor: 2}, sensors: [%{value: 21}]}}", ":ok");
