@@ -4,7 +4,8 @@
  *         MESH_FIELD(struct device, model), MESH_STRUCT(struct device, place, place_fields),
  *         MESH_ARRAY(struct device, sensors, sensor_count, sensor_fields), {0}};
  *
- * As the `fields` of a mesh_module, a table saves and restores the state. In a pattern, the hole ~m takes a struct:
+ * As the `fields` of a mesh_module, a table saves and restores the state. Give each member a row: MESH_UNSAVED marks
+ * one that is left out on purpose. In a pattern, the hole ~m takes a struct:
  *
  *     mesh_match(message, "{:move, ~m}", mesh_struct(place_fields, &place));
  *

@@ -34,7 +34,7 @@ typedef struct mesh_from {
 
 /* The definition of a module: the callbacks and settings of its processes. Set size to sizeof(mesh_module). Only name
  * is required. Without handle_call, calls fail with MESH_ENOREPLY; without handle_cast or handle_info, those messages
- * are ignored.
+ * are dropped, which is reported as a hazard (see on_purpose).
  *
  * Each callback gets state, the process's private block of state_size bytes. It is zeroed before init, aligned for any
  * type of that size, and valid until terminate returns. Terms passed to a handler are valid until it returns, even
@@ -52,7 +52,8 @@ typedef struct mesh_module {
     size_t state_size; /* size of each process's state in bytes; at most 16 MiB */
 
     /* Initializes a new process, before it handles the message that started it. init_arg comes from that request, and
-     * is nil if the request has none. Any result but MESH_OK aborts the start, and the caller gets MESH_EINIT. */
+     * is nil if the request has none. Any result but MESH_OK aborts the start, and the caller gets MESH_EINIT.
+     * A process with a saved state runs restore instead, so set timers and subscribe in both. */
     int (*init)(mesh_process *self, void *state, mesh_term init_arg);
 
     /* Handles a call. Answer it with mesh_reply(from, term), now or later from any thread. */
@@ -71,8 +72,8 @@ typedef struct mesh_module {
     void (*terminate)(mesh_process *self, void *state, mesh_term reason);
 
     /* Serializes state as a term into out (use mesh_build), so that it survives passivation and moves to other nodes.
-     * Runs between handlers, also for :sys.get_state from a BEAM node, and must not suspend. If NULL, the state is not
-     * kept. */
+     * Runs between handlers, also for :sys.get_state from a BEAM node, and must not suspend. Without it or fields, the
+     * state is not kept, and its loss is reported as a hazard. */
     int (*snapshot)(mesh_process *self, const void *state, mesh_buf *out);
 
     /* Rebuilds state from a saved snapshot. Runs instead of init when the id has a snapshot. Any result but MESH_OK
@@ -92,7 +93,7 @@ typedef struct mesh_module {
 
     /* Saves the state after each handler, before the handler's replies, casts and other messages are sent, so that no
      * acknowledged change is lost (docs/durability.md). Requires fields, or snapshot and restore, and a node with a
-     * store from mesh_store_open. */
+     * store from mesh_store_open. An error reply is saved like any other: to undo the changes, use mesh_roll_back. */
     bool durable;
 
     /* Restarts a running process on its new node as soon as its shard moves or its node drains, instead of at its next

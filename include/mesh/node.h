@@ -81,7 +81,8 @@ typedef struct mesh_node_options {
      * It doubles with each further signal, up to an hour. */
     uint32_t quarantine_ms;
     /* Checks guard bytes behind each state after every callback, and aborts with the name of the process that has
-     * overwritten them. For development: it costs time, and 64 bytes per process. Always on in the test kit. */
+     * overwritten them. Also finds the checked hazards of docs/reference/hazards.md. For development: it costs time,
+     * and 64 bytes per process. Always on in the test kit. */
     bool guard_states;
     /* With crash_reports: called on another thread when the node has drained after a fatal signal, so that the program
      * can send its last replies. The program ends when it returns, or when the drain's time is up. May be NULL. */

@@ -125,7 +125,8 @@ MESH_API int mesh_monitor(mesh_process *self, const mesh_pid *pid, mesh_ref *ref
 MESH_API int mesh_demonitor(mesh_process *self, const mesh_ref *ref);
 
 /* Links the calling process with the process pid: if either ends with a reason other than :normal, the other receives
- * an exit signal with that reason. If pid does not exist, the caller receives an exit signal with :noproc.
+ * an exit signal with that reason. If pid does not exist, the caller receives an exit signal with :noproc. A process
+ * that ends because the other was passivated or moved saves its snapshot first.
  * Errors: those of mesh_monitor.
  * In Elixir: Process.link/1. */
 MESH_API int mesh_link(mesh_process *self, const mesh_pid *pid);
