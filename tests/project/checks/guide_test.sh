@@ -5,6 +5,7 @@
 # The flags go to the compiler, for code blocks that the reader does not save as files. The setup differs from a
 # reader's: PATH, MESH and pkg-config point to the build; epmd and the port of gossip are private, as is PostgreSQL for
 # a guide that creates a database; C++ is not optimised, to save time; and Elixir Mesh is emulated (elixir/mix).
+# Nodes check their handlers, and must log no hazard.
 # Exits with 77 (skipped) if the guide needs Elixir or PostgreSQL and it is not installed.
 set -eu
 document="$1" folder="$2" tree="$3" build="$4"
@@ -74,7 +75,10 @@ if [ -n "$database" ]; then
     postgres pg_ctl -D data -l log -s -w -o "-k $PGHOST -c listen_addresses=''" start
     postgres createdb "$database"
 fi
-"$tree/scripts/docs/snippets.sh" "$document" "$folder/blocks" "$@"
+MESH_CHECK_HANDLERS=true "$tree/tests/project/checks/document_test.sh" "$document" "$folder/blocks" "$@"
+if grep -rIE 'hazard(=|":)' .; then # in a log that the guide has redirected
+    exit 1
+fi
 # No edit that a guide makes under mesh dev may harm the saved data.
 if grep -rE '^mesh dev: (orphans data|unreadable|misreads):' "$folder/blocks" --include='*.stdout'; then
     exit 1

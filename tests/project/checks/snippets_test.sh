@@ -229,3 +229,13 @@ printf '<!-- run -->\n```sh\nfalse\n```\n' >"$dir/bad.md"
 refused 3 "ended with status 1" "$@"
 printf '```c\nint a;\n' >"$dir/bad.md"
 refused 1 "does not end" "$@"
+
+# document_test.sh also refuses a hazard, in the log of a command or of a node in the background.
+snippets="$(dirname "$0")/document_test.sh"
+check "$dir/none.md" || fail "no hazard"
+for how in run background; do
+    printf '<!-- %s -->\n```sh\n%s\n```\n\nOutput:\n\n```text\nok\n```\n' "$how" \
+        "sh -c 'printf %s=split_step hazard >&2; echo ok'" >"$dir/bad.md"
+    check "$dir/bad.md" && fail "accepted a hazard: $how"
+    grep -q 'hazard=split_step' "$dir/said" || fail "expected the hazard: $how"
+done

@@ -49,7 +49,7 @@ start() {
 
 # stop SIGNAL: the node must not have complained.
 stop() {
-    ! grep -iE '\<(warn|warning|error)\>' "$dir/log" || fail "the node complains"
+    ! grep -iE '\<(warn|warning|error|hazard)\>' "$dir/log" || fail "the node complains"
     kill "-$1" "$node"
     wait "$node" || [ "$1" = KILL ] || fail "the node has not stopped cleanly"
 }
