@@ -128,7 +128,8 @@ static void step_describe_error(struct step *s, struct step_failure *f)
 static void step_describe_bad_value(struct step *s, struct step_failure *f)
 {
     s->reason = (mesh_term){0};
-    step_describe_error(s, f);
+    const char *reason = s->coroutine->self.requests.roll_back ? "rolled_back" : mesh_error_name(f->error);
+    f->ending.reason = process_atom_term(reason, f->space);
     f->message = NULL; /* undo_refuse has consumed it */
 }
 

@@ -100,6 +100,37 @@ static void a_cast_is_logged_and_a_post_has_a_failed_attempt(void **state)
     till_end();
 }
 
+static char end_reason[32];
+
+static int roll_back_or_note_end(const struct scripted_frame *frame)
+{
+    if (frame->callback == SCRIPTED_TERMINATE)
+        (void)mesh_inspect_text(frame->argument, end_reason, sizeof end_reason);
+    return mesh_match(frame->argument, ":no") == MESH_OK ? mesh_roll_backf(frame->self, 0, ":no") : MESH_OK;
+}
+
+static void ignore_reply(void *context, int error, const mesh_result *result)
+{
+    (void)context, (void)error, (void)result;
+}
+
+/* A module in C that owes a reply cannot roll back in place. */
+static void an_activation_that_ends_has_not_crashed_and_stays_awake(void **state)
+{
+    mesh_module module = scripted_module("Till");
+    (void)state;
+    module.durable = module.awake = true;
+    till_begin(module);
+    scripted.hook = roll_back_or_note_end;
+    const mesh_request to = scripted_at("Till", "a");
+    assert_int_equal(mesh_call_asyncf(till_node, &to, ignore_reply, NULL, ":defer"), MESH_OK);
+    assert_string_equal(till_call(":no"), "{:error, :no}");
+    assert_string_equal(end_reason, ":rolled_back");
+    mesh_test_advance(5000);
+    assert_int_equal(scripted.states, 1);
+    till_end();
+}
+
 static void a_process_that_is_not_durable_crashes(void **state)
 {
     (void)state;
@@ -119,6 +150,7 @@ int main(void)
         cmocka_unit_test(the_timers_of_earlier_steps_go_on),
         cmocka_unit_test(a_repeat_with_the_same_key_gets_the_refusal),
         cmocka_unit_test(a_cast_is_logged_and_a_post_has_a_failed_attempt),
+        cmocka_unit_test(an_activation_that_ends_has_not_crashed_and_stays_awake),
         cmocka_unit_test(a_process_that_is_not_durable_crashes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
