@@ -52,6 +52,7 @@ enum ending {
     END_LOAD,      /* a load of a table fails */
     END_OUTDATED,  /* such a load finds that another node has saved the process */
     END_BAD_VALUE, /* MESH_EBADID */
+    END_ROLL_BACK, /* mesh_roll_back, with 409 and :no */
     ENDINGS
 };
 

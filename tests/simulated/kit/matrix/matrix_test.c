@@ -74,8 +74,8 @@ static const struct {
 
 static const char *const callback_names[SCRIPTED_CALLBACKS] = {"init",     "restore",  "handler",
                                                                "conflict", "snapshot", "terminate"};
-static const char *const ending_names[ENDINGS] = {"ok",    "crash", "poison",   "oversize",
-                                                  "stale", "load",  "outdated", "bad_value"};
+static const char *const ending_names[ENDINGS] = {"ok",   "crash",    "poison",    "oversize", "stale",
+                                                  "load", "outdated", "bad_value", "roll_back"};
 static const char *const field_names[FIELDS] = {"ran",   "refused", "reply",     "queued",   "saved", "later", "then",
                                                 "final", "commits", "snapshots", "counters", "log",   "BROKEN"};
 
@@ -179,6 +179,8 @@ static bool ending_is_valid(const struct matrix_case *c)
     case END_BAD_VALUE: /* for the others it is a crash like any other */
         return c->trigger == BY_REQUEST || c->trigger == BY_EVENT || c->trigger == BY_JOIN ||
                (has(c, IS_TYPED) && c->callback == SCRIPTED_HANDLER);
+    case END_ROLL_BACK: /* elsewhere it is a crash, which one trigger shows */
+        return c->trigger == BY_CALL || (has(c, IS_DURABLE) && c->callback == SCRIPTED_HANDLER);
     default:
         return true;
     }
@@ -190,7 +192,8 @@ static bool action_is_valid(const struct matrix_case *c)
     const bool is_durable = has(c, IS_DURABLE), is_ok = c->ending == END_OK,
                in_handler = c->callback == SCRIPTED_HANDLER;
     const bool is_main = in_handler || !trigger_is_message(c->trigger); /* the trigger is for this callback */
-    const bool may_continue = is_ok || c->ending == END_OVERSIZE || c->ending == END_BAD_VALUE;
+    const bool may_continue =
+        is_ok || c->ending == END_OVERSIZE || c->ending == END_BAD_VALUE || c->ending == END_ROLL_BACK;
     const bool can_queue = c->trigger <= BY_REQUEST || c->trigger == BY_RELOAD;
     switch (c->action - actions) {
     case DO_NOTHING:
@@ -215,7 +218,8 @@ static bool action_is_valid(const struct matrix_case *c)
     case DO_POSTPONE:
         return has_saved_message(c) && (is_ok || in_handler);
     case DO_TIMERS:
-        return c->trigger == BY_EVENT || !trigger_is_message(c->trigger) || has(c, IS_AWAKE);
+        return c->trigger == BY_EVENT || !trigger_is_message(c->trigger) || has(c, IS_AWAKE) ||
+               (is_durable && in_handler && c->ending == END_ROLL_BACK);
     default:
         return is_durable && is_ok && is_main && (c->situation == WHEN_RUNNING || !in_handler) &&
                c->callback != SCRIPTED_TERMINATE;

@@ -231,6 +231,8 @@ static int play_end(const struct scripted_frame *frame)
     const enum ending ending = play.c.ending;
     if (ending == END_CRASH || ending == END_POISON)
         return mesh_crash(frame->self, mesh_constant(":crash"));
+    if (ending == END_ROLL_BACK)
+        return mesh_roll_back(frame->self, 409, mesh_constant(":no"));
     if (ending == END_OVERSIZE)
         return scripted_run(frame, ":grow");
     if (ending == END_STALE || ending == END_OUTDATED)
