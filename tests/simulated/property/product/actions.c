@@ -5,6 +5,8 @@
 
 #include <mesh_test.h>
 
+#include "actor/durable/step.h"
+#include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "simulated/property/product/fetches.h"
@@ -108,8 +110,8 @@ struct script actions_draw_script(enum via via)
     s.refuses = (via == VIA_REQUEST || via == VIA_JOIN) && run_one_in(6);
     if (run.has[USES_ONLY_PLANS]) {
         s.delay_ms = 1 + s.delay_ms % PLAN_DELAY_MAX_MS;
-        if (s.reply >= REPLY_BY_TIMER) /* a process that stops itself drops its deferred replies */
-            s.reply = run.has[USES_FORGETTING] ? REPLY_LAST : REPLY_BY_TIMER;
+        if (s.reply >= REPLY_BY_TIMER) /* a process that stops itself or rolls back drops its deferred replies */
+            s.reply = run.has[USES_FORGETTING] || run.has[USES_ROLL_BACKS] ? REPLY_LAST : REPLY_BY_TIMER;
     }
     return s;
 }
@@ -127,6 +129,11 @@ struct version *step_change(struct script_step *s)
     if (node->life != NODE_KILLED && s->site < SITE_SNAPSHOT)
         history.processes[s->process].running[node->number] = v->number;
     return v;
+}
+
+bool step_is_undoing(const mesh_process *self)
+{
+    return self->coroutine->step != NULL && self->coroutine->step->phase == STEP_UNDOING;
 }
 
 /* The handler is about to call, await or block. */
@@ -244,6 +251,8 @@ static int cast(struct script_step *s)
     to.init_arg = run_draw_ballast();
     const int rc = mesh_castf(s->node, &to, "~u", op->number);
     plan_on_outcome(nodes_find(s->node), op, rc);
+    if (s->site >= SITE_SNAPSHOT && step_is_undoing(s->self))
+        op->is_accepted = false; /* it may be discarded with the step */
     return rc;
 }
 
@@ -473,6 +482,8 @@ void actions_run_outside_step(mesh_process *self, int process, uint32_t version,
     script.delay_ms %= PLAN_DELAY_MAX_MS;
     run_trace("[%c] acts in %s", letter_of(process), site == SITE_SNAPSHOT ? "snapshot" : "terminate");
     run_note(trait);
+    if (site == SITE_SNAPSHOT && history.processes[process].last_op != NULL)
+        history.processes[process].last_op->has_busy_snapshot = true;
     if (site == SITE_TERMINATE)
         EXPECT_OK(mesh_broadcastf(self, "farewell", "~u", version));
     (void)step_act(&s);

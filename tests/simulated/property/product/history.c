@@ -61,7 +61,7 @@ struct version *version_add(int process, uint32_t parent)
     v->process = process;
     v->made_ms = mesh_test_now_ms();
     v->op = v->returned = NULL;
-    v->is_first = v->is_boundary = v->forgets = v->is_tick = false;
+    v->is_first = v->is_boundary = v->forgets = v->is_undone = v->is_tick = false;
     v->rank = v->fetched = 0;
     return v;
 }
@@ -133,6 +133,7 @@ void history_on_state(int process, uint32_t version)
     const struct process *p = &history.processes[process];
     EXPECT(version == 0 || version_at(version)->process == process, "%c has v%u, of another process",
            letter_of(process), version);
+    EXPECT(!versions[version].is_undone, "%c runs with v%u, which was rolled back", letter_of(process), version);
     if (is_durable(process) || process / IDS == KIND_STATELESS || nodes.is_cut ||
         versions[p->answered].made_ms <= p->excused_until_ms || version_descends(version, p->answered))
         return;
@@ -147,6 +148,20 @@ void history_on_return(uint32_t version)
     const struct version *v = version_at(version);
     if (plan_is_lossless() && !is_durable(v->process) && v->is_confirmed)
         history.processes[v->process].answered = version;
+}
+
+/* No such version is a boundary or gets a descendant, so the usual checks reject its save and its output. */
+void history_on_roll_back(uint32_t version, struct op *op)
+{
+    for (; version != 0 && !versions[version].is_boundary; version = versions[version].parent)
+        versions[version].is_undone = true;
+    if (op == NULL)
+        return;
+    op->failures++;
+    op->undone_run = op->runs;
+    /* The casts of a handler that only reads name a version that stays. */
+    for (struct op *sent = op; op->script.only_reads && sent <= &ops[history.op_count]; sent++)
+        sent->is_accepted &= sent->cause != op;
 }
 
 void history_on_output(uint32_t version)
@@ -165,6 +180,10 @@ void history_on_run(struct op *op, int node)
         op->cause->has_effect = true;
     const bool may_repeat = op->via >= VIA_POST || op->via == VIA_KEY || op->calls > 1;
     EXPECT(may_repeat || !op->has_effect, "%c runs op%u again, although it has had an effect", id, op->number);
+    EXPECT(op->refused_run == 0 || op_may_have_expired(op) || nodes.was_cut,
+           "%c runs op%u again, although its key has a refusal", id, op->number);
+    EXPECT(op->via != VIA_TIMER || !versions[op->origin].is_undone, "%c gets the timer op%u, which was rolled back", id,
+           op->number);
     EXPECT(op->via != VIA_TIMER || mesh_test_now_ms() >= op->due_ms, "%c gets the timer op%u early", id, op->number);
     EXPECT(op->via != VIA_REMINDER || mesh_now_ms() >= op->due_ms || run.occurred[FAULT_CLOCK],
            "%c gets the reminder op%u early", id, op->number);
@@ -176,6 +195,7 @@ void history_on_run(struct op *op, int node)
                later->number);
         run_note(USES_TURNS);
     }
+    history.processes[op->process].last_op = op;
     op->runs++;
     op->ran_on = node;
     op->has_effect |= !is_durable(op->process);
@@ -204,6 +224,42 @@ static uint32_t version_in_reply(const struct op *op, mesh_term reply)
     return number_in(body);
 }
 
+/* A roll-back is no crash, either for its caller or for later ones. A failed load backs off too. */
+static void check_error(const struct op *op, int error, const mesh_result *result)
+{
+    const char id = letter_of(op->process);
+    const bool may_have_crashed =
+        history.processes[op->process].has_failed || run.occurred[FAULT_STORE_ERROR] || run.occurred[FAULT_STORE_STALL];
+    EXPECT(error != MESH_EBACKOFF || !is_durable(op->process) || may_have_crashed, "%c backs off without a crash", id);
+    if (error != MESH_ECRASHED && error != MESH_ENOREPLY)
+        return;
+    EXPECT(result == NULL || mesh_match(result->value, "{:refused, _}") != MESH_OK,
+           "%c fails op%u with the reason of a roll-back", id, op->number);
+    EXPECT(op->undone_run == 0 || op->runs > 1 || op->calls > 1 || may_have_crashed,
+           "%c has rolled back op%u, but answers %s", id, op->number, mesh_error_name(error));
+}
+
+/* Returns whether the reply is that of a roll-back. */
+static bool check_roll_back(struct op *op, mesh_term reply)
+{
+    const char id = letter_of(op->process);
+    uint32_t status = 0, refused = 0;
+    if (mesh_match(reply, "{:error, %{run: ~u}}", &refused) != MESH_OK)
+        (void)mesh_match(reply, "{:error, ~u, %{run: ~u}}", &status, &refused);
+    EXPECT(op->refused_run == 0 || op->refused_run == refused || op_may_have_expired(op),
+           "%c has not repeated its refusal of op%u", id, op->number);
+    if (refused == 0)
+        return false;
+    EXPECT(refused <= op->undone_run, "%c refuses op%u without a roll-back", id, op->number);
+    EXPECT(status == (op->via >= VIA_REQUEST ? ROLL_BACK_STATUS : 0), "%c refuses op%u with the status %u", id,
+           op->number, status);
+    if (op->via == VIA_KEY && !op_may_have_expired(op)) {
+        EXPECT(op->saves == 0, "%c has both saved and refused op%u", id, op->number);
+        op->refused_run = refused;
+    }
+    return true;
+}
+
 void history_on_outcome(struct op *op, int error, const mesh_result *result)
 {
     struct process *p = &history.processes[op->process];
@@ -211,7 +267,8 @@ void history_on_outcome(struct op *op, int error, const mesh_result *result)
     uint32_t answer = 0;
     run_trace("[%c] op%u ends with %s", id, op->number, mesh_error_name(error));
     op->refusals += fate_of(error) == FATE_REFUSED;
-    if (error != MESH_OK || run.phase == PHASE_OVER)
+    check_error(op, error, result);
+    if (error != MESH_OK || run.phase == PHASE_OVER || check_roll_back(op, result->value))
         return;
     if (mesh_match(result->value, "{:error, 413, _}") == MESH_OK) /* its step was undone */
         return;
@@ -293,6 +350,7 @@ static void on_handled(struct op *op)
 {
     const char id = letter_of(op->process);
     EXPECT(++op->saves == 1 || op_may_have_expired(op), "%c has saved op%u twice", id, op->number);
+    EXPECT(op->refused_run == 0 || op_may_have_expired(op), "%c has saved the refused op%u", id, op->number);
     EXPECT(!op->is_given_up && !op->is_cancelled, "%c has saved op%u, which was given up", id, op->number);
     if (op->via != VIA_POST)
         return;
@@ -428,7 +486,7 @@ static void on_key(mesh_bytes key)
         number = text[i] >= '0' && text[i] <= '9' ? number * 10 + (uint32_t)(text[i] - '0') : 0;
     const struct op *op = op_at(number);
     run.occurred[USES_SHORT_KEYS] = run.has[USES_SHORT_KEYS];
-    EXPECT(!op->is_keyed_request || !op->script.only_reads || op->has_started,
+    EXPECT(!op->is_keyed_request || !op->script.only_reads || op->has_started || op->has_busy_snapshot,
            "%c has stored the key of op%u, a refusal without an effect", letter_of(op->process), number);
 }
 

@@ -27,6 +27,7 @@ enum {
     FETCH_NAMES = 3,
     SCRIPT_ACTIONS = 3,
     ATTEMPTS = 3, /* of a post or reminder */
+    ROLL_BACK_STATUS = 409,
     OPS_MAX = 1 << 13,
     VERSIONS_MAX = 1 << 16,
 };
@@ -93,6 +94,8 @@ struct op {
 
     uint32_t calls, refusals;       /* a refusal is an error that means "no effect" */
     uint32_t answer;                /* a version */
+    uint32_t undone_run;            /* the latest one that has rolled back, or 0 */
+    uint32_t refused_run;           /* the one whose refusal a keyed call has got, or 0 */
     uint32_t stamp;                 /* of its latest run, or 0 */
     uint32_t runs, failures, kills; /* of its handler */
     uint32_t deaths;                /* of nodes, while it was saved and unfinished */
@@ -100,6 +103,7 @@ struct op {
     bool has_effect;                /* outside its own step */
     bool is_keyed_request, is_hook; /* kinds of VIA_REQUEST */
     bool has_started;               /* its process, in the same step */
+    bool has_busy_snapshot;         /* which may have given its step an effect */
     bool is_accepted;               /* a cast */
     bool is_given_up, is_cancelled;
 };
@@ -120,6 +124,7 @@ struct version {
     bool is_first;       /* of its handler */
     bool is_boundary;    /* a step may end here */
     bool forgets;        /* its handler has ended with that request */
+    bool is_undone;      /* by mesh_roll_back */
     bool is_tick;
     uint32_t rank; /* its place among the saved versions of its process; 0: not saved */
 
@@ -134,6 +139,7 @@ struct version {
 };
 
 struct process {
+    struct op *last_op; /* that it has begun, or NULL */
     uint32_t stored, ranks;
     uint32_t answered;            /* the latest version that a caller has seen, or that a plan must keep */
     uint32_t accepted;            /* the latest one that has answered without refusing */
@@ -142,6 +148,7 @@ struct process {
     uint64_t active_ms;           /* when a callback or action last began, by the wall clock */
     uint64_t ticked_ms;           /* when its repeating reminder was last saved as handled */
     uint32_t deaths;              /* of nodes since then */
+    bool has_failed;              /* in a callback, other than by a roll-back */
     bool was_deleted, may_be_deleted, has_dead_tick;
 };
 
@@ -192,6 +199,9 @@ void history_on_state(int process, uint32_t version);
 
 /* A handler has ended with this version, without a crash. */
 void history_on_return(uint32_t version);
+
+/* A handler rolls back at this version. op may be NULL. */
+void history_on_roll_back(uint32_t version, struct op *op);
 
 /* A reply, message or event of this version has arrived. */
 void history_on_output(uint32_t version);

@@ -10,6 +10,7 @@
 #include "actor/durable/gate.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
@@ -25,7 +26,7 @@
 
 static struct {
     struct script start, tick;
-    uint32_t idle_ms, tick_ms, builds;
+    uint32_t idle_ms, tick_ms, builds, roll_back_one_in;
     bool ticks_from_restore; /* the repeating reminder is set at every start, not only by init */
     bool keeps_phase;
 } settings;
@@ -60,6 +61,7 @@ static int step_end(struct script_step *s)
 static int step_fail(struct script_step *s, int error)
 {
     run_trace("[%c] v%u fails", letter_of(s->process), *s->state);
+    history.processes[s->process].has_failed = true;
     if (run.has[FAULT_BUGS])
         run_note(FAULT_BUGS);
     return error;
@@ -82,6 +84,24 @@ static int step_pass_on(struct script_step *s, int error)
 static bool has_bug(void)
 {
     return run.phase == PHASE_FAULTS && run.has[FAULT_BUGS] && run_one_in(12);
+}
+
+static bool draws_roll_back(const struct script_step *s)
+{
+    return run.has[USES_ROLL_BACKS] && run.phase == PHASE_FAULTS && is_durable(s->process) &&
+           s->script->stamp == STAMP_NOWHERE && run_one_in(settings.roll_back_one_in);
+}
+
+/* Neither a request to end nor the handler's result may make a difference. */
+static int step_roll_back(const struct script_step *s)
+{
+    run_trace("[%c] v%u rolls back", letter_of(s->process), *s->state);
+    run_note(USES_ROLL_BACKS);
+    history_on_roll_back(*s->state, s->op);
+    if (!s->script->only_reads && run_one_in(8))
+        EXPECT_OK(run_one_in(2) ? mesh_forget(s->self) : mesh_stop(s->self, (mesh_term){0}));
+    const int rc = mesh_roll_backf(s->self, ROLL_BACK_STATUS, "%{run: ~u}", s->op != NULL ? s->op->runs : 0);
+    return run_one_in(4) ? MESH_OK : rc;
 }
 
 /* ---- Starts and ends ---- */
@@ -195,6 +215,8 @@ static void on_terminate(mesh_process *self, void *state, mesh_term reason)
     if (mesh_match(reason, ":killed") == MESH_OK ||
         (mesh_match(reason, ":normal") == MESH_OK && history.processes[process].may_be_deleted))
         history_excuse(process, mesh_test_now_ms());
+    if (step_is_undoing(self) && !self->actor->class->reloadable && state_pins_has(self->runtime, state))
+        causes_on_exit(process, &nodes.all[node], reason); /* a task outlives the state, so no restore follows */
     if (mesh_is_reloading(self))
         return;
     history.processes[process].running[node] = 0;
@@ -315,6 +337,8 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
         run_note(USES_UNDO);
         return step_fail(&s, MESH_ETOOBIG);
     }
+    if (draws_roll_back(&s))
+        return step_roll_back(&s);
     if (op->script.only_reads && op->number % 3 == 1) /* the declaration may come late, or not at all */
         EXPECT_OK(mesh_read_only(self));
     (void)step_end(&s);
@@ -404,6 +428,8 @@ static int on_cron(mesh_process *self, void *state, uint64_t at_ms, uint64_t mis
     struct script_step s = step_begin(self, state, &no_script, "a cron reminder");
     (void)step_change(&s);
     schedules_on_cron(&s, at_ms, missed);
+    if (mesh_attempt(self) == 1 && draws_roll_back(&s))
+        return step_roll_back(&s);
     return mesh_attempt(self) == 1 && has_bug() ? step_fail(&s, MESH_EINVAL) : step_end(&s);
 }
 
@@ -428,6 +454,10 @@ static int on_fetch(mesh_process *self, void *state, struct fetch *f, mesh_term 
     if (rc != MESH_OK || (ending == END_FAIL && h->failures < s.script->times) || (!is_outcome && has_bug())) {
         h->failures++;
         return step_pass_on(&s, rc);
+    }
+    if (draws_roll_back(&s)) {
+        h->failures++;
+        return step_roll_back(&s);
     }
     if (signs)
         fetches_sign(&s, message);
@@ -504,6 +534,7 @@ void modules_begin(void)
     settings.tick_ms = 5000 + run_duration(TICK_MAX_MS - 5000);
     settings.ticks_from_restore = run_one_in(2);
     settings.keeps_phase = run_one_in(2) || run.has[USES_CRON]; /* or a start each minute would postpone it forever */
+    settings.roll_back_one_in = 2 + run_below(6);
     settings.builds = 0;
 }
 

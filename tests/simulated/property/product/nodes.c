@@ -15,6 +15,7 @@
 #include "actor/fetch/transfer.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/state/store_adapter.h"
+#include "base/util/bytes.h"
 #include "base/util/defs/defaults.h"
 #include "base/util/log/limits.h"
 #include "net/remote/remote_state.h"
@@ -200,6 +201,60 @@ static void on_undelivered(struct node *node, const mesh_log_event *event)
     }
 }
 
+static mesh_bytes field_of(const mesh_log_event *event, const char *key)
+{
+    for (const mesh_log_field *f = event->fields; f < event->fields + event->count; f++)
+        if (strcmp(f->key, key) == 0)
+            return f->bytes;
+    return mesh_str("");
+}
+
+/* Whether the scripts of this seed can have the hazard. */
+static bool may_have_hazard(mesh_bytes hazard, mesh_bytes module)
+{
+    const bool *has = run.has;
+    const bool has_steps = bytes_equal_text(module, "Durable") || bytes_equal_text(module, "ShortLived");
+    const bool is_counter = bytes_equal_text(module, "Counter"); /* its builds omit some fields, or all */
+    const bool is_stateless = is_counter || bytes_equal_text(module, "Stateless");
+    const struct {
+        const char *name;
+        bool is_possible;
+    } hazards[] = {
+        {"unlisted_member", is_counter},
+        {"plain_payload", !is_counter && has[USES_RELOADS]},
+        {"discarded_state", is_stateless},
+        {"not_renewed", is_stateless},
+        {"committed_refusal", has_steps && (has[USES_PUBLIC] || has[USES_PUBLIC_KEYS] || has[USES_CLIENTS])},
+        {"split_step", has_steps && (has[USES_NESTED_CALLS] || has[USES_TASKS] || has[USES_BLOCKING])},
+        {"postponed_reminder", has_steps && has[USES_REPEATS]},
+        {"unsent_fetch", has[USES_FETCHES] && has[USES_FORGETTING]},
+        {"work_in_terminate", has[USES_BUSY_ENDS]},
+        {"missing_module", has[USES_UPGRADES]},
+        {"unserved_states", has[USES_UPGRADES]},
+    };
+    for (size_t i = 0; i < sizeof hazards / sizeof hazards[0]; i++)
+        if (bytes_equal_text(hazard, hazards[i].name))
+            return hazards[i].is_possible;
+    return false;
+}
+
+/* The first field of a hazard is its place. */
+static void check_hazard(struct node *node, const mesh_log_event *event)
+{
+    const mesh_bytes hazard = field_of(event, "hazard"), module = field_of(event, "module");
+    const mesh_log_field *place = event->fields;
+    char entry[160];
+    if (hazard.len == 0)
+        return;
+    snprintf(entry, sizeof entry, "(%.*s of %.*s, %s=%.*s)", (int)hazard.len, (const char *)hazard.data,
+             (int)module.len, (const char *)module.data, place->key, (int)place->bytes.len,
+             (const char *)place->bytes.data);
+    EXPECT(may_have_hazard(hazard, module), "n%d logs a hazard that no script has %s", node->number, entry);
+    EXPECT(strstr(node->hazards, entry) == NULL, "n%d logs a hazard twice %s", node->number, entry);
+    const size_t at = strlen(node->hazards), room = sizeof node->hazards - at;
+    EXPECT((size_t)snprintf(node->hazards + at, room, "%s", entry) < room, "n%d logs too many hazards", node->number);
+}
+
 static void on_log(void *context, const mesh_log_event *event)
 {
     char line[1024] = "";
@@ -217,6 +272,7 @@ static void on_log(void *context, const mesh_log_event *event)
             snprintf(line + at, sizeof line - at, " %s=%.*s", f->key, (int)f->bytes.len, (const char *)f->bytes.data);
     }
     run_trace("n%d logs: %s%s", ((struct node *)context)->number, event->message, line);
+    check_hazard(context, event);
 }
 
 static void on_save(struct fake *fake, const struct store_save *save)

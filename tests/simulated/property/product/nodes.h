@@ -23,6 +23,7 @@ struct node {
     uint64_t started_ms, stopping_ms;
     uint64_t stalled_until_ms; /* its store does not respond */
     uint64_t undelivered;      /* the messages among the losses that its stop reports */
+    char hazards[4096];        /* those that it has logged */
     bool owes_stopped_peer;    /* one of them is the output for a peer that has stopped too */
     bool lacks_service;        /* until the faults end */
     bool side;                 /* of a partition */

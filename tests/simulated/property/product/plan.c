@@ -36,6 +36,9 @@ bool plan_allows_exit(mesh_term reason)
     for (size_t i = 0; i < sizeof orderly / sizeof orderly[0]; i++)
         if (mesh_match(reason, orderly[i]) == MESH_OK)
             return true;
+    if (run.occurred[USES_ROLL_BACKS] &&
+        (mesh_match(reason, ":rolled_back") == MESH_OK || mesh_match(reason, "{:refused, _}") == MESH_OK))
+        return true;
     return !plan_is_smooth();
 }
 

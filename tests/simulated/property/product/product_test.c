@@ -239,7 +239,7 @@ static bool key_has_its_reply(void)
     if (op_may_have_expired(repeated))
         return true;
     const int rc = load_repeat_key(repeated);
-    return rc == MESH_OK || (rc == MESH_ENOREPLY && repeated->answer == 0) ||
+    return rc == MESH_OK || (rc == MESH_ENOREPLY && repeated->answer == 0 && repeated->refused_run == 0) ||
            lacks("%c answers the key of op%u with %s", letter_of(repeated->process), repeated->number,
                  mesh_error_name(rc));
 }
@@ -256,7 +256,7 @@ static void expect_keys(void)
 {
     for (uint32_t number = 1; number <= history.op_count; number++) {
         repeated = op_at(number);
-        if (repeated->via == VIA_KEY && repeated->saves > 0)
+        if (repeated->via == VIA_KEY && (repeated->saves > 0 || repeated->refused_run != 0))
             await(key_has_its_reply, PATIENCE_MS);
     }
 }

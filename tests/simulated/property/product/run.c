@@ -89,6 +89,7 @@ static void draw_plan(void)
     draw_subset(FIRST_FAULT, FAULT_KILL, 60);
     has[FAULT_HASTE] = run_one_in(4);
     has[USES_OVERLOAD] = has[USES_UNDO] = false;
+    has[USES_ROLL_BACKS] &= run_one_in(2); /* they rule out deferred replies */
     has[USES_RETURNED_ERRORS] = !has[FAULT_HASTE];
     has[USES_MANY_STATES] = run_one_in(12);
     has[USES_BANDWIDTH] |= has[USES_MANY_STATES];
