@@ -101,8 +101,8 @@ static void crash_put_quoted(struct crash_line *line, const char *bytes, size_t 
 
 static void crash_write_line(struct crash_line *line)
 {
-    if (line->len == sizeof line->text)
-        line->len--;
+    if (line->len >= sizeof line->text)
+        line->len = sizeof line->text - 1;
     line->text[line->len++] = '\n';
     for (size_t done = 0; done < line->len;) {
         ssize_t n = write(STDERR_FILENO, line->text + done, line->len - done);
