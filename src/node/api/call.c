@@ -41,6 +41,8 @@ static ON_PATH int api_call_check_request(mesh_node *node, const char *function,
 /* Converts a runtime error to the public one. Names are validated only here, after a failed lookup, for speed. */
 static OFF_PATH int api_call_public_error(const char *function, const mesh_request *r, int rc)
 {
+    if (r == NULL || r->module == NULL || r->capability == NULL)
+        return rc;
     if ((rc == MESH_ENOMODULE && check_module_name(r->module) != MESH_OK) ||
         (rc == MESH_ENOCAPABILITY && check_name(r->capability) != MESH_OK))
         rc = MESH_EBADNAME;
