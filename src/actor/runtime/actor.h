@@ -89,6 +89,7 @@ struct class
     _Atomic uint32_t idle_timeout_ms; /* or MESH_NEVER */
     bool reloadable;                  /* its actors point to their states: versions.h */
     bool durable;                     /* calls to its processes wait for a store */
+    bool is_checked;                  /* the node checks its handlers */
     bool absent;                      /* this node lacks the module or the capability: see absent.h */
     uint32_t known;                   /* runtime->known when it was found to be absent */
     const struct state_ops *state_ops;

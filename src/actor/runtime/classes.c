@@ -242,6 +242,7 @@ static struct class *class_add(struct runtime *rt, uint64_t hash, const struct m
     c->state_ops = cap->supervised ? rt->kinds.none : class_state_ops(rt, &m->ops);
     c->durable = c->state_ops->step != NULL;
     c->reloadable = m->versions != NULL;
+    c->is_checked = rt->options.guard_states;
     class_lay_out(rt, c);
     class_set_limits(rt, c);
     c->sibling = cap->classes;

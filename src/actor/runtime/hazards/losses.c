@@ -54,7 +54,8 @@ struct losses_timers {
 static size_t losses_count_timers(const struct coroutine *c)
 {
     const struct relations *relations = c->self.actor->relations;
-    struct losses_timers *list = relations != NULL ? relations->own_timers : NULL;
+    struct losses_timers *list =
+        relations != NULL && c->self.actor->class->is_checked ? relations->own_timers[0] : NULL;
     for (size_t i = list != NULL ? list->count : 0; i-- > 0;)
         if (timers_due_ns(c->self.runtime, list->at[i]) == 0)
             list->at[i] = list->at[--list->count];
@@ -63,15 +64,15 @@ static size_t losses_count_timers(const struct coroutine *c)
 
 void losses_note_timer(const struct coroutine *c, mesh_timer timer)
 {
-    if (!c->self.runtime->options.guard_states)
+    if (!c->self.actor->class->is_checked)
         return;
-    struct losses_timers *list = relations_of(c->self.actor)->own_timers;
+    struct losses_timers *list = relations_of(c->self.actor)->own_timers[0];
     if (list == NULL || (list->count == list->capacity && losses_count_timers(c) > list->capacity / 2)) {
         const size_t capacity = list != NULL ? list->capacity : 0, grown = ARRAY_DOUBLED(capacity, 2);
         list = array_must_resize(list, list != NULL ? sizeof *list + capacity * sizeof timer : 0,
                                  sizeof *list + grown * sizeof timer, 1);
         list->capacity = grown;
-        c->self.actor->relations->own_timers = list;
+        c->self.actor->relations->own_timers[0] = list;
     }
     const mesh_bytes method = diagnosis_method(c);
     memcpy(list->method, method.data, method.len);
@@ -107,7 +108,7 @@ void losses_check_end(const struct coroutine *c, const struct process_ending *e)
     if (!losses_has_snapshots(a) && losses_has_state(a))
         hazard_report_in(c, HAZARD_DISCARDED_STATE, log_name("cause", mesh_str(occasion)), NULL);
     else if (losses_has_plain_restore(a) && losses_count_timers(c) > 0)
-        hazard_report_in(c, HAZARD_NOT_RENEWED, log_name("method", mesh_str(a->relations->own_timers->method)),
+        hazard_report_in(c, HAZARD_NOT_RENEWED, log_name("method", mesh_str(a->relations->own_timers[0]->method)),
                          occasion);
     else if (losses_has_plain_restore(a) && actor_is_member(a) && !actor_has_clients(a)) /* a join may subscribe */
         hazard_report_in(c, HAZARD_NOT_RENEWED, log_name("cause", mesh_str(occasion)), "a topic or a group");

@@ -244,6 +244,8 @@ static void process_notify_exit(struct runtime *rt, struct worker *w, struct act
     a->relations = NULL;
     if (relations->gate != NULL)
         a->class->state_ops->release_gate(relations->gate);
+    if (a->class->is_checked)
+        free(relations->own_timers[0]);
     relations_free(relations);
 }
 

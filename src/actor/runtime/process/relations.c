@@ -14,7 +14,7 @@ enum { RELATIONS_CHAINED = 64 }; /* lists of at least this capacity have a hash 
 struct relations *relations_of(struct actor *a)
 {
     if (a->relations == NULL)
-        a->relations = must_calloc(1, sizeof *a->relations);
+        a->relations = must_calloc(1, sizeof *a->relations + (a->class->is_checked ? sizeof(void *) : 0));
     return a->relations;
 }
 
@@ -39,7 +39,6 @@ void relations_free(struct relations *relations)
     relations_drop_unknown_fields(relations);
     free(relations->overload);
     free(relations->timers);
-    free(relations->own_timers);
     if (relations->gate == NULL)
         free(relations->baseline);
     free(relations);

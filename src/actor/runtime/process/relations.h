@@ -55,10 +55,10 @@ struct relations {
     };
     struct gate *gate;         /* of a durable process, or NULL */
     mesh_term *unknown_fields; /* a map of the restored fields that its module does not know, or NULL: typed_state.h */
-    struct owned_transfers *transfers; /* of its fetches, or NULL: fetch_hooks.h */
-    struct overload_process *overload; /* owned; NULL unless calls have expired lately: overload.h */
-    struct reload_timers *timers;      /* owned; those that have replaced earlier ones, or NULL: reload.h */
-    struct losses_timers *own_timers;  /* owned; NULL unless the node checks its handlers: hazards/losses.h */
+    struct owned_transfers *transfers;  /* of its fetches, or NULL: fetch_hooks.h */
+    struct overload_process *overload;  /* owned; NULL unless calls have expired lately: overload.h */
+    struct reload_timers *timers;       /* owned; those that have replaced earlier ones, or NULL: reload.h */
+    struct losses_timers *own_timers[]; /* one, owned, if class->is_checked: hazards/losses.h */
 };
 
 /* Returns the actor's relations, and allocates them on first use. */
