@@ -10,6 +10,7 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/ticket.h"
+#include "actor/runtime/hazards/losses.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
@@ -228,6 +229,8 @@ static void deferred_fail_abandoned(struct runtime *rt, struct worker *w, struct
     }
     spin_unlock(lock);
     deferred_resend_releases(rt, w, a->class, actor_number(a), releases);
+    if (ended != NULL && !search->all && search->from == 0)
+        losses_check_expired(worker_running(w), ended);
     deferred_reply_refuse(rt, w, ended, search->all ? MESH_ENOREPLY : MESH_ETIMEOUT);
 }
 

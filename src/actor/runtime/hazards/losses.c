@@ -62,10 +62,16 @@ static size_t losses_count_timers(const struct coroutine *c)
     return list != NULL ? list->count : 0;
 }
 
-void losses_note_timer(const struct coroutine *c, mesh_timer timer)
+/* A timer without a delay only continues the callback's work, and a short one usually collects events. */
+void losses_note_timer(struct coroutine *c, mesh_timer timer, uint64_t delay_ms)
 {
+    enum { LOSSES_LONG_TIMER_MS = 1000 };
+    if (delay_ms > 0)
+        losses_note_setup(c, "a timer");
     if (!c->self.actor->class->is_checked)
         return;
+    if (delay_ms >= LOSSES_LONG_TIMER_MS && losses_has_plain_restore(c->self.actor))
+        c->self.requests.notes |= NOTED_TIMER;
     struct losses_timers *list = relations_of(c->self.actor)->own_timers[0];
     if (list == NULL || (list->count == list->capacity && losses_count_timers(c) > list->capacity / 2)) {
         const size_t capacity = list != NULL ? list->capacity : 0, grown = ARRAY_DOUBLED(capacity, 2);
@@ -114,7 +120,12 @@ void losses_check_end(const struct coroutine *c, const struct process_ending *e)
         hazard_report_in(c, HAZARD_NOT_RENEWED, log_name("cause", mesh_str(occasion)), "a topic or a group");
 }
 
-/* ---- Strict tests ---- */
+/* ---- Idle processes ---- */
+
+static void *losses_state_of(struct actor *a)
+{
+    return a->class->reloadable ? instance_of(a)->state : actor_state(a);
+}
 
 /* Whether a passivation would end a timer, a link, a monitor or a task, on which correct code may rely. */
 static bool losses_has_dependants(const struct coroutine *c)
@@ -122,7 +133,22 @@ static bool losses_has_dependants(const struct coroutine *c)
     struct actor *a = c->self.actor;
     const struct relations *r = a->relations;
     return (r != NULL && r->links.count + r->watchers.count + r->watching.count > 0) || losses_count_timers(c) > 0 ||
-           state_pins_has(c->self.runtime, a->class->reloadable ? instance_of(a)->state : actor_state(a));
+           state_pins_has(c->self.runtime, losses_state_of(a));
+}
+
+/* C++ drops a call that nobody keeps. A mesh_from begins with the address of its call. A module with terminate may keep
+ * it in memory that it has allocated. */
+void losses_check_expired(struct coroutine *c, const struct message *call)
+{
+    struct actor *a = c->self.actor;
+    const struct module *module = actor_module(a);
+    const uintptr_t address = (uintptr_t)call;
+    if (!a->class->is_checked || hazard_is_of_class(&module->declared) || module->declared.terminate != NULL ||
+        actor_has_transfers(a) || losses_has_dependants(c) ||
+        memmem(losses_state_of(a), module->ops.state_size, &address, sizeof address) != NULL)
+        return;
+    diagnosis_note_method(c, "handle_call", payload_term(&call->body));
+    hazard_report(c, HAZARD_NO_REPLY, NULL);
 }
 
 OFF_PATH bool losses_provoke(struct coroutine *c, struct message *m, enum fate *fate)

@@ -14,8 +14,11 @@ struct process_ending;
 /* The running callback has set up `subject`, which lasts only as long as the activation. */
 void losses_note_setup(const struct coroutine *c, const char *subject);
 
-/* Records a timer that the process has set for itself, if the node checks its handlers. */
-void losses_note_timer(const struct coroutine *c, mesh_timer timer);
+/* Records a timer that the process has set for itself. */
+void losses_note_timer(struct coroutine *c, mesh_timer timer, uint64_t delay_ms);
+
+/* Reports a deferred call that has expired, if nothing shows that the process meant to answer it. */
+void losses_check_expired(struct coroutine *c, const struct message *call);
 
 /* Reports the losses of an activation whose module has started, and which ends now. */
 void losses_check_end(const struct coroutine *c, const struct process_ending *e);

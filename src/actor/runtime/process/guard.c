@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "actor/runtime/actor.h"
+#include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/hazards/unlisted.h"
@@ -143,7 +144,7 @@ static const mesh_module *guard_begin_handler(struct guard_run *run, mesh_proces
     if (c->step != NULL)
         run->before = coroutine_step_ops(c)->digest(c->step);
     diagnosis_note_method(c, callback, message);
-    self->requests.notes &= (uint8_t) ~(NOTED_REFUSAL | NOTED_CRASH);
+    self->requests.notes &= (uint8_t) ~(NOTED_REFUSAL | NOTED_CRASH | NOTED_TIMER);
     return module;
 }
 
@@ -155,9 +156,13 @@ static int guard_end_handler(const struct guard_run *run, const mesh_process *se
         return rc;
     if ((requests->notes & NOTED_CRASH) != 0 && !requests->stop)
         hazard_report(c, HAZARD_COMMITTED_CRASH, NULL);
-    else if ((requests->notes & NOTED_REFUSAL) != 0 && c->step != NULL &&
-             coroutine_step_ops(c)->has_changed(c->step, &run->before))
+    if (c->step == NULL || (requests->notes & (NOTED_REFUSAL | NOTED_TIMER)) == 0 ||
+        !coroutine_step_ops(c)->has_changed(c->step, &run->before))
+        return rc;
+    if ((requests->notes & NOTED_REFUSAL) != 0)
         hazard_report(c, HAZARD_COMMITTED_REFUSAL, NULL);
+    else if (c->current->kind != MESSAGE_CALL || !ticket_is_open(c->current)) /* or the timer ends a deferred reply */
+        hazard_report(c, HAZARD_UNSAVED_TIMER, NULL);
     return rc;
 }
 

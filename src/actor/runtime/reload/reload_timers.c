@@ -66,23 +66,20 @@ static void reload_timers_append(struct reload_timers **list, struct reload_time
     (*list)->at[(*list)->count++] = timer;
 }
 
-/* Records a timer that a process has set for itself. One without a delay only continues the callback's work. */
-static void reload_timers_note_own(const struct coroutine *c, struct timers_delay delay, mesh_term message,
-                                   mesh_timer set)
+/* Records a timer that a process has set for itself. */
+static void reload_timers_note_own(struct coroutine *c, struct timers_delay delay, mesh_term message, mesh_timer set)
 {
     if (c->trial != NULL || c->step != NULL)
         reload_timers_append(c->trial != NULL ? &c->trial->timers : &c->step->timers,
                              (struct reload_timer){reload_timers_hash(c->self.runtime, message),
                                                    c->trial != NULL ? c->trial->first_serial : 0, delay, set, 0});
-    if (delay.ms > 0)
-        losses_note_setup(c, "a timer");
-    losses_note_timer(c, set);
+    losses_note_timer(c, set, delay.ms);
 }
 
 int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint64_t number, mesh_term message,
                              mesh_timer *timer)
 {
-    const struct coroutine *c = coroutine_here();
+    struct coroutine *c = coroutine_here();
     mesh_timer set = {0};
     int rc = MESH_OK;
     if (callback_permits(callback_of(rt, number), OPERATION_RELATE) == PERMIT)

@@ -50,6 +50,7 @@ enum process_note {
     NOTED_REFUSAL = 8, /* a handler has refused its message */
     NOTED_CRASH = 16,  /* it has called mesh_crash */
     NOTED_FETCH = 32,  /* it has started a fetch */
+    NOTED_TIMER = 64,  /* it has set a long timer, which no restore renews */
 };
 
 enum { DIAGNOSIS_METHOD_BYTES = 51 };

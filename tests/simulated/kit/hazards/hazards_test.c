@@ -179,6 +179,38 @@ static void a_timer_or_subscription_that_ends_with_its_process_is_reported(void 
     assert_logged("WARN * detail=\"a topic or a group\" * hazard=not_renewed *");
 }
 
+static void a_long_timer_beside_a_saved_change_is_reported(void **state)
+{
+    (void)state;
+    till_begin(till_module(true));
+    (void)till_call("{:reply, {:after, 3000, []}}");
+    (void)till_call("{:reply, [{:add, 1}, {:after, 50, []}]}");
+    assert_int_equal(logged_count("* hazard=*"), 0);
+    (void)till_call("{:hold, [{:add, 1}, {:after, 3000, []}]}");
+    assert_logged("WARN step is saved, but a kill would lose its timer method=hold * hazard=unsaved_timer id=\"a\"");
+    till_end();
+}
+
+static int leave_unanswered(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self;
+    if (mesh_match(message, ":poll") == MESH_OK)
+        *(mesh_from *)state = from;
+    return MESH_OK;
+}
+
+static void a_forgotten_reply_is_reported(void **state)
+{
+    (void)state;
+    till_begin((mesh_module){
+        .size = sizeof(mesh_module), .name = "Till", .state_size = sizeof(mesh_from), .handle_call = leave_unanswered});
+    assert_string_equal(till_call(":buy"), "MESH_ETIMEOUT");
+    assert_string_equal(till_call(":poll"), "MESH_ETIMEOUT");
+    mesh_test_advance(1000);
+    assert_logged("WARN call has expired, since * method=buy * hazard=no_reply id=\"a\"");
+    till_end();
+}
+
 static int write_nil(mesh_process *self, const void *state, mesh_buf *out)
 {
     (void)self, (void)state;
@@ -370,6 +402,8 @@ int main(void)
         cmocka_unit_test(a_fetch_that_its_own_handler_ends_is_reported),
         cmocka_unit_test(a_timer_or_name_that_only_init_sets_is_reported),
         cmocka_unit_test(a_timer_or_subscription_that_ends_with_its_process_is_reported),
+        cmocka_unit_test(a_long_timer_beside_a_saved_change_is_reported),
+        cmocka_unit_test(a_forgotten_reply_is_reported),
         cmocka_unit_test(a_discarded_state_is_reported_unless_it_is_on_purpose),
         cmocka_unit_test(a_state_that_a_move_discards_is_reported),
         cmocka_unit_test(a_link_to_a_passivated_process_loses_no_state),
