@@ -278,7 +278,8 @@ template <auto Field, class Type> void check_field() noexcept
     static_assert(!std::is_function_v<Type>, "MESH_FIELDS lists data members; list methods in MESH_METHODS");
     if constexpr (is_field<Type> && !std::is_function_v<Type>)
         static_assert(is_savable<Type>, "this field has no mesh::codec, or is a view or const. A struct needs "
-                                        "MESH_FIELDS, and an enum MESH_VALUES");
+                                        "MESH_FIELDS, and an enum MESH_VALUES. Use std::string for a view, or "
+                                        "move the member to MESH_UNSAVED");
 }
 
 template <class... Members>

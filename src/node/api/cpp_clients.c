@@ -7,6 +7,7 @@
 #include <mesh/messages.h>
 
 #include "actor/live/clients.h"
+#include "actor/runtime/hazards/diagnosis.h"
 #include "base/term/head.h"
 #include "base/term/local_buf.h"
 
@@ -70,7 +71,8 @@ int mesh_cpp_reject_client(mesh_process *self, const mesh_from *call, const char
     (void)mesh_read_only(self);
     if (call == NULL)
         return MESH_OK;
-    if (problem == NULL)
-        return cpp_replied(mesh_replyf(*call, "{:error, 404, %{reason: \"unknown_method\"}}"));
-    return cpp_replied(mesh_replyf(*call, "{:error, 400, %{reason: \"bad_argument\", detail: ~s}}", problem));
+    if (problem != NULL)
+        return cpp_replied(mesh_replyf(*call, "{:error, 400, %{reason: \"bad_argument\", detail: ~s}}", problem));
+    diagnosis_log_unknown_method(self->coroutine);
+    return cpp_replied(mesh_replyf(*call, "{:error, 404, %{reason: \"unknown_method\"}}"));
 }

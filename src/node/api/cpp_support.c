@@ -294,14 +294,9 @@ int mesh_cpp_read_time(mesh_reader *r, bool is_point, mesh_buf *out, mesh_reason
 
 static struct log_limit cpp_log_limit = LOG_LIMIT(CPP_LOGS_PER_SECOND); /* for all nodes of the program */
 
-static void cpp_log_dropped(const mesh_process *self, mesh_term reason)
+static void cpp_log_refused(const mesh_process *self, mesh_term reason)
 {
-    struct actor *a = self->actor;
-    mesh_reason text;
-    log_limited(&self->runtime->log, &cpp_log_limit, clock_now_ns(), MESH_LOG_WARN, "typed actor refused a message",
-                log_name("module", a->class->module_name), log_name("capability", a->class->capability_name),
-                log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}),
-                log_bytes("reason", mesh_str(mesh_inspect_text(reason, text.text, sizeof text.text))));
+    diagnosis_log(self->coroutine, &cpp_log_limit, "typed actor refused a message", reason);
 }
 
 /* Replaces the content of buf with {tag, detail}. An empty detail is nil. */
@@ -315,7 +310,7 @@ int mesh_cpp_refuse(mesh_process *self, const mesh_from *call, mesh_term reason)
     if (call == NULL && mesh_attempt(self) != 0)
         return mesh_cpp_crash(self, "refused", &reason, NULL);
     if (call == NULL) {
-        cpp_log_dropped(self, reason);
+        cpp_log_refused(self, reason);
         self->requests.notes |= NOTED_REFUSAL;
         fetch_note_refusal(self->coroutine, self->coroutine->current);
         return MESH_OK;
@@ -371,6 +366,8 @@ int mesh_cpp_reject(mesh_process *self, const mesh_from *call, mesh_term message
     LOCAL_BUF(reason);
     (void)mesh_read_only(self);
     int rc = cpp_build_rejection(&reason, cpp_method_of(message), problem);
+    if (rc == MESH_OK && call != NULL && problem == NULL)
+        diagnosis_log_unknown_method(self->coroutine);
     return rc ? rc : mesh_cpp_refuse(self, call, mesh_buf_term(&reason));
 }
 

@@ -2,7 +2,7 @@
 # and the reasons in the lists NET_REASONS and REFUSALS. A message must be a string literal at its call. Wrappers that
 # log an argument are listed here, and their callers are read instead. Fails on an unlisted wrapper.
 BEGIN {
-    logs = "(^|[^a-z_])(log_(write|text|limited|emit)|process_log|diagnosis_log|gateway_log|store_log|state_report_failure|action_log_snapshot|epmd_io_log_client)\\("
+    logs = "(^|[^a-z_])(log_(write|text|limited|emit|emit_filled)|process_log|diagnosis_log|gateway_log|store_log|state_report_failure|action_log_snapshot|epmd_io_log_client)\\("
     given["src/base/util/log/log.c"] = given["src/base/util/log/log.h"] = given["src/node/core/actions.c"] = 1
     given["src/actor/runtime/process/process_activation.c"] = given["src/actor/state/state.c"] = 1
     given["src/net/distribution/epmd/epmd_server_io.c"] = given["src/store/engine.h"] = 1

@@ -22,6 +22,7 @@
 #include "actor/durable/start.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/crash/quarantine.h"
+#include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/metrics/stats.h"
@@ -460,7 +461,8 @@ __attribute__((noinline)) static enum fate posts_return(struct coroutine *c, str
 }
 
 /* Logs a post that keeps failing, and saves since when and why, for `mesh letters` and the metrics. */
-static void posts_report_waiting(struct coroutine *c, uint64_t number, const struct posts_view *v, const char *reason)
+static void posts_report_waiting(struct coroutine *c, uint64_t number, const struct posts_view *v, int error,
+                                 const char *reason)
 {
     struct runtime *rt = c->self.runtime;
     uint8_t space[POSTS_NUMBER_BYTES];
@@ -475,7 +477,9 @@ static void posts_report_waiting(struct coroutine *c, uint64_t number, const str
                            &attempt); /* without memory: after the next failure */
     log_limited(&rt->log, &rt->durable->log_posts, clock_now_ns(), MESH_LOG_WARN, "a post waits for its receiver",
                 log_name("capability", v->capability), log_name("module", v->module), log_bytes("id", v->id),
-                log_bytes("error", mesh_str(reason)));
+                log_bytes("error", mesh_str(reason)), log_name("from_module", c->step->gate->class->module_name),
+                log_bytes("from_id", gate_id(c->step->gate).id),
+                log_bytes("hint", mesh_str(diagnosis_hint(error, term_nil()))));
 }
 
 /* Backs off after a send that failed or has an unknown outcome. */
@@ -492,7 +496,7 @@ static void posts_fail(struct coroutine *c, const struct message *m, struct post
              (const char *)text.data);
     posts_count_retry(c);
     if (queue->failures == POSTS_DOUBLINGS || delay_ms >= POSTS_WAITING_MS)
-        posts_report_waiting(c, number, v, reason);
+        posts_report_waiting(c, number, v, error, reason);
     if (error == MESH_ECRASHED && v->crashes < POSTS_CRASHES) {
         v->crashes++;
         (void)posts_write(c->step->gate->rows, number, v); /* if out of memory, the crash is not counted */

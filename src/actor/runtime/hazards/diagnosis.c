@@ -1,6 +1,8 @@
 /* The method and the cause of a callback's failure: see diagnosis.h. */
 #include "actor/runtime/hazards/diagnosis.h"
 
+#include <mesh/messages.h>
+
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/reload/instance.h"
@@ -104,6 +106,23 @@ OFF_PATH void diagnosis_note_failure(struct coroutine *c, const char *callback, 
     c->self.requests.notes |= NOTED_FAILURE;
 }
 
+const char *diagnosis_hint(int error, mesh_term reason)
+{
+    static const char *const hints[] = {
+        [MESH_ENOMATCH] = "correct the pattern or the sender, or refuse a message that does not match",
+        [MESH_ENOMODULE] = "correct the module's name, or register it on each node of that capability",
+        [MESH_ENOCAPABILITY] = "correct the capability's name, or start a node that has it",
+        [MESH_ECYCLE] = "use the process's own state directly, or make one call of the cycle a cast or a post",
+        [MESH_EBADID] = "refuse an empty or overlong id before you use it",
+        [MESH_ENOROW] = "handle the missing row; in C++, use get in place of at"};
+    if (mesh_match(reason, "{:cpp_exception, _}") == MESH_OK)
+        return "catch the exception, or decline the message with mesh::refuse or mesh::roll_back";
+    if (mesh_match(reason, "{:unknown_method, _}") == MESH_OK || mesh_match(reason, ":unknown_method") == MESH_OK)
+        return "define the method, and list it in MESH_METHODS; one for live clients takes a mesh::client or a "
+               "mesh::requester";
+    return error > 0 && (size_t)error < sizeof hints / sizeof *hints && hints[error] != NULL ? hints[error] : "";
+}
+
 OFF_PATH void diagnosis_log(const struct coroutine *c, struct log_limit *limit, const char *text, mesh_term reason)
 {
     const struct diagnosis *d = &c->diagnosis;
@@ -111,10 +130,23 @@ OFF_PATH void diagnosis_log(const struct coroutine *c, struct log_limit *limit, 
     const char *why = d->why[0] != '\0' ? d->why : mesh_strerror(d->error);
     struct actor *a = c->self.actor;
     char printed[512];
-    log_limited(&c->self.runtime->log, limit, clock_now_ns(), MESH_LOG_WARN, text,
-                log_name("module", a->class->module_name), log_name("capability", a->class->capability_name),
-                log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}),
-                log_bytes("reason", mesh_str(mesh_inspect_text(reason, printed, sizeof printed))),
-                log_name("method", diagnosis_method(c)), log_name("function", mesh_str(has_cause ? d->function : "")),
-                log_bytes("why", mesh_str(has_cause ? why : "")));
+    struct logger *log = &c->self.runtime->log;
+    if (!log_enabled(log, MESH_LOG_WARN) || !log_admit(log, limit, clock_now_ns(), MESH_LOG_WARN, text))
+        return;
+    mesh_log_field fields[] = {log_name("module", a->class->module_name),
+                               log_name("capability", a->class->capability_name),
+                               log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}),
+                               log_bytes("reason", mesh_str(mesh_inspect_text(reason, printed, sizeof printed))),
+                               log_name("method", diagnosis_method(c)),
+                               log_name("function", mesh_str(has_cause ? d->function : "")),
+                               log_bytes("why", mesh_str(has_cause ? why : "")),
+                               log_bytes("hint", mesh_str(diagnosis_hint(has_cause ? d->error : MESH_OK, reason)))};
+    log_emit_filled(log, MESH_LOG_WARN, text, fields, sizeof fields / sizeof *fields);
+}
+
+void diagnosis_log_unknown_method(const struct coroutine *c)
+{
+    if (c->self.actor->class->is_checked)
+        diagnosis_log(c, &c->self.runtime->log_bad_values, "typed actor refused a message",
+                      mesh_constant(":unknown_method"));
 }

@@ -27,7 +27,13 @@ __attribute__((format(printf, 3, 4))) int diagnosis_explain(const char *function
 int diagnosis_result(const char *function, int rc);
 int diagnosis_durable_result(const char *function, int rc);
 
+/* Returns the usual remedy for a failure with this error or reason, or "". Any thread. */
+const char *diagnosis_hint(int error, mesh_term reason);
+
 /* Logs text, a string literal, as a warning about the failure of the process on c. */
 void diagnosis_log(const struct coroutine *c, struct log_limit *limit, const char *text, mesh_term reason);
+
+/* Logs the remedy for a call that names no method, if the node checks its handlers. The reply has only the refusal. */
+void diagnosis_log_unknown_method(const struct coroutine *c);
 
 #endif

@@ -34,19 +34,24 @@ static struct unlisted_span unlisted_next(const mesh_field *rows, size_t offset)
     return next;
 }
 
-/* Describes the first gap that is more than padding, if there is one. */
-static void unlisted_describe_gap(const mesh_field *rows, mesh_reason *gap)
+/* Adds the place of a gap to a description. */
+static void unlisted_add_gap(const struct unlisted_span *before, mesh_reason *gaps)
 {
-    struct unlisted_span last = {0}, next = unlisted_next(rows, 0);
-    for (; next.begin < last.end + next.align; next = unlisted_next(rows, last.end)) {
-        if (next.name == NULL)
-            return;
+    const bool is_first = before->name == NULL || before->name[0] == '\0';
+    reason_write(gaps, "%s%s%s%s", gaps->text, gaps->text[0] != '\0' ? ", or " : "",
+                 is_first ? "the first member" : "the member after ", is_first ? "" : before->name);
+}
+
+/* Describes the gaps between the listed members: all, or those that are more than padding. */
+static void unlisted_describe_gaps(const mesh_field *rows, bool all, mesh_reason *gaps)
+{
+    struct unlisted_span last = {0};
+    do {
+        const struct unlisted_span next = unlisted_next(rows, last.end);
+        if (next.begin >= last.end + (all ? 1 : next.align))
+            unlisted_add_gap(&last, gaps);
         last = next;
-    }
-    if (last.name != NULL && last.name[0] != '\0')
-        reason_write(gap, "the member after %s, at offset %zu", last.name, last.end);
-    else
-        reason_write(gap, "the first member");
+    } while (last.name != NULL);
 }
 
 /* is_incomplete: the compiler has counted more members than the rows have. */
@@ -57,7 +62,9 @@ static void unlisted_check_rows(const struct coroutine *c, const mesh_field *row
         rows++;
     if (rows->kind == MESH_FIELD_END_)
         return;
-    unlisted_describe_gap(rows, &gap);
+    unlisted_describe_gaps(rows, false, &gap);
+    if (is_incomplete && gap.text[0] == '\0')
+        unlisted_describe_gaps(rows, true, &gap);
     if (is_incomplete || gap.text[0] != '\0')
         hazard_report_in(c, HAZARD_UNLISTED_MEMBER, log_name("type", mesh_str(rows->owner_name)), gap.text);
 }

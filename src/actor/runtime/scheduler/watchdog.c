@@ -76,6 +76,7 @@ static void watchdog_report(struct runtime *rt, struct thread_slot *thread, uint
         log_name("module", mesh_str(thread->stuck_module != NULL ? thread->stuck_module : nameless)),
         log_bytes("id", (mesh_bytes){thread->stuck_id, thread->stuck_id_len}),
         log_number("running_ms", (int64_t)((now_ns - thread->watched_since_ns) / 1000000)),
+        log_bytes("hint", mesh_str("end the loop, or move the wait into mesh_blocking")),
         log_bytes("stack", (mesh_bytes){stack, len}),
     };
     size_t count = sizeof fields / sizeof fields[0];

@@ -102,6 +102,16 @@ void log_emit(struct logger *logger, mesh_log_level level, const char *message, 
     logger->sink(logger->context, &event);
 }
 
+void log_emit_filled(struct logger *logger, mesh_log_level level, const char *message, mesh_log_field *fields,
+                     size_t count)
+{
+    size_t kept = 1;
+    for (size_t i = 1; i < count; i++)
+        if (fields[i].kind == MESH_LOG_NUMBER || fields[i].bytes.len > 0)
+            fields[kept++] = fields[i];
+    log_emit(logger, level, message, fields, kept);
+}
+
 bool log_limit_pass(struct log_limit *limit, uint64_t now_ns)
 {
     const uint64_t second = now_ns / LOG_SECOND_NS & UINT32_MAX;

@@ -66,6 +66,10 @@ static inline bool log_enabled(struct logger *logger, mesh_log_level level)
 void log_emit(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,
               size_t count);
 
+/* The same without the empty texts after the first field, which it removes from the array. */
+void log_emit_filled(struct logger *logger, mesh_log_level level, const char *message, mesh_log_field *fields,
+                     size_t count);
+
 #define LOG_FIELDS(...)                                                                                                \
     (const mesh_log_field[])                                                                                           \
     {                                                                                                                  \

@@ -335,6 +335,9 @@ static void each_returned_post_is_logged(void **state)
         assert_logged(
             "WARN post returned to its sender module=Till id=\"a\" to_module=Other to_id=\"o\" reason=not_durable *");
     }
+    (void)till_call("{:reply, {:post, {\"Nobody\", \"n\"}, []}}");
+    mesh_test_advance(10000);
+    assert_logged("WARN a post waits for its receiver * from_module=Till from_id=\"a\" hint=\"correct the *\"");
     till_end();
 }
 
@@ -382,7 +385,8 @@ static void a_crash_names_its_method_function_and_cause(void **state)
                   "why=\"it needs a durable process: set .durable = true\"");
     (void)scripted_call(till_node, "Till", "b", "{:ignore, {:call, {\"Nobody\", \"n\"}, []}}");
     (void)scripted_call(till_node, "Till", "b", "%{secret: 1}");
-    assert_logged("WARN process crashed * method=handle_call function=\"\" why=\"%s\"", mesh_strerror(MESH_ENOMATCH));
+    assert_logged("WARN process crashed * method=handle_call why=\"%s\" hint=\"correct the pattern*\"",
+                  mesh_strerror(MESH_ENOMATCH));
     (void)scripted_call(till_node, "Till", "c", "{:ask, {:call, {\"Nobody\", \"n\"}, []}}");
     assert_logged("WARN process crashed * method=ask function=mesh_call why=\"module Nobody, capability Nobody: *\"");
     till_scripts.init = ":forget";

@@ -87,9 +87,8 @@ void unlisted_members_are_reported()
     logged_test test;
     test.add<museum>("Museum", mesh::durable);
     test.get<museum>("app", "m").call(&museum::put);
-    assert_logged(
-        "WARN * type=in_gap module=Museum detail=\"the member after coins, *\" hint=\"add it to MESH_FIELDS*");
-    assert_logged("WARN * type=in_padding * hazard=unlisted_member id=\"m\"");
+    assert_logged("WARN * type=in_gap module=Museum detail=\"the member after coins\" hint=\"add it to MESH_FIELDS*");
+    assert_logged("WARN * type=in_padding * detail=\"the member after price\" * hazard=unlisted_member id=\"m\"");
     assert_logged("WARN * type=in_row module=Museum detail=\"the first member\" *");
 }
 
@@ -208,7 +207,11 @@ void crashes_name_their_method_and_cause()
     test.add<hall>("Hall", mesh::durable);
     test.get<hall>("app", "d").call(&hall::hold, 7);
     test.advance(5500ms);
-    assert_logged("WARN process crashed * reason=\"{:cpp_exception, *\" method=release function=\"\" why=\"\"");
+    assert_logged("WARN process crashed * reason=\"{:cpp_exception, *\" method=release hint=\"catch the exception*\"");
+    (void)test.try_call({"app", "Hall", "e"}, mesh::atom("buy"));
+    assert_logged("WARN typed actor refused a message * method=buy hint=\"*MESH_METHODS*\"");
+    CHECK(test.connect("ada").request(test.get<hall>("app", "e"), "read").status == 404);
+    assert_logged("WARN typed actor refused a message * method=read hint=\"*mesh::client*\"");
 }
 
 // ---- Restores and passivation ----
