@@ -33,9 +33,10 @@ template <class T> constexpr auto listed_unsaved() noexcept
 
 // ---- Counting the members of an aggregate, which finds one that fits into padding ----
 
-// Initializes any member of T. It fits no base class, so the members of those count one by one.
+// Initializes any member of T. It fits no base class, so the members of those count one by one. The && keeps a
+// member's forwarding constructor from being chosen and instantiated; the count then finds nothing.
 template <class T, std::size_t> struct any_member {
-    template <class U, class = std::enable_if_t<!std::is_base_of_v<U, T>>> operator U() const
+    template <class U, class = std::enable_if_t<!std::is_base_of_v<U, T>>> operator U() &&
     {
         __builtin_unreachable();
     }

@@ -46,6 +46,13 @@ struct aligned { std::uint8_t letter = 0; alignas(16) int number = 0; };
 struct padded { bool flag = false; std::optional<std::string> text; std::variant<int, base> either; };
 struct with_array { int number = 0; char cache[3] = {}; };
 struct polymorphic { virtual ~polymorphic() = default; int number = 0; };
+struct money {
+    money() = default;
+    template <class N, class = std::enable_if_t<!std::is_same_v<std::decay_t<N>, money>>>
+    constexpr money(N &&units) : cents(units * 100) {}
+    long cents = 0;
+};
+struct forwarding { std::optional<long> limit; money cache; };
 // clang-format on
 MESH_FIELDS(in_gap, coins);
 MESH_FIELDS(in_padding, holder, price);
@@ -57,6 +64,7 @@ MESH_FIELDS(aligned, letter, number);
 MESH_FIELDS(padded, flag, text, either);
 MESH_FIELDS(with_array, number);
 MESH_UNSAVED(with_array, cache);
+MESH_FIELDS(forwarding, limit);
 MESH_FIELDS(polymorphic, number);
 
 class museum
@@ -73,7 +81,7 @@ class museum
 
   private:
     std::mutex lock;
-    std::map<int, std::vector<std::pair<in_gap, in_padding>>> wrong;
+    std::map<int, std::vector<std::tuple<in_gap, in_padding, forwarding>>> wrong;
     mesh::table<int, in_row> rows{"rows"};
     std::tuple<nothing, derived, aligned, padded, with_array, polymorphic> right;
     friend MESH_FIELDS(museum, wrong, right);
@@ -89,6 +97,7 @@ void unlisted_members_are_reported()
     test.get<museum>("app", "m").call(&museum::put);
     assert_logged("WARN * type=in_gap module=Museum detail=\"the member after coins\" hint=\"add it to MESH_FIELDS*");
     assert_logged("WARN * type=in_padding * detail=\"the member after price\" * hazard=unlisted_member id=\"m\"");
+    assert_logged("WARN * type=forwarding * hazard=unlisted_member *");
     assert_logged("WARN * type=in_row module=Museum detail=\"the first member\" *");
 }
 
