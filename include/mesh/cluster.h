@@ -95,7 +95,7 @@ typedef struct mesh_cluster_options {
 #define MESH_CLUSTER_CAPABILITIES_MAX 256
 
 /* Makes a running node a member of a cluster: starts listening, registers with epmd and starts discovery. Returns as
- * soon as peers can connect. Until the first discovery has ended, calls, casts and queries for an unknown capability
+ * soon as peers can connect. Until the first discovery has ended, calls and queries for an unknown capability
  * wait for it, within their timeouts; before anything else that needs peers, use mesh_wait_for. Call it once, from a
  * plain thread, before the node's first capability and first call.
  * options: copied. If size is that of an earlier version of the struct, the newer fields take their defaults.

@@ -83,7 +83,7 @@ void cluster_discovered(struct cluster *c);
 void cluster_all_linked(struct cluster *c);
 
 /* Whether unknown capabilities may be about to appear: the first discovery is under way, or a new peer has yet to send
- * its hello. Meanwhile cluster_route answers a local request for one with CLUSTER_WAIT, and sets *error to
+ * its hello. Meanwhile cluster_route answers a local call for one with CLUSTER_WAIT, and sets *error to
  * MESH_ENOCAPABILITY. No CLUSTER_WAKE marks the end of this time. */
 bool cluster_is_discovering(const struct cluster *c);
 
@@ -327,6 +327,7 @@ struct cluster_request {
     uint8_t hops;       /* transmissions; after parking, 0 at the origin and at most CLUSTER_HOPS_MAX - 1 elsewhere */
     bool moved;         /* the sender understands MOVED: a call from a C node */
     bool followed;      /* sent here by CLUSTER_FOLLOW */
+    bool is_cast;       /* its sender would get no error after a wait */
     uint64_t waited_ms; /* since the first CLUSTER_WAIT for a call at this node; 0 for a cast */
 };
 

@@ -82,7 +82,8 @@ static enum cluster_decision cluster_route_decide(struct cluster *c, const struc
         return CLUSTER_WAIT;
     if (cap == NULL || !cap->any || (cap->node_count == 0 && cap->held == 0)) {
         *error = MESH_ENOCAPABILITY;
-        return r->from == SELF && cluster_is_discovering(c) ? CLUSTER_WAIT : CLUSTER_REFUSED;
+        const bool may_appear = r->is_cast ? c->open > 0 : cluster_is_discovering(c);
+        return r->from == SELF && may_appear ? CLUSTER_WAIT : CLUSTER_REFUSED;
     }
     if (views_is_closed(cap) && cap->node_count > 1) /* only the BEAM nodes know the owner */
         return cluster_route_refuse(MESH_ENOCAPABILITY, error);

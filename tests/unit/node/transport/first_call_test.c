@@ -48,11 +48,10 @@ static void first_requests_arrive_in_order(void **state)
         char name[32];
         snprintf(name, sizeof name, "%s@127.0.0.1", id);
         mesh_node *client = start(name, &strategies[i], PATIENCE_MS);
-        assert_int_equal(mesh_cast(client, &request), MESH_OK);
         assert_int_equal(mesh_call_async(client, &request, note_reply, (void *)&sum), MESH_OK);
-        assert_int_equal(act_number(client, id, act_add, NULL), 3);
+        assert_int_equal(act_number(client, id, act_add, NULL), 2);
         agent_stop(client);
-        assert_int_equal(atomic_load(&sum), 2);
+        assert_int_equal(atomic_load(&sum), 1);
     }
     mesh_buf_fini(&message);
     agent_stop(a);
@@ -71,17 +70,19 @@ static void a_capability_behind_the_listed_node_is_found(void **state)
     agent_stop(a);
 }
 
-static void a_stop_delivers_the_first_cast(void **state)
+/* A cast that waited in vain could only be dropped. One that comes while the runner is busy is queued all the same. */
+static void a_cast_is_refused_instead_of_waiting(void **state)
 {
-    mesh_node *a = nodes_start("a@127.0.0.1", NULL, NULL);
-    (void)state;
-    nodes_give(&a, 1);
     mesh_node *client = start("c@127.0.0.1", &by_list, PATIENCE_MS);
-    assert_int_equal(act_cast(client, "x", act_add, NULL), MESH_OK);
+    const uint64_t until_ms = mesh_now_ms() + PATIENCE_MS / 2;
+    int rc = MESH_OK;
+    (void)state;
+    while (rc == MESH_OK && mesh_now_ms() < until_ms) {
+        (void)mesh_wait_for(client, 2, 10);
+        rc = act_cast(client, "x", act_add, NULL);
+    }
+    assert_int_equal(rc, MESH_ENOCAPABILITY);
     agent_stop(client);
-    nodes_await(a, 0);
-    assert_int_equal(act_number(a, "x", act_add, NULL), 2);
-    agent_stop(a);
 }
 
 static void requests_keep_their_timeouts(void **state)
@@ -115,7 +116,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(first_requests_arrive_in_order, begin),
         cmocka_unit_test_setup(a_capability_behind_the_listed_node_is_found, begin),
-        cmocka_unit_test_setup(a_stop_delivers_the_first_cast, begin),
+        cmocka_unit_test_setup(a_cast_is_refused_instead_of_waiting, begin),
         cmocka_unit_test_setup(requests_keep_their_timeouts, begin),
         cmocka_unit_test_setup(requests_fail_once_the_discovery_has_ended, begin),
     };
