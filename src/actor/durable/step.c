@@ -222,7 +222,7 @@ void step_on_suspend(struct worker *w, struct coroutine *c, bool flush)
     if (s->phase == STEP_LOADING)
         return;
     retry_forbid(c);
-    if (s->phase != STEP_OPEN || !s->may_split || s->void_error != MESH_OK ||
+    if (s->phase != STEP_OPEN || !s->may_split || s->void_error != MESH_OK || c->self.requests.roll_back ||
         !atomic_load_explicit(&s->gate->has_sent, memory_order_relaxed))
         return;
     assert(!callback_is_start(&c->self));

@@ -45,7 +45,8 @@ int mesh_roll_backf_args(struct mesh_pattern *site, mesh_process *self, int stat
 {
     LOCAL_BUF(buf);
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_roll_back(self, status, mesh_buf_term(&buf)) : MESH_ECRASHED;
+    const mesh_term malformed = {.len = 1}; /* the step fails even if the handler ignores the result */
+    return mesh_roll_back(self, status, rc == MESH_OK ? mesh_buf_term(&buf) : malformed);
 }
 
 int mesh_callf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, mesh_result *result,

@@ -92,7 +92,7 @@ static void a_cast_is_logged_and_a_post_has_a_failed_attempt(void **state)
     till_begin(till_module(true));
     (void)till_call("{:reply, {:cast, {\"Till\", \"a\"}, {:roll_back, [" CHANGES "]}}}");
     assert_unchanged("0");
-    assert_logged("WARN handler failed; message refused * reason=\"{:refused, :no}\" method=roll_back *");
+    assert_logged("WARN handler failed; message refused * reason=\"{:refused, :no}\" method=roll_back");
     (void)till_call("{:reply, {:post, {\"Till\", \"a\"}, {:roll_back, [" CHANGES "]}}}");
     mesh_test_advance(60000);
     assert_unchanged("0");

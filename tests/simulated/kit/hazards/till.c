@@ -49,6 +49,12 @@ static int link_to_other(mesh_process *self)
     return rc ? rc : mesh_link(self, &result.pid);
 }
 
+static void roll_back_and_wait(mesh_process *self, void *state)
+{
+    (void)mesh_roll_backf(self, 409, ":no");
+    assert_int_equal(run(self, state, SCRIPTED_HANDLER, "{:call, {\"Other\", \"o\"}, {:reply, []}}"), MESH_OK);
+}
+
 static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     struct till *till = state;
@@ -66,7 +72,7 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
         assert_int_equal(link_to_other(self), MESH_OK);
     rc = mesh_replyf(from, "~i", till->saved.count);
     if (mesh_match(ending, ":roll_back_late") == MESH_OK)
-        (void)mesh_roll_backf(self, 409, ":no");
+        roll_back_and_wait(self, state);
     else if (mesh_match(ending, ":no_return") == MESH_OK)
         (void)mesh_crashf(self, ":bug");
     else if (mesh_match(ending, ":subscribe") == MESH_OK)

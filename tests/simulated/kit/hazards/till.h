@@ -3,7 +3,7 @@
  * A call is {ending, script}. It runs the script (support/scripted.h), and then ends in one of these ways:
  *
  *     :reply       with the count                  :refuse          replies {:error, :no}
- *     :roll_back   with 409 and :no                :roll_back_late  the same after a reply, and returns MESH_OK
+ *     :roll_back   with 409 and :no                :roll_back_late  the same between a reply and a call
  *     :ignore      replies even after an error     :no_return       calls mesh_crash, and replies
  *     :scratch     counts in the unsaved member    :subscribe       to a topic
  *     :link        to the Other "other"            :quit            stops with the reason :done
