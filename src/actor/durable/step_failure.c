@@ -26,6 +26,7 @@
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/worker.h"
 #include "actor/state/state.h"
 #include "base/util/clock.h"
 #include "store/tables.h"
@@ -207,6 +208,19 @@ static void step_save_remains(struct step *s, struct step_failure *f)
         step_roll_back(s, f, (struct rows_position){0});
 }
 
+/* A roll-back is an ordinary refusal. If it ends a process that was running, or should be, restore sets the timers and
+ * subscriptions again at once. Without memory, that waits for the next message. */
+static void step_restart(struct step *s, struct step_failure *f)
+{
+    struct coroutine *c = s->coroutine;
+    f->ending.restarts = s->gate->hash != 0 && (s->gate->has_snapshot || s->gate->class->module->ops.awake);
+    struct message *m = f->ending.restarts ? message_get(&c->self.runtime->messages, worker_messages(c->worker)) : NULL;
+    if (m == NULL)
+        return;
+    m->kind = MESSAGE_WAKE;
+    actor_put_first(c->self.actor, m);
+}
+
 /* Consumes m, which may be NULL. The sender of a post learns of its delay when that is saved. */
 static void step_end_attempt(struct step *s, struct message *m)
 {
@@ -230,7 +244,8 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
     step_set_phase(s, STEP_UNDOING);
     if (s->is_split && cause == STEP_CRASH)
         hazard_report(c, HAZARD_SPLIT_STEP, NULL);
-    if (c->self.requests.roll_back && cause == STEP_CRASH)
+    const bool rolls_back = c->self.requests.roll_back && cause == STEP_CRASH;
+    if (rolls_back)
         undo_begin_late(s, &late);
     cause = step_find_cause(s, cause, &f);
     const struct step_rule *rule = &step_rules[cause];
@@ -249,6 +264,8 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
     if (cause != STEP_FATAL_SIGNAL)
         step_end_attempt(s, f.message);
     step_set_phase(s, STEP_CLOSED);
+    if (rolls_back && cause == STEP_BAD_VALUE)
+        step_restart(s, &f);
 
     gate_hold(s->gate);
     const enum fate fate = rule->ends_activation ? process_end(c, &f.ending) : ACTOR_KEPT;

@@ -94,6 +94,8 @@ static const char *losses_occasion(const struct coroutine *c, const struct proce
 {
     if (e->counter == COUNT_PASSIVATIONS)
         return "passivation";
+    if (e->restarts)
+        return "roll_back";
     if (e->error != MESH_EMOVED && !e->save)
         return NULL;
     if (e->error == MESH_ESTOPPING || capability_is_closing(c->self.actor->class->capability))

@@ -35,6 +35,7 @@ struct process_ending {
     mesh_term reason;     /* for terminate, monitors, links */
     bool started;         /* terminate runs only then */
     bool save;            /* take a snapshot */
+    bool restarts;        /* a roll-back ends a process that was running */
     /* Called after monitors and links are notified, and before the actor leaves the id table. May be NULL. */
     void (*before_removal)(const struct process_ending *e);
     struct wait_group *group;    /* of a release, which has the process as a pending item; or NULL */

@@ -120,12 +120,13 @@ static bool process_is_of_parent(const struct actor *a, const struct message *m)
            mesh_term_equal(payload_term(&m->init_arg), (mesh_term){parent->bytes, parent->len, NULL});
 }
 
-/* Completes the ending of a process whose linked process has ended. If that has only moved or been passivated, or its
- * node stops, this one keeps its state too, and its next activation handles the queued requests. */
+/* Completes the ending of a process whose linked process has ended. If that has only moved, been passivated or
+ * rolled back, or its node stops, this one keeps its state too, and its next activation handles the queued requests. */
 static void process_follow_link(const struct coroutine *c, const struct actor *a, struct process_ending *e)
 {
     const bool has_checkpoint = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0;
-    e->save = mesh_match(e->reason, ":shutdown") == MESH_OK || mesh_match(e->reason, ":passivate") == MESH_OK;
+    e->save = mesh_match(e->reason, ":shutdown") == MESH_OK || mesh_match(e->reason, ":passivate") == MESH_OK ||
+              mesh_match(e->reason, ":rolled_back") == MESH_OK;
     if (e->save)
         e->error = MESH_OK;
     else if (!a->class->durable && a->class->module->ops.snapshot != NULL && !has_checkpoint)

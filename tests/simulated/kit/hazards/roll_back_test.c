@@ -143,6 +143,27 @@ static void a_process_that_is_not_durable_crashes(void **state)
     till_end();
 }
 
+static void a_process_that_cannot_continue_restarts_and_spares_its_links(void **state)
+{
+    const mesh_request to = scripted_at("Till", "a");
+    (void)state;
+    for (int restores = 0; restores < 2; restores++) {
+        mesh_module module = till_module(true);
+        module.restore = restores ? till_restore : NULL;
+        till_begin(module);
+        till_scripts.restore = "{:after, 100, {:add, 1}}";
+        (void)till_call("{:link, {:after, 100, {:add, 1}}}");
+        (void)scripted_call(till_node, "Other", "other", "{:reply, {:add, 7}}");
+        assert_int_equal(mesh_call_asyncf(till_node, &to, ignore_reply, NULL, "{:defer, []}"), MESH_OK);
+        assert_string_equal(till_call("{:roll_back, {:add, 5}}"), "{:error, :no}");
+        assert_unchanged(restores ? "1" : "0");
+        assert_string_equal(scripted_call(till_node, "Other", "other", "{:reply, []}"), "7");
+        if (!restores)
+            assert_logged("WARN * detail=\"roll_back\" * hazard=not_renewed *");
+        till_end();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -152,6 +173,7 @@ int main(void)
         cmocka_unit_test(a_cast_is_logged_and_a_post_has_a_failed_attempt),
         cmocka_unit_test(an_activation_that_ends_has_not_crashed_and_stays_awake),
         cmocka_unit_test(a_process_that_is_not_durable_crashes),
+        cmocka_unit_test(a_process_that_cannot_continue_restarts_and_spares_its_links),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

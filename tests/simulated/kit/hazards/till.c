@@ -68,6 +68,8 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
         return mesh_roll_backf(self, 409, ":no");
     if (mesh_match(ending, ":scratch") == MESH_OK)
         return mesh_replyf(from, "~i", ++till->scratch);
+    if (mesh_match(ending, ":defer") == MESH_OK)
+        return MESH_OK;
     if (mesh_match(ending, ":link") == MESH_OK)
         assert_int_equal(link_to_other(self), MESH_OK);
     rc = mesh_replyf(from, "~i", till->saved.count);

@@ -7,7 +7,7 @@
  *     :ignore      replies even after an error     :no_return       calls mesh_crash, and replies
  *     :scratch     counts in the unsaved member    :subscribe       to a topic
  *     :link        to the Other "other"            :quit            stops with the reason :done
- *     :remind_in   passes a delay as a time
+ *     :remind_in   passes a delay as a time        :defer           does not reply
  *
  * A cast or an info is a script, or {:roll_back, script}. */
 #ifndef TESTS_KIT_HAZARDS_TILL_H
