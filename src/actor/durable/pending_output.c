@@ -57,6 +57,8 @@ int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const
     int rc = runtime_class(rt, w, request->module, request->capability, &class);
     if (rc != MESH_OK)
         return rc;
+    if (class->durable)
+        c->self.requests.notes |= NOTED_CAST;
     class_release(class);
     const size_t bytes = sizeof(struct output_cast_copy) + module + capability + request->id.len +
                          request->payload.len + request->init_arg.len;

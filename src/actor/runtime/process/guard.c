@@ -144,7 +144,7 @@ static const mesh_module *guard_begin_handler(struct guard_run *run, mesh_proces
     if (c->step != NULL)
         run->before = coroutine_step_ops(c)->digest(c->step);
     diagnosis_note_method(c, callback, message);
-    self->requests.notes &= (uint8_t) ~(NOTED_REFUSAL | NOTED_CRASH | NOTED_TIMER);
+    self->requests.notes &= (uint8_t) ~(NOTED_REFUSAL | NOTED_CRASH | NOTED_TIMER | NOTED_CAST);
     return module;
 }
 
@@ -156,12 +156,15 @@ static int guard_end_handler(const struct guard_run *run, const mesh_process *se
         return rc;
     if ((requests->notes & NOTED_CRASH) != 0 && !requests->stop)
         hazard_report(c, HAZARD_COMMITTED_CRASH, NULL);
-    if (c->step == NULL || (requests->notes & (NOTED_REFUSAL | NOTED_TIMER)) == 0 ||
+    if (c->step == NULL || (requests->notes & (NOTED_REFUSAL | NOTED_TIMER | NOTED_CAST)) == 0 ||
         !coroutine_step_ops(c)->has_changed(c->step, &run->before))
         return rc;
     if ((requests->notes & NOTED_REFUSAL) != 0)
         hazard_report(c, HAZARD_COMMITTED_REFUSAL, NULL);
-    else if (c->current->kind != MESSAGE_CALL || !ticket_is_open(c->current)) /* or the timer ends a deferred reply */
+    if ((requests->notes & NOTED_CAST) != 0)
+        hazard_report(c, HAZARD_UNSAVED_CAST, NULL);
+    const bool defers = c->current->kind == MESSAGE_CALL && ticket_is_open(c->current); /* a timer may end the wait */
+    if ((requests->notes & NOTED_TIMER) != 0 && !defers)
         hazard_report(c, HAZARD_UNSAVED_TIMER, NULL);
     return rc;
 }

@@ -2,7 +2,10 @@
  * relations, so that a process without any pays nothing. */
 #include "actor/runtime/process/typed_state.h"
 
+#include <dlfcn.h>
+
 #include "actor/runtime/actor.h"
+#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/process/state_pins.h"
@@ -69,6 +72,21 @@ __attribute__((noinline, cold)) static void typed_state_report(mesh_process *sel
     typed_state_report_text(self, rc, why.text);
 }
 
+/* Reports the strings of a valid struct that are in a loaded file, as literals are. */
+static OFF_PATH void typed_state_check_strings(const mesh_process *self, const mesh_field *fields, const char *object)
+{
+    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
+        const uint64_t count = row->count_size != 0 ? fields_count(row, object) : 1;
+        for (uint64_t i = 0; i < count; i++) {
+            const void *at = object + row->offset + i * row->size;
+            if (row->kind == MESH_FIELD_STRUCT_)
+                typed_state_check_strings(self, row->details, at);
+            else if (row->kind == MESH_FIELD_STRING_ && dladdr(*(char *const *)at, &(Dl_info){0}) != 0)
+                hazard_report_in(self->coroutine, HAZARD_STATIC_STRING, log_name("member", mesh_str(row->name)), NULL);
+        }
+    }
+}
+
 static int typed_state_snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
     const struct relations *relations = self->actor->relations;
@@ -81,6 +99,8 @@ static int typed_state_snapshot(mesh_process *self, const void *state, mesh_buf 
     out->sound = rc == MESH_OK && out->sound != 0 ? ~out->len : 0;
     if (rc != MESH_OK)
         typed_state_report(self, rc, &fault);
+    else if (self->actor->class->is_checked && typed_state_module(self)->terminate == NULL) /* that may clear them */
+        typed_state_check_strings(self, typed_state_module(self)->fields, state);
     return rc;
 }
 

@@ -51,6 +51,7 @@ enum process_note {
     NOTED_CRASH = 16,  /* it has called mesh_crash */
     NOTED_FETCH = 32,  /* it has started a fetch */
     NOTED_TIMER = 64,  /* it has set a long timer, which no restore renews */
+    NOTED_CAST = 128,  /* it has cast to a durable process */
 };
 
 enum { DIAGNOSIS_METHOD_BYTES = 51 };

@@ -395,6 +395,45 @@ static void a_crash_names_its_method_function_and_cause(void **state)
     till_end();
 }
 
+static void a_cast_that_should_be_a_post_is_reported(void **state)
+{
+    (void)state;
+    till_begin(till_module(true));
+    (void)till_call("{:reply, {:cast, {\"Till\", \"b\"}, {:add, 1}}}");
+    (void)till_call("{:reply, [{:add, 1}, {:cast, {\"Other\", \"o\"}, []}, {:post, {\"Till\", \"b\"}, []}]}");
+    assert_int_equal(logged_count("* hazard=*"), 0);
+    (void)till_call("{:pay, [{:add, 1}, {:cast, {\"Till\", \"b\"}, {:add, 1}}]}");
+    assert_logged("WARN step is saved, but a kill could lose its cast * method=pay * hazard=unsaved_cast *");
+    till_end();
+}
+
+struct guest {
+    char *name, *note;
+};
+
+static int name_guest(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    static char vip[] = "vip";
+    struct guest *guest = state;
+    (void)self;
+    free(guest->name);
+    guest->name = strdup("ada");
+    guest->note = mesh_match(message, ":vip") == MESH_OK ? vip : NULL;
+    return mesh_replyf(from, ":ok");
+}
+
+static void a_string_that_cannot_be_freed_is_reported(void **state)
+{
+    static const mesh_field fields[] = {MESH_FIELD(struct guest, name), MESH_FIELD(struct guest, note), {0}};
+    (void)state;
+    till_begin((mesh_module){
+        .size = sizeof(mesh_module), .name = "Till", .fields = fields, .durable = true, .handle_call = name_guest});
+    (void)till_call(":vip");
+    (void)till_call(":plain");
+    assert_logged("WARN string of the state is not allocated, * member=note * hazard=static_string *");
+    till_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -416,6 +455,8 @@ int main(void)
         cmocka_unit_test(each_returned_post_is_logged),
         cmocka_unit_test(a_function_without_an_effect_is_reported),
         cmocka_unit_test(a_crash_names_its_method_function_and_cause),
+        cmocka_unit_test(a_cast_that_should_be_a_post_is_reported),
+        cmocka_unit_test(a_string_that_cannot_be_freed_is_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

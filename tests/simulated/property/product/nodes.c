@@ -226,6 +226,7 @@ static bool may_have_hazard(mesh_bytes hazard, mesh_bytes module)
         {"not_renewed", is_stateless},
         {"committed_refusal", has_steps && (has[USES_PUBLIC] || has[USES_PUBLIC_KEYS] || has[USES_CLIENTS])},
         {"split_step", has_steps && (has[USES_NESTED_CALLS] || has[USES_TASKS] || has[USES_BLOCKING])},
+        {"unsaved_cast", has_steps || is_counter},
         {"postponed_reminder", has_steps && has[USES_REPEATS]},
         {"unsent_fetch", has[USES_FETCHES] && has[USES_FORGETTING]},
         {"work_in_terminate", has[USES_BUSY_ENDS]},
