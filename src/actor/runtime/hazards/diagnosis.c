@@ -10,6 +10,7 @@
 #include "base/util/clock.h"
 #include "base/util/minmax.h"
 #include "base/util/reason.h"
+#include "base/util/threads/simulation.h"
 
 /* ---- The method ---- */
 
@@ -146,7 +147,9 @@ OFF_PATH void diagnosis_log(const struct coroutine *c, struct log_limit *limit, 
 
 void diagnosis_log_unknown_method(const struct coroutine *c)
 {
-    if (c->self.actor->class->is_checked)
+    const struct class *class = c->self.actor->class;
+    const struct simulation *test = c->self.runtime->simulation;
+    if ((class->is_checked && class->reloadable) || (test != NULL && test->is_strict))
         diagnosis_log(c, &c->self.runtime->log_bad_values, "typed actor refused a message",
                       mesh_constant(":unknown_method"));
 }

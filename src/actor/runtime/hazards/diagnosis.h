@@ -33,7 +33,7 @@ const char *diagnosis_hint(int error, mesh_term reason);
 /* Logs text, a string literal, as a warning about the failure of the process on c. */
 void diagnosis_log(const struct coroutine *c, struct log_limit *limit, const char *text, mesh_term reason);
 
-/* Logs the remedy for a call that names no method, if the node checks its handlers. The reply has only the refusal. */
+/* Logs the remedy for a call that names no method, under `mesh dev` and in a strict test. */
 void diagnosis_log_unknown_method(const struct coroutine *c);
 
 #endif

@@ -217,6 +217,7 @@ void crashes_name_their_method_and_cause()
     test.get<hall>("app", "d").call(&hall::hold, 7);
     test.advance(5500ms);
     assert_logged("WARN process crashed * reason=\"{:cpp_exception, *\" method=release hint=\"catch the exception*\"");
+    test.strict();
     (void)test.try_call({"app", "Hall", "e"}, mesh::atom("buy"));
     assert_logged("WARN typed actor refused a message * method=buy hint=\"*MESH_METHODS*\"");
     CHECK(test.connect("ada").request(test.get<hall>("app", "e"), "read").status == 404);
