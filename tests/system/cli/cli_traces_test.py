@@ -44,7 +44,7 @@ def a_crash_is_in_its_span_and_in_the_log(a: Node, b: Node, collector: Collector
     a.post("/cast/b/Courier/%22%5C%0A%00%C3%A4%FF", ":crash", SAMPLED)
     (span,) = collector.take(1)
     assert span.error == ("MESH_ECRASHED", ":crash") and span.process == '"\\\n\0ä\\xff', span
-    about = {"module": "Courier", "capability": "b", "id": span.process, "reason": ":crash"}
+    about = {"module": "Courier", "capability": "b", "id": span.process, "reason": ":crash", "method": "crash"}
     assert b.logged("process crashed") == [{"level": "warn", "trace_id": TRACE, "span_id": span.span_id} | about]
 
 

@@ -24,8 +24,8 @@ static int tear_down(void **state)
 static void relations_are_allocated_on_first_use(void **state)
 {
     (void)state;
-    struct actor a;
-    memset(&a, 0, sizeof a);
+    struct class class = {0};
+    struct actor a = {.class = &class};
     struct relations *relations = relations_of(&a);
     assert_non_null(relations);
     assert_ptr_equal(relations_of(&a), relations);

@@ -67,7 +67,8 @@ static void note_mistake(void *context, const mesh_log_event *event)
         return;
     pthread_mutex_lock(&m->lock);
     m->count++;
-    assert_int_equal(event->count, 2);
+    assert_int_equal(event->count, 3);
+    assert_string_equal(event->fields[2].key, "hint");
     snprintf(m->pattern, sizeof m->pattern, "%.*s", (int)event->fields[0].bytes.len,
              (const char *)event->fields[0].bytes.data);
     m->column = event->fields[1].number;
