@@ -68,6 +68,7 @@ struct room {
     }
 };
 MESH_FIELDS(room, said);
+MESH_UNSAVED(room, waiting);
 MESH_METHODS(room, join, admit, left, say, add, echo, kick, secret);
 
 // Its methods have the names and the arity of a client's messages, but take no client.
