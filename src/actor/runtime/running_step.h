@@ -23,7 +23,7 @@ enum step_cause {
     STEP_FATAL_SIGNAL,     /* its coroutine never continues, and a plain thread cleans up */
 };
 
-/* What a step has changed up to some point, only for comparing. */
+/* The changes of a step up to some point, only for comparing. */
 struct step_digest {
     uint64_t state_hash; /* 0: unknown */
     const void *rows;    /* the end of the changed rows, or NULL */

@@ -459,7 +459,7 @@ static int cli_shell_run(struct invocation *in)
     if (code != EXIT_DONE)
         return code;
     mesh_node_options options = start_options(r, store);
-    /* The log must not bury the results, but with a store or in a cluster, warnings concern more than this session. */
+    /* The log must not bury the results, but with a store or in a cluster, warnings concern more than the shell. */
     const bool is_isolated = store == NULL && options.name == NULL;
     if (r->settings.values[SETTING_LOG_LEVEL].origin == FROM_DEFAULT)
         options.log_level = is_isolated ? MESH_LOG_ERROR : MESH_LOG_WARN;

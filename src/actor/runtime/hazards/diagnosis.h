@@ -1,4 +1,4 @@
-/* What the log says about a callback that fails: its method, and the function whose error it has passed on.
+/* The diagnosis of a failed callback, for the log: its method, and the function whose error it has passed on.
  *
  * The exit reason has neither, because callers match on it. Both are kept in the coroutine, and are valid as long as
  * the requests of the message say so. A callback that succeeds pays nothing. Runs on the process's coroutine. */

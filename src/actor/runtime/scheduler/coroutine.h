@@ -42,7 +42,7 @@ enum state_access {
     ACCESS_WRITES,     /* the step needs a snapshot, whatever its handlers declare from now on */
 };
 
-/* What the callbacks of one message have done, for diagnosis.h and the checks of hazards. */
+/* The actions of the callbacks of one message, for diagnosis.h and the checks of hazards. */
 enum process_note {
     NOTED_METHOD = 1,  /* the diagnosis has a method, … */
     NOTED_CAUSE = 2,   /* the error of a function, … */
