@@ -4,6 +4,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "actor/durable/delivery/due.h"
 #include "support/logged.h"
 #include "support/scripted.h"
 
@@ -75,11 +76,34 @@ static void an_unsent_fetch_waits_and_uses_no_attempt(void **state)
     check_work("[{:fetch, \"f\", {:add, 1}}, :stop]", 1);
 }
 
+static void an_awake_process_restarts_although_the_scheduler_was_full(void **state)
+{
+    const uint32_t usual_max = due_items_max;
+    mesh_module module = scripted_module("M");
+    (void)state;
+    module.durable = module.awake = true;
+    scripted_begin(1, false);
+    mesh_node *node = scripted_node((mesh_node_options){.log = logged_sink});
+    scripted_serve(node, &module);
+    assert_string_equal(scripted_call(node, "M", "a", "{:add, 1}"), "1");
+    mesh_test_advance(TROUBLE_MS);
+    due_items_max = 0;
+    assert_string_equal(scripted_call(node, "M", "a", ":crash"), "MESH_ECRASHED");
+    mesh_test_advance(TROUBLE_MS);
+    due_items_max = usual_max;
+    assert_int_equal(scripted.states, 0);
+    mesh_test_advance(TROUBLE_MS);
+    assert_int_equal(scripted.states, 1);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    scripted_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_due_reminder_waits_between_starts),
         cmocka_unit_test(an_unsent_fetch_waits_and_uses_no_attempt),
+        cmocka_unit_test(an_awake_process_restarts_although_the_scheduler_was_full),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

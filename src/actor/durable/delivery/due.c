@@ -249,8 +249,10 @@ static bool due_add_or_poll(struct due_scheduler *s, struct class *class, mesh_b
 
 void due_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms)
 {
-    if (rt->durable->store != NULL)
-        (void)due_add_or_poll(rt->durable->scheduler, class, id, at_ms);
+    if (rt->durable->store == NULL || due_add_or_poll(rt->durable->scheduler, class, id, at_ms))
+        return;
+    if (class->module->ops.awake) /* no poll finds its mark */
+        awake_request_scan(rt, DUE_LATER_MS);
 }
 
 void due_poll_later(struct runtime *rt)
