@@ -12,14 +12,19 @@
  * which address bits 6–11 select. For the sets of the TLB, the tops are an odd number of pages apart.
  *
  * A free stack is either cached (it keeps its pages) or clean (its pages were released). Address space is kept until
- * stack_pool_fini. Only the rare stack_pool_trim releases pages under the lock. */
+ * stack_pool_fini. Only the rare stack_pool_trim releases pages under the lock.
+ *
+ * Where writable memory is limited, even untouched pages count, so a clean stack is also made inaccessible. Elsewhere
+ * that is not worth the system calls and the split mappings. */
 #include "base/containers/stack.h"
 
 #include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -67,6 +72,21 @@ static bool stack_has_guard_advice(size_t page_bytes)
     return has;
 }
 
+/* Whether RLIMIT_DATA or strict overcommit limits writable memory. */
+static bool stack_has_commit_limit(void)
+{
+    struct rlimit data;
+    if (getrlimit(RLIMIT_DATA, &data) == 0 && data.rlim_cur != RLIM_INFINITY)
+        return true;
+    int fd = open("/proc/sys/vm/overcommit_memory", O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    char mode;
+    bool strict = read(fd, &mode, 1) == 1 && mode == '2';
+    close(fd);
+    return strict;
+}
+
 int stack_pool_init(struct stack_pool *pool, const struct stack_options *options)
 {
     static const struct stack_options defaults;
@@ -86,6 +106,7 @@ int stack_pool_init(struct stack_pool *pool, const struct stack_options *options
         .max = max,
         .max_cached = o->max_cached != 0 ? o->max_cached : STACK_DEFAULT_MAX_CACHED,
         .guard_by_advice = !o->no_advice && stack_has_guard_advice(page),
+        .closes_clean = stack_has_commit_limit(),
     };
     pool->chunks = calloc(stack_chunk_limit(pool), sizeof *pool->chunks);
     if (pool->chunks == NULL)
@@ -108,6 +129,17 @@ void stack_pool_fini(struct stack_pool *pool)
     pthread_mutex_destroy(&pool->lock);
 }
 
+/* Maps inaccessible memory, which replaces that at `at` unless that is NULL. Returns MAP_FAILED on failure. */
+static void *stack_reserve(void *at, size_t len)
+{
+    void *base =
+        mmap(at, len, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | (at != NULL ? MAP_FIXED : 0), -1, 0);
+    /* A huge page would commit 2 MiB for a stack's first byte. Fails only on kernels without huge pages. */
+    if (base != MAP_FAILED)
+        (void)madvise(base, len, MADV_NOHUGEPAGE);
+    return base;
+}
+
 /* Maps the chunk that starts with stack number `first`. A stack costs only the pages it touches. Strict overcommit and
  * mlockall charge for all writable pages, so a stack is inaccessible until its first use. */
 static struct stack_chunk *stack_map_chunk(const struct stack_pool *pool, size_t first)
@@ -115,14 +147,11 @@ static struct stack_chunk *stack_map_chunk(const struct stack_pool *pool, size_t
     struct stack_chunk *chunk = malloc(sizeof *chunk);
     if (chunk == NULL)
         return NULL;
-    size_t len = CHUNK_STACKS * stack_stride(pool);
-    chunk->base = mmap(NULL, len, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    chunk->base = stack_reserve(NULL, CHUNK_STACKS * stack_stride(pool));
     if (chunk->base == MAP_FAILED) {
         free(chunk);
         return NULL;
     }
-    /* A huge page would commit 2 MiB for a stack's first byte. Fails only on kernels without huge pages. */
-    (void)madvise(chunk->base, len, MADV_NOHUGEPAGE);
     for (size_t i = 0; i < CHUNK_STACKS; i++) {
         struct stack *s = &chunk->stacks[i];
         s->index = first + i;
@@ -186,7 +215,7 @@ struct stack *stack_pool_get(struct stack_pool *pool)
         stack = stack_pop(&pool->cached);
         pool->cached_count--;
     } else if (pool->clean != NULL) {
-        stack = stack_pop(&pool->clean);
+        stack = !pool->closes_clean || stack_open(pool, pool->clean) ? stack_pop(&pool->clean) : NULL;
     } else {
         stack = stack_carve(pool);
     }
@@ -211,8 +240,9 @@ void stack_pool_put(struct stack_pool *pool, struct stack *stack)
     if (keep)
         return;
 
-    /* No other thread can get the stack until it is pushed. The guard is unaffected. */
-    (void)madvise(stack->low, pool->size_bytes, MADV_DONTNEED);
+    /* No other thread can get the stack until it is pushed. Unlike a new mapping, mprotect would stay charged. */
+    if (!pool->closes_clean || stack_reserve(stack->low - pool->guard_bytes, stack_stride(pool)) == MAP_FAILED)
+        (void)madvise(stack->low, pool->size_bytes, MADV_DONTNEED);
     pthread_mutex_lock(&pool->lock);
     stack_push(&pool->clean, stack);
     pool->live--;

@@ -54,6 +54,7 @@ struct stack_pool {
     size_t max;
     size_t max_cached;
     bool guard_by_advice;
+    bool closes_clean; /* clean stacks are inaccessible */
 
     /* Written under the lock, with release order. stack_guard_owner reads it without the lock. */
     _Atomic(struct stack_chunk *) *chunks;

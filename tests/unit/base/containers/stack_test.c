@@ -1,9 +1,11 @@
 /* Tests of the coroutine stack pool: layout, both kinds of guard page, reuse and limits. */
 #include <pthread.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -201,6 +203,56 @@ static void a_trim_keeps_only_the_top_of_a_cached_stack(void **state)
     stack_pool_fini(&pool);
 }
 
+static bool is_mapped_writable(const void *address)
+{
+    FILE *maps = fopen("/proc/self/maps", "re");
+    assert_non_null(maps);
+    bool writable = false;
+    for (char line[8192]; fgets(line, sizeof line, maps) != NULL;) {
+        char *rest;
+        const uintptr_t from = strtoul(line, &rest, 16);
+        const uintptr_t to = strtoul(rest + 1, &rest, 16);
+        if (from <= (uintptr_t)address && (uintptr_t)address < to)
+            writable = rest[2] == 'w';
+    }
+    fclose(maps);
+    return writable;
+}
+
+static void clean_stacks_do_not_count_towards_a_data_limit(void **state)
+{
+    (void)state;
+    struct rlimit before, limited;
+    assert_int_equal(getrlimit(RLIMIT_DATA, &before), 0);
+    limited = before;
+    limited.rlim_cur /= 4;
+    assert_int_equal(setrlimit(RLIMIT_DATA, &limited), 0);
+    assert_int_equal(getrlimit(RLIMIT_DATA, &limited), 0);
+    if (limited.rlim_cur == RLIM_INFINITY)
+        skip(); /* qemu-user ignores the limit */
+    struct stack_pool pool;
+    assert_int_equal(stack_pool_init(&pool, &(struct stack_options){.max = 6, .max_cached = 1}), MESH_OK);
+    assert_int_equal(setrlimit(RLIMIT_DATA, &before), 0);
+    int ends[2];
+    assert_int_equal(pipe(ends), 0);
+    for (int round = 0; round < 2; round++) {
+        struct stack *stacks[6];
+        for (int i = 0; i < 6; i++) {
+            assert_non_null(stacks[i] = stack_pool_get(&pool));
+            stacks[i]->low[0] = stacks[i]->top[-1] = 7;
+            assert_int_equal(write(ends[1], stacks[i]->low - 1, 1), -1); /* the guard */
+        }
+        for (int i = 0; i < 6; i++)
+            stack_pool_put(&pool, stacks[i]);
+        for (int i = 1; i < 6; i++)
+            assert_false(is_mapped_writable(stacks[i]->low) || is_mapped_writable(stacks[i]->low - 1));
+        assert_true(is_mapped_writable(stacks[0]->low));
+    }
+    close(ends[0]);
+    close(ends[1]);
+    stack_pool_fini(&pool);
+}
+
 static void *churn(void *arg)
 {
     struct stack_pool *pool = arg;
@@ -269,6 +321,7 @@ int main(void)
         cmocka_unit_test(an_overflow_is_distinguished_from_other_faults),
         cmocka_unit_test(a_large_frame_does_not_step_over_the_guard),
         cmocka_unit_test(a_trim_keeps_only_the_top_of_a_cached_stack),
+        cmocka_unit_test(clean_stacks_do_not_count_towards_a_data_limit),
         cmocka_unit_test(threads_share_a_pool),
         cmocka_unit_test(many_stacks_fit),
     };
