@@ -317,12 +317,13 @@ static inline void actor_put_first(struct actor *a, struct message *m)
     atomic_fetch_add_explicit(&a->queued, 1, memory_order_relaxed);
 }
 
-/* Gives up ownership; `pending` must be empty. Fails, keeping ownership, if a message has arrived. */
+/* Gives up ownership; `pending` must be empty. Fails, keeping ownership, if a message has arrived. Sequentially
+ * consistent for lru_note_rest, which must follow. */
 static inline bool actor_rest(struct actor *a)
 {
     struct message *running = INBOX_RUNNING;
     perturb();
-    return atomic_compare_exchange_strong_explicit(&a->inbox, &running, INBOX_IDLE, memory_order_release,
+    return atomic_compare_exchange_strong_explicit(&a->inbox, &running, INBOX_IDLE, memory_order_seq_cst,
                                                    memory_order_relaxed);
 }
 

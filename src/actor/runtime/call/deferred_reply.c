@@ -14,6 +14,7 @@
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
+#include "actor/runtime/process/lru.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/routing/overdue.h"
@@ -47,7 +48,7 @@ static struct message *deferred_reply_unlink(struct actor *a, struct message *m)
     if (m->reply_next != NULL)
         m->reply_next->reply_prev = m->reply_prev;
     m->replier = NULL;
-    atomic_fetch_sub_explicit(&a->unreplied, 1, memory_order_release);
+    atomic_fetch_sub_explicit(&a->unreplied, 1, memory_order_seq_cst); /* see lru.h */
     struct message *releases = a->relations->deferred_replies == NULL ? a->relations->releases : NULL;
     if (releases != NULL)
         a->relations->releases = NULL;
@@ -132,6 +133,8 @@ void deferred_reply_on_sent(struct runtime *rt, struct worker *w, struct message
         releases = deferred_reply_unlink(m->replier, m);
     }
     spin_unlock(lock);
+    if (class != NULL)
+        lru_note_rest(&rt->lru, (uint32_t)number);
     deferred_resend_releases(rt, w, class, number, releases);
 }
 

@@ -37,6 +37,8 @@ static void lru_unlink(struct lru *lru, uint32_t at)
     lru->links[l->prev].next = l->next;
     lru->links[l->next].prev = l->prev;
     l->next = l->prev = at;
+    assert(lru->count > 0);
+    lru->count--;
 }
 
 static void lru_append(struct lru *lru, uint32_t head, uint32_t at)
@@ -80,18 +82,23 @@ static void lru_put(struct lru *lru, uint32_t at, uint32_t tick, uint32_t now)
 {
     if ((int32_t)(tick - now) > 0)
         tick = now;
+    if ((int32_t)(tick - lru->scan_tick) < 0)
+        lru->scan_tick = tick;
+    lru->count++;
     lru->links[at].tick = tick;
     lru_append(lru, (int32_t)(tick - lru->first_tick) < 0 ? lru_old(lru) : lru_head(lru, tick), at);
 }
 
-/* Returns the slot with the oldest recorded use, or UINT32_MAX. */
-static uint32_t lru_first(const struct lru *lru, uint32_t now)
+/* Returns the slot with the oldest recorded use. At least one must be listed. */
+static uint32_t lru_first(struct lru *lru)
 {
     const struct lru_link *links = lru->links;
     uint32_t head = lru_old(lru);
-    for (uint32_t tick = lru->first_tick; links[head].next == head; tick++) {
-        if ((int32_t)(tick - now) > 0)
-            return UINT32_MAX;
+    if (lru->scan_tick - lru->first_tick >= LRU_TICKS)
+        lru->scan_tick = lru->first_tick;
+    for (uint32_t tick = lru->scan_tick; links[head].next == head; tick++) {
+        assert(tick - lru->first_tick < LRU_TICKS);
+        lru->scan_tick = tick;
         head = lru_head(lru, tick);
     }
     return links[head].next;
@@ -106,9 +113,10 @@ int lru_init(struct lru *lru, uint64_t max_processes, uint64_t now_ns)
         return MESH_OK;
     const uint64_t slots = max_processes + max_processes / 8 + LRU_SPARE; /* workers cache free slots */
     lru->slots = slots < PIDS_REMOTE / 2 ? (uint32_t)slots : (uint32_t)(PIDS_REMOTE / 2);
-    lru->first_tick = (uint32_t)(now_ns >> TICK_SHIFT) - LRU_TICKS + 1;
+    lru->scan_tick = lru->first_tick = (uint32_t)(now_ns >> TICK_SHIFT) - LRU_TICKS + 1;
     lru->links = calloc((size_t)lru->slots + LRU_TICKS + 1, sizeof *lru->links); /* pages are touched lazily */
-    if (lru->links == NULL)
+    lru->unlisted = calloc(lru->slots, sizeof *lru->unlisted);
+    if (lru->links == NULL || lru->unlisted == NULL)
         return MESH_ENOMEM;
     for (uint32_t head = lru->slots; head <= lru_old(lru); head++)
         lru->links[head].next = lru->links[head].prev = head;
@@ -118,6 +126,7 @@ int lru_init(struct lru *lru, uint64_t max_processes, uint64_t now_ns)
 void lru_fini(struct lru *lru)
 {
     free(lru->links);
+    free(lru->unlisted);
 }
 
 void lru_add(struct lru *lru, const struct actor *a, uint64_t now_ns)
@@ -127,7 +136,15 @@ void lru_add(struct lru *lru, const struct actor *a, uint64_t now_ns)
         return;
     spin_lock(&lru->lock);
     lru_put(lru, a->slot, now, lru_advance(lru, now));
-    lru->count++;
+    spin_unlock(&lru->lock);
+}
+
+void lru_relist(struct lru *lru, uint32_t slot)
+{
+    spin_lock(&lru->lock);
+    const uint32_t newest = lru->first_tick + LRU_TICKS - 1;
+    if (atomic_exchange_explicit(&lru->unlisted[slot], false, memory_order_seq_cst))
+        lru_put(lru, slot, newest, newest);
     spin_unlock(&lru->lock);
 }
 
@@ -136,9 +153,8 @@ bool lru_remove(struct lru *lru, struct actor *a)
     if (a->slot >= lru->slots || a->class->capability->supervised)
         return false;
     spin_lock(&lru->lock);
-    lru_unlink(lru, a->slot);
-    assert(lru->count > 0);
-    lru->count--;
+    if (!atomic_exchange_explicit(&lru->unlisted[a->slot], false, memory_order_seq_cst))
+        lru_unlink(lru, a->slot);
     const bool evicting = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_EVICTING) != 0;
     assert(!evicting || lru->evicting > 0);
     lru->evicting -= evicting;
@@ -148,9 +164,21 @@ bool lru_remove(struct lru *lru, struct actor *a)
 
 static bool lru_is_idle(struct actor *a)
 {
-    return atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_IDLE && !actor_has_listeners(a) &&
-           atomic_load_explicit(&a->unreplied, memory_order_relaxed) == 0 &&
+    return atomic_load_explicit(&a->inbox, memory_order_seq_cst) == INBOX_IDLE && !actor_has_listeners(a) &&
+           atomic_load_explicit(&a->unreplied, memory_order_seq_cst) == 0 &&
            (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_EVICTING) == 0;
+}
+
+/* Marks a process as unlisted unless it is idle, and returns whether it did. */
+static bool lru_mark_if_busy(struct lru *lru, struct actor *a)
+{
+    if (lru_is_idle(a))
+        return false;
+    atomic_store_explicit(&lru->unlisted[a->slot], true, memory_order_seq_cst);
+    if (!lru_is_idle(a))
+        return true;
+    atomic_store_explicit(&lru->unlisted[a->slot], false, memory_order_seq_cst);
+    return false;
 }
 
 /* Picks the process to evict, or returns NULL if none is idle. The lock keeps listed processes from being freed. */
@@ -160,17 +188,20 @@ static struct actor *lru_choose(struct runtime *rt, uint32_t now)
     struct actor *best = NULL;
     uint32_t best_use = 0;
     now = lru_advance(lru, now);
-    for (uint32_t examined = 0; examined < lru->count && examined < LRU_SCAN_MAX; examined++) {
-        const uint32_t at = lru_first(lru, now);
+    const uint32_t listed = lru->count;
+    for (uint32_t examined = 0; examined < listed && (best == NULL || examined < LRU_SCAN_MAX); examined++) {
+        const uint32_t at = lru_first(lru);
         assert(at < lru->slots);
         struct actor *a = atomic_load_explicit(&pids_slot(&rt->pids, at)->actor, memory_order_relaxed);
-        const uint32_t use = atomic_load_explicit(&a->last_use, memory_order_relaxed);
-        const bool idle = lru_is_idle(a), used = (int32_t)(use - lru->links[at].tick) > 0;
         lru_unlink(lru, at);
-        lru_put(lru, at, idle && used ? use : now, now);
-        if (idle && !used)
+        if (lru_mark_if_busy(lru, a))
+            continue;
+        const uint32_t use = atomic_load_explicit(&a->last_use, memory_order_relaxed);
+        const bool used = (int32_t)(use - lru->links[at].tick) > 0;
+        lru_put(lru, at, used ? use : now, now);
+        if (!used)
             return a;
-        if (idle && (best == NULL || (int32_t)(use - best_use) < 0)) {
+        if (best == NULL || (int32_t)(use - best_use) < 0) {
             best = a;
             best_use = use;
         }

@@ -1,10 +1,15 @@
 /* Eviction of the least recently used process, when a node reaches max_processes.
  *
  * Processes are listed by the tick of their last recorded use. Calls do not update the lists. Instead, eviction
- * examines the oldest entry and moves it to a later list if it has been used since, in amortized constant time. */
+ * examines the oldest entry and moves it to a later list if it has been used since, in amortized constant time.
+ *
+ * Eviction unlists a busy process, so it is not examined again until it may have become idle. It sets `unlisted` and
+ * then reads the process's inbox and deferred replies. A thread that changes those then reads `unlisted`. All four
+ * accesses are sequentially consistent, so at least one side sees the other. */
 #ifndef ACTOR_RUNTIME_PROCESS_LRU_H
 #define ACTOR_RUNTIME_PROCESS_LRU_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -16,7 +21,7 @@ struct worker;
 
 enum {
     LRU_TICKS = 4096,    /* one list per tick, nine minutes in all; older processes share one sorted list */
-    LRU_SCAN_MAX = 4096, /* entries examined per eviction; then the oldest idle one among them is taken */
+    LRU_SCAN_MAX = 4096, /* entries after which an eviction settles for the oldest idle one that it has seen */
 };
 
 struct lru_link {
@@ -25,21 +30,35 @@ struct lru_link {
 };
 
 struct lru {
-    struct spin lock;       /* guards all fields */
     struct lru_link *links; /* by pid slot, then LRU_TICKS + 1 list heads; NULL: no limit */
+    _Atomic bool *unlisted; /* by pid slot; also read without the lock */
     uint32_t slots;
-    uint32_t count;      /* listed processes */
-    uint32_t first_tick; /* the oldest tick that has its own list */
-    uint64_t evicting;   /* processes being evicted, which do not count against the limit */
+
+    _Alignas(64) struct spin lock; /* guards the arrays above and the fields below */
+    uint32_t count;                /* listed processes */
+    uint32_t first_tick;           /* the oldest tick that has its own list */
+    uint32_t scan_tick;            /* the lists of earlier ticks are empty */
+    uint64_t evicting;             /* processes being evicted, which do not count against the limit */
 };
 
-/* With max_processes 0 nothing is allocated, and the functions below must not be called. MESH_ENOMEM. */
+/* With max_processes 0 nothing is allocated, and only lru_note_rest and lru_fini may be called. MESH_ENOMEM. */
 int lru_init(struct lru *lru, uint64_t max_processes, uint64_t now_ns);
 void lru_fini(struct lru *lru);
 
 /* Add and remove a process, under its stripe lock. lru_remove returns whether it was being evicted. */
 void lru_add(struct lru *lru, const struct actor *a, uint64_t now_ns);
 bool lru_remove(struct lru *lru, struct actor *a);
+
+/* The slow path of lru_note_rest. */
+void lru_relist(struct lru *lru, uint32_t slot);
+
+/* Must follow actor_rest, and a deferred reply from another thread than the owner. The process in the pid slot may have
+ * ended since. The caller holds no leaf lock. */
+static inline void lru_note_rest(struct lru *lru, uint32_t slot)
+{
+    if (slot < lru->slots && atomic_load_explicit(&lru->unlisted[slot], memory_order_seq_cst))
+        lru_relist(lru, slot);
+}
 
 /* Asks the longest idle process to passivate, and subtracts it from runtime->limited. False: all are busy, or too many
  * are being evicted. w: the running worker or NULL. The caller holds no lock. */

@@ -16,6 +16,7 @@
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/bad_value.h"
 #include "actor/runtime/process/callback.h"
+#include "actor/runtime/process/lru.h"
 #include "actor/runtime/process/overload.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
@@ -478,8 +479,13 @@ static ON_PATH struct message *process_next(struct worker *w, struct actor *a, u
         if (waits && count > 0 && process_yield(w, a, count, began_ns))
             return NULL;
         struct message *m = waits ? actor_next_on(a, w) : call_batch_take_for(w, a);
-        if (m != NULL || actor_rest(a))
+        if (m != NULL)
             return m;
+        const uint32_t slot = a->slot;
+        if (actor_rest(a)) {
+            lru_note_rest(&w->runtime->lru, slot);
+            return NULL;
+        }
     }
 }
 

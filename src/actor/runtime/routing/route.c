@@ -7,6 +7,7 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/process/lru.h"
 #include "actor/runtime/routing/route_hints.h"
 #include "actor/runtime/routing/route_table.h"
 #include "actor/runtime/runtime.h"
@@ -18,7 +19,10 @@
 /* Gives up an actor that was acquired in vain. */
 static OFF_PATH void route_put_back(struct worker *w, struct actor *a)
 {
-    if (!actor_rest(a))
+    const uint32_t slot = a->slot;
+    if (actor_rest(a))
+        lru_note_rest(&w->runtime->lru, slot);
+    else
         worker_queue(w->runtime, w, (struct work){.actor = a});
 }
 

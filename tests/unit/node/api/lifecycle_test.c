@@ -340,6 +340,53 @@ static void test_max_processes(void **state)
     record_recovery("max_processes");
 }
 
+static int subscribe_to_news(struct scene *s)
+{
+    const int rc = mesh_subscribe(s->self, mesh_str("news"));
+    return rc == MESH_OK ? note_runtime(s) : rc;
+}
+
+static int unsubscribe_from_news(struct scene *s)
+{
+    const int rc = mesh_unsubscribe(s->self, mesh_str("news"));
+    return rc == MESH_OK ? act_ok(s) : rc;
+}
+
+static void test_eviction_examines_a_busy_process_once(void **state)
+{
+    (void)state;
+    enum { SUBSCRIBERS = LRU_SCAN_MAX + 1 };
+    mesh_node_options o = {.max_processes = SUBSCRIBERS + 1};
+    struct runtime *rt = NULL;
+    char id[16];
+    restart(&o);
+    for (int i = 0; i < SUBSCRIBERS; i++) {
+        snprintf(id, sizeof id, "id%d", i);
+        assert_int_equal(act_call(node, id, subscribe_to_news, &rt, NULL), MESH_OK);
+    }
+    assert_int_equal(act_number(node, "idle", act_add, NULL), 1);
+    assert_int_equal(act_call(node, "last", subscribe_to_news, &rt, NULL), MESH_OK);
+    assert_int_equal(act_call(node, "one more", act_add, NULL, NULL), MESH_ELIMIT);
+    assert_true(rt != NULL && rt->lru.count == 0); /* what the next refusal examines */
+    assert_int_equal(act_call(node, "id7", unsubscribe_from_news, NULL, NULL), MESH_OK);
+    assert_int_equal(act_number(node, "one more", act_add, NULL), 1);
+}
+
+static void test_a_deferred_reply_allows_eviction(void **state)
+{
+    (void)state;
+    mesh_node_options o = {.max_processes = 2};
+    static struct parked parked = PARKED_INIT;
+    struct runtime *rt = NULL;
+    restart(&o);
+    assert_int_equal(act_call(node, "caller", subscribe_to_news, &rt, NULL), MESH_OK);
+    assert_int_equal(act_cast(node, "caller", wait_for_answer, &parked), MESH_OK);
+    mesh_test_advance(0);
+    assert_int_equal(act_call(node, "one more", act_add, NULL, NULL), MESH_ELIMIT);
+    assert_int_equal(reply_number(parked.from[0], 0), MESH_OK);
+    assert_int_equal(act_number(node, "one more", act_add, NULL), 1);
+}
+
 enum { RACERS = 3, RACES = 500 };
 
 static void *race(void *arg)
@@ -918,6 +965,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_idle_timeout, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_the_longest_idle_process_is_evicted, set_up_clock, tear_down_clock),
         cmocka_unit_test_setup_teardown(test_eviction_with_a_stale_clock, set_up_clock, tear_down_clock),
+        cmocka_unit_test_setup_teardown(test_eviction_examines_a_busy_process_once, set_up_clock, tear_down_clock),
+        cmocka_unit_test_setup_teardown(test_a_deferred_reply_allows_eviction, set_up_clock, tear_down_clock),
         cmocka_unit_test_setup_teardown(test_max_processes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_max_shard, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_full_mailbox, set_up, tear_down),
