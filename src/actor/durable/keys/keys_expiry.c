@@ -1,7 +1,8 @@
 /* Deleting expired idempotency keys. It runs no user code.
  *
  * The scheduler of due work wakes the process, which then sweeps its keys in batches. Each batch is a step, and the
- * next follows its commit, so calls are served in between. Expiry times are rounded, which makes sweeps rare. */
+ * next follows its commit, so calls are served in between. Expiry times are rounded, which makes sweeps rare.
+ * Each id has its own grid for that, the same on all nodes, so that the processes do not all wake together. */
 
 #include "actor/durable/delivery/due.h"
 #include "actor/durable/durable.h"
@@ -33,7 +34,10 @@ uint64_t keys_expiry_ms(const struct gate *g)
     const uint64_t lifetime_ms = keys_lifetime_ms(g) < longest_ms ? keys_lifetime_ms(g) : longest_ms;
     uint64_t step = lifetime_ms / KEYS_EXPIRY_STEPS + 1;
     step = step < KEYS_EXPIRY_ROUND_MAX_MS ? step : KEYS_EXPIRY_ROUND_MAX_MS;
-    return (clock_wall_ms() + lifetime_ms + step - 1) / step * step;
+    const mesh_bytes id = gate_id(g).id;
+    const uint64_t shift_ms = siphash13((struct siphash_key){0, 0}, id.data, id.len) % step;
+    const uint64_t latest_ms = clock_wall_ms() + lifetime_ms + step - 1;
+    return latest_ms - (latest_ms + shift_ms) % step;
 }
 
 uint64_t keys_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row)

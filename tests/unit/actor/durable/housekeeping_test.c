@@ -627,6 +627,38 @@ static void a_far_expiry_causes_no_work(void **state)
     end();
 }
 
+static void note_expiry(void *context, const struct store_row *row)
+{
+    if (row->part == STORE_KEY)
+        *(uint64_t *)context = row->due_ms;
+}
+
+static void keys_of_different_ids_expire_at_different_times(void **state)
+{
+    enum { IDS = 600, MINUTE_MS = 60000, DAY_MS = 24 * HOUR_MS };
+    int expiries[HOUR_MS / MINUTE_MS] = {0};
+    char id[16];
+    (void)state;
+    begin(FAKE_FILE, DAY_MS);
+    for (int i = 0; i < IDS; i++) {
+        snprintf(id, sizeof id, "%d", i);
+        const mesh_request r = {.module = "Till", .capability = "shop", .id = mesh_str(id)};
+        const struct store_id of = {mesh_str("shop"), mesh_str("Till"), r.id};
+        const uint64_t promised_ms = clock_wall_ms() + DAY_MS;
+        uint64_t expiry_ms = 0;
+        struct outcome o = {0};
+        assert_int_equal(mesh_call_once_async(node, &r, mesh_str("key"), note_outcome, &o), MESH_OK);
+        mesh_test_settle();
+        assert_true(o.done);
+        assert_int_equal(store_load(store, &of, &(struct store_version){0}, note_expiry, &expiry_ms), MESH_OK);
+        assert_in_range(expiry_ms, promised_ms, promised_ms + HOUR_MS - 1);
+        expiries[(expiry_ms - promised_ms) / MINUTE_MS]++;
+    }
+    for (int minute = 0; minute < HOUR_MS / MINUTE_MS; minute++)
+        assert_in_range(expiries[minute], 0, IDS / 20);
+    end();
+}
+
 static void forgetting_keeps_the_keys_that_are_not_loaded(void **state)
 {
     (void)state;
@@ -794,6 +826,7 @@ int main(void)
         cmocka_unit_test(a_reminder_does_not_hide_an_expiry),
         cmocka_unit_test(a_key_that_is_used_again_survives_the_sweep),
         cmocka_unit_test(a_far_expiry_causes_no_work),
+        cmocka_unit_test(keys_of_different_ids_expire_at_different_times),
         cmocka_unit_test(forgetting_keeps_the_keys_that_are_not_loaded),
         cmocka_unit_test(forgetting_leaves_nothing_after_many_keys_have_expired),
         cmocka_unit_test(a_step_back_of_the_clock_is_logged),
