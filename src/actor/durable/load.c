@@ -18,6 +18,8 @@
 
 #define DURABLE_READ_SLICE_NS UINT64_C(2000000)
 
+enum { DURABLE_MARKS_KEPT = 16 }; /* a process that starts with more looks each up when its sender posts again */
+
 struct durable_query {
     struct gate *gate;
     mesh_buf *state;
@@ -157,6 +159,8 @@ int durable_load(struct coroutine *c, mesh_buf *state)
     if (rc != MESH_OK)
         return rc;
     (void)delivery_drop_stale_rows(g->rows); /* without memory: at the next load */
+    if (rows_count(g->rows, STORE_MARK) > DURABLE_MARKS_KEPT && store_can_find(g->runtime->durable->store))
+        rows_evict(g->rows, STORE_MARK); /* only now, since the marks show which attempts are stale */
     posts_resume(c);
     const struct fetch_hooks *fetches = &g->runtime->fetches;
     if (fetch_hooks_have_waiters(fetches) && fetches->resume(c) && g->rows != NULL && c->current != NULL)

@@ -6,9 +6,14 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "actor/durable/gate.h"
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/posts/posts.h"
+#include "actor/durable/rows.h"
+#include "actor/durable/step.h"
+#include "actor/runtime/scheduler/coroutine.h"
 #include "actor/state/store_adapter.h"
+#include "base/util/container_of.h"
 #include "base/util/durations.h"
 #include "base/util/threads/wait.h"
 #include "support/random.h"
@@ -51,6 +56,11 @@ static int counter_find(mesh_process *self)
     return rc;
 }
 
+static uint64_t counter_marks(mesh_process *self)
+{
+    return rows_count(container_of(self, struct coroutine, self)->step->gate->rows, STORE_MARK);
+}
+
 static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     const mesh_request total = {.module = "Counter", .capability = "test", .id = mesh_str("total")};
@@ -59,6 +69,8 @@ static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_te
     int rc = MESH_OK;
     if (mesh_match(message, "{:get, ~i}", &n) == MESH_OK)
         return counter_get_row(self, from, n);
+    if (mesh_match(message, ":marks") == MESH_OK)
+        return mesh_replyf(from, "~u", counter_marks(self));
     if (mesh_match(message, "{:delete, ~i}", &n) == MESH_OK)
         rc = mesh_table_delete(self, "t", key_of(n, key));
     else if (mesh_match(message, "{:add, _}") == MESH_OK)
@@ -177,7 +189,7 @@ static void on_answer(void *context, int error, const mesh_result *result)
 }
 
 /* Sends {action, number}. id NULL: the number is the id. */
-static void send(const char *id, const char *action, int64_t number, bool has_key)
+static void send_one(const char *id, const char *action, int64_t number, bool has_key)
 {
     char text[24];
     mesh_buf message;
@@ -198,7 +210,7 @@ static void send(const char *id, const char *action, int64_t number, bool has_ke
 static void send_all(const char *id, const char *action, int from, int to, bool has_key)
 {
     for (int i = from; i < to; i++)
-        send(id, action, i, has_key);
+        send_one(id, action, i, has_key);
 }
 
 static void await_answers(int count)
@@ -339,7 +351,7 @@ static void an_evicted_key_does_not_count_as_absent(void **state)
         send_all("a", "add", 100 + 10 * round, 150, true);
         await_answers(50 - 10 * round);
         mesh_test_advance(1000); /* the filter is built, so a new key evicts the others without a lookup */
-        send("a", "add", 150 + round, true);
+        send_one("a", "add", 150 + round, true);
         await_answers(51 - 10 * round);
     }
     keys_cached = usual;
@@ -373,6 +385,30 @@ static void waiting_posts_share_the_lookup_of_their_marks(void **state)
     assert_in_range(fake.finds, 1, 20);
 }
 
+static void a_start_keeps_few_marks(void **state)
+{
+    (void)state;
+    begin();
+    send_one("total", "post", 0, false); /* to itself, so it has a number and a mark */
+    move();
+    assert_string_equal(mesh_test_call(node, "test", "Counter", "total", ":marks"), "2");
+    send_all(NULL, "post", 0, 300, false);
+    move();
+    assert_string_equal(mesh_test_call(node, "test", "Counter", "total", ":marks"), "1");
+    assert_int_equal(fake.finds, 0);
+
+    /* A sender whose rows are deleted uses its first number again, which makes a duplicate. */
+    fake_write(&fake, &(struct store_id){mesh_str("test"), mesh_str("Counter"), mesh_str("00007")},
+               (struct store_version){0}, (mesh_bytes){0});
+    send_one(NULL, "post", 7, false);
+    move();
+    assert_string_equal(count_of("total"), "301");
+    send_one(NULL, "post", 8, false);
+    send_one("total", "post", 0, false);
+    move();
+    assert_string_equal(count_of("total"), "303");
+}
+
 /* ---- Tables ---- */
 
 /* Gets random rows of the process "a", one after the other. */
@@ -382,11 +418,11 @@ static void get_rows(int count)
     int64_t expected = 0;
     assert_string_equal(mesh_test_call(node, "test", "Counter", "a", "{:fill, 2000}"), "0");
     move();
-    send("a", "delete", 1000, false);
+    send_one("a", "delete", 1000, false);
     for (int i = 0; i < count; i++) {
         const int64_t number = i == count / 2 ? 1000 : (int64_t)random_below(&random, ROWS + 10);
         expected += number < ROWS && number != 1000 ? number : 0;
-        send("a", "get", number, false);
+        send_one("a", "get", number, false);
     }
     await_answers(count + 1);
     assert_int_equal(failed, 0);
@@ -411,7 +447,7 @@ static void reading_ahead_stops_when_rows_are_evicted_unused(void **state)
     move();
     assert_int_equal(mesh_stats_read(node, NULL, NULL, &before), MESH_OK);
     for (int i = 0; i < GETS; i++)
-        send("a", "get", i * 997 % ROWS, false);
+        send_one("a", "get", i * 997 % ROWS, false);
     await_answers(GETS);
     assert_int_equal(mesh_stats_read(node, NULL, NULL, &after), MESH_OK);
     assert_in_range(after.table_evictions - before.table_evictions, 1, 3 * GETS);
@@ -459,6 +495,7 @@ int main(void)
         cmocka_unit_test_teardown(an_evicted_key_does_not_count_as_absent, end),
         cmocka_unit_test_teardown(a_damaged_key_fails_only_its_own_call, end),
         cmocka_unit_test_teardown(waiting_posts_share_the_lookup_of_their_marks, end),
+        cmocka_unit_test_teardown(a_start_keeps_few_marks, end),
         cmocka_unit_test_teardown(repeated_misses_read_growing_pages, end),
         cmocka_unit_test_teardown(reading_ahead_stops_when_rows_are_evicted_unused, end),
         cmocka_unit_test_teardown(idle_processes_stop_reading_ahead_when_others_waste_rows, end),

@@ -325,6 +325,11 @@ static void marks_survive_forget(void **state)
     kept_close(&k);
 }
 
+static void count_mark(void *context, const struct store_row *row)
+{
+    *(int *)context += row->part == STORE_MARK;
+}
+
 /* A busy process saves the changes of many steps at once. */
 static void no_row_is_lost_between_saves(void **state)
 {
@@ -341,7 +346,11 @@ static void no_row_is_lost_between_saves(void **state)
     }
     assert_int_equal(act_number(k.node, "a", count_rows, NULL), 97 * 111);
     agent_passivate(k.node, 1);
-    assert_int_equal(act_number(k.node, "a", count_rows, NULL), 97 * 111);
+    assert_int_equal(act_number(k.node, "a", count_rows, NULL), 97 * 110); /* so many marks are evicted at a start */
+    const struct store_id of = {mesh_str("test"), mesh_str("Agent"), mesh_str("a")};
+    int marks = 0;
+    assert_int_equal(store_load(k.store, &of, &(struct store_version){0}, count_mark, &marks), MESH_OK);
+    assert_int_equal(marks, 97);
     kept_close(&k);
 }
 
