@@ -31,7 +31,7 @@ struct postgres_writer {
     bool done;     /* its part of the current commit has its outcomes */
 };
 
-enum { POSTGRES_INDEX_OTHERS, POSTGRES_INDEX_UNITS, POSTGRES_INDEXES };
+enum { POSTGRES_INDEX_OTHERS, POSTGRES_INDEX_DATED, POSTGRES_INDEX_UNITS, POSTGRES_INDEXES };
 
 /* Warnings from opening the store, kept until a node attaches its logger. */
 struct postgres_findings {
@@ -152,6 +152,9 @@ enum { POSTGRES_ID_PREFIX_BYTES = 1000 };
 
 /* Selects the rows of the process whose key is the first element of $1. */
 #define POSTGRES_OF "key=($1::bytea[])[1]"
+
+/* The rows of the index mesh_rows_dated. Where it is absent, "due>1" could lead the planner to an index with keys. */
+#define POSTGRES_DATED_POSTS "part=1 AND due<>0 AND due<>1"
 
 /* The rows that the index mesh_rows_others contains: all but marks and keys. */
 #define POSTGRES_OTHER_PARTS "part<>2 AND part<>4"

@@ -42,10 +42,11 @@ static const char postgres_due[] =
                    "  (SELECT e.due FROM mesh_rows e WHERE e.key=r.key AND e.due>0 ORDER BY e.due LIMIT 1)"
                    " ORDER BY due, key LIMIT $4");
 
-/* Like postgres_due, for posts (part 1) only. Their times span those of all keys, so it reads mesh_rows_others. */
+/* Like postgres_due, for dated posts only. It reads mesh_rows_dated, or else mesh_rows_others. */
 static const char postgres_posts[] = POSTGRES_NAMED(
     "SELECT min(due) AS due, key FROM"
-    "  (SELECT home, due, key, shard FROM mesh_rows WHERE part=1 ORDER BY key" POSTGRES_IN_INDEX_ORDER ") r"
+    "  (SELECT home, due, key, shard FROM mesh_rows WHERE " POSTGRES_DATED_POSTS " ORDER BY key" POSTGRES_IN_INDEX_ORDER
+    ") r"
     " WHERE home=$1 AND (due, key)>($2, ($5::bytea[])[1]) AND due<=$3 AND get_bit(($5::bytea[])[2], shard)=1"
     " GROUP BY key ORDER BY 1, 2 LIMIT $4");
 

@@ -6,7 +6,7 @@
  * - mesh_rows: all other rows. row is a hash of key, part and name. due is when the row needs processing, home a hash
  *   of the capability, and shard the process's; all three are 0 if the row is never due. See also
  *   STORE_DUE_PARKED.
- *   A node adds the index mesh_rows_others to tables that lack it; the format is the same with and without.
+ *   A node adds the indexes mesh_rows_others and mesh_rows_dated to tables that lack them; the format stays the same.
  * - mesh_writers: each writer's fence, in the column "session", and last committed batch. Its key varies.
  * - mesh_refused: the rejected saves of a writer's last batch, in case the response is lost.
  * - mesh_commit(): commits a batch. Planning costs more than a small batch. A function's plans are cached per server
@@ -65,6 +65,7 @@ static const char postgres_upgrade[] =
     " CREATE INDEX IF NOT EXISTS mesh_rows_process ON mesh_rows(key, due);\n"
     " CREATE INDEX IF NOT EXISTS mesh_states_names ON mesh_states(capability, module, " POSTGRES_ID_PREFIX ");\n"
     " CREATE INDEX IF NOT EXISTS " POSTGRES_OTHERS_INDEX ";\n"
+    " CREATE INDEX IF NOT EXISTS " POSTGRES_DATED_INDEX ";\n"
     " PERFORM FROM pg_index WHERE indexrelid=to_regclass('mesh_rows_key') AND indrelid='mesh_rows'::regclass;\n"
     " IF FOUND THEN DROP INDEX mesh_rows_key; END IF;\n"
     " ALTER TABLE mesh_store REPLICA IDENTITY FULL;\n"

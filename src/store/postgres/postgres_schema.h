@@ -13,6 +13,9 @@ enum { POSTGRES_FORMAT = 2 };
  */
 #define POSTGRES_OTHERS_INDEX "mesh_rows_others ON mesh_rows(key) WHERE " POSTGRES_OTHER_PARTS
 
+/* Lets store_list_dated_posts skip all other rows. It is normally empty, and tables may lack it too. */
+#define POSTGRES_DATED_INDEX "mesh_rows_dated ON mesh_rows(key) WHERE " POSTGRES_DATED_POSTS
+
 /* Lets a query find the units of a tag's times (base/term/key_order.h) without a pass, whichever release wrote them. It
  * has the values with a tuple that begins with a number, by their hex digits from the first unit to the last. The
  * pattern with fractions is ten times slower, so only values that may have one get it. */

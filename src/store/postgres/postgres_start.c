@@ -202,6 +202,7 @@ int postgres_prepare_index(struct postgres *p, int which, bool may_create, store
     static const struct {
         const char *name, *check, *build;
     } indexes[] = {POSTGRES_INDEX("mesh_rows_others", "mesh_rows", "64", POSTGRES_OTHERS_INDEX),
+                   POSTGRES_INDEX("mesh_rows_dated", "mesh_rows", "64", POSTGRES_DATED_INDEX),
                    POSTGRES_INDEX("mesh_tags_units", "mesh_tags", "32", POSTGRES_UNITS_INDEX)};
     struct postgres_index *index = &p->findings.indexes[which];
     index->name = indexes[which].name;
@@ -243,7 +244,9 @@ int postgres_prepare_tables(struct postgres *p, bool may_create, store_reason *w
         error = postgres_create(p, condition, why);
     if (error == MESH_OK)
         error = postgres_find_other_stores(p, condition == POSTGRES_ABSENT, why);
-    return error == MESH_OK && may_create ? postgres_prepare_index(p, POSTGRES_INDEX_OTHERS, true, why) : error;
+    if (error == MESH_OK && may_create)
+        error = postgres_prepare_index(p, POSTGRES_INDEX_OTHERS, true, why);
+    return error == MESH_OK && may_create ? postgres_prepare_index(p, POSTGRES_INDEX_DATED, true, why) : error;
 }
 
 void postgres_log_findings(struct postgres *p)
@@ -263,6 +266,10 @@ void postgres_log_findings(struct postgres *p)
         log_write(logger, MESH_LOG_WARN, "store lacks an index; processes with many keys start slowly",
                   log_bytes("why", mesh_str(f->indexes[POSTGRES_INDEX_OTHERS].why_not.text)),
                   log_bytes("remedy", mesh_str("CREATE INDEX CONCURRENTLY " POSTGRES_OTHERS_INDEX)));
+    if (first && f->indexes[POSTGRES_INDEX_DATED].why_not.text[0] != '\0')
+        log_write(logger, MESH_LOG_WARN, "store lacks an index; arriving shards scan the store",
+                  log_bytes("why", mesh_str(f->indexes[POSTGRES_INDEX_DATED].why_not.text)),
+                  log_bytes("remedy", mesh_str("CREATE INDEX CONCURRENTLY " POSTGRES_DATED_INDEX)));
     if (first && f->indexes[POSTGRES_INDEX_UNITS].why_not.text[0] != '\0')
         log_write(logger, MESH_LOG_WARN, "store lacks an index; queries of tags with times are slow",
                   log_bytes("why", mesh_str(f->indexes[POSTGRES_INDEX_UNITS].why_not.text)),

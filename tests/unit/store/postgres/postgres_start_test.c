@@ -388,6 +388,11 @@ static void a_missing_index_is_built_or_reported(void **state)
     assert_contains(log_of_a_start(), "store lacks an index");
     server_ask("ALTER TABLE mesh_rows OWNER TO app");
     assert_contains(log_of_a_start(), "store index built; commits waited meanwhile: mesh_rows_others");
+    server_ask("DROP INDEX mesh_rows_dated; ALTER TABLE mesh_rows OWNER TO postgres; GRANT ALL ON mesh_rows TO app");
+    assert_contains(log_of_a_start(), "store lacks an index; arriving shards scan the store");
+    assert_works(0);
+    server_ask("ALTER TABLE mesh_rows OWNER TO app");
+    assert_contains(log_of_a_start(), "store index built; commits waited meanwhile: mesh_rows_dated");
     server_ask("DROP INDEX mesh_tags_units; ALTER TABLE mesh_tags OWNER TO postgres; GRANT ALL ON mesh_tags TO app");
     assert_contains(log_of_a_start(), "store lacks an index; queries of tags with times are slow");
     server_ask("ALTER TABLE mesh_tags OWNER TO app");
@@ -439,6 +444,20 @@ static void an_idle_node_reads_no_keys(void **state)
     assert_in_range(rows_read_while_idle(), 0, 10);
     server_ask("BEGIN; UPDATE mesh_rows SET due=due-1000; ANALYZE mesh_rows; UPDATE mesh_rows SET due=due+1000; END");
     server_ask("VACUUM mesh_rows");
+    assert_in_range(rows_read_while_idle(), 0, 10);
+    server_ask("DROP INDEX mesh_rows_dated; ALTER TABLE mesh_rows OWNER TO postgres; GRANT ALL ON mesh_rows TO app");
+    assert_in_range(rows_read_while_idle(), 0, 10);
+}
+
+/* Half of the rows are reminders, and half are posts of another capability that are due at once. */
+static void the_search_for_dated_posts_reads_no_other_rows(void **state)
+{
+    (void)state;
+    store_close(open_store(), LONG_MS);
+    server_ask("ALTER TABLE mesh_rows SET (autovacuum_enabled=off); INSERT INTO mesh_rows SELECT sha256(int4send(i)),"
+               " sha256(int4send(i)), 1+i%2*2, 'name', 'value', 1+i%2*2000, 7, i%100 FROM generate_series(1, 5000) i");
+    assert_in_range(rows_read_while_idle(), 0, 10);
+    server_ask("VACUUM ANALYZE mesh_rows");
     assert_in_range(rows_read_while_idle(), 0, 10);
 }
 
@@ -506,6 +525,7 @@ int main(void)
         cmocka_unit_test_setup(a_ready_store_needs_no_ddl, reset),
         cmocka_unit_test_setup(a_missing_index_is_built_or_reported, reset),
         cmocka_unit_test_setup(an_idle_node_reads_no_keys, reset),
+        cmocka_unit_test_setup(the_search_for_dated_posts_reads_no_other_rows, reset),
         cmocka_unit_test_setup(the_lock_timeout_of_the_role_does_not_end_a_start, reset),
         cmocka_unit_test_setup(a_start_gives_up_on_a_silent_server, reset),
     };
