@@ -192,7 +192,7 @@ void owned_tick_at(struct worker *w, struct actor *a, uint64_t at_ns)
     if (owned->tick_ns != 0 && owned->tick_ns <= at_ns)
         return;
     owned->tick_ns = at_ns;
-    timers_signal_at(w, at_ns, actor_number(a), MESSAGE_FETCH);
+    timers_signal_at(w, at_ns, actor_number(a), MESSAGE_FETCH, 0);
 }
 
 /* After a fatal signal, the node has no time to wait. */

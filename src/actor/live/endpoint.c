@@ -226,7 +226,7 @@ enum fate endpoint_handle(struct coroutine *c, struct actor *a, struct message *
     const int rc = process_run_handler(c->worker, c, a, m, term_nil());
     if (!e->is_ticking && (!list_is_empty(&e->pending) || !list_is_empty(&e->retrying))) {
         e->is_ticking = true;
-        timers_signal_at(c->worker, c->worker->now_ns + ENDPOINT_TICK_NS, actor_number(a), MESSAGE_CLIENTS);
+        timers_signal_at(c->worker, c->worker->now_ns + ENDPOINT_TICK_NS, actor_number(a), MESSAGE_CLIENTS, 0);
     }
     return process_after_handler(c->self.runtime, c, a, m, rc);
 }

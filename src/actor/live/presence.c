@@ -323,7 +323,7 @@ void presence_on_tick(struct coroutine *c)
         presence_send_batch(c, p);
     } else if (p->batch == PRESENCE_SIGNALLED) {
         p->batch = PRESENCE_TIMED;
-        timers_signal_at(c->worker, p->pause_ends_ns, actor_number(c->self.actor), MESSAGE_CLIENTS);
+        timers_signal_at(c->worker, p->pause_ends_ns, actor_number(c->self.actor), MESSAGE_CLIENTS, 0);
     }
 }
 
@@ -337,7 +337,7 @@ static void presence_schedule(struct coroutine *c, struct worker *w, struct pres
         p->batch = PRESENCE_SIGNALLED;
     } else if (w != NULL) {
         p->batch = PRESENCE_TIMED;
-        timers_signal_at(w, p->pause_ends_ns, actor_number(c->self.actor), MESSAGE_CLIENTS);
+        timers_signal_at(w, p->pause_ends_ns, actor_number(c->self.actor), MESSAGE_CLIENTS, 0);
     }
 }
 

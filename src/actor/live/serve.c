@@ -110,7 +110,7 @@ static void serve_schedule_tick(struct coroutine *c, struct actor *a)
 {
     const uint64_t at_ns = c->worker->now_ns + SERVE_VERIFY_MS * UINT64_C(1000000);
     audience_of(a)->tick_ns = at_ns;
-    timers_signal_at(c->worker, at_ns, actor_number(a), MESSAGE_CLIENTS);
+    timers_signal_at(c->worker, at_ns, actor_number(a), MESSAGE_CLIENTS, 0);
 }
 
 /* An early tick is that of an earlier audience. */

@@ -35,7 +35,9 @@
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
+#include "base/util/durations.h"
 #include "base/util/log/limits.h"
+#include "base/util/minmax.h"
 #include "base/util/retry_policy.h"
 
 enum {
@@ -204,31 +206,25 @@ static uint64_t posts_back_off_ms(struct posts_queue *queue, uint64_t event)
 
 static void posts_pause(struct coroutine *c, struct posts_queue *queue, uint64_t delay_ms)
 {
-    struct posts *p = c->step->gate->posts;
     struct worker *w = c->worker;
     queue->state = POSTS_QUEUE_PAUSED;
     queue->window = 0;
-    queue->retry_ns = worker_clock(w) + (delay_ms < POSTS_PAUSE_MAX_MS ? delay_ms : POSTS_PAUSE_MAX_MS) * 1000000;
-    queue->next = p->paused;
-    p->paused = queue;
-    timers_signal_at(w, queue->retry_ns, actor_number(c->self.actor), MESSAGE_POSTS);
+    queue->retry_ns = worker_clock(w) + min_u64(delay_ms, POSTS_PAUSE_MAX_MS) * NS_PER_MS;
+    timers_signal_at(w, queue->retry_ns, actor_number(c->self.actor), MESSAGE_POSTS, queue->hashed.hash);
 }
 
-static void posts_end_pauses(struct coroutine *c)
+/* Ends the pause of the queue with this hash. The timer may be that of an earlier pause. */
+static void posts_end_pause(struct coroutine *c, uint64_t hash)
 {
-    struct posts *p = c->step->gate->posts;
-    struct posts_queue *next, *queue = p->paused;
     const uint64_t now_ns = worker_clock(c->worker);
-    p->paused = NULL;
-    for (; queue != NULL; queue = next) {
-        next = queue->next;
-        if (queue->retry_ns <= now_ns) {
-            queue->state = POSTS_QUEUE_IDLE;
-            posts_advance(c, queue);
-        } else {
-            queue->next = p->paused;
-            p->paused = queue;
-        }
+    struct hash_node *next = hash_table_find(&c->step->gate->posts->queues, hash);
+    while (next != NULL) {
+        struct posts_queue *queue = container_of(next, struct posts_queue, hashed);
+        next = hash_table_find_next(next);
+        if (queue->state != POSTS_QUEUE_PAUSED || now_ns < queue->retry_ns)
+            continue;
+        queue->state = POSTS_QUEUE_IDLE;
+        posts_advance(c, queue);
     }
 }
 
@@ -606,7 +602,7 @@ enum fate posts_handle_event(struct runtime *rt, struct coroutine *c, struct mes
     if (c->step->gate->posts != NULL && m->from == POSTS_SAVED)
         posts_handle_saved(c, m->ref);
     else if (c->step->gate->posts != NULL)
-        posts_end_pauses(c);
+        posts_end_pause(c, m->ref);
     message_unref(rt, c->worker, m);
     return ACTOR_KEPT;
 }

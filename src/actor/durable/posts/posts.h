@@ -42,7 +42,8 @@ enum {
     POSTS_MAX = 100000,  /* unacknowledged posts per process */
 };
 
-/* The event in the `from` field of a MESSAGE_POSTS. Its `ref` is the number of a post or a step. */
+/* The event in the `from` field of a MESSAGE_POSTS. Its `ref` is the number of a post or a step, or for a pause the
+ * hash of a queue. */
 enum posts_event {
     POSTS_RETRY, /* a back-off has ended; must be 0, which timers_signal_at sends */
     POSTS_SAVED,

@@ -29,7 +29,7 @@ struct posts_item {
 /* The posts to one receiver. */
 struct posts_queue {
     struct hash_node hashed;
-    struct posts_queue *next; /* in the ready or the paused list */
+    struct posts_queue *next; /* in the ready list */
     struct posts_item *first, **last;
     struct posts_item *newest_sent; /* the posts up to it are in flight; NULL: no follower may be sent */
     enum posts_state state;         /* of its head */
@@ -50,7 +50,6 @@ struct posts {
     uint64_t reserved;             /* the highest number of a reserved post in this activation; 0: none */
     struct posts_item *steps, **steps_last;
     struct posts_queue *ready, **ready_last;
-    struct posts_queue *paused;
 };
 
 struct posts *posts_create(void);

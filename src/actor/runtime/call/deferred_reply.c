@@ -76,7 +76,7 @@ static void deferred_schedule_check(struct worker *w, struct actor *a, uint64_t 
 {
     at_ns = min_u64(at_ns, w->now_ns + DEFERRED_CHECK_MAX_NS);
     a->relations->check_pending = true;
-    timers_signal_at(w, at_ns, actor_number(a), MESSAGE_EXPIRE_REPLIES);
+    timers_signal_at(w, at_ns, actor_number(a), MESSAGE_EXPIRE_REPLIES, 0);
 }
 
 /* ---- Deferring and replying ---- */
@@ -309,7 +309,7 @@ bool deferred_reply_delay_release(struct runtime *rt, struct worker *w, struct a
     const struct deferred_phase phase = deferred_phase_at(rt, a, m, now_ns);
     const bool reopens = m->kind == MESSAGE_RELEASE && !phase.closed;
     if (phase.until_ns != m->deadline_ns)
-        timers_signal_at(w, phase.until_ns, actor_number(a), MESSAGE_RETRY_RELEASE);
+        timers_signal_at(w, phase.until_ns, actor_number(a), MESSAGE_RETRY_RELEASE, 0);
     m->deadline_ns = phase.until_ns;
     if (phase.overdue) {
         overdue_log(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m->kind == MESSAGE_RELEASE ? "move" : "reload");
