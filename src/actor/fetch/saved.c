@@ -10,6 +10,7 @@
 #include "actor/fetch/owned.h"
 #include "actor/fetch/report.h"
 #include "actor/fetch/waiters.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
@@ -123,8 +124,11 @@ int fetch_saved_start(struct coroutine *c, mesh_bytes name, const struct fetch_r
     if (rc != MESH_OK)
         return rc;
     c->step->gate->has_effect = true;
-    if (!owned_may_send(c->self.runtime, c->self.actor) || record->attempt_message.len > 0) /* the agenda takes it up */
-        return fetch_put(c->step->gate, name, *record, clock_wall_ms());
+    /* A start within the attempt of another fetch must leave the offered place to that one. */
+    const struct delivery *d = c->step->delivery;
+    const bool starts_for_fetch = callback_is_start(&c->self) && d != NULL && d->precedes_send && !d->only_starts;
+    if (!owned_may_send(c->self.runtime, c->self.actor) || record->attempt_message.len > 0 || starts_for_fetch)
+        return fetch_put(c->step->gate, name, *record, clock_wall_ms()); /* the agenda takes it up */
     if (!fetch_has_place(c->step, name, record, lane, NULL, &rc))
         return rc;
     rc = fetch_add_transfer(c, name, *record, lane, &t);

@@ -14,7 +14,7 @@
 #include "support/logged.h"
 
 static struct {
-    unsigned runs, failures;
+    unsigned runs, failures, claims;
     uint32_t members; /* of the last saved record */
     const char *then; /* what the handler does next: "cancel", "replace", "forget", "retry" or "call" */
     char key[64];
@@ -153,6 +153,37 @@ static void a_fetch_is_signed_only_once_it_has_a_place(void **state)
     for (int i = 0; i < 4; i++)
         respond(await_request(10), 200, "");
     assert_int_equal(signer.runs, 5);
+    end();
+}
+
+static void count_claims(struct fake *database, const struct store_save *save)
+{
+    struct fetch_record record;
+    (void)database;
+    for (const struct store_row *row = save->rows; row < save->rows + save->row_count; row++)
+        if (row->part == STORE_FETCH && row->value.data != NULL && fetch_record_decode(row->value, &record) == MESH_OK)
+            signer.claims += record.is_claimed;
+}
+
+static void fetch_twice(mesh_process *self)
+{
+    const mesh_fetch_request other = {
+        .size = sizeof other, .service = "api", .url = "/other", .message = scene.request.message};
+    assert_int_equal(mesh_fetch(self, "x", &other, NULL), MESH_OK);
+    assert_int_equal(mesh_fetch(self, "y", &other, NULL), MESH_OK);
+}
+
+static void a_restore_does_not_take_the_place_of_the_fetch_that_it_runs_for(void **state)
+{
+    (void)state;
+    begin(1);
+    scene.database.on_save = count_claims;
+    scene.on_restore = fetch_twice;
+    assert_string_equal(ask("{:fetch, \"a\", :stop}"), ":ok");
+    mesh_test_advance(5000);
+    assert_int_equal(signer.claims, 2);
+    for (int i = 0; i < 3; i++)
+        respond(await_request(10), 200, "");
     end();
 }
 
@@ -307,6 +338,7 @@ int main(void)
         cmocka_unit_test(each_attempt_is_signed_anew_and_no_header_is_saved),
         cmocka_unit_test(only_a_request_that_needs_the_handler_has_the_longer_record),
         cmocka_unit_test(a_fetch_is_signed_only_once_it_has_a_place),
+        cmocka_unit_test(a_restore_does_not_take_the_place_of_the_fetch_that_it_runs_for),
         cmocka_unit_test(headers_that_have_waited_for_long_are_set_again),
         cmocka_unit_test(the_handler_may_call_another_process),
         cmocka_unit_test(a_failed_handler_sends_nothing_and_uses_up_no_attempt),
