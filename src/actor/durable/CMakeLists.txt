@@ -38,6 +38,7 @@ mesh_sources(
     posts/posts_reclaim.c
     posts/posts_rows.c
     posts/posts_send.c
+    posts/posts_throttle.c
     posts/posts_window.c
     delivery/reminders.c
     delivery/reminders_order.c

@@ -41,16 +41,18 @@ enum { DURABLE_TABLE_QUEUE_BYTES = 4 << 20 };
 /* ---- Steps ---- */
 
 /* Creates the gate of an activation. Errors: MESH_ENOMEM. */
-static int durable_begin(struct runtime *rt, struct actor *a)
+static int durable_begin(struct runtime *rt, struct actor *a, const struct message *m)
 {
     struct relations *relations = relations_of(a);
     const mesh_store_key key = state_key_of(a);
     const int rc = gate_create(rt, &key, &relations->gate);
-    if (rc == MESH_OK) {
-        relations->gate->class = a->class;
-        relations->since_ms = clock_wall_ms();
-    }
-    return rc;
+    if (rc != MESH_OK)
+        return rc;
+    relations->gate->class = a->class;
+    relations->since_ms = clock_wall_ms();
+    if (actor_phase_of(a) == PHASE_RESTARTING && m->kind == MESSAGE_CALL)
+        posts_inherit_round(relations->gate, m, clock_now_ns());
+    return MESH_OK;
 }
 
 /* Waits for the store if the process changes its tables faster than they are saved. Its mailbox fills meanwhile. */
@@ -138,7 +140,7 @@ static enum fate durable_step(struct coroutine *c, struct actor *a, struct messa
     if (rc != MESH_OK)
         return durable_refuse_step(c, a, m, rc, signal);
     if (a->relations == NULL || a->relations->gate == NULL)
-        rc = durable_begin(rt, a);
+        rc = durable_begin(rt, a, m);
     if (rc != MESH_OK)
         return process_fail_start(c, m, rc);
     return durable_run_step(c, a, m);
@@ -177,11 +179,13 @@ static void durable_forget(struct coroutine *c, struct actor *a, struct message 
     step_track_call(c->step, request);
 }
 
-static bool durable_is_busy(struct runtime *rt, const struct actor *a)
+/* A process whose posts wait would be loaded again at once, and no longer know that they have reached no handler. */
+static bool durable_is_busy(struct runtime *rt, const struct actor *a, bool has_timed_out)
 {
     (void)rt;
     struct gate *g = a->relations != NULL ? a->relations->gate : NULL;
-    return g != NULL && (gate_is_busy(g) || posts_are_in_flight(g->posts));
+    return g != NULL &&
+           (gate_is_busy(g) || posts_are_in_flight(g->posts) || (has_timed_out && posts_are_waiting(g->posts)));
 }
 
 static bool durable_flush(struct coroutine *c, struct actor *a)
@@ -217,7 +221,6 @@ static const struct state_ops durable_ops = {
     .is_busy = durable_is_busy,
     .flush = durable_flush,
     .on_dropped = agenda_on_dropped,
-    .is_follower = posts_is_follower,
     .release = release_process,
     .refuse = durable_refuse,
     .merge = merge_handle,
@@ -266,6 +269,7 @@ void durable_fini(struct durable *durable)
 {
     assert(durable->gate_count == 0); /* counted in the test kit only */
     assert(atomic_load_explicit(&durable->posts_weight, memory_order_relaxed) == 0);
+    posts_throttles_fini(&durable->throttles);
     schemas_free(durable->schemas);
     due_free(durable->scheduler);
 }

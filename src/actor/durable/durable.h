@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 
 #include "actor/durable/awake_restart.h"
+#include "actor/durable/posts/posts_throttle.h"
 #include "actor/durable/tables/overlay_cache.h"
 #include "actor/runtime/classes.h"
 #include "base/util/list.h"
@@ -60,7 +61,8 @@ struct durable {
     _Atomic bool scans_keys; /* a task is building a filter of keys: keys_cache.c. Relaxed: it orders no other data */
     _Atomic int64_t unsaved; /* bytes of output and table changes that wait for the store: gate_output.c */
     _Atomic uint32_t posts_weight; /* of the followers in flight: posts_window.h */
-    struct overlay_cache cache;    /* of the rows of tables */
+    struct posts_throttles throttles;
+    struct overlay_cache cache; /* of the rows of tables */
 
     /* The gates, for durable_check. Empty outside the test kit. The lock is taken before that of a gate. */
     struct spin gates_lock;

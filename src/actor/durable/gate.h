@@ -103,8 +103,10 @@ struct gate {
     struct keys *keys;                     /* idempotency keys, or NULL. Owner only */
     mesh_bytes dormant_state;              /* owned: the loaded state, until the module starts. Owner only */
     struct store_version loaded;           /* when the activation began. Owner only */
-    struct list in_node;                   /* in durable->gates, in the test kit */
-    char names[];                          /* capability, module and id */
+    uint64_t round_ns,
+        round_posts_ns;  /* when the round of posts began, and their time in it: posts_receive.c. Owner only */
+    struct list in_node; /* in durable->gates, in the test kit */
+    char names[];        /* capability, module and id */
 };
 
 /* The result of a step. */

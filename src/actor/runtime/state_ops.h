@@ -52,8 +52,9 @@ struct state_ops {
     bool (*save)(struct coroutine *c, struct actor *a, bool is_last);
     /* Deletes the saved state. request: the MESSAGE_FORGET, which it may fail, or NULL for mesh_stop. */
     void (*forget)(struct coroutine *c, struct actor *a, struct message *request);
-    /* Whether the process must not be passivated: a save is in flight, or its snapshot could not be kept. */
-    bool (*is_busy)(struct runtime *rt, const struct actor *a);
+    /* Whether the process must not be passivated: a save is in flight, or its snapshot could not be kept.
+     * has_timed_out: the only reason to passivate it is its idle timeout. */
+    bool (*is_busy)(struct runtime *rt, const struct actor *a, bool has_timed_out);
     /* Runs first when a process ends, and waits until its pending output is sent. False: it is durable, and its
      * state may differ from the saved one. */
     bool (*flush)(struct coroutine *c, struct actor *a);
@@ -82,8 +83,6 @@ struct state_ops {
     enum fate (*step)(struct coroutine *c, struct actor *a, struct message *m);
     /* Handles a post, a call with a key, a MESSAGE_EDIT, MESSAGE_ANSWER, MESSAGE_POSTS or MESSAGE_DUE. */
     enum fate (*handle)(struct coroutine *c, struct actor *a, struct message *m);
-    /* Whether the post m was sent ahead of its turn, so that refusing it costs no delay. Any thread. */
-    bool (*is_follower)(const struct message *m);
     /* Ends the step without its save, and consumes m, which may be NULL. */
     enum fate (*fail)(struct step *s, enum step_cause cause, struct message *m, int error);
     /* Precedes a restore whose process survives a refusal: reload.h. The step is not saved before it ends. */

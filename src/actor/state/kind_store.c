@@ -264,8 +264,9 @@ static int kind_put(struct runtime *rt, struct actor *a, struct saved_state *sta
 }
 
 /* Whether no more snapshots can be kept. A process that need not end then remains the keeper of its state. */
-static bool kind_is_full(struct runtime *rt, const struct actor *a)
+static bool kind_is_full(struct runtime *rt, const struct actor *a, bool has_timed_out)
 {
+    (void)has_timed_out;
     const bool full = a->class->module->ops.snapshot != NULL && unsaved_is_full(&rt->state->unsaved);
     if (full)
         limit_reached(rt->limits, LIMIT_UNSAVED_SNAPSHOTS);
@@ -274,7 +275,7 @@ static bool kind_is_full(struct runtime *rt, const struct actor *a)
 
 static bool kind_save(struct coroutine *c, struct actor *a, bool is_last)
 {
-    if (is_last || !kind_is_full(c->self.runtime, a))
+    if (is_last || !kind_is_full(c->self.runtime, a, false))
         return state_save(c, a, is_last);
     state_report_failure(c, a, "cannot save snapshot", MESH_ELIMIT);
     return false;

@@ -261,6 +261,8 @@ void delivery_free(struct step *s)
 {
     if (s->delivery != NULL && s->delivery->turn_ns != 0)
         delivery_end_turn(s->gate->runtime->durable, s->delivery->turn_ns);
+    if (s->delivery != NULL && s->delivery->kind == LETTER_INCOMING)
+        s->gate->round_posts_ns += clock_now_ns() - s->delivery->began_ns;
     free(s->delivery);
     s->delivery = NULL;
 }
@@ -298,6 +300,7 @@ static struct delivery *delivery_create(struct coroutine *c, const struct delive
     d->policy = delivery_policy(c->self.runtime, &actor_module(c->self.actor)->ops, message->is_reminder);
     (void)delivery_read_row(c->step->gate->rows, d->kind, d->name, message->subject, &d->attempt);
     d->attempt.returned = message->returned;
+    d->began_ns = d->kind == LETTER_INCOMING ? clock_now_ns() : 0;
     d->due_ms = message->due_ms;
     d->only_starts = message->term.data == NULL;
     d->precedes_send = message->precedes_send;

@@ -52,6 +52,7 @@ struct delivery_message {
 struct delivery {
     struct letter_attempt attempt;
     struct attempts_policy policy;
+    uint64_t began_ns; /* of an incoming post; otherwise 0 */
     uint64_t wait_ms;  /* until the message should be offered again */
     uint64_t due_ms;   /* of a reminder, also in the retry of its dead letter; otherwise 0 */
     uint64_t turn_ns;  /* its value of durable->suspect_until_ns; 0: it has no turn */
@@ -98,7 +99,7 @@ void delivery_record_failure(struct step *s, mesh_term reason, bool started);
  * Older senders ignore the reason, and retry at their own pace. */
 void delivery_ask_to_resend(struct coroutine *c, struct message *m);
 
-/* Follows note_end, and ends the turn of a suspect. s->delivery may be NULL. */
+/* Follows note_end. Ends the turn of a suspect, and adds the time of a post to its round. s->delivery may be NULL. */
 void delivery_free(struct step *s);
 
 /* ---- Attempt rows, outside a delivery. rows may be NULL, except in delivery_put_row ---- */

@@ -2,7 +2,8 @@
  *
  * A post is a row (posts_rows.h). In memory, posts are queued per receiver in the order of their numbers. Followers may
  * be in flight behind the head of a queue, but only the outcome of the head is acted on: any other post is sent again.
- * After a failure the queue backs off exponentially, or for the time that the receiver names. */
+ * After a failure the queue backs off exponentially, or for the time that the receiver names. If the receiver is absent
+ * or overloaded, the queue also waits in its throttle (posts_throttle.h). */
 #include "actor/durable/posts/posts.h"
 
 #include <stdio.h>
@@ -17,6 +18,7 @@
 #include "actor/durable/posts/posts_queues.h"
 #include "actor/durable/posts/posts_rows.h"
 #include "actor/durable/posts/posts_send.h"
+#include "actor/durable/posts/posts_throttle.h"
 #include "actor/durable/posts/posts_window.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/start.h"
@@ -75,10 +77,11 @@ static int posts_drop(struct rows *rows, uint64_t number)
     return delivery_drop_letter(rows, LETTER_OUTGOING, posts_number_name(number, name));
 }
 
-static struct posts *posts_of(struct gate *g)
+static struct posts *posts_of(const struct coroutine *c)
 {
+    struct gate *g = c->step->gate;
     if (g->posts == NULL)
-        g->posts = posts_create();
+        g->posts = posts_create(&g->runtime->durable->throttles, actor_number(c->self.actor));
     return g->posts;
 }
 
@@ -86,6 +89,86 @@ static struct posts_queue *posts_queue_of(struct runtime *rt, struct posts *p, c
 {
     char key[POSTS_KEY_BYTES];
     return posts_get_queue(p, rt->key, (mesh_bytes){key, posts_key(key, v->capability, v->module, v->id)});
+}
+
+/* ---- Pauses ---- */
+
+/* Whether an attempt has failed for a reason that no outage of the store causes. */
+static bool posts_is_persistent_error(uint64_t event)
+{
+    return event == POSTS_COMPLETED + MESH_ENOCAPABILITY || event == POSTS_COMPLETED + MESH_ENOMODULE ||
+           event == POSTS_COMPLETED + MESH_EDENIED || event == POSTS_COMPLETED + MESH_ECRASHED;
+}
+
+/* Returns the back-off after a failure, and doubles the next one. */
+static uint64_t posts_back_off_ms(struct posts_queue *queue, uint64_t event)
+{
+    const uint32_t max = posts_is_persistent_error(event) ? POSTS_DOUBLINGS : POSTS_DOUBLINGS_SHORT;
+    const struct retry_policy retry = {.first_ms = POSTS_PAUSE_MS, .max_ms = (uint32_t)POSTS_PAUSE_MS << max};
+    const uint64_t delay_ms = retry_delay_ms(&retry, queue->failures + 1U, 0);
+    queue->failures += queue->failures < POSTS_DOUBLINGS;
+    return delay_ms;
+}
+
+static void posts_pause(struct coroutine *c, struct posts_queue *queue, uint64_t delay_ms)
+{
+    struct worker *w = c->worker;
+    queue->state = POSTS_QUEUE_PAUSED;
+    queue->window = 0;
+    queue->retry_ns = worker_clock(w) + min_u64(delay_ms, POSTS_PAUSE_MAX_MS) * NS_PER_MS;
+    timers_signal_at(w, queue->retry_ns, actor_number(c->self.actor), MESSAGE_POSTS, queue->hashed.hash);
+}
+
+/* Logs a post that keeps failing, and saves since when and why, for `mesh letters` and the metrics. */
+static void posts_report_waiting(struct coroutine *c, uint64_t number, const struct posts_view *v, int error,
+                                 const char *reason)
+{
+    struct runtime *rt = c->self.runtime;
+    uint8_t space[POSTS_NUMBER_BYTES];
+    const mesh_bytes name = posts_number_name(number, space);
+    struct letter_attempt attempt;
+    if (delivery_read_row(c->step->gate->rows, LETTER_OUTGOING, name, 0, &attempt) &&
+        strcmp(attempt.reason, reason) == 0)
+        return;
+    attempt.history.since_ms = attempt.history.since_ms != 0 ? attempt.history.since_ms : clock_wall_ms();
+    snprintf(attempt.reason, sizeof attempt.reason, "%s", reason);
+    (void)delivery_put_row(c->step->gate->rows, LETTER_OUTGOING, name,
+                           &attempt); /* without memory: after the next failure */
+    log_limited(&rt->log, &rt->durable->log_posts, clock_now_ns(), MESH_LOG_WARN, "a post waits for its receiver",
+                log_name("capability", v->capability), log_name("module", v->module), log_bytes("id", v->id),
+                log_bytes("error", mesh_str(reason)), log_name("from_module", c->step->gate->class->module_name),
+                log_bytes("from_id", gate_id(c->step->gate).id),
+                log_bytes("hint", mesh_str(diagnosis_hint(error, term_nil()))));
+}
+
+/* Pauses a queue whose head has failed. cause: the error for due_jitter_ms. */
+static void posts_back_off(struct coroutine *c, struct posts_queue *queue, int cause, uint64_t delay_ms)
+{
+    const uint64_t post[] = {actor_number(c->self.actor), queue->first->number};
+    posts_pause(c, queue, due_jitter_ms(c->self.runtime, cause, (mesh_bytes){post, sizeof post}, delay_ms));
+}
+
+/* Whether the throttle holds a head back. The queue then backs off as if it had sent a copy. */
+static bool posts_is_throttled(struct coroutine *c, struct posts_queue *queue, const struct posts_view *v)
+{
+    struct posts *p = c->step->gate->posts;
+    if (queue->is_released) {
+        queue->is_released = false;
+        if (queue->has_waited)
+            posts_throttle_leave(p->throttles, &queue->waiter);
+        return false;
+    }
+    const struct posts_hold hold = posts_throttle_admit(p->throttles, c->worker, &queue->waiter);
+    if (hold.error == MESH_OK)
+        return false;
+    p->has_waited = queue->has_waited = true;
+    const uint64_t delay_ms = posts_back_off_ms(queue, POSTS_COMPLETED + (uint64_t)hold.error);
+    const bool lasts = queue->failures == POSTS_DOUBLINGS;
+    if (lasts)
+        posts_report_waiting(c, queue->first->number, v, hold.error, mesh_error_name(hold.error));
+    /* With jitter, because only one of the queues that end their pauses together can probe. */
+    posts_back_off(c, queue, MESH_EBUSY, lasts ? max_u64(delay_ms, hold.pause_ms) : delay_ms);
+    return true;
 }
 
 /* ---- Sending ---- */
@@ -101,13 +184,14 @@ static void posts_count_retry(const struct coroutine *c)
     stats_count(worker_stats(c->worker, class_index_of(c->self.actor->class)), COUNT_POST_RETRIES);
 }
 
-/* A first copy spares the receiver a note (attempts.h). Older receivers reject it, so it is declared only while notes
- * are written. */
+/* A first copy spares the receiver a note (attempts.h). Release 0.3 rejects it, so it is declared only to a receiver
+ * that takes followers or may be writing notes. This node need not know of the death that has caused a wait. */
 static struct posts_copy posts_copy_of(struct runtime *rt, const struct posts_item *item, const struct posts_view *v,
                                        uint64_t predecessor)
 {
     const bool is_first = item->is_untried && posts_phase_of(v) == POSTS_DELIVERING && rt->durable->posts_window > 0 &&
-                          attempts_need_notes(quarantine_since_unclean_ms(rt), rt->options.quarantine_ms);
+                          (item->queue->window > 0 || item->queue->has_waited ||
+                           attempts_need_notes(quarantine_since_unclean_ms(rt), rt->options.quarantine_ms));
     return (struct posts_copy){item->number, predecessor, is_first};
 }
 
@@ -135,13 +219,16 @@ static void posts_send(struct coroutine *c, struct posts_queue *queue)
     struct actor *a = c->self.actor;
     struct posts_view v;
     const uint64_t number = queue->first->number;
+    const bool is_returned = posts_saved_return(c->step->gate->rows, number) != LETTER_NOT_RETURNED;
+    int rc = posts_read(posts_row(c->step->gate->rows, number), &v);
+    if (rc == MESH_OK && !is_returned && posts_is_throttled(c, queue, &v))
+        return;
     queue->state = POSTS_QUEUE_IN_FLIGHT;
     c->step->gate->posts->in_flight++;
-    if (posts_saved_return(c->step->gate->rows, number) != LETTER_NOT_RETURNED) {
+    if (is_returned) {
         posts_notify(w->runtime, w, actor_number(a), POSTS_REFUSED, number);
         return;
     }
-    int rc = posts_read(posts_row(c->step->gate->rows, number), &v);
     const struct posts_copy copy =
         rc == MESH_OK ? posts_copy_of(w->runtime, queue->first, &v, 0) : (struct posts_copy){0};
     if (rc == MESH_OK)
@@ -187,42 +274,18 @@ static void posts_advance(struct coroutine *c, struct posts_queue *queue)
     posts_send_ready(c);
 }
 
-/* Whether an attempt has failed for a reason that no outage of the store causes. */
-static bool posts_is_persistent_error(uint64_t event)
-{
-    return event == POSTS_COMPLETED + MESH_ENOCAPABILITY || event == POSTS_COMPLETED + MESH_ENOMODULE ||
-           event == POSTS_COMPLETED + MESH_EDENIED || event == POSTS_COMPLETED + MESH_ECRASHED;
-}
-
-/* Returns the back-off after a failure, and doubles the next one. */
-static uint64_t posts_back_off_ms(struct posts_queue *queue, uint64_t event)
-{
-    const uint32_t max = posts_is_persistent_error(event) ? POSTS_DOUBLINGS : POSTS_DOUBLINGS_SHORT;
-    const struct retry_policy retry = {.first_ms = POSTS_PAUSE_MS, .max_ms = (uint32_t)POSTS_PAUSE_MS << max};
-    const uint64_t delay_ms = retry_delay_ms(&retry, queue->failures + 1U, 0);
-    queue->failures += queue->failures < POSTS_DOUBLINGS;
-    return delay_ms;
-}
-
-static void posts_pause(struct coroutine *c, struct posts_queue *queue, uint64_t delay_ms)
-{
-    struct worker *w = c->worker;
-    queue->state = POSTS_QUEUE_PAUSED;
-    queue->window = 0;
-    queue->retry_ns = worker_clock(w) + min_u64(delay_ms, POSTS_PAUSE_MAX_MS) * NS_PER_MS;
-    timers_signal_at(w, queue->retry_ns, actor_number(c->self.actor), MESSAGE_POSTS, queue->hashed.hash);
-}
-
-/* Ends the pause of the queue with this hash. The timer may be that of an earlier pause. */
-static void posts_end_pause(struct coroutine *c, uint64_t hash)
+/* Ends the pause of the queue with this hash, if it is released or its time has come. A timer may be that of an earlier
+ * pause. */
+static void posts_end_pause(struct coroutine *c, uint64_t hash, bool is_released)
 {
     const uint64_t now_ns = worker_clock(c->worker);
     struct hash_node *next = hash_table_find(&c->step->gate->posts->queues, hash);
     while (next != NULL) {
         struct posts_queue *queue = container_of(next, struct posts_queue, hashed);
         next = hash_table_find_next(next);
-        if (queue->state != POSTS_QUEUE_PAUSED || now_ns < queue->retry_ns)
+        if (queue->state != POSTS_QUEUE_PAUSED || (now_ns < queue->retry_ns && !is_released))
             continue;
+        queue->is_released = is_released;
         queue->state = POSTS_QUEUE_IDLE;
         posts_advance(c, queue);
     }
@@ -289,7 +352,7 @@ static int posts_assign_number(struct coroutine *c, struct posts_view *v, uint64
 
 int posts_add(struct coroutine *c, const mesh_request *request)
 {
-    struct posts *p = posts_of(c->step->gate);
+    struct posts *p = posts_of(c);
     struct rows *rows = gate_rows(c->step->gate);
     struct posts_view v = {.capability = mesh_str(request->capability),
                            .module = mesh_str(request->module),
@@ -333,7 +396,7 @@ static void posts_queue_rows(struct coroutine *c, bool confirmed)
     for (const struct store_row *row = NULL; (row = rows_next(rows, STORE_POST, row)) != NULL;)
         numbers[n++] = posts_number_of(row->name);
     qsort(numbers, count, sizeof *numbers, posts_compare);
-    struct posts *p = posts_of(c->step->gate);
+    struct posts *p = posts_of(c);
     if (numbers[count - 1] > POSTS_RESERVED && numbers[count - 1] > p->reserved)
         p->reserved = numbers[count - 1];
     for (uint32_t i = 0; i < count; i++) {
@@ -362,7 +425,7 @@ void posts_reload(struct coroutine *c)
     struct posts *old = c->step->gate->posts;
     if (old == NULL)
         return;
-    c->step->gate->posts = posts_create();
+    c->step->gate->posts = posts_create(old->throttles, old->process);
     c->step->gate->posts->step = old->step;
     c->step->gate->posts->saved = old->saved;
     c->step->gate->posts->reserved = old->reserved;
@@ -456,28 +519,6 @@ __attribute__((noinline)) static enum fate posts_return(struct coroutine *c, str
     return deliver_traced(c->step, m, &message, &ops, &(struct posts_returned){queue, message.term});
 }
 
-/* Logs a post that keeps failing, and saves since when and why, for `mesh letters` and the metrics. */
-static void posts_report_waiting(struct coroutine *c, uint64_t number, const struct posts_view *v, int error,
-                                 const char *reason)
-{
-    struct runtime *rt = c->self.runtime;
-    uint8_t space[POSTS_NUMBER_BYTES];
-    const mesh_bytes name = posts_number_name(number, space);
-    struct letter_attempt attempt;
-    if (delivery_read_row(c->step->gate->rows, LETTER_OUTGOING, name, 0, &attempt) &&
-        strcmp(attempt.reason, reason) == 0)
-        return;
-    attempt.history.since_ms = attempt.history.since_ms != 0 ? attempt.history.since_ms : clock_wall_ms();
-    snprintf(attempt.reason, sizeof attempt.reason, "%s", reason);
-    (void)delivery_put_row(c->step->gate->rows, LETTER_OUTGOING, name,
-                           &attempt); /* without memory: after the next failure */
-    log_limited(&rt->log, &rt->durable->log_posts, clock_now_ns(), MESH_LOG_WARN, "a post waits for its receiver",
-                log_name("capability", v->capability), log_name("module", v->module), log_bytes("id", v->id),
-                log_bytes("error", mesh_str(reason)), log_name("from_module", c->step->gate->class->module_name),
-                log_bytes("from_id", gate_id(c->step->gate).id),
-                log_bytes("hint", mesh_str(diagnosis_hint(error, term_nil()))));
-}
-
 /* Backs off after a send that failed or has an unknown outcome. */
 static void posts_fail(struct coroutine *c, const struct message *m, struct posts_queue *queue, struct posts_view *v)
 {
@@ -497,8 +538,20 @@ static void posts_fail(struct coroutine *c, const struct message *m, struct post
         v->crashes++;
         (void)posts_write(c->step->gate->rows, number, v); /* if out of memory, the crash is not counted */
     }
-    const uint64_t post[] = {actor_number(c->self.actor), number};
-    posts_pause(c, queue, due_jitter_ms(c->self.runtime, error, (mesh_bytes){post, sizeof post}, delay_ms));
+    posts_back_off(c, queue, error, delay_ms);
+}
+
+/* Passes the outcome of a head to the receiver's throttle. A head that is sent again at once keeps its turn. */
+static void posts_update_throttle(struct coroutine *c, struct posts_queue *queue, uint64_t event)
+{
+    struct posts *p = c->step->gate->posts;
+    queue->is_released = event == POSTS_NONCE || event == POSTS_SKIPPED || event == POSTS_UNDECIDED;
+    if (posts_is_not_taken(event)) {
+        p->has_waited = queue->has_waited = true;
+        posts_throttle_on_refusal(p->throttles, c->worker, &queue->waiter, (int)(event - POSTS_COMPLETED));
+    } else if (!queue->is_released) {
+        posts_throttle_on_answer(p->throttles, c->worker, queue->hashed.hash);
+    }
 }
 
 /* Whether a reply answers an earlier phase of its post. The reply to the current one is then still to come. */
@@ -550,6 +603,7 @@ static enum fate posts_complete_head(struct coroutine *c, struct message *m, str
     bool advanced = false;
     c->step->gate->posts->in_flight--;
     queue->state = POSTS_QUEUE_IDLE;
+    posts_update_throttle(c, queue, m->from);
     if (m->from != POSTS_COMPLETED)
         posts_window_interrupt(queue);
     if (m->from == POSTS_SKIPPED || m->from == POSTS_UNDECIDED) {
@@ -581,7 +635,7 @@ static enum fate posts_handle_completion(struct runtime *rt, struct coroutine *c
     if (item != NULL) {
         const bool was_follower = item->weight > 0;
         posts_window_leave(p, item);
-        if (m->from != POSTS_NONCE && m->from != POSTS_SKIPPED && m->from != POSTS_COMPLETED + MESH_EBUSY)
+        if (m->from != POSTS_NONCE && m->from != POSTS_SKIPPED && !posts_is_not_taken(m->from))
             item->is_untried = false;
         if (item == queue->first && queue->state == POSTS_QUEUE_IN_FLIGHT &&
             !posts_is_outdated(m->from, posts_phase_of(&v)))
@@ -602,7 +656,7 @@ enum fate posts_handle_event(struct runtime *rt, struct coroutine *c, struct mes
     if (c->step->gate->posts != NULL && m->from == POSTS_SAVED)
         posts_handle_saved(c, m->ref);
     else if (c->step->gate->posts != NULL)
-        posts_end_pause(c, m->ref);
+        posts_end_pause(c, m->ref, m->from == POSTS_RELEASED);
     message_unref(rt, c->worker, m);
     return ACTOR_KEPT;
 }

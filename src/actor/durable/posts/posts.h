@@ -45,7 +45,8 @@ enum {
 /* The event in the `from` field of a MESSAGE_POSTS. Its `ref` is the number of a post or a step, or for a pause the
  * hash of a queue. */
 enum posts_event {
-    POSTS_RETRY, /* a back-off has ended; must be 0, which timers_signal_at sends */
+    POSTS_RETRY,    /* a back-off has ended; must be 0, which timers_signal_at sends */
+    POSTS_RELEASED, /* the throttle has ended a pause: posts_throttle.h */
     POSTS_SAVED,
     POSTS_REFUSED,   /* the receiver has refused the post permanently, or its return is being retried */
     POSTS_NONCE,     /* the receiver has a reservation; the term is {:reserved, Nonce} */
@@ -80,13 +81,14 @@ enum fate posts_handle_event(struct runtime *rt, struct coroutine *c, struct mes
 /* Handles and consumes an incoming post. */
 enum fate posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
-/* state_ops.is_follower. */
-bool posts_is_follower(const struct message *m);
+/* Begins the first round of posts (posts_receive.c) in an activation that has inherited its mailbox with m. */
+void posts_inherit_round(struct gate *g, const struct message *m, uint64_t now_ns);
 
-/* Whether a post has been sent and awaits its acknowledgement; whether there is any; whether one waits for the running
- * step. These and posts_free accept NULL. */
+/* Whether a post has been sent and awaits its acknowledgement; whether there is any; whether there is any, and one has
+ * waited in a throttle; whether one waits for the running step. These and posts_free accept NULL. */
 bool posts_are_in_flight(const struct posts *posts);
 bool posts_are_pending(const struct posts *posts);
+bool posts_are_waiting(const struct posts *posts);
 bool posts_are_fresh(const struct posts *posts);
 
 void posts_free(struct posts *posts);

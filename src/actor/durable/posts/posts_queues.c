@@ -20,6 +20,7 @@ struct posts_queue *posts_get_queue(struct posts *p, struct siphash_key hash_key
     }
     struct posts_queue *queue = must_calloc(1, sizeof *queue + key.len);
     *queue = (struct posts_queue){.hashed.hash = hash, .last = &queue->first, .key_len = key.len};
+    queue->waiter = (struct posts_waiter){.process = p->process, .receiver = hash};
     memcpy(queue->key, key.data, key.len);
     hash_table_must_add(&p->queues, &queue->hashed);
     return queue;
@@ -27,6 +28,7 @@ struct posts_queue *posts_get_queue(struct posts *p, struct siphash_key hash_key
 
 void posts_drop_queue(struct posts *p, struct posts_queue *queue)
 {
+    assert(queue->waiter.throttle == NULL);
     hash_table_remove(&p->queues, &queue->hashed);
     free(queue);
 }
@@ -86,9 +88,11 @@ void posts_truncate(struct posts *p, struct posts_item **from)
     }
 }
 
-struct posts *posts_create(void)
+struct posts *posts_create(struct posts_throttles *throttles, uint64_t process)
 {
     struct posts *p = must_calloc(1, sizeof *p);
+    p->throttles = throttles;
+    p->process = process;
     p->step = 1;
     p->steps_last = &p->steps;
     p->ready_last = &p->ready;
@@ -103,6 +107,11 @@ bool posts_are_pending(const struct posts *posts)
 bool posts_are_in_flight(const struct posts *posts)
 {
     return posts != NULL && posts->in_flight > 0;
+}
+
+bool posts_are_waiting(const struct posts *posts)
+{
+    return posts_are_pending(posts) && posts->has_waited;
 }
 
 bool posts_are_fresh(const struct posts *posts)
@@ -126,6 +135,8 @@ void posts_free(struct posts *posts)
         return;
     if (posts->weight > 0)
         atomic_fetch_sub_explicit(posts->node_weight, posts->weight, memory_order_relaxed);
+    for (struct hash_node *n = NULL; posts->has_waited && (n = hash_table_iterate(&posts->queues, n)) != NULL;)
+        posts_throttle_leave(posts->throttles, &container_of(n, struct posts_queue, hashed)->waiter);
     hash_table_fini(&posts->queues, posts_free_queue);
     free(posts);
 }

@@ -10,6 +10,7 @@
 
 #include <mesh/bytes.h>
 
+#include "actor/durable/posts/posts_throttle.h"
 #include "base/util/hash_table.h"
 #include "base/util/siphash.h"
 
@@ -35,6 +36,9 @@ struct posts_queue {
     enum posts_state state;         /* of its head */
     uint32_t failures;
     uint32_t window, weight; /* the limit for its followers in flight, and their weight */
+    bool is_released;        /* its next head passes the throttle */
+    bool has_waited;         /* in a throttle, so it may still be there */
+    struct posts_waiter waiter;
     uint64_t retry_ns;
     size_t key_len;
     char key[]; /* posts_key */
@@ -42,22 +46,25 @@ struct posts_queue {
 
 struct posts {
     struct hash_table queues;
-    uint32_t count, in_flight;     /* posts; queues whose head is in flight */
-    uint32_t weight;               /* of the followers in flight */
-    _Atomic uint32_t *node_weight; /* includes that; NULL before the first follower */
-    uint64_t step, saved;          /* the running step and the last saved step; a post that need not wait has step 0 */
-    bool fresh;                    /* the running step has added items */
-    uint64_t reserved;             /* the highest number of a reserved post in this activation; 0: none */
+    struct posts_throttles *throttles; /* those of the node */
+    uint64_t process;                  /* the sender's number */
+    bool has_waited;                   /* one of its queues */
+    uint32_t count, in_flight;         /* posts; queues whose head is in flight */
+    uint32_t weight;                   /* of the followers in flight */
+    _Atomic uint32_t *node_weight;     /* includes that; NULL before the first follower */
+    uint64_t step, saved; /* the running step and the last saved step; a post that need not wait has step 0 */
+    bool fresh;           /* the running step has added items */
+    uint64_t reserved;    /* the highest number of a reserved post in this activation; 0: none */
     struct posts_item *steps, **steps_last;
     struct posts_queue *ready, **ready_last;
 };
 
-struct posts *posts_create(void);
+struct posts *posts_create(struct posts_throttles *throttles, uint64_t process);
 
 /* Finds or creates the queue of a receiver. key: from posts_key.  */
 struct posts_queue *posts_get_queue(struct posts *p, struct siphash_key hash_key, mesh_bytes key);
 
-/* Frees an empty queue. */
+/* Frees an empty queue, which does not wait in a throttle. */
 void posts_drop_queue(struct posts *p, struct posts_queue *queue);
 
 /* Append a post to a queue; remove and free its head. */

@@ -9,8 +9,12 @@
  * that nonce, to deliver it; or :release, which is answered with :refused.
  *
  * A follower (posts_window.h) or a first copy (posts_send.h) has three elements after the payload: the nonce or 0, the
- * predecessor or 0, and whether it is a first copy. A follower is answered with :skipped if it is not the next post, or
- * if it has waited so long that more followers would delay the callers.
+ * predecessor or 0, and whether it is a first copy. A follower is answered with :skipped if it is not the next post.
+ *
+ * Posts can be sent again, so they must not hold up callers. The posts that are in the mailbox together form a *round*,
+ * and may take POSTS_ROUND_NS more than its other messages have taken. The rest is refused with MESH_EBUSY, or skipped.
+ * A call therefore waits for the posts of two rounds at most, and each round handles a post however busy the process
+ * is.
  *
  * The receiver counts the attempts (delivery.h), because only it knows of its signals and its module's settings. After
  * the last one it records the post as refused, exactly as if the sender had taken it back. */
@@ -32,8 +36,9 @@
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
+#include "base/util/minmax.h"
 
-#define POSTS_FOLLOWER_WAIT_NS UINT64_C(100000000)
+#define POSTS_ROUND_NS UINT64_C(100000000)
 
 uint32_t posts_marks_cached = 4096;
 uint32_t posts_reservations_max = POSTS_MAX;
@@ -68,13 +73,6 @@ static int posts_decode_incoming(struct message *m, char key[POSTS_KEY_BYTES], s
         return MESH_EBADTERM;
     post->sender = (mesh_bytes){key, posts_key(key, capability, module, id)};
     return MESH_OK;
-}
-
-bool posts_is_follower(const struct message *m)
-{
-    uint64_t predecessor;
-    return mesh_match(payload_term(&m->body), "{_, _, _, _, _, _, _, ~u, _}", &predecessor) == MESH_OK &&
-           predecessor != 0;
 }
 
 static void posts_reply(struct coroutine *c, struct message *m, mesh_term reply)
@@ -154,6 +152,39 @@ static enum fate posts_finish(struct coroutine *c, struct message *m, int rc)
     return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
 }
 
+/* ---- Rounds ---- */
+
+/* Failed attempts end their activations, whose time for posts is then lost. So the whole wait of m counts. */
+void posts_inherit_round(struct gate *g, const struct message *m, uint64_t now_ns)
+{
+    g->round_ns = now_ns;
+    g->round_posts_ns = now_ns - min_u64(m->since_ns, now_ns);
+}
+
+/* Whether the round of the post m has time left. A post that has arrived during a round begins the next. */
+static bool posts_round_has_time(struct coroutine *c, const struct message *m)
+{
+    struct gate *g = c->step->gate;
+    const uint64_t now_ns = worker_clock(c->worker);
+    if (m->since_ns > g->round_ns) {
+        g->round_ns = now_ns;
+        g->round_posts_ns = 0;
+    }
+    const uint64_t others_ns = now_ns - min_u64(g->round_ns + g->round_posts_ns, now_ns);
+    return g->round_posts_ns < POSTS_ROUND_NS + others_ns;
+}
+
+/* Consumes a post that its sender must send again. Release 0.3 takes any reply to a head for an acknowledgement. */
+static enum fate posts_skip(struct coroutine *c, struct message *m, const struct posts_incoming *post)
+{
+    tracing_postpone(c);
+    if (post->predecessor != 0)
+        posts_reply(c, m, process_atom_term("skipped", (uint8_t[MESSAGE_INLINE]){0}));
+    else
+        ticket_fail(c->self.runtime, c->worker, m, MESH_EBUSY, (mesh_term){0});
+    return posts_finish(c, m, MESH_OK);
+}
+
 /* Handles a post that is no duplicate. */
 static enum fate posts_receive_new(struct coroutine *c, struct message *m, struct posts_incoming *post)
 {
@@ -164,9 +195,9 @@ static enum fate posts_receive_new(struct coroutine *c, struct message *m, struc
                                              .subject = post->number,
                                              .term = post->payload,
                                              .is_first = post->is_first};
-    if (!post->withdrawn)
-        return deliver(c->step, m, &message, &ops, post);
-    return posts_finish(c, m, posts_refuse(c->step, post));
+    if (post->withdrawn)
+        return posts_finish(c, m, posts_refuse(c->step, post));
+    return posts_round_has_time(c, m) ? deliver(c->step, m, &message, &ops, post) : posts_skip(c, m, post);
 }
 
 /* ---- Reserved posts ---- */
@@ -219,11 +250,9 @@ __attribute__((noinline)) static enum fate posts_receive_reserved(struct corouti
 /* ---- Marked posts ---- */
 
 /* A mark that is a refusal must stay until the sender has saved the return. Only a head proves that. */
-static bool posts_is_due(struct coroutine *c, const struct message *m, const struct posts_incoming *post,
-                         struct posts_mark mark)
+static bool posts_is_next(const struct posts_incoming *post, struct posts_mark mark)
 {
-    return post->predecessor == 0 || (mark.number == post->predecessor && !mark.refused &&
-                                      worker_clock(c->worker) < m->since_ns + POSTS_FOLLOWER_WAIT_NS);
+    return post->predecessor == 0 || (mark.number == post->predecessor && !mark.refused);
 }
 
 enum fate posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
@@ -240,14 +269,9 @@ enum fate posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a
         rc = posts_load_mark(c, post.sender, &mark);
     if (rc != MESH_OK)
         return posts_finish(c, m, rc);
-    if (post.number <= mark.number) {
-        tracing_note_repeat(c);
-        posts_acknowledge(c, &post, mark.refused && mark.number == post.number);
-    } else if (posts_is_due(c, m, &post, mark)) {
-        return posts_receive_new(c, m, &post);
-    } else {
-        tracing_postpone(c);
-        posts_reply(c, m, process_atom_term("skipped", (uint8_t[MESSAGE_INLINE]){0}));
-    }
+    if (post.number > mark.number)
+        return posts_is_next(&post, mark) ? posts_receive_new(c, m, &post) : posts_skip(c, m, &post);
+    tracing_note_repeat(c);
+    posts_acknowledge(c, &post, mark.refused && mark.number == post.number);
     return process_after_handler(rt, c, a, m, MESH_OK);
 }

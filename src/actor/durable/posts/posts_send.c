@@ -25,11 +25,20 @@ static bool posts_is_extended(struct posts_copy copy)
     return copy.predecessor != 0 || copy.is_first;
 }
 
+bool posts_is_not_taken(uint64_t event)
+{
+    const uint64_t error = event - POSTS_COMPLETED;
+    return error == MESH_EBUSY || error == MESH_ELIMIT || error == MESH_ENOCAPABILITY || error == MESH_ENOMODULE ||
+           error == MESH_ENOQUORUM || error == MESH_EDENIED || error == MESH_ESUSPENDED || error == MESH_EINIT;
+}
+
 /* Any other error may be due to those elements, so only a plain copy can decide about the post. */
 static uint64_t posts_extended_event(int error)
 {
-    const bool is_certain = error == MESH_OK || error == MESH_EBACKOFF || error == MESH_EBUSY;
-    return is_certain ? POSTS_COMPLETED + (uint64_t)error : POSTS_UNDECIDED;
+    const uint64_t event = POSTS_COMPLETED + (uint64_t)error;
+    const bool is_certain =
+        error == MESH_OK || error == MESH_EBACKOFF || error == MESH_EINVAL || posts_is_not_taken(event);
+    return is_certain ? event : POSTS_UNDECIDED;
 }
 
 uint64_t posts_failure_event(struct posts_copy copy, int error)

@@ -21,4 +21,8 @@ int posts_send_copy(struct worker *w, struct actor *a, struct posts_copy copy, c
 /* Returns the event (posts.h) for a copy that has failed with this error. */
 uint64_t posts_failure_event(struct posts_copy copy, int error);
 
+/* Whether the event says that the receiver is absent or overloaded. The copy has then reached no handler, and the posts
+ * of other senders would fail too. */
+bool posts_is_not_taken(uint64_t event);
+
 #endif

@@ -160,7 +160,8 @@ OFF_PATH bool losses_provoke(struct coroutine *c, struct message *m, enum fate *
     const struct state_ops *kind = a->class->state_ops;
     const bool starts_process = (message_has_trait(m, IS_REQUEST) || m->kind == MESSAGE_DUE) && !m->by_pid;
     if (!rt->simulation->is_strict || !starts_process || m->conflict || actor_phase_of(a) != PHASE_RUNNING ||
-        !losses_has_snapshots(a) || !process_is_idle(rt, a) || losses_has_dependants(c) || runtime_is_leaving(rt))
+        !losses_has_snapshots(a) || !process_is_idle(rt, a, false) || losses_has_dependants(c) ||
+        runtime_is_leaving(rt))
         return false;
     if ((kind->save != NULL && !kind->save(c, a, false)) || process_has_messages(a) ||
         !shard_is_held(a->class->capability, a->shard))

@@ -59,7 +59,7 @@ static inline struct worker *process_after_user(struct coroutine *c)
     return w;
 }
 
-/* Whether a process may be passivated. Owner only. */
-bool process_is_idle(struct runtime *rt, struct actor *a);
+/* Whether a process may be passivated. has_timed_out: as for state_ops.is_busy. Owner only. */
+bool process_is_idle(struct runtime *rt, struct actor *a, bool has_timed_out);
 
 #endif

@@ -46,12 +46,12 @@ static bool process_save_idle(struct coroutine *c, struct actor *a, struct wait_
     return false;
 }
 
-bool process_is_idle(struct runtime *rt, struct actor *a)
+bool process_is_idle(struct runtime *rt, struct actor *a, bool has_timed_out)
 {
     const struct state_ops *kind = a->class->state_ops;
     return !process_has_messages(a) && !actor_has_listeners(a) &&
            atomic_load_explicit(&a->unreplied, memory_order_acquire) == 0 &&
-           (kind->is_busy == NULL || !kind->is_busy(rt, a));
+           (kind->is_busy == NULL || !kind->is_busy(rt, a, has_timed_out));
 }
 
 static enum fate process_passivate(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
@@ -60,7 +60,9 @@ static enum fate process_passivate(struct runtime *rt, struct worker *w, struct 
     struct wait_group *d = m->done_context;
     bool used = atomic_load_explicit(&a->last_use, memory_order_relaxed) != (uint32_t)m->ref;
     message_unref(rt, w, m);
-    if (used || !process_is_idle(rt, a) || !process_save_idle(c, a, d)) {
+    const bool has_timed_out =
+        d == NULL && (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_EVICTING) == 0;
+    if (used || !process_is_idle(rt, a, has_timed_out) || !process_save_idle(c, a, d)) {
         if ((atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_EVICTING, memory_order_relaxed) & ACTOR_EVICTING) !=
             0)
             lru_cancel_eviction(rt);

@@ -155,9 +155,10 @@ int route_admit(struct runtime *rt, struct actor *a, struct message *m)
         return limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
     if (queued < BACKLOG_SHORT)
         return MESH_OK;
-    if (queued >= max / 4 && m->kind == MESSAGE_CALL && m->once == MESSAGE_ONCE_POST &&
-        a->class->state_ops->is_follower(m))
-        return MESH_EBUSY; /* leaves the room to callers; its sender counts a retry */
+    /* Beyond a quarter of the mailbox, a post gets only every second place. So posts alone cannot fill it, and other
+     * messages cannot keep them out. The sender counts a retry. */
+    if (queued >= max / 4 && queued % 2 == 0 && m->kind == MESSAGE_CALL && m->once == MESSAGE_ONCE_POST)
+        return MESH_EBUSY;
     if (m->kind == MESSAGE_CALL && m->client && queued >= max - max / 4)
         return route_admit_to_last_quarter(rt, a, m);
     return backlog_admit(rt, a, m);

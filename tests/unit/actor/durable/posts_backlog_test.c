@@ -1,0 +1,250 @@
+/* Backlogs of posts: they drain with few commits and few resends, and the receiver's callers are served meanwhile. */
+#include "unit/actor/durable/posts_scene.h"
+
+#include <stdio.h>
+
+#include "actor/durable/posts/posts_throttle.h"
+
+enum {
+    SENDERS = 300,
+    MAILBOX = 128,
+    OUTAGE_MS = 20000,
+    CALL_MS = 400, /* two rounds, with their last handlers and the commits */
+};
+
+static int begin_with_small_mailbox(void **state)
+{
+    (void)state;
+    return begin_with(MAILBOX);
+}
+
+static uint32_t count_waiting(void)
+{
+    return fake_count_due(&fake, STORE_POST, UINT64_MAX);
+}
+
+static void on_posted(void *context, int error, const mesh_result *result)
+{
+    (void)result;
+    assert_int_equal(error, MESH_OK);
+    --*(int *)context;
+}
+
+/* Makes so many senders post at the same time, `each` times. */
+static void post_from(int count, int each)
+{
+    int open = count;
+    for (int i = 0; i < count; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "s%d", i);
+        const mesh_request to = {.capability = "out", .module = "Sender", .id = mesh_str(id)};
+        assert_int_equal(mesh_call_asyncf(senders, &to, on_posted, &open, "~i", each), MESH_OK);
+    }
+    for (int ms = 0; ms < SETTLE_MS && open > 0; ms++)
+        mesh_test_advance(1);
+    assert_int_equal(open, 0);
+}
+
+/* Only the next node of the receiver learns of the death, since the senders' node shares no capability with it. */
+static void kill_receivers(void)
+{
+    mesh_test_crash(receivers);
+    mesh_test_advance(5000);
+    scene.has_markers = true;
+}
+
+/* Calls the receiver until no post is left. Returns how long that has taken. */
+static uint64_t call_while_draining(void)
+{
+    const uint64_t began_ms = mesh_test_now_ms();
+    while (count_waiting() > 0) {
+        const uint64_t called_ms = mesh_test_now_ms();
+        (void)count_handled();
+        assert_in_range(mesh_test_now_ms() - called_ms, 0, CALL_MS);
+        assert_in_range(mesh_test_now_ms() - began_ms, 0, SETTLE_MS);
+        mesh_test_advance(70);
+    }
+    assert_int_equal(atomic_load(&senders->durable.throttles.count), 0);
+    return mesh_test_now_ms() - began_ms;
+}
+
+/* ---- An absent receiver ---- */
+
+static void expect_shared_commits(int count, int each)
+{
+    kill_receivers();
+    post_from(count, each);
+    mesh_test_advance(OUTAGE_MS);
+    const uint32_t commits = fake.commits;
+    receivers = start("c@test", "in", 0);
+    mesh_test_advance(5000);
+    assert_int_equal(count_waiting(), 0);
+    assert_int_equal(scene.noted_runs, 0);
+    assert_in_range(fake.commits - commits, 1, (uint32_t)(count * each / 10));
+    assert_int_equal(count_handled(), count * each);
+}
+
+static void posts_that_have_waited_for_a_killed_node_share_commits(void **state)
+{
+    (void)state;
+    expect_shared_commits(2 * SENDERS, 1);
+    assert_in_range(count_retries(), 1, 2 * 2 * SENDERS);
+}
+
+static void so_do_those_of_one_sender(void **state)
+{
+    (void)state;
+    expect_shared_commits(1, SENDERS);
+}
+
+static void so_do_those_of_senders_with_an_idle_timeout(void **state)
+{
+    (void)state;
+    scene.idle_timeout_ms = 2000;
+    assert_int_equal(mesh_node_stop(senders), MESH_OK);
+    senders = start("d@test", "out", 0);
+    expect_shared_commits(2 * SENDERS, 1);
+    mesh_stats stats = {.size = sizeof stats};
+    assert_int_equal(mesh_stats_read(senders, "out", "Sender", &stats), MESH_OK);
+    assert_int_equal(stats.processes, 0);
+}
+
+static void a_post_that_was_running_at_the_kill_has_a_marker_after_its_wait(void **state)
+{
+    (void)state;
+    scene.slow_from = 1;
+    send_posts("running", 1);
+    for (int ms = 0; ms < SETTLE_MS && scene.runs == 0; ms++)
+        mesh_test_advance(1);
+    kill_receivers();
+    scene.slow_from = 0;
+    post_from(20, 1);
+    mesh_test_advance(OUTAGE_MS);
+    receivers = start("c@test", "in", 0);
+    mesh_test_advance(5000);
+    assert_int_equal(count_handled(), 21);
+    assert_int_equal(scene.noted_runs, 1);
+}
+
+static void a_post_that_the_throttle_holds_back_is_reported_as_waiting(void **state)
+{
+    (void)state;
+    kill_receivers();
+    post_from(SENDERS, 1);
+    mesh_test_advance(3000);
+    assert_int_equal(fake_count_due(&fake, STORE_ATTEMPT, UINT64_MAX), SENDERS);
+    receivers = start("c@test", "in", 0);
+    mesh_test_advance(5000);
+    assert_int_equal(fake_count_due(&fake, STORE_ATTEMPT, UINT64_MAX), 0);
+}
+
+/* Nearly all releases go to senders that cannot use them. */
+static void senders_that_hang_do_not_hold_up_the_others(void **state)
+{
+    (void)state;
+    kill_receivers();
+    post_from(100, 1);
+    mesh_test_advance(OUTAGE_MS);
+    for (int i = 0; i < 90; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "s%d", i);
+        const mesh_request to = {.capability = "out", .module = "Sender", .id = mesh_str(id)};
+        assert_int_equal(mesh_castf(senders, &to, "~i", SETTLE_MS), MESH_OK);
+    }
+    receivers = start("c@test", "in", 0);
+    mesh_test_advance(15000);
+    assert_int_equal(count_handled(), 10);
+    mesh_test_advance(2 * SETTLE_MS);
+    assert_int_equal(count_handled(), 100);
+}
+
+/* ---- An overloaded receiver ---- */
+
+static void expect_paced_drain(void)
+{
+    scene.slow_from = 1;
+    post_from(SENDERS, 1);
+    assert_in_range(call_while_draining(), 1, SENDERS * HANDLER_MS * 5 / 4);
+    assert_int_equal(count_handled(), SENDERS);
+    assert_in_range(count_retries(), 1, 3 * SENDERS);
+}
+
+static void many_senders_do_not_delay_the_callers_of_a_slow_receiver(void **state)
+{
+    (void)state;
+    expect_paced_drain();
+}
+
+static void nor_do_short_lived_ones(void **state)
+{
+    (void)state;
+    scene.short_lived = true;
+    assert_int_equal(mesh_node_stop(senders), MESH_OK);
+    senders = start("d@test", "out", 0);
+    expect_paced_drain();
+}
+
+/* Any of them may have caused the kill, so each has a marker. */
+static void nor_do_the_posts_that_a_killed_node_has_left(void **state)
+{
+    (void)state;
+    kill_receivers();
+    post_from(2 * SENDERS, 1);
+    mesh_test_crash(senders);
+    receivers = start("c@test", "in", MAILBOX);
+    senders = start("d@test", "out", 0);
+    assert_true(count_waiting() > 0);
+    (void)call_while_draining();
+    assert_int_equal(scene.noted_runs, 2 * SENDERS);
+    assert_in_range(count_retries(), 1, 3 * 2 * SENDERS);
+}
+
+/* Each failure ends an activation of the receiver. */
+static void nor_do_posts_whose_handler_fails(void **state)
+{
+    (void)state;
+    scene.poison = 1;
+    post_from(SENDERS, 1);
+    (void)call_while_draining();
+    assert_int_equal(scene.returned, SENDERS);
+    assert_int_equal(scene.runs, 2 * SENDERS);
+}
+
+/* The casts keep half of the mailbox occupied, so every message waits for seconds. */
+static void other_messages_do_not_starve_posts(void **state)
+{
+    const mesh_request to = {.capability = "in", .module = "Receiver", .id = mesh_str("r")};
+    uint32_t casts = 0;
+    (void)state;
+    scene.slow_from = 2;
+    for (; casts < MAILBOX / 2; casts++)
+        assert_int_equal(mesh_castf(receivers, &to, "{2, nil}"), MESH_OK);
+    post_from(20, 1);
+    for (; count_waiting() > 0; casts++) {
+        assert_in_range(casts, 0, 6 * MAILBOX);
+        assert_int_equal(mesh_castf(receivers, &to, "{2, nil}"), MESH_OK);
+        mesh_test_advance(HANDLER_MS);
+    }
+    assert_int_equal(count_handled(), casts + 20);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
+#define SMALL_TEST(name) cmocka_unit_test_setup_teardown(name, begin_with_small_mailbox, end)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(posts_that_have_waited_for_a_killed_node_share_commits),
+        TEST(so_do_those_of_one_sender),
+        TEST(so_do_those_of_senders_with_an_idle_timeout),
+        TEST(a_post_that_was_running_at_the_kill_has_a_marker_after_its_wait),
+        TEST(a_post_that_the_throttle_holds_back_is_reported_as_waiting),
+        TEST(senders_that_hang_do_not_hold_up_the_others),
+        TEST(many_senders_do_not_delay_the_callers_of_a_slow_receiver),
+        SMALL_TEST(nor_do_short_lived_ones),
+        TEST(nor_do_the_posts_that_a_killed_node_has_left),
+        TEST(nor_do_posts_whose_handler_fails),
+        SMALL_TEST(other_messages_do_not_starve_posts),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,199 @@
+#include "unit/actor/durable/posts_scene.h"
+
+#include <string.h>
+
+#include "actor/durable/delivery/delivery.h"
+#include "actor/durable/step.h"
+#include "actor/runtime/crash/quarantine.h"
+#include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/scheduler/thread_slot.h"
+#include "base/util/durations.h"
+#include "base/util/threads/wait.h"
+#include "node/testkit/world.h"
+
+struct scene scene;
+struct fake fake;
+mesh_node *senders, *receivers;
+
+static struct store *store;
+
+/* ---- A sender numbers its posts. A receiver's state is the number of posts that it has handled ---- */
+
+static int sender_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    static const char padding[32768];
+    const mesh_request to = {.capability = "in", .module = "Receiver", .id = mesh_str("r")};
+    int64_t *last = state, count;
+    int rc = mesh_match(message, "~i", &count);
+    for (; rc == MESH_OK && count > 0; count--)
+        rc = mesh_postf(self, &to, "{~i, ~b}", ++*last, ((mesh_bytes){padding, scene.padding}));
+    return rc == MESH_OK ? mesh_replyf(from, ":ok") : rc;
+}
+
+static void hang(mesh_process *self, const char *capability, uint32_t ms)
+{
+    const mesh_request silent = {.capability = capability, .module = "Silent", .id = mesh_str("s"), .timeout_ms = ms};
+    mesh_result result;
+    assert_int_not_equal(mesh_call(mesh_process_node(self), &silent, &result), MESH_OK);
+}
+
+static int sender_cast(mesh_process *self, void *state, mesh_term message)
+{
+    uint32_t ms;
+    (void)state;
+    assert_int_equal(mesh_match(message, "~u", &ms), MESH_OK);
+    hang(self, "out", ms);
+    return MESH_OK;
+}
+
+static int sender_info(mesh_process *self, void *state, mesh_term message)
+{
+    int64_t number;
+    (void)self, (void)state;
+    assert_int_equal(mesh_match(message, "{:returned, :crashed, _, {~i, _}}", &number), MESH_OK);
+    assert_int_equal(number, scene.poison);
+    scene.returned++;
+    return MESH_OK;
+}
+
+static int receiver_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self, (void)message;
+    return mesh_replyf(from, "~i", *(int64_t *)state);
+}
+
+static int receiver_cast(mesh_process *self, void *state, mesh_term message)
+{
+    const uint32_t weight = atomic_load(&senders->durable.posts_weight);
+    const struct delivery *delivery = self->coroutine->step->delivery;
+    int64_t number;
+    assert_int_equal(mesh_match(message, "{~i, _}", &number), MESH_OK);
+    scene.runs++;
+    scene.noted_runs += delivery != NULL && delivery->attempt.history.started;
+    scene.most_weight = weight > scene.most_weight ? weight : scene.most_weight;
+    if (scene.slow_from != 0 && number >= scene.slow_from)
+        hang(self, "in", HANDLER_MS);
+    ++*(int64_t *)state;
+    return number == scene.poison ? MESH_EINVAL : MESH_OK;
+}
+
+static int never_reply(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self, (void)state, (void)from, (void)message;
+    return MESH_OK;
+}
+
+static int save_number(mesh_process *self, const void *state, mesh_buf *out)
+{
+    (void)self;
+    return mesh_build(out, "~i", *(const int64_t *)state);
+}
+
+static int restore_number(mesh_process *self, void *state, mesh_term saved)
+{
+    (void)self;
+    return mesh_match(saved, "~i", (int64_t *)state);
+}
+
+/* ---- Fixture: the senders and the receiver are on different nodes ---- */
+
+static void ignore_log(void *context, const mesh_log_event *event)
+{
+    (void)context, (void)event;
+}
+
+mesh_node *start(const char *name, const char *capability, uint32_t max_mailbox)
+{
+    const mesh_node_options options = {
+        .size = sizeof options, .name = name, .log = ignore_log, .max_mailbox = max_mailbox};
+    const mesh_module silent = {.size = sizeof silent, .name = "Silent", .handle_call = never_reply};
+    mesh_module module = {.size = sizeof module,
+                          .name = "Sender",
+                          .state_size = sizeof(int64_t),
+                          .handle_call = sender_call,
+                          .handle_cast = sender_cast,
+                          .handle_info = sender_info,
+                          .snapshot = save_number,
+                          .restore = restore_number,
+                          .durable = true,
+                          .short_lived = scene.short_lived,
+                          .idle_timeout_ms = scene.idle_timeout_ms,
+                          .post_attempts = 2};
+    mesh_node *node;
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node->durable.store = store;
+    if (scene.has_markers)
+        quarantine_note_unclean(&node->runtime);
+    mesh_test_join(node);
+    assert_int_equal(mesh_register_module(node, &silent), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    module.name = "Receiver", module.handle_call = receiver_call, module.handle_cast = receiver_cast;
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, capability, NULL), MESH_OK);
+    mesh_test_advance(5000);
+    return node;
+}
+
+static bool reach_distant_store(struct fake *f)
+{
+    (void)f;
+    if (thread_slot_current() == NULL) /* a worker must not wait */
+        wait_ns(5 * NS_PER_MS);
+    return true;
+}
+
+int begin_with(uint32_t receivers_mailbox)
+{
+    memset(&scene, 0, sizeof scene);
+    mesh_test_begin(1);
+    world_model_threads(world_here(__func__));
+    fake_init(&fake);
+    fake.reach = reach_distant_store;
+    store = fake_open(&fake, true);
+    senders = start("a@test", "out", 0);
+    receivers = start("b@test", "in", receivers_mailbox);
+    return 0;
+}
+
+int begin(void **state)
+{
+    (void)state;
+    return begin_with(0);
+}
+
+int end(void **state)
+{
+    (void)state;
+    assert_int_equal(atomic_load(&senders->durable.posts_weight), 0);
+    assert_int_equal(fake_count_due(&fake, STORE_POST, UINT64_MAX), 0);
+    mesh_test_end();
+    store_close(store, 0);
+    fake_fini(&fake);
+    return 0;
+}
+
+void send_posts(const char *id, int count)
+{
+    const mesh_request to = {.capability = "out", .module = "Sender", .id = mesh_str(id)};
+    mesh_result result;
+    assert_int_equal(mesh_callf(senders, &to, &result, "~i", count), MESH_OK);
+    mesh_result_release(&result);
+}
+
+int64_t count_handled(void)
+{
+    const mesh_request to = {.capability = "in", .module = "Receiver", .id = mesh_str("r"), .timeout_ms = SETTLE_MS};
+    mesh_result result;
+    int64_t count;
+    assert_int_equal(mesh_call(receivers, &to, &result), MESH_OK);
+    assert_int_equal(mesh_match(result.value, "~i", &count), MESH_OK);
+    mesh_result_release(&result);
+    return count;
+}
+
+uint64_t count_retries(void)
+{
+    mesh_stats stats = {.size = sizeof stats};
+    assert_int_equal(mesh_stats_read(senders, NULL, NULL, &stats), MESH_OK);
+    return stats.post_retries;
+}
