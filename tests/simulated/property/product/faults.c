@@ -10,6 +10,7 @@
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
 #include "simulated/property/product/actions.h"
+#include "simulated/property/product/backlog.h"
 #include "simulated/property/product/causes.h"
 #include "simulated/property/product/load.h"
 #include "simulated/property/product/nodes.h"
@@ -123,6 +124,8 @@ void faults_cut_off(const struct node *one)
 
 void faults_heal_links(void)
 {
+    if (nodes.is_cut && run_one_in(2) && backlog_start()) /* on both sides */
+        mesh_test_advance(run_duration(1000));
     run_trace("the links heal");
     if (nodes.is_cut)
         expect_merges();
@@ -275,6 +278,8 @@ static bool change_members(struct node *node, enum trait fault)
 static bool inject(enum trait fault, struct node *node, const struct node *other)
 {
     switch (fault) {
+    case FAULT_BACKLOG:
+        return backlog_start();
     case FAULT_PARTITION:
         partition();
         return false;

@@ -24,6 +24,7 @@
 #include "node/core/node.h"
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
+#include "simulated/property/product/backlog.h"
 #include "simulated/property/product/browsers.h"
 #include "simulated/property/product/causes.h"
 #include "simulated/property/product/counters.h"
@@ -373,6 +374,7 @@ void nodes_start(void)
     node->admin = functions_create(node->handle, on_command_done, node);
     modules_register(node->handle);
     counters_deploy(node);
+    backlog_deploy(node);
     node->lacks_service = run.has[FAULT_NO_SERVICE] && run.phase == PHASE_FAULTS && run_one_in(3);
     if (!node->lacks_service)
         provider_add_service(node->handle, nodes.max_transfers);
@@ -382,6 +384,7 @@ void nodes_start(void)
     node->started_ms = mesh_test_now_ms();
     EXPECT_OK(mesh_register_capability(node->handle, CAPABILITY, &shards));
     counters_serve(node);
+    backlog_serve(node);
     mesh_test_settle();
     if (run.has[USES_ONLY_PLANS])
         await_readiness(node);
@@ -472,6 +475,7 @@ void nodes_stop(struct node *node)
 {
     run_trace("n%d stops", node->number);
     note_limits(node);
+    backlog_check_resends(node);
     causes_watch_nodes();
     node->life = NODE_STOPPING;
     node->stopping_ms = mesh_test_now_ms();

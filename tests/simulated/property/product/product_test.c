@@ -20,6 +20,7 @@
 #include "base/util/minmax.h"
 #include "node/core/node.h"
 #include "simulated/property/product/actions.h"
+#include "simulated/property/product/backlog.h"
 #include "simulated/property/product/browsers.h"
 #include "simulated/property/product/causes.h"
 #include "simulated/property/product/counters.h"
@@ -124,6 +125,12 @@ static bool casts_are_handled(void)
         if (op_is_open_cast(op_at(number)))
             return lacks("%c does not get the cast op%u", letter_of(op_at(number)->process), number);
     return !counters_find_open_cast(&id) || lacks("#%u does not get each cast once", id);
+}
+
+static bool payers_have_posted(void)
+{
+    uint32_t payer;
+    return !backlog_find_late_payer(&payer) || lacks("$%u does not get its reminder", payer);
 }
 
 static bool counters_tick(void)
@@ -233,6 +240,13 @@ static bool counters_answer(void)
     return rc == MESH_OK || lacks("#%u does not answer: %s", id, mesh_error_name(rc));
 }
 
+static bool backlog_is_paid(void)
+{
+    uint32_t payer;
+    const int rc = backlog_audit(&payer);
+    return rc == MESH_OK || lacks("the audit of $%u fails with %s", payer, mesh_error_name(rc));
+}
+
 /* MESH_ENOREPLY: the call was handled, and its deferred reply was lost. */
 static bool key_has_its_reply(void)
 {
@@ -250,6 +264,9 @@ static void expect_answers(void)
         if (run.has[USES_DURABLE + probed / IDS])
             await(process_answers, PATIENCE_MS);
     await(counters_answer, PATIENCE_MS);
+    await(backlog_is_paid, PATIENCE_MS);
+    FOR_EACH_NODE (NODE_SERVING)
+        backlog_check_resends(node);
 }
 
 static void expect_keys(void)
@@ -315,6 +332,7 @@ static void await_rest(void)
     quiet_ms = mesh_test_now_ms();
     quiet_wall_ms = mesh_now_ms();
     await(calls_have_ended, PATIENCE_MS);
+    await(payers_have_posted, PATIENCE_MS);
     await(saved_messages_are_handled, PATIENCE_MS);
     await(casts_are_handled, PATIENCE_MS);
     await(counters_tick, PATIENCE_MS);
@@ -349,6 +367,7 @@ static void play_drain(void)
         load_start_stream(UINT32_MAX);
     mesh_test_advance(2000);
     counters_start_stream();
+    (void)backlog_start();
     if (!run_one_in(3)) {
         nodes_drain(leaving);
         await(drain_has_ended, DRAIN_MS);
@@ -392,6 +411,7 @@ static uint64_t play(uint64_t seed)
     faults_begin();
     plan_begin();
     counters_begin();
+    backlog_begin();
     nodes_begin();
     await(counters_answer, PATIENCE_MS);
     if (run.has[USES_DURABLE])
