@@ -130,7 +130,8 @@ bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal 
     struct coroutine *c = s->coroutine;
     uint8_t space[MESSAGE_INLINE];
     LOCAL_BUF(reply);
-    if (s->delivery != NULL || actor_is_overdue(c->self.actor) || !bad_value_explains(c, m, rc, &reply))
+    const bool is_overdue = actor_is_overdue(c->self.actor); /* its error may be that of the interruption */
+    if (s->delivery != NULL || (is_overdue && !c->self.requests.roll_back) || !bad_value_explains(c, m, rc, &reply))
         return false;
     payload_drop(&c->self.reason);
     const mesh_term reason = s->reason.data != NULL ? s->reason : process_atom_term(mesh_error_name(rc), space);
@@ -145,7 +146,7 @@ bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal 
         call->error = is_set && reply.len > 0 ? MESH_OK : MESH_ECRASHED;
     }
     const bool may_owe_reply = m == NULL && s->handles_call && call == NULL; /* it would report undone work as done */
-    refusal->may_continue = s->undo != NULL && !may_owe_reply;
+    refusal->may_continue = s->undo != NULL && !may_owe_reply && !is_overdue;
     refusal->ends_chain = m != NULL && m->kind == MESSAGE_INFO && m->expired && m->is_chained;
     if (m != NULL)
         message_unref(c->self.runtime, c->worker, m);

@@ -77,6 +77,10 @@ static int room_cast(mesh_process *self, void *sum, mesh_term message)
         return hang(mesh_process_node(self), NULL);
     if (mesh_match(message, ":relay") == MESH_OK) /* as if another worker had interrupted a durable callee first */
         return hang(mesh_process_node(self), NULL) == MESH_ESTOPPING ? MESH_ECRASHED : MESH_EINVAL;
+    if (mesh_match(message, ":roll_back") == MESH_OK && hang(mesh_process_node(self), NULL) == MESH_ESTOPPING) {
+        ++*(int64_t *)sum;
+        return mesh_roll_backf(self, 0, ":no");
+    }
     if (mesh_match(message, ":await") == MESH_OK)
         return await_hanging(mesh_process_node(self), self);
     if (mesh_match(message, "{:block, ~i}", &n) == MESH_OK) /* cannot be interrupted, like mesh_blocking */
@@ -303,6 +307,17 @@ static void a_drain_interrupts_a_handler_that_never_ends(void **state)
     assert_int_equal(mesh_drain(run.a, 6 * DRAIN_MS - SLACK_MS), MESH_ETIMEOUT);
     assert_int_equal(mesh_drain(run.a, 2 * SLACK_MS), run.module.durable ? MESH_ENOTSAVED : MESH_OK);
     assert_string_equal(call("0"), "2");
+}
+
+static void an_interrupted_handler_that_rolls_back_does_not_crash(void **state)
+{
+    (void)state;
+    begin_call(":roll_back", MESH_NEVER);
+    assert_int_equal(mesh_drain(run.a, 6 * DRAIN_MS + SLACK_MS), MESH_OK);
+    assert_int_equal(run.outcomes[FAILED], 0);
+    assert_int_equal(run.outcomes[ANSWERED], 1);
+    assert_int_equal(logged_count("WARN process crashed *"), 0);
+    assert_string_equal(call("0"), "1");
 }
 
 /* The release waits for the deferred reply, with an open mailbox, which the cast must not enter again. */
@@ -538,6 +553,7 @@ int main(void)
         TESTS(a_move_gives_up_a_reply_that_never_comes),
         TEST(a_drain_that_times_out_names_the_busy_process, MEMORY),
         TESTS(a_drain_interrupts_a_handler_that_never_ends),
+        TEST(an_interrupted_handler_that_rolls_back_does_not_crash, DURABLE),
         TESTS(an_overdue_process_with_a_deferred_reply_passes_its_requests_on),
         TEST(a_drain_waits_for_a_mailbox_that_makes_progress, MEMORY),
         TESTS(a_slow_terminate_delays_only_its_own_id),
