@@ -364,9 +364,14 @@ static size_t outbox_take_chunks(struct outbox *o, struct outbox_list *list, str
     return batch->chunk_bytes - before;
 }
 
-/* After a large message's last fragment, releases the items that waited for it. */
+/* After a large message's last fragment, releases the items that waited for it. Its place goes to the sender that has
+ * waited longest, before its own sender can take it again. */
 static void outbox_deactivate(struct outbox *o, struct outbox_item *item)
 {
+    while (o->queued.first != NULL && o->active_count < OUTBOX_ACTIVE_MAX) {
+        outbox_list_append(&o->active, outbox_list_take(&o->queued));
+        o->active_count++;
+    }
     while (item->following.first != NULL) {
         struct outbox_item *next = outbox_list_take(&item->following);
         if (next->large) {
@@ -376,10 +381,6 @@ static void outbox_deactivate(struct outbox *o, struct outbox_item *item)
             outbox_list_append(&o->ready, next);
             o->enqueued += next->len;
         }
-    }
-    while (o->queued.first != NULL && o->active_count < OUTBOX_ACTIVE_MAX) {
-        outbox_list_append(&o->active, outbox_list_take(&o->queued));
-        o->active_count++;
     }
     outbox_release_fences(o);
     item->next = o->finished;

@@ -3,6 +3,7 @@
  * A small message (one packet, up to 64 KiB) is framed and appended to a chunk immediately, so many of them need only a
  * few segments and one writev. A large message stays in place and adds one fragment per batch, so it blocks nothing. At
  * most OUTBOX_ACTIVE_MAX large messages are in flight, round-robin, because the receiver limits unfinished ones.
+ * Further senders take turns with those, a message at a time.
  *
  * Order: each sender's messages stay in order. They wait behind its own large message, and a large message starts only
  * after all packets that were ready before it. Other senders overtake it, except with a *fence*: a small message that

@@ -310,6 +310,23 @@ static void large_messages_in_flight_are_limited(void **state)
     end(&w);
 }
 
+/* Each sender always has a next message, as under sustained load. */
+static void senders_of_large_messages_take_turns(void **state)
+{
+    (void)state;
+    enum { ROUNDS = 3 };
+    for (uint32_t senders = OUTBOX_ACTIVE_MAX + 1; senders <= 2 * OUTBOX_ACTIVE_MAX + 1; senders += 4) {
+        struct wire w;
+        begin(&w, NULL);
+        for (uint32_t i = 0; i < senders * ROUNDS; i++)
+            assert_int_equal(put(&w, (char)('A' + i / ROUNDS), PIECE + 1, i / ROUNDS), MESH_OK);
+        write_all(&w);
+        for (uint32_t i = 0; i < senders * ROUNDS; i++)
+            assert_int_equal(w.order[i], 'A' + i % senders);
+        end(&w);
+    }
+}
+
 static void pending_messages_are_freed(void **state)
 {
     (void)state;
@@ -448,6 +465,7 @@ int main(void)
         cmocka_unit_test(random_traffic_keeps_every_order),
         cmocka_unit_test(small_and_large_messages_have_separate_limits),
         cmocka_unit_test(large_messages_in_flight_are_limited),
+        cmocka_unit_test(senders_of_large_messages_take_turns),
         cmocka_unit_test(pending_messages_are_freed),
         cmocka_unit_test(raw_bytes_stay_in_order),
         cmocka_unit_test(a_pack_is_enqueued_as_a_whole),
