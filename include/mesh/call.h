@@ -191,7 +191,8 @@ MESH_API int mesh_gen_call(mesh_node *node, const mesh_server *to, mesh_term req
 /* Sends a message to the handle_cast of a C process or GenServer, by pid or name, without waiting. MESH_OK means that
  * the message was sent, not that it arrived. Thread-safe, and allowed in handlers.
  * Errors: MESH_EINVAL, MESH_EBADNAME, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS (no such local process or global
- * name, or the target is remote and this node is not in a cluster), MESH_EBUSY, MESH_ENOMEM, MESH_ESTOPPING.
+ * name, or the target is remote and this node is not in a cluster), MESH_EBUSY (the local mailbox or the queue for
+ * the link is full), MESH_ENOMEM, MESH_ESTOPPING.
  * In Elixir: GenServer.cast/2. */
 MESH_API int mesh_gen_cast(mesh_node *node, const mesh_server *to, mesh_term message);
 

@@ -44,7 +44,7 @@ MESH_API int mesh_unsubscribe(mesh_process *self, mesh_bytes topic);
  * dropped message of its module. In a durable handler the message is sent once the handler's state is saved.
  * Thread-safe.
  * Errors: MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM, MESH_EBUSY (the node's memory for queued messages is
- * full, and most local subscribers are behind; nothing was sent).
+ * full and most local subscribers are behind, or the queue for another node is full; nothing was sent).
  * In Elixir: Phoenix.PubSub.broadcast/3. */
 MESH_API int mesh_publish(mesh_node *node, mesh_bytes topic, mesh_term message);
 
@@ -77,7 +77,7 @@ MESH_API int mesh_group_members(mesh_node *node, const char *scope, mesh_term gr
 
 /* Sends a message to each member of a group, as mesh_send does. A member that cannot accept the message is skipped. The
  * first use of a scope may wait, as in mesh_group_members.
- * Errors: those of mesh_group_members, and MESH_EBUSY as for mesh_publish. */
+ * Errors: those of mesh_group_members, and MESH_EBUSY as for mesh_publish, for the nodes that have members. */
 MESH_API int mesh_group_send(mesh_node *node, const char *scope, mesh_term group, mesh_term message);
 
 #ifdef __cplusplus

@@ -98,7 +98,8 @@ static void output_emit_server_cast(struct worker *w, struct pending_output *out
     uint64_t number;
     if (outcome == MESH_OK && s->to.number != 0)
         (void)signal_push(rt, w, s->to.number, &cast);
-    else if (outcome == MESH_OK && rt->remote.call != NULL)
+    else if (outcome == MESH_OK && rt->remote.call != NULL &&
+             signal_admit(rt, call_server_node(&s->to), cast.term.len, SEND_ACCEPTED) == MESH_OK)
         (void)rt->remote.call(rt->remote.context, w, &s->to, s->from, NULL, &number);
     free(s);
 }
@@ -139,7 +140,8 @@ struct output_signal_copy {
 static void output_emit_signal(struct worker *w, struct pending_output *out, int outcome)
 {
     struct output_signal_copy *s = (struct output_signal_copy *)out;
-    if (outcome == MESH_OK)
+    const enum send_rank rank = s->signal.kind == MESSAGE_INFO ? SEND_ACCEPTED : SEND_FORCED;
+    if (outcome == MESH_OK && signal_admit(w->runtime, mesh_str(s->pid.node), s->signal.term.len, rank) == MESH_OK)
         (void)signal_push_to_pid(w->runtime, w, &s->pid, &s->signal);
     free(s);
 }

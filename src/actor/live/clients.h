@@ -40,19 +40,15 @@ struct runtime;
 struct worker;
 
 enum {
-    CLIENTS_MAX = 1 << 20,             /* of one process */
-    CLIENTS_UNANSWERED_MAX = 1 << 16,  /* joins of one endpoint */
-    CLIENTS_HELD_MAX_BYTES = 4 << 20,  /* events that one process keeps for its unanswered joins */
-    CLIENTS_QUEUED_MAX = 1 << 18,      /* messages in the mailbox of an endpoint */
-    CLIENTS_LINK_MAX_BYTES = 64 << 20, /* in the send queue of a link, at which it refuses droppable messages */
+    CLIENTS_MAX = 1 << 20,            /* of one process */
+    CLIENTS_UNANSWERED_MAX = 1 << 16, /* joins of one endpoint */
+    CLIENTS_HELD_MAX_BYTES = 4 << 20, /* events that one process keeps for its unanswered joins */
+    CLIENTS_QUEUED_MAX = 1 << 18,     /* messages in the mailbox of an endpoint */
     CLIENTS_TURN_CELLS = 256,
 };
 
 /* Endpoints of release 0.3 and earlier give their clients lower ids, and keep no presence state. */
 #define CLIENTS_FIRST_ID (UINT64_C(3) << 51)
-
-/* The `ref` of a MESSAGE_INFO that a full link may refuse. The notice of that loss does not have it. */
-enum { CLIENTS_DROPPABLE = 1 };
 
 /* The part of a node. The counters are relaxed. */
 struct clients {

@@ -15,6 +15,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
+#include "base/util/log/limits.h"
 
 /* ---- Opening and closing ---- */
 
@@ -71,7 +72,7 @@ struct outlet_route {
     struct runtime *runtime;
     uint64_t process, stream;
     mesh_pid endpoint;
-    bool is_droppable;
+    bool is_droppable; /* by a full link; the notice of such a loss is not */
 };
 
 static bool outlet_report_unsent(struct worker *w, const struct outlet_route *route)
@@ -84,10 +85,11 @@ static bool outlet_report_unsent(struct worker *w, const struct outlet_route *ro
 static bool outlet_transmit(struct worker *w, const struct outlet_route *route, mesh_term message)
 {
     struct runtime *rt = route->runtime;
-    const struct signal info = {.kind = MESSAGE_INFO,
-                                .from = route->process,
-                                .ref = route->is_droppable ? CLIENTS_DROPPABLE : 0,
-                                .term = message};
+    const struct signal info = {.kind = MESSAGE_INFO, .from = route->process, .term = message};
+    if (route->is_droppable && !signal_link_admits(rt, mesh_str(route->endpoint.node), message.len, SEND_ACCEPTED)) {
+        limit_reached(rt->limits, LIMIT_ENDPOINT_QUEUE);
+        return false;
+    }
     const int rc = signal_push_to_pid(rt, w, &route->endpoint, &info);
     if (rc == MESH_OK || rc == MESH_ENOPROCESS) /* the monitor reports the end of the endpoint */
         return true;

@@ -36,6 +36,7 @@
 #include "base/containers/pids.h"
 #include "base/containers/slab.h"
 #include "base/containers/stack.h"
+#include "base/util/defs/send_rank.h"
 #include "base/util/log/log.h"
 #include "base/util/siphash.h"
 #include "base/util/threads/lock.h"
@@ -101,8 +102,11 @@ static inline bool routing_has_waiting(struct routing_hooks *e)
  * All hooks are called without a lock, on any thread, and do not suspend. */
 struct remote_hooks {
     void *context;
-    /* Sends an info, or an exit signal that is not from a link. signal->from: the sender, or 0. MESH_EBUSY: the link's
-     * queue is full; MESH_EINVAL: the pid is invalid; MESH_ENOMEM. */
+    /* Returns whether the link to a node has room for a message with so many bytes of payload, or there is no link. The
+     * other hooks queue infos and casts regardless of that, so ask first. Takes only leaf locks. */
+    bool (*admit)(void *context, mesh_bytes node, size_t bytes, enum send_rank rank);
+    /* Sends an info, or an exit signal that is not from a link. signal->from: the sender, or 0. MESH_EBUSY: too many
+     * messages wait for a connection; MESH_EINVAL: the pid is invalid; MESH_ENOMEM. */
     int (*send)(void *context, const mesh_pid *pid, const struct signal *signal);
     /* Returns the proxy pid of a process, or 0. */
     uint64_t (*find)(void *context, const mesh_pid *pid);
@@ -116,7 +120,7 @@ struct remote_hooks {
     void (*settled)(void *context, uint64_t number);
     /* Calls a server on behalf of the process `from` (0: none), or casts if m is NULL. Takes m and w like
      * routing_hooks.take, and sets *number to identify the call. Fails like `send`, with MESH_ESTOPPING, or with
-     * MESH_EBUSY if too many calls are pending. */
+     * MESH_EBUSY if too many calls are pending or the link has no room for a call. */
     int (*call)(void *context, struct worker *w, const struct call_server *to, uint64_t from, struct message *m,
                 uint64_t *number);
     /* Encodes a call's id for find_call_monitor on the server's node. MESH_ENOPROCESS: it has ended; MESH_ENOMEM. */

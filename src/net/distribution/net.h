@@ -213,11 +213,8 @@ int net_send(struct net_link *link, const struct outbox_message *m, uint32_t wai
  * contention. The sender must send nothing else until it has the reply, or its messages could be reordered. */
 int net_send_packed(struct net_link *link, struct worker *w, const struct outbox_message *m);
 
-/* Whether sending a body of this size now would give a result other than MESH_EBUSY. Thread-safe. */
-bool net_has_room(struct net_link *link, size_t body_bytes);
-
-/* Returns the size of the messages in the send queue. Thread-safe. */
-size_t net_queued_bytes(struct net_link *link);
+/* As outbox_admit, but true if the link has ended. Thread-safe, so each thread may add a message beyond the limit. */
+bool net_admit(struct net_link *link, size_t bytes, enum send_rank rank);
 
 /* Returns the bytes of marked messages that the peer has not taken, without housekeeping. With `mark`, it first marks
  * all messages so far. The result may be too high; each call has the link's worker update it. Thread-safe. */

@@ -119,24 +119,16 @@ int net_send_packed(struct net_link *link, struct worker *w, const struct outbox
 
 struct net_link_waiter {
     struct net_link *link;
-    size_t body_bytes;
+    const struct outbox_message *m;
     uint64_t until_ns;
 };
 
-bool net_has_room(struct net_link *link, size_t body_bytes)
+bool net_admit(struct net_link *link, size_t bytes, enum send_rank rank)
 {
     spin_lock(&link->lock);
-    bool has = link->closed || outbox_has_room(&link->outbox, body_bytes);
+    const bool is_admitted = link->closed || outbox_admit(&link->outbox, bytes, rank);
     spin_unlock(&link->lock);
-    return has;
-}
-
-size_t net_queued_bytes(struct net_link *link)
-{
-    spin_lock(&link->lock);
-    const size_t bytes = link->outbox.bytes + link->outbox.large_bytes;
-    spin_unlock(&link->lock);
-    return bytes;
+    return is_admitted;
 }
 
 /* Runs on a thread that may block. */
@@ -147,7 +139,7 @@ static void net_link_await_room(void *arg)
     int error = 0;
     pthread_mutex_lock(&link->room_lock);
     atomic_fetch_add_explicit(&link->room_waiters, 1, memory_order_relaxed); /* published by the spin lock */
-    while (error == 0 && !net_has_room(link, a->body_bytes))
+    while (error == 0 && !net_admit(link, a->m->control.len + a->m->message.len, a->m->rank))
         error = wait_for_change(&link->room, &link->room_lock, a->until_ns);
     atomic_fetch_sub_explicit(&link->room_waiters, 1, memory_order_relaxed);
     pthread_mutex_unlock(&link->room_lock);
@@ -157,7 +149,7 @@ static OFF_PATH int net_send_when_room(struct net_link *link, const struct outbo
 {
     int error;
     const uint64_t until_ns = clock_now_ns() + (uint64_t)wait_ms * 1000000;
-    struct net_link_waiter a = {.link = link, .body_bytes = m->control.len + m->message.len, .until_ns = until_ns};
+    struct net_link_waiter a = {.link = link, .m = m, .until_ns = until_ns};
     do { /* another sender may take the room first */
         error = task_blocking(link->net->runtime, net_link_await_room, &a);
         if (error == MESH_OK)

@@ -12,6 +12,7 @@
 #include "base/util/bytes.h"
 #include "base/util/hot_path.h"
 #include "base/util/load.h"
+#include "base/util/minmax.h"
 #include "net/distribution/outbox_item.h"
 
 enum { OUTBOX_CHUNK_BYTES = 16384, PACKED_BYTES = 1024 };
@@ -68,7 +69,7 @@ void outbox_fini(struct outbox *o)
     outbox_free_list(&o->sent);
     outbox_free_list(&o->resend);
     o->bytes = o->large_bytes = o->urgent_bytes = o->sent_bytes = 0;
-    o->active_count = o->large_count = o->urgent_count = 0;
+    o->active_count = o->large_count = 0;
     o->last_urgent = NULL;
     o->owed = (struct outbox_owed){0};
 }
@@ -243,7 +244,6 @@ static OFF_PATH int outbox_put_large(struct outbox *o, const struct outbox_messa
     struct outbox_list *list = outbox_list_for(o, m);
     if (m->urgent) {
         o->last_urgent = item;
-        o->urgent_count++;
         o->urgent_bytes += item->len;
     }
     if (list != NULL)
@@ -258,19 +258,47 @@ static bool outbox_is_large(size_t body_bytes)
     return body_bytes > FRAME_PIECE_BYTES;
 }
 
-/* Whether small messages have reached their limit. */
-static bool outbox_is_full(const struct outbox *o)
+/* Returns the bytes that count toward the limit of small messages. */
+static size_t outbox_small_bytes(const struct outbox *o)
 {
-    const size_t excess = o->sent_bytes > OUTBOX_IN_FLIGHT_BYTES ? o->sent_bytes - OUTBOX_IN_FLIGHT_BYTES : 0;
-    return o->bytes + excess >= o->limits.bytes;
+    return o->bytes + (o->sent_bytes > OUTBOX_IN_FLIGHT_BYTES ? o->sent_bytes - OUTBOX_IN_FLIGHT_BYTES : 0);
 }
 
-bool outbox_has_room(const struct outbox *o, size_t body_bytes)
+static bool outbox_is_full(const struct outbox *o)
 {
-    if (outbox_is_large(body_bytes) && !o->plain)
-        return o->large_bytes < o->limits.large_bytes + o->urgent_bytes &&
-               o->large_count < OUTBOX_LARGE_MAX + o->urgent_count;
-    return !outbox_is_full(o);
+    return outbox_small_bytes(o) >= o->limits.bytes;
+}
+
+static OFF_PATH bool outbox_admit_beyond_limit(struct outbox *o, enum send_rank rank)
+{
+    const size_t queued = outbox_small_bytes(o), limit = o->limits.bytes;
+    if (rank == SEND_CALL)
+        return queued < limit + max_u64(limit, o->accepted_end > o->dequeued ? o->accepted_end - o->dequeued : 0);
+    if (rank != SEND_ACCEPTED || queued >= OUTBOX_ACCEPTED_FACTOR * limit)
+        return false;
+    o->accepted_end = o->dequeued + queued;
+    return true;
+}
+
+static OFF_PATH bool outbox_has_room_for_large(const struct outbox *o, enum send_rank rank)
+{
+    const size_t limit = o->limits.large_bytes;
+    const size_t extra = rank == SEND_CALL ? limit : rank == SEND_ACCEPTED ? limit / 2 : 0;
+    return o->large_bytes < limit + extra + o->urgent_bytes;
+}
+
+/* A payload that its envelope may turn into a large message needs room under both limits. */
+ON_PATH bool outbox_admit(struct outbox *o, size_t bytes, enum send_rank rank)
+{
+    if (rank == SEND_FORCED)
+        return true;
+    if (outbox_is_large(bytes + OUTBOX_ENVELOPE_BYTES) && !o->plain) {
+        if (!outbox_has_room_for_large(o, rank))
+            return false;
+        if (outbox_is_large(bytes))
+            return true;
+    }
+    return !outbox_is_full(o) || outbox_admit_beyond_limit(o, rank);
 }
 
 static OFF_PATH int outbox_put_plain(struct outbox *o, const struct outbox_message *m)
@@ -290,7 +318,7 @@ ON_PATH int outbox_put(struct outbox *o, const struct outbox_message *m)
     size_t body = m->control.len + m->message.len;
     if (body > o->limits.max_message || body > MESH_BUF_MAX_BYTES)
         return MESH_ETOOBIG;
-    if (!m->force && !outbox_has_room(o, body))
+    if (!outbox_admit(o, body, m->rank))
         return MESH_EBUSY;
     if (o->plain)
         return outbox_put_plain(o, m);
@@ -434,7 +462,7 @@ static OFF_PATH bool outbox_take_urgent(struct outbox *o, struct outbox_batch *b
         return true;
     outbox_list_take(&o->urgent);
     o->urgent_bytes -= item->len;
-    if (--o->urgent_count == 0)
+    if (o->urgent_bytes == 0)
         o->last_urgent = NULL;
     struct outbox_list *overtaken = outbox_following(o, item->sender);
     if (overtaken != NULL)

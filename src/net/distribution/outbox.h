@@ -13,7 +13,13 @@
  * beside the OUTBOX_ACTIVE_MAX others, leaves them one batch in OUTBOX_URGENT_TURNS, and takes none of their room.
  *
  * Limits: small and large messages have separate limits, so that a large one cannot shut out the small ones. A limit
- * applies to the bytes already queued, so one more message always fits unless the queue is full.
+ * applies to the bytes already queued, so one more message always fits unless the queue is full. Higher ranks
+ * (send_rank.h) may exceed the limits, but do not overtake:
+ *
+ *      rank            small messages                                      large messages
+ *      SEND_ONE_WAY    the limit                                           the limit
+ *      SEND_ACCEPTED   OUTBOX_ACCEPTED_FACTOR times the limit              1.5 times the limit
+ *      SEND_CALL       the limit again, behind the messages of those two   twice the limit
  *
  * If the peer has an atom cache (atoms_out.h), a batch is encoded again between filling and writing, when the wire
  * order is known. On a resumable link, written data is retained until the peer acknowledges it (outbox_sent.c).
@@ -23,12 +29,14 @@
 #ifndef NET_DISTRIBUTION_OUTBOX_H
 #define NET_DISTRIBUTION_OUTBOX_H
 
+#include "base/util/defs/send_rank.h"
 #include "net/distribution/codec/atoms_out.h"
 #include "net/distribution/codec/frame.h"
 
 #define OUTBOX_BYTES (4u << 20)           /* default of outbox_limits.bytes */
 #define OUTBOX_LARGE_BYTES (64u << 20)    /* default of outbox_limits.large_bytes */
-#define OUTBOX_LARGE_MAX 64u              /* large messages queued */
+#define OUTBOX_ACCEPTED_FACTOR 8u         /* at 100 Mbit/s, a call behind that many bytes is still in time */
+#define OUTBOX_ENVELOPE_BYTES 4096u       /* the most that a control tuple and tags add to a payload */
 #define OUTBOX_ACTIVE_MAX 8u              /* large messages in flight: half of FRAME_UNFINISHED_MESSAGES */
 #define OUTBOX_URGENT_TURNS 8u            /* so that a huge state does not stop all calls */
 #define OUTBOX_SEGMENTS 32u               /* per batch */
@@ -69,9 +77,10 @@ struct outbox {
     struct outbox_list urgent;       /* chunks and large messages */
     struct outbox_item *last_urgent; /* the last large message in `urgent`, or NULL */
     size_t urgent_bytes;             /* of the large messages in `urgent` */
-    uint32_t urgent_count, urgent_turn;
+    uint32_t urgent_turn;
     uint32_t active_count, large_count;
     uint64_t enqueued, dequeued;  /* total bytes that have entered and left `ready` */
+    uint64_t accepted_end;        /* `dequeued` reaches this when the last SEND_ACCEPTED beyond the limit has left */
     size_t bytes, large_bytes;    /* counted toward the limits, including the current batch */
     uint64_t sequence;            /* of the last message */
     struct outbox_item *finished; /* large messages whose last fragment is in the batch */
@@ -92,7 +101,7 @@ struct outbox_message {
     mesh_bytes message;  /* may be empty */
     struct block *block; /* contains message; if NULL, a large message is copied */
     uint64_t sender;     /* ordering key: any number, including 0 */
-    bool force;          /* ignores the queue limits; the sender bounds it otherwise */
+    uint8_t rank;        /* enum send_rank */
     bool fence;          /* overtakes no message of any sender; must be small */
     bool urgent;         /* all urgent messages must have the same sender */
     bool housekeeping;   /* not owed: the end of the link makes it obsolete */
@@ -191,6 +200,8 @@ static inline bool outbox_is_empty(const struct outbox *o)
            o->queued.first == NULL;
 }
 
-bool outbox_has_room(const struct outbox *o, size_t body_bytes);
+/* Returns whether the limits allow a message of this rank, which the caller may then enqueue as SEND_FORCED. bytes may
+ * omit the envelope. Only SEND_ACCEPTED changes the outbox: it moves the room for calls behind that message. */
+bool outbox_admit(struct outbox *o, size_t bytes, enum send_rank rank);
 
 #endif

@@ -381,9 +381,15 @@ static int groups_send_to_part(struct groups *g, const struct pg_part *part, mes
     mesh_pid pid = part->pid;
     for (uint32_t i = 0; i < part->count; i++) {
         pid.number = part->numbers[i];
-        (void)signal_info(g->rt, &pid, message);
+        (void)signal_info(g->rt, &pid, message, SEND_ACCEPTED);
     }
     return MESH_OK;
+}
+
+static int groups_admit_part(struct groups *g, const struct pg_part *part, mesh_term message)
+{
+    return groups_is_local(g, part) ? fanout_admit(g->rt, part->numbers, part->count)
+                                    : signal_admit(g->rt, mesh_str(part->pid.node), message.len, SEND_ONE_WAY);
 }
 
 int groups_send(struct groups *g, const char *scope, mesh_term group, mesh_term message)
@@ -394,8 +400,7 @@ int groups_send(struct groups *g, const char *scope, mesh_term group, mesh_term 
     if (rc != MESH_OK)
         return rc;
     for (uint32_t i = 0; rc == MESH_OK && i < view->count; i++)
-        if (groups_is_local(g, &view->parts[i]))
-            rc = fanout_admit(g->rt, view->parts[i].numbers, view->parts[i].count);
+        rc = groups_admit_part(g, &view->parts[i], message);
     for (uint32_t i = 0; rc == MESH_OK && i < view->count; i++)
         rc = groups_send_to_part(g, &view->parts[i], message);
     free(view);

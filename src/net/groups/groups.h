@@ -70,7 +70,7 @@ int groups_leave(struct groups *g, struct mesh_process *self, const char *scope,
  * the peers to report their members; a handler suspends meanwhile. Also returns the errors of task_blocking. */
 int groups_members(struct groups *g, const char *scope, mesh_term group, struct pg_view **view);
 
-/* Implements mesh_group_send. Errors: those of groups_members and fanout_admit. */
+/* Implements mesh_group_send. Errors: those of groups_members, fanout_admit and signal_admit. */
 int groups_send(struct groups *g, const char *scope, mesh_term group, mesh_term message);
 
 /* ---- Topics ---- */
@@ -79,7 +79,7 @@ int groups_subscribe(struct groups *g, struct mesh_process *self, mesh_bytes top
 void groups_unsubscribe(struct groups *g, struct mesh_process *self, mesh_bytes topic);
 
 /* Sends a message to the subscribers on all nodes, without waiting. A durable process's message is sent once its step
- * is committed. Errors: MESH_ENOMEM. */
+ * is committed. Errors: MESH_ENOMEM, and those of fanout_admit and signal_admit, after which nothing was sent. */
 int groups_publish(struct groups *g, mesh_bytes topic, mesh_term message);
 
 #endif

@@ -73,6 +73,8 @@ static void publish_release(struct subscriber_nodes *a)
 
 static struct subscriber_nodes *publish_acquire_nodes(struct groups *g)
 {
+    if (g->transport.send == NULL)
+        return NULL;
     spin_lock(&g->nodes_lock);
     struct subscriber_nodes *a = g->subscriber_nodes;
     if (a != NULL)
@@ -173,10 +175,21 @@ static int publish_to_peer(const struct groups *g, const mesh_pid *topics, bool 
     return rc;
 }
 
-/* sender: the publishing process, or 0. */
-static int publish_to_peers(struct groups *g, uint64_t sender, mesh_bytes topic, mesh_term message)
+/* Asks every link before any gets the message, so that a publisher can repeat one that is refused. */
+static int publish_admit(struct groups *g, mesh_bytes topic, mesh_term message)
 {
-    struct subscriber_nodes *a = g->transport.send != NULL ? publish_acquire_nodes(g) : NULL;
+    struct subscriber_nodes *a = publish_acquire_nodes(g);
+    int rc = topics_admit(g->topics, topic);
+    for (uint32_t i = 0; rc == MESH_OK && a != NULL && i < a->count; i++)
+        rc = signal_admit(g->rt, mesh_str(a->peers[i].topics.node), topic.len + message.len, SEND_ONE_WAY);
+    publish_release(a);
+    return rc;
+}
+
+/* sender: the publishing process, or 0. Skips the peers whose links have no room for the rank. */
+static int publish_to_peers(struct groups *g, uint64_t sender, mesh_bytes topic, mesh_term message, enum send_rank rank)
+{
+    struct subscriber_nodes *a = publish_acquire_nodes(g);
     if (a == NULL)
         return MESH_OK;
     int rc = MESH_OK;
@@ -190,7 +203,8 @@ static int publish_to_peers(struct groups *g, uint64_t sender, mesh_bytes topic,
     }
     struct control c = {.from = mesh_buf_term(&from), .message = mesh_buf_term(&body)};
     for (uint32_t i = 0; rc == MESH_OK && i < a->count; i++)
-        rc = publish_to_peer(g, &a->peers[i].topics, a->peers[i].is_c_node, &c, sender != 0 ? sender : PIDS_TOPICS);
+        if (signal_admit(g->rt, mesh_str(a->peers[i].topics.node), body.len, rank) == MESH_OK)
+            rc = publish_to_peer(g, &a->peers[i].topics, a->peers[i].is_c_node, &c, sender != 0 ? sender : PIDS_TOPICS);
     publish_release(a);
     return rc;
 }
@@ -210,7 +224,7 @@ static void publish_emit(struct worker *w, struct pending_output *h, int outcome
     const mesh_bytes topic = {p->bytes, p->topic_len};
     const mesh_term message = {p->bytes + p->topic_len, p->message_len, MESH_TERM_SOUND};
     if (outcome == MESH_OK) {
-        (void)publish_to_peers(p->groups, p->sender, topic, message);
+        (void)publish_to_peers(p->groups, p->sender, topic, message, SEND_ACCEPTED);
         topics_deliver(p->groups->topics, w, topic, message);
     }
     free(p);
@@ -235,12 +249,12 @@ int groups_publish(struct groups *g, mesh_bytes topic, mesh_term message)
     struct coroutine *c = thread != NULL ? thread->running : NULL;
     coroutine_note_send(c);
     publish_start(g);
-    int rc = topics_admit(g->topics, topic);
+    int rc = publish_admit(g, topic, message);
     if (rc != MESH_OK)
         return rc;
     if (c != NULL && c->step != NULL && c->self.runtime == g->rt)
         return publish_defer(g, c, topic, message);
-    rc = publish_to_peers(g, signal_running(g->rt), topic, message);
+    rc = publish_to_peers(g, signal_running(g->rt), topic, message, SEND_FORCED);
     return rc == MESH_OK ? topics_send(g->topics, topic, message) : rc;
 }
 

@@ -29,11 +29,11 @@
  * or take a lock that their owner holds while calling this module. */
 struct remote_ops {
     /* Sends a message, ordered after earlier ones from the same sender (0: none) to the peer. Its terms are valid only
-     * during the call. There is no backpressure: a link that runs out of memory ends. Returns MESH_ENOPROCESS if there
-     * is no link, or if remote_peer_down for the previous link has not returned yet. */
+     * during the call. It ignores the limits of the link, and one that runs out of memory ends. Returns MESH_ENOPROCESS
+     * if there is no link, or if remote_peer_down for the previous link has not returned yet. */
     int (*send)(void *context, mesh_bytes peer, const struct control *message, uint64_t sender);
-    /* Returns the size of the messages that wait in the link to a peer, or 0 without a link. May be NULL. */
-    size_t (*queued_bytes)(void *context, mesh_bytes peer);
+    /* As remote_hooks.admit. NULL admits everything. */
+    bool (*admit)(void *context, mesh_bytes peer, size_t bytes, enum send_rank rank);
     /* Requests a connection. remote_peer_up follows, or remote_peer_down on failure. */
     void (*connect)(void *context, mesh_bytes peer);
     /* Reports the exit of a process passed to remote_watch. Called without the lock. NULL if remote_watch is unused. */

@@ -12,6 +12,7 @@
 #include "actor/runtime/call/call.h"
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/call/ticket.h"
+#include "actor/runtime/message/signals.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/term/local_buf.h"
@@ -202,11 +203,6 @@ void remote_client_fail(struct remote *f, struct worker *w, struct outgoing_call
 
 /* ---- starting a call ---- */
 
-static mesh_bytes remote_target_node(const struct call_server *to)
-{
-    return to->pid != NULL ? mesh_str(to->pid->node) : to->node;
-}
-
 static struct outgoing_call *remote_create_outgoing(uint64_t from, struct message *m, mesh_bytes peer, mesh_term name)
 {
     struct outgoing_call *a = malloc(sizeof *a + peer.len + name.len);
@@ -262,7 +258,7 @@ static int remote_client_send_cast(struct remote *f, const struct call_server *t
                               .to = name,
                               .trace = to->trace,
                               .message = mesh_buf_term(&message)};
-    return rc ? rc : remote_send_or_connect(f, remote_target_node(to), &c, from);
+    return rc ? rc : remote_send_or_connect(f, call_server_node(to), &c, from);
 }
 
 /* Registers `a` and sends the call from `sent`, a private copy, because another thread may free `a`. */
@@ -288,7 +284,9 @@ static int remote_add_and_send(struct remote *f, struct outgoing_call *a, struct
 static int remote_start_call(struct remote *f, const struct call_server *to, uint64_t from, struct message *m,
                              mesh_term name, uint64_t *number)
 {
-    const mesh_bytes peer = remote_target_node(to);
+    const mesh_bytes peer = call_server_node(to);
+    if (signal_admit(f->runtime, peer, m->body.len, SEND_CALL) != MESH_OK)
+        return MESH_EBUSY;
     struct outgoing_call *a = remote_create_outgoing(from, m, peer, name),
                          *sent = remote_create_outgoing(from, m, peer, name);
     int rc = MESH_ENOMEM;

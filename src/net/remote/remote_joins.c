@@ -132,7 +132,7 @@ static int remote_joins_admit(struct remote *f, const struct remote_join *j, int
 {
     if (built == MESH_OK && message->len > f->runtime->options.max_message)
         return limit_refuse(f->runtime->limits, LIMIT_ENDPOINT_QUEUE, MESH_ETOOBIG);
-    if (built == MESH_OK && remote_link_is_full(f, service_node(j->pid)))
+    if (built == MESH_OK && !signal_link_admits(f->runtime, service_node(j->pid), message->len, SEND_ACCEPTED))
         return limit_refuse(f->runtime->limits, LIMIT_ENDPOINT_QUEUE, MESH_EBUSY);
     return built;
 }
@@ -230,7 +230,7 @@ static int remote_joins_add(mesh_endpoint *e, const struct remote_join_request *
         return MESH_EINVAL;
     if (f->joins.by_ref.count >= f->limits.joins)
         return limit_refuse(f->runtime->limits, LIMIT_BEAM_JOINS, MESH_ELIMIT);
-    if (remote_link_is_full(f, mesh_str(q->peer)))
+    if (!signal_link_admits(f->runtime, mesh_str(q->peer), 0, SEND_ACCEPTED))
         return limit_refuse(f->runtime->limits, LIMIT_ENDPOINT_QUEUE, MESH_EBUSY);
     int rc = signal_monitor(e->self, &pid, &monitor);
     if (rc != MESH_OK)

@@ -9,7 +9,6 @@
 #include "base/term/nil.h"
 #include "net/remote/remote_state.h"
 
-#include "actor/live/clients.h"
 #include "actor/runtime/message/signals.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
@@ -199,23 +198,15 @@ void remote_send_follow_up(struct remote *f, mesh_bytes peer, const struct contr
     pthread_mutex_unlock(&f->lock);
 }
 
-bool remote_link_is_full(const struct remote *f, mesh_bytes peer)
+static bool remote_hook_admit(void *context, mesh_bytes peer, size_t bytes, enum send_rank rank)
 {
-    return f->ops.queued_bytes != NULL && f->ops.queued_bytes(f->context, peer) >= CLIENTS_LINK_MAX_BYTES;
-}
-
-/* Whether a signal is a message for live clients whose gateway does not keep up. */
-static bool remote_must_drop(const struct remote *f, const mesh_pid *pid, const struct signal *signal)
-{
-    return signal->kind == MESSAGE_INFO && signal->ref == CLIENTS_DROPPABLE &&
-           remote_link_is_full(f, mesh_str(pid->node));
+    const struct remote *f = context;
+    return f->ops.admit == NULL || f->ops.admit(f->context, peer, bytes, rank);
 }
 
 static int remote_hook_send(void *context, const mesh_pid *pid, const struct signal *signal)
 {
     struct remote *f = context;
-    if (remote_must_drop(f, pid, signal))
-        return limit_refuse(f->runtime->limits, LIMIT_ENDPOINT_QUEUE, MESH_EBUSY);
     struct control c = {.kind = signal->kind == MESSAGE_INFO ? CONTROL_SEND : CONTROL_EXIT2};
     uint64_t from_number = signal->from;
     LOCAL_BUF(to);
@@ -420,6 +411,7 @@ static void remote_hook_settled(void *context, uint64_t number)
 void remote_send_init(struct remote *f)
 {
     f->runtime->remote = (struct remote_hooks){.context = f,
+                                               .admit = remote_hook_admit,
                                                .send = remote_hook_send,
                                                .find = remote_hook_find,
                                                .relate = remote_hook_relate,

@@ -156,9 +156,6 @@ static inline mesh_term block_term(const struct block *block)
 
 void remote_send_init(struct remote *f);
 
-/* Whether the link to a peer refuses messages for live clients. The lock is optional. */
-bool remote_link_is_full(const struct remote *f, mesh_bytes peer);
-
 /* Sends a reply, or drops it if the peer is not connected. The lock is optional. */
 void remote_send_reply(struct remote *f, mesh_bytes peer, const struct control *message, uint64_t sender);
 

@@ -121,7 +121,7 @@ int mesh_send(mesh_node *node, const mesh_pid *pid, mesh_term message)
     if (!is_live(node) || pid == NULL)
         return check_error(node);
     int rc = check_term_argument(&node->runtime, "mesh_send", "message", message);
-    return diagnosis_result(__func__, rc == MESH_OK ? signal_info(&node->runtime, pid, message) : rc);
+    return diagnosis_result(__func__, rc == MESH_OK ? signal_info(&node->runtime, pid, message, SEND_ONE_WAY) : rc);
 }
 
 uint64_t mesh_now_ms(void)

@@ -308,7 +308,7 @@ void action_send_message(const struct node_link *link, struct block *block)
 {
     const struct transport_ops *ops = link->m->transport.ops;
     if (ops->send(link->peer, (mesh_bytes){block->bytes, block->len}, block,
-                  (struct send_options){.force = true, .urgent = true}) != MESH_OK)
+                  (struct send_options){.rank = SEND_FORCED, .urgent = true}) != MESH_OK)
         ops->close(link->peer);
 }
 

@@ -220,7 +220,7 @@ void links_announce_crash(struct membership *m)
     struct node_link **links = membership_hold_peers(m, &count);
     for (size_t i = 0; i < count; i++) /* a peer that misses it only lacks a finding */
         (void)m->transport.ops->send(links[i]->peer, link_crash_message(), NULL,
-                                     (struct send_options){.force = true, .urgent = true});
+                                     (struct send_options){.rank = SEND_FORCED, .urgent = true});
     membership_drop_peers(links, count);
 }
 

@@ -15,6 +15,7 @@
 #include <mesh/node.h>
 
 #include "base/term/block.h"
+#include "base/util/defs/send_rank.h"
 #include "cluster/shards/cluster.h"
 #include "net/distribution/codec/control.h"
 
@@ -26,7 +27,7 @@ struct node_link;
 
 struct send_options {
     uint64_t order;   /* messages with the same value arrive in order; 0 if not a request or a reply */
-    bool force;       /* never reject with MESH_EBUSY; the node bounds such messages */
+    uint8_t rank;     /* enum send_rank, but not SEND_ACCEPTED; the node bounds the messages that it forces */
     bool frame;       /* a compact frame (compact.h), not a term */
     bool fence;       /* a short message that arrives after all earlier ones, whatever their order */
     bool urgent;      /* the cluster's own message, of order 0: it may overtake all that are not urgent */
@@ -51,7 +52,7 @@ struct transport_ops {
     int (*send_control)(void *peer, const struct control *message, struct send_options opts);
     /* Whether `send` would accept this many bytes without MESH_EBUSY. Takes only a leaf lock, so it may be called under
      * membership->lock. NULL means always. */
-    bool (*has_room)(void *peer, size_t bytes);
+    bool (*has_room)(void *peer, size_t bytes, enum send_rank rank);
     /* Whether the peer supports compact frames. NULL means never. */
     bool (*has_compact)(void *peer);
     /* Reports that a BEAM node's reply took READ_DELAY_SLOW_NS or more, so another millisecond does not matter and the

@@ -240,7 +240,7 @@ static int wires_on_send(void *peer, mesh_bytes message, struct block *block, st
     const struct outbox_message m = {.message = message,
                                      .block = block,
                                      .sender = opts.order,
-                                     .force = opts.force,
+                                     .rank = opts.rank,
                                      .fence = opts.fence,
                                      .modulus = opts.modulus,
                                      .urgent = opts.urgent,
@@ -248,10 +248,10 @@ static int wires_on_send(void *peer, mesh_bytes message, struct block *block, st
     return wires_send(peer, PACKET_MESSAGE, m);
 }
 
-static bool wires_on_has_room(void *peer, size_t bytes)
+static bool wires_on_has_room(void *peer, size_t bytes, enum send_rank rank)
 {
     const struct wire_end *e = peer;
-    return e->throttle == NULL || outbox_has_room(&e->throttle->outbox, bytes);
+    return e->throttle == NULL || outbox_admit(&e->throttle->outbox, bytes, rank);
 }
 
 static void wires_on_close(void *peer)
@@ -276,7 +276,7 @@ static struct wire_end *wires_find_end(const struct wires_node *at, mesh_bytes p
 static int wires_on_control(void *context, mesh_bytes peer, const struct control *message, uint64_t sender)
 {
     struct wire_end *e = wires_find_end(context, peer);
-    struct outbox_message m = {.sender = ~sender, .force = true}; /* apart from the orders of requests */
+    struct outbox_message m = {.sender = ~sender, .rank = SEND_FORCED}; /* apart from the orders of requests */
     if (e == NULL || !e->up)
         return MESH_ENOPROCESS;
     LOCAL_BUF(control);
@@ -284,6 +284,12 @@ static int wires_on_control(void *context, mesh_bytes peer, const struct control
     m.control = mesh_buf_bytes(&control);
     m.housekeeping = sender == PIDS_GROUPS || control_is_relation(message->kind);
     return rc ? rc : wires_send(e, PACKET_CONTROL, m);
+}
+
+static bool wires_on_admit(void *context, mesh_bytes peer, size_t bytes, enum send_rank rank)
+{
+    struct wire_end *e = wires_find_end(context, peer);
+    return e == NULL || wires_on_has_room(e, bytes, rank);
 }
 
 static void wires_on_connect(void *context, mesh_bytes peer)
@@ -554,7 +560,7 @@ static const struct transport_ops wires_transport_ops = {.send = wires_on_send,
                                                          .count_untaken = wires_on_count_untaken,
                                                          .stop = wires_on_stop};
 static const struct remote_ops wires_remote_ops = {
-    .send = wires_on_control, .connect = wires_on_connect, .find = find_serve};
+    .send = wires_on_control, .admit = wires_on_admit, .connect = wires_on_connect, .find = find_serve};
 static const struct service_actions wires_service_actions = {.send = wires_on_reply};
 
 bool wires_join(struct wires *wires, struct mesh_node *node)

@@ -158,11 +158,11 @@ enum { SENDER_MEMBERSHIP, SENDER_SERVICES, SENDER_HOUSEKEEPING };
 #define SENDER_REQUESTS (UINT64_C(1) << 63)
 
 /* Sends a control message from any thread. Errors: MESH_ENOPROCESS (the link is down), MESH_ENOMEM, MESH_ETOOBIG, and
- * MESH_EBUSY after wait_ms unless `must` is set. */
-int link_send_control(struct net_link *link, const struct control *message, uint64_t sender, bool must,
+ * MESH_EBUSY after wait_ms unless it is forced. */
+int link_send_control(struct net_link *link, const struct control *message, uint64_t sender, enum send_rank rank,
                       uint32_t wait_ms);
 
-/* Like link_send_control with `must`, for a message in a block, which is not copied. */
+/* Like link_send_control with SEND_FORCED, for a message in a block, which is not copied. */
 int link_send_block(struct net_link *link, const struct control *message, struct block *block, uint64_t sender);
 
 /* Sends a message that the receiver awaits without a timeout: ignores the queue limit, and closes the link if sending

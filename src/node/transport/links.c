@@ -266,16 +266,16 @@ static int join_link_send(struct net_link *link, struct worker *w, const struct 
     return rc;
 }
 
-int link_send_control(struct net_link *link, const struct control *message, uint64_t sender, bool must,
+int link_send_control(struct net_link *link, const struct control *message, uint64_t sender, enum send_rank rank,
                       uint32_t wait_ms)
 {
-    struct outbox_message m = {.block = join_link_block_of(message), .sender = sender, .force = must};
+    struct outbox_message m = {.block = join_link_block_of(message), .sender = sender, .rank = (uint8_t)rank};
     return join_link_send(link, NULL, message, &m, wait_ms);
 }
 
 int link_send_block(struct net_link *link, const struct control *message, struct block *block, uint64_t sender)
 {
-    struct outbox_message m = {.block = block, .sender = sender, .force = true};
+    struct outbox_message m = {.block = block, .sender = sender, .rank = SEND_FORCED};
     return join_link_send(link, NULL, message, &m, 0);
 }
 
@@ -286,7 +286,7 @@ int link_send_or_close(struct join *j, mesh_bytes peer, const struct control *me
     if (link == NULL)
         return MESH_ENOPROCESS;
     struct outbox_message m = {
-        .block = join_link_block_of(message), .sender = sender, .force = true, .housekeeping = housekeeping};
+        .block = join_link_block_of(message), .sender = sender, .rank = SEND_FORCED, .housekeeping = housekeeping};
     int rc = join_link_send(link, NULL, message, &m, 0);
     if (rc != MESH_OK && rc != MESH_ENOPROCESS) {
         net_disconnect(link);
@@ -321,7 +321,7 @@ static int join_link_transport_send(void *peer, mesh_bytes message, struct block
                                      .message = message,
                                      .block = block,
                                      .sender = opts.order != 0 ? SENDER_REQUESTS | opts.order : SENDER_MEMBERSHIP,
-                                     .force = opts.force,
+                                     .rank = opts.rank,
                                      .fence = opts.fence,
                                      .modulus = opts.modulus,
                                      .urgent = opts.urgent,
@@ -334,14 +334,14 @@ static int join_link_transport_send_control(void *peer, const struct control *me
 {
     struct outbox_message m = {.block = join_link_block_of(message),
                                .sender = SENDER_REQUESTS | opts.order,
-                               .force = opts.force,
+                               .rank = opts.rank,
                                .housekeeping = control_is_relation(message->kind)};
     return join_link_send(((struct join_peer *)peer)->link, opts.batch, message, &m, 0);
 }
 
-static bool join_link_transport_has_room(void *peer, size_t bytes)
+static bool join_link_transport_has_room(void *peer, size_t bytes, enum send_rank rank)
 {
-    return net_has_room(((struct join_peer *)peer)->link, bytes);
+    return net_admit(((struct join_peer *)peer)->link, bytes, rank);
 }
 
 static bool join_link_transport_has_compact(void *peer)

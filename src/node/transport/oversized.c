@@ -36,7 +36,7 @@ bool oversized_handle_envelope(struct join_peer *p, struct worker *w, mesh_term 
 static void oversized_send(struct join_peer *p, const struct control *c, int rc)
 {
     if (rc == MESH_OK)
-        rc = link_send_control(p->link, c, SENDER_SERVICES, true, 0);
+        rc = link_send_control(p->link, c, SENDER_SERVICES, SEND_FORCED, 0);
     if (rc != MESH_OK && rc != MESH_ENOPROCESS)
         net_disconnect(p->link); /* the disconnect notifies the waiter */
 }

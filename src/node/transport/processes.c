@@ -18,14 +18,14 @@ static int processes_on_send(void *context, mesh_bytes peer, const struct contro
                               sender == PIDS_GROUPS || control_is_relation(message->kind));
 }
 
-static size_t processes_on_queued_bytes(void *context, mesh_bytes peer)
+static bool processes_on_admit(void *context, mesh_bytes peer, size_t bytes, enum send_rank rank)
 {
     struct net_link *link = net_find(((struct join *)context)->net, peer);
     if (link == NULL)
-        return 0;
-    const size_t bytes = net_queued_bytes(link);
+        return true;
+    const bool is_admitted = net_admit(link, bytes, rank);
     net_link_release(link);
-    return bytes;
+    return is_admitted;
 }
 
 static void processes_on_connect(void *context, mesh_bytes peer)
@@ -58,7 +58,7 @@ static void processes_on_leave_call(void *context)
 void processes_begin(struct join *j)
 {
     const struct remote_ops ops = {.send = processes_on_send,
-                                   .queued_bytes = processes_on_queued_bytes,
+                                   .admit = processes_on_admit,
                                    .connect = processes_on_connect,
                                    .on_exit = processes_on_gone,
                                    .may_call = processes_on_may_call,

@@ -104,7 +104,7 @@ static int rpc_send_call(struct join *j, struct net_link *link, uint32_t number,
     const struct control c = {
         .kind = CONTROL_SEND_NAME, .from = mesh_buf_term(&from), .to = mesh_buf_term(&rex), .message = message};
     if (rc == MESH_OK && link != NULL)
-        rc = link_send_control(link, &c, SENDER_SERVICES, false, wait_ms);
+        rc = link_send_control(link, &c, SENDER_SERVICES, SEND_CALL, wait_ms);
     else if (rc == MESH_OK)
         services_own_message(j, &c);
     return rc == MESH_ENOPROCESS ? MESH_ELOST : rc;

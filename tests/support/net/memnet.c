@@ -129,13 +129,13 @@ static int memnet_send(void *peer, mesh_bytes message, struct block *block, stru
     struct block *kept = keep(net, message, block);
     int rc = MESH_OK;
     pthread_mutex_lock(&net->lock);
-    if (opts.order != 0 && !opts.force)
+    if (opts.order != 0 && opts.rank != SEND_FORCED)
         net->order = opts.order; /* nothing passes here */
     if (kept == NULL)
         rc = MESH_ENOMEM;
     else if (!e->up)
         rc = MESH_ENOPROCESS;
-    else if (!opts.force && net->count >= net->most)
+    else if (opts.rank != SEND_FORCED && net->count >= net->most)
         rc = MESH_EBUSY;
     else
         put(net, e->other, kept, false);
@@ -208,10 +208,10 @@ static uint64_t memnet_stop(void *context, uint64_t until_ns, char peer[MESH_NAM
     return 0;
 }
 
-static bool memnet_has_room(void *peer, size_t bytes)
+static bool memnet_has_room(void *peer, size_t bytes, enum send_rank rank)
 {
     struct memnet *net = ((struct end *)peer)->at->net;
-    (void)bytes;
+    (void)bytes, (void)rank;
     pthread_mutex_lock(&net->lock);
     const bool has = net->count < net->most;
     pthread_mutex_unlock(&net->lock);

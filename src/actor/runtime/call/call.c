@@ -414,6 +414,8 @@ int call_server_cast(struct runtime *rt, const struct call_server *to)
     const struct signal signal = {.kind = MESSAGE_CAST, .term = to->message, .trace = to->trace};
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed) || closing_refuses_cast(rt, to->number))
         return MESH_ESTOPPING;
+    if (to->number == 0 && signal_admit(rt, call_server_node(to), to->message.len, SEND_ONE_WAY) != MESH_OK)
+        return MESH_EBUSY;
     struct worker *w = worker_enter();
     struct worker *own = w != NULL && w->runtime == rt ? w : NULL;
     struct coroutine *c = coroutine_here();

@@ -19,6 +19,12 @@ struct call_server {
     const mesh_trace *trace; /* of a cast; NULL: none */
 };
 
+/* Returns the node of a remote server. */
+static inline mesh_bytes call_server_node(const struct call_server *to)
+{
+    return to->pid != NULL ? mesh_str(to->pid->node) : to->node;
+}
+
 /* Implements mesh_call for validated arguments, in user code on any thread. Suspends a handler or task, and blocks any
  * other thread. Always sets the result. Fails like mesh_call, or with MESH_EMOVED if the shard is not held. */
 int call_run(struct runtime *rt, const mesh_request *request, mesh_result *result);

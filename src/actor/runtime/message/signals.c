@@ -8,6 +8,7 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/routing/route_pid.h"
@@ -16,6 +17,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/containers/pids.h"
 #include "base/term/local_buf.h"
+#include "base/util/bytes.h"
 #include "base/util/log/limits.h"
 
 static const uint8_t signal_noproc[] = {119, 6, 'n', 'o', 'p', 'r', 'o', 'c'};
@@ -89,6 +91,22 @@ uint64_t signal_running(struct runtime *rt)
     return ours ? actor_number(c->self.actor) : 0;
 }
 
+bool signal_link_admits(struct runtime *rt, mesh_bytes node, size_t bytes, enum send_rank rank)
+{
+    return rank == SEND_FORCED || rt->remote.admit == NULL ||
+           bytes_equal(node, (mesh_bytes){rt->name, rt->name_size - 1}) ||
+           rt->remote.admit(rt->remote.context, node, bytes, rank);
+}
+
+int signal_admit(struct runtime *rt, mesh_bytes node, size_t bytes, enum send_rank rank)
+{
+    if (signal_link_admits(rt, node, bytes, rank))
+        return MESH_OK;
+    if (rank == SEND_ACCEPTED)
+        stats_note(rt, NULL, CLASS_UNLISTED, COUNT_DROPPED);
+    return limit_refuse(rt->limits, LIMIT_SEND_QUEUE, MESH_EBUSY);
+}
+
 int signal_push_to_pid(struct runtime *rt, struct worker *w, const mesh_pid *pid, const struct signal *signal)
 {
     if (!signal_is_remote(rt, pid))
@@ -123,10 +141,11 @@ static int signal_send_to_pid(struct runtime *rt, const mesh_pid *pid, struct si
     return rt->remote.send(rt->remote.context, pid, signal);
 }
 
-int signal_info(struct runtime *rt, const mesh_pid *pid, mesh_term message)
+int signal_info(struct runtime *rt, const mesh_pid *pid, mesh_term message, enum send_rank rank)
 {
     struct signal signal = {.kind = MESSAGE_INFO, .term = message};
-    return signal_send_to_pid(rt, pid, &signal);
+    const int rc = signal_admit(rt, mesh_str(pid->node), message.len, rank);
+    return rc == MESH_OK ? signal_send_to_pid(rt, pid, &signal) : rc;
 }
 
 int signal_exit(struct runtime *rt, const mesh_pid *pid, mesh_term reason)

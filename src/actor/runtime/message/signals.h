@@ -8,6 +8,7 @@
 #include <mesh/process.h>
 
 #include "actor/runtime/message/message.h"
+#include "base/util/defs/send_rank.h"
 
 struct block;
 struct runtime;
@@ -29,7 +30,15 @@ struct signal {
 int signal_push(struct runtime *rt, struct worker *w, uint64_t to, const struct signal *signal);
 int signal_send(struct runtime *rt, uint64_t to, const struct signal *signal);
 
-/* signal_push to a pid of any node, for signals that need no monitor or link. Also fails like remote.send. */
+/* Returns whether the link to a node has room for a message with so many bytes of payload. True for this node, and
+ * without a link. Any thread. */
+bool signal_link_admits(struct runtime *rt, mesh_bytes node, size_t bytes, enum send_rank rank);
+
+/* Like signal_link_admits, but returns MESH_EBUSY and counts the limit, and for SEND_ACCEPTED a dropped message. */
+int signal_admit(struct runtime *rt, mesh_bytes node, size_t bytes, enum send_rank rank);
+
+/* signal_push to a pid of any node, for signals that need no monitor or link. The caller admits an info. Also fails
+ * like remote.send. */
 int signal_push_to_pid(struct runtime *rt, struct worker *w, const mesh_pid *pid, const struct signal *signal);
 
 /* signal_push for a signal that must arrive: without memory for the term, it sends nil instead. */
@@ -41,8 +50,8 @@ void signal_settled(struct runtime *rt, const struct message *m);
 /* Returns the number of the process whose handler runs on the calling thread, or 0. */
 uint64_t signal_running(struct runtime *rt);
 
-/* Implement mesh_send and mesh_exit, in user code on any thread. */
-int signal_info(struct runtime *rt, const mesh_pid *pid, mesh_term message);
+/* Implement mesh_send and mesh_exit, in user code on any thread. A full link refuses no exit signal. */
+int signal_info(struct runtime *rt, const mesh_pid *pid, mesh_term message, enum send_rank rank);
 int signal_exit(struct runtime *rt, const mesh_pid *pid, mesh_term reason);
 
 /* Implement mesh_monitor, mesh_demonitor, mesh_link and mesh_unlink, in a handler of self. */

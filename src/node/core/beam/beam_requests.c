@@ -139,7 +139,7 @@ static int beam_insert(struct beam_actor *a, struct request *q, const struct res
 {
     if (d->stage == BEAM_STAGE_DIRECT && q->cast)
         return MESH_OK;
-    if (d->stage != BEAM_STAGE_DIRECT && !d->opts.force && relay_check_room(a->link, q) != MESH_OK) {
+    if (d->stage != BEAM_STAGE_DIRECT && d->opts.rank != SEND_FORCED && relay_check_room(a->link, q) != MESH_OK) {
         pending_cancel(res);
         return MESH_EBUSY;
     }
@@ -169,7 +169,7 @@ static void beam_decide(struct beam_actor *a, struct worker *w, struct request *
 {
     const enum beam_stage stage = beam_choose_stage(a, first);
     *d = (struct beam_decision){.stage = stage, .cast = q->cast, .due_ns = UINT64_MAX};
-    d->opts = (struct send_options){a->order, .force = first || (q->cast && q->accepted && q->from == NULL)};
+    d->opts = (struct send_options){a->order, .rank = (uint8_t)(first ? SEND_FORCED : relay_rank(q))};
     if (!q->cast && q->message != NULL && !first)
         d->opts.batch = relay_batch_worker(q->message, w);
     q->callee = stage == BEAM_STAGE_DIRECT ? a->number : 0;
@@ -190,7 +190,7 @@ static int beam_take_back(const struct reservation *res, int rc)
     return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;
 }
 
-static int beam_send_via_owner(struct beam_actor *a, struct request *q, const struct reservation *res, bool force)
+static int beam_send_via_owner(struct beam_actor *a, struct request *q, const struct reservation *res, uint8_t rank)
 {
     uint64_t due_ns = UINT64_MAX;
     LOCAL_BUF(arguments);
@@ -200,7 +200,7 @@ static int beam_send_via_owner(struct beam_actor *a, struct request *q, const st
     else if (!pending_insert(res, q, &due_ns))
         rc = MESH_EMOVED;
     else /* q may end at any moment from here on */
-        rc = beam_take_back(res, beam_send_owner(a, res->number, mesh_buf_term(&arguments), force));
+        rc = beam_take_back(res, beam_send_owner(a, res->number, mesh_buf_term(&arguments), rank));
     runner_wake_at(a->beams->m, due_ns);
     return rc;
 }
@@ -230,7 +230,7 @@ static int beam_execute(struct beam_actor *a, struct worker *w, struct request *
     if (rc == MESH_OK && d->stage == BEAM_STAGE_DIRECT)
         rc = beam_send_to_actor(a, w, q, res, d, message);
     else if (rc == MESH_OK && d->stage == BEAM_STAGE_OWNER)
-        rc = beam_send_via_owner(a, q, res, d->opts.force);
+        rc = beam_send_via_owner(a, q, res, d->opts.rank);
     if (rc != MESH_OK)
         beam_detach(q);
     beam_drop(a);

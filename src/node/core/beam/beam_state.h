@@ -196,7 +196,7 @@ int beam_write_owner(const struct beams *b, const struct request *q, uint64_t nu
 
 /* The send functions return the transport's errors. Call them without a lock. */
 int beam_send_direct(const struct beam_actor *a, mesh_term pid, mesh_term message, struct send_options opts);
-int beam_send_owner(const struct beam_actor *a, uint64_t number, mesh_term arguments, bool force);
+int beam_send_owner(const struct beam_actor *a, uint64_t number, mesh_term arguments, uint8_t rank);
 /* Send a lookup of the pid of q's actor, or a liveness check. number is that of the actor's monitor. */
 int beam_send_lookup(const struct request *q, uint64_t number);
 int beam_send_check(const struct beam_actor *a, mesh_term pid, uint64_t number);

@@ -58,10 +58,10 @@ int beam_write_owner(const struct beams *b, const struct request *q, uint64_t nu
     return rc == MESH_EINVAL ? MESH_EBADNAME : rc; /* names from a C peer are not validated earlier */
 }
 
-/* force: as in struct send_options. The pid cache and the pending-call table bound such messages. */
-static int beam_send_control(const struct beam_actor *a, const struct control *c, bool force)
+/* rank: as in struct send_options. The pid cache and the pending-call table bound the forced messages. */
+static int beam_send_control(const struct beam_actor *a, const struct control *c, uint8_t rank)
 {
-    return a->beams->m->transport.ops->send_control(a->link->peer, c, (struct send_options){a->order, .force = force});
+    return a->beams->m->transport.ops->send_control(a->link->peer, c, (struct send_options){a->order, .rank = rank});
 }
 
 int beam_send_direct(const struct beam_actor *a, mesh_term pid, mesh_term message, struct send_options opts)
@@ -71,7 +71,7 @@ int beam_send_direct(const struct beam_actor *a, mesh_term pid, mesh_term messag
 }
 
 /* Spawns an erpc process on the peer to call a function. Its DOWN carries the result. */
-static int beam_spawn(const struct beam_actor *a, mesh_term tag, mesh_term arguments, bool force)
+static int beam_spawn(const struct beam_actor *a, mesh_term tag, mesh_term arguments, uint8_t rank)
 {
     static const uint8_t monitor[] = {108, 0, 0, 0, 1, 119, 7, 'm', 'o', 'n', 'i', 't', 'o', 'r', 106};
     const struct control c = {.kind = CONTROL_SPAWN,
@@ -83,15 +83,15 @@ static int beam_spawn(const struct beam_actor *a, mesh_term tag, mesh_term argum
                               .arity = 4,
                               .options = {monitor, sizeof monitor, MESH_TERM_SOUND},
                               .message = arguments};
-    return beam_send_control(a, &c, force);
+    return beam_send_control(a, &c, rank);
 }
 
-int beam_send_owner(const struct beam_actor *a, uint64_t number, mesh_term arguments, bool force)
+int beam_send_owner(const struct beam_actor *a, uint64_t number, mesh_term arguments, uint8_t rank)
 {
     LOCAL_BUF(tag);
     int rc = beam_put_request_ref(a->beams, number, &tag);
     atomic_fetch_add_explicit(&a->beams->owner, 1, memory_order_relaxed);
-    return rc ? rc : beam_spawn(a, mesh_buf_term(&tag), arguments, force);
+    return rc ? rc : beam_spawn(a, mesh_buf_term(&tag), arguments, rank);
 }
 
 int beam_send_lookup(const struct request *q, uint64_t number)
@@ -103,7 +103,7 @@ int beam_send_lookup(const struct request *q, uint64_t number)
     if (rc == MESH_OK)
         rc = mesh_build(&arguments, "[~t, :ets, :lookup, [:\"Elixir.Mesh.Actors.ActorTable\", {~a, ~a, ~b}]]",
                         mesh_buf_term(&tag), q->capability, beam_module_atom(q->module, space), q->id);
-    return rc ? rc : beam_spawn(q->actor, mesh_buf_term(&tag), mesh_buf_term(&arguments), true);
+    return rc ? rc : beam_spawn(q->actor, mesh_buf_term(&tag), mesh_buf_term(&arguments), SEND_FORCED);
 }
 
 int beam_send_check(const struct beam_actor *a, mesh_term pid, uint64_t number)
@@ -113,7 +113,7 @@ int beam_send_check(const struct beam_actor *a, mesh_term pid, uint64_t number)
     int rc = ref_tag_put(&tag, a->beams->m->runtime, REF_TAG_CHECK, number);
     if (rc == MESH_OK)
         rc = mesh_build(&arguments, "[~t, :erlang, :is_process_alive, [~t]]", mesh_buf_term(&tag), pid);
-    return rc ? rc : beam_spawn(a, mesh_buf_term(&tag), mesh_buf_term(&arguments), true);
+    return rc ? rc : beam_spawn(a, mesh_buf_term(&tag), mesh_buf_term(&arguments), SEND_FORCED);
 }
 
 void beam_send_monitor(const struct beam_actor *a, mesh_term pid, uint64_t number, bool end)
@@ -125,7 +125,7 @@ void beam_send_monitor(const struct beam_actor *a, mesh_term pid, uint64_t numbe
                               .to = pid,
                               .ref = mesh_buf_term(&tag)};
     if (rc == MESH_OK)
-        rc = beam_send_control(a, &c, true);
+        rc = beam_send_control(a, &c, SEND_FORCED);
     /* Without the monitor, the actor's exit would go unnoticed until the link ends. */
     if (rc != MESH_OK && rc != MESH_ENOPROCESS)
         a->beams->m->transport.ops->close(a->link->peer);

@@ -71,19 +71,25 @@ static uint64_t relay_left_ms(uint64_t deadline_ns, uint64_t now_ns)
     return deadline_ns > now_ns ? (deadline_ns - now_ns + 999999) / 1000000 : 1;
 }
 
+enum send_rank relay_rank(const struct request *q)
+{
+    if (!q->cast)
+        return SEND_CALL;
+    return q->accepted && q->from == NULL ? SEND_FORCED : SEND_ONE_WAY;
+}
+
 int relay_check_room(const struct node_link *link, const struct request *q)
 {
     const struct transport_ops *ops = link->m->transport.ops;
-    const bool has_room = ops->has_room == NULL || ops->has_room(link->peer, q->payload.len);
+    const bool has_room = ops->has_room == NULL || ops->has_room(link->peer, q->payload.len, relay_rank(q));
     return has_room ? MESH_OK : limit_refuse(link->m->runtime->limits, LIMIT_SEND_QUEUE, MESH_EBUSY);
 }
 
-/* force: as in struct send_options. Used for casts that were queued here, which relay_check_room bounds. */
 static int relay_send_cast(struct membership *m, const struct reservation *res, uint32_t hash,
-                           const struct encoded_message *encoded, bool force)
+                           const struct encoded_message *encoded, enum send_rank rank)
 {
     return m->transport.ops->send(res->link->peer, encoded->bytes, encoded->block,
-                                  (struct send_options){.order = relay_order(hash), .force = force});
+                                  (struct send_options){.order = relay_order(hash), .rank = (uint8_t)rank});
 }
 
 struct worker *relay_batch_worker(const struct message *message, struct worker *w)
@@ -97,7 +103,7 @@ static ON_PATH int relay_send_call(struct membership *m, struct request *q, cons
 {
     uint64_t due_ns = UINT64_MAX;
     /* Read q first: once in the table, it may end at any moment. */
-    const struct send_options opts = {relay_order(q->hash), .batch = batch};
+    const struct send_options opts = {relay_order(q->hash), .rank = SEND_CALL, .batch = batch};
     if (!pending_insert(res, q, &due_ns))
         return MESH_EMOVED;
     runner_wake_at(m, due_ns);
@@ -188,7 +194,8 @@ static OFF_PATH int relay_send_as_term(struct membership *m, struct worker *w, c
         relay_cancel(&res);
         return rc;
     }
-    rc = res.call ? relay_begin_call(m, w, r, hash, &res, &encoded) : relay_send_cast(m, &res, hash, &encoded, false);
+    rc = res.call ? relay_begin_call(m, w, r, hash, &res, &encoded)
+                  : relay_send_cast(m, &res, hash, &encoded, SEND_ONE_WAY);
     if (rc == MESH_OK && !res.call)
         message_unref(m->runtime, w, r->message);
     pending_release(&res);
@@ -233,7 +240,8 @@ static ON_PATH int relay_call_compact(struct membership *m, struct worker *w, co
     struct reservation res;
     uint64_t due_ns = UINT64_MAX;
     /* Read the message first: once in the table, the call may end at any moment. */
-    const struct send_options opts = {relay_order(hash), .frame = true, .batch = relay_batch_worker(r->message, w)};
+    const struct send_options opts = {relay_order(hash), .rank = SEND_CALL, .frame = true,
+                                      .batch = relay_batch_worker(r->message, w)};
     int rc = pending_put(calls, r, opts.batch != NULL ? r->message->coroutine : NULL, m->max_requests, &res, &due_ns);
     if (rc != MESH_OK)
         return rc;
@@ -336,7 +344,7 @@ int relay_return_cast(struct membership *m, const struct request *q, mesh_bytes 
     if (rc != MESH_OK)
         return rc;
     rc = m->transport.ops->send(q->from->peer, encoded.bytes, encoded.block,
-                                (struct send_options){relay_recall_order(q->shard), .force = true});
+                                (struct send_options){relay_recall_order(q->shard), .rank = SEND_FORCED});
     encoded_fini(&encoded);
     return rc;
 }
@@ -361,7 +369,7 @@ int relay_forward(struct membership *m, struct request *q, const struct reservat
         return rc;
     }
     rc = res->call ? relay_send_call(m, q, res, &encoded, NULL)
-                   : relay_send_cast(m, res, q->hash, &encoded, q->accepted && q->from == NULL);
+                   : relay_send_cast(m, res, q->hash, &encoded, relay_rank(q));
     if (rc == MESH_OK && !res->call) {
         if (q->message != NULL)
             message_unref(m->runtime, NULL, q->message);

@@ -14,6 +14,7 @@
 
 #include <mesh/term.h>
 
+#include "base/util/defs/send_rank.h"
 #include "node/core/calls/pending_calls.h"
 #include "node/core/wire/envelope.h"
 
@@ -30,6 +31,9 @@ struct worker;
  * nothing was sent. */
 int relay_send(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
                struct pending_calls *calls, uint64_t version);
+
+/* A local cast that has waited here is forced: its sender has returned, and relay_check_room has admitted it. */
+enum send_rank relay_rank(const struct request *q);
 
 /* Returns MESH_EBUSY if the link's backlog has no room for a request. Call it before queueing one that will be sent
  * regardless of the backlog. Takes only a leaf lock. */

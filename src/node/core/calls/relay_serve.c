@@ -38,7 +38,7 @@ static void relay_send_with(struct membership *m, struct node_link *to, struct e
             return;
         }
     }
-    opts.force = true;
+    opts.rank = SEND_FORCED;
     if (m->transport.ops->send(to->peer, encoded.bytes, encoded.block, opts) != MESH_OK)
         m->transport.ops->close(to->peer);
     encoded_fini(&encoded);
@@ -152,7 +152,7 @@ static OFF_PATH bool relay_reply_compact(struct node_link *to, uint64_t number, 
         return false;
     const size_t len = compact_put_reply(frame, number, membership_clock(m), result->pid.number,
                                          (mesh_bytes){result->value.data, result->value.len});
-    const struct send_options opts = {relay_reply_order(number), .force = true, .frame = true};
+    const struct send_options opts = {relay_reply_order(number), .rank = SEND_FORCED, .frame = true};
     if (len > 0 && m->transport.ops->send(to->peer, (mesh_bytes){frame, len}, NULL, opts) != MESH_OK)
         m->transport.ops->close(to->peer);
     return len > 0;

@@ -760,10 +760,10 @@ static void a_join_without_a_timeout_ends_if_its_acceptance_is_lost(void **state
     mesh_endpoint_close(g.endpoint);
 }
 
-static size_t link_is_full(void *context, mesh_bytes peer)
+static bool admit_only_calls(void *context, mesh_bytes peer, size_t bytes, enum send_rank rank)
 {
-    (void)context, (void)peer;
-    return CLIENTS_LINK_MAX_BYTES;
+    (void)context, (void)peer, (void)bytes;
+    return rank == SEND_CALL;
 }
 
 static void a_full_link_takes_only_the_notice(void **state)
@@ -771,7 +771,7 @@ static void a_full_link_takes_only_the_notice(void **state)
     (void)state;
     mesh_test_client *ada = joined(k.front, "ada", "Room"), *bob = joined(k.front, "bob", "Saved");
     mesh_test_client *near = joined(k.node, "near", "Room");
-    k.node->remote->ops.queued_bytes = link_is_full;
+    k.node->remote->ops.admit = admit_only_calls;
     tell("Room", "{:blobs, 20, 1}");
     HEARS(ada, ":lost");
     assert_memory_equal(or_nothing(mesh_test_client_next(near)), "{\"blob\"", 7);

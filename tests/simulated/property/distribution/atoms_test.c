@@ -96,8 +96,10 @@ static void write_all(struct wire *w)
 static void put(struct wire *w, unsigned sender, const mesh_buf *message)
 {
     const uint8_t control[] = {TAG_SMALL_TUPLE, 1, TAG_SMALL_INTEGER, (uint8_t)sender};
-    const struct outbox_message m = {
-        .control = {control, sizeof control}, .message = mesh_buf_bytes(message), .sender = sender, .force = true};
+    const struct outbox_message m = {.control = {control, sizeof control},
+                                     .message = mesh_buf_bytes(message),
+                                     .sender = sender,
+                                     .rank = SEND_FORCED};
     assert_true(w->count[sender] < WAITING_MAX);
     struct waiting *waiting = &w->waiting[sender][w->count[sender]++];
     waiting->len = sizeof control + message->len;

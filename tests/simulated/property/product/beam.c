@@ -11,6 +11,7 @@
 #define BEAM "beam@test"
 
 static int (*send_to_c_node)(void *context, mesh_bytes peer, const struct control *message, uint64_t sender);
+static bool (*admit_to_c_node)(void *context, mesh_bytes peer, size_t bytes, enum send_rank rank);
 
 static struct push {
     mesh_done_fn done;
@@ -94,19 +95,20 @@ static int on_send(void *context, mesh_bytes peer, const struct control *message
     return MESH_OK;
 }
 
-static size_t on_queued_bytes(void *context, mesh_bytes peer)
+static bool on_admit(void *context, mesh_bytes peer, size_t bytes, enum send_rank rank)
 {
-    (void)context;
-    const bool is_slow = bytes_equal_text(peer, BEAM) && run.has[FAULT_SLOW_LINK] && run.phase == PHASE_FAULTS;
-    return is_slow && run_one_in(12) ? CLIENTS_LINK_MAX_BYTES : 0;
+    if (!bytes_equal_text(peer, BEAM))
+        return admit_to_c_node(context, peer, bytes, rank);
+    return !run.has[FAULT_SLOW_LINK] || run.phase != PHASE_FAULTS || !run_one_in(12);
 }
 
 void beam_connect(struct node *node)
 {
     struct remote_ops *ops = &node->handle->remote->ops;
     send_to_c_node = ops->send;
+    admit_to_c_node = ops->admit;
     ops->send = on_send;
-    ops->queued_bytes = on_queued_bytes;
+    ops->admit = on_admit;
 }
 
 /* ---- To the C nodes ---- */

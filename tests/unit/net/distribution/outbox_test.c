@@ -8,7 +8,7 @@
 #include "net/distribution/outbox.h"
 #include "support/check.h"
 
-enum { PIECE = FRAME_PIECE_BYTES, LARGE = 10 * PIECE + 7 };
+enum { PIECE = FRAME_PIECE_BYTES, LARGE = 10 * PIECE + 7, MANY = 100 };
 enum { FENCE = 1000 };  /* the sender whose messages are fences */
 enum { URGENT = 1001 }; /* stands for the urgent messages of sender 0 */
 
@@ -226,11 +226,11 @@ static void large_urgent_messages_take_no_room_from_others(void **state)
 {
     (void)state;
     static const uint8_t piece[PIECE + 1];
-    const struct outbox_message urgent = {.message = {piece, sizeof piece}, .force = true, .urgent = true};
+    const struct outbox_message urgent = {.message = {piece, sizeof piece}, .rank = SEND_FORCED, .urgent = true};
     const struct outbox_message other = {.message = urgent.message, .sender = 1};
     struct outbox o;
     outbox_init(&o, &(struct outbox_limits){.large_bytes = sizeof piece});
-    for (uint32_t i = 0; i < OUTBOX_LARGE_MAX; i++)
+    for (uint32_t i = 0; i < MANY; i++)
         assert_int_equal(outbox_put(&o, &urgent), MESH_OK);
     assert_int_equal(outbox_put(&o, &other), MESH_OK);
     assert_int_equal(outbox_put(&o, &other), MESH_EBUSY);
@@ -283,13 +283,43 @@ static void small_and_large_messages_have_separate_limits(void **state)
     assert_int_equal(put(&w, 'a', 90, 3), MESH_OK);
     assert_int_equal(put(&w, 'b', 0, 3), MESH_EBUSY);
     assert_int_equal(put(&w, 'O', LARGE + 101, 3), MESH_ETOOBIG);
-    assert_false(outbox_has_room(&w.box, 1));
+    assert_false(outbox_admit(&w.box, 1, SEND_ONE_WAY));
     assert_true(write_one(&w));
-    assert_true(outbox_has_room(&w.box, 1));
+    assert_true(outbox_admit(&w.box, 1, SEND_ONE_WAY));
     assert_int_equal(put(&w, 'b', 0, 3), MESH_OK);
     write_all(&w);
-    assert_true(outbox_has_room(&w.box, LARGE));
+    assert_true(outbox_admit(&w.box, LARGE, SEND_ONE_WAY));
     assert_int_equal(w.count, 4);
+    end(&w);
+}
+
+/* Enqueues messages of a rank until one is refused, and returns their payload. */
+static size_t fill_with_rank(struct outbox *o, size_t len, enum send_rank rank)
+{
+    static const uint8_t zeros[2 * PIECE];
+    const struct outbox_message m = {.message = {zeros, len}, .rank = (uint8_t)rank};
+    size_t bytes = 0;
+    for (; outbox_put(o, &m) == MESH_OK; bytes += len)
+        assert_true(bytes < 2 * (size_t)OUTBOX_LARGE_BYTES);
+    return bytes;
+}
+
+static void each_rank_has_room_behind_the_lower_ones(void **state)
+{
+    (void)state;
+    enum { LIMIT = 16 * PIECE, SMALL = PIECE / 2, TWO_PIECES = 2 * PIECE };
+    struct wire w;
+    begin(&w, &(struct outbox_limits){.bytes = LIMIT, .large_bytes = LIMIT});
+    assert_int_equal(fill_with_rank(&w.box, TWO_PIECES, SEND_ONE_WAY), LIMIT);
+    assert_int_equal(fill_with_rank(&w.box, TWO_PIECES, SEND_ACCEPTED), LIMIT / 2);
+    assert_int_equal(fill_with_rank(&w.box, TWO_PIECES, SEND_CALL), LIMIT / 2);
+    write_all(&w);
+    assert_int_equal(fill_with_rank(&w.box, SMALL, SEND_ONE_WAY), LIMIT);
+    assert_int_equal(fill_with_rank(&w.box, SMALL, SEND_ACCEPTED), (OUTBOX_ACCEPTED_FACTOR - 1) * LIMIT);
+    assert_in_range(fill_with_rank(&w.box, SMALL, SEND_CALL), LIMIT - SMALL, LIMIT);
+    write_all(&w);
+    assert_int_equal(fill_with_rank(&w.box, SMALL, SEND_CALL), 2 * LIMIT); /* the accepted messages have left */
+    assert_true(outbox_admit(&w.box, SMALL, SEND_FORCED));
     end(&w);
 }
 
@@ -302,11 +332,10 @@ static void large_messages_in_flight_are_limited(void **state)
     begin(&w, NULL);
     frame_reader_fini(&w.reader);
     frame_reader_init(&w.reader, &narrow);
-    for (uint32_t i = 0; i < OUTBOX_LARGE_MAX; i++)
+    for (uint32_t i = 0; i < MANY; i++)
         assert_int_equal(put(&w, (char)('A' + i % 26), 3 * (size_t)PIECE + i, i), MESH_OK);
-    assert_int_equal(put(&w, 'x', LARGE, 99), MESH_EBUSY);
     write_all(&w);
-    assert_int_equal(w.count, OUTBOX_LARGE_MAX);
+    assert_int_equal(w.count, MANY);
     end(&w);
 }
 
@@ -464,6 +493,7 @@ int main(void)
         cmocka_unit_test(large_urgent_messages_take_no_room_from_others),
         cmocka_unit_test(random_traffic_keeps_every_order),
         cmocka_unit_test(small_and_large_messages_have_separate_limits),
+        cmocka_unit_test(each_rank_has_room_behind_the_lower_ones),
         cmocka_unit_test(large_messages_in_flight_are_limited),
         cmocka_unit_test(senders_of_large_messages_take_turns),
         cmocka_unit_test(pending_messages_are_freed),

@@ -13,7 +13,7 @@
 
 static struct gate joins, leaves;
 static mesh_from deferred;
-static atomic_size_t link_bytes;
+static atomic_bool link_is_full;
 
 static int room_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
@@ -57,11 +57,10 @@ static void tell_room(const char *message)
     mesh_result_release(&result);
 }
 
-static size_t on_queued_bytes(void *context, mesh_bytes peer)
+static bool on_admit(void *context, mesh_bytes peer, size_t bytes, enum send_rank rank)
 {
-    (void)context;
-    (void)peer;
-    return link_bytes;
+    (void)context, (void)peer, (void)bytes, (void)rank;
+    return !link_is_full;
 }
 
 static int set_up(void **state)
@@ -70,8 +69,8 @@ static int set_up(void **state)
         .size = sizeof room, .name = "Room", .handle_call = room_call, .handle_info = room_info};
     remote_set_up(state);
     joins = leaves = (struct gate)GATE_INIT;
-    link_bytes = 0;
-    remote->ops.queued_bytes = on_queued_bytes;
+    link_is_full = false;
+    remote->ops.admit = on_admit;
     return mesh_register_module(node, &room);
 }
 
@@ -268,7 +267,7 @@ static void test_full_link(void **state)
 {
     (void)state;
     join(1);
-    link_bytes = CLIENTS_LINK_MAX_BYTES;
+    link_is_full = true;
     tell_room("one");
     expect_message(1, "{:mesh_ended, *, {:lost, :busy}}");
     expect_signal("demonitor", 1);
@@ -276,7 +275,7 @@ static void test_full_link(void **state)
     call(1, "join", ":test, :Room, \"den\", nil");
     expect_message(1, "{:tag, {:error, :busy}}");
     assert_int_equal(times_reached(node, "endpoint_queue"), 2);
-    link_bytes = 0;
+    link_is_full = false;
     join(1);
     expect_nothing();
 }

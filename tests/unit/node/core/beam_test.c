@@ -55,7 +55,7 @@ static int on_tell(void *context, const struct control *c, struct send_options o
 {
     (void)context;
     pthread_mutex_lock(&peer.lock);
-    int rc = opts.force ? MESH_OK : peer.refuse;
+    int rc = opts.rank == SEND_FORCED ? MESH_OK : peer.refuse;
     if (rc == MESH_OK && peer.count < SAID_MAX) {
         struct said *s = &peer.said[peer.count++];
         s->kind = c->kind;
@@ -68,10 +68,11 @@ static int on_tell(void *context, const struct control *c, struct send_options o
     return rc;
 }
 
-static bool on_has_room(void *context, size_t bytes)
+static bool on_has_room(void *context, size_t bytes, enum send_rank rank)
 {
     (void)context;
     (void)bytes;
+    (void)rank;
     return peer.refuse != MESH_EBUSY;
 }
 

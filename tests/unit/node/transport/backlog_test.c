@@ -1,4 +1,5 @@
-/* Tests of a node whose peer does not read: what overtakes the backlog, and what a stop does with it. */
+/* Tests of a node whose peer does not read: what bounds the backlog, what overtakes it, and what a stop does with it.
+ */
 #include <pthread.h>
 #include <sched.h>
 #include <string.h>
@@ -7,21 +8,36 @@
 #include "mock_peer.h"
 #include "net/distribution/net_io.h"
 #include "node/transport/join.h"
+#include "support/limits.h"
 #include "support/stop.h"
 
-enum { CASTS = 400, CAST_BYTES = 50000 };
+enum { CASTS_MAX = 400, CAST_BYTES = 50000 };
 
 #define LOSS "ERROR stopping with undelivered messages*peer=" PEER "*"
 
 static struct link peer;
 
-static void send_casts(int count)
+static int send_cast(void)
 {
     static const uint8_t zeros[CAST_BYTES];
     const mesh_bytes body = {zeros, sizeof zeros};
     const mesh_server to = mesh_server_named("x", PEER);
+    return mesh_gen_castf(node, &to, "~b", body);
+}
+
+static void send_casts(int count)
+{
     for (int i = 0; i < count; i++)
-        assert_int_equal(mesh_gen_castf(node, &to, "~b", body), MESH_OK);
+        assert_int_equal(send_cast(), MESH_OK);
+}
+
+/* Casts until the send queue is full, and returns how often. */
+static int fill_send_queue(void)
+{
+    int count = 0;
+    for (int rc; (rc = send_cast()) != MESH_EBUSY; count++)
+        assert_true(rc == MESH_OK && count < CASTS_MAX);
+    return count;
 }
 
 /* Counts the casts before a message that contains the text, or before the end of the link. */
@@ -64,18 +80,36 @@ static int start_with_queued_cast(uint32_t drain_ms)
     return listener;
 }
 
+static void a_full_link_to_a_beam_node_refuses_casts_but_not_calls(void **state)
+{
+    (void)state;
+    const mesh_server to = mesh_server_named("x", PEER);
+    mesh_result result;
+    node_start((mesh_cluster_options){0});
+    peer_connect(&peer, 0);
+    const int casts = fill_send_queue();
+    assert_true(casts >= (int)OUTBOX_BYTES / (CAST_BYTES + 100));
+    assert_int_equal(times_reached(node, "send_queue"), 1);
+    assert_int_equal(mesh_gen_callf(node, &to, 1, &result, ":behind"), MESH_ETIMEOUT);
+    assert_int_equal(read_casts_until("behind"), casts);
+    send_casts(1);
+    link_close(&peer);
+    assert_logged("INFO disconnected peer=" PEER "*");
+    node_stop();
+}
+
 static void a_table_overtakes_the_backlog(void **state)
 {
     (void)state;
     node_start((mesh_cluster_options){0});
     peer_connect(&peer, DIST_MESH);
     read_casts_until("hello");
-    send_casts(CASTS);
+    const int casts = fill_send_queue();
     const uint64_t sent = count_sent();
     assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
     for (const uint64_t until_ms = beam_now_ms() + node_drain_ms; count_sent() == sent; sched_yield())
         assert_true(beam_now_ms() < until_ms);
-    assert_true(read_casts_until("table") < CASTS);
+    assert_true(read_casts_until("table") < casts);
     link_close(&peer);
     assert_logged("INFO disconnected peer=" PEER "*");
     node_stop();
@@ -123,7 +157,7 @@ static void a_stop_reports_the_backlog_of_a_link_that_fails(void **state)
     node_drain_ms = 60000;
     node_start((mesh_cluster_options){0});
     peer_connect(&peer, 0);
-    send_casts(CASTS);
+    fill_send_queue();
     read_casts_until("$gen_cast");
     state_begin_stop(&node->runtime);
     socket_abort(peer.fd);
@@ -149,6 +183,7 @@ static void a_stop_reports_casts_that_are_still_in_the_socket(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_full_link_to_a_beam_node_refuses_casts_but_not_calls),
         cmocka_unit_test(a_table_overtakes_the_backlog),
         cmocka_unit_test(a_stop_awaits_the_connection_for_a_cast),
         cmocka_unit_test(a_stop_reports_a_cast_without_a_connection),

@@ -10,9 +10,9 @@
 
 #include <uv.h>
 
-#include "actor/live/clients.h"
 #include "actor/runtime/message/signals.h"
 #include "net/distribution/epmd/epmd_server.h"
+#include "net/distribution/outbox.h"
 #include "net/distribution/peers.h"
 #include "node/core/node.h"
 #include "support/net/epmd_loop.h"
@@ -303,15 +303,15 @@ static void a_peer_that_does_not_read_is_sent_a_bounded_number_of_events(void **
     (void)state;
     static uint8_t event[1 << 20] = {109, 0, 0x0f, 0xff, 0xfb}; /* a binary */
     const mesh_pid endpoint = {.number = 1, .creation = 7, .node = PEER};
-    struct signal info = {.kind = MESSAGE_INFO, .ref = CLIENTS_DROPPABLE, .term = {event, sizeof event, NULL}};
+    const struct signal info = {.kind = MESSAGE_INFO, .term = {event, sizeof event, NULL}};
     size_t sent = 0;
     node_start((mesh_cluster_options){0});
     peer_connect(&peer, 0);
-    while (sent < 2 * (size_t)CLIENTS_LINK_MAX_BYTES &&
+    while (sent < 2 * (size_t)OUTBOX_LARGE_BYTES &&
+           signal_link_admits(&node->runtime, mesh_str(PEER), sizeof event, SEND_ACCEPTED) &&
            signal_push_to_pid(&node->runtime, NULL, &endpoint, &info) == MESH_OK)
         sent += sizeof event;
-    assert_in_range(sent, CLIENTS_LINK_MAX_BYTES, 2 * CLIENTS_LINK_MAX_BYTES - 1); /* the kernel takes some */
-    info.ref = 0;
+    assert_in_range(sent, OUTBOX_LARGE_BYTES, 2 * OUTBOX_LARGE_BYTES - 1); /* the kernel takes some */
     assert_int_equal(signal_push_to_pid(&node->runtime, NULL, &endpoint, &info), MESH_OK);
     link_close(&peer);
     node_stop();

@@ -1,0 +1,303 @@
+/* Tests every way of sending in bulk against a link that is too slow for it: the send queue has its bound, a refusal is
+ * counted, calls and signals pass meanwhile, and the link recovers. */
+#include "support/check.h"
+
+#include <string.h>
+
+#include <mesh.h>
+#include <mesh_test.h>
+
+#include "net/distribution/outbox.h"
+#include "node/testkit/wires.h"
+#include "node/testkit/world.h"
+#include "support/limits.h"
+#include "support/logged.h"
+
+#define OK(call) assert_int_equal(call, MESH_OK)
+
+enum {
+    LIMIT_BYTES = 256 << 10, /* of small messages, and of large ones */
+    BYTES_PER_S = 3 * LIMIT_BYTES,
+    BURST_BYTES = 3 * OUTBOX_ACCEPTED_FACTOR * LIMIT_BYTES,
+    SMALL = 10000,
+    ALMOST_LARGE = FRAME_PIECE_BYTES - 16, /* large only with its envelope */
+    LARGE = 100000,
+    SETTLE_MS = 6000,
+};
+
+enum way { PUBLISH, SEND, GROUP_SEND, CAST_BY_PID, CAST_BY_NAME, CAST_BY_ID, WAYS };
+
+static struct run {
+    mesh_node *sender, *receiver;
+    mesh_pid pid; /* of the receiving process */
+    enum way way;
+    uint32_t bytes;
+    uint32_t accepted, refused, received, last, exits;
+} run;
+
+static const uint8_t zeros[LARGE];
+static const mesh_request to_receiver = {.capability = "far", .module = "Plain", .id = {"r", 1}};
+
+/* ---- Senders and the receiver ---- */
+
+static int send_numbered(uint32_t number)
+{
+    const mesh_bytes body = {zeros, run.bytes};
+    const mesh_server server = run.way == CAST_BY_PID ? mesh_server_pid(&run.pid) : mesh_server_named("r", "b@h");
+    switch (run.way) {
+    case PUBLISH:
+        return mesh_publishf(run.sender, mesh_str("topic"), "{~u, ~b}", number, body);
+    case SEND:
+        return mesh_sendf(run.sender, &run.pid, "{~u, ~b}", number, body);
+    case GROUP_SEND:
+        return mesh_group_sendf(run.sender, NULL, mesh_constant(":group"), "{~u, ~b}", number, body);
+    case CAST_BY_ID:
+        return mesh_castf(run.sender, &to_receiver, "{~u, ~b}", number, body);
+    default:
+        return mesh_gen_castf(run.sender, &server, "{~u, ~b}", number, body);
+    }
+}
+
+static void send_some(uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        const int rc = send_numbered(run.accepted + 1);
+        assert_true(rc == MESH_OK || rc == MESH_EBUSY);
+        run.accepted += rc == MESH_OK;
+        run.refused += rc == MESH_EBUSY;
+    }
+}
+
+static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    uint32_t count;
+    (void)state;
+    if (mesh_match(message, ":listen") == MESH_OK) {
+        mesh_self(self, &run.pid);
+        mesh_trap_exits(self, true);
+        OK(mesh_register_name(run.receiver, "r", &run.pid));
+        OK(mesh_subscribe(self, mesh_str("topic")));
+        OK(mesh_group_join(self, NULL, mesh_constant(":group")));
+    }
+    if (mesh_match(message, "{:send, ~u}", &count) == MESH_OK)
+        send_some(count);
+    if (mesh_match(message, "{:broadcast, ~u}", &count) == MESH_OK)
+        while (count-- > 0)
+            OK(mesh_broadcastf(self, "event", "~b", ((mesh_bytes){zeros, SMALL})));
+    return mesh_replyf(from, "{:ok, nil}");
+}
+
+static int on_message(mesh_process *self, void *state, mesh_term message)
+{
+    uint32_t number;
+    (void)self, (void)state;
+    run.exits += mesh_match(message, "{:EXIT, _, :test}") == MESH_OK;
+    if (mesh_match(message, "{~u, _}", &number) == MESH_OK) {
+        assert_true(number > run.last);
+        run.last = number;
+        run.received++;
+    }
+    return MESH_OK;
+}
+
+static void ask_to_send(const char *module, uint32_t count)
+{
+    const mesh_request to = {.capability = "near", .module = module, .id = mesh_str("s")};
+    mesh_result result;
+    OK(mesh_callf(run.sender, &to, &result, "{:send, ~u}", count));
+    mesh_result_release(&result);
+}
+
+/* ---- Nodes ---- */
+
+static mesh_node *start_node(const char *name, const char *capability)
+{
+    static const mesh_field fields[] = {{0}};
+    const mesh_node_options options = {
+        .size = sizeof options, .name = name, .log = logged_sink, .store = mesh_test_store()};
+    const mesh_capability_options few = {.size = sizeof few, .shards = 1};
+    mesh_module module = {.size = sizeof module,
+                          .name = "Plain",
+                          .handle_call = on_call,
+                          .handle_cast = on_message,
+                          .handle_info = on_message};
+    mesh_node *node;
+    OK(mesh_node_start(&options, &node));
+    mesh_test_join(node);
+    OK(mesh_register_module(node, &module));
+    module.name = "Durable";
+    module.durable = true;
+    module.fields = fields;
+    OK(mesh_register_module(node, &module));
+    OK(mesh_register_capability(node, capability, &few));
+    return node;
+}
+
+static void begin(enum way way, uint32_t bytes)
+{
+    size_t members = 0;
+    run = (struct run){.way = way, .bytes = bytes};
+    logged_clear();
+    mesh_test_begin(1);
+    wires_set_bandwidth(world_wires(world_here(__func__)), BYTES_PER_S, LIMIT_BYTES);
+    run.sender = start_node("a@h", "near");
+    run.receiver = start_node("b@h", "far");
+    mesh_test_advance(SETTLE_MS);
+    assert_string_equal(mesh_test_call(run.sender, "far", "Plain", "r", ":listen"), "{:ok, nil}");
+    OK(mesh_group_members(run.sender, NULL, mesh_constant(":group"), NULL, 0, &members));
+    assert_int_equal(members, 1);
+    mesh_test_advance(SETTLE_MS);
+}
+
+/* ---- Checks ---- */
+
+static void count_answer(void *answers, int error, const mesh_result *result)
+{
+    (void)result;
+    *(uint32_t *)answers += error == MESH_OK;
+}
+
+/* All enter the link while it is full, and in the other direction the reply does. */
+static void expect_calls_and_signals_to_pass(void)
+{
+    const mesh_server server = mesh_server_pid(&run.pid);
+    const mesh_request back = {.capability = "near", .module = "Plain", .id = mesh_str("other")};
+    const mesh_bytes body = {zeros, run.bytes};
+    uint32_t answers = 0;
+    mesh_result result;
+    OK(mesh_exit(run.sender, &run.pid, mesh_constant(":test")));
+    OK(mesh_call_async(run.receiver, &back, count_answer, &answers));
+    OK(mesh_call_asyncf(run.sender, &to_receiver, count_answer, &answers, "~b", body));
+    OK(mesh_gen_callf(run.sender, &server, 0, &result, "~b", body));
+    mesh_result_release(&result);
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(answers, 2);
+    assert_int_equal(run.exits, 1);
+}
+
+static uint64_t count_dropped(void)
+{
+    mesh_stats stats = {.size = sizeof stats};
+    OK(mesh_stats_read(run.sender, NULL, NULL, &stats));
+    return stats.dropped;
+}
+
+static void expect_recovery(void)
+{
+    const uint32_t received = run.received;
+    send_some(1);
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(run.received, received + 1);
+    record_recovery("send_queue");
+}
+
+/* ---- Tests ---- */
+
+static void play_refused_burst(enum way way, uint32_t bytes, bool in_handler)
+{
+    begin(way, bytes);
+    if (in_handler)
+        ask_to_send("Plain", 3 * LIMIT_BYTES / bytes);
+    else
+        send_some(3 * LIMIT_BYTES / bytes);
+    assert_in_range(run.accepted, LIMIT_BYTES / bytes, LIMIT_BYTES / bytes + 1);
+    if (way != CAST_BY_ID) /* which the outbox itself refuses, and the kit's links do not count that */
+        assert_int_equal(times_reached(run.sender, "send_queue"), run.refused);
+    expect_calls_and_signals_to_pass();
+    assert_int_equal(run.received, run.accepted);
+    expect_recovery();
+    mesh_test_end();
+}
+
+static void a_burst_is_refused_at_the_limit(void **state)
+{
+    (void)state;
+    for (enum way way = 0; way < WAYS; way++) {
+        play_refused_burst(way, SMALL, false);
+        play_refused_burst(way, SMALL, true);
+        play_refused_burst(way, ALMOST_LARGE, false);
+        play_refused_burst(way, LARGE, false);
+    }
+}
+
+static void a_durable_step_is_refused_while_the_link_is_full(void **state)
+{
+    (void)state;
+    for (enum way way = 0; way < CAST_BY_ID; way++) {
+        begin(way, SMALL);
+        ask_to_send("Durable", 2 * LIMIT_BYTES / SMALL);
+        assert_int_equal(run.refused, 0);
+        ask_to_send("Durable", 1);
+        assert_int_equal(run.refused, 1);
+        expect_calls_and_signals_to_pass();
+        assert_int_equal(run.received, run.accepted);
+        mesh_test_end();
+    }
+}
+
+static void the_output_of_a_huge_step_is_bounded_and_counted(void **state)
+{
+    (void)state;
+    for (enum way way = 0; way < CAST_BY_ID; way++) {
+        begin(way, SMALL);
+        ask_to_send("Durable", BURST_BYTES / SMALL);
+        expect_calls_and_signals_to_pass();
+        assert_in_range(run.received * SMALL, (OUTBOX_ACCEPTED_FACTOR - 1) * LIMIT_BYTES,
+                        OUTBOX_ACCEPTED_FACTOR * LIMIT_BYTES + SMALL);
+        assert_int_equal(count_dropped(), run.accepted - run.received);
+        assert_int_equal(times_reached(run.sender, "send_queue"), run.accepted - run.received);
+        expect_recovery();
+        mesh_test_end();
+    }
+}
+
+static void a_client_that_misses_a_broadcast_is_told(void **state)
+{
+    const mesh_request room = {.capability = "near", .module = "Plain", .id = mesh_str("room")};
+    mesh_result result;
+    uint32_t events = 0;
+    (void)state;
+    begin(SEND, SMALL);
+    mesh_test_client *client = mesh_test_connect(run.receiver, "ada", NULL);
+    assert_string_equal(mesh_test_client_join(client, "near", "Plain", "room", "nil"), "{:ok, nil}");
+    OK(mesh_callf(run.sender, &room, &result, "{:broadcast, ~u}", BURST_BYTES / SMALL));
+    mesh_result_release(&result);
+    expect_calls_and_signals_to_pass();
+    for (const char *event; (event = mesh_test_client_next(client)) == NULL || strcmp(event, ":lost") != 0; events++)
+        assert_non_null(event);
+    assert_in_range(events * SMALL, LIMIT_BYTES, OUTBOX_ACCEPTED_FACTOR * LIMIT_BYTES + SMALL);
+    assert_true(times_reached(run.sender, "endpoint_queue") > 0);
+    mesh_test_end();
+}
+
+/* A call that times out stays in the queue. */
+static void calls_by_pid_have_a_bound_of_their_own(void **state)
+{
+    const mesh_bytes body = {zeros, SMALL};
+    mesh_result result;
+    uint32_t sent = 0;
+    (void)state;
+    begin(SEND, SMALL);
+    const mesh_server server = mesh_server_pid(&run.pid);
+    mesh_test_cut_one_way(run.sender, run.receiver);
+    while (sent < BURST_BYTES / SMALL && mesh_gen_callf(run.sender, &server, 1, &result, "~b", body) == MESH_ETIMEOUT)
+        sent++;
+    assert_in_range(sent * SMALL, LIMIT_BYTES, 2 * LIMIT_BYTES + SMALL);
+    assert_int_equal(times_reached(run.sender, "send_queue"), 1);
+    mesh_test_heal();
+    mesh_test_advance(SETTLE_MS);
+    expect_calls_and_signals_to_pass();
+    mesh_test_end();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_burst_is_refused_at_the_limit),
+        cmocka_unit_test(a_durable_step_is_refused_while_the_link_is_full),
+        cmocka_unit_test(the_output_of_a_huge_step_is_bounded_and_counted),
+        cmocka_unit_test(a_client_that_misses_a_broadcast_is_told),
+        cmocka_unit_test(calls_by_pid_have_a_bound_of_their_own),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
