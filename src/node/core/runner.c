@@ -9,8 +9,11 @@
 #include "actor/runtime/routing/epochs.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/task.h"
+#include "actor/runtime/scheduler/thread_slot.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
+#include "base/util/durations.h"
+#include "base/util/threads/wait.h"
 #include "node/core/actions.h"
 #include "node/core/adoption.h"
 #include "node/core/beam/beam.h"
@@ -21,6 +24,10 @@
 #include "node/core/events.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
+
+/* A sender may hold a lock that the log's sink needs, or be a worker with other duties. One request a millisecond from
+ * each thread still lets the queue shrink. */
+enum { RUNNER_PATIENCE_MS = 1 };
 
 /* ---- one step ---- */
 
@@ -162,6 +169,26 @@ static void runner_set_tick(struct membership *m)
         runner_wake_at(m, clock_now_ns() + (wake_ms > now_ms ? wake_ms - now_ms : 0) * 1000000);
 }
 
+/* Actions and events can take long, so no sender waits for those. Requires the lock. */
+static void runner_set_routing(struct membership *m, bool routes)
+{
+    m->runner.router = routes ? thread_slot_current() : NULL;
+    if (!routes && m->runner.waiters > 0)
+        pthread_cond_broadcast(&m->changed);
+}
+
+void runner_await_routing(struct membership *m)
+{
+    struct runner *runner = &m->runner;
+    if (runner->router == NULL || runner->router == thread_slot_current())
+        return;
+    const uint64_t until_ns = clock_now_ns() + runner->patience_ms * NS_PER_MS;
+    runner->waiters++;
+    while (runner->router != NULL && wait_for_change(&m->changed, &m->lock, until_ns) == 0)
+        ;
+    runner->waiters--;
+}
+
 /* Opens the route cache and sets the tick for next_ns at the latest, or starts the next runner if work has arrived. */
 static void runner_end(struct membership *m, uint64_t next_ns)
 {
@@ -169,6 +196,7 @@ static void runner_end(struct membership *m, uint64_t next_ns)
     pthread_mutex_lock(&m->lock);
     assert(runner->running);
     runner->running = false;
+    runner->router = NULL;
     adoption_save_undelivered(m);
     if (runner->needs_run || !list_is_empty(&runner->queue)) {
         runner_wake(m);
@@ -195,6 +223,7 @@ static int runner_work(mesh_node *node, void *arg)
     do {
         pthread_mutex_lock(&m->lock);
         more = runner_decide(m, &step);
+        runner_set_routing(m, !more || step.kind == RUNNER_STEP_REQUEST);
         if (!more && !m->closed) {
             request_collect_expired(m, clock_now_ns(), &expired);
             yields_collect(m, false, &yields);
@@ -249,6 +278,7 @@ void runner_wake_at(struct membership *m, uint64_t at_ns)
 
 void runner_init(struct runner *runner)
 {
+    runner->patience_ms = RUNNER_PATIENCE_MS;
     list_init(&runner->queue);
     alarm_init(&runner->tick, runner_on_tick);
 }

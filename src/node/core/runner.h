@@ -3,7 +3,10 @@
  *
  * Events (events.h) and requests (requests.h) share one queue. The thread that enqueues the first item starts the
  * runner, which ends when the queue is empty and the cluster has no more actions. Actions are executed one at a time
- * without membership->lock, so messages are sent in order. For timeouts, a timer on worker 0, the *tick*, starts it. */
+ * without membership->lock, so messages are sent in order. For timeouts, a timer on worker 0, the *tick*, starts it.
+ *
+ * A new request queues while the runner is active, which keeps it active. Under sustained load it would never end, and
+ * the route cache would stay closed. So while it only routes the requests that have queued, their senders wait. */
 #ifndef NODE_CORE_RUNNER_H
 #define NODE_CORE_RUNNER_H
 
@@ -14,6 +17,7 @@
 #include "base/util/list.h"
 
 struct membership;
+struct thread_slot;
 
 enum runner_kind { RUNNER_EVENT, RUNNER_REQUEST };
 
@@ -26,11 +30,14 @@ struct runner_item {
 /* Guarded by membership->lock. */
 struct runner {
     bool running;
-    bool needs_run;           /* the cluster has new input, and needs cluster_run */
-    bool changed;             /* the cluster may have changed since the route cache last opened */
-    struct list queue;        /* of struct runner_item */
-    size_t events;            /* link events in the queue */
-    uint64_t events_since_ms; /* none of them was queued before this time */
+    bool needs_run;                   /* the cluster has new input, and needs cluster_run */
+    bool changed;                     /* the cluster may have changed since the route cache last opened */
+    struct list queue;                /* of struct runner_item */
+    size_t events;                    /* link events in the queue */
+    uint64_t events_since_ms;         /* none of them was queued before this time */
+    const struct thread_slot *router; /* the runner's thread while it routes requests or is ending; else NULL */
+    uint32_t waiters;                 /* in runner_await_routing */
+    uint32_t patience_ms;             /* of each; constant, except in tests */
     struct alarm tick;
 };
 
@@ -41,6 +48,10 @@ void runner_wake(struct membership *m);
 
 /* Like runner_wake, after giving the cluster new input. Requires the lock. */
 void runner_wake_for_cluster(struct membership *m);
+
+/* Call it before submitting a new request. Blocks the thread, for a millisecond at most, while the runner is routing
+ * requests on another one. Requires the lock, and releases it meanwhile. */
+void runner_await_routing(struct membership *m);
 
 /* Starts the runner no later than at_ns, by clock_now_ns; UINT64_MAX: never. With or without the lock. */
 void runner_wake_at(struct membership *m, uint64_t at_ns);

@@ -220,9 +220,10 @@ static int request_check_room(struct membership *m, struct request *q)
     return relay_check_room(link, q);
 }
 
-/* Like request_submit, but enforces the limits. */
+/* Like request_submit, but lets the runner catch up, and enforces the limits. */
 static void request_submit_new(struct membership *m, struct request *q, struct request_decision *d)
 {
+    runner_await_routing(m);
     d->kind = DECISION_REFUSED;
     d->error = m->closed ? MESH_ESTOPPING : request_check_room(m, q);
     if (d->error == MESH_OK)

@@ -1,0 +1,148 @@
+/* Tests that the runner ends under a sustained load of casts, and keeps their order.
+ *
+ * The test's transport holds the runner at each message that it sends, until a producer has offered one more cast. So
+ * the load is as fast as the runner on any machine. */
+#include "support/net/memnet.h"
+
+#include <sched.h>
+#include <semaphore.h>
+
+#include "support/stop.h"
+
+enum { CASTS = 200 };
+
+static struct load {
+    mesh_node *sender;
+    const struct transport_ops *memnet;
+    sem_t wanted;                           /* casts that the producer is to make */
+    _Atomic uint32_t asked, made, handled;  /* casts */
+    _Atomic uint32_t by_runner, misordered; /* likewise */
+    _Atomic bool is_armed;                  /* the runner's next action starts the load */
+    bool runner_casts;                      /* the runner's own thread makes them */
+} load;
+
+static int on_cast(mesh_process *self, void *state, mesh_term message)
+{
+    uint32_t number = 0;
+    (void)self, (void)state;
+    const int rc = mesh_match(message, "~u", &number);
+    load.misordered += number != load.handled++;
+    return rc;
+}
+
+static void make_cast(void)
+{
+    const mesh_request to = {.capability = "test", .module = "Sink", .id = mesh_str("x")};
+    const uint32_t number = load.made;
+    assert_int_equal(mesh_castf(load.sender, &to, "~u", number), MESH_OK);
+    load.made++;
+}
+
+static void *produce(void *arg)
+{
+    while (sem_wait(&load.wanted) == 0 && load.made < load.asked)
+        make_cast();
+    return arg;
+}
+
+static bool producer_is_waiting(void)
+{
+    struct membership *m = load.sender->membership;
+    pthread_mutex_lock(&m->lock);
+    const bool waits = m->runner.waiters > 0;
+    pthread_mutex_unlock(&m->lock);
+    return waits;
+}
+
+/* Returns when the cast is queued, or its producer waits for the runner. */
+static void offer_cast(void)
+{
+    if (load.asked == CASTS)
+        return;
+    load.asked++;
+    if (load.runner_casts)
+        make_cast();
+    else
+        sem_post(&load.wanted);
+    while (load.made < load.asked && !producer_is_waiting())
+        sched_yield();
+}
+
+static int send_and_offer(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
+{
+    const bool was_queued = opts.order != 0 && opts.rank == SEND_FORCED;
+    load.by_runner += was_queued;
+    if (was_queued || (opts.urgent && atomic_exchange(&load.is_armed, false)))
+        offer_cast();
+    return load.memnet->send(peer, message, block, opts);
+}
+
+static void install_transport(struct membership *m)
+{
+    static struct transport_ops ops;
+    pthread_mutex_lock(&m->lock);
+    load.memnet = m->transport.ops;
+    ops = *load.memnet;
+    ops.send = send_and_offer;
+    m->transport.ops = &ops;
+    m->runner.patience_ms = 2 * PATIENCE_MS;
+    pthread_mutex_unlock(&m->lock);
+}
+
+/* The runner offers the next cast before it sends one, so the load has ended once all are handled. */
+static void await_end_of_load(void)
+{
+    const uint64_t until_ms = mesh_now_ms() + PATIENCE_MS;
+    for (uint32_t handled; (handled = load.handled) == 0 || handled < load.asked; sched_yield())
+        assert_true(mesh_now_ms() < until_ms);
+}
+
+static void play(bool runner_casts)
+{
+    const mesh_module sink = {.size = sizeof sink, .name = "Sink", .handle_cast = on_cast};
+    struct memnet *net = memnet_create();
+    mesh_node *server = memnet_node(net, 0, "test", 1);
+    pthread_t producer;
+    load = (struct load){.sender = memnet_node(net, 1, NULL, 0), .runner_casts = runner_casts};
+    sem_init(&load.wanted, 0, 0);
+    install_transport(load.sender->membership);
+    assert_int_equal(mesh_register_module(server, &sink), MESH_OK);
+    memnet_await_held(server, 1);
+    memnet_link(net, server, load.sender);
+    memnet_await_nodes(load.sender, "test", 1);
+    assert_int_equal(pthread_create(&producer, NULL, produce, NULL), 0);
+    load.is_armed = true;
+    memnet_register(load.sender, "other", 1);
+    await_end_of_load();
+    sem_post(&load.wanted);
+    pthread_join(producer, NULL);
+    assert_int_equal(load.misordered, 0);
+    stop_with_retries(load.sender);
+    stop_with_retries(server);
+    memnet_destroy(net);
+    sem_destroy(&load.wanted);
+}
+
+/* Each event of the cluster that arrives meanwhile lets one more cast queue. */
+static void the_runner_catches_up_with_a_sustained_load(void **state)
+{
+    (void)state;
+    play(false);
+    assert_in_range(load.by_runner, 1, CASTS / 4);
+}
+
+static void the_runner_does_not_wait_for_itself(void **state)
+{
+    (void)state;
+    play(true);
+    assert_int_equal(load.by_runner, CASTS);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_runner_catches_up_with_a_sustained_load),
+        cmocka_unit_test(the_runner_does_not_wait_for_itself),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
