@@ -22,6 +22,6 @@ mesh_test(property runtime_deadlock runtime/deadlock_test.c DETERMINISTIC RELEAS
 mesh_test(property answered answered_test.c NOT_UNDER thread)
 mesh_test(property order order_test.c DETERMINISTIC RELEASE_TOO)
 mesh_test(property product product/product_test.c product/actions.c product/backlog.c product/beam.c product/browsers.c
-    product/causes.c product/counters.c product/faults.c product/fetches.c product/history.c product/load.c
-    product/modules.c product/nodes.c product/plan.c product/provider.c product/run.c product/schedules.c
+    product/bursts.c product/causes.c product/counters.c product/faults.c product/fetches.c product/history.c
+    product/load.c product/modules.c product/nodes.c product/plan.c product/provider.c product/run.c product/schedules.c
     product/stamps.c product/stored.c DETERMINISTIC RELEASE_TOO)

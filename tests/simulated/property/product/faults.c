@@ -11,6 +11,7 @@
 #include "node/testkit/world.h"
 #include "simulated/property/product/actions.h"
 #include "simulated/property/product/backlog.h"
+#include "simulated/property/product/bursts.h"
 #include "simulated/property/product/causes.h"
 #include "simulated/property/product/load.h"
 #include "simulated/property/product/nodes.h"
@@ -291,6 +292,8 @@ static bool inject(enum trait fault, struct node *node, const struct node *other
         if (node != other)
             mesh_test_delay(node->handle, other->handle, run_duration(150));
         return node != other;
+    case FAULT_BURST:
+        return bursts_fill_link(node, other);
     case FAULT_STORE_STALL:
     case FAULT_STORE_ERROR:
     case FAULT_SLOW_STORE:

@@ -22,6 +22,7 @@
 #include "simulated/property/product/actions.h"
 #include "simulated/property/product/backlog.h"
 #include "simulated/property/product/browsers.h"
+#include "simulated/property/product/bursts.h"
 #include "simulated/property/product/causes.h"
 #include "simulated/property/product/counters.h"
 #include "simulated/property/product/faults.h"
@@ -412,6 +413,7 @@ static uint64_t play(uint64_t seed)
     plan_begin();
     counters_begin();
     backlog_begin();
+    bursts_begin();
     nodes_begin();
     await(counters_answer, PATIENCE_MS);
     if (run.has[USES_DURABLE])

@@ -128,7 +128,8 @@ static void draw_traits(void)
     has[TINY_TRANSFERS] |= has[TINY_FETCH_WAITERS]; /* so that fetches wait */
     has[USES_SHORT_KEYS] &= !has[FAULT_CLOCK];
     has[USES_SNAPSHOTS] |= !has[USES_DURABLE];
-    has[USES_PASSIVATION] |= has[TINY_SHARD]; /* nothing else makes room in a shard */
+    has[USES_PASSIVATION] |= has[TINY_SHARD];                        /* nothing else makes room in a shard */
+    has[FAULT_BURST] = has[USES_BANDWIDTH] && !has[USES_ONLY_PLANS]; /* a plan allows no refusal */
     has[FAULT_BACKLOG] &= !has[USES_MEMORY];
     has[FAULT_POISON] &= has[USES_DATABASE]; /* the fake file store does not record that it was left open */
 }

@@ -29,7 +29,7 @@
 /* Those before KILL are planned changes. HASTE gives stops too little time, and an OUTAGE then stops all at once. */
 #define FAULTS(X) \
     X(STOP) X(DRAIN) X(JOIN) X(RESTART) X(OUTAGE) X(BACKLOG) \
-    X(KILL) X(PARTITION) X(CUT) X(SLOW_LINK) X(STORE_STALL) X(STORE_ERROR) X(SLOW_STORE) \
+    X(KILL) X(PARTITION) X(CUT) X(SLOW_LINK) X(BURST) X(STORE_STALL) X(STORE_ERROR) X(SLOW_STORE) \
     X(CLOCK) X(SHORTAGE) X(PAUSE) X(BUGS) X(POISON) X(SLOW_PROVIDER) X(BAD_SERVER) X(NO_SERVICE) X(HASTE)
 
 #define RUN_FEATURE(name) USES_##name,
