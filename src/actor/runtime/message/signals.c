@@ -144,7 +144,7 @@ static int signal_send_to_pid(struct runtime *rt, const mesh_pid *pid, struct si
 int signal_info(struct runtime *rt, const mesh_pid *pid, mesh_term message, enum send_rank rank)
 {
     struct signal signal = {.kind = MESSAGE_INFO, .term = message};
-    const int rc = signal_admit(rt, mesh_str(pid->node), message.len, rank);
+    const int rc = signal_is_remote(rt, pid) ? signal_admit(rt, mesh_str(pid->node), message.len, rank) : MESH_OK;
     return rc == MESH_OK ? signal_send_to_pid(rt, pid, &signal) : rc;
 }
 
