@@ -97,6 +97,8 @@ extern const mesh_module bench_account;
 
 void bench_overload(const struct bench_options *options);
 void bench_round_trips(const struct bench_options *options);
+void bench_busy_casts(const struct bench_options *options); /* links.c */
+void bench_full_link(const struct bench_options *options);
 void bench_tick(const struct bench_options *options);
 void bench_streams(const struct bench_options *options); /* fetches.c */
 void bench_streams_tls(const struct bench_options *options);

@@ -57,6 +57,8 @@ static const struct bench benches[] = {
     {"echo_1mb", "the same with 8 callers and 1 MB", bench_echo_1mb},
     {"overload", "a slow process is offered twice its capacity for a minute", bench_overload},
     {"round_trips", "queries and commits of busy processes and cold ids, with a distant database", bench_round_trips},
+    {"busy_casts", "the CPU time of sustained casts to a peer after a change in the cluster", bench_busy_casts},
+    {"full_link", "calls beside a publisher that outruns a link of 100 Mbit/s", bench_full_link},
     {"tick", "the rate of the slowest of 5,000 rooms that tick at 20 Hz", bench_tick},
     {"streams", "the threads and the memory of 5,000 processes that each read a stream of events", bench_streams},
     {"streams_tls", "the same over TLS", bench_streams_tls},
