@@ -5,7 +5,9 @@ mesh_sources(
     delivery/dead_letters.c
     delivery/delivery.c
     delivery/due.c
+    delivery/due_polls.c
     delivery/due_unserved.c
+    delivery/due_window.c
     durable.c
     gate.c
     gate_check.c

@@ -130,6 +130,7 @@ bool load_slots_defer_start(struct coroutine *c, struct actor *a, struct message
     if (*fate == ACTOR_GONE) {
         *(loads->first_deferred != NULL ? &loads->last_deferred->next : &loads->first_deferred) = deferred;
         loads->last_deferred = deferred;
+        loads->deferred++;
     }
     spin_unlock(&loads->lock);
     if (*fate == ACTOR_KEPT)
@@ -144,6 +145,7 @@ static struct load_slots_deferred *load_slots_take_deferred(struct load_slots *l
     if (taken == NULL)
         return NULL;
     loads->first_deferred = loads->waiters.count > 0 ? taken->next : NULL;
+    loads->deferred = loads->waiters.count > 0 ? loads->deferred - 1 : 0;
     if (loads->waiters.count > 0)
         taken->next = NULL;
     return taken;
@@ -155,6 +157,7 @@ void load_slots_release(struct runtime *rt, bool is_queued)
     struct load_slots *loads = &rt->state->loads;
     spin_lock(&loads->lock);
     loads->queued -= is_queued;
+    loads->ended++;
     const struct load_slots_waiter *waiter =
         loads->borrowed <= loads->queued ? (struct load_slots_waiter *)fair_queue_pop(&loads->waiters) : NULL;
     if (waiter != NULL) {
@@ -168,6 +171,7 @@ void load_slots_release(struct runtime *rt, bool is_queued)
         half_quota_release(&rt->on_durable);
     }
     assert(loads->borrowed <= loads->queued && loads->queued <= loads->count);
+    assert((loads->deferred == 0) == (loads->first_deferred == NULL));
     struct load_slots_deferred *deferred = load_slots_take_deferred(loads);
     spin_unlock(&loads->lock);
     if (waiter != NULL)
@@ -177,6 +181,16 @@ void load_slots_release(struct runtime *rt, bool is_queued)
         worker_queue(rt, NULL, (struct work){.actor = deferred->actor});
         free(deferred);
     }
+}
+
+struct load_slots_progress load_slots_read_progress(struct runtime *rt)
+{
+    struct load_slots *loads = &rt->state->loads;
+    spin_lock(&loads->lock);
+    const struct load_slots_progress progress = {(uint64_t)loads->count + loads->waiters.count + loads->deferred,
+                                                 loads->ended};
+    spin_unlock(&loads->lock);
+    return progress;
 }
 
 /* ---- Queued reads ---- */

@@ -26,6 +26,8 @@ struct load_slots {
     uint32_t count;    /* loads in progress */
     uint32_t queued;   /* those of them that the store queues */
     uint32_t borrowed; /* slots beyond those for threads, at most `queued`; they count among the stacks that wait */
+    uint32_t deferred; /* processes that wait without a stack */
+    uint64_t ended;    /* loads since the node's start */
     struct fair_queue waiters;
     uint64_t advanced_ns; /* when the first waiter came, or the last one got a slot */
     struct load_slots_deferred *first_deferred, *last_deferred; /* only while there are waiters */
@@ -40,6 +42,13 @@ extern uint32_t load_slots_stall_ms;
 bool load_slots_try(struct runtime *rt, const struct store *store, bool is_queued);
 void load_slots_await(struct runtime *rt, const struct store *store, bool is_queued);
 void load_slots_release(struct runtime *rt, bool is_queued);
+
+struct load_slots_progress {
+    uint64_t waiting; /* loads that run or wait, with or without a stack */
+    uint64_t ended;
+};
+
+struct load_slots_progress load_slots_read_progress(struct runtime *rt);
 
 struct load_slots_reading {
     struct store *store;

@@ -471,7 +471,7 @@ void world_set_skew(struct world *world, const struct mesh_node *node, int64_t s
         if (m->runtime->owner == node) {
             m->skew_ms = skew_ms;
             fibers_set_skew(world->fibers, m->number, skew_ms);
-            due_check_clock(m->runtime);
+            due_ring(m->runtime);
         }
 }
 

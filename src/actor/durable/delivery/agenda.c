@@ -104,6 +104,8 @@ static void agenda_on_saved(struct worker *w, struct pending_output *out, int ou
         agenda_schedule(g->runtime, g->class, gate_id(g).id, 0);
     else if (outcome == MESH_OK && (wakeup->at_ms > clock_wall_ms() || !agenda_wake_now(w, wakeup->process)))
         agenda_schedule(g->runtime, g->class, gate_id(g).id, wakeup->at_ms);
+    if (outcome == MESH_OK)
+        due_note_saved(g->runtime);
     free(out);
 }
 
@@ -152,7 +154,7 @@ void agenda_settle(struct step *s)
     if (fetch_hooks_have_waiters(&g->runtime->fetches))
         g->runtime->fetches.on_agenda(g, next.at_ms, next.at_ms > now_ms);
     if (g->rows != NULL && g->rows->keys_incomplete) /* only the store knows when the other keys expire */
-        due_poll_later(g->runtime);
+        due_poll_after(g->runtime, DUE_POLL_MS);
     /* Output makes even an idle step check its version: a shared store may have work that this activation lacks. */
     if (runs_ahead ? rows_are_changed(g->rows) : has_worked || s->is_polled)
         agenda_wake_after_save(s, runs_ahead ? UINT64_MAX : next.at_ms);

@@ -1,18 +1,16 @@
 /* Scheduler of due work: wakes a durable process, even a passivated one, when it has a reminder to fire, a post to send
  * or an idempotency key to expire. It sends a MESSAGE_DUE, which agenda_handle handles.
  *
- * The store has all due times, and the scheduler caches those of the next minute. It polls when shards arrive, when a
- * stored time comes near, and every DUE_POLL_MS if the store is shared. Each poll starts from the beginning, because a
- * later save may be due earlier. A failed poll is retried. Local processes add their own times directly. A spurious
- * message is harmless: the process checks what is due.
+ * The store has all due times, and the scheduler caches those of the next minute. It polls (due_polls.h) when shards
+ * arrive, when a stored time comes near, and every DUE_POLL_MS if the store is shared. Local processes add their own
+ * times directly. A spurious message is harmless: the process checks what is due.
  *
  * Stored times are wall-clock times, but the timers are monotonic. While anything is scheduled, the two clocks are
  * compared every second, and a step of the wall clock triggers a poll.
  *
- * Processes are woken in small batches (sweep.h), so that calls are served in between. Polls are postponed meanwhile,
- * for a few seconds at most, because they would list the same processes again. A running poll pauses between two pages,
- * so that work which becomes due does not wait behind a whole backlog. It continues at its cursor, unless another poll
- * is due by then: a new beginning passes all that the store still keeps of the finished work. */
+ * Processes are woken in small batches, as fast as the workers (sweep.h) and the store (due_window.h) take them, so
+ * that calls are served in between. In a backlog, the oldest work alternates with that of the other classes and
+ * moments, so a reminder does not wait for all that were due before it. */
 #ifndef ACTOR_DURABLE_DELIVERY_DUE_H
 #define ACTOR_DURABLE_DELIVERY_DUE_H
 
@@ -26,7 +24,8 @@ struct class;
 struct runtime;
 
 enum { DUE_POLL_MS = 30000, DUE_HORIZON_MS = 60000 };
-enum { DUE_SOON_MS = 20 }; /* collects the shards that arrive together into one poll */
+enum { DUE_RECENT_MS = 30000 }; /* work that is overdue for longer is only a backlog, and is done in its order */
+enum { DUE_SOON_MS = 20 };      /* collects the shards that arrive together into one poll */
 
 /* The limit on scheduled processes, of which half is kept for work that is due at once. A poll finds the work that does
  * not fit. Tests lower it. */
@@ -35,11 +34,21 @@ extern uint32_t due_items_max;
 /* Schedules a wake-up of a process. at_ms: Unix time; 0: now. Thread-safe. */
 void due_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms);
 
-/* Wakes a process now, ahead of the scheduled ones. If it cannot start yet, schedules it. Thread-safe. */
+/* Like due_add, on a node with a store. Returns false if the scheduler is full; a later poll then finds the work. */
+bool due_add_or_poll(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms);
+
+/* Whether less than a page of processes waits to be woken. Thread-safe. */
+bool due_runs_short(struct runtime *rt);
+
+/* Reports the end of a save of due work, which may have opened the window. Thread-safe. */
+void due_note_saved(struct runtime *rt);
+
+/* Wakes a process now, ahead of the scheduled ones and outside the window: the caller limits their number. If it cannot
+ * start yet, schedules it. Thread-safe. */
 void due_wake(struct runtime *rt, struct class *class, mesh_bytes id);
 
-/* Schedules a poll within DUE_POLL_MS, on a node with a store. Thread-safe. */
-void due_poll_later(struct runtime *rt);
+/* Schedules a poll within a delay, which may be too long to ever pass, on a node with a store. Thread-safe. */
+void due_poll_after(struct runtime *rt, uint64_t delay_ms);
 
 /* For agenda_check: sets the scheduler's Unix time, and that of the next poll or wake-up of a process. False: it is
  * polling or waking now, or does not serve that process. */
@@ -51,8 +60,9 @@ void due_poll_soon(struct runtime *rt);
 /* Counts the calls of due_poll_soon, before each of which another node may have changed any row. Thread-safe. */
 uint32_t due_round(const struct runtime *rt);
 
-/* Compares the clocks now. The test kit needs this: it skips the periodic comparison, since tests let months pass. */
-void due_check_clock(struct runtime *rt);
+/* Makes the scheduler look for work and compare the clocks now. The test kit skips the periodic comparison, since tests
+ * let months pass. Thread-safe. */
+void due_ring(struct runtime *rt);
 
 /* Returns for how long polls have failed or hung, or the alarm has been overdue; otherwise 0. Thread-safe. */
 uint64_t due_behind_ms(struct runtime *rt);

@@ -25,7 +25,7 @@ enum {
 #define TURN_NS UINT64_C(10000000)        /* between two turns of one round */
 #define ROUND_NS UINT64_C(1000000000)     /* between two rounds */
 #define SWEEP_PAUSE_NS UINT64_C(50000)    /* while the run queues are full */
-#define SWEEP_FORCED_NS UINT64_C(1000000) /* a job advances at least this often */
+#define SWEEP_FORCED_NS UINT64_C(1000000) /* how often a job advances while calls fill the queues */
 
 /* ---- Jobs ---- */
 
@@ -35,6 +35,15 @@ static bool sweep_has_room(struct runtime *rt)
     for (uint32_t i = 0; i < rt->worker_count; i++)
         waiting += atomic_load_explicit(&rt->workers[i].queue.count, memory_order_relaxed);
     return waiting < SWEEP_AHEAD * rt->worker_count;
+}
+
+/* Whether all workers have begun what their queues had after the previous step. */
+static bool sweep_chunk_has_run(struct runtime *rt)
+{
+    for (uint32_t i = 0; i < rt->worker_count; i++)
+        if (!runq_has_passed(&rt->workers[i].queue, rt->workers[i].sweep.queue_mark))
+            return false;
+    return true;
 }
 
 /* Whether worker 0 may enqueue more: its queue is short, or the previous chunk has run. */
@@ -126,13 +135,15 @@ static bool sweep_step(struct worker *w)
     struct sweep_job *job = sweep_take(&w->sweep);
     if (job == NULL)
         return false;
-    const bool may =
-        w->now_ns >= w->sweep.forced_ns || (job->here ? sweep_has_room_here(w) : sweep_has_room(w->runtime));
-    if (!may || !job->step(w->runtime, w, job))
+    struct runtime *rt = w->runtime;
+    const bool is_forced = w->now_ns >= w->sweep.forced_ns && (!job->runs_handlers || sweep_chunk_has_run(rt));
+    const bool may = is_forced || (job->here ? sweep_has_room_here(w) : sweep_has_room(rt));
+    if (!may || !job->step(rt, w, job))
         sweep_put(&w->sweep, job, true);
     if (may) {
         w->sweep.forced_ns = w->now_ns + SWEEP_FORCED_NS;
-        w->sweep.queue_mark = runq_mark(&w->queue);
+        for (uint32_t i = 0; i < rt->worker_count; i++)
+            rt->workers[i].sweep.queue_mark = runq_mark(&rt->workers[i].queue);
     }
     return may;
 }

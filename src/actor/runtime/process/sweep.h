@@ -16,8 +16,9 @@ struct worker;
 /* A job that runs in steps, each of which covers some tens of processes. */
 struct sweep_job {
     struct sweep_job *next;
-    bool urgent; /* runs before other jobs, because calls wait for it */
-    bool here;   /* its steps enqueue on w; other jobs start processes, which spread over all workers */
+    bool urgent;        /* runs before other jobs, because calls wait for it */
+    bool here;          /* its steps enqueue on w; other jobs start processes, which spread over all workers */
+    bool runs_handlers; /* they may be slow, so full queues get the next chunk only when the previous one has run */
     /* Returns true after the last step, which frees the job. w: worker 0 on its own stack, or NULL in sweep_start. */
     bool (*step)(struct runtime *rt, struct worker *w, struct sweep_job *job);
 };

@@ -69,7 +69,7 @@ struct poll_callback {
     struct poll_callback *next;
 };
 
-/* The state of sweep.h, on worker 0. */
+/* The state of sweep.h, on worker 0. That also keeps the queue_mark of each other worker. */
 struct sweep {
     struct spin lock; /* guards the job list and wake_pending */
     struct sweep_job *first, **last;

@@ -36,6 +36,7 @@ struct logger;
     X(LIMIT_REFUSED_KEYS, "refused_keys")                                                                              \
     X(LIMIT_KEY_FILTER, "key_filter")                                                                                  \
     X(LIMIT_DUE_ITEMS, "due_items")                                                                                    \
+    X(LIMIT_DUE_WINDOW, "due_window")                                                                                  \
     X(LIMIT_UNSAVED_BYTES, "unsaved_bytes")                                                                            \
     X(LIMIT_UNSAVED_SNAPSHOTS, "unsaved_snapshots")                                                                    \
     X(LIMIT_STORE_LOADS, "store_loads")                                                                                \

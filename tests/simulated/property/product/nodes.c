@@ -8,6 +8,7 @@
 #include <mesh_test.h>
 
 #include "actor/durable/delivery/due.h"
+#include "actor/durable/delivery/due_window.h"
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/keys/keys_waiters.h"
 #include "actor/durable/posts/posts.h"
@@ -47,11 +48,9 @@ static uint32_t adopted_count;
 static const struct global_limit {
     enum trait trait;
     uint32_t *value;
-} global_limits[] = {{TINY_DUE_ITEMS, &due_items_max},
-                     {TINY_KEY_WAITERS, &keys_waiters_max},
-                     {TINY_POSTS, &posts_reservations_max},
-                     {TINY_CACHES, &keys_cached},
-                     {TINY_CACHES, &posts_marks_cached}};
+} global_limits[] = {{TINY_DUE_ITEMS, &due_items_max},      {TINY_DUE_WINDOW, &due_window_max},
+                     {TINY_KEY_WAITERS, &keys_waiters_max}, {TINY_POSTS, &posts_reservations_max},
+                     {TINY_CACHES, &keys_cached},           {TINY_CACHES, &posts_marks_cached}};
 
 enum { GLOBAL_LIMITS = sizeof global_limits / sizeof global_limits[0] };
 

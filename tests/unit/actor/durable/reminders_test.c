@@ -450,7 +450,7 @@ static void a_poll_that_pauses_lists_each_page_once(void **state)
     due_poll_soon(&s.node->runtime);
     mesh_test_advance(1000);
     assert_int_equal(backlog_fired, SERVED + 1);
-    assert_int_equal(s.fake.polls - first_poll, 3 + 1); /* and the scan for posts */
+    assert_int_equal(s.fake.polls - first_poll, 3 + 2); /* and the query for recent work, and the scan for posts */
     shelf_close(&s);
 }
 

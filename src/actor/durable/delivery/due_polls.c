@@ -1,0 +1,261 @@
+/* Polls of the store for due work: see due_polls.h. They run on a helper thread. */
+#include "actor/durable/delivery/due_polls.h"
+
+#include <string.h>
+
+#include "actor/durable/delivery/due.h"
+#include "actor/durable/durable.h"
+#include "actor/runtime/classes.h"
+#include "actor/runtime/routing/shard.h"
+#include "actor/runtime/runtime.h"
+#include "base/util/clock.h"
+#include "base/util/container_of.h"
+#include "base/util/minmax.h"
+
+enum { DUE_RETRY_MS = 500 }; /* delay after a failed poll */
+
+/* ---- Listings ---- */
+
+struct due_query {
+    struct due_polls *polls;
+    struct due_cursor at;
+    uint32_t received;
+    bool at_once;      /* ignore the stored times */
+    bool full;         /* the scheduler has refused an item, and arranged another poll */
+    uint64_t later_ms; /* the earliest time beyond the horizon; 0: none */
+};
+
+static void due_set_cursor(struct due_cursor *at, const struct store_due *due)
+{
+    mesh_buf_clear(&at->names);
+    at->last.due_ms = 0;
+    if (mesh_buf_append(&at->names, due->of.module.data, due->of.module.len) != MESH_OK ||
+        mesh_buf_append(&at->names, due->of.id.data, due->of.id.len) != MESH_OK)
+        return; /* the results will be listed again */
+    at->last = (struct store_due){.of = {mesh_str(at->capability->name),
+                                         {at->names.data, due->of.module.len},
+                                         {at->names.data + due->of.module.len, due->of.id.len}},
+                                  .due_ms = due->due_ms};
+}
+
+static const struct store_due *due_after(const struct due_query *q)
+{
+    return q->at.last.due_ms != 0 ? &q->at.last : NULL;
+}
+
+static void due_on_result(void *context, const struct store_due *due)
+{
+    struct due_query *q = context;
+    struct runtime *rt = q->polls->runtime;
+    char module[MESH_NAME_SIZE];
+    struct class *class;
+    q->received++;
+    due_set_cursor(&q->at, due);
+    if (due->of.module.len >= sizeof module || q->full)
+        return;
+    memcpy(module, due->of.module.data, due->of.module.len);
+    module[due->of.module.len] = '\0';
+    const int rc = runtime_class_here(rt, module, q->at.capability->name, &class);
+    if (rc == MESH_OK && class->durable) {
+        const bool may_wait = fetch_hooks_have_waiters(&rt->fetches); /* for a place, with a row that stays due */
+        const uint64_t at_ms = max_u64(due->due_ms, may_wait ? rt->fetches.next_ms(rt, class, due->of.id) : 0);
+        const bool is_added = due_add_or_poll(rt, class, due->of.id, q->at_once ? 0 : at_ms);
+        q->full = !is_added && (q->at_once || at_ms == due->due_ms); /* or else later results may be due earlier */
+    } else if (!q->at_once && (rc == MESH_OK || rc == MESH_ENOMODULE)) {
+        due_unserved_note(&q->polls->unserved, &due->of);
+    }
+}
+
+/* Whether a listing goes on to its next page. */
+static bool due_has_next_page(const struct due_query *q, int rc)
+{
+    return rc == MESH_OK && q->received == STORE_DUE_MAX && !q->full &&
+           !atomic_load_explicit(&q->polls->runtime->stopping, memory_order_relaxed);
+}
+
+static void due_on_later_result(void *context, const struct store_due *due)
+{
+    struct due_query *q = context;
+    q->later_ms = q->later_ms == 0 || due->due_ms < q->later_ms ? due->due_ms : q->later_ms;
+}
+
+/* Sets a bitmap of the store's shards that match the capability's shards held here. Returns false if none is held. */
+static bool due_held_shards(struct capability *cap, uint64_t held[STORE_SHARD_WORDS])
+{
+    /* else the two numberings do not map to each other */
+    const bool same = STORE_SHARDS % cap->shards == 0 || cap->shards % STORE_SHARDS == 0;
+    bool any = false;
+    memset(held, same ? 0 : 0xff, STORE_SHARD_WORDS * sizeof *held);
+    for (uint32_t shard = 0; shard < cap->shards && !cap->supervised; shard++) {
+        const bool is_held = shard_is_held(cap, shard);
+        for (uint32_t i = shard % STORE_SHARDS; is_held && i < STORE_SHARDS; i += cap->shards)
+            held[i / 64] |= UINT64_C(1) << i % 64;
+        any = any || is_held;
+    }
+    return any;
+}
+
+static int due_list_page(struct due_query *q, const uint64_t held[STORE_SHARD_WORDS], uint64_t until_ms)
+{
+    q->received = 0;
+    return store_list_due(q->polls->runtime->durable->store, mesh_str(q->at.capability->name), held, until_ms,
+                          due_after(q), due_on_result, q);
+}
+
+/* ---- The backlog ---- */
+
+/* Moves a poll past overdue work, which it leaves to the listing of the backlog. */
+static void due_skip_backlog(struct due_query *q, uint64_t now_ms)
+{
+    struct due_polls *polls = q->polls;
+    if (polls->backlog.capability == NULL) {
+        polls->backlog.capability = q->at.capability;
+        due_set_cursor(&polls->backlog, &q->at.last);
+    }
+    q->at.last.due_ms = max_u64(q->at.last.due_ms + 1, now_ms - min_u64(now_ms, DUE_RECENT_MS));
+}
+
+/* Lists a page at the cursor of the backlog, and advances that cursor. */
+static int due_list_backlog_page(struct due_polls *polls)
+{
+    struct due_cursor *at = &polls->backlog;
+    struct due_query q = {.polls = polls, .at.capability = at->capability};
+    uint64_t held[STORE_SHARD_WORDS];
+    mesh_buf_init(&q.at.names);
+    if (at->last.due_ms != 0)
+        due_set_cursor(&q.at, &at->last);
+    const int rc = due_held_shards(at->capability, held) ? due_list_page(&q, held, clock_wall_ms()) : MESH_OK;
+    if (due_has_next_page(&q, rc)) {
+        due_set_cursor(at, &q.at.last);
+    } else if (rc == MESH_OK) {
+        at->capability = at->capability->next;
+        at->last.due_ms = 0;
+    }
+    mesh_buf_fini(&q.at.names);
+    return rc;
+}
+
+/* Lists the backlog until its end, or until the scheduler has enough work or needs a poll. */
+static int due_list_backlog(struct due_polls *polls)
+{
+    struct runtime *rt = polls->runtime;
+    int rc = MESH_OK;
+    while (rc == MESH_OK && polls->backlog.capability != NULL && !polls->needs_poll && due_runs_short(rt)) {
+        rc = due_list_backlog_page(polls);
+        if (polls->backlog.capability == NULL && polls->repeats_backlog) {
+            polls->backlog.capability = rt->capabilities;
+            polls->repeats_backlog = false;
+        }
+    }
+    return rc;
+}
+
+/* ---- Polls ---- */
+
+/* One poll of the store, over all capabilities. */
+struct due_poll {
+    uint64_t now_ms;
+    uint64_t next_ms; /* the earliest time of work beyond the horizon; UINT64_MAX: there is none */
+    bool has_skipped, has_failed;
+};
+
+/* Schedules the work of a capability that is due soon. */
+static void due_poll_capability(struct due_polls *polls, struct capability *cap, struct due_poll *o)
+{
+    struct store *store = polls->runtime->durable->store;
+    struct due_query q = {.polls = polls, .at.capability = cap};
+    const uint64_t until_ms = o->now_ms + DUE_HORIZON_MS;
+    uint64_t held[STORE_SHARD_WORDS];
+    if (!due_held_shards(cap, held))
+        return;
+    mesh_buf_init(&q.at.names);
+    int rc = due_list_page(&q, held, until_ms);
+    for (; due_has_next_page(&q, rc); rc = due_list_page(&q, held, until_ms))
+        if (q.at.last.due_ms != 0 && q.at.last.due_ms < o->now_ms) {
+            due_skip_backlog(&q, o->now_ms);
+            o->has_skipped = true;
+        }
+    if (due_after(&q) != NULL || store_is_shared(store))
+        q.later_ms = until_ms; /* a listed process hides its later rows, and other nodes may add some */
+    else if (rc == MESH_OK)
+        rc = store_find_next_due(store, mesh_str(cap->name), held, due_on_later_result, &q);
+    mesh_buf_fini(&q.at.names);
+    o->has_failed = o->has_failed || rc != MESH_OK;
+    if (q.later_ms != 0 && q.later_ms < o->next_ms)
+        o->next_ms = q.later_ms;
+}
+
+static int due_poll_all(struct due_polls *polls)
+{
+    struct due_poll o = {.now_ms = clock_wall_ms(), .next_ms = UINT64_MAX};
+    const bool had_backlog = polls->backlog.capability != NULL;
+    for (struct capability *cap = polls->runtime->capabilities; cap != NULL; cap = cap->next)
+        due_poll_capability(polls, cap, &o);
+    polls->repeats_backlog = had_backlog && o.has_skipped;
+    due_poll_after(polls->runtime, o.next_ms - min_u64(o.next_ms, o.now_ms + DUE_POLL_MS));
+    if (o.has_failed)
+        polls->needs_poll = true;
+    else if (atomic_exchange(&polls->needs_scan, false))
+        background_request(&polls->scan, 0);
+    return o.has_failed ? MESH_ESYSTEM : MESH_OK;
+}
+
+static int due_run_polls(struct background *job)
+{
+    struct due_polls *polls = container_of(job, struct due_polls, job);
+    const bool only_resumes = !atomic_exchange(&polls->needs_poll, false) && polls->backlog.capability != NULL;
+    int rc = only_resumes ? MESH_OK : due_poll_all(polls);
+    rc = rc ? rc : due_list_backlog(polls);
+    polls->is_paused = rc == MESH_OK && polls->backlog.capability != NULL;
+    if (polls->is_paused)
+        due_ring(job->runtime); /* the scheduler may have run short meanwhile */
+    else if (rc == MESH_OK)
+        due_poll_after(job->runtime, due_unserved_report(&polls->unserved, job->runtime));
+    return rc;
+}
+
+/* ---- Dated posts ---- */
+
+/* Wakes the senders of posts that an older release saved with a wall-clock time instead of STORE_DUE_AT_ONCE. */
+static int due_wake_dated_posts(struct due_polls *polls, struct capability *cap)
+{
+    struct due_query q = {.polls = polls, .at.capability = cap, .at_once = true};
+    uint64_t held[STORE_SHARD_WORDS];
+    if (!due_held_shards(cap, held))
+        return MESH_OK;
+    mesh_buf_init(&q.at.names);
+    int rc;
+    do {
+        q.received = 0;
+        rc = store_list_dated_posts(polls->runtime->durable->store, mesh_str(cap->name), held, due_after(&q),
+                                    due_on_result, &q);
+    } while (due_has_next_page(&q, rc));
+    mesh_buf_fini(&q.at.names);
+    return q.full ? MESH_EBUSY : rc;
+}
+
+/* The scan is slow in a large store, so polls do not wait for it. */
+static int due_scan_posts(struct background *job)
+{
+    int rc = MESH_OK;
+    for (struct capability *cap = job->runtime->capabilities; cap != NULL && rc == MESH_OK; cap = cap->next)
+        rc = due_wake_dated_posts(container_of(job, struct due_polls, scan), cap);
+    return rc;
+}
+
+void due_polls_init(struct due_polls *polls, struct runtime *rt)
+{
+    static const struct background_type poll = {"due poll", due_run_polls, .retry = {.first_ms = DUE_RETRY_MS}};
+    static const struct background_type scan = {"dated posts", due_scan_posts,
+                                                .retry = {.first_ms = DUE_RETRY_MS, .max_ms = DUE_POLL_MS}};
+    polls->runtime = rt;
+    background_init(&polls->job, rt, &poll);
+    background_init(&polls->scan, rt, &scan);
+    mesh_buf_init(&polls->backlog.names);
+}
+
+void due_polls_fini(struct due_polls *polls)
+{
+    due_unserved_fini(&polls->unserved);
+    mesh_buf_fini(&polls->backlog.names);
+}

@@ -1,0 +1,41 @@
+/* Polls of the store, which refill the scheduler of due work (due.h) for the shards that this node holds.
+ *
+ * A poll lists the work up to DUE_HORIZON_MS ahead. It starts from the beginning, because a later save may be due
+ * earlier. After a full page of overdue work it skips to the recent work, so that a backlog hides nothing that is due
+ * now. What it has skipped is listed afterwards, a page whenever the scheduler runs short. That listing keeps its
+ * cursor through further polls, because overdue rows may stay in the store and would keep it at the beginning.
+ *
+ * Both run in one background job, which is retried after a failure. */
+#ifndef ACTOR_DURABLE_DELIVERY_DUE_POLLS_H
+#define ACTOR_DURABLE_DELIVERY_DUE_POLLS_H
+
+#include "actor/durable/delivery/due_unserved.h"
+#include "actor/runtime/scheduler/background.h"
+
+/* The position of a listing. */
+struct due_cursor {
+    struct capability *capability;
+    struct store_due last; /* the last result, whose bytes are in `names`; due_ms 0: none */
+    mesh_buf names;
+};
+
+/* The atomics are sequentially consistent. Each is set before the request of the job, or the alarm, that clears it. */
+struct due_polls {
+    struct runtime *runtime; /* constant */
+    struct background job;
+    struct background scan;  /* for dated posts */
+    _Atomic bool needs_poll; /* the next run of `job` polls, even if a backlog is being listed */
+    _Atomic bool needs_scan; /* shards have arrived, so a scan follows the next poll */
+    _Atomic bool is_paused;  /* the listing of the backlog waits for the scheduler to run short */
+
+    /* Used only by the running job. */
+    struct due_unserved unserved;
+    struct due_cursor backlog; /* capability NULL: no backlog is being listed */
+    bool repeats_backlog;      /* a poll has skipped work that may be behind that cursor */
+};
+
+/* The struct is zeroed before the first, and the second follows runtime_fini. */
+void due_polls_init(struct due_polls *polls, struct runtime *rt);
+void due_polls_fini(struct due_polls *polls);
+
+#endif

@@ -1,0 +1,391 @@
+/* A backlog of due work enters a node only as fast as it leaves, and holds up neither calls nor other due work. The
+ * tests count what is ahead of those, in the test kit. */
+#include "support/check.h"
+
+#include <stdio.h>
+
+#include <mesh.h>
+#include <mesh_test.h>
+
+#include "actor/durable/delivery/due.h"
+#include "actor/durable/delivery/due_window.h"
+#include "actor/runtime/scheduler/worker.h"
+#include "actor/state/store_adapter.h"
+#include "base/term/local_buf.h"
+#include "base/util/clock.h"
+#include "base/util/durations.h"
+#include "base/util/minmax.h"
+#include "base/util/threads/simulation.h"
+#include "node/core/node.h"
+#include "store/memory/memory.h"
+#include "support/limits.h"
+#include "support/store/fake.h"
+
+enum { WINDOW = 32, HERD = 20 * WINDOW, BATCH = 64, HOUR_MS = 3600000, ROUND_TRIP_MS = 20, STALL_MS = 2000 };
+
+static struct fake fake;
+static struct store *front;
+static mesh_node *node;
+
+static struct {
+    uint32_t fired;        /* reminders of the herd */
+    uint32_t before_other; /* that number when the other reminder fired; UINT32_MAX: it has not */
+    uint64_t most;         /* of the quantity that a test observes */
+    uint32_t polls;
+    uint64_t calls_end_ms;
+    void (*on_reminder)(mesh_process *self);
+} seen;
+
+/* ---- The module ---- */
+
+static int member_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self, (void)message;
+    return mesh_replyf(from, "~i", ++*(int64_t *)state);
+}
+
+static int member_info(mesh_process *self, void *state, mesh_term message)
+{
+    (void)state, (void)message;
+    if (bytes_equal_text(mesh_id(self), "other")) {
+        seen.before_other = seen.fired;
+        return MESH_OK;
+    }
+    seen.fired++;
+    if (seen.on_reminder != NULL)
+        seen.on_reminder(self);
+    return MESH_OK;
+}
+
+static int member_snapshot(mesh_process *self, const void *state, mesh_buf *out)
+{
+    (void)self;
+    return mesh_build(out, "~i", *(const int64_t *)state);
+}
+
+static int member_restore(mesh_process *self, void *state, mesh_term saved)
+{
+    (void)self;
+    return mesh_match(saved, "~i", (int64_t *)state);
+}
+
+/* ---- The fixture ---- */
+
+static void ignore_log(void *context, const mesh_log_event *event)
+{
+    (void)context, (void)event;
+}
+
+static void begin_with(mesh_node_options options, bool is_shared)
+{
+    static mesh_store store;
+    static const mesh_module member = {.size = sizeof member,
+                                       .name = "Member",
+                                       .state_size = sizeof(int64_t),
+                                       .handle_call = member_call,
+                                       .handle_info = member_info,
+                                       .snapshot = member_snapshot,
+                                       .restore = member_restore,
+                                       .durable = true};
+    memset(&seen, 0, sizeof seen);
+    seen.before_other = UINT32_MAX;
+    due_window_max = WINDOW;
+    mesh_test_begin(1);
+    fake_init(&fake);
+    front = fake_open(&fake, is_shared);
+    store = store_adapter_of(front);
+    options.size = sizeof options;
+    options.store = &store;
+    options.log = ignore_log;
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &member), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    mesh_test_advance(1000);
+}
+
+static void begin(void)
+{
+    begin_with((mesh_node_options){0}, true);
+}
+
+static int end(void **state)
+{
+    (void)state;
+    fake.reach = NULL;
+    mesh_test_end();
+    store_close(front, 0);
+    fake_fini(&fake);
+    return 0;
+}
+
+/* Saves a process with a reminder, as another node has done long ago. */
+static void write_reminder(const char *module, const char *id, uint64_t at_ms)
+{
+    LOCAL_BUF(state);
+    LOCAL_BUF(reminder);
+    assert_int_equal(mesh_build(&state, "0"), MESH_OK);
+    assert_int_equal(mesh_build(&reminder, "{0, nil}"), MESH_OK);
+    const struct store_row rows[] = {{.part = STORE_STATE, .value = mesh_buf_bytes(&state), .due_ms = 1},
+                                     {STORE_REMINDER, mesh_str("r"), mesh_buf_bytes(&reminder), at_ms}};
+    struct store_save save = {
+        .of = {mesh_str("test"), mesh_str(module), mesh_str(id)}, .version = {1, 1}, .rows = rows, .row_count = 2};
+    memory_apply(fake.memory, &save);
+}
+
+/* Saves reminders from at_ms on, apart_ms after each other, and has the node poll as if their shards had arrived. */
+static void write_herd(uint32_t count, uint64_t at_ms, uint64_t apart_ms)
+{
+    char id[16];
+    for (uint32_t i = 0; i < count; i++) {
+        snprintf(id, sizeof id, "%u", i);
+        write_reminder("Member", id, at_ms + i * apart_ms);
+    }
+    due_poll_soon(&node->runtime);
+}
+
+static void wait_ms(uint64_t ms)
+{
+    struct simulation *s = simulation_here();
+    for (const uint64_t until_ns = s->now_ns + ms * NS_PER_MS; s->now_ns < until_ns;)
+        s->turn(s, until_ns, false);
+}
+
+static void commit_slowly(struct fake *f)
+{
+    (void)f;
+    wait_ms(ROUND_TRIP_MS);
+}
+
+static void slow_down_commits(void)
+{
+    fake.meanwhile = commit_slowly;
+    fake.late = UINT32_MAX;
+}
+
+/* ---- The window ---- */
+
+static void stall_and_count_fired(struct fake *f)
+{
+    wait_ms(STALL_MS);
+    seen.most = seen.fired;
+    seen.polls = f->polls;
+}
+
+static void stalled_saves_keep_the_herd_in_the_store(void **state)
+{
+    (void)state;
+    for (int is_shared = 0; is_shared < 2; is_shared++) {
+        if (is_shared)
+            end(NULL);
+        begin_with((mesh_node_options){0}, is_shared);
+        fake.meanwhile = stall_and_count_fired;
+        fake.late = 1;
+        write_herd(HERD, clock_wall_ms() + 100, 0);
+        mesh_test_advance(STALL_MS + 1000);
+        assert_in_range(seen.most, WINDOW, 2 * WINDOW);
+        assert_true(times_reached(node, "due_window") > 0);
+        assert_int_equal(seen.fired, HERD);
+    }
+    record_recovery("due_window");
+}
+
+static bool stall_first_load(struct fake *f)
+{
+    (void)f;
+    if (runtime_live(&node->runtime) == 0)
+        return true;
+    wait_ms(seen.most == 0 ? STALL_MS : 0);
+    seen.most = max_u64(seen.most, runtime_live(&node->runtime) - seen.fired);
+    return true;
+}
+
+/* With so few stacks, most of the woken processes wait without one. */
+static void stalled_loads_keep_the_herd_in_the_store(void **state)
+{
+    (void)state;
+    begin_with((mesh_node_options){.max_suspended = 4, .max_threads = 2, .workers = 1}, true);
+    write_herd(HERD, clock_wall_ms() + 100, 0);
+    fake.reach = stall_first_load;
+    mesh_test_advance(10 * (uint64_t)STALL_MS);
+    assert_in_range(seen.most, 1, WINDOW);
+    assert_int_equal(seen.fired, HERD);
+}
+
+static void the_window_costs_a_fast_store_no_time(void **state)
+{
+    (void)state;
+    begin();
+    write_herd(HERD, clock_wall_ms() + 100, 0);
+    mesh_test_advance(100);
+    assert_int_equal(seen.fired, HERD);
+}
+
+static void note_time(mesh_process *self)
+{
+    (void)self;
+    seen.most = clock_wall_ms();
+}
+
+static void call_again(void *id, int error, const mesh_result *result)
+{
+    const mesh_request request = {.capability = "test", .module = "Member", .id = mesh_str(id)};
+    (void)result;
+    assert_int_equal(error, MESH_OK);
+    if (clock_wall_ms() < seen.calls_end_ms)
+        assert_int_equal(mesh_call_async(node, &request, call_again, id), MESH_OK);
+}
+
+static void calls_that_fill_the_window_do_not_starve_due_work(void **state)
+{
+    enum { CALLERS = 4 * WINDOW, FEW = 2 * WINDOW };
+    static char ids[CALLERS][16];
+    (void)state;
+    begin();
+    slow_down_commits();
+    seen.calls_end_ms = clock_wall_ms() + 1000;
+    seen.on_reminder = note_time;
+    for (int i = 0; i < CALLERS; i++) {
+        snprintf(ids[i], sizeof ids[i], "caller %d", i);
+        call_again(ids[i], MESH_OK, NULL);
+    }
+    write_herd(FEW, clock_wall_ms() + 100, 0);
+    mesh_test_advance(2000);
+    assert_true(times_reached(node, "due_window") > 0);
+    assert_int_equal(seen.fired, FEW);
+    assert_true(seen.most < seen.calls_end_ms);
+}
+
+/* ---- Handlers ---- */
+
+static void wait_for_an_hour(void *arg)
+{
+    (void)arg;
+    wait_ms(HOUR_MS);
+}
+
+static void hang(mesh_process *self)
+{
+    note_time(self);
+    assert_int_equal(mesh_blocking(mesh_process_node(self), wait_for_an_hour, NULL), MESH_OK);
+}
+
+static void handlers_that_hang_do_not_close_the_window(void **state)
+{
+    (void)state;
+    begin();
+    const uint64_t at_ms = clock_wall_ms() + 100;
+    seen.on_reminder = hang;
+    write_herd(2 * WINDOW, at_ms, 0);
+    mesh_test_advance(2 * (uint64_t)HOUR_MS);
+    assert_int_equal(seen.fired, 2 * WINDOW);
+    assert_in_range(seen.most, at_ms, at_ms + 1000);
+}
+
+static void keep_the_worker(mesh_process *self)
+{
+    (void)self;
+    simulation_here()->now_ns += 2 * NS_PER_MS;
+    seen.most = max_u64(seen.most, runq_count(&node->runtime.workers[0].queue));
+}
+
+static void slow_handlers_do_not_fill_the_run_queue(void **state)
+{
+    (void)state;
+    begin_with((mesh_node_options){.workers = 1}, false);
+    due_window_max = 2 * HERD;
+    seen.on_reminder = keep_the_worker;
+    write_herd(HERD, clock_wall_ms() + 100, 0);
+    mesh_test_advance(10000);
+    assert_in_range(seen.most, 1, 2 * BATCH);
+    assert_int_equal(seen.fired, HERD);
+}
+
+/* ---- Other due work ---- */
+
+static void a_later_reminder_passes_the_herd(void **state)
+{
+    (void)state;
+    begin();
+    slow_down_commits();
+    write_reminder("Member", "other", clock_wall_ms() + 200);
+    write_herd(HERD, clock_wall_ms() + 100, 0);
+    mesh_test_advance(10000);
+    assert_in_range(seen.before_other, 0, HERD / 2);
+    assert_int_equal(seen.fired, HERD);
+}
+
+/* The poll lists the first page, the recent work, and at most one page of the rest. The stop waits for none of it. */
+static void assert_poll_passes_backlog(uint64_t overdue_ms, uint64_t apart_ms)
+{
+    enum { PAGES = 5 };
+    begin();
+    fake.meanwhile = stall_and_count_fired;
+    fake.late = 1;
+    write_reminder("Member", "other", clock_wall_ms() - 100);
+    write_herd(PAGES * STORE_DUE_MAX, clock_wall_ms() - overdue_ms, apart_ms);
+    const uint32_t polls = fake.polls;
+    struct simulation *s = simulation_here();
+    for (const uint64_t until_ns = s->now_ns + HOUR_MS * NS_PER_MS; seen.fired < HERD && s->now_ns < until_ns;)
+        s->turn(s, until_ns, false);
+    assert_in_range(seen.before_other, 0, 2 * WINDOW);
+    assert_in_range(seen.polls - polls, 2, 3 + 1); /* and the scan for posts */
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    assert_in_range(seen.fired, HERD, HERD + 2 * WINDOW);
+}
+
+static void a_poll_finds_recent_work_behind_a_herd(void **state)
+{
+    (void)state;
+    assert_poll_passes_backlog(1000, 0);
+}
+
+static void a_poll_finds_recent_work_behind_that_of_an_outage(void **state)
+{
+    (void)state;
+    assert_poll_passes_backlog(HOUR_MS, 100);
+}
+
+/* Adds older work behind a page of rows that stay due, because no node has their module. */
+static void bring_older_work(struct fake *f)
+{
+    char id[16];
+    (void)f;
+    wait_ms(ROUND_TRIP_MS);
+    for (uint32_t i = 0; i < STORE_DUE_MAX; i++) {
+        snprintf(id, sizeof id, "%u", i);
+        write_reminder("Absent", id, 1000);
+    }
+    write_reminder("Member", "other", 2000);
+    due_poll_soon(&node->runtime);
+    wait_ms(STALL_MS);
+}
+
+static void work_that_arrives_behind_the_cursor_of_a_backlog_is_listed(void **state)
+{
+    enum { COUNT = 2 * STORE_DUE_MAX + 1 };
+    (void)state;
+    begin_with((mesh_node_options){0}, false);
+    fake.meanwhile = bring_older_work;
+    fake.late = 1;
+    write_herd(COUNT, clock_wall_ms() - HOUR_MS, 1);
+    mesh_test_advance(STALL_MS + 500);
+    assert_int_equal(seen.fired, COUNT);
+    assert_in_range(seen.before_other, 0, COUNT);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(stalled_saves_keep_the_herd_in_the_store, end),
+        cmocka_unit_test_teardown(stalled_loads_keep_the_herd_in_the_store, end),
+        cmocka_unit_test_teardown(the_window_costs_a_fast_store_no_time, end),
+        cmocka_unit_test_teardown(calls_that_fill_the_window_do_not_starve_due_work, end),
+        cmocka_unit_test_teardown(handlers_that_hang_do_not_close_the_window, end),
+        cmocka_unit_test_teardown(slow_handlers_do_not_fill_the_run_queue, end),
+        cmocka_unit_test_teardown(a_later_reminder_passes_the_herd, end),
+        cmocka_unit_test_teardown(a_poll_finds_recent_work_behind_a_herd, end),
+        cmocka_unit_test_teardown(a_poll_finds_recent_work_behind_that_of_an_outage, end),
+        cmocka_unit_test_teardown(work_that_arrives_behind_the_cursor_of_a_backlog_is_listed, end),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
