@@ -59,10 +59,16 @@ static inline void store_measure_row(void *context, const struct store_row *row)
 
 /* The marks and keys that a load has delivered. */
 struct store_loaded {
+    uint32_t marks_max; /* constant */
     uint32_t marks, keys;
     size_t key_bytes;
     bool more_marks, more_keys;
 };
+
+static inline uint32_t store_marks_max(const struct store_read *load)
+{
+    return load->marks_max != 0 ? load->marks_max : STORE_MARKS_LOADED;
+}
 
 /* Counts a row, and returns whether the load delivers it. If not, it can omit the rest of that part too. */
 bool store_admit_row(struct store_loaded *loaded, const struct store_row *row);
@@ -157,8 +163,8 @@ struct store_engine {
     int (*read)(void *context, struct store_read *const *reads, uint32_t *count, store_reason *why);
 
     /* Implements store_load. Thread-safe, also during a commit. After an error, discard the rows delivered. */
-    int (*load)(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
-                void *row_context, store_reason *why);
+    int (*load)(void *context, const struct store_id *of, uint32_t marks_max, struct store_version *version,
+                store_row_fn row, void *row_context, store_reason *why);
 
     /* Optional, all three or none. Without them, load must deliver all rows. */
     int (*find)(void *context, const struct store_id *of, enum store_part part, mesh_bytes name,

@@ -32,6 +32,7 @@ struct store_read {
         const struct store_table_query *table;
         const struct store_count_query *counted;
     };
+    uint32_t marks_max;       /* of a load, if it needs fewer than STORE_MARKS_LOADED */
     store_row_fn row;         /* for a load or named rows; may be NULL */
     store_table_fn table_row; /* for the rows of a table */
     void *context;            /* of those two */

@@ -80,7 +80,7 @@ enum store_part {
     STORE_GENERATION, /* a pseudo-row from store_load, if the process has a generation: store/tables.h */
 };
 
-/* A process can have millions of marks and keys, so a load delivers about this many and no more. It always delivers the
+/* A process can have millions of marks and keys, so a load delivers at most about this many. It always delivers the
  * mark with an empty name, and all rows of other parts. A mark is never due, and a key always is. */
 enum { STORE_MARKS_LOADED = 1000, STORE_KEYS_LOADED = 1000, STORE_KEY_BYTES_LOADED = 4 << 20 };
 

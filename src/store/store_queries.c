@@ -46,7 +46,7 @@ int store_read_singly(const struct store_engine *engine, void *context, struct s
     case STORE_READ_COUNT:
         return engine->count_table(context, read->counted, &read->version, &read->count, why);
     default:
-        return engine->load(context, read->of, &read->version, store_deliver_row, read, why);
+        return engine->load(context, read->of, store_marks_max(read), &read->version, store_deliver_row, read, why);
     }
 }
 
@@ -313,7 +313,7 @@ int store_find_tagged(struct store *store, const struct store_tag_query *query, 
 bool store_admit_row(struct store_loaded *loaded, const struct store_row *row)
 {
     if (row->part == STORE_MARK && row->name.len > 0) {
-        loaded->more_marks = ++loaded->marks > STORE_MARKS_LOADED;
+        loaded->more_marks = ++loaded->marks > loaded->marks_max;
         return !loaded->more_marks;
     }
     if (row->part != STORE_KEY)

@@ -18,7 +18,7 @@
 
 #define DURABLE_READ_SLICE_NS UINT64_C(2000000)
 
-enum { DURABLE_MARKS_KEPT = 16 }; /* a process that starts with more looks each up when its sender posts again */
+enum { DURABLE_MARKS_LOADED = 16 }; /* any other is looked up when its sender posts again */
 
 struct durable_query {
     struct gate *gate;
@@ -102,7 +102,8 @@ int durable_look_up(struct coroutine *c, struct store_read *read)
 static int durable_read_process(struct coroutine *c, struct durable_query *q, struct store_version *version)
 {
     const struct store_id of = gate_id(c->step->gate);
-    struct store_read read = {.kind = STORE_READ_PROCESS, .of = &of, .row = durable_on_row, .context = q};
+    struct store_read read = {
+        .kind = STORE_READ_PROCESS, .of = &of, .marks_max = DURABLE_MARKS_LOADED, .row = durable_on_row, .context = q};
     const int rc = durable_run_read(c, &read);
     *version = read.version;
     return rc != MESH_OK ? rc : q->rc;
@@ -159,8 +160,6 @@ int durable_load(struct coroutine *c, mesh_buf *state)
     if (rc != MESH_OK)
         return rc;
     (void)delivery_drop_stale_rows(g->rows); /* without memory: at the next load */
-    if (rows_count(g->rows, STORE_MARK) > DURABLE_MARKS_KEPT && store_can_find(g->runtime->durable->store))
-        rows_evict(g->rows, STORE_MARK); /* only now, since the marks show which attempts are stale */
     posts_resume(c);
     const struct fetch_hooks *fetches = &g->runtime->fetches;
     if (fetch_hooks_have_waiters(fetches) && fetches->resume(c) && g->rows != NULL && c->current != NULL)

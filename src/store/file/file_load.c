@@ -99,17 +99,18 @@ static void file_deliver_row(void *context, const struct store_row *row)
         load->callback(load->context, row);
 }
 
-int file_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
-              void *row_context, store_reason *why)
+int file_load(void *context, const struct store_id *of, uint32_t marks_max, struct store_version *version,
+              store_row_fn row, void *row_context, store_reason *why)
 {
     struct file *f = context;
-    struct file_loading load = {.file = f, .of = of, .callback = row, .context = row_context};
+    struct file_loading load = {
+        .file = f, .of = of, .loaded.marks_max = marks_max, .callback = row, .context = row_context};
     int error = MESH_OK;
     if (!file_loading_begin(f, of, &load))
         error = store_explain(why, "%s: out of memory for a state", f->database.path);
     *version = (struct store_version){0};
     if (error == MESH_OK && !load.replaces_table)
-        error = database_load(&f->database, of, version, file_deliver_row, &load, why);
+        error = database_load(&f->database, of, marks_max, version, file_deliver_row, &load, why);
     for (size_t i = 0; i < load.row_count && error == MESH_OK; i++)
         if (load.rows[i].value.data != NULL)
             row(row_context, &load.rows[i]);

@@ -173,13 +173,13 @@ void memory_deliver(const struct memory *memory, const struct store_id *of, stru
         memory_deliver_generation(process->generation, row, context);
 }
 
-static int memory_load_process(void *context, const struct store_id *of, struct store_version *version,
-                               store_row_fn row, void *row_context, store_reason *why)
+static int memory_load_process(void *context, const struct store_id *of, uint32_t marks_max,
+                               struct store_version *version, store_row_fn row, void *row_context, store_reason *why)
 {
     struct memory *memory = context;
     (void)why;
     pthread_mutex_lock(&memory->lock);
-    memory_deliver(memory, of, &(struct store_loaded){0}, version, row, row_context);
+    memory_deliver(memory, of, &(struct store_loaded){.marks_max = marks_max}, version, row, row_context);
     pthread_mutex_unlock(&memory->lock);
     return MESH_OK;
 }

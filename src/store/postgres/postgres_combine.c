@@ -11,10 +11,9 @@ static const struct postgres_read_form *postgres_form_of(struct postgres *p, enu
 {
     switch (kind) {
     case STORE_READ_PROCESS:
-        postgres_log_findings(p); /* a node's start loads its system rows */
-        return &postgres_load_forms[p->tables.can_read];
     case STORE_READ_LARGE:
-        return &postgres_large_forms[p->tables.can_read];
+        postgres_log_findings(p); /* a node's start loads its system rows */
+        return &postgres_load_forms[p->tables.can_read + p->tables.has_load_function];
     case STORE_READ_NAMED:
         return &postgres_named_form;
     default:

@@ -1,7 +1,6 @@
 /* Loads of processes from the PostgreSQL store. They run in batches: postgres_combine.h. */
-#include <assert.h>
-
 #include "base/util/load.h"
+#include "base/util/minmax.h"
 #include "store/postgres/postgres_schema.h"
 
 mesh_bytes postgres_bytes(const PGresult *result, int row, int column)
@@ -18,52 +17,38 @@ uint64_t postgres_number(const PGresult *result, int row, int column)
 
 /* ---- Loads ----
  *
- * A process with many rows is loaded again by a query of its own, which limits only its marks and keys. */
+ * A batch limits the rows of each process. One with more is loaded again alone, with a limit only on its marks and
+ * keys. */
 
-enum { POSTGRES_ROWS_MAX = STORE_KEYS_LOADED + 1 }; /* per process in a batch, without the state */
+enum { POSTGRES_ROWS_MAX = STORE_KEYS_LOADED + 1 }; /* of keys; and in a batch, of the other parts except marks */
 
+/* Adds an array with the key of each process, or of a row of it. */
+static void postgres_fill_keys(struct params *params, const struct postgres_reads *batch, const struct store_row *row)
+{
+    params_array(params, PARAMS_BYTES);
+    for (uint32_t i = 0; i < batch->count; i++) {
+        uint8_t process[POSTGRES_KEY_BYTES], key[POSTGRES_KEY_BYTES];
+        postgres_key(batch->reads[i]->of, process);
+        if (row != NULL)
+            postgres_row_key(process, row, key);
+        params_add_bytes(params, (mesh_bytes){row != NULL ? key : process, sizeof key});
+    }
+}
+
+/* A load reads one mark and one key more than it admits, and so learns whether there are further ones. */
 static void postgres_fill_loads(struct params *params, const void *context)
 {
     const struct postgres_reads *batch = context;
-    params_array(params, PARAMS_BYTES);
-    for (uint32_t i = 0; i < batch->count; i++) {
-        uint8_t key[POSTGRES_KEY_BYTES];
-        postgres_key(batch->reads[i]->of, key);
-        params_add_bytes(params, (mesh_bytes){key, sizeof key});
-    }
+    uint64_t marks_max = 0;
+    for (uint32_t i = 0; i < batch->count; i++)
+        marks_max = max_u64(marks_max, store_marks_max(batch->reads[i]));
+    postgres_fill_keys(params, batch, NULL);
     params_number(params, POSTGRES_ROWS_MAX);
     params_number(params, STORE_KEY_BYTES_LOADED);
+    params_number(params, marks_max + 1);
+    params_number(params, batch->reads[0]->kind == STORE_READ_LARGE ? INT64_MAX : POSTGRES_ROWS_MAX);
+    postgres_fill_keys(params, batch, &(struct store_row){.part = STORE_MARK});
 }
-
-/* $1 has the keys of the process and of its mark with an empty name. */
-static void postgres_fill_large_load(struct params *params, const void *context)
-{
-    const struct postgres_reads *batch = context;
-    uint8_t process[POSTGRES_KEY_BYTES], mark[POSTGRES_KEY_BYTES];
-    assert(batch->count == 1);
-    postgres_key(batch->reads[0]->of, process);
-    postgres_row_key(process, &(struct store_row){.part = STORE_MARK}, mark);
-    params_array(params, PARAMS_BYTES);
-    params_add_bytes(params, (mesh_bytes){process, sizeof process});
-    params_add_bytes(params, (mesh_bytes){mark, sizeof mark});
-    params_number(params, POSTGRES_ROWS_MAX);
-    params_number(params, STORE_KEY_BYTES_LOADED);
-}
-
-_Static_assert(STORE_MARKS_LOADED + 1 == POSTGRES_ROWS_MAX, "a load reads one mark more than it admits");
-
-#define POSTGRES_SOME_MARKS POSTGRES_SOME_ROWS(POSTGRES_OF " AND due=0 AND part=2 AND name<>''")
-#define POSTGRES_SOME_KEYS POSTGRES_SOME_ROWS(POSTGRES_OF " AND due>0 AND part=4")
-
-/* The columns are those of POSTGRES_ROWS. The second branch uses the index mesh_rows_others. */
-#define POSTGRES_LARGE_ROWS(generation)                                                                                \
-    "SELECT 1::int8, count, life, 0::int8, ''::bytea, state, note, " generation                                        \
-    " FROM mesh_states s WHERE " POSTGRES_OF                                                                           \
-    " UNION ALL SELECT 1, 0, 0, part, name, value, due, NULL FROM mesh_rows WHERE " POSTGRES_OF                        \
-    " AND " POSTGRES_OTHER_PARTS                                                                                       \
-    " UNION ALL SELECT 1, 0, 0, part, name, value, due, NULL FROM mesh_rows WHERE row=($1::bytea[])[2]"                \
-    " UNION ALL SELECT 1, 0, 0, m.*, NULL FROM " POSTGRES_SOME_MARKS " m"                                              \
-    " UNION ALL SELECT 1, 0, 0, k.*, NULL FROM " POSTGRES_SOME_KEYS " k"
 
 static void postgres_deliver_generation(struct store_read *read, uint64_t generation)
 {
@@ -76,7 +61,7 @@ static void postgres_deliver_generation(struct store_read *read, uint64_t genera
 static void postgres_deliver_rows(struct store_read *read, const struct postgres_slice *slice)
 {
     const PGresult *result = slice->result;
-    struct store_loaded loaded = {0};
+    struct store_loaded loaded = {.marks_max = store_marks_max(read)};
     bool omitted = false;
     for (int i = slice->first; i < slice->end; i++) {
         const struct store_row found = {.part = (uint8_t)postgres_number(result, i, 3),
@@ -98,7 +83,7 @@ static void postgres_deliver_rows(struct store_read *read, const struct postgres
 
 static void postgres_deliver_load(struct store_read *read, const struct postgres_slice *slice)
 {
-    if (slice->end - slice->first <= POSTGRES_ROWS_MAX) /* one of them is the state */
+    if (read->kind == STORE_READ_LARGE || slice->end - slice->first <= POSTGRES_ROWS_MAX) /* one is the state */
         postgres_deliver_rows(read, slice);
     else
         read->kind = STORE_READ_LARGE;
@@ -110,9 +95,7 @@ static void postgres_deliver_load(struct store_read *read, const struct postgres
             postgres_fill_loads, postgres_deliver_load                                                                 \
     }
 
-const struct postgres_read_form postgres_load_forms[2] = {POSTGRES_LOAD_FORM(POSTGRES_ROWS("NULL::int8")),
-                                                          POSTGRES_LOAD_FORM("SELECT * FROM mesh_load($1, $2, $3)")};
-
-const struct postgres_read_form postgres_large_forms[2] = {
-    {POSTGRES_LARGE_ROWS("NULL::int8"), .fill = postgres_fill_large_load, .deliver = postgres_deliver_rows},
-    {POSTGRES_LARGE_ROWS(POSTGRES_GENERATION), .fill = postgres_fill_large_load, .deliver = postgres_deliver_rows}};
+const struct postgres_read_form postgres_load_forms[3] = {
+    POSTGRES_LOAD_FORM(POSTGRES_LOAD("NULL::int8", POSTGRES_PARTS)),
+    POSTGRES_LOAD_FORM(POSTGRES_LOAD(POSTGRES_GENERATION, POSTGRES_PARTS)),
+    POSTGRES_LOAD_FORM("SELECT * FROM mesh_load_parts($1, $2, $3, $4, $5, $6)")};

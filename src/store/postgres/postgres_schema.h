@@ -28,21 +28,35 @@ enum { POSTGRES_FORMAT = 2 };
     "CASE WHEN encode(value, 'hex')~'050[23].+05028...+028' THEN"                                                      \
     " '|05(?:028(?:1..|2.{4}|3.{6}|4.{8}|5.{10}|6.{12}|7.{14}|8.{16})){2}' ELSE '' END)), 48), '-')::bytea"
 
-/* The first $2 rows that match a condition. Keys beyond $3 bytes have no value. The order keeps the planner on the
- * index mesh_rows_process, and so does the subquery, which hides the limit's size. */
-#define POSTGRES_SOME_ROWS(condition)                                                                                  \
+/* The first $2 rows of `source`. Keys beyond $3 bytes have no value. The subquery hides the limit's size. */
+#define POSTGRES_SOME_ROWS(source)                                                                                     \
     "(SELECT part, name, CASE WHEN part<>4 OR sum(CASE part WHEN 4 THEN length(value) ELSE 0 END)"                     \
     "  OVER (ROWS UNBOUNDED PRECEDING)<=$3 THEN value END AS value, due"                                               \
-    " FROM (SELECT * FROM mesh_rows WHERE " condition " ORDER BY due LIMIT (SELECT $2)) f)"
+    " FROM (SELECT * FROM " source " LIMIT (SELECT $2)) f)"
 
-/* Loads the processes whose keys are in $1. It is also the body of mesh_load, which needs a new name if it changes. The
- * lateral joins force a lookup by key, regardless of the planner's size estimates. */
-#define POSTGRES_ROWS(generation)                                                                                      \
+/* Loads the processes whose keys are in $1. The lateral joins force a lookup by key, regardless of the planner's size
+ * estimates. `rows` selects those of the process k.key. */
+#define POSTGRES_LOAD(generation, rows)                                                                                \
     "SELECT k.n, s.count, s.life, 0::int8, ''::bytea, s.state, s.note, " generation                                    \
     " FROM unnest($1::bytea[]) WITH ORDINALITY k(key, n)"                                                              \
     " CROSS JOIN LATERAL (SELECT * FROM mesh_states WHERE key=k.key LIMIT 1) s"                                        \
     " UNION ALL SELECT k.n, 0, 0, r.*, NULL FROM unnest($1::bytea[]) WITH ORDINALITY k(key, n)"                        \
-    " CROSS JOIN LATERAL " POSTGRES_SOME_ROWS("key=k.key") " r ORDER BY 1"
+    " CROSS JOIN LATERAL " rows " r ORDER BY 1"
+
+/* The rows of a part. The order keeps the planner on the index mesh_rows_process, so that a limit ends the scan. */
+#define POSTGRES_OF_PART(part, due)                                                                                    \
+    "(SELECT * FROM mesh_rows WHERE key=k.key AND " due " ORDER BY due" POSTGRES_IN_INDEX_ORDER ") p WHERE part=" part
+
+#define POSTGRES_SOME_KEYS POSTGRES_SOME_ROWS(POSTGRES_OF_PART("4", "due>0"))
+#define POSTGRES_SOME_MARKS POSTGRES_OF_PART("2", "due<1") " AND name<>'' LIMIT (SELECT $4)"
+#define POSTGRES_SOME_OTHERS "mesh_rows WHERE key=k.key AND " POSTGRES_OTHER_PARTS " LIMIT (SELECT $5)"
+
+/* Some keys, $4 marks of senders, $5 rows of other parts by the index mesh_rows_others, and the mark with an empty
+ * name, whose key is in $6. It is also in the body of mesh_load_parts, which needs a new name if it changes. */
+#define POSTGRES_PARTS                                                                                                 \
+    "(" POSTGRES_SOME_KEYS " UNION ALL (SELECT part, name, value, due FROM " POSTGRES_SOME_MARKS ")"                   \
+    " UNION ALL (SELECT part, name, value, due FROM " POSTGRES_SOME_OTHERS ")"                                         \
+    " UNION ALL (SELECT part, name, value, due FROM mesh_rows WHERE row=($6::bytea[])[k.n] LIMIT 1))"
 
 #define POSTGRES_GENERATION "(SELECT generation FROM mesh_tables WHERE key=s.key AND name='')"
 

@@ -228,11 +228,18 @@ static const char postgres_sweep[] =
  *
  * A stable function reads the snapshot of the statement that calls it. */
 
+#define POSTGRES_LOAD_FUNCTION(signature, rows)                                                                        \
+    "CREATE OR REPLACE FUNCTION " signature " RETURNS TABLE(a int8, b int8, c int8, d int8, e bytea,"                  \
+    " f bytea, g int8, h int8) STABLE" POSTGRES_INDEXED " AS $$\n"                                                     \
+    "BEGIN RETURN QUERY " POSTGRES_LOAD(POSTGRES_GENERATION, rows) "; END $$;"
+
 /* Loads several processes with their generations. Planning that query costs more than running it. */
 static const char postgres_load_function[] =
-    "CREATE OR REPLACE FUNCTION mesh_load(bytea[], int8, int8) RETURNS TABLE(a int8, b int8, c int8, d int8, e bytea,"
-    " f bytea, g int8, h int8) STABLE" POSTGRES_INDEXED " AS $$\n"
-    "BEGIN RETURN QUERY " POSTGRES_ROWS(POSTGRES_GENERATION) "; END $$;";
+    POSTGRES_LOAD_FUNCTION("mesh_load_parts(bytea[], int8, int8, int8, int8, bytea[])", POSTGRES_PARTS);
+
+/* The same with one limit for all parts. Only releases before 0.5 call it. */
+static const char postgres_old_load_function[] = POSTGRES_LOAD_FUNCTION(
+    "mesh_load(bytea[], int8, int8)", POSTGRES_SOME_ROWS("mesh_rows WHERE key=k.key ORDER BY due"));
 
 /* Runs several reads. Each has four elements of `names` (the process, the table, the bounds) and four of `numbers`. The
  * first result of a read has the version of the process, unless it has none. The others have the rows between the gaps.
@@ -363,18 +370,12 @@ static const char postgres_triggers[] =
 
 char *postgres_tables_statements(void)
 {
-    const char *const parts[] = {postgres_table_relations,
-                                 postgres_delete_rows,
-                                 postgres_delete_ranges,
-                                 postgres_commit_tables_head,
-                                 postgres_commit_tables_tail,
-                                 postgres_sweep,
-                                 postgres_read_function,
-                                 postgres_count_function,
-                                 postgres_find_function,
-                                 postgres_forget_function,
-                                 postgres_load_function,
-                                 postgres_triggers,
-                                 NULL};
+    const char *const parts[] = {postgres_table_relations,    postgres_delete_rows,
+                                 postgres_delete_ranges,      postgres_commit_tables_head,
+                                 postgres_commit_tables_tail, postgres_sweep,
+                                 postgres_read_function,      postgres_count_function,
+                                 postgres_find_function,      postgres_forget_function,
+                                 postgres_load_function,      postgres_old_load_function,
+                                 postgres_triggers,           NULL};
     return postgres_schema_transaction(parts);
 }

@@ -16,7 +16,8 @@ enum {
     POSTGRES_ADD_PAUSE_NS = 500000000, /* for the commits that have queued behind an attempt */
 };
 
-/* Whether all additions exist, whether this role can read them, and whether it can also write them. */
+/* Whether the necessary additions exist, whether this role can read them, whether it can also write them, and whether
+ * it can call mesh_load_parts. */
 static const char postgres_additions[] = POSTGRES_PATIENT
     "WITH t AS (SELECT to_regclass(n) AS o FROM unnest('{mesh_tables,mesh_table_rows,mesh_gaps,mesh_tags}'::text[]) n),"
     " f AS (SELECT to_regproc(n) AS o FROM unnest('{mesh_delete_rows,mesh_delete_ranges,mesh_commit_tables,mesh_sweep,"
@@ -26,7 +27,8 @@ static const char postgres_additions[] = POSTGRES_PATIENT
     "   AND tgname IN ('mesh_forgotten', 'mesh_deleted'))=2,"
     " (SELECT bool_and(has_table_privilege(o, 'SELECT')) FROM t)"
     "  AND (SELECT bool_and(has_function_privilege(o, 'EXECUTE')) FROM f),"
-    " (SELECT bool_and(has_table_privilege(o, w)) FROM t, unnest('{INSERT,UPDATE,DELETE}'::text[]) w)";
+    " (SELECT bool_and(has_table_privilege(o, w)) FROM t, unnest('{INSERT,UPDATE,DELETE}'::text[]) w),"
+    " has_function_privilege(to_regproc('mesh_load_parts'), 'EXECUTE')";
 
 /* Whether a failure is the server's or the connection's, so that the next start may succeed. */
 static bool postgres_is_transient(const struct postgres *p, const char state[6])
@@ -47,6 +49,7 @@ static int postgres_survey_additions(struct postgres *p, bool *exist, store_reas
     *exist = result != NULL && postgres_is_true(result, 0, 0);
     p->tables.can_read = *exist && postgres_is_true(result, 0, 1);
     p->tables.can_write = p->tables.can_read && postgres_is_true(result, 0, 2);
+    p->tables.has_load_function = p->tables.can_read && postgres_is_true(result, 0, 3);
     const bool failed = result == NULL && postgres_is_transient(p, state);
     pq.clear(result);
     return failed ? store_explain_as(why, failure.cause, "%s", failure.text) : MESH_OK;
@@ -90,7 +93,8 @@ static void postgres_explain_additions(struct postgres *p, bool exist, const cha
 static const char postgres_has_old_function[] =
     POSTGRES_PATIENT "SELECT strpos(pg_get_functiondef(to_regproc('mesh_commit_tables')), 'm.row=ANY(ARRAY[b.row])')>0";
 
-/* The old function gives the same results, so a role that cannot replace it only warns. No table is locked. */
+/* The old function gives the same results, so a role that cannot replace it only warns. Without mesh_load_parts, each
+ * batch of loads is only planned anew. No table is locked. */
 static int postgres_renew_functions(struct postgres *p, store_reason *why)
 {
     char state[6];
@@ -101,7 +105,9 @@ static int postgres_renew_functions(struct postgres *p, store_reason *why)
     pq.clear(result);
     if (failed)
         return store_explain_as(why, failure.cause, "%s", failure.text);
-    return is_old ? postgres_add_additions(p, &(bool){false}, state, &p->findings.old_function, why) : MESH_OK;
+    if (!is_old && p->tables.has_load_function)
+        return MESH_OK;
+    return postgres_add_additions(p, &(bool){false}, state, is_old ? &p->findings.old_function : &failure, why);
 }
 
 int postgres_prepare_additions(struct postgres *p, bool may_create, store_reason *why)

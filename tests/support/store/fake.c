@@ -105,8 +105,8 @@ static int fake_commit(void *context, struct store_save *batch, bool again, stor
 
 /* ---- Queries ---- */
 
-static int fake_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
-                     void *row_context, store_reason *why)
+static int fake_load(void *context, const struct store_id *of, uint32_t marks_max, struct store_version *version,
+                     store_row_fn row, void *row_context, store_reason *why)
 {
     struct fake *f = context;
     const bool is_reached = fake_reach(f);
@@ -118,7 +118,7 @@ static int fake_load(void *context, const struct store_id *of, struct store_vers
     const bool fails = f->load_fails > 0 || f->hold_loads || fake_is_away(f) || !is_reached;
     f->load_fails -= f->load_fails > 0;
     struct memory *memory = f->at != NULL ? f->at->memory : f->memory;
-    struct store_loaded loaded = {.marks = f->marks > 0 ? STORE_MARKS_LOADED - f->marks : 0,
+    struct store_loaded loaded = {.marks_max = f->marks > 0 ? f->marks : marks_max,
                                   .keys = f->keys > 0 ? STORE_KEYS_LOADED - f->keys : 0};
     pthread_mutex_lock(&memory->lock);
     if (!fails)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/reads.h"
 #include "unit/store/common.h"
 
 enum { KEYS_MANY = 2400, KEYS_TIMES = 4, KEYS_OTHERS = 1100, KEYS_CLOSE_MS = 60000 };
@@ -90,8 +91,22 @@ static void keys_assert_found(struct store *store, enum store_part part, const c
     assert_string_equal(value, expected);
 }
 
+static void keys_assert_few_marks(struct store *store)
+{
+    enum { FEW = 3 };
+    const struct store_id of = step_id("a");
+    struct keys_loaded loaded = {0};
+    struct store_read read = {STORE_READ_PROCESS, &of, .marks_max = FEW, .row = keys_count_row, .context = &loaded};
+    assert_int_equal(store_read_now(store, &read), MESH_OK);
+    assert_true(loaded.own_mark);
+    assert_in_range(loaded.parts[STORE_MARK], FEW, 2 * FEW + 1);
+    assert_int_equal(loaded.parts[STORE_MORE_MARKS], 1);
+    assert_int_equal(loaded.parts[STORE_REMINDER] + loaded.parts[STORE_ATTEMPT], 2 * KEYS_OTHERS);
+}
+
 static void keys_assert_limited(struct store *store, uint64_t count)
 {
+    keys_assert_few_marks(store);
     const struct keys_loaded loaded = keys_load(store, "a", count);
     assert_true(loaded.own_mark);
     assert_int_equal(loaded.parts[STORE_STATE], 1);

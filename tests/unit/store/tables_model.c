@@ -218,7 +218,8 @@ static void check_state(unsigned p)
     const struct store_id of = step_id(ids[p]);
     struct store_version version;
     uint8_t state = 0;
-    assert_int_equal(file_load(file, &of, &version, on_loaded, &state, &(store_reason){0}), MESH_OK);
+    assert_int_equal(file_load(file, &of, STORE_MARKS_LOADED, &version, on_loaded, &state, &(store_reason){0}),
+                     MESH_OK);
     assert_int_equal(version.count, models[p].count);
     assert_int_equal(state, models[p].state);
 }

@@ -100,8 +100,8 @@ int database_copy(struct database *s, const char *to, store_reason *why);
 int database_version(struct database *s, const struct store_id *of, struct store_version *version, store_reason *why);
 
 /* Like store_load and store_find, for the table alone. */
-int database_load(struct database *s, const struct store_id *of, struct store_version *version, store_row_fn row,
-                  void *context, store_reason *why);
+int database_load(struct database *s, const struct store_id *of, uint32_t marks_max, struct store_version *version,
+                  store_row_fn row, void *context, store_reason *why);
 
 int database_find(struct database *s, const struct store_id *of, enum store_part part, mesh_bytes name,
                   store_row_fn row, void *context, store_reason *why);

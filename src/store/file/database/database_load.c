@@ -252,11 +252,11 @@ static unsigned database_deliver_rows(struct database_loading *l, unsigned part)
     return 0;
 }
 
-int database_load(struct database *s, const struct store_id *of, struct store_version *version, store_row_fn row,
-                  void *context, store_reason *why)
+int database_load(struct database *s, const struct store_id *of, uint32_t marks_max, struct store_version *version,
+                  store_row_fn row, void *context, store_reason *why)
 {
     struct database_reader *reader = database_get_reader(s);
-    struct database_loading l = {&reader->query, of, .row = row, .context = context};
+    struct database_loading l = {&reader->query, of, .loaded.marks_max = marks_max, .row = row, .context = context};
     for (unsigned part = STORE_STATE; (part = database_deliver_rows(&l, part)) != 0;)
         ;
     store_report_omitted(&l.loaded, row, context);

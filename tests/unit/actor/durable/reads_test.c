@@ -394,7 +394,7 @@ static void a_start_keeps_few_marks(void **state)
     assert_string_equal(mesh_test_call(node, "test", "Counter", "total", ":marks"), "2");
     send_all(NULL, "post", 0, 300, false);
     move();
-    assert_string_equal(mesh_test_call(node, "test", "Counter", "total", ":marks"), "1");
+    assert_string_equal(mesh_test_call(node, "test", "Counter", "total", ":marks"), "17"); /* with its number */
     assert_int_equal(fake.finds, 0);
 
     /* A sender whose rows are deleted uses its first number again, which makes a duplicate. */

@@ -346,7 +346,7 @@ static void no_row_is_lost_between_saves(void **state)
     }
     assert_int_equal(act_number(k.node, "a", count_rows, NULL), 97 * 111);
     agent_passivate(k.node, 1);
-    assert_int_equal(act_number(k.node, "a", count_rows, NULL), 97 * 110); /* so many marks are evicted at a start */
+    assert_int_equal(act_number(k.node, "a", count_rows, NULL), 97 * 110 + 16); /* a start loads few marks */
     const struct store_id of = {mesh_str("test"), mesh_str("Agent"), mesh_str("a")};
     int marks = 0;
     assert_int_equal(store_load(k.store, &of, &(struct store_version){0}, count_mark, &marks), MESH_OK);

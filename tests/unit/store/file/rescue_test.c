@@ -145,7 +145,7 @@ static uint64_t rescue(const char *name, bool found[ROWS])
     struct file *f = open_at("new.db");
     for (int n = 0; n < ROWS; n += 2) {
         const struct store_id of = id_of(n);
-        assert_int_equal(file_load(f, &of, &version, note_row, found, &(store_reason){0}), MESH_OK);
+        assert_int_equal(file_load(f, &of, STORE_MARKS_LOADED, &version, note_row, found, &(store_reason){0}), MESH_OK);
         assert_int_equal(version.count > 0, found[n] || found[n + 1]);
     }
     file_engine.close(f);

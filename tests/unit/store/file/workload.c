@@ -177,7 +177,7 @@ static size_t load(struct file *f, const char *id, char value[VALUE_BYTES])
     const struct store_id of = step_id(id);
     struct store_version version;
     store_reason why = {0};
-    if (file_load(f, &of, &version, keep_value, value, &why) != MESH_OK)
+    if (file_load(f, &of, STORE_MARKS_LOADED, &version, keep_value, value, &why) != MESH_OK)
         fail_msg("%s%s", story, why.text);
     return version.count;
 }

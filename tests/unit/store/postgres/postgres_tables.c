@@ -676,6 +676,53 @@ static struct store *open_old_node(void)
     return store;
 }
 
+/* Returns the entries of mesh_rows and its indexes that closed stores have read. */
+static long count_rows_read(void)
+{
+    await_answer("SELECT count(*) FROM pg_stat_activity WHERE usename IN ('app', 'clerk')", "0");
+    return atol(server_ask("SELECT seq_tup_read+(SELECT sum(idx_tup_read) FROM pg_stat_user_indexes i"
+                           " WHERE i.relid=t.relid) FROM pg_stat_user_tables t WHERE relname='mesh_rows'"));
+}
+
+/* Loads the process "old" with few marks, and closes the store. It delivers `rows` besides the marks of senders. */
+static void load_few_marks(struct store *store, uint64_t rows)
+{
+    enum { FEW = 16 };
+    const struct store_id of = step_id("old");
+    struct store_size size = {0};
+    struct store_read read = {STORE_READ_PROCESS, &of, .marks_max = FEW, .row = store_measure_row, .context = &size};
+    assert_int_equal(store_read_now(store, &read), MESH_OK);
+    assert_int_equal(size.count, FEW + rows);
+    close_store(store);
+}
+
+/* The store is that of release 0.4 at first, to which only its owner can add the function of these loads. */
+static void a_load_reads_only_the_marks_that_it_needs(void **state)
+{
+    enum { SENDERS = 300, READ_MAX = 30 };
+    static char names[SENDERS][8];
+    (void)state;
+    struct store *store = open_as("app");
+    for (int i = 0; i < SENDERS; i++) {
+        snprintf(names[i], sizeof names[i], "%d", i);
+        add_row(STORE_MARK, names[i], "mark");
+    }
+    add_row(STORE_MARK, "", "number");
+    add_row(STORE_ATTEMPT, "attempt", "1");
+    fill(store, "old", 0);
+    close_store(store);
+    server_ask("INSERT INTO mesh_rows SELECT sha256(int4send(i)), sha256(int4send(i/3)), 2, 'sender', 'mark'"
+               " FROM generate_series(1, 5000) i; DROP FUNCTION mesh_load_parts");
+    for (int i = 0; i < 3; i++) { /* the state, the number, the attempt, STORE_MORE_MARKS, and the generation */
+        const long before = count_rows_read();
+        load_few_marks(i == 2 ? open_old_node() : open_as(i == 0 ? "clerk" : "app"), i == 2 ? 4 : 5);
+        assert_in_range(count_rows_read() - before, 1, READ_MAX);
+        assert_string_equal(server_ask("SELECT count(to_regproc('mesh_load_parts'))"), i == 0 ? "0" : "1");
+    }
+    assert_string_equal(server_ask("SELECT count(*) FROM mesh_load(ARRAY(SELECT key FROM mesh_states), 1001, 0)"),
+                        "303");
+}
+
 static void an_older_node_keeps_and_forgets_tables(void **state)
 {
     (void)state;
@@ -826,6 +873,7 @@ int postgres_tables_run_tests(void)
         cmocka_unit_test_setup(a_batch_of_loads_ends_at_its_bytes, reset),
         cmocka_unit_test_setup(a_batch_of_lookups_ends_at_its_bytes, reset),
         cmocka_unit_test_setup(a_queued_load_of_many_rows_gets_a_query_of_its_own, reset),
+        cmocka_unit_test_setup(a_load_reads_only_the_marks_that_it_needs, reset),
         cmocka_unit_test_setup(an_older_node_keeps_and_forgets_tables, reset),
         cmocka_unit_test_setup(a_role_that_cannot_add_tables_still_saves, reset),
         cmocka_unit_test_setup(nodes_add_tables_together_during_a_dump, reset),
