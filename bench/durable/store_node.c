@@ -25,6 +25,9 @@ void bench_store_node_open(struct bench_store_node *b)
                                        .no_spin = b->no_spin,
                                        .max_store_memory = b->max_store_memory};
     bench_must(mesh_node_start(&options, &b->node), "starting the node");
+    const mesh_service_options service = {.size = sizeof service, .url = b->provider_url};
+    if (b->provider_url != NULL)
+        bench_must(mesh_add_service(b->node, "provider", &service, NULL), "adding the service");
     bench_must(mesh_register_module(b->node, b->module), "registering the module");
     bench_must(mesh_register_capability(b->node, "bench", NULL), "registering the capability");
 }

@@ -99,6 +99,8 @@ void bench_overload(const struct bench_options *options);
 void bench_round_trips(const struct bench_options *options);
 void bench_busy_casts(const struct bench_options *options); /* links.c */
 void bench_full_link(const struct bench_options *options);
+void bench_herd(const struct bench_options *options);
+void bench_refusal(const struct bench_options *options);
 void bench_tick(const struct bench_options *options);
 void bench_streams(const struct bench_options *options); /* fetches.c */
 void bench_streams_tls(const struct bench_options *options);
@@ -191,6 +193,7 @@ struct bench_store_node {
     const mesh_module *module; /* its durable module, the caller's */
     bool in_database, no_spin;
     uint64_t max_store_memory; /* 0: the default */
+    const char *provider_url;  /* of the service "provider", or NULL */
     mesh_store *store;
     mesh_node *node;
 };

@@ -59,6 +59,8 @@ static const struct bench benches[] = {
     {"round_trips", "queries and commits of busy processes and cold ids, with a distant database", bench_round_trips},
     {"busy_casts", "the CPU time of sustained casts to a peer after a change in the cluster", bench_busy_casts},
     {"full_link", "calls beside a publisher that outruns a link of 100 Mbit/s", bench_full_link},
+    {"herd", "100,000 reminders in PostgreSQL are due together and fetch, while calls go on", bench_herd},
+    {"refusal", "the CPU time of a refusal at max_processes, relative to a first call", bench_refusal},
     {"tick", "the rate of the slowest of 5,000 rooms that tick at 20 Hz", bench_tick},
     {"streams", "the threads and the memory of 5,000 processes that each read a stream of events", bench_streams},
     {"streams_tls", "the same over TLS", bench_streams_tls},
