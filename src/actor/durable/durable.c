@@ -5,6 +5,7 @@
 #include <assert.h>
 
 #include "actor/durable/delivery/agenda.h"
+#include "actor/durable/delivery/delivery.h"
 #include "actor/durable/delivery/due.h"
 #include "actor/durable/delivery/letter_edits.h"
 #include "actor/durable/delivery/reminders.h"
@@ -235,6 +236,7 @@ static const struct state_ops durable_ops = {
     .on_suspend = step_on_suspend,
     .on_effect = retry_forbid,
     .on_send = gate_note_send,
+    .on_full_link = delivery_excuse_failure,
     .cast = output_cast,
     .cast_to_server = output_server_cast,
     .signal = output_signal,

@@ -98,6 +98,8 @@ struct state_ops {
     void (*on_effect)(const struct coroutine *c);
     /* The user code sends a message, whether or not it has a receiver. */
     void (*on_send)(const struct coroutine *c);
+    /* A full link refuses such a message. */
+    void (*on_full_link)(const struct coroutine *c);
     /* These queue the handler's output until its state is saved. */
     int (*cast)(struct runtime *rt, struct worker *w, struct coroutine *c, const mesh_request *request);
     int (*cast_to_server)(struct coroutine *c, const struct call_server *to);

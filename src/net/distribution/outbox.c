@@ -274,7 +274,7 @@ static OFF_PATH bool outbox_admit_beyond_limit(struct outbox *o, enum send_rank 
     const size_t queued = outbox_small_bytes(o), limit = o->limits.bytes;
     if (rank == SEND_CALL)
         return queued < limit + max_u64(limit, o->accepted_end > o->dequeued ? o->accepted_end - o->dequeued : 0);
-    if (rank != SEND_ACCEPTED || queued >= OUTBOX_ACCEPTED_FACTOR * limit)
+    if (rank == SEND_ONE_WAY || queued >= (rank == SEND_ACCEPTED ? OUTBOX_ACCEPTED_FACTOR : 2) * limit)
         return false;
     o->accepted_end = o->dequeued + queued;
     return true;
@@ -282,9 +282,9 @@ static OFF_PATH bool outbox_admit_beyond_limit(struct outbox *o, enum send_rank 
 
 static OFF_PATH bool outbox_has_room_for_large(const struct outbox *o, enum send_rank rank)
 {
+    static const uint8_t quarters[] = {[SEND_OF_HANDLER] = 1, [SEND_ACCEPTED] = 2, [SEND_CALL] = 4};
     const size_t limit = o->limits.large_bytes;
-    const size_t extra = rank == SEND_CALL ? limit : rank == SEND_ACCEPTED ? limit / 2 : 0;
-    return o->large_bytes < limit + extra + o->urgent_bytes;
+    return o->large_bytes < limit + limit / 4 * quarters[rank] + o->urgent_bytes;
 }
 
 /* A payload that its envelope may turn into a large message needs room under both limits. */

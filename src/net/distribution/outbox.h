@@ -18,8 +18,9 @@
  *
  *      rank            small messages                                      large messages
  *      SEND_ONE_WAY    the limit                                           the limit
+ *      SEND_OF_HANDLER twice the limit                                     1.25 times the limit
  *      SEND_ACCEPTED   OUTBOX_ACCEPTED_FACTOR times the limit              1.5 times the limit
- *      SEND_CALL       the limit again, behind the messages of those two   twice the limit
+ *      SEND_CALL       the limit again, behind the messages of those three twice the limit
  *
  * If the peer has an atom cache (atoms_out.h), a batch is encoded again between filling and writing, when the wire
  * order is known. On a resumable link, written data is retained until the peer acknowledges it (outbox_sent.c).
@@ -80,7 +81,7 @@ struct outbox {
     uint32_t urgent_turn;
     uint32_t active_count, large_count;
     uint64_t enqueued, dequeued;  /* total bytes that have entered and left `ready` */
-    uint64_t accepted_end;        /* `dequeued` reaches this when the last SEND_ACCEPTED beyond the limit has left */
+    uint64_t accepted_end;        /* `dequeued` reaches this when the last one-way message beyond the limit has left */
     size_t bytes, large_bytes;    /* counted toward the limits, including the current batch */
     uint64_t sequence;            /* of the last message */
     struct outbox_item *finished; /* large messages whose last fragment is in the batch */
@@ -201,7 +202,7 @@ static inline bool outbox_is_empty(const struct outbox *o)
 }
 
 /* Returns whether the limits allow a message of this rank, which the caller may then enqueue as SEND_FORCED. bytes may
- * omit the envelope. Only SEND_ACCEPTED changes the outbox: it moves the room for calls behind that message. */
+ * omit the envelope. A one-way message that is admitted beyond the limit moves the room for calls behind it. */
 bool outbox_admit(struct outbox *o, size_t bytes, enum send_rank rank);
 
 #endif

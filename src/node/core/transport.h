@@ -27,7 +27,7 @@ struct node_link;
 
 struct send_options {
     uint64_t order;   /* messages with the same value arrive in order; 0 if not a request or a reply */
-    uint8_t rank;     /* enum send_rank, but not SEND_ACCEPTED; the node bounds the messages that it forces */
+    uint8_t rank;     /* enum send_rank, of a cast, a call or forced; the node bounds the messages that it forces */
     bool frame;       /* a compact frame (compact.h), not a term */
     bool fence;       /* a short message that arrives after all earlier ones, whatever their order */
     bool urgent;      /* the cluster's own message, of order 0: it may overtake all that are not urgent */

@@ -456,6 +456,12 @@ static bool delivery_is_interrupted(const struct coroutine *c)
            (ends && !shard_is_held(a->class->capability, a->shard));
 }
 
+void delivery_excuse_failure(const struct coroutine *c)
+{
+    if (c->step != NULL && c->step->delivery != NULL)
+        c->step->delivery->is_excused = true;
+}
+
 void delivery_record_failure(struct step *s, mesh_term reason, bool started)
 {
     struct coroutine *c = s->coroutine;
@@ -465,7 +471,7 @@ void delivery_record_failure(struct step *s, mesh_term reason, bool started)
         return;
     d->active = false;
     s->gate->has_failed_work = d->kind != LETTER_INCOMING;
-    if (started && !d->only_starts && !d->is_refused && !delivery_is_interrupted(c)) {
+    if (started && !d->only_starts && !d->is_excused && !delivery_is_interrupted(c)) {
         attempts_on_failure(&d->attempt.history, &d->policy, clock_wall_ms());
         stats_count(worker_stats(c->worker, class_index_of(a->class)), COUNT_FAILED_ATTEMPTS);
     } else {

@@ -62,7 +62,7 @@ struct delivery {
     bool only_starts;     /* the module, and runs no handler */
     bool precedes_send;   /* as in struct delivery_message */
     bool is_held;         /* the process cannot take the message now; retry_requested is set too */
-    bool is_refused;      /* an access would have misread saved data, so a failure uses up no attempt */
+    bool is_excused;      /* delivery_excuse_failure */
     bool key_read;        /* by the handler */
     bool retry_requested; /* by the handler, after wait_ms */
     bool superseded;      /* the process has set or cancelled this reminder or fetch during the attempt */
@@ -90,6 +90,10 @@ enum fate deliver(struct step *s, struct message *m, const struct delivery_messa
 /* The same in a span of its own. */
 enum fate deliver_traced(struct step *s, struct message *m, const struct delivery_message *message,
                          const struct letter_ops *ops, void *letter);
+
+/* The node has refused the handler something that a later attempt may get, so a failure of the running step uses up no
+ * attempt. Does nothing unless that step delivers a saved message. */
+void delivery_excuse_failure(const struct coroutine *c);
 
 /* Writes the row of a failed attempt, if one is active, after the step's rollback. Unless `started`, it only delays the
  * message. */

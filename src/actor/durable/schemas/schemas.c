@@ -101,8 +101,7 @@ void schemas_note_refusal(struct coroutine *c, const char *text)
 {
     struct runtime *rt = c->self.runtime;
     const struct schema_build *b = actor_module(c->self.actor)->schemas;
-    if (c->step != NULL && c->step->delivery != NULL)
-        c->step->delivery->is_refused = true;
+    delivery_excuse_failure(c);
     stats_note_shared(rt, class_index_of(c->self.actor->class), COUNT_SCHEMA_REFUSALS);
     if (b != NULL)
         log_limited(&rt->log, &b->cache->log_refusals, clock_now_ns(), MESH_LOG_ERROR, "access to saved data refused",

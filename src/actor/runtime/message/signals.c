@@ -100,8 +100,11 @@ bool signal_link_admits(struct runtime *rt, mesh_bytes node, size_t bytes, enum 
 
 int signal_admit(struct runtime *rt, mesh_bytes node, size_t bytes, enum send_rank rank)
 {
-    if (signal_link_admits(rt, node, bytes, rank))
+    const bool is_of_handler = rank == SEND_ONE_WAY && signal_running(rt) != 0;
+    if (signal_link_admits(rt, node, bytes, is_of_handler ? SEND_OF_HANDLER : rank))
         return MESH_OK;
+    if (is_of_handler && coroutine_here()->step != NULL)
+        coroutine_step_ops(coroutine_here())->on_full_link(coroutine_here());
     if (rank == SEND_ACCEPTED)
         stats_note(rt, NULL, CLASS_UNLISTED, COUNT_DROPPED);
     return limit_refuse(rt->limits, LIMIT_SEND_QUEUE, MESH_EBUSY);

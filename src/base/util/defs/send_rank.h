@@ -5,8 +5,9 @@
 #define BASE_UTIL_DEFS_SEND_RANK_H
 
 enum send_rank {
-    SEND_ONE_WAY,  /* a cast, info or published message, whose sender learns of a refusal */
-    SEND_ACCEPTED, /* the same after its sender has been told MESH_OK, so that a refusal drops it */
+    SEND_ONE_WAY,    /* a cast, info or published message, whose sender learns of a refusal */
+    SEND_OF_HANDLER, /* the same by pid, by name or to a topic, from a handler, which cannot wait for room */
+    SEND_ACCEPTED,   /* any of those after its sender has been told MESH_OK, so that a refusal drops it */
     SEND_CALL,
     SEND_FORCED, /* never refused: admitted already, or a reply, a signal or a message of the cluster */
 };

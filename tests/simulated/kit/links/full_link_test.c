@@ -32,7 +32,7 @@ static struct run {
     mesh_pid pid; /* of the receiving process */
     enum way way;
     uint32_t bytes;
-    uint32_t accepted, refused, received, last, exits;
+    uint32_t accepted, refused, received, last, exits, posts, failed_posts;
 } run;
 
 static const uint8_t zeros[LARGE];
@@ -81,6 +81,9 @@ static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term me
     }
     if (mesh_match(message, "{:send, ~u}", &count) == MESH_OK)
         send_some(count);
+    if (mesh_match(message, ":post") == MESH_OK)
+        OK(mesh_postf(self, &(mesh_request){.capability = "near", .module = "Durable", .id = mesh_str("p")},
+                      ":publish"));
     if (mesh_match(message, "{:broadcast, ~u}", &count) == MESH_OK)
         while (count-- > 0)
             OK(mesh_broadcastf(self, "event", "~b", ((mesh_bytes){zeros, SMALL})));
@@ -91,6 +94,12 @@ static int on_message(mesh_process *self, void *state, mesh_term message)
 {
     uint32_t number;
     (void)self, (void)state;
+    if (mesh_match(message, ":publish") == MESH_OK) {
+        const int rc = mesh_publishf(run.sender, mesh_str("local"), "nil");
+        run.posts += rc == MESH_OK;
+        run.failed_posts += rc != MESH_OK;
+        return rc;
+    }
     run.exits += mesh_match(message, "{:EXIT, _, :test}") == MESH_OK;
     if (mesh_match(message, "{~u, _}", &number) == MESH_OK) {
         assert_true(number > run.last);
@@ -120,7 +129,8 @@ static mesh_node *start_node(const char *name, const char *capability)
                           .name = "Plain",
                           .handle_call = on_call,
                           .handle_cast = on_message,
-                          .handle_info = on_message};
+                          .handle_info = on_message,
+                          .post_attempts = 2};
     mesh_node *node;
     OK(mesh_node_start(&options, &node));
     mesh_test_join(node);
@@ -195,12 +205,13 @@ static void expect_recovery(void)
 
 static void play_refused_burst(enum way way, uint32_t bytes, bool in_handler)
 {
+    const uint32_t limit_bytes = in_handler && way != CAST_BY_ID ? 2 * LIMIT_BYTES : LIMIT_BYTES;
     begin(way, bytes);
     if (in_handler)
         ask_to_send("Plain", 3 * LIMIT_BYTES / bytes);
     else
         send_some(3 * LIMIT_BYTES / bytes);
-    assert_in_range(run.accepted, LIMIT_BYTES / bytes, LIMIT_BYTES / bytes + 1);
+    assert_in_range(run.accepted, limit_bytes / bytes, limit_bytes / bytes + 1);
     if (way != CAST_BY_ID) /* which the outbox itself refuses, and the kit's links do not count that */
         assert_int_equal(times_reached(run.sender, "send_queue"), run.refused);
     expect_calls_and_signals_to_pass();
@@ -225,7 +236,7 @@ static void a_durable_step_is_refused_while_the_link_is_full(void **state)
     (void)state;
     for (enum way way = 0; way < CAST_BY_ID; way++) {
         begin(way, SMALL);
-        ask_to_send("Durable", 2 * LIMIT_BYTES / SMALL);
+        ask_to_send("Durable", 3 * LIMIT_BYTES / SMALL);
         assert_int_equal(run.refused, 0);
         ask_to_send("Durable", 1);
         assert_int_equal(run.refused, 1);
@@ -233,6 +244,28 @@ static void a_durable_step_is_refused_while_the_link_is_full(void **state)
         assert_int_equal(run.received, run.accepted);
         mesh_test_end();
     }
+}
+
+static void a_burst_of_casts_does_not_keep_handlers_from_publishing(void **state)
+{
+    (void)state;
+    begin(CAST_BY_ID, SMALL);
+    send_some(3 * LIMIT_BYTES / SMALL);
+    assert_string_equal(mesh_test_call(run.sender, "near", "Durable", "s", ":post"), "{:ok, nil}");
+    mesh_test_settle();
+    assert_true(run.refused > 0 && run.posts == 1 && run.failed_posts == 0);
+    mesh_test_end();
+}
+
+static void a_full_link_uses_up_no_attempts_of_a_post(void **state)
+{
+    (void)state;
+    begin(SEND, SMALL);
+    ask_to_send("Durable", 6 * LIMIT_BYTES / SMALL);
+    assert_string_equal(mesh_test_call(run.sender, "near", "Durable", "s", ":post"), "{:ok, nil}");
+    mesh_test_advance(SETTLE_MS);
+    assert_true(run.failed_posts > 2 && run.posts == 1);
+    mesh_test_end();
 }
 
 static void the_output_of_a_huge_step_is_bounded_and_counted(void **state)
@@ -295,6 +328,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_burst_is_refused_at_the_limit),
         cmocka_unit_test(a_durable_step_is_refused_while_the_link_is_full),
+        cmocka_unit_test(a_burst_of_casts_does_not_keep_handlers_from_publishing),
+        cmocka_unit_test(a_full_link_uses_up_no_attempts_of_a_post),
         cmocka_unit_test(the_output_of_a_huge_step_is_bounded_and_counted),
         cmocka_unit_test(a_client_that_misses_a_broadcast_is_told),
         cmocka_unit_test(calls_by_pid_have_a_bound_of_their_own),
