@@ -51,8 +51,9 @@ static int durable_begin(struct runtime *rt, struct actor *a, const struct messa
         return rc;
     relations->gate->class = a->class;
     relations->since_ms = clock_wall_ms();
-    if (actor_phase_of(a) == PHASE_RESTARTING && m->kind == MESSAGE_CALL)
+    if (actor_has_fact(a, ACTOR_FAILED_POST) && m->kind == MESSAGE_CALL)
         posts_inherit_round(relations->gate, m, clock_now_ns());
+    actor_set_fact(a, ACTOR_FAILED_POST, false);
     return MESH_OK;
 }
 

@@ -87,7 +87,7 @@ void owned_adopt(struct actor *a, struct transfer *t)
         owned_of(a)->since_ns = clock_now_ns();
     hash_table_must_add(&owned_of(a)->by_name, &t->hashed);
     transfer_count_in(t, &owned_of(a)->responses);
-    atomic_store_explicit(&a->has_transfers, true, memory_order_relaxed);
+    actor_set_fact(a, ACTOR_HAS_TRANSFERS, true);
 }
 
 void owned_add(struct actor *a, struct transfer *t)
@@ -130,7 +130,7 @@ void owned_remove(struct actor *a, struct transfer *t)
     if (owned->by_name.count > 0)
         return;
     hash_table_shrink(&owned->by_name);
-    atomic_store_explicit(&a->has_transfers, false, memory_order_relaxed);
+    actor_set_fact(a, ACTOR_HAS_TRANSFERS, false);
     owned_resend_requests(rt, a);
 }
 
@@ -342,7 +342,7 @@ void owned_on_exit(struct worker *w, struct actor *a)
         owned->requests = m->reply_next;
         process_refuse(m->runtime, w, a->class, m, MESH_EMOVED, (mesh_term){0});
     }
-    atomic_store_explicit(&a->has_transfers, false, memory_order_relaxed);
+    actor_set_fact(a, ACTOR_HAS_TRANSFERS, false);
     hash_table_fini(&owned->by_name, NULL);
     free(owned);
     a->relations->transfers = NULL;

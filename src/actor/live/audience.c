@@ -61,7 +61,7 @@ struct audience *audience_of(struct actor *a)
     list_init(&r->departed);
     list_init(&r->outlets);
     list_init(&r->held);
-    atomic_store_explicit(&a->has_clients, true, memory_order_relaxed);
+    actor_set_fact(a, ACTOR_HAS_CLIENTS, true);
     return r;
 }
 
@@ -103,7 +103,7 @@ void audience_destroy(struct runtime *rt, struct actor *a)
     audience_free_list(&r->held, offsetof(struct audience_event, link));
     free(r);
     a->relations->audience = NULL;
-    atomic_store_explicit(&a->has_clients, false, memory_order_relaxed);
+    actor_set_fact(a, ACTOR_HAS_CLIENTS, false);
 }
 
 struct audience_client *audience_find(const struct actor *a, uint64_t id)

@@ -133,6 +133,12 @@ enum actor_flags {
     ACTOR_OVERDUE = ACTOR_ENDING | ACTOR_SUPERSEDED, /* a drain has interrupted it: overdue.h */
 };
 
+enum actor_fact {
+    ACTOR_HAS_CLIENTS = 1,   /* relations->audience exists */
+    ACTOR_HAS_TRANSFERS = 2, /* an attempt of a fetch is pending: fetch_hooks.h */
+    ACTOR_FAILED_POST = 4,   /* the attempt of a post has ended its last activation: posts_receive.c */
+};
+
 struct relations;
 
 struct actor {
@@ -150,8 +156,8 @@ struct actor {
     _Atomic uint32_t waiting;   /* where its handler is suspended (waiting_at in coroutine.h), or 0 */
     _Atomic uint32_t unreplied; /* number of deferred replies: deferred_reply.h */
     uint16_t id_len;
-    _Atomic bool has_clients;    /* relations->audience exists. Written by the owner; relaxed */
-    _Atomic bool has_transfers;  /* an attempt of a fetch is pending: fetch_hooks.h. Likewise */
+    _Atomic uint8_t facts;       /* enum actor_fact. Written by the owner; relaxed */
+    _Atomic uint8_t late_posts;  /* admitted to a long mailbox, less the posts that have left it: route.c. Relaxed */
     struct relations *relations; /* usually NULL; owner only */
 };
 
@@ -185,14 +191,26 @@ static inline bool actor_is_member(const struct actor *a)
     return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_MEMBER) != 0;
 }
 
+static inline bool actor_has_fact(const struct actor *a, enum actor_fact fact)
+{
+    return (atomic_load_explicit(&a->facts, memory_order_relaxed) & fact) != 0;
+}
+
+/* Owner only. */
+static inline void actor_set_fact(struct actor *a, enum actor_fact fact, bool holds)
+{
+    const unsigned others = atomic_load_explicit(&a->facts, memory_order_relaxed) & ~(unsigned)fact;
+    atomic_store_explicit(&a->facts, (uint8_t)(holds ? others | fact : others), memory_order_relaxed);
+}
+
 static inline bool actor_has_clients(const struct actor *a)
 {
-    return atomic_load_explicit(&a->has_clients, memory_order_relaxed);
+    return actor_has_fact(a, ACTOR_HAS_CLIENTS);
 }
 
 static inline bool actor_has_transfers(const struct actor *a)
 {
-    return atomic_load_explicit(&a->has_transfers, memory_order_relaxed);
+    return actor_has_fact(a, ACTOR_HAS_TRANSFERS);
 }
 
 /* Whether an idle process is exempt from passivation. */
@@ -298,6 +316,8 @@ static inline struct message *actor_next_on(struct actor *a, struct worker *w)
         m = a->pending;
         a->pending = (struct message *)m->item.next;
         atomic_fetch_sub_explicit(&a->queued, 1, memory_order_relaxed);
+        if (__builtin_expect(atomic_load_explicit(&a->late_posts, memory_order_relaxed) > 0, 0) && message_is_post(m))
+            atomic_fetch_sub_explicit(&a->late_posts, 1, memory_order_relaxed);
         if (__builtin_expect(m->kind == MESSAGE_SHORT, 0))
             m = fanout_expand(w, m);
     }

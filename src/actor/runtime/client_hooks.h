@@ -1,7 +1,7 @@
 /* Hooks for live clients: the runtime's only interface to src/actor/live.
  *
  * The runtime calls them only for a message that is marked `client` or `watched`, for MESSAGE_CLIENTS, and for an actor
- * with `has_clients`. A function that takes a coroutine c runs on it, inside the runtime, and owns the process a. */
+ * that has clients. A function that takes a coroutine c runs on it, inside the runtime, and owns the process a. */
 #ifndef ACTOR_RUNTIME_CLIENT_HOOKS_H
 #define ACTOR_RUNTIME_CLIENT_HOOKS_H
 

@@ -471,6 +471,7 @@ void delivery_record_failure(struct step *s, mesh_term reason, bool started)
         return;
     d->active = false;
     s->gate->has_failed_work = d->kind != LETTER_INCOMING;
+    actor_set_fact(a, ACTOR_FAILED_POST, d->kind == LETTER_INCOMING);
     if (started && !d->only_starts && !d->is_excused && !delivery_is_interrupted(c)) {
         attempts_on_failure(&d->attempt.history, &d->policy, clock_wall_ms());
         stats_count(worker_stats(c->worker, class_index_of(a->class)), COUNT_FAILED_ATTEMPTS);

@@ -81,7 +81,8 @@ enum fate posts_handle_event(struct runtime *rt, struct coroutine *c, struct mes
 /* Handles and consumes an incoming post. */
 enum fate posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
-/* Begins the first round of posts (posts_receive.c) in an activation that has inherited its mailbox with m. */
+/* Begins the first round of posts (posts_receive.c) in an activation that follows a failed post. m: its first
+ * message, a call. */
 void posts_inherit_round(struct gate *g, const struct message *m, uint64_t now_ns);
 
 /* Whether a post has been sent and awaits its acknowledgement; whether there is any; whether there is any, and one has

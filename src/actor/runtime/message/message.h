@@ -227,6 +227,12 @@ static ON_PATH bool message_has_trait(const struct message *m, enum message_trai
     return (kinds >> m->kind & 1) != 0;
 }
 
+/* The kind comes first, because a short message has no field `once`. */
+static inline bool message_is_post(const struct message *m)
+{
+    return m->kind == MESSAGE_CALL && m->once == MESSAGE_ONCE_POST;
+}
+
 /* Returns a cleared message with one reference, or NULL without memory. cache: the running worker's, or NULL. */
 struct message *message_get(struct message_pool *pool, struct message_cache *cache);
 

@@ -40,7 +40,7 @@ struct relations {
     struct relation_list links;
     union {                        /* a supervised process has no live clients */
         struct block *parent;      /* the encoded pid of a remote supervisor (a reference), or NULL */
-        struct audience *audience; /* if actor->has_clients: actor/live/audience.h */
+        struct audience *audience; /* if actor_has_clients: actor/live/audience.h */
     };
     struct message *deferred_replies; /* see deferred_reply.h */
     struct message *releases; /* release requests that wait for those replies; same lock, linked by reply_next */

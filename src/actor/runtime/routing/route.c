@@ -15,6 +15,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/hot_path.h"
 #include "base/util/log/limits.h"
+#include "base/util/minmax.h"
 
 /* Gives up an actor that was acquired in vain. */
 static OFF_PATH void route_put_back(struct worker *w, struct actor *a)
@@ -141,6 +142,21 @@ static OFF_PATH int route_admit_to_last_quarter(struct runtime *rt, const struct
     return rt->clients.may_queue(a, m) ? backlog_admit(rt, a, m) : limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
 }
 
+/* Posts can be sent again, so they leave most of a mailbox to callers. Once a quarter of it is taken, by whatever
+ * messages, they get a sixteenth more. */
+static OFF_PATH int route_admit_post(struct runtime *rt, struct actor *a, struct message *m, uint32_t queued,
+                                     uint32_t max)
+{
+    const uint8_t late = atomic_load_explicit(&a->late_posts, memory_order_relaxed);
+    const bool is_late = queued >= max / 4;
+    if (is_late && late >= min_u64(max / 16 + 1, UINT8_MAX))
+        return MESH_EBUSY; /* its sender counts a retry */
+    const int rc = backlog_admit(rt, a, m);
+    if (rc == MESH_OK && is_late)
+        atomic_fetch_add_explicit(&a->late_posts, 1, memory_order_relaxed);
+    return rc;
+}
+
 int route_admit(struct runtime *rt, struct actor *a, struct message *m)
 {
     if (m->chain_count > 0 && route_is_cycle(rt, a, m))
@@ -155,10 +171,8 @@ int route_admit(struct runtime *rt, struct actor *a, struct message *m)
         return limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
     if (queued < BACKLOG_SHORT)
         return MESH_OK;
-    /* Beyond a quarter of the mailbox, a post gets only every second place. So posts alone cannot fill it, and other
-     * messages cannot keep them out. The sender counts a retry. */
-    if (queued >= max / 4 && queued % 2 == 0 && m->kind == MESSAGE_CALL && m->once == MESSAGE_ONCE_POST)
-        return MESH_EBUSY;
+    if (message_is_post(m))
+        return route_admit_post(rt, a, m, queued, max);
     if (m->kind == MESSAGE_CALL && m->client && queued >= max - max / 4)
         return route_admit_to_last_quarter(rt, a, m);
     return backlog_admit(rt, a, m);

@@ -210,22 +210,48 @@ static void nor_do_posts_whose_handler_fails(void **state)
     assert_int_equal(scene.runs, 2 * SENDERS);
 }
 
-/* The casts keep half of the mailbox occupied, so every message waits for seconds. */
-static void other_messages_do_not_starve_posts(void **state)
+/* ---- A receiver that its callers keep busy ---- */
+
+static struct {
+    uint32_t calls, stop_every;
+    bool is_running;
+} load;
+
+static void call_again(void *context, int error, const mesh_result *result)
 {
     const mesh_request to = {.capability = "in", .module = "Receiver", .id = mesh_str("r")};
-    uint32_t casts = 0;
+    (void)context, (void)result;
+    assert_int_equal(error, MESH_OK);
+    const char *message = ++load.calls % load.stop_every == 0 ? "stop" : "slow";
+    if (load.is_running)
+        assert_int_equal(mesh_call_asyncf(receivers, &to, call_again, NULL, "~a", message), MESH_OK);
+}
+
+/* Each caller has one call in the mailbox at any time, so a message waits for all of them. */
+static void expect_posts_beside(uint32_t callers, uint32_t stop_every, int posts, uint32_t passes)
+{
+    load.calls = 0, load.stop_every = stop_every, load.is_running = true;
+    for (uint32_t i = 0; i < callers; i++)
+        call_again(NULL, MESH_OK, NULL);
+    mesh_test_advance(3000);
+    post_from(posts, 1);
+    mesh_test_advance(passes * callers * HANDLER_MS + 100);
+    const uint32_t runs = scene.runs;
+    load.is_running = false;
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(runs, posts);
+}
+
+static void callers_that_fill_a_quarter_of_the_mailbox_do_not_starve_posts(void **state)
+{
     (void)state;
-    scene.slow_from = 2;
-    for (; casts < MAILBOX / 2; casts++)
-        assert_int_equal(mesh_castf(receivers, &to, "{2, nil}"), MESH_OK);
-    post_from(20, 1);
-    for (; count_waiting() > 0; casts++) {
-        assert_in_range(casts, 0, 6 * MAILBOX);
-        assert_int_equal(mesh_castf(receivers, &to, "{2, nil}"), MESH_OK);
-        mesh_test_advance(HANDLER_MS);
-    }
-    assert_int_equal(count_handled(), casts + 20);
+    expect_posts_beside(MAILBOX / 3, UINT32_MAX, 50, 8);
+}
+
+static void nor_do_callers_that_keep_ending_the_activation(void **state)
+{
+    (void)state;
+    expect_posts_beside(10, 5, 1, 2);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -244,7 +270,8 @@ int main(void)
         SMALL_TEST(nor_do_short_lived_ones),
         TEST(nor_do_the_posts_that_a_killed_node_has_left),
         TEST(nor_do_posts_whose_handler_fails),
-        SMALL_TEST(other_messages_do_not_starve_posts),
+        SMALL_TEST(callers_that_fill_a_quarter_of_the_mailbox_do_not_starve_posts),
+        TEST(nor_do_callers_that_keep_ending_the_activation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -58,7 +58,10 @@ static int sender_info(mesh_process *self, void *state, mesh_term message)
 
 static int receiver_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
-    (void)self, (void)message;
+    if (mesh_match(message, ":slow") == MESH_OK)
+        hang(self, "in", HANDLER_MS);
+    if (mesh_match(message, ":stop") == MESH_OK)
+        assert_int_equal(mesh_stop(self, (mesh_term){0}), MESH_OK);
     return mesh_replyf(from, "~i", *(int64_t *)state);
 }
 

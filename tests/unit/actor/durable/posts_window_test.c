@@ -199,16 +199,17 @@ static void a_follower_does_not_hide_a_refusal(void **state)
     assert_int_equal(count_handled(), 2);
 }
 
-static void posts_take_a_quarter_of_a_mailbox_at_most(void **state)
+static void posts_take_a_third_of_a_mailbox_at_most(void **state)
 {
+    enum { MOST = 128 / 4 + 128 / 16 + 1 };
     char reply[REPLY_SIZE];
     (void)state;
-    for (int number = 1; number <= 32; number++)
+    for (int number = 1; number <= MOST; number++)
         assert_int_equal(offer(reply, number, number - 1, false), MESH_OK);
-    assert_int_equal(offer(reply, 33, 32, false), MESH_EBUSY);
+    assert_int_equal(offer(reply, MOST + 1, MOST, false), MESH_EBUSY);
     assert_int_equal(offer(reply, 1, 0, false), MESH_EBUSY);
-    assert_int_equal(count_handled(), 32);
-    assert_string_equal(send_copy(33, 32, false), ":more");
+    assert_int_equal(count_handled(), MOST);
+    assert_string_equal(send_copy(MOST + 1, MOST, false), ":more");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -227,7 +228,7 @@ int main(void)
         TEST(followers_do_not_delay_the_callers_of_a_slow_receiver),
         TEST(a_follower_is_handled_only_after_its_predecessor),
         TEST(a_follower_does_not_hide_a_refusal),
-        cmocka_unit_test_setup_teardown(posts_take_a_quarter_of_a_mailbox_at_most, begin_with_small_mailbox, end),
+        cmocka_unit_test_setup_teardown(posts_take_a_third_of_a_mailbox_at_most, begin_with_small_mailbox, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
