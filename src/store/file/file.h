@@ -58,6 +58,7 @@ struct file {
     size_t max_memory;                      /* of the unmerged changes */
     size_t growth;                          /* the memory that the last commit added to them */
     uint64_t merge_began_ns, merge_took_ns; /* of the last merge */
+    size_t quarter_bytes;                   /* the commits in `active` when it had a quarter of max_memory */
     uint64_t written;                       /* total size of the commits since the store was opened */
     store_reason why;                       /* error of the last merge, or "" */
     uint64_t pass_uses;

@@ -56,13 +56,15 @@ static void file_trim_heap(void)
 }
 
 /* Whether commits arrive so fast that a merge like the last needs more room than a third, but not so fast that they
- * would fill half too: then only large merges help. `active` dates from that merge. file->lock must be held. */
+ * would fill half too: then only large merges help. The same holds if the growth slows down, because saves replace
+ * each other. `active` dates from that merge. file->lock must be held. */
 static bool file_needs_early_merge(const struct file *f)
 {
     if (unmerged_memory(f->active) < f->max_memory / 2)
         return false;
     const uint64_t filled_ns = clock_now_ns() - f->merge_began_ns;
-    return filled_ns > f->merge_took_ns / 4 * 5 && filled_ns < 3 * f->merge_took_ns;
+    const bool slows_down = f->active->bytes >= 3 * f->quarter_bytes;
+    return !slows_down && filled_ns > f->merge_took_ns / 4 * 5 && filled_ns < 3 * f->merge_took_ns;
 }
 
 /* Whether enough commits have accumulated. file->lock must be held. */
@@ -216,6 +218,8 @@ static void file_start_job(struct file *f, void (*job)(void *arg), bool *flag)
 void file_begin_merge(struct file *f)
 {
     pthread_mutex_lock(&f->lock);
+    if (unmerged_memory(f->active) < f->max_memory / 4 + f->growth)
+        f->quarter_bytes = f->active->bytes;
     const bool merges = !f->busy && (file_needs_merge(f) || file_needs_sweep(f));
     const bool watches =
         !f->watching && (merges || unmerged_memory(f->active) >= FILE_IDLE_BYTES) && simulation_here() == NULL;

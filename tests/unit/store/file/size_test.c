@@ -215,13 +215,19 @@ static void more_memory_allows_a_longer_journal(void **state)
     assert_in_range(triple, 3 * MERGE_BYTES, 3 * MERGE_BYTES + ROUND_BYTES);
 }
 
-/* Whether a store merges at 55 % of its memory, which has taken so many times as long to fill as its last merge. */
-static bool merges_early(const char *name, uint64_t times)
+/* Whether a store merges at 55 % of its memory, which has taken so many times as long to fill as its last merge.
+ * repeats: the rounds of saves that replace each other in the second quarter. */
+static bool merges_early(const char *name, uint64_t times, uint64_t repeats)
 {
     const uint64_t hour_ns = UINT64_C(3600000000000);
     struct store *store = open_store(name);
     struct file *f = store->context;
-    save_many(store, 0, 2000);
+    save_many(store, 0, 4000);
+    store_limit_memory(store, unmerged_bytes(store) * 4);
+    save_many(store, 4000, 1000);
+    for (uint64_t round = 0; round < repeats; round++)
+        save_again(store, round);
+    save_many(store, 5000, 2000);
     store_limit_memory(store, unmerged_bytes(store) * 100 / 55);
     pthread_mutex_lock(&f->lock);
     const uint64_t first = f->merged;
@@ -240,9 +246,10 @@ static void a_merge_begins_early_only_if_that_spares_commits_a_delay(void **stat
 {
     (void)state;
     file_idle_ms = LONG_MS;
-    assert_false(merges_early("saturated.db", 1));
-    assert_true(merges_early("steady.db", 2));
-    assert_false(merges_early("light.db", 4));
+    assert_false(merges_early("saturated.db", 1, 0));
+    assert_true(merges_early("steady.db", 2, 0));
+    assert_false(merges_early("light.db", 4, 0));
+    assert_false(merges_early("repeating.db", 2, 150));
 }
 
 static void start_merge(struct file *f)
