@@ -15,7 +15,7 @@ enum {
 static int begin_with_small_mailbox(void **state)
 {
     (void)state;
-    return begin_with(MAILBOX);
+    return scene_begin_with(MAILBOX);
 }
 
 static uint32_t count_waiting(void)
@@ -76,7 +76,7 @@ static void expect_shared_commits(int count, int each)
     post_from(count, each);
     mesh_test_advance(OUTAGE_MS);
     const uint32_t commits = fake.commits;
-    receivers = start("c@test", "in", 0);
+    receivers = scene_start_node("c@test", "in", 0);
     mesh_test_advance(5000);
     assert_int_equal(count_waiting(), 0);
     assert_int_equal(scene.noted_runs, 0);
@@ -102,7 +102,7 @@ static void so_do_those_of_senders_with_an_idle_timeout(void **state)
     (void)state;
     scene.idle_timeout_ms = 2000;
     assert_int_equal(mesh_node_stop(senders), MESH_OK);
-    senders = start("d@test", "out", 0);
+    senders = scene_start_node("d@test", "out", 0);
     expect_shared_commits(2 * SENDERS, 1);
     mesh_stats stats = {.size = sizeof stats};
     assert_int_equal(mesh_stats_read(senders, "out", "Sender", &stats), MESH_OK);
@@ -120,7 +120,7 @@ static void a_post_that_was_running_at_the_kill_has_a_marker_after_its_wait(void
     scene.slow_from = 0;
     post_from(20, 1);
     mesh_test_advance(OUTAGE_MS);
-    receivers = start("c@test", "in", 0);
+    receivers = scene_start_node("c@test", "in", 0);
     mesh_test_advance(5000);
     assert_int_equal(count_handled(), 21);
     assert_int_equal(scene.noted_runs, 1);
@@ -133,7 +133,7 @@ static void a_post_that_the_throttle_holds_back_is_reported_as_waiting(void **st
     post_from(SENDERS, 1);
     mesh_test_advance(3000);
     assert_int_equal(fake_count_due(&fake, STORE_ATTEMPT, UINT64_MAX), SENDERS);
-    receivers = start("c@test", "in", 0);
+    receivers = scene_start_node("c@test", "in", 0);
     mesh_test_advance(5000);
     assert_int_equal(fake_count_due(&fake, STORE_ATTEMPT, UINT64_MAX), 0);
 }
@@ -151,7 +151,7 @@ static void senders_that_hang_do_not_hold_up_the_others(void **state)
         const mesh_request to = {.capability = "out", .module = "Sender", .id = mesh_str(id)};
         assert_int_equal(mesh_castf(senders, &to, "~i", SETTLE_MS), MESH_OK);
     }
-    receivers = start("c@test", "in", 0);
+    receivers = scene_start_node("c@test", "in", 0);
     mesh_test_advance(15000);
     assert_int_equal(count_handled(), 10);
     mesh_test_advance(2 * SETTLE_MS);
@@ -180,7 +180,7 @@ static void nor_do_short_lived_ones(void **state)
     (void)state;
     scene.short_lived = true;
     assert_int_equal(mesh_node_stop(senders), MESH_OK);
-    senders = start("d@test", "out", 0);
+    senders = scene_start_node("d@test", "out", 0);
     expect_paced_drain();
 }
 
@@ -191,8 +191,8 @@ static void nor_do_the_posts_that_a_killed_node_has_left(void **state)
     kill_receivers();
     post_from(2 * SENDERS, 1);
     mesh_test_crash(senders);
-    receivers = start("c@test", "in", MAILBOX);
-    senders = start("d@test", "out", 0);
+    receivers = scene_start_node("c@test", "in", MAILBOX);
+    senders = scene_start_node("d@test", "out", 0);
     assert_true(count_waiting() > 0);
     (void)call_while_draining();
     assert_int_equal(scene.noted_runs, 2 * SENDERS);
@@ -254,8 +254,8 @@ static void nor_do_callers_that_keep_ending_the_activation(void **state)
     expect_posts_beside(10, 5, 1, 2);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
-#define SMALL_TEST(name) cmocka_unit_test_setup_teardown(name, begin_with_small_mailbox, end)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, scene_begin, scene_end)
+#define SMALL_TEST(name) cmocka_unit_test_setup_teardown(name, begin_with_small_mailbox, scene_end)
 
 int main(void)
 {

@@ -105,7 +105,7 @@ static void ignore_log(void *context, const mesh_log_event *event)
     (void)context, (void)event;
 }
 
-mesh_node *start(const char *name, const char *capability, uint32_t max_mailbox)
+mesh_node *scene_start_node(const char *name, const char *capability, uint32_t max_mailbox)
 {
     const mesh_node_options options = {
         .size = sizeof options, .name = name, .log = ignore_log, .max_mailbox = max_mailbox};
@@ -145,7 +145,7 @@ static bool reach_distant_store(struct fake *f)
     return true;
 }
 
-int begin_with(uint32_t receivers_mailbox)
+int scene_begin_with(uint32_t receivers_mailbox)
 {
     memset(&scene, 0, sizeof scene);
     mesh_test_begin(1);
@@ -153,18 +153,18 @@ int begin_with(uint32_t receivers_mailbox)
     fake_init(&fake);
     fake.reach = reach_distant_store;
     store = fake_open(&fake, true);
-    senders = start("a@test", "out", 0);
-    receivers = start("b@test", "in", receivers_mailbox);
+    senders = scene_start_node("a@test", "out", 0);
+    receivers = scene_start_node("b@test", "in", receivers_mailbox);
     return 0;
 }
 
-int begin(void **state)
+int scene_begin(void **state)
 {
     (void)state;
-    return begin_with(0);
+    return scene_begin_with(0);
 }
 
-int end(void **state)
+int scene_end(void **state)
 {
     (void)state;
     assert_int_equal(atomic_load(&senders->durable.posts_weight), 0);

@@ -29,12 +29,12 @@ extern mesh_node *senders, *receivers;
 
 /* Starts a node that has the modules Sender, Receiver and Silent. The senders' capability is "out", and the
  * receiver's "in". */
-mesh_node *start(const char *name, const char *capability, uint32_t max_mailbox);
+mesh_node *scene_start_node(const char *name, const char *capability, uint32_t max_mailbox);
 
 /* The fixture. Its end expects that no post is left. */
-int begin_with(uint32_t receivers_mailbox);
-int begin(void **state);
-int end(void **state);
+int scene_begin_with(uint32_t receivers_mailbox);
+int scene_begin(void **state);
+int scene_end(void **state);
 
 /* Makes a sender post so many times in one step. It numbers its posts from 1. A cast makes it hang for so many ms. */
 void send_posts(const char *id, int count);

@@ -12,7 +12,7 @@ enum { POSTS = 300, REPLY_SIZE = 64 };
 static int begin_with_small_mailbox(void **state)
 {
     (void)state;
-    return begin_with(128);
+    return scene_begin_with(128);
 }
 
 /* Returns the commits from the sender's step until the last post is deleted. */
@@ -99,13 +99,13 @@ static void reserved_posts_that_were_never_sent_need_no_markers(void **state)
     scene.short_lived = true;
     scene.poison = 1;
     assert_int_equal(mesh_node_stop(senders), MESH_OK);
-    senders = start("c@test", "out", 0);
+    senders = scene_start_node("c@test", "out", 0);
     begin_markers();
     send_posts("s", 20);
     for (int ms = 0; ms < SETTLE_MS && scene.runs == 0; ms++)
         mesh_test_advance(1);
     mesh_test_crash(senders);
-    senders = start("d@test", "out", 0);
+    senders = scene_start_node("d@test", "out", 0);
     mesh_test_advance(SETTLE_MS);
     assert_int_equal(count_handled(), 19);
     assert_int_equal(scene.runs, 21);
@@ -212,7 +212,7 @@ static void posts_take_a_third_of_a_mailbox_at_most(void **state)
     assert_string_equal(send_copy(MOST + 1, MOST, false), ":more");
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, scene_begin, scene_end)
 
 int main(void)
 {
@@ -228,7 +228,7 @@ int main(void)
         TEST(followers_do_not_delay_the_callers_of_a_slow_receiver),
         TEST(a_follower_is_handled_only_after_its_predecessor),
         TEST(a_follower_does_not_hide_a_refusal),
-        cmocka_unit_test_setup_teardown(posts_take_a_third_of_a_mailbox_at_most, begin_with_small_mailbox, end),
+        cmocka_unit_test_setup_teardown(posts_take_a_third_of_a_mailbox_at_most, begin_with_small_mailbox, scene_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
