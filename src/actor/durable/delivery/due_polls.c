@@ -135,12 +135,15 @@ static int due_list_backlog_page(struct due_polls *polls)
     return rc;
 }
 
-/* Lists the backlog until its end, or until the scheduler has enough work or needs a poll. */
-static int due_list_backlog(struct due_polls *polls)
+/* Lists the backlog until its end, or until the scheduler has enough work or needs a poll. After a poll, it lists a
+ * page in any case: recurring work that outruns the store would otherwise keep the scheduler busy for good. */
+static int due_list_backlog(struct due_polls *polls, bool follows_poll)
 {
     struct runtime *rt = polls->runtime;
     int rc = MESH_OK;
-    while (rc == MESH_OK && polls->backlog.capability != NULL && !polls->needs_poll && due_runs_short(rt)) {
+    while (rc == MESH_OK && polls->backlog.capability != NULL &&
+           (follows_poll || (!polls->needs_poll && due_runs_short(rt)))) {
+        follows_poll = false;
         rc = due_list_backlog_page(polls);
         if (polls->backlog.capability == NULL && polls->repeats_backlog) {
             polls->backlog.capability = rt->capabilities;
@@ -205,7 +208,7 @@ static int due_run_polls(struct background *job)
     struct due_polls *polls = container_of(job, struct due_polls, job);
     const bool only_resumes = !atomic_exchange(&polls->needs_poll, false) && polls->backlog.capability != NULL;
     int rc = only_resumes ? MESH_OK : due_poll_all(polls);
-    rc = rc ? rc : due_list_backlog(polls);
+    rc = rc ? rc : due_list_backlog(polls, !only_resumes);
     polls->is_paused = rc == MESH_OK && polls->backlog.capability != NULL;
     if (polls->is_paused)
         due_ring(job->runtime); /* the scheduler may have run short meanwhile */

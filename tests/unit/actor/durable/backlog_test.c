@@ -373,6 +373,29 @@ static void work_that_arrives_behind_the_cursor_of_a_backlog_is_listed(void **st
     assert_in_range(seen.before_other, 0, COUNT);
 }
 
+static void a_scheduler_that_stays_busy_still_lists_the_backlog(void **state)
+{
+    char id[16];
+    (void)state;
+    begin();
+    slow_down_commits();
+    write_herd(2 * STORE_DUE_MAX, clock_wall_ms() + 100, 0);
+    struct simulation *s = simulation_here();
+    const uint64_t until_ns = s->now_ns + HOUR_MS * NS_PER_MS;
+    while (seen.fired == 0 && s->now_ns < until_ns)
+        s->turn(s, until_ns, false);
+    for (uint32_t i = 0; i < STORE_DUE_MAX; i++) {
+        snprintf(id, sizeof id, "%u", i);
+        write_reminder("Absent", id, 1000);
+    }
+    write_reminder("Member", "other", 2000);
+    due_poll_soon(&node->runtime);
+    while (seen.fired < HERD && s->now_ns < until_ns)
+        s->turn(s, until_ns, false);
+    assert_in_range(seen.before_other, 0, HERD);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -386,6 +409,7 @@ int main(void)
         cmocka_unit_test_teardown(a_poll_finds_recent_work_behind_a_herd, end),
         cmocka_unit_test_teardown(a_poll_finds_recent_work_behind_that_of_an_outage, end),
         cmocka_unit_test_teardown(work_that_arrives_behind_the_cursor_of_a_backlog_is_listed, end),
+        cmocka_unit_test_teardown(a_scheduler_that_stays_busy_still_lists_the_backlog, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
