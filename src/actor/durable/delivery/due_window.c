@@ -4,11 +4,13 @@
 #include "actor/durable/durable.h"
 #include "actor/runtime/runtime.h"
 #include "actor/state/load_slots.h"
+#include "base/util/clock.h"
+#include "base/util/durations.h"
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
 #include "store/store.h"
 
-enum { DUE_SAVES_PER_LOAD = 4, DUE_CREDIT_DIVISOR = 4 };
+enum { DUE_SAVES_PER_LOAD = 4, DUE_CREDIT_DIVISOR = 4, DUE_CLOSED_MS = 2000 };
 
 uint32_t due_window_max = 2048;
 
@@ -27,6 +29,17 @@ static void due_window_spend(struct due_pass *pass, uint64_t count)
     pass->credit -= (uint32_t)min_u64(pass->credit, count);
 }
 
+/* Every herd closes the window now and then, which needs no operator. So only a long closure counts as a limit. */
+static void due_window_count(struct due_window *window, struct runtime *rt, bool is_closed)
+{
+    if (!is_closed)
+        window->closed_ns = 0;
+    else if (window->closed_ns == 0)
+        window->closed_ns = clock_now_ns();
+    else if (clock_now_ns() >= window->closed_ns + DUE_CLOSED_MS * NS_PER_MS)
+        limit_reached(rt->limits, LIMIT_DUE_WINDOW);
+}
+
 uint32_t due_window_admit(struct due_window *window, struct runtime *rt, uint32_t wanted)
 {
     const struct load_slots_progress loads = load_slots_read_progress(rt);
@@ -39,7 +52,6 @@ uint32_t due_window_admit(struct due_window *window, struct runtime *rt, uint32_
     const uint64_t admitted = min_u64(wanted, min_u64(for_loads, for_saves));
     due_window_spend(&window->loads, admitted);
     due_window_spend(&window->saves, admitted);
-    if (admitted == 0)
-        limit_reached(rt->limits, LIMIT_DUE_WINDOW);
+    due_window_count(window, rt, admitted == 0);
     return (uint32_t)admitted;
 }

@@ -28,6 +28,7 @@ struct due_pass {
 
 struct due_window {
     struct due_pass loads, saves;
+    uint64_t closed_ns; /* since when it has admitted nothing; 0: it is open */
 };
 
 /* Returns how many of `wanted` processes may be woken now, and counts them as woken. The node has a store, and the

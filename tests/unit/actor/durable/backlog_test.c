@@ -21,7 +21,7 @@
 #include "support/limits.h"
 #include "support/store/fake.h"
 
-enum { WINDOW = 32, HERD = 20 * WINDOW, BATCH = 64, HOUR_MS = 3600000, ROUND_TRIP_MS = 20, STALL_MS = 2000 };
+enum { WINDOW = 32, HERD = 20 * WINDOW, BATCH = 64, HOUR_MS = 3600000, ROUND_TRIP_MS = 20, STALL_MS = 3000 };
 
 static struct fake fake;
 static struct store *front;
@@ -249,10 +249,10 @@ static void calls_that_fill_the_window_do_not_starve_due_work(void **state)
         call_again(ids[i], MESH_OK, NULL);
     }
     write_herd(FEW, clock_wall_ms() + 100, 0);
+    const uint64_t delayed_ms = clock_wall_ms() + 100 + 4 * (uint64_t)ROUND_TRIP_MS;
     mesh_test_advance(2000);
-    assert_true(times_reached(node, "due_window") > 0);
     assert_int_equal(seen.fired, FEW);
-    assert_true(seen.most < seen.calls_end_ms);
+    assert_in_range(seen.most, delayed_ms, seen.calls_end_ms - 1);
 }
 
 /* ---- Handlers ---- */
@@ -311,6 +311,7 @@ static void a_later_reminder_passes_the_herd(void **state)
     write_herd(HERD, clock_wall_ms() + 100, 0);
     mesh_test_advance(10000);
     assert_in_range(seen.before_other, 0, HERD / 2);
+    assert_int_equal(times_reached(node, "due_window"), 0); /* a herd that makes progress needs no operator */
     assert_int_equal(seen.fired, HERD);
 }
 
