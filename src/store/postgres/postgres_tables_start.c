@@ -89,12 +89,16 @@ static void postgres_explain_additions(struct postgres *p, bool exist, const cha
             failure->text[0] != '\0' ? failure->text : p->name);
 }
 
-/* Whether mesh_commit_tables is that of release 0.3, which can read a whole table to delete a row. */
+/* Whether mesh_commit_tables is that of release 0.3, which can read a whole table to delete a row; and whether this
+ * role may replace it, and add others. */
 static const char postgres_has_old_function[] =
-    POSTGRES_PATIENT "SELECT strpos(pg_get_functiondef(to_regproc('mesh_commit_tables')), 'm.row=ANY(ARRAY[b.row])')>0";
+    POSTGRES_PATIENT "SELECT strpos(pg_get_functiondef(oid), 'm.row=ANY(ARRAY[b.row])')>0,"
+                     " pg_has_role(proowner, 'USAGE') AND has_schema_privilege(pronamespace, 'CREATE')"
+                     " FROM pg_proc WHERE oid=to_regproc('mesh_commit_tables')";
 
 /* The old function gives the same results, so a role that cannot replace it only warns. Without mesh_load_parts, each
- * batch of loads is only planned anew. No table is locked. */
+ * batch of loads is only planned anew. No table is locked. Such a role must not try, because a pooler of statements
+ * closes the connection over a failed transaction. */
 static int postgres_renew_functions(struct postgres *p, store_reason *why)
 {
     char state[6];
@@ -102,10 +106,14 @@ static int postgres_renew_functions(struct postgres *p, store_reason *why)
     PGresult *result = postgres_run_script(p, p->conn, postgres_has_old_function, state, &failure);
     const bool failed = result == NULL && postgres_is_transient(p, state);
     const bool is_old = result != NULL && postgres_is_true(result, 0, 0);
+    const bool may_renew = result != NULL && postgres_is_true(result, 0, 1);
     pq.clear(result);
     if (failed)
         return store_explain_as(why, failure.cause, "%s", failure.text);
-    if (!is_old && p->tables.has_load_function)
+    if (is_old && !may_renew)
+        store_explain(&p->findings.old_function,
+                      "%s: permission denied: start a node once as the role that owns the mesh_* functions", p->name);
+    if (!may_renew || (!is_old && p->tables.has_load_function))
         return MESH_OK;
     return postgres_add_additions(p, &(bool){false}, state, is_old ? &p->findings.old_function : &failure, why);
 }

@@ -684,6 +684,12 @@ static long count_rows_read(void)
                            " WHERE i.relid=t.relid) FROM pg_stat_user_tables t WHERE relname='mesh_rows'"));
 }
 
+/* Valid after count_rows_read. */
+static long count_rollbacks(void)
+{
+    return atol(server_ask("SELECT xact_rollback FROM pg_stat_database WHERE datname=current_database()"));
+}
+
 /* Loads the process "old" with few marks, and closes the store. It delivers `rows` besides the marks of senders. */
 static void load_few_marks(struct store *store, uint64_t rows)
 {
@@ -714,9 +720,10 @@ static void a_load_reads_only_the_marks_that_it_needs(void **state)
     server_ask("INSERT INTO mesh_rows SELECT sha256(int4send(i)), sha256(int4send(i/3)), 2, 'sender', 'mark'"
                " FROM generate_series(1, 5000) i; DROP FUNCTION mesh_load_parts");
     for (int i = 0; i < 3; i++) { /* the state, the number, the attempt, STORE_MORE_MARKS, and the generation */
-        const long before = count_rows_read();
+        const long before = count_rows_read(), failures = count_rollbacks();
         load_few_marks(i == 2 ? open_old_node() : open_as(i == 0 ? "clerk" : "app"), i == 2 ? 4 : 5);
         assert_in_range(count_rows_read() - before, 1, READ_MAX);
+        assert_true(i > 0 || count_rollbacks() == failures); /* which a pooler of statements would not survive */
         assert_string_equal(server_ask("SELECT count(to_regproc('mesh_load_parts'))"), i == 0 ? "0" : "1");
     }
     assert_string_equal(server_ask("SELECT count(*) FROM mesh_load(ARRAY(SELECT key FROM mesh_states), 1001, 0)"),
