@@ -49,7 +49,10 @@ enum { POSTGRES_FORMAT = 2 };
 
 #define POSTGRES_SOME_KEYS POSTGRES_SOME_ROWS(POSTGRES_OF_PART("4", "due>0"))
 #define POSTGRES_SOME_MARKS POSTGRES_OF_PART("2", "due<1") " AND name<>'' LIMIT (SELECT $4)"
-#define POSTGRES_SOME_OTHERS "mesh_rows WHERE key=k.key AND " POSTGRES_OTHER_PARTS " LIMIT (SELECT $5)"
+
+/* With an equality, the planner would scan the whole table if a few processes own most rows. */
+#define POSTGRES_SOME_OTHERS                                                                                           \
+    "mesh_rows WHERE key BETWEEN k.key AND k.key AND " POSTGRES_OTHER_PARTS " ORDER BY key LIMIT (SELECT $5)"
 
 /* Some keys, $4 marks of senders, $5 rows of other parts by the index mesh_rows_others, and the mark with an empty
  * name, whose key is in $6. It is also in the body of mesh_load_parts, which needs a new name if it changes. */

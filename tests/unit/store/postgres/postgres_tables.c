@@ -690,15 +690,23 @@ static long count_rollbacks(void)
     return atol(server_ask("SELECT xact_rollback FROM pg_stat_database WHERE datname=current_database()"));
 }
 
-/* Loads the process "old" with few marks, and closes the store. It delivers `rows` besides the marks of senders. */
-static void load_few_marks(struct store *store, uint64_t rows)
+enum { FEW_MARKS = 16 };
+
+/* Loads the process "old" with few marks. */
+static uint64_t count_loaded_rows(struct store *store)
 {
-    enum { FEW = 16 };
     const struct store_id of = step_id("old");
     struct store_size size = {0};
-    struct store_read read = {STORE_READ_PROCESS, &of, .marks_max = FEW, .row = store_measure_row, .context = &size};
+    struct store_read read = {STORE_READ_PROCESS, &of, .marks_max = FEW_MARKS, .row = store_measure_row,
+                              .context = &size};
     assert_int_equal(store_read_now(store, &read), MESH_OK);
-    assert_int_equal(size.count, FEW + rows);
+    return size.count;
+}
+
+/* Closes the store after a load that delivers `rows` besides the marks of senders. */
+static void load_few_marks(struct store *store, uint64_t rows)
+{
+    assert_int_equal(count_loaded_rows(store), FEW_MARKS + rows);
     close_store(store);
 }
 
@@ -728,6 +736,22 @@ static void a_load_reads_only_the_marks_that_it_needs(void **state)
     }
     assert_string_equal(server_ask("SELECT count(*) FROM mesh_load(ARRAY(SELECT key FROM mesh_states), 1001, 0)"),
                         "303");
+}
+
+static void a_load_without_its_function_reads_no_rows_of_large_processes(void **state)
+{
+    (void)state;
+    struct store *store = open_as("app");
+    fill(store, "old", 0);
+    close_store(store);
+    server_ask(
+        "INSERT INTO mesh_rows SELECT sha256(int4send(i)), substr(sha256(int4send(i%5)), 1, 16), 1, 'x', 'v', 9e12"
+        " FROM generate_series(1, 50000) i; ANALYZE mesh_rows; DROP FUNCTION mesh_load_parts");
+    const long before = count_rows_read();
+    store = open_as("clerk");
+    assert_int_equal(count_loaded_rows(store), 2);
+    close_store(store);
+    assert_in_range(count_rows_read() - before, 0, 30);
 }
 
 static void an_older_node_keeps_and_forgets_tables(void **state)
@@ -881,6 +905,7 @@ int postgres_tables_run_tests(void)
         cmocka_unit_test_setup(a_batch_of_lookups_ends_at_its_bytes, reset),
         cmocka_unit_test_setup(a_queued_load_of_many_rows_gets_a_query_of_its_own, reset),
         cmocka_unit_test_setup(a_load_reads_only_the_marks_that_it_needs, reset),
+        cmocka_unit_test_setup(a_load_without_its_function_reads_no_rows_of_large_processes, reset),
         cmocka_unit_test_setup(an_older_node_keeps_and_forgets_tables, reset),
         cmocka_unit_test_setup(a_role_that_cannot_add_tables_still_saves, reset),
         cmocka_unit_test_setup(nodes_add_tables_together_during_a_dump, reset),
