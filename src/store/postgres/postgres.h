@@ -50,8 +50,9 @@ struct postgres_findings {
 struct postgres_table_access {
     bool is_wanted; /* the store was opened to be written, and created if necessary */
     bool can_read, can_write;
-    bool has_load_function; /* mesh_load_parts, which release 0.5 has added; it implies can_read */
-    store_reason why_not;   /* unless can_write */
+    /* mesh_load_parts, which release 0.5 has added; it implies can_read. Relaxed: it orders no other data. */
+    _Atomic bool has_load_function;
+    store_reason why_not; /* unless can_write */
 };
 
 struct postgres_sweeper {

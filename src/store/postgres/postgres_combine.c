@@ -1,6 +1,8 @@
 /* Batches of reads from the PostgreSQL store: see postgres_combine.h. Runs on the store's readers, or on a caller. */
 #include "store/postgres/postgres_combine.h"
 
+#include <string.h>
+
 #include "base/util/minmax.h"
 #include "store/postgres/postgres.h"
 
@@ -13,7 +15,8 @@ static const struct postgres_read_form *postgres_form_of(struct postgres *p, enu
     case STORE_READ_PROCESS:
     case STORE_READ_LARGE:
         postgres_log_findings(p); /* a node's start loads its system rows */
-        return &postgres_load_forms[p->tables.can_read + p->tables.has_load_function];
+        return &postgres_load_forms[p->tables.can_read +
+                                    atomic_load_explicit(&p->tables.has_load_function, memory_order_relaxed)];
     case STORE_READ_NAMED:
         return &postgres_named_form;
     default:
@@ -45,6 +48,20 @@ static uint32_t postgres_deliver_batch(const struct postgres_read_form *form, co
     return served;
 }
 
+static PGresult *postgres_run_batch(struct postgres *p, const struct postgres_read_form *form, bool is_bounded,
+                                    const struct postgres_reads *batch, store_reason *why)
+{
+    char state[6];
+    PGresult *result =
+        postgres_query_with_state(p, is_bounded ? form->bounded : form->statement, form->fill, batch, state, why);
+    if (result != NULL || form != &postgres_load_forms[2] || strcmp(state, "42883") != 0)
+        return result;
+    /* The server has been replaced by a copy from before the function was added. */
+    atomic_store_explicit(&p->tables.has_load_function, false, memory_order_relaxed);
+    form = &postgres_load_forms[1];
+    return postgres_query(p, is_bounded ? form->bounded : form->statement, form->fill, batch, why);
+}
+
 int postgres_read(void *context, struct store_read *const *reads, uint32_t *count, store_reason *why)
 {
     struct postgres *p = context;
@@ -58,7 +75,7 @@ int postgres_read(void *context, struct store_read *const *reads, uint32_t *coun
     while (batch.count < *count && positions < POSTGRES_POSITIONS_MAX)
         positions += postgres_positions_of(reads[batch.count++]);
     const bool is_bounded = positions > 1 && form->bounded != NULL;
-    PGresult *result = postgres_query(p, is_bounded ? form->bounded : form->statement, form->fill, &batch, why);
+    PGresult *result = postgres_run_batch(p, form, is_bounded, &batch, why);
     if (result == NULL)
         return MESH_ESYSTEM;
     const int last = pq.ntuples(result) - 1;

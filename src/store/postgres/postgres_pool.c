@@ -177,6 +177,13 @@ static char *postgres_guard_query(const char *query)
 PGresult *postgres_query(struct postgres *p, const char *query, postgres_fill_fn fill, const void *context,
                          store_reason *why)
 {
+    return postgres_query_with_state(p, query, fill, context, (char[6]){0}, why);
+}
+
+PGresult *postgres_query_with_state(struct postgres *p, const char *query, postgres_fill_fn fill, const void *context,
+                                    char state[6], store_reason *why)
+{
+    state[0] = '\0';
     char *guarded = postgres_guard_query(query);
     PGresult *result = NULL;
     /* Idle connections may have been cut, so retry through the whole pool and then with a new one. */
@@ -185,7 +192,6 @@ PGresult *postgres_query(struct postgres *p, const char *query, postgres_fill_fn
         struct postgres_conn *conn = postgres_pool_take(p, why);
         if (conn == NULL)
             break;
-        char state[6];
         struct params params;
         params_init(&params);
         if (fill != NULL)

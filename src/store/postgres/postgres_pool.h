@@ -25,6 +25,10 @@ typedef void (*postgres_fill_fn)(struct params *params, const void *context);
 PGresult *postgres_query(struct postgres *p, const char *query, postgres_fill_fn fill, const void *context,
                          store_reason *why);
 
+/* The same, and sets the SQLSTATE of a failure, or "". */
+PGresult *postgres_query_with_state(struct postgres *p, const char *query, postgres_fill_fn fill, const void *context,
+                                    char state[6], store_reason *why);
+
 /* Takes a connection if one is idle or can be opened quickly, or else returns NULL. */
 struct postgres_conn *postgres_pool_borrow(struct postgres *p);
 

@@ -754,6 +754,17 @@ static void a_load_without_its_function_reads_no_rows_of_large_processes(void **
     assert_in_range(count_rows_read() - before, 0, 30);
 }
 
+/* As after a move to a backup from before the upgrade. */
+static void loads_outlast_their_function(void **state)
+{
+    (void)state;
+    struct store *store = open_as("app");
+    fill(store, "old", 0);
+    server_ask("DROP FUNCTION mesh_load_parts");
+    assert_int_equal(count_loaded_rows(store), 2);
+    close_store(store);
+}
+
 static void an_older_node_keeps_and_forgets_tables(void **state)
 {
     (void)state;
@@ -906,6 +917,7 @@ int postgres_tables_run_tests(void)
         cmocka_unit_test_setup(a_queued_load_of_many_rows_gets_a_query_of_its_own, reset),
         cmocka_unit_test_setup(a_load_reads_only_the_marks_that_it_needs, reset),
         cmocka_unit_test_setup(a_load_without_its_function_reads_no_rows_of_large_processes, reset),
+        cmocka_unit_test_setup(loads_outlast_their_function, reset),
         cmocka_unit_test_setup(an_older_node_keeps_and_forgets_tables, reset),
         cmocka_unit_test_setup(a_role_that_cannot_add_tables_still_saves, reset),
         cmocka_unit_test_setup(nodes_add_tables_together_during_a_dump, reset),
