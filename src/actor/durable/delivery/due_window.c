@@ -10,7 +10,7 @@
 #include "base/util/minmax.h"
 #include "store/store.h"
 
-enum { DUE_SAVES_PER_LOAD = 4, DUE_CREDIT_DIVISOR = 4, DUE_CLOSED_MS = 2000 };
+enum { DUE_SAVES_PER_LOAD = 4, DUE_CREDIT_DIVISOR = 4, DUE_REPORT_AFTER_MS = 2000 };
 
 uint32_t due_window_max = 2048;
 
@@ -36,7 +36,7 @@ static void due_window_count(struct due_window *window, struct runtime *rt, bool
         window->closed_ns = 0;
     else if (window->closed_ns == 0)
         window->closed_ns = clock_now_ns();
-    else if (clock_now_ns() >= window->closed_ns + DUE_CLOSED_MS * NS_PER_MS)
+    else if (clock_now_ns() >= window->closed_ns + DUE_REPORT_AFTER_MS * NS_PER_MS)
         limit_reached(rt->limits, LIMIT_DUE_WINDOW);
 }
 
