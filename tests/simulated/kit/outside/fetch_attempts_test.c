@@ -162,7 +162,7 @@ static void count_claims(struct fake *database, const struct store_save *save)
     (void)database;
     for (const struct store_row *row = save->rows; row < save->rows + save->row_count; row++)
         if (row->part == STORE_FETCH && row->value.data != NULL && fetch_record_decode(row->value, &record) == MESH_OK)
-            signer.claims += record.is_claimed;
+            signer.claims += record.is_claimed ? 1U : 0U;
 }
 
 static void fetch_twice(mesh_process *self)
