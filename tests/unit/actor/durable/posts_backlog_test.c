@@ -154,7 +154,7 @@ static void senders_that_hang_do_not_hold_up_the_others(void **state)
     receivers = scene_start_node("c@test", "in", 0);
     mesh_test_advance(15000);
     assert_int_equal(count_handled(), 10);
-    mesh_test_advance(2 * SETTLE_MS);
+    mesh_test_advance(2 * (uint64_t)SETTLE_MS);
     assert_int_equal(count_handled(), 100);
 }
 
