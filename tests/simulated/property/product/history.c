@@ -470,6 +470,7 @@ static void on_reservation(mesh_bytes value)
     EXPECT(letter_decode_attempt(value, &saved) == MESH_OK, "a reservation is malformed");
     while (i < history.reservation_count && seen[i].tag != saved.subject)
         i++;
+    EXPECT(i < OPS_MAX, "the run has too many reservations");
     if (i == history.reservation_count)
         seen[history.reservation_count++].tag = saved.subject;
     else if (seen[i].nonce != saved.nonce)
@@ -492,7 +493,12 @@ static void on_key(mesh_bytes key)
 
 void history_on_save(int node, const struct store_save *save, const struct memory *memory)
 {
-    if (run.phase == PHASE_OVER || !bytes_equal(save->of.capability, mesh_str(CAPABILITY)))
+    if (run.phase == PHASE_OVER)
+        return;
+    for (const struct store_row *row = save->rows; row != NULL && row < save->rows + save->row_count; row++)
+        if (letter_is_reservation(row) && row->value.data != NULL) /* also at the receiver of the backlog */
+            on_reservation(row->value);
+    if (!bytes_equal(save->of.capability, mesh_str(CAPABILITY)))
         return;
     const int process = *(const char *)save->of.id.data - 'a';
     const struct memory_process *stored = memory_find_process(memory, &save->of);
@@ -528,8 +534,6 @@ void history_on_save(int node, const struct store_save *save, const struct memor
             fetches_on_write(node, row);
         else if (row->part == STORE_KEY && row->value.data != NULL)
             on_key(row->name);
-        else if (letter_is_reservation(row) && row->value.data != NULL)
-            on_reservation(row->value);
     }
     if (save->row_count > 0)
         causes_on_write(process, &nodes.all[node]);
