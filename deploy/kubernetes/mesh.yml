@@ -183,15 +183,16 @@ spec:
             periodSeconds: 30
             timeoutSeconds: 5
             failureThreshold: 6
-          # Everything goes to the other nodes, and calls go on meanwhile; the last pod ends all the same (--force). The
-          # SIGTERM behind it would do the same, but is bounded by drain-ms.
+          # Services and ingresses drop a deleted pod only some seconds later, so it first serves on. Then everything
+          # goes to the other nodes, while calls continue; the last pod ends all the same (--force). The SIGTERM behind
+          # it would drain too, but is bounded by drain-ms.
           lifecycle:
             preStop:
               exec:
                 command:
                   - sh
                   - -c
-                  - 'exec mesh drain "$NODE" --force --config /etc/mesh/mesh.yml --timeout-ms 60000'
+                  - 'sleep 10; exec mesh drain "$NODE" --force --config /etc/mesh/mesh.yml --timeout-ms 60000'
           resources: # no limit of cpu: a node has a worker for each core that it may use
             requests: {cpu: 500m, memory: 1Gi}
             limits: {memory: 1Gi}
