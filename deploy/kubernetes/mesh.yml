@@ -109,13 +109,15 @@ spec:
   template:
     metadata:
       labels: {app: mesh}
-      annotations: # for a Prometheus that looks for these; it shows the token (http-read-token-file is one for it alone)
+      annotations:
+        kubectl.kubernetes.io/default-container: mesh
+        # For a Prometheus that looks for these. It shows the token; http-read-token-file is one for it alone.
         prometheus.io/scrape: "true"
         prometheus.io/port: "8080"
         prometheus.io/path: /metrics
     spec:
       restartPolicy: Always               # a handler that segfaults ends its node; Kubernetes never gives up on it
-      terminationGracePeriodSeconds: 150  # more than preStop and five times drain-ms together
+      terminationGracePeriodSeconds: 150  # more than preStop's sleep and timeout, plus five times drain-ms
       automountServiceAccountToken: false # DNS is all that is asked
       enableServiceLinks: false           # their variables would begin with MESH_, like settings
       securityContext:
@@ -163,6 +165,12 @@ spec:
               value: mesh@$(POD_NAME).mesh.$(POD_NAMESPACE).svc.cluster.local
             - name: STORE_URL
               valueFrom: {secretKeyRef: {name: mesh, key: store}}
+            - name: MESH_WAIT_FOR_DNS # a pod that DNS does not list yet might serve apart from the others
+              value: "true"
+            - name: MESH_CONFIG # these two let `kubectl exec POD -- mesh doctor` find the node
+              value: /etc/mesh/mesh.yml
+            - name: MESH_NAME
+              value: $(NODE)
           ports:
             - {name: dist, containerPort: 4370}
             - {name: http, containerPort: 8080}
