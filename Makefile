@@ -64,7 +64,7 @@ test-fresh: ## Run the README's commands and all tests in a minimal Debian 12 an
 	@scripts/test/fresh.sh $(RELEASES)
 
 .PHONY: test-deploy
-test-deploy: ## Run the packages under systemd, the image, the dev container and the oldest tools; PARTS=image for one
+test-deploy: ## Run the packages under systemd, the image, the dev container, the oldest tools and Kubernetes; PARTS=image for one
 	@scripts/test/deploy.sh $(PARTS)
 
 .PHONY: test-browser

@@ -152,6 +152,11 @@ deploy)
     tools="$build_tools $packages_tools debootstrap git python3 ip lintian buildah curl jq"
     libs="$build_libs"
     ;;
+kubernetes)
+    wanted="$build debian-archive-keyring iproute2 libpq5 libseccomp2 nftables openssl postgresql python3"
+    tools="$build_tools dpkg ip nft openssl python3 setpriv"
+    libs="$build_libs"
+    ;;
 oldest)
     wanted="$build g++-11 debian-archive-keyring git"
     tools="$build_tools g++-11 git"
@@ -163,7 +168,7 @@ aarch64)
     libs=""
     ;;
 *)
-    echo "usage: deps.sh [build|test|test-all|lint|chaos|fetches|servers|restarts|beam|chat|agent|benchmark|packages|docs|browser|clients|fresh|deploy|oldest|aarch64]" >&2
+    echo "usage: deps.sh [build|test|test-all|lint|chaos|fetches|servers|restarts|beam|chat|agent|benchmark|packages|docs|browser|clients|fresh|deploy|kubernetes|oldest|aarch64]" >&2
     exit 2
     ;;
 esac
