@@ -3,7 +3,7 @@
 #
 #   confine.sh TOOLS FOLDER SCENARIOS
 #
-# Afterwards the cluster can write only to FOLDER/logs, to file systems in memory, to its own cgroups, and to the
+# Afterwards the cluster can write only to FOLDER/logs, to its own file systems in memory and cgroups, and to the
 # sysctls of its own network, which has no route out. Wherever the checkout is, it finds its files in /run/test.
 set -eu
 [ $$ = 1 ] || {
@@ -14,10 +14,9 @@ deploy=$(cd "$(dirname "$0")/.." && pwd)
 tools=$1 dir=$2
 LIFETIME=40m
 
-# Before any new mount, so that all that follow are read-only unless they say otherwise.
-protect_disks() {
-    mount -o remount,bind,ro /
-    findmnt --real --list --noheadings --output TARGET | while read -r target; do
+# Makes the machine's file systems read-only. /proc and /sys are dealt with below.
+protect_files() {
+    findmnt --list --noheadings --output TARGET | grep -vE '^/(proc|sys)(/|$)' | while read -r target; do
         ! mountpoint -q "$target" || mount -o remount,bind,ro "$target"
     done
 }
@@ -90,7 +89,7 @@ make_network() {
     ip route add 10.96.0.0/24 dev cni0
 }
 
-protect_disks
+protect_files
 replace_folders
 replace_cgroups
 protect_sysctls

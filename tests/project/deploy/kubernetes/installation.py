@@ -1,5 +1,7 @@
 """One installation of the manifest, with a namespace, a secret and a database of its own."""
 import secrets
+import socket
+import struct
 import subprocess
 import time
 from collections import Counter
@@ -7,6 +9,9 @@ from collections import Counter
 from checks import PATIENCE_S, Failure, eventually, require
 from database import Database
 from pods import LOGS, TOKEN, Pod, Pods, read_object
+
+DNS_HEADER = struct.pack(">6H", 1, 0x100, 1, 0, 0, 0)  # of a recursive query with one question
+DNS_A, DNS_SRV, DNS_INTERNET, DNS_NO_SUCH_NAME = 1, 33, 1, 3
 
 
 class Installation:
@@ -64,6 +69,17 @@ class Installation:
     def address_of(self, service: str) -> str:
         """Asks the API, since DNS may still have the address of a deleted Service."""
         return str(read_object(f"/api/v1/namespaces/{self.name}/services/{self.prefix}{service}")["spec"]["clusterIP"])
+
+    def is_unknown_to_dns(self) -> bool:
+        """Asks for the headless Service as the pods do. The cluster's DNS then caches its answer for them too."""
+        labels = [f"{self.prefix}mesh", self.name, "svc", "cluster", "local", ""]
+        name = b"".join(bytes([len(label)]) + label.encode() for label in labels)
+        record_type = DNS_SRV if self.kind == "statefulset" else DNS_A
+        with socket.socket(type=socket.SOCK_DGRAM) as dns:
+            dns.settimeout(PATIENCE_S)
+            dns.connect(("10.99.0.1", 53))
+            dns.send(DNS_HEADER + name + struct.pack(">HH", record_type, DNS_INTERNET))
+            return dns.recv(512)[3] & 0xF == DNS_NO_SUCH_NAME
 
     def ready_pod(self) -> Pod:
         for pod in self.pods.now():

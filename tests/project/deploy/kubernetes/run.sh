@@ -14,7 +14,12 @@ groups="" cluster="" status=1
 make_cgroups() {
     while IFS=: read -r _ controllers path; do
         [ -n "$controllers" ] || continue
-        group="/sys/fs/cgroup/${controllers#name=}${path%/}/mesh-kubernetes-$$"
+        stem="/sys/fs/cgroup/${controllers#name=}${path%/}/mesh-kubernetes"
+        for group in "$stem"-*; do # SIGKILL leaves those of a run behind, empty
+            [ ! -d "$group" ] || [ -d "/proc/${group##*-}" ] || grep -q . "$group/cgroup.procs" ||
+                find "$group" -depth -type d -exec rmdir {} + || true
+        done
+        group="$stem-$$"
         mkdir "$group"
         groups="$groups $group"
         for file in cpuset.cpus cpuset.mems; do

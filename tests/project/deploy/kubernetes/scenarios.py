@@ -215,13 +215,15 @@ def kills(site: Installation) -> None:
 
 
 def starts(site: Installation) -> None:
-    """Everything is deleted and applied again, while DNS remembers the old pods or that there were none."""
+    """Everything is deleted and applied again, in turn while DNS remembers the old pods, and that there were none."""
     manifest = manifests.for_calls(site.kind)
     start_afresh(site, manifest)
     with browsers(site) as live:
-        for _ in range(5):
+        for outwaits_dns in True, False, True, False, True:
             site.kubectl("delete", "--filename=-", given=manifest)
             eventually(lambda: require(not site.pods.now(), "pods remain"))
+            if outwaits_dns:
+                eventually(lambda: require(site.is_unknown_to_dns(), "DNS still lists the deleted Service"))
             start_afresh(site, manifest)
             live.check_current()
         check_healthy(site)
