@@ -88,6 +88,12 @@ typedef struct mesh_cluster_options {
      * its calls fail with MESH_ENOQUORUM, because it would start second copies of the cluster's processes. Only peers
      * from the "epmd" list and from DNS count, and a node that already serves is never stopped. */
     bool serve_when_refused;
+
+    const void *reserved; /* must be NULL */
+    /* Does not begin to serve apart from the cluster until each DNS strategy has listed this node itself, however long
+     * that takes. Set it if DNS lists nodes before they are ready, as a Kubernetes service with
+     * publishNotReadyAddresses does: an answer without this node is then outdated, or that of another service. */
+    bool wait_for_dns;
 } mesh_cluster_options;
 
 /* The maximum number of capabilities of one node in a cluster. Registering another fails with MESH_ELIMIT and is

@@ -127,9 +127,10 @@ static bool store_wait_try(struct store_wait *w, struct store_wait_attempt *a)
 
 int store_wait_open(const struct settings *s, mesh_store **store)
 {
-    struct store_wait w = {.settings = s,
-                           .health = {.size = sizeof w.health, .state = MESH_HEALTH_STARTING, .why = {"opening it"}},
-                           .report_ms = os_now_ms() + STORE_WAIT_REPORT_MS};
+    struct store_wait w = {
+        .settings = s,
+        .health = {.size = sizeof w.health, .state = MESH_HEALTH_STARTING, .why = {"the store is being opened"}},
+        .report_ms = os_now_ms() + STORE_WAIT_REPORT_MS};
     struct store_wait_attempt attempt;
     while (!store_wait_try(&w, &attempt) && phrase_in(attempt.why.text, PHRASE_STORE_AWAY))
         store_wait_pause(&w, &attempt.why);

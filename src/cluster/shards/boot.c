@@ -3,7 +3,10 @@
  * A node that claims before it has found its cluster starts second copies of the cluster's processes. So it waits for
  * its first links, or long enough to conclude that it is the first node. A peer that refuses the connection proves that
  * it is not, and the node then waits for as long as that lasts. A node that has booted and has had a link is never
- * stopped. */
+ * stopped.
+ *
+ * Two starting nodes that have found each other may both have missed the cluster. With needs_discovered, they wait for
+ * the end of discovery all the same. */
 #include "cluster/shards/state.h"
 
 enum {
@@ -15,7 +18,7 @@ enum {
 static uint64_t boot_deadline(const struct cluster *c)
 {
     const uint64_t settled_ms = c->last_link_ms + BOOT_SETTLE_MS, late_ms = c->first_link_ms + c->config.boot_ms;
-    if (c->ever_linked)
+    if (c->ever_linked && (!c->config.needs_discovered || c->discovered || c->peer_claims))
         return settled_ms < late_ms ? settled_ms : late_ms;
     return c->discovered ? c->discovered_ms + c->config.boot_ms : UINT64_MAX;
 }

@@ -12,7 +12,8 @@ static int status_route_put_health(const mesh_health *health, const mesh_store_s
     case MESH_HEALTH_SERVING:
         return JSON_PUT_LINE(json, "%{status: :ok}");
     case MESH_HEALTH_STARTING:
-        return JSON_PUT_LINE(json, "%{status: :starting}");
+        return JSON_PUT_LINE(json, "%{status: :starting, why: {:if, ~o, ~s}}", health->why.text[0] != '\0',
+                             json_text_or_empty(health->why.text));
     case MESH_HEALTH_DRAINING:
     case MESH_HEALTH_DRAINED:
         return JSON_PUT_LINE(json, "%{status: :draining}");

@@ -167,6 +167,7 @@ static int dns_io_start(const struct discovery_env *given, const struct dns_opti
                                                          .type = types[i],
                                                          .search = o->search,
                                                          .server = o->server != NULL ? io->server : NULL}};
+    io->base.dns_name = io->name;
     driver_open(&io->base, &dns_io_ops, &env, source);
     *out = &io->base;
     return MESH_OK;

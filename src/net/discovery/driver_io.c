@@ -105,6 +105,21 @@ static void driver_on_timer_closed(uv_handle_t *handle)
     driver_release(handle->data);
 }
 
+void discovery_note_failure(struct discovery *d, const char *name, struct roster_failure failure)
+{
+    roster_note_failure(&d->source->roster, mesh_str(name), failure);
+}
+
+bool discovery_next_absent(struct discovery *d, size_t *cursor, struct roster_absence *out)
+{
+    return roster_next_absent(&d->source->roster, cursor, driver_now_ms(d), out);
+}
+
+const char *discovery_dns_without_own(const struct discovery *d)
+{
+    return d->source->roster.has_listed_own ? NULL : d->dns_name;
+}
+
 void discovery_stop(struct discovery *d, void (*stopped)(void *context), void *context)
 {
     assert(!d->stopping);

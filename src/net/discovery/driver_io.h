@@ -25,6 +25,7 @@ struct discovery {
     const struct driver_ops *ops;
     struct discovery_env env; /* env.node is NULL */
     struct source *source;
+    const char *dns_name; /* NULL unless the strategy queries DNS */
     uv_timer_t timer;
     unsigned handles; /* not closed yet */
     bool stopping;

@@ -23,7 +23,7 @@ struct discovery_env {
     const char *node;       /* this node's full name; copied; never reported */
     void *context;          /* first argument of the callbacks */
 
-    /* Whether the node is linked or being dialled. May be called with any name. */
+    /* Whether the node is linked. May be called with any name. */
     bool (*connected)(void *context, const char *node);
 
     /* The node should be dialled. Repeated with back-off while it is not connected. */

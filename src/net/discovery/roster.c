@@ -15,6 +15,7 @@ struct roster_peer {
     char *name;
     uint64_t due_ms;
     uint64_t until_ms;
+    struct roster_failure failure;
     size_t len;
     uint16_t group;
     uint8_t attempts; /* reports since the node was last connected; saturates */
@@ -123,8 +124,10 @@ static enum roster_outcome roster_add(struct roster *r, mesh_bytes name, uint32_
 static enum roster_outcome roster_list_peer(struct roster *r, mesh_bytes name, uint64_t now_ms,
                                             const struct roster_peer *values)
 {
-    if (name.len == strlen(r->options.own) && memcmp(name.data, r->options.own, name.len) == 0)
+    if (name.len == strlen(r->options.own) && memcmp(name.data, r->options.own, name.len) == 0) {
+        r->has_listed_own = true;
         return ROSTER_OWN;
+    }
     uint32_t hash = roster_hash_of(name);
     size_t i = roster_find(r, name, hash);
     if (i == r->count)
@@ -162,6 +165,40 @@ void roster_unlist(struct roster *r, uint16_t group)
             r->peer[i].until_ms = 0;
 }
 
+/* Asks whether a node is connected, and if so ends its back-off and its failure. */
+static bool roster_check_link(struct roster *r, struct roster_peer *peer)
+{
+    if (!r->options.connected(r->options.context, peer->name))
+        return false;
+    peer->trusted = true;
+    peer->attempts = 0;
+    peer->failure.why = NULL;
+    roster_track_trusted(r, peer);
+    return true;
+}
+
+void roster_note_failure(struct roster *r, mesh_bytes name, struct roster_failure failure)
+{
+    const size_t i = roster_find(r, name, roster_hash_of(name));
+    if (i == r->count)
+        return;
+    if (r->peer[i].failure.why != NULL)
+        failure.at_ms = r->peer[i].failure.at_ms;
+    r->peer[i].failure = failure;
+}
+
+bool roster_next_absent(struct roster *r, size_t *cursor, uint64_t now_ms, struct roster_absence *out)
+{
+    while (*cursor < r->count) {
+        struct roster_peer *peer = &r->peer[(*cursor)++];
+        if (peer->until_ms <= now_ms || roster_check_link(r, peer))
+            continue;
+        *out = (struct roster_absence){peer->name, peer->trusted, peer->failure};
+        return true;
+    }
+    return false;
+}
+
 /* Returns a random time between delay_ms / 2 and delay_ms from now. */
 static uint64_t roster_later(struct roster *r, uint64_t now_ms, uint32_t attempts)
 {
@@ -183,9 +220,7 @@ static const char *roster_remove(struct roster *r, size_t i)
 static enum roster_event roster_process(struct roster *r, size_t i, uint64_t now_ms, const char **name)
 {
     struct roster_peer *peer = &r->peer[i];
-    if (r->options.connected(r->options.context, peer->name)) {
-        peer->trusted = true;
-        peer->attempts = 0;
+    if (roster_check_link(r, peer)) {
         if (r->round_ms <= now_ms)
             r->round_ms = roster_later(r, now_ms, UINT32_MAX); /* the longest delay */
         peer->due_ms = r->round_ms;

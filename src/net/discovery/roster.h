@@ -6,6 +6,8 @@
  * - Otherwise it is reported as seen, and backs off exponentially from first_ms to max_ms. Up to half of the delay is
  *   subtracted at random, so that nodes do not dial in step.
  *
+ * The roster also keeps the outcome of the dials, so that its owner can tell which nodes are absent and why.
+ *
  * Some sources accept names from untrusted senders, so the number of names and the reports per second are bounded.
  * *Trusted* names (configured, or connected once) have priority and are never evicted. A flood of forged names
  * therefore delays new nodes, but cannot displace known ones. */
@@ -22,6 +24,26 @@
 #define ROSTER_FOREVER UINT64_MAX
 
 struct roster_peer;
+
+/* What a failed dial has shown. */
+enum roster_answer {
+    ROSTER_SILENCE,  /* the host is unknown, unreachable or silent */
+    ROSTER_NO_NODE,  /* the host answers, but the node does not */
+    ROSTER_MISMATCH, /* the node runs, with another cookie or use of TLS */
+};
+
+struct roster_failure {
+    const char *why; /* a static text; NULL: no dial has failed since the node was last connected */
+    enum roster_answer answer;
+    uint64_t at_ms; /* by any clock */
+};
+
+/* A node that is listed and not connected. */
+struct roster_absence {
+    const char *name;
+    bool is_trusted;
+    struct roster_failure failure; /* the latest, with the time of the first */
+};
 
 struct roster_options {
     const char *own; /* this node's name, which is never reported; must outlive the roster */
@@ -44,6 +66,7 @@ struct roster {
     uint64_t window_ms;  /* start of the current one-second rate window */
     uint32_t reported;   /* names reported in that window */
     char *removed;       /* the name last reported as gone */
+    bool has_listed_own; /* ever */
 };
 
 void roster_init(struct roster *r, const struct roster_options *options);
@@ -66,6 +89,12 @@ enum roster_outcome roster_list_fixed(struct roster *r, mesh_bytes name, uint64_
 
 /* Expires all names in a group. Names that are listed again before they are due are unaffected. */
 void roster_unlist(struct roster *r, uint16_t group);
+
+/* Records a failed dial, if the name is listed. */
+void roster_note_failure(struct roster *r, mesh_bytes name, struct roster_failure failure);
+
+/* Finds the next absent node, or returns false. *cursor begins at 0. The name is valid until the roster changes. */
+bool roster_next_absent(struct roster *r, size_t *cursor, uint64_t now_ms, struct roster_absence *out);
 
 enum roster_event { ROSTER_NOTHING, ROSTER_SEEN, ROSTER_GONE };
 

@@ -15,6 +15,7 @@
 
 #include "net/discovery/env.h"
 #include "net/discovery/options.h"
+#include "net/discovery/roster.h"
 
 struct discovery;
 
@@ -35,6 +36,13 @@ struct discovery_strategy {
  * closed, usually in the next loop iteration or after a pending host lookup; then stopped (may be NULL) is called.
  * Call exactly once per successful start. */
 void discovery_stop(struct discovery *d, void (*stopped)(void *context), void *context);
+
+/* Like roster_note_failure and roster_next_absent, for the strategy's roster. */
+void discovery_note_failure(struct discovery *d, const char *name, struct roster_failure failure);
+bool discovery_next_absent(struct discovery *d, size_t *cursor, struct roster_absence *out);
+
+/* Returns the name that a DNS strategy queries, if no answer has listed this node yet. Otherwise returns NULL. */
+const char *discovery_dns_without_own(const struct discovery *d);
 
 extern const struct discovery_strategy discovery_gossip, discovery_epmd, discovery_local_epmd, discovery_erlang_hosts,
     discovery_kubernetes_dns, discovery_kubernetes_dns_srv, discovery_dns_poll;

@@ -50,17 +50,19 @@ static int api_cluster_check_options(mesh_node *node, const mesh_cluster_options
     return api_cluster_check_discovery(o, reason);
 }
 
-/* Copies options of any struct version into the current one. Returns false for NULL or an unknown size. */
+/* Copies options of any struct version into the current one. Returns false for NULL or an unknown version. */
 static bool api_cluster_copy_options(const mesh_cluster_options *given, mesh_cluster_options *all)
 {
     const size_t first = offsetof(mesh_cluster_options, tls_cert); /* the struct's size in the first release */
     const size_t second = offsetof(mesh_cluster_options, old_cookie);
-    if (given == NULL || (given->size != sizeof *given && given->size != first && given->size != second))
+    const size_t third = offsetof(mesh_cluster_options, reserved);
+    if (given == NULL ||
+        (given->size != sizeof *given && given->size != first && given->size != second && given->size != third))
         return false;
     *all = (mesh_cluster_options){.size = 0};
     memcpy(all, given, given->size);
     all->size = sizeof *all;
-    return true;
+    return all->reserved == NULL;
 }
 
 int mesh_cluster_join(mesh_node *node, const mesh_cluster_options *options, mesh_reason *reason)

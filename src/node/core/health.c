@@ -56,10 +56,13 @@ static enum mesh_health_state health_check_refusal(struct mesh_node *node, mesh_
 }
 
 /* Requires the lock. */
-static enum mesh_health_state health_judge_cluster(const struct cluster_health *c, mesh_reason *why)
+static enum mesh_health_state health_judge_cluster(const struct membership *m, const struct cluster_health *c,
+                                                   mesh_reason *why)
 {
     if (c->boots)
-        return health_explain(MESH_HEALTH_STARTING, why, "the node waits for discovery to find its peers");
+        return health_explain(MESH_HEALTH_STARTING, why,
+                              m->start_wait.text[0] != '\0' ? m->start_wait.text
+                                                            : "the node waits for discovery to find its peers");
     if (!c->quorum) {
         reason_fail(why, "this node and its peers are %" PRIu32 " of %" PRIu32 " nodes, and a majority is %" PRIu32,
                     c->nodes, c->majority_of, c->majority_of / 2 + 1);
@@ -83,7 +86,7 @@ static enum mesh_health_state health_check_cluster(struct mesh_node *node, mesh_
         return MESH_HEALTH_SERVING;
     pthread_mutex_lock(&m->lock);
     cluster_read_health(m->cluster, &cluster);
-    const enum mesh_health_state state = health_judge_cluster(&cluster, why);
+    const enum mesh_health_state state = health_judge_cluster(m, &cluster, why);
     pthread_mutex_unlock(&m->lock);
     return state;
 }

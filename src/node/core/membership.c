@@ -107,6 +107,7 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     const struct cluster_config config = {.name = mesh_str(rt->name),
                                           .creation = rt->creation,
                                           .discovery = options->discovery,
+                                          .needs_discovered = options->needs_discovered,
                                           .join_ms = options->join_ms,
                                           .claim_ms = options->claim_ms,
                                           .boot_ms = options->boot_ms,
@@ -155,9 +156,17 @@ struct membership *membership_create(struct mesh_node *node, const struct member
 void membership_on_discovered(struct membership *m)
 {
     pthread_mutex_lock(&m->lock);
+    m->start_wait.text[0] = '\0';
     membership_refresh(m);
     cluster_discovered(m->cluster);
     runner_wake_for_cluster(m);
+    pthread_mutex_unlock(&m->lock);
+}
+
+void membership_explain_start(struct membership *m, const mesh_reason *why)
+{
+    pthread_mutex_lock(&m->lock);
+    m->start_wait = *why;
     pthread_mutex_unlock(&m->lock);
 }
 

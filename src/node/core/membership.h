@@ -54,7 +54,7 @@ struct runtime;
 
 struct membership_options {
     /* As in struct cluster_config. */
-    bool discovery;
+    bool discovery, needs_discovered;
     uint32_t join_ms, claim_ms, boot_ms, suspect_ms, quiet_ms;
     uint32_t majority_of;
 
@@ -114,9 +114,10 @@ struct membership {
     bool closed;                                  /* accepts no more events or requests */
     bool draining;
     struct membership_refusal refusal;
-    _Atomic bool drained; /* all shards and states have left; also read without the lock */
-    uint64_t updated_ns;  /* last update of the cluster's clock */
-    uint64_t last_number; /* for traces, syncs and recalls */
+    mesh_reason start_wait; /* from membership_explain_start, or "" */
+    _Atomic bool drained;   /* all shards and states have left; also read without the lock */
+    uint64_t updated_ns;    /* last update of the cluster's clock */
+    uint64_t last_number;   /* for traces, syncs and recalls */
     struct handover handover;
     struct runner runner;
     struct requests requests;
@@ -156,6 +157,9 @@ void membership_unregister(struct membership *m, const char *name, uint32_t time
 
 /* Reports discovery's first result. Any thread. */
 void membership_on_discovered(struct membership *m);
+
+/* Says what discovery waits for until then, for the node's health. */
+void membership_explain_start(struct membership *m, const mesh_reason *why);
 
 /* Calls cluster_all_linked. Any thread. */
 void membership_notify_all_linked(struct membership *m);

@@ -9,6 +9,7 @@
 
 #include "actor/fetch/report.h"
 #include "actor/inspect/module_stats.h"
+#include "actor/runtime/metrics/stats.h"
 #include "actor/trace/exporter.h"
 #include "actor/trace/spans.h"
 #include "base/term/items.h"
@@ -17,7 +18,9 @@
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "base/util/log/limits.h"
+#include "base/util/log/log_tail.h"
 #include "base/util/os/os_usage.h"
+#include "base/util/siphash.h"
 #include "base/util/threads/descriptors.h"
 #include "node/core/node.h"
 #include "store/store.h"
@@ -30,6 +33,7 @@ struct vitals_rare {
 struct vitals_sample {
     uint64_t at_ns, limits[LIMITS_COUNT];
     struct vitals_rare lost_states, schema_refusals;
+    uint64_t calls, slow_calls, commits, commit_ns;
     mesh_trace_stats spans;
     mesh_module_stats_list *modules; /* NULL in the sample of the start */
 };
@@ -49,6 +53,7 @@ struct vitals {
         uint64_t at_ns;
         bool is_back;
     } losses[VITALS_LOSSES];
+    mesh_buf missing; /* empty, or a list */
     struct vitals_report {
         char name[MESH_NAME_SIZE]; /* "": unused */
         mesh_buf term;
@@ -63,6 +68,7 @@ struct vitals *vitals_create(struct mesh_node *node)
     pthread_mutex_init(&v->lock, NULL);
     for (size_t i = 0; i < VITALS_SAMPLES; i++)
         v->samples[i].at_ns = clock_now_ns();
+    mesh_buf_init(&v->missing);
     for (size_t i = 0; i < MESH_REPORTS_MAX; i++)
         mesh_buf_init(&v->reports[i].term);
     return v;
@@ -74,6 +80,7 @@ void vitals_destroy(struct vitals *v)
         free(v->samples[i].modules);
     for (size_t i = 0; i < MESH_REPORTS_MAX; i++)
         mesh_buf_fini(&v->reports[i].term);
+    mesh_buf_fini(&v->missing);
     pthread_mutex_destroy(&v->samples_lock);
     pthread_mutex_destroy(&v->lock);
     free(v);
@@ -84,6 +91,20 @@ void vitals_destroy(struct vitals *v)
 static struct vitals_rare vitals_follow(struct vitals_rare before, uint64_t count, uint64_t now_ns)
 {
     return count > before.count ? (struct vitals_rare){count, now_ns} : before;
+}
+
+static void vitals_read_times(struct mesh_node *node, struct vitals_sample *sample)
+{
+    struct stats_histograms *times = stats_read_histograms(&node->runtime);
+    struct store_health health = {0};
+    sample->calls = times->calls.count;
+    for (size_t i = histogram_bucket(VITALS_SLOW_CALL_NS); i < HISTOGRAM_BUCKETS; i++)
+        sample->slow_calls += times->calls.counts[i];
+    free(times);
+    if (node->durable.store != NULL)
+        state_read_health(&node->runtime, node->durable.store, &health);
+    sample->commits = health.commit_times.count;
+    sample->commit_ns = health.commit_times.sum_ns;
 }
 
 /* Requires samples_lock. */
@@ -101,6 +122,7 @@ static int vitals_read_sample(struct vitals *v, uint64_t now_ns, struct vitals_s
     sample->schema_refusals = vitals_follow(v->samples[0].schema_refusals, stats.schema_refusals, now_ns);
     for (enum limit limit = 0; limit < LIMITS_COUNT; limit++)
         sample->limits[limit] = limit_count(node->runtime.limits, limit);
+    vitals_read_times(node, sample);
     if (exporter != NULL)
         sample->spans = spans_stats(exporter_spans(exporter));
     return module_stats_list(&node->runtime, &sample->modules);
@@ -133,6 +155,14 @@ void vitals_note_link(struct vitals *v, const char *node)
     pthread_mutex_lock(&v->lock);
     for (size_t i = 0; i < v->loss_count && i < VITALS_LOSSES; i++)
         v->losses[i].is_back = v->losses[i].is_back || strcmp(v->losses[i].node, node) == 0;
+    pthread_mutex_unlock(&v->lock);
+}
+
+void vitals_note_missing(struct vitals *v, mesh_term list)
+{
+    pthread_mutex_lock(&v->lock);
+    mesh_buf_clear(&v->missing);
+    (void)mesh_put_term(&v->missing, list); /* without memory, it is empty until the next call */
     pthread_mutex_unlock(&v->lock);
 }
 
@@ -194,66 +224,130 @@ static int vitals_put_limits(const struct vitals_sample *then, const struct vita
     return items_finish(&items, out);
 }
 
-static int vitals_put_rare(struct vitals_rare rare, uint64_t now_ns, mesh_buf *out)
+/* The counters of a capability that is removed no longer count, so a total can fall. */
+static uint64_t vitals_increase(uint64_t then, uint64_t now)
 {
-    return mesh_build(out, "%{count: ~u, ago_ms: ~u}", rare.count, duration_ms_between(rare.rose_ns, now_ns));
+    return now > then ? now - then : 0;
 }
 
-static int vitals_put_records(struct vitals *v, uint64_t now_ns, mesh_buf *losses_out, mesh_buf *reports_out)
+/* Requires the lock, like the next function. */
+static int vitals_put_losses(const struct vitals *v, uint64_t now_ns, mesh_buf *out)
 {
     LOCAL_ITEMS(losses);
-    LOCAL_ITEMS(reports);
-    pthread_mutex_lock(&v->lock);
     for (size_t i = 0; i < v->loss_count && i < VITALS_LOSSES; i++) {
         const struct vitals_loss *loss = &v->losses[(v->loss_count - 1 - i) % VITALS_LOSSES];
         ITEMS_ADD(&losses, "%{node: ~s, creation: ~u, ago_ms: ~u, is_back: ~o}", (const char *)loss->node,
                   loss->creation, duration_ms_between(loss->at_ns, now_ns), loss->is_back);
     }
+    return items_finish(&losses, out);
+}
+
+static int vitals_put_reports(const struct vitals *v, mesh_buf *out)
+{
+    LOCAL_ITEMS(reports);
     for (const struct vitals_report *r = v->reports; r < v->reports + MESH_REPORTS_MAX; r++)
         if (r->name[0] != '\0')
             ITEMS_ADD(&reports, "~t", mesh_buf_term(&r->term));
+    return items_finish(&reports, out);
+}
+
+/* The latest line of each warning and error in the log's tail. A first pass finds them, and a second copies them. */
+struct vitals_logged {
+    struct {
+        uint64_t message_hash, number;
+    } latest[2 * LOG_TAIL_LINES];
+    size_t count;
+    struct item_list *lines; /* NULL in the first pass */
+};
+
+static void vitals_on_line(void *context, const struct log_tail_line *line)
+{
+    struct vitals_logged *logged = context;
+    if (line->level > MESH_LOG_WARN)
+        return;
+    const uint64_t hash = siphash13((struct siphash_key){0, 0}, line->message.data, line->message.len);
+    size_t i = 0;
+    while (i < logged->count && logged->latest[i].message_hash != hash)
+        i++;
+    if (logged->lines == NULL) {
+        logged->count += i == logged->count;
+        logged->latest[i].message_hash = hash;
+        logged->latest[i].number = line->number;
+    } else if (i < logged->count && line->number == logged->latest[i].number) {
+        ITEMS_ADD(logged->lines, "%{number: ~u, message: ~b, fields: ~b}", line->number, line->message, line->fields);
+    }
+}
+
+static int vitals_put_logged(struct log_tail *tail, mesh_buf *out)
+{
+    struct vitals_logged logged = {.count = 0};
+    LOCAL_ITEMS(lines);
+    log_tail_each(tail, 0, vitals_on_line, &logged);
+    logged.lines = &lines;
+    log_tail_each(tail, 0, vitals_on_line, &logged);
+    return items_finish(&lines, out);
+}
+
+/* Each of these macros appends a key and its value to `out`, unless `rc` has an error. */
+#define VITALS_PUT(key, put_value) (rc = rc ? rc : mesh_put_atom(out, mesh_str(key)), rc = rc ? rc : (put_value))
+#define VITALS_BUILD(key, ...)                                                                                         \
+    (mesh_buf_clear(&value), rc = rc ? rc : mesh_build(&value, __VA_ARGS__),                                           \
+     VITALS_PUT(key, mesh_put_term(out, mesh_buf_term(&value))))
+
+enum { VITALS_RECENT_KEYS = 8, VITALS_CURRENT_KEYS = 12 };
+
+/* Appends the keys that compare samples. Requires samples_lock. */
+static int vitals_put_recent(struct vitals *v, uint64_t now_ns, mesh_buf *out)
+{
+    const struct vitals_sample *then = &v->samples[VITALS_SAMPLES - 1];
+    struct vitals_sample now = {.modules = NULL};
+    LOCAL_BUF(value);
+    int rc = vitals_read_sample(v, now_ns, &now);
+    VITALS_PUT("span_ms", mesh_put_uint(out, duration_ms_between(then->at_ns, now_ns)));
+    VITALS_PUT("errors", vitals_put_errors(then, &now, out));
+    VITALS_PUT("limits", vitals_put_limits(then, &now, out));
+    VITALS_BUILD("spans", "%{sent: ~u, dropped: ~u}", now.spans.sent - then->spans.sent,
+                 now.spans.dropped - then->spans.dropped);
+    VITALS_BUILD("calls", "%{count: ~u, slow: ~u}", vitals_increase(then->calls, now.calls),
+                 vitals_increase(then->slow_calls, now.slow_calls));
+    VITALS_BUILD("commits", "%{count: ~u, sum_ms: ~u}", now.commits - then->commits,
+                 duration_ms_between(then->commit_ns, now.commit_ns));
+    VITALS_BUILD("lost_states", "%{count: ~u, ago_ms: ~u}", now.lost_states.count,
+                 duration_ms_between(now.lost_states.rose_ns, now_ns));
+    VITALS_BUILD("schema_refusals", "%{count: ~u, ago_ms: ~u}", now.schema_refusals.count,
+                 duration_ms_between(now.schema_refusals.rose_ns, now_ns));
+    free(now.modules);
+    return rc;
+}
+
+static int vitals_put_current(struct vitals *v, uint64_t now_ns, mesh_buf *out)
+{
+    struct runtime *rt = &v->node->runtime;
+    struct store *store = v->node->durable.store;
+    int rc = MESH_OK;
+    VITALS_PUT("memory_bytes", mesh_put_uint(out, os_resident_bytes()));
+    VITALS_PUT("memory_limit_bytes", mesh_put_uint(out, os_memory_limit()));
+    VITALS_PUT("open_files", mesh_put_uint(out, os_open_files()));
+    VITALS_PUT("max_files", mesh_put_uint(out, descriptors_limit()));
+    VITALS_PUT("stopping", mesh_put_bool(out, state_stop_began_ns(rt) != 0));
+    VITALS_PUT("left_open", mesh_put_bool(out, store != NULL && store_was_left_open(store)));
+    VITALS_PUT("partial_partition", mesh_put_bool(out, atomic_load_explicit(&v->is_partitioned, memory_order_relaxed)));
+    VITALS_PUT("fetches", fetch_report_servers(rt->fetches.context, now_ns, out));
+    VITALS_PUT("logged", vitals_put_logged(rt->log.tail, out));
+    pthread_mutex_lock(&v->lock);
+    VITALS_PUT("losses", vitals_put_losses(v, now_ns, out));
+    VITALS_PUT("missing", mesh_put_term(out, v->missing.len > 0 ? mesh_buf_term(&v->missing) : mesh_constant("[]")));
+    VITALS_PUT("reports", vitals_put_reports(v, out));
     pthread_mutex_unlock(&v->lock);
-    const int rc = items_finish(&losses, losses_out);
-    return rc ? rc : items_finish(&reports, reports_out);
+    return rc;
 }
 
 int vitals_build(struct vitals *v, uint64_t now_ns, mesh_buf *out)
 {
-    struct store *store = v->node->durable.store;
-    struct vitals_sample now = {.modules = NULL};
-    LOCAL_BUF(errors);
-    LOCAL_BUF(limits);
-    LOCAL_BUF(spans);
-    LOCAL_BUF(losses);
-    LOCAL_BUF(reports);
-    LOCAL_BUF(fetches);
-    LOCAL_BUF(lost);
-    LOCAL_BUF(refusals);
+    int rc = mesh_put_map(out, VITALS_RECENT_KEYS + VITALS_CURRENT_KEYS);
     vitals_tick(v, now_ns);
     pthread_mutex_lock(&v->samples_lock);
-    const struct vitals_sample then = v->samples[VITALS_SAMPLES - 1];
-    int rc = vitals_read_sample(v, now_ns, &now);
-    rc = rc ? rc : vitals_put_errors(&then, &now, &errors);
+    rc = rc ? rc : vitals_put_recent(v, now_ns, out);
     pthread_mutex_unlock(&v->samples_lock);
-    free(now.modules);
-    rc = rc ? rc : vitals_put_limits(&then, &now, &limits);
-    rc = rc ? rc
-            : mesh_build(&spans, "%{sent: ~u, dropped: ~u}", now.spans.sent - then.spans.sent,
-                         now.spans.dropped - then.spans.dropped);
-    rc = rc ? rc : vitals_put_rare(now.lost_states, now_ns, &lost);
-    rc = rc ? rc : vitals_put_rare(now.schema_refusals, now_ns, &refusals);
-    rc = rc ? rc : vitals_put_records(v, now_ns, &losses, &reports);
-    rc = rc ? rc : fetch_report_servers(v->node->runtime.fetches.context, now_ns, &fetches);
-    return rc ? rc
-              : mesh_build(out,
-                           "%{span_ms: ~u, errors: ~t, limits: ~t, spans: ~t, "
-                           "lost_states: ~t, schema_refusals: ~t, "
-                           "memory_bytes: ~u, memory_limit_bytes: ~u, open_files: ~u, max_files: ~u, stopping: ~o, "
-                           "left_open: ~o, losses: ~t, partial_partition: ~o, fetches: ~t, reports: ~t}",
-                           duration_ms_between(then.at_ns, now_ns), mesh_buf_term(&errors), mesh_buf_term(&limits),
-                           mesh_buf_term(&spans), mesh_buf_term(&lost), mesh_buf_term(&refusals), os_resident_bytes(),
-                           os_memory_limit(), os_open_files(), descriptors_limit(),
-                           state_stop_began_ns(&v->node->runtime) != 0, store != NULL && store_was_left_open(store),
-                           mesh_buf_term(&losses), atomic_load_explicit(&v->is_partitioned, memory_order_relaxed),
-                           mesh_buf_term(&fetches), mesh_buf_term(&reports));
+    return rc ? rc : vitals_put_current(v, now_ns, out);
 }

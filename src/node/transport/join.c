@@ -150,6 +150,7 @@ static void join_become_member(struct join *j, const mesh_cluster_options *o)
 {
     const struct transport transport = {&join_transport_ops, j};
     const struct membership_options membership = {.discovery = o->discovery_count > 0,
+                                                  .needs_discovered = o->wait_for_dns,
                                                   .join_ms = o->join_ms,
                                                   .claim_ms = o->claim_ms,
                                                   .boot_ms = o->boot_ms,
@@ -262,6 +263,7 @@ int join_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh
     j->node = node;
     j->hidden = options->hidden;
     j->overlapping = options->overlapping_partitions;
+    j->waits_for_dns = options->wait_for_dns;
     j->allow_plain = options->allow_plain;
     j->has_old_cookie = join_has_old_cookie(options);
     admission_init(&j->admission, options);

@@ -77,7 +77,7 @@ struct join {
     struct net *net;
     bool hidden;
     bool overlapping; /* the option overlapping_partitions */
-    bool allow_plain, has_old_cookie;
+    bool allow_plain, has_old_cookie, waits_for_dns;
     struct join_startup *startup; /* set only during join_begin */
     mesh_buf to_mesh;             /* the control tuple of all membership messages */
 
@@ -107,12 +107,13 @@ struct join {
     struct join_strategy strategies[JOIN_STRATEGIES_MAX];
     size_t ready_count; /* strategies that have reported at least once */
     size_t strategy_count;
-    struct discovered_node *names; /* discovery.c */
     struct admission admission;
-    uint64_t plain_warning_ms; /* when allow_plain is next logged */
-    uint64_t began_ns;
-    bool discovered, wait_logged; /* initial discovery is complete; the wait has been logged */
-    uint32_t connected_ticks;     /* consecutive ticks connected to all nodes that the peers know */
+    uint64_t plain_warning_ms;            /* when allow_plain is next logged */
+    uint64_t began_ms, listed_ms;         /* the start of discovery, and of its timeout */
+    uint64_t wait_log_ms, missing_due_ms; /* when the wait is next logged, and the missing nodes are next reported */
+    bool discovered;                      /* initial discovery is complete */
+    bool stopped_discovery;               /* the strategies may have been freed */
+    uint32_t connected_ticks;             /* consecutive ticks connected to all nodes that the peers know */
     uv_timer_t tick;
     struct poll_callback close;
     uint32_t parts; /* number of open handles: the tick and the strategies */
@@ -230,10 +231,10 @@ bool oversized_replace(struct join_peer *p, const struct control *c, struct cont
 /* discovery.c; runs on worker 0. The strategy names must be valid. On MESH_EINVAL or MESH_ESYSTEM the strategies before
  * the failed one are running and must be stopped. */
 int join_discovery_start(struct join *j, const mesh_discovery *discovery, size_t count, mesh_reason *reason);
-const void *join_discovery_options(const mesh_discovery *d);  /* returns zeroed options if d has none */
-void join_discovery_failed(struct join *j, const char *name); /* a connection attempt failed */
-void join_discovery_tick(struct join *j);                     /* every JOIN_TICK_MS */
-void join_discovery_stop(struct join *j);                     /* calls join_part_closed for each strategy */
+const void *join_discovery_options(const mesh_discovery *d); /* returns zeroed options if d has none */
+void join_discovery_failed(struct join *j, const char *name, const struct net_reason *reason); /* a dial */
+void join_discovery_tick(struct join *j);                                                      /* every JOIN_TICK_MS */
+void join_discovery_stop(struct join *j); /* calls join_part_closed for each strategy */
 void join_part_closed(void *context);
 
 /* rotation.c */

@@ -218,7 +218,7 @@ static void join_link_on_dial_failed(void *context, const char *name, const stru
     if (reason->why == NET_STOPPING || reason->why == NET_TIMEOUT) /* otherwise there is no such recipient */
         join_link_note_lost(j, name, remote_count_queued(j->node->remote, mesh_str(name)));
     admission_on_dial_failed(j, name, reason);
-    join_discovery_failed(j, name);
+    join_discovery_failed(j, name, reason);
     services_down(j, name);
     remote_peer_down(j->node->remote, join_link_running_worker(), mesh_str(name));
     pthread_mutex_lock(&j->lock);

@@ -7,9 +7,10 @@
 module="$2"
 PATH="$PATH:/usr/sbin"
 
-ports=$("$(dirname "$0")/../../support/free_ports.pl" 2 $$)
-dns_port="${ports% *}"
-mesh_port="${ports#* }"
+ports=$("$(dirname "$0")/../../support/free_ports.pl" 3 $$)
+read -r dns_port mesh_port http_port <<END
+$ports
+END
 HOME="$dir"
 export HOME
 cookie=mesh
@@ -82,7 +83,16 @@ printf '127.0.0.2 game.test\n127.0.0.3 game.test\n127.0.0.4 game.test\n127.0.0.6
 kill -HUP $dns
 await grep -q 'INFO refusal ended; starting to serve' "$dir/127.0.0.6.err"
 
-# Its record goes, and then the server: whoever is connected stays.
+# With --wait-for-dns, a node does not serve while its name has no records, and says why.
+start 127.0.0.7 --wait-for-dns --dns-poll-query late.test --dns-poll-node-basename game --dns-poll-poll-interval 50 \
+    --dns-poll-server "127.0.0.1:$dns_port" --http "127.0.0.1:$http_port"
+says() { curl -s "http://127.0.0.1:$http_port/health" | grep -F "$1"; }
+await says '"starting","why":"the node waits until DNS lists it under late.test '
+printf '127.0.0.7 late.test\n' >>"$dir/hosts"
+kill -HUP $dns
+await grep -q ' is ready; ' "$dir/127.0.0.7.out"
+
+# The records go, and then the server: whoever is connected stays.
 printf '127.0.0.2 game.test\n' >"$dir/hosts"
 kill -HUP $dns
 kill $dns

@@ -279,6 +279,31 @@ static void a_table_of_fixed_names_takes_no_more(void **state)
     roster_fini(&r);
 }
 
+static void a_name_is_absent_since_its_first_failure_until_it_is_connected_or_unlisted(void **state)
+{
+    (void)state;
+    struct world w;
+    struct roster r;
+    struct roster_absence absent;
+    start(&r, &w);
+    list(&r, "a@h", 0, 9000);
+    roster_note_failure(&r, mesh_str("stranger@h"), (struct roster_failure){"unknown", ROSTER_SILENCE, 1});
+    assert_true(roster_next_absent(&r, &(size_t){0}, 0, &absent));
+    assert_null(absent.failure.why);
+    roster_note_failure(&r, mesh_str("a@h"), (struct roster_failure){"silent", ROSTER_SILENCE, 5});
+    roster_note_failure(&r, mesh_str("a@h"), (struct roster_failure){"cookie", ROSTER_MISMATCH, 7});
+    assert_true(roster_next_absent(&r, &(size_t){0}, 10, &absent));
+    assert_string_equal(absent.failure.why, "cookie");
+    assert_true(absent.failure.at_ms == 5 && absent.failure.answer == ROSTER_MISMATCH && !absent.is_trusted);
+    world_connect(&w, "a@h");
+    assert_false(roster_next_absent(&r, &(size_t){0}, 20, &absent));
+    world_connect(&w, NULL);
+    assert_true(roster_next_absent(&r, &(size_t){0}, 30, &absent));
+    assert_true(absent.failure.why == NULL && absent.is_trusted);
+    assert_false(roster_next_absent(&r, &(size_t){0}, 9000, &absent));
+    roster_fini(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -293,6 +318,7 @@ int main(void)
         cmocka_unit_test(a_packet_of_a_connected_node_is_enough_to_come_first),
         cmocka_unit_test(a_full_table_evicts_the_oldest_untrusted_name),
         cmocka_unit_test(a_table_of_fixed_names_takes_no_more),
+        cmocka_unit_test(a_name_is_absent_since_its_first_failure_until_it_is_connected_or_unlisted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -329,6 +329,13 @@ static void options_are_checked_and_earlier_sizes_are_accepted(void **state)
     (void)state;
     stop(nodes_start(names[A], &o, &rc));
     assert_int_equal(rc, MESH_EINVAL);
+    o.allow_plain = false;
+    o.reserved = &o;
+    stop(nodes_start(names[A], &o, &rc));
+    assert_int_equal(rc, MESH_EINVAL);
+    o.size = offsetof(mesh_cluster_options, reserved);
+    stop(nodes_start(names[A], &o, NULL));
+    o.allow_plain = true;
     o.size = offsetof(mesh_cluster_options, old_cookie);
     mesh_node *a = nodes_start(names[A], &o, NULL);
     assert_int_equal(mesh_cluster_stats_read(a, &stats), MESH_OK);

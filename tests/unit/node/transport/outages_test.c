@@ -11,10 +11,13 @@
 #include <uv.h>
 
 #include "actor/runtime/message/signals.h"
+#include "base/term/local_buf.h"
+#include "base/util/clock.h"
 #include "net/distribution/epmd/epmd_server.h"
 #include "net/distribution/outbox.h"
 #include "net/distribution/peers.h"
 #include "node/core/node.h"
+#include "node/core/vitals.h"
 #include "support/net/epmd_loop.h"
 #include "unit/node/transport/mock_peer.h"
 
@@ -330,12 +333,12 @@ static int open_dns(char server[32])
     return fd;
 }
 
-/* Answers one query with the address 127.0.0.2. */
-static void answer_dns(int fd)
+/* Answers one query with the address 127.0.0.HOST, or for 0 with "no such name". */
+static void answer_dns(int fd, uint8_t host)
 {
     enum { HEADER_BYTES = 12, QUERY_BYTES = 512 };
-    static const uint8_t flags_and_counts[] = {0x85, 0x80, 0, 1, 0, 1, 0, 0, 0, 0};
-    static const uint8_t record[] = {0xc0, HEADER_BYTES, 0, 1, 0, 1, 0, 0, 0, 30, 0, 4, 127, 0, 0, 2};
+    const uint8_t flags_and_counts[] = {0x85, host != 0 ? 0x80 : 0x83, 0, 1, 0, host != 0, 0, 0, 0, 0};
+    const uint8_t record[] = {0xc0, HEADER_BYTES, 0, 1, 0, 1, 0, 0, 0, 30, 0, 4, 127, 0, 0, host};
     uint8_t packet[2 * QUERY_BYTES] = {0};
     struct sockaddr_in from;
     socklen_t len = sizeof from;
@@ -343,7 +346,7 @@ static void answer_dns(int fd)
     const size_t end = HEADER_BYTES + strlen((char *)packet + HEADER_BYTES) + 5; /* after name, type and class */
     memcpy(packet + 2, flags_and_counts, sizeof flags_and_counts);
     memcpy(packet + end, record, sizeof record);
-    assert_true(sendto(fd, packet, end + sizeof record, 0, (struct sockaddr *)&from, len) > 0);
+    assert_true(sendto(fd, packet, end + (host != 0 ? sizeof record : 0), 0, (struct sockaddr *)&from, len) > 0);
 }
 
 static void a_pod_outwaits_stale_addresses_before_it_serves_alone(void **state)
@@ -353,14 +356,93 @@ static void a_pod_outwaits_stale_addresses_before_it_serves_alone(void **state)
     const int fd = open_dns(server);
     const mesh_kubernetes_dns_options dns = {.service = "pods.test.", .application_name = "a", .server = server};
     node_start((mesh_cluster_options){.discovery = &(mesh_discovery){"kubernetes_dns", &dns}, .discovery_count = 1});
-    answer_dns(fd);
+    answer_dns(fd, 2);
     assert_logged("WARN cannot connect to node peer=a@127.0.0.2 *");
     skipped_s += 30;
-    assert_logged("INFO waiting for discovery before serving");
+    assert_logged("INFO waiting for discovery before serving why=*listed pod a@127.0.0.2*");
     skipped_s += 10;
     assert_logged("WARN discovery timed out; serving without it");
     node_stop();
     close(fd);
+}
+
+static mesh_health read_health(void)
+{
+    mesh_health health = {.size = sizeof health};
+    assert_int_equal(mesh_health_read(node, &health), MESH_OK);
+    return health;
+}
+
+/* Starts a node whose DNS server, which it returns, says "no such name". */
+static int start_unlisted(bool waits)
+{
+    char server[32];
+    const int fd = open_dns(server);
+    const mesh_kubernetes_dns_options dns = {
+        .service = "pods.test.", .application_name = "a", .server = server, .polling_interval_ms = 10};
+    node_start((mesh_cluster_options){.discovery = &(mesh_discovery){"kubernetes_dns", &dns},
+                                      .discovery_count = 1,
+                                      .boot_ms = 1,
+                                      .wait_for_dns = waits});
+    assert_int_equal(mesh_register_capability(node, "game", NULL), MESH_OK);
+    answer_dns(fd, 0);
+    return fd;
+}
+
+static void a_pod_serves_only_once_dns_lists_it(void **state)
+{
+    (void)state;
+    const int fd = start_unlisted(true);
+    assert_logged("INFO DNS name has no records *");
+    skipped_s += 5;
+    assert_logged("INFO waiting for discovery before serving why=*until DNS lists it under pods.test.*");
+    skipped_s += 60;
+    assert_logged("WARN DNS does not list this node name=pods.test.");
+    assert_int_equal(read_health().state, MESH_HEALTH_STARTING);
+    assert_non_null(strstr(read_health().why.text, "until DNS lists it under pods.test."));
+    answer_dns(fd, 1);
+    assert_int_equal(mesh_wait_for(node, 1, 60000), MESH_OK);
+    assert_int_equal(logged_count("*discovery timed out*"), 0);
+    node_stop();
+    close(fd);
+}
+
+static void a_service_of_ready_pods_lets_the_first_one_serve(void **state)
+{
+    (void)state;
+    const int fd = start_unlisted(false);
+    assert_int_equal(mesh_wait_for(node, 1, 60000), MESH_OK);
+    assert_int_equal(logged_count("*discovery timed out*"), 0);
+    node_stop();
+    close(fd);
+}
+
+/* Waits until the node's vitals match a pattern without holes. */
+#define AWAIT_VITALS(pattern)                                                                                          \
+    for (int tries = 0;; tries++, usleep(5000)) {                                                                      \
+        LOCAL_BUF(vitals);                                                                                             \
+        assert_int_equal(vitals_build(node->vitals, clock_now_ns(), &vitals), MESH_OK);                                \
+        if (mesh_match(mesh_buf_term(&vitals), pattern) == MESH_OK)                                                    \
+            break;                                                                                                     \
+        assert_true(tries < 6000);                                                                                     \
+    }
+
+static void a_listed_node_is_missing_until_it_connects(void **state)
+{
+    (void)state;
+    const mesh_epmd_list_options list = {.hosts = (const char *[]){PEER}, .count = 1, .timeout_ms = 100};
+    node_start((mesh_cluster_options){
+        .discovery = &(mesh_discovery){"epmd", &list}, .discovery_count = 1, .dial_port = free_port()});
+    assert_logged("WARN cannot connect to node peer=" PEER " *");
+    AWAIT_VITALS("%{missing: [], logged: [%{message: \"cannot connect to node\"}]}")
+    assert_logged("WARN cannot connect to node peer=" PEER " *"); /* the first failure is recorded by now */
+    skipped_s += 20;
+    AWAIT_VITALS("%{missing: [%{node: \"" PEER "\", why: \"" PHRASE_PORT_UNREACHABLE "\"}]}")
+    peer_connect(&peer, 0);
+    skipped_s += 1;
+    AWAIT_VITALS("%{missing: []}")
+    link_close(&peer);
+    node_stop();
 }
 
 static void a_wait_for_discovery_is_logged_and_ends(void **state)
@@ -371,7 +453,7 @@ static void a_wait_for_discovery_is_logged_and_ends(void **state)
     const mesh_dns_poll_options dns = {.query = "nodes.test", .node_basename = "a", .server = server};
     node_start((mesh_cluster_options){.discovery = &(mesh_discovery){"dns_poll", &dns}, .discovery_count = 1});
     skipped_s += 5;
-    assert_logged("INFO waiting for discovery before serving");
+    assert_logged("INFO waiting for discovery before serving *");
     assert_int_equal(logged_count("*discovery timed out*"), 0);
     skipped_s += 25;
     assert_logged("WARN discovery timed out; serving without it");
@@ -396,6 +478,9 @@ int main(void)
         cmocka_unit_test(a_silent_handshake_times_out),
         cmocka_unit_test(a_wait_for_discovery_is_logged_and_ends),
         cmocka_unit_test(a_pod_outwaits_stale_addresses_before_it_serves_alone),
+        cmocka_unit_test(a_pod_serves_only_once_dns_lists_it),
+        cmocka_unit_test(a_service_of_ready_pods_lets_the_first_one_serve),
+        cmocka_unit_test(a_listed_node_is_missing_until_it_connects),
     };
     setenv("ERL_EPMD_ADDRESS", "127.0.0.1", 1);
     setenv("PATH", "/nowhere", 1); /* so that the node serves epmd itself */
