@@ -246,7 +246,13 @@ static bool client_explain(const struct admin_request *request, const struct adm
 
 struct admin_request client_request(struct client *c, const char *function, mesh_term args, uint32_t timeout_ms)
 {
-    return (struct admin_request){c->node,     c->store, function, args, timeout_ms, .explain = client_explain,
+    return (struct admin_request){.node = c->node,
+                                  .store = c->store,
+                                  .through = c->target,
+                                  .function = function,
+                                  .args = args,
+                                  .timeout_ms = timeout_ms,
+                                  .explain = client_explain,
                                   .context = c};
 }
 
@@ -444,6 +450,7 @@ int client_connect(struct client *c)
     if (c->store_name != NULL)
         return client_open_store(c);
     c->resolved.uses = client_uses_setting;
+    resolve_default_file(&c->resolved);
     int code = client_prefer_dev_node(c);
     if (code == EXIT_DONE)
         code = resolve(&c->resolved, c->command);

@@ -30,7 +30,8 @@ static const struct flag invocation_client_flags[] = {
      "node to query; without a host, a short name on this machine (default: the node in --config, else that of this "
      "folder's mesh dev, else the first local C node, by name, that accepts the cookie)",
      CLIENT_FIELD(node_name)},
-    {"config", "FILE", "read the node's name, cookie and connection settings from FILE", CLIENT_FIELD(resolved.file)},
+    {"config", "FILE", "read the node's name, cookie and connection settings from FILE (default: $MESH_CONFIG)",
+     CLIENT_FIELD(resolved.file)},
     {"cookie", "COOKIE", "cluster cookie (visible to other users in `ps`)", .kind = FLAG_SETTING},
     {"cookie-file", "FILE", "read the cookie from FILE (default: ~/.erlang.cookie)", .kind = FLAG_SETTING},
     {"old-cookie", "COOKIE", "second cookie, for nodes that have not changed yet", .kind = FLAG_SETTING},

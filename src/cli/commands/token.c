@@ -42,8 +42,8 @@ static const struct flag cli_token_flags[] = {
     {"jwt-audience", "TEXT", "the claim aud", .kind = FLAG_SETTING},
     {"jwt-extra-audience", "TEXT", "without --jwt-audience, the first is the claim aud", .kind = FLAG_SETTING},
     {"jwt-claim", "NAME=VALUE", "claim that the node requires; of several values, the first", .kind = FLAG_SETTING},
-    {"config", "FILE", "read these jwt settings from a node's configuration file", CLIENT_FIELD(resolved.file),
-     .last_wins = true},
+    {"config", "FILE", "read these jwt settings from a node's configuration file (default: $MESH_CONFIG)",
+     CLIENT_FIELD(resolved.file), .last_wins = true},
     {0}};
 
 static int cli_token_fail(const char *what, const char *why)
@@ -203,6 +203,7 @@ static int cli_token_run(struct invocation *in)
     struct cli_token *t = in->options;
     t->resolved = &in->client->resolved;
     t->resolved->uses = cli_token_uses_setting;
+    resolve_default_file(t->resolved);
     t->claims = json_object();
     t->topics = json_array();
     int code = cli_token_parse_args(t, in->words[0]);

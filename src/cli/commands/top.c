@@ -65,17 +65,18 @@ static bool cli_top_fail_over(struct cli_top *top, mesh_buf *info)
 {
     const struct view *known = &top->now->survey.info;
     struct client *c = top->client;
+    char failed[MESH_NAME_SIZE];
     mesh_reason reason;
+    memcpy(failed, c->target, sizeof failed);
     for (size_t i = 0; i < known->count; i++) {
         const struct view_node *s = &known->nodes[i];
-        if (s->beam || !s->answered || strcmp(s->name, c->target) == 0)
+        if (s->beam || !s->answered || strcmp(s->name, failed) == 0)
             continue;
-        mesh_buf_clear(info);
-        if (client_try_call(c, s->name, "info", client_no_args(), c->timeout_ms, info, &reason)) {
-            memcpy(c->target, s->name, sizeof c->target);
+        memcpy(c->target, s->name, sizeof c->target);
+        if (client_try_call(c, c->target, "info", client_no_args(), c->timeout_ms, info, &reason))
             return true;
-        }
     }
+    memcpy(c->target, failed, sizeof failed);
     return false;
 }
 

@@ -216,6 +216,13 @@ int resolve_sources(struct resolved *r, const struct command *command)
     return EXIT_DONE;
 }
 
+void resolve_default_file(struct resolved *r)
+{
+    const char *file = getenv("MESH_CONFIG");
+    if (r->file == NULL && file != NULL && file[0] != '\0')
+        r->file = file;
+}
+
 int resolve(struct resolved *r, const struct command *command)
 {
     struct host host = {"", ""};

@@ -4,16 +4,19 @@
 
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include <mesh/process.h>
 
 #include "base/term/items.h"
+#include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/os/os_clock.h"
 
+enum { ADMIN_CLIENT_RELAY_MS = 1000 }; /* further time for the node that relays a call */
 enum { ADMIN_CLIENT_HOPS_MAX = 5, VIEW_TASKS_MAX = 63, VIEW_SERVICE_TASKS_MAX = 7 };
 
-static int admin_client_error_of(mesh_bytes name)
+int admin_client_error_of(mesh_bytes name)
 {
     for (int error = 1; error <= MESH_EBADJSON; error++)
         if (bytes_equal_text(name, mesh_error_name(error)))
@@ -35,14 +38,45 @@ static int admin_client_fail(const struct admin_request *request, struct admin_f
     return error;
 }
 
+/* Calls f->node through another node, which is the one at fault if it does not answer. Returns MESH_ENOPROCESS if the
+ * function has not run: that node is of an earlier release, is overloaded, or lacks the link or the right. */
+static int admin_client_relay(const struct admin_request *request, struct admin_failure *f, mesh_buf *value)
+{
+    LOCAL_BUF(args);
+    LOCAL_BUF(reply);
+    mesh_term relayed;
+    int error;
+    int rc = mesh_build(&args, "[~s, ~s, ~t, ~u]", f->node, request->function, request->args, request->timeout_ms);
+    rc = rc ? rc
+            : mesh_rpc(request->node, request->through, ADMIN_MODULE, "ask", mesh_buf_term(&args),
+                       request->timeout_ms + ADMIN_CLIENT_RELAY_MS, &reply);
+    if (rc != MESH_OK && rc != MESH_ECRASHED) {
+        f->node = request->through;
+        return rc;
+    }
+    if (rc != MESH_OK || mesh_match(mesh_buf_term(&reply), "{~i, ~t}", &error, &relayed) != MESH_OK ||
+        mesh_match(relayed, "{:error, %{error: :MESH_EDENIED}}") == MESH_OK)
+        return MESH_ENOPROCESS;
+    rc = mesh_put_term(value, relayed);
+    return rc ? rc : error;
+}
+
+static int admin_client_send(const struct admin_request *request, struct admin_failure *f, mesh_buf *value)
+{
+    if (request->store != NULL)
+        return mesh_store_admin(request->store, request->function, request->args, value, &f->store_error);
+    const bool is_relayed = request->through != NULL && strcmp(request->through, f->node) != 0;
+    const int rc = is_relayed ? admin_client_relay(request, f, value) : MESH_ENOPROCESS;
+    return rc != MESH_ENOPROCESS ? rc
+                                 : mesh_rpc(request->node, f->node, ADMIN_MODULE, request->function, request->args,
+                                            request->timeout_ms, value);
+}
+
 int admin_client_call(const struct admin_request *request, const char *node, mesh_buf *value, mesh_reason *why)
 {
     struct admin_failure f = {.node = node};
     mesh_buf_fini(value);
-    const int rc =
-        request->store != NULL
-            ? mesh_store_admin(request->store, request->function, request->args, value, &f.store_error)
-            : mesh_rpc(request->node, node, ADMIN_MODULE, request->function, request->args, request->timeout_ms, value);
+    const int rc = admin_client_send(request, &f, value);
     const mesh_term reply = f.reason = mesh_buf_term(value);
     if (rc == MESH_OK &&
         mesh_match(reply, "{:error, %{error: ~a, text: ~b, reason: ~t}}", &f.name, &f.text, &f.reason) != MESH_OK)

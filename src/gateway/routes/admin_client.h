@@ -30,6 +30,7 @@ struct admin_failure {
 struct admin_request {
     mesh_node *node;         /* the caller */
     const mesh_store *store; /* unless NULL, the function runs on this store instead of any node */
+    const char *through;     /* unless NULL, the node that relays calls to its peers, whom the caller may not reach */
     const char *function;
     mesh_term args;
     uint32_t timeout_ms; /* for each node */
@@ -47,6 +48,9 @@ int admin_client_call(const struct admin_request *request, const char *node, mes
  * calls it. There may be several redirects while shards move. */
 int admin_client_follow(const struct admin_request *request, char at[MESH_NAME_SIZE], mesh_buf *value,
                         mesh_reason *why);
+
+/* Returns the error with this name, or MESH_ESYSTEM. */
+int admin_client_error_of(mesh_bytes name);
 
 /* Whether the value of a failed call says that the node does not have the function. */
 bool admin_client_is_undefined(mesh_term value);

@@ -43,8 +43,12 @@ static bool gather_explain(const struct admin_request *request, const struct adm
 static struct admin_request gather_request(const struct gather_job *w, const char *function, mesh_term args,
                                            uint32_t timeout_ms)
 {
-    return (struct admin_request){
-        w->node, NULL, function, args, timeout_ms, .is_service = true, .explain = gather_explain};
+    return (struct admin_request){.node = w->node,
+                                  .function = function,
+                                  .args = args,
+                                  .timeout_ms = timeout_ms,
+                                  .is_service = true,
+                                  .explain = gather_explain};
 }
 
 /* Calls the target node. If it is unreachable, tries the other connected nodes and makes the first to reply the new

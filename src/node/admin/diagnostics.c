@@ -1,7 +1,10 @@
 /* The mesh_admin functions health, vitals, history, log and crashing, which report a node's condition and its recent
- * statistics, log lines and crashes. */
+ * statistics, log lines and crashes; and ask, by which a tool reaches the node's peers. */
 #include "actor/runtime/actor.h"
 #include "base/term/items.h"
+#include "base/term/local_buf.h"
+#include "base/term/nil.h"
+#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/log/log_tail.h"
 #include "node/admin/jobs.h"
@@ -91,4 +94,26 @@ enum spawn_outcome admin_crashing(struct functions *f, mesh_term args, mesh_buf 
                   backoff_refuses(&rt->backoff, culprit.class_index, name, now_ns));
     }
     return outcome_of(items_finish(&crashes, result), result);
+}
+
+/* ---- ask ---- */
+
+enum spawn_outcome admin_ask(struct functions *f, mesh_term args, mesh_buf *result)
+{
+    const struct transport *t = &f->node->transport;
+    char peer[MESH_NAME_SIZE], function[MESH_NAME_SIZE];
+    mesh_bytes peer_name, function_name;
+    mesh_term peer_args;
+    uint32_t timeout_ms;
+    if (mesh_match(args, "[~b, ~b, ~t, ~u]", &peer_name, &function_name, &peer_args, &timeout_ms) != MESH_OK ||
+        peer_name.len >= sizeof peer || function_name.len >= sizeof function || timeout_ms == 0)
+        return outcome_badarg(result);
+    bytes_to_text(peer, peer_name);
+    bytes_to_text(function, function_name);
+    LOCAL_BUF(value);
+    const int rc =
+        t->ops->ask != NULL ? t->ops->ask(t->context, peer, function, peer_args, timeout_ms, &value) : MESH_ENOPROCESS;
+    if (rc == MESH_ENOPROCESS)
+        return OUTCOME_BUILD(result, ":unlinked");
+    return OUTCOME_BUILD(result, "{~i, ~t}", rc, value.len > 0 ? mesh_buf_term(&value) : term_nil());
 }

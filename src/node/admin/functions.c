@@ -324,6 +324,7 @@ static const struct functions_row {
     {"purge", 4, admin_purge, ADMIN_USES_STORE | ADMIN_OFFLINE},
     {"health", 0, admin_health, ADMIN_BLOCKS},
     {"vitals", 0, admin_vitals, ADMIN_BLOCKS},
+    {"ask", 4, admin_ask, ADMIN_BLOCKS | ADMIN_NEEDS_CLUSTER},
     {"history", 1, admin_history, ADMIN_BLOCKS},
     {"log", 1, admin_log, ADMIN_BLOCKS},
     {"crashing", 0, admin_crashing, ADMIN_BLOCKS},

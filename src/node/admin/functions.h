@@ -32,6 +32,8 @@
  *                                 certificate_expires_ms, chain_expires_ms, ca_expires_ms, tls_files_refused,
  *                                 plain_allowed, plain_links, old_cookie_links
  *    vitals()                   recent errors, lost peers, resources and reports: node/core/vitals.h
+ *    ask(Node, Function, Args, TimeoutMs)
+ *                               calls a function of a linked peer: {Error, Value} as from mesh_rpc, or :unlinked
  *    history(Seconds)           statistics of up to the last hour: node/core/services/stats_history.h
  *    log(Seconds)               [%{number, at_ms, level, message, fields}]: log_tail.h. 0: all retained lines
  *    crashing()                 [%{capability, module, id, crashes, ago_ms, backs_off}]: recently crashed ids

@@ -48,7 +48,7 @@ enum spawn_outcome job_start(struct functions *f, const struct spawn_call *call,
 
 /* The jobs in the table of functions.c, one line for each file. */
 extern admin_fn admin_describe;
-extern admin_fn admin_health, admin_vitals, admin_history, admin_log, admin_crashing;
+extern admin_fn admin_health, admin_vitals, admin_history, admin_log, admin_crashing, admin_ask;
 extern admin_fn admin_send_call, admin_send_cast;
 extern admin_fn admin_store, admin_letters, admin_letter_counts, admin_edit;
 extern admin_fn admin_waits, admin_busy, admin_hot_ids, admin_modules, admin_crashes, admin_builds;

@@ -123,7 +123,8 @@ static int missing_ask_peer(struct mesh_node *node, const char *peer)
     mesh_term entries, entry;
     uint32_t count = 0;
     LOCAL_BUF(reply);
-    const int rc = node->transport.ops->ask(node->transport.context, peer, "modules", &reply);
+    const int rc = node->transport.ops->ask(node->transport.context, peer, "modules", mesh_constant("[]"),
+                                            MESH_DEFAULT_TIMEOUT_MS, &reply);
     if (rc == MESH_OK && mesh_match(mesh_buf_term(&reply), "%{modules: ~t}", &entries) == MESH_OK) {
         mesh_reader r = mesh_reader_of(entries);
         (void)mesh_read_list(&r, &count);

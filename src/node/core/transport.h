@@ -77,8 +77,10 @@ struct transport_ops {
     /* Returns the bytes that connected peers, hidden ones too, must still take to have all messages before the last
      * mark. Unless that is 0, it names one such peer. NULL means 0. */
     uint64_t (*count_untaken)(void *context, char peer[MESH_NAME_SIZE]);
-    /* Calls a function of a peer's mesh_admin without arguments, and blocks as mesh_rpc does. May be NULL. */
-    int (*ask)(void *context, const char *peer, const char *function, mesh_buf *reply);
+    /* Calls a function of a peer's mesh_admin, and blocks as mesh_rpc does. MESH_ENOPROCESS: the peer is not linked.
+     * May be NULL. */
+    int (*ask)(void *context, const char *peer, const char *function, mesh_term args, uint32_t timeout_ms,
+               mesh_buf *reply);
     /* Closes each link once its peer has taken all output, or at until_ns (clock_now_ns). Returns the bytes of messages
      * that peers have not taken, also on links that have failed since the node began to stop, and unless that is 0,
      * names one such peer. On return, no node_link_ function is running or will be called. Called on a plain thread,

@@ -393,12 +393,15 @@ static uint64_t join_link_transport_count_untaken(void *context, char peer[MESH_
     return total;
 }
 
-static int join_link_transport_ask(void *context, const char *peer, const char *function, mesh_buf *reply)
+static int join_link_transport_ask(void *context, const char *peer, const char *function, mesh_term args,
+                                   uint32_t timeout_ms, mesh_buf *reply)
 {
-    LOCAL_BUF(args);
-    const int rc = mesh_build(&args, "[]");
-    return rc ? rc
-              : join_rpc(context, peer, "mesh_admin", function, mesh_buf_term(&args), MESH_DEFAULT_TIMEOUT_MS, reply);
+    struct join *j = context;
+    struct net_link *link = net_find(j->net, mesh_str(peer));
+    if (link == NULL)
+        return MESH_ENOPROCESS;
+    net_link_release(link);
+    return join_rpc(j, peer, "mesh_admin", function, args, timeout_ms, reply);
 }
 
 const struct transport_ops join_transport_ops = {.send = join_link_transport_send,

@@ -1,8 +1,10 @@
-/* Tests how the admin client decodes failures and follows redirects. A script of replies replaces mesh_rpc. */
+/* Tests how the admin client decodes failures, follows redirects and relays calls.
+ * A script of replies replaces mesh_rpc. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -13,23 +15,29 @@
 static const char *const *replies;
 static int rpc_error;
 static enum admin_cause cause;
+static char calls[128]; /* as "NODE FUNCTION;" */
+static const char *culprit;
 
 int __wrap_mesh_rpc(mesh_node *node, const char *target, const char *module, const char *function, mesh_term args,
                     uint32_t timeout_ms, mesh_buf *value);
 int __wrap_mesh_rpc(mesh_node *node, const char *target, const char *module, const char *function, mesh_term args,
                     uint32_t timeout_ms, mesh_buf *value)
 {
-    (void)node, (void)target, (void)module, (void)function, (void)args, (void)timeout_ms;
+    (void)node, (void)module, (void)args, (void)timeout_ms;
+    snprintf(calls + strlen(calls), sizeof calls - strlen(calls), "%s %s;", target, function);
     const char *reply = *replies++;
     mesh_buf_init(value);
     assert_int_equal(mesh_parse(reply, strlen(reply), value, NULL), MESH_OK);
-    return rpc_error;
+    const int error = rpc_error;
+    rpc_error = MESH_OK;
+    return error;
 }
 
 static bool record_cause(const struct admin_request *request, const struct admin_failure *failure, mesh_reason *why)
 {
     (void)request, (void)why;
     cause = failure->cause;
+    culprit = failure->node;
     return false;
 }
 
@@ -80,11 +88,47 @@ static void follows_at_most_four_redirects(void **state)
     assert_ptr_equal(replies, script + 5);
 }
 
+/* Asks a node through a@h. The first reply has the error, and a second one none. */
+static int call_through(const char *node, const char *first_reply, int error)
+{
+    const struct admin_request request = {
+        .through = "a@h", .function = "show", .args = mesh_constant("[]"), .explain = record_cause};
+    mesh_reason why;
+    LOCAL_BUF(value);
+    replies = (const char *[]){first_reply, ":shown"};
+    rpc_error = error;
+    calls[0] = '\0';
+    const int rc = admin_client_call(&request, node, &value, &why);
+    assert_true(rc != MESH_OK || mesh_match(mesh_buf_term(&value), ":shown") == MESH_OK);
+    return rc;
+}
+
+static void calls_directly_only_if_the_relay_has_not_run_the_function(void **state)
+{
+    char timeout[32];
+    (void)state;
+    assert_int_equal(call_through("a@h", ":shown", MESH_OK), MESH_OK);
+    assert_string_equal(calls, "a@h show;");
+    assert_int_equal(call_through("b@h", "{0, :shown}", MESH_OK), MESH_OK);
+    assert_string_equal(calls, "a@h ask;");
+    snprintf(timeout, sizeof timeout, "{%d, nil}", MESH_ETIMEOUT);
+    assert_int_equal(call_through("b@h", timeout, MESH_OK), MESH_ETIMEOUT);
+    assert_string_equal(culprit, "b@h");
+    assert_int_equal(call_through("b@h", "nil", MESH_ELOST), MESH_ELOST);
+    assert_string_equal(culprit, "a@h");
+    assert_string_equal(calls, "a@h ask;");
+    assert_int_equal(call_through("b@h", ":unlinked", MESH_OK), MESH_OK);
+    assert_int_equal(call_through("b@h", "{0, {:error, %{error: :MESH_EDENIED}}}", MESH_OK), MESH_OK);
+    assert_int_equal(call_through("b@h", "{:EXIT, {:undef, []}}", MESH_ECRASHED), MESH_OK);
+    assert_string_equal(calls, "a@h ask;b@h show;");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(decodes_each_failure),
         cmocka_unit_test(follows_at_most_four_redirects),
+        cmocka_unit_test(calls_directly_only_if_the_relay_has_not_run_the_function),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
