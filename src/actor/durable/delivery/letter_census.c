@@ -6,6 +6,7 @@
 
 #include <mesh/pattern.h>
 
+#include "actor/durable/delivery/clock_mark.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
@@ -14,7 +15,8 @@
 enum { CENSUS_PAYLOAD_SIZE = 200 };
 
 struct census_result {
-    uint64_t counted_ms; /* Unix time */
+    uint64_t counted_ms;  /* Unix time */
+    uint64_t last_set_ms; /* the clock mark */
     mesh_letter_count kinds[LETTERS_KINDS];
     struct item_list sample;
     int rc;
@@ -26,10 +28,9 @@ struct letter_census {
     struct census_result *result;
 };
 
-static struct census_result *census_result_create(uint64_t counted_ms)
+static struct census_result *census_result_create(void)
 {
     struct census_result *r = must_calloc(1, sizeof *r);
-    r->counted_ms = counted_ms;
     items_init(&r->sample);
     return r;
 }
@@ -44,7 +45,7 @@ struct letter_census *letter_census_create(void)
 {
     struct letter_census *census = must_calloc(1, sizeof *census);
     pthread_mutex_init(&census->lock, NULL);
-    census->result = census_result_create(0);
+    census->result = census_result_create();
     return census;
 }
 
@@ -113,7 +114,9 @@ static void census_count_kind(struct census_result *r, struct store *store, stru
 int letter_census_count(struct letter_census *census, struct store *store, struct letters_query query,
                         const _Atomic bool *stop)
 {
-    struct census_result *r = census_result_create(clock_wall_ms()), *unused = r;
+    struct census_result *r = census_result_create(), *unused = r;
+    r->rc = clock_mark_read(store, &r->last_set_ms);
+    r->counted_ms = clock_wall_ms(); /* after the read, so that a current mark is not in the future */
     query.now_ms = r->counted_ms;
     query.context = r;
     for (enum letters_kind kind = 0; kind <= LETTERS_DEAD; kind++) /* fetches have counters of their own */
@@ -156,9 +159,10 @@ int letter_census_build(struct letter_census *census, mesh_buf *out)
                              r->kinds[k].oldest_ms);
     }
     rc = rc ? rc
-            : mesh_build(out, "%{counted_ms: ~u, failing: ~o, post: ~t, reminder: ~t, dead: ~t, letters: ~t}",
-                         r->counted_ms, census->failing, mesh_buf_term(&kinds[LETTERS_POST]),
-                         mesh_buf_term(&kinds[LETTERS_REMINDER]), mesh_buf_term(&kinds[LETTERS_DEAD]), sample);
+            : mesh_build(
+                  out, "%{counted_ms: ~u, last_set_ms: ~u, failing: ~o, post: ~t, reminder: ~t, dead: ~t, letters: ~t}",
+                  r->counted_ms, r->last_set_ms, census->failing, mesh_buf_term(&kinds[LETTERS_POST]),
+                  mesh_buf_term(&kinds[LETTERS_REMINDER]), mesh_buf_term(&kinds[LETTERS_DEAD]), sample);
     pthread_mutex_unlock(&census->lock);
     for (int k = 0; k < LETTERS_KINDS; k++)
         mesh_buf_fini(&kinds[k]);

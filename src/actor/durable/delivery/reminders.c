@@ -31,13 +31,14 @@ struct reminders_occurrence {
 
 /* ---- Rows ---- */
 
-static int reminders_put(struct rows *rows, mesh_bytes name, uint64_t at_ms, mesh_term every, mesh_term message)
+static int reminders_put(struct gate *g, mesh_bytes name, uint64_t at_ms, mesh_term every, mesh_term message)
 {
     LOCAL_BUF(value);
     int rc = mesh_build(&value, "{~t, ~t}", every, message);
     const uint8_t part = mesh_match(every, "~u", &(uint64_t){0}) == MESH_OK ? STORE_REMINDER : STORE_CRON;
     const struct store_row row = {.part = part, .name = name, .value = mesh_buf_bytes(&value), .due_ms = at_ms};
-    return rc ? rc : rows_put(rows, &row);
+    clock_mark_note(&g->runtime->durable->clock_mark);
+    return rc ? rc : rows_put(g->rows, &row);
 }
 
 /* Whether a reminder has this Every and, unless its data is NULL, this message. */
@@ -75,7 +76,7 @@ static int reminders_advance(mesh_term every, uint64_t due_ms, uint64_t now_ms, 
 static int reminders_replace(struct step *s, mesh_bytes name, uint64_t at_ms, mesh_term every, mesh_term message)
 {
     s->gate->has_effect = true;
-    int rc = reminders_put(s->gate->rows, name, at_ms, every, message);
+    int rc = reminders_put(s->gate, name, at_ms, every, message);
     if (rc == MESH_OK)
         rc = delivery_reset_reminder(s, name, at_ms);
     return rc == MESH_OK ? delivery_drop_row(s->gate->rows, LETTER_SUCCESSOR, name) : rc;
@@ -294,7 +295,7 @@ static int reminders_consume(struct step *s, void *letter)
     const struct reminders_occurrence *o = letter;
     if (o->next_ms == 0)
         return rows_drop(s->gate->rows, STORE_REMINDER, o->row->name);
-    return reminders_put(s->gate->rows, o->row->name, o->next_ms, o->every, o->message);
+    return reminders_put(s->gate, o->row->name, o->next_ms, o->every, o->message);
 }
 
 static int reminders_put_back(struct step *s, void *letter, uint64_t wait_ms)
