@@ -9,6 +9,7 @@ mesh_helper_sources(
     os/secret_file.c
     quote.c
     reason.c
+    siphash.c
     defs/stat_defs.c
     utf8.c)
 mesh_sources(
@@ -28,7 +29,6 @@ mesh_sources(
     random.c
     threads/shortage.c
     threads/simulation.c
-    siphash.c
     threads/threads.c
     tree.c
     threads/wait.c

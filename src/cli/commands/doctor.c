@@ -1,4 +1,4 @@
-/* mesh doctor: prints the findings of a cluster, each with its culprit and the next command. */
+/* mesh doctor: prints the findings of a cluster, each with its culprit, its remedy and the next command. */
 #include <stdio.h>
 
 #include "base/json/print.h"
@@ -9,10 +9,10 @@
 #include "gateway/routes/findings/findings.h"
 
 static const char cli_doctor_description[] =
-    "Queries the selected node and each of its peers, and prints what is wrong now: each finding with its\n"
-    "culprit, the command to run next, and its section of the runbook. The dashboard and mesh top show the same\n"
-    "findings. The exit code is 1 if there are any, or if the selected node cannot be reached. Nodes of earlier\n"
-    "releases are checked as far as they report.\n";
+    "Queries the selected node, and through it each of its peers, and prints what is wrong now, causes first:\n"
+    "each finding with its culprit, its remedy, the command to run next, and its section of the runbook. The\n"
+    "dashboard and mesh top show the same findings. The exit code is 1 if there are any, or if the selected node\n"
+    "cannot be reached. Nodes of earlier releases are checked as far as they report.\n";
 
 static void cli_doctor_put(const char *before, mesh_bytes text)
 {
@@ -22,16 +22,18 @@ static void cli_doctor_put(const char *before, mesh_bytes text)
 
 static void cli_doctor_print(mesh_term findings, mesh_term older, size_t nodes)
 {
-    mesh_bytes level, kind, who, what, next, runbook;
+    mesh_bytes level, kind, who, what, remedy, next, runbook;
     uint64_t of_kind, total = 0, run = 0;
     mesh_term item;
     for (struct item_cursor at = items_of(findings); items_next(&at, &item);) {
-        (void)mesh_match(item, "%{level: ~b, kind: ~b, who: ~b, what: ~b, next: ~b, runbook: ~b, of_kind: ~u}", &level,
-                         &kind, &who, &what, &next, &runbook, &of_kind);
+        (void)mesh_match(item,
+                         "%{level: ~b, kind: ~b, who: ~b, what: ~b, remedy: ~b, next: ~b, runbook: ~b, of_kind: ~u}",
+                         &level, &kind, &who, &what, &remedy, &next, &runbook, &of_kind);
         cli_doctor_put("", level);
         cli_doctor_put(": ", kind);
         cli_doctor_put(": ", who);
         cli_doctor_put("\n    ", what);
+        cli_doctor_put("\n    fix:  ", remedy);
         cli_doctor_put("\n    next: ", next);
         cli_doctor_put("\n    see:  ", runbook);
         fputs("\n\n", stdout);

@@ -53,7 +53,8 @@ type Vitals = {
     reports: (Record<"sockets" | "joins" | "span_ms" | "opened" | "identified", number> &
         Record<"refused" | "limits", Refusal[]> & {subjects: Subject[]})[];
 };
-type Finding = Record<"kind" | "level" | "who" | "what" | "node" | "screen", string> & {
+type Finding = Record<"kind" | "level" | "who" | "what" | "remedy" | "node" | "screen", string> & {
+    nodes: string[];
     process: Identity | null;
     of_kind: number;
 };

@@ -13,7 +13,7 @@ function shortened(findings, isWhole) {
         const all = findings.filter((f) => f.kind === kind);
         const total = isWhole ? all[0].of_kind : all.length;
         const more = {...all[0], who: `${count(total - PER_KIND_MAX + 1)} more`, what: "mesh doctor lists them."};
-        const shown = total <= PER_KIND_MAX ? all : [...all.slice(0, PER_KIND_MAX - 1), {...more, process: null}];
+        const shown = total <= PER_KIND_MAX ? all : [...all.slice(0, PER_KIND_MAX - 1), {...more, remedy: "", process: null}];
         return shown.map((f, i) => ({...f, key: `${kind} ${i}`}));
     });
 }
@@ -30,7 +30,7 @@ export class Attention {
     table = new Table("Needs attention", "", (f) => f.key, [
         {title: "problem", look: "kind", value: (f) => ({text: f.kind, look: `badge ${f.level}`})},
         {title: "who", look: "who", value: culpritCell},
-        {title: "what", look: "what", value: (f) => text(f.what)},
+        {title: "what", look: "what", value: (f) => text(`${f.what} ${f.remedy}`.trimEnd())},
         {title: "details", look: "number", value: (f) => ({text: `${f.screen} ›`, href: `#${f.screen.toLowerCase()}`})},
     ]);
 
@@ -47,7 +47,7 @@ export class Attention {
         const result = await queryOne("findings").catch((error) => `Cannot check: ${messageOf(error)}`);
         this.running = false;
         const {findings, older} = typeof result === "string" ? {findings: [], older: []} : result;
-        const shown = findings.filter((f) => !this.only || !f.node || f.node === this.only);
+        const shown = findings.filter((f) => !this.only || !f.node || f.nodes.includes(this.only));
         const clear = shown.length === 0 && typeof result !== "string";
         const partly = older.length > 0 ? `Only partly checked, because of an older version: ${listed(older)}.` : "";
         this.table.show(shortened(shown, !this.only));

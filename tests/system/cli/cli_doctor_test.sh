@@ -44,6 +44,7 @@ await finds '^1 finding on 2 nodes$'
 run 1 on_a doctor
 has_line 'warn: settings differ: stuck-ms'
 has '^    Is [0-9]+ on a@127.0.0.1; 77777 on b@127.0.0.1\.$'
+has '^    fix:  Correct the setting'
 has_line '    see:  docs/runbook.md#when-settings-differ'
 kill_node
 await finds '^error: lost node: b@127.0.0.1$'
@@ -53,7 +54,7 @@ kill_node
 start b --connect a@127.0.0.1 --wait-for 1
 await finds '^error: restarts: b@127.0.0.1$'
 run 1 on_a doctor --json
-has '"kind":"restarts","level":"error","who":"b@127.0.0.1",.*"next":"mesh log a@127.0.0.1",.*"alert":"MeshNodeRestarting"'
+has '"kind":"restarts","level":"error","who":"b@127.0.0.1",.*"remedy":"See why it ended .*"next":"mesh nodes",.*"alert":"MeshNodeRestarting"'
 await sh -c '"$1" top --once --node a@127.0.0.1 | grep -E "^restarts +b@127.0.0.1 +Has been killed"' sh "$program"
 await sh -c '"$1" top --once --json --node a@127.0.0.1 | grep "\"findings\": \[{\"kind\":\"restarts\""' sh "$program"
 
@@ -61,10 +62,10 @@ await sh -c '"$1" top --once --json --node a@127.0.0.1 | grep "\"findings\": \[{
 run 1 on_a call hall Greeter door :wave
 await finds '^error: crash: Greeter door$'
 # shellcheck disable=SC2046 # the words of a command
-run 0 on_a $(on_a doctor | grep -A 2 '^error: crash' | sed -n 's/.*next: mesh //p')
+run 0 on_a $(on_a doctor | grep -A 3 '^error: crash' | sed -n 's/.*next: mesh //p')
 has ' warn process crashed '
 run 1 on_a log nobody@127.0.0.1
-await finds '^    1 message from [ab]@127.0.0.1 failed with MESH_ECRASHED in the last '
+await finds '^    1 message from [ab]@127.0.0.1 failed with MESH_ECRASHED in the last .*: '
 run 0 on_a log
 has '^[0-9-]{10}T[0-9:.]{12}Z [ab]@127.0.0.1 warn process crashed .*reason=":wave"'
 run 0 sort -c -k 1,1 "$dir/out"
@@ -102,6 +103,17 @@ run 0 "$program" doctor --node d@127.0.0.1 --timeout-ms 60000
 # Two nodes with different cookies reach only the one that knows both. The missing link shows from an end of it too.
 start h --cookie new --old-cookie mesh
 start g --connect h@127.0.0.1 --wait-for 1
+
+# Commands reach g, which refuses their cookie, through h. As in a pod, variables name the node and its settings.
+echo 'cookie: new' >"$dir/pod.yml"
+in_pod() { env -u MESH_COOKIE MESH_CONFIG="$dir/pod.yml" MESH_NAME=h@127.0.0.1 "$program" "$@"; }
+run 1 in_pod doctor --timeout-ms 60000
+has ' on 2 nodes$'
+! grep -q 'silent node' "$dir/out" || fail "mesh doctor does not ask through the selected node"
+run 0 in_pod log --timeout-ms 60000
+has " g@127.0.0.1 "
+run 1 in_pod log --node g@127.0.0.1
+
 "$program" run --name i@127.0.0.1 --listen 127.0.0.1 --cookie new --connect h@127.0.0.1 --module "$module" \
     --capability hall >/dev/null 2>&1 & # never ready if g holds some of its shards
 await sh -c '"$1" doctor --node g@127.0.0.1 | grep "^error: missing link: i@127.0.0.1$"' sh "$program"

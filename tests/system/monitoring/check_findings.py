@@ -8,16 +8,15 @@ import sys
 from pathlib import Path
 
 KIND = re.compile(r'^KIND\(\w+, "([^"]*)", (\w+), "[^"]*", "([^"]*)"', re.M)
-ROW = re.compile(r"^\| `([^`]*)` \|.*\| \[([^]]*)\]\(\.\./runbook\.md#(.*)\) \|$", re.M)
+ROW = re.compile(r"^\| `([^`]*)` \| (\w+) \|.*\| \[([^]]*)\]\(\.\./runbook\.md#(.*)\) \|$", re.M)
 
 
 def compare(kinds_text, alerts_text, runbook, reference):
     kinds = {name: (level, section) for name, level, section in KIND.findall(kinds_text)}
     alerts, entries = set(re.findall(r"- alert: (\w+)", alerts_text)), set(re.findall(r"^### (.*)", runbook, re.M))
     documented = {
-        name: (level, section)
-        for level, part in zip(("ERROR", "WARN"), reference.split("## Warnings"))
-        for name, section, anchor in ROW.findall(part)
+        name: (level.upper(), section)
+        for name, level, section, anchor in ROW.findall(reference)
         if anchor == section.lower().replace(" ", "-")
     }
     for name, (_, section) in kinds.items():
@@ -28,6 +27,8 @@ def compare(kinds_text, alerts_text, runbook, reference):
     for name in sorted(kinds.keys() | documented.keys()):
         if kinds.get(name) != documented.get(name):
             yield f"{name}: the reference has {documented.get(name)}, and the source {kinds.get(name)}"
+    if kinds == documented and list(kinds) != list(documented):
+        yield "the reference has another order than the source"
     for alert in sorted(alerts - {section for _, section in kinds.values()}):
         yield f"{alert}: no finding corresponds to this alert"
     for entry in sorted(entry for entry in entries - alerts if entry.startswith("Mesh")):

@@ -31,7 +31,9 @@ has_line 'settings differ: the runbook has no entry When settings differ'
 check 1 "$reference" '/^| `hot id`/d'
 has '^hot id: the reference has None'
 
-sed -n 's/^KIND(.*"mesh \(.*\)")$/\1/p' "$kinds" | sort -u >"$dir/commands"
+sed -n 's/^ *"mesh \([^"]*\)",.*/\1/p' "$kinds" >"$dir/all"
+[ "$(wc -l <"$dir/all")" = "$(grep -c '^KIND(' "$kinds")" ] || fail "a kind has no command"
+sort -u "$dir/all" >"$dir/commands"
 while read -r command words; do
     run 0 "$program" "$command" --help
     for word in $words; do
@@ -42,3 +44,11 @@ sed -n 's/^KIND([^"]*"[^"]*", [A-Z]*, "\([^"]*\)".*/\1/p' "$kinds" | sort -u >"$
 while read -r screen; do
     run 0 grep -F ">$screen</a>" src/gateway/dashboard/index.html
 done <"$dir/screens"
+
+# The log messages that findings quote exist.
+cat src/gateway/routes/findings/*_rules.c | tr '\n' ' ' | grep -oE 'FINDINGS_LOGGED\([^"]*("[^"]*",? *)+' |
+    grep -o '"[^"]*"' | tr '"' '`' >"$dir/messages"
+[ -s "$dir/messages" ] || fail "no finding quotes the log"
+while read -r message; do
+    run 0 grep -F "| $message |" docs/reference/log-messages.md
+done <"$dir/messages"

@@ -1,10 +1,13 @@
-/* The rules that compare nodes: lost and restarted ones, missing links, and differing views, builds and settings. */
+/* The rules that compare nodes: lost, restarted and missing ones, missing links, and differing clocks, views, builds
+ * and settings. */
 #include "gateway/routes/findings/rules.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/util/alloc.h"
 #include "base/util/array.h"
+#include "base/util/durations.h"
 
 enum {
     RULES_SETTLED_MS = 10000, /* a younger node may still be connecting */
@@ -20,6 +23,18 @@ static bool rules_is_listed(const struct view *view, mesh_bytes name)
         if (!view->nodes[i].gone && bytes_equal_text(name, view->nodes[i].name))
             return true;
     return false;
+}
+
+/* Returns a sentence, after a space, with the reason why the i-th node's dials to a peer fail, or an empty text. */
+static struct finding_quote rules_explain_absence(const struct survey *s, size_t i, mesh_bytes peer)
+{
+    struct finding_quote quote = {""};
+    mesh_bytes name, why;
+    struct item_cursor missing = findings_list(survey_reply(&s->vitals, i), "missing");
+    for (mesh_term item; items_next(&missing, &item);)
+        if (mesh_match(item, "%{node: ~b, why: ~b}", &name, &why) == MESH_OK && bytes_equal(name, peer))
+            snprintf(quote.text, sizeof quote.text, " Attempts to connect fail: %.*s.", FINDINGS_TEXT(why));
+    return quote;
 }
 
 /* Counts the runs of a node that another one has lost. A link that breaks repeatedly belongs to one run. */
@@ -51,14 +66,14 @@ static void rules_losses(struct findings *f, const struct survey *s, size_t i)
          items_next(&losses, &item) && mesh_match(item, "%{node: ~b, ago_ms: ~u}", &c.name, &ago_ms) == MESH_OK;) {
         const uint64_t runs = rules_count_runs(vitals, c.name);
         if (runs > 1)
-            findings_add_once(f, FINDING_RESTARTS, c,
-                              "Has been killed or has crashed %" PRIu64 " times in 30 min, last %s ago.", runs,
-                              findings_time(ago_ms).text);
+            findings_add(f, FINDING_RESTARTS, FINDINGS_CAUSE(c, c.name),
+                         "Has been killed or has crashed %" PRIu64 " times in 30 min, last %s ago.", runs,
+                         findings_time(ago_ms).text);
         if (ago_ms < RULES_EVENT_MS && mesh_match(item, "%{is_back: false}") == MESH_OK &&
             !rules_is_listed(&s->info, c.name))
-            findings_add_once(f, FINDING_LOST_NODE, c,
-                              "Left %s ago without a stop: it has crashed or was killed, or %s cannot reach it.",
-                              findings_time(ago_ms).text, c.node);
+            findings_add(f, FINDING_LOST_NODE, FINDINGS_CAUSE(c, c.name),
+                         "Left %s ago without a stop: it has crashed or was killed, or %s cannot reach it.%s",
+                         findings_time(ago_ms).text, c.node, rules_explain_absence(s, i, c.name).text);
     }
 }
 
@@ -79,7 +94,8 @@ static void rules_links(struct findings *f, const struct survey *s, size_t i)
     for (size_t k = i + 1; rc == MESH_OK && k < s->info.count; k++)
         if (rules_is_settled(s, k) && !rules_is_listed(&peers, mesh_str(s->info.nodes[k].name))) {
             findings_add(f, FINDING_MISSING_LINK, (struct culprit){.node = s->info.nodes[i].name},
-                         "Is not connected to %s, so both may run the same process.", s->info.nodes[k].name);
+                         "Is not connected to %s, so both may run the same process.%s", s->info.nodes[k].name,
+                         rules_explain_absence(s, i, mesh_str(s->info.nodes[k].name)).text);
             break;
         }
     view_fini(&peers);
@@ -94,8 +110,8 @@ static void rules_unlisted_peers(struct findings *f, const struct survey *s, siz
     struct item_cursor links = findings_list(survey_reply(&s->info, i), "links");
     for (mesh_term item; items_next(&links, &item);)
         if (mesh_match(item, "%{name: ~b}", &c.name) == MESH_OK && !rules_is_listed(&s->info, c.name))
-            findings_add_once(f, FINDING_MISSING_LINK, c,
-                              "Is connected to %s, but not to every node, so a process may run twice.", c.node);
+            findings_add(f, FINDING_MISSING_LINK, FINDINGS_CAUSE(c, c.name),
+                         "Is connected to %s, but not to every node, so a process may run twice.", c.node);
 }
 
 static void rules_views(struct findings *f, const struct survey *s, size_t i)
@@ -104,8 +120,63 @@ static void rules_views(struct findings *f, const struct survey *s, size_t i)
     struct item_cursor at = items_of(survey_reply(&s->capabilities, i));
     for (mesh_term item; items_next(&at, &item);)
         if (mesh_match(item, "%{name: ~b, differs: true}", &c.name) == MESH_OK)
-            findings_add_once(f, FINDING_VIEWS_DIFFER, c,
-                              "An Elixir node lists other nodes for this capability than %s does.", c.node);
+            findings_add(f, FINDING_VIEWS_DIFFER, FINDINGS_CAUSE(c, c.name),
+                         "An Elixir node lists other nodes for this capability than %s does.%s", c.node,
+                         FINDINGS_LOGGED(survey_reply(&s->vitals, i), "view of Elixir Mesh node differs").text);
+}
+
+/* Names the nodes that discovery lists in vain, unless the survey has them or another finding explains it. */
+static void rules_missing(struct findings *f, const struct survey *s, size_t i)
+{
+    struct culprit c = {.node = s->info.nodes[i].name};
+    uint64_t since_ms;
+    mesh_bytes why;
+    if (bytes_equal_text(survey_state(s, i), "refused"))
+        return;
+    struct item_cursor missing = findings_list(survey_reply(&s->vitals, i), "missing");
+    for (mesh_term item; items_next(&missing, &item);)
+        if (mesh_match(item, "%{node: ~b, since_ms: ~u, why: ~b}", &c.name, &since_ms, &why) == MESH_OK &&
+            !rules_is_listed(&s->info, c.name) && !findings_have(f, FINDING_LOST_NODE, c.name))
+            findings_add(f, FINDING_MISSING_NODE, FINDINGS_CAUSE(c, c.name),
+                         "Is listed by discovery, but %s has failed to connect to it for %s: %.*s.", c.node,
+                         findings_time(since_ms).text, FINDINGS_TEXT(why));
+}
+
+/* ---- Clocks ---- */
+
+struct rules_clock {
+    int64_t offset_ms; /* from the monotonic clock of the program that asks */
+    const char *node;  /* NULL: that program's own wall clock */
+};
+
+static int rules_compare_clocks(const void *x, const void *y)
+{
+    const struct rules_clock *a = x, *b = y;
+    return (a->offset_ms > b->offset_ms) - (a->offset_ms < b->offset_ms);
+}
+
+/* Compares each node's clock with the median of all clocks. The asking program's own counts too, and breaks a tie. */
+static void rules_clocks(struct findings *f, const struct survey *s)
+{
+    struct rules_clock *clocks = must_calloc(s->health.count + 1, sizeof *clocks);
+    size_t count = 1;
+    uint64_t now_ms;
+    clocks[0].offset_ms = s->clock_offset_ms;
+    for (size_t i = 0; i < s->health.count; i++)
+        if (mesh_match(survey_reply(&s->health, i), "%{now_ms: ~u}", &now_ms) == MESH_OK && now_ms < INT64_MAX / 2)
+            clocks[count++] = (struct rules_clock){(int64_t)now_ms - (int64_t)(s->health.nodes[i].at_ns / NS_PER_MS),
+                                                   s->health.nodes[i].name};
+    qsort(clocks, count, sizeof *clocks, rules_compare_clocks);
+    const struct rules_clock *upper = &clocks[count / 2], *lower = &clocks[(count - 1) / 2];
+    const struct rules_clock *median = s->clock_offset_ms >= upper->offset_ms ? upper : lower;
+    for (const struct rules_clock *c = clocks; c < clocks + count; c++) {
+        const int64_t ahead_ms = c->offset_ms - median->offset_ms;
+        if (c->node != NULL && llabs(ahead_ms) >= RULES_CLOCK_MS)
+            findings_add(f, FINDING_CLOCK, (struct culprit){.node = c->node}, "Its clock is %s %s that of %s.",
+                         findings_time((uint64_t)llabs(ahead_ms)).text, ahead_ms > 0 ? "ahead of" : "behind",
+                         median->node != NULL ? median->node : "the machine that asks");
+    }
+    free(clocks);
 }
 
 /* ---- Builds and settings ---- */
@@ -205,6 +276,9 @@ void rules_of_cluster(struct findings *f, const struct survey *s)
         rules_note_builds(&facts, s->info.nodes[i].name, survey_reply(&s->builds, i));
         rules_note_settings(&facts, s->info.nodes[i].name, survey_reply(&s->vitals, i));
     }
+    for (size_t i = 0; i < s->info.count; i++)
+        rules_missing(f, s, i);
+    rules_clocks(f, s);
     if (facts.count > 1)
         qsort(facts.at, facts.count, sizeof *facts.at, rules_compare_facts);
     for (size_t first = 0, end = 0; first < facts.count; first = end) {

@@ -8,16 +8,25 @@
 
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
+#include "base/util/array.h"
+#include "base/util/minmax.h"
 #include "base/util/quote.h"
+#include "base/util/siphash.h"
 #include "gateway/routes/findings/rules.h"
 
-enum { FINDINGS_WHO_SIZE = 320, FINDINGS_WHAT_SIZE = 800, FINDINGS_WORD_MAX = 256 };
+enum {
+    FINDINGS_WHO_SIZE = 320,
+    FINDINGS_WHAT_SIZE = 1400,
+    FINDINGS_WORD_MAX = 256,
+    FINDINGS_OTHERS_SHOWN = 3,
+    FINDINGS_CAUSES_MAX = 256, /* of a kind; a further one is counted each time that it is reported */
+};
 
 #define FINDINGS_LEVEL_ERROR "error"
 #define FINDINGS_LEVEL_WARN "warn"
 
 static const struct finding_def {
-    const char *name, *level, *screen, *section, *command;
+    const char *name, *level, *screen, *section, *command, *remedy;
 } finding_defs[FINDING_KINDS] = {
 #define KIND(id, name, level, ...) {name, FINDINGS_LEVEL_##level, __VA_ARGS__},
 #include "gateway/routes/findings/kinds.def"
@@ -26,11 +35,16 @@ static const struct finding_def {
 struct finding {
     struct culprit culprit; /* points into the survey */
     char who[FINDINGS_WHO_SIZE], what[FINDINGS_WHAT_SIZE];
+    const char **nodes; /* that have reported it */
+    size_t node_count, node_capacity;
 };
 
 struct findings {
-    struct finding *of_kind[FINDING_KINDS]; /* NULL, or room for FINDINGS_PER_KIND_MAX */
-    size_t counts[FINDING_KINDS];           /* may exceed that */
+    struct findings_of_kind {
+        size_t count; /* may exceed both arrays */
+        uint64_t causes[FINDINGS_CAUSES_MAX];
+        struct finding kept[FINDINGS_PER_KIND_MAX];
+    } * of_kind[FINDING_KINDS]; /* NULL: there is none */
 };
 
 /* ---- For the rules ---- */
@@ -71,7 +85,7 @@ struct finding_figure findings_count(uint64_t count, const char *noun)
 
 enum finding_kind findings_kind_of_state(mesh_bytes state)
 {
-    for (enum finding_kind kind = FINDING_REFUSED; kind <= FINDING_STORE_UNPROVEN; kind++) {
+    for (enum finding_kind kind = 0; kind < FINDING_KINDS; kind++) {
         const char *name = finding_defs[kind].name, *text = state.data;
         size_t same = 0;
         while (same < state.len && name[same] != '\0' && (name[same] == ' ' ? '_' : name[same]) == text[same])
@@ -80,6 +94,45 @@ enum finding_kind findings_kind_of_state(mesh_bytes state)
             return kind;
     }
     return FINDING_NOT_READY;
+}
+
+struct finding_quote findings_logged(mesh_term vitals, const char *const *messages)
+{
+    struct finding_quote quote = {""};
+    uint64_t latest = 0, number;
+    mesh_bytes message, fields;
+    struct item_cursor lines = findings_list(vitals, "logged");
+    for (mesh_term line; items_next(&lines, &line) && mesh_match(line, "%{number: ~u, message: ~b, fields: ~b}",
+                                                                 &number, &message, &fields) == MESH_OK;)
+        for (const char *const *wanted = messages; *wanted != NULL && number > latest; wanted++)
+            if (bytes_equal_text(message, *wanted)) {
+                latest = number;
+                snprintf(quote.text, sizeof quote.text, " Its log says: %s%s%.*s", *wanted, fields.len > 0 ? ", " : "",
+                         (int)min_u64(fields.len, sizeof quote.text), fields.len > 0 ? (const char *)fields.data : "");
+            }
+    return quote;
+}
+
+struct culprit findings_cause(struct culprit c, const mesh_bytes *texts, size_t count)
+{
+    c.cause = 0;
+    for (size_t i = 0; i < count; i++)
+        c.cause = siphash13((struct siphash_key){c.cause, i}, texts[i].len > 0 ? texts[i].data : "", texts[i].len) | 1;
+    return c;
+}
+
+/* Returns the index of the finding with a cause, or SIZE_MAX. */
+static size_t findings_find(const struct findings_of_kind *all, uint64_t cause)
+{
+    for (size_t i = 0; all != NULL && i < all->count && i < FINDINGS_CAUSES_MAX; i++)
+        if (all->causes[i] == cause)
+            return i;
+    return SIZE_MAX;
+}
+
+bool findings_have(const struct findings *f, enum finding_kind kind, mesh_bytes name)
+{
+    return findings_find(f->of_kind[kind], findings_cause((struct culprit){.node = NULL}, &name, 1).cause) != SIZE_MAX;
 }
 
 /* Appends text to a string, with escapes for invalid bytes and for the characters that could control a terminal or
@@ -109,6 +162,11 @@ static bool findings_append(char *to, size_t size, mesh_bytes text)
     return len - start == wanted;
 }
 
+static bool findings_is_about_node(const struct culprit *c)
+{
+    return c->module.len == 0 && c->name.len == 0;
+}
+
 static void findings_name(const struct culprit *c, char who[FINDINGS_WHO_SIZE])
 {
     const bool is_process = c->id.data != NULL;
@@ -123,43 +181,41 @@ static void findings_name(const struct culprit *c, char who[FINDINGS_WHO_SIZE])
         (void)findings_append(who, FINDINGS_WHO_SIZE, mesh_str("..."));
 }
 
-__attribute__((format(printf, 5, 0))) static void findings_put(struct findings *f, enum finding_kind kind,
-                                                               const struct culprit *c, bool once, const char *format,
-                                                               va_list args)
+/* The rules take one node after the other, so only the last one can repeat. */
+static void findings_add_node(struct finding *one, const char *node)
 {
-    struct finding one = {.culprit = *c};
-    char text[2 * FINDINGS_WHAT_SIZE];
-    findings_name(c, one.who);
-    for (size_t i = 0; once && i < f->counts[kind] && i < FINDINGS_PER_KIND_MAX; i++)
-        if (strcmp(f->of_kind[kind][i].who, one.who) == 0 &&
-            bytes_equal(f->of_kind[kind][i].culprit.capability, c->capability))
-            return;
-    if (once && f->counts[kind] >= FINDINGS_PER_KIND_MAX && c->module.len > 0 &&
-        c->node != f->of_kind[kind][0].culprit.node)
-        return; /* it may repeat one of those that were not kept */
-    if (f->counts[kind]++ >= FINDINGS_PER_KIND_MAX)
+    if (node == NULL || (one->node_count > 0 && strcmp(one->nodes[one->node_count - 1], node) == 0))
         return;
-    vsnprintf(text, sizeof text, format, args);
-    (void)findings_append(one.what, sizeof one.what, mesh_str(text));
-    if (f->of_kind[kind] == NULL)
-        f->of_kind[kind] = must_calloc(FINDINGS_PER_KIND_MAX, sizeof one);
-    f->of_kind[kind][f->counts[kind] - 1] = one;
+    if (one->node_count == one->node_capacity && !ARRAY_GROW(one->nodes, one->node_capacity, 4))
+        abort();
+    one->nodes[one->node_count++] = node;
 }
 
 void findings_add(struct findings *f, enum finding_kind kind, struct culprit culprit, const char *format, ...)
 {
+    struct finding one = {.culprit = culprit};
+    char text[2 * FINDINGS_WHAT_SIZE];
     va_list args;
     va_start(args, format);
-    findings_put(f, kind, &culprit, false, format, args);
+    vsnprintf(text, sizeof text, format, args);
     va_end(args);
-}
-
-void findings_add_once(struct findings *f, enum finding_kind kind, struct culprit culprit, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    findings_put(f, kind, &culprit, true, format, args);
-    va_end(args);
+    findings_name(&culprit, one.who);
+    (void)findings_append(one.what, sizeof one.what, mesh_str(text));
+    if (culprit.cause == 0)
+        culprit = FINDINGS_CAUSE(culprit, culprit.name, culprit.capability, culprit.module, culprit.id, mesh_str(text));
+    if (f->of_kind[kind] == NULL)
+        f->of_kind[kind] = must_calloc(1, sizeof *f->of_kind[kind]);
+    struct findings_of_kind *all = f->of_kind[kind];
+    size_t i = findings_find(all, culprit.cause);
+    if (i == SIZE_MAX) {
+        i = all->count++;
+        if (i < FINDINGS_CAUSES_MAX)
+            all->causes[i] = culprit.cause;
+        if (i < FINDINGS_PER_KIND_MAX)
+            all->kept[i] = one;
+    }
+    if (i < FINDINGS_PER_KIND_MAX)
+        findings_add_node(&all->kept[i], culprit.node);
 }
 
 /* ---- The result ---- */
@@ -183,38 +239,71 @@ static bool findings_put_word(mesh_bytes word, char **end)
 /* Fills in a kind's command. One that cannot name its culprit becomes `mesh log`. */
 static void findings_write_command(const char *command, const struct culprit *c, char *out)
 {
-    const char *node = strstr(command, " NODE"), *process = strstr(command, " PROCESS");
-    const char *slot = node != NULL ? node : process;
+    const char *node = strstr(command, " NODE"), *who = strstr(command, " WHO");
+    const char *slot = node != NULL ? node : who != NULL ? who : strstr(command, " PROCESS");
     char *end = mempcpy(out, command, slot != NULL ? (size_t)(slot - command) : strlen(command) + 1);
     if (slot == NULL)
         return;
-    if (node != NULL ? findings_put_word(mesh_str(c->node), &end)
-                     : !c->is_truncated && findings_put_word(c->capability, &end) &&
-                           findings_put_word(c->module, &end) && findings_put_word(c->id, &end))
+    if (node != NULL  ? findings_put_word(mesh_str(c->node), &end)
+        : who != NULL ? findings_put_word(c->name, &end)
+                      : !c->is_truncated && findings_put_word(c->capability, &end) &&
+                            findings_put_word(c->module, &end) && findings_put_word(c->id, &end))
         (void)stpcpy(end, slot + 1 + strcspn(slot + 1, " "));
     else
         (void)stpcpy(out, "mesh log");
+}
+
+/* Writes the text of a finding, and then a sentence that names the further nodes that share it. */
+static void findings_write_text(const struct finding *one, char *out, size_t size)
+{
+    const size_t others = one->node_count > 0 ? one->node_count - 1 : 0, shown = min_u64(others, FINDINGS_OTHERS_SHOWN);
+    const char *first = findings_is_about_node(&one->culprit) ? " The same holds for " : " Also reported by ";
+    char more[48] = ".";
+    snprintf(out, size, "%s", one->what);
+    for (size_t i = 1; i <= shown; i++) {
+        (void)findings_append(out, size, mesh_str(i == 1 ? first : i == others ? " and " : ", "));
+        (void)findings_append(out, size, mesh_str(one->nodes[i]));
+    }
+    if (others > shown)
+        snprintf(more, sizeof more, " and %zu more.", others - shown);
+    if (others > 0)
+        (void)findings_append(out, size, mesh_str(more));
+}
+
+static void findings_list_nodes(const struct finding *one, struct item_list *nodes)
+{
+    for (size_t i = 0; i < one->node_count; i++) {
+        char name[MESH_NAME_SIZE] = "";
+        (void)findings_append(name, sizeof name, mesh_str(one->nodes[i]));
+        ITEMS_ADD(nodes, "~s", (const char *)name);
+    }
 }
 
 static int findings_build_one(const struct finding_def *def, const struct finding *one, size_t of_kind, mesh_buf *out)
 {
     const struct culprit *c = &one->culprit;
     char command[3 * 4 * FINDINGS_WORD_MAX + 64], runbook[96], node[MESH_NAME_SIZE] = "";
+    char what[FINDINGS_WHAT_SIZE + (FINDINGS_OTHERS_SHOWN + 1) * MESH_NAME_SIZE];
+    mesh_term nodes;
+    LOCAL_ITEMS(names);
+    findings_list_nodes(one, &names);
+    findings_write_text(one, what, sizeof what);
     findings_write_command(def->command, c, command);
     (void)findings_append(node, sizeof node, mesh_str(c->node));
     const int len = snprintf(runbook, sizeof runbook, "docs/runbook.md#%s", def->section);
     for (int i = 0; i < len; i++)
         runbook[i] = runbook[i] == ' ' ? '-' : (char)tolower((unsigned char)runbook[i]);
     LOCAL_BUF(process);
-    const int rc = c->id.data != NULL && c->module.len > 0 && !c->is_truncated
-                       ? mesh_build(&process, "%{capability: ~b, module: ~b, id: ~b}", c->capability, c->module, c->id)
-                       : mesh_put_nil(&process);
+    int rc = c->id.data != NULL && c->module.len > 0 && !c->is_truncated
+                 ? mesh_build(&process, "%{capability: ~b, module: ~b, id: ~b}", c->capability, c->module, c->id)
+                 : mesh_put_nil(&process);
+    rc = rc ? rc : items_list(&names, &nodes);
     return rc ? rc
               : mesh_build(out,
-                           "%{kind: ~s, level: ~s, who: ~s, what: ~s, next: ~s, node: ~s, process: ~t, screen: ~s, "
-                           "alert: ~s, runbook: ~s, of_kind: ~u}",
-                           def->name, def->level, (const char *)one->who, (const char *)one->what,
-                           (const char *)command, (const char *)node, mesh_buf_term(&process), def->screen,
+                           "%{kind: ~s, level: ~s, who: ~s, what: ~s, remedy: ~s, next: ~s, node: ~s, nodes: ~t, "
+                           "process: ~t, screen: ~s, alert: ~s, runbook: ~s, of_kind: ~u}",
+                           def->name, def->level, (const char *)one->who, (const char *)what, def->remedy,
+                           (const char *)command, (const char *)node, nodes, mesh_buf_term(&process), def->screen,
                            strncmp(def->section, "Mesh", 4) == 0 ? def->section : "", (const char *)runbook,
                            (uint64_t)of_kind);
 }
@@ -226,22 +315,25 @@ static bool findings_check_replies(struct findings *f, const struct survey *s, s
     const mesh_bytes state = survey_state(s, i);
     const bool is_ending = bytes_have_prefix(state, "drain") || bytes_equal_text(state, "crashed");
     const char *function;
-    bool is_older = false;
+    bool is_older = false, is_reported = is_ending;
     const struct view *view;
     for (size_t v = 0; (view = survey_view(s, v, &function)) != NULL; v++) {
         const struct view_node *n = i < view->count ? &view->nodes[i] : NULL;
-        if (n != NULL && n->error == MESH_EINVAL)
+        if (n != NULL && n->error == MESH_EINVAL) {
             is_older = true;
-        else if (n != NULL && n->error != MESH_OK && n->error != MESH_ESTOPPING && n->error != MESH_ELOST && !is_ending)
-            findings_add_once(f, FINDING_CHECK_FAILED, (struct culprit){.node = n->name},
-                              "Has not reported its %s, so findings may be missing: %s.", function, n->why.text);
+        } else if (n != NULL && n->error != MESH_OK && n->error != MESH_ESTOPPING && n->error != MESH_ELOST &&
+                   !is_reported) {
+            findings_add(f, FINDING_CHECK_FAILED, (struct culprit){.node = n->name},
+                         "Has not reported its %s, so findings may be missing: %s.", function, n->why.text);
+            is_reported = true;
+        }
     }
     return is_older;
 }
 
 int findings_build(const struct survey *survey, mesh_buf *out)
 {
-    struct findings f = {.counts = {0}};
+    struct findings f = {.of_kind = {NULL}};
     LOCAL_ITEMS(older);
     LOCAL_ITEMS(all);
     for (size_t i = 0; i < survey->info.count; i++) {
@@ -260,10 +352,12 @@ int findings_build(const struct survey *survey, mesh_buf *out)
     rules_of_cluster(&f, survey);
     rules_of_load(&f, survey);
     for (enum finding_kind kind = 0; kind < FINDING_KINDS; kind++) {
-        for (size_t i = 0; i < f.counts[kind] && i < FINDINGS_PER_KIND_MAX; i++)
-            items_add_built(&all,
-                            findings_build_one(&finding_defs[kind], &f.of_kind[kind][i], f.counts[kind], &all.one));
-        free(f.of_kind[kind]);
+        struct findings_of_kind *found = f.of_kind[kind];
+        for (size_t i = 0; found != NULL && i < found->count && i < FINDINGS_PER_KIND_MAX; i++) {
+            items_add_built(&all, findings_build_one(&finding_defs[kind], &found->kept[i], found->count, &all.one));
+            free(found->kept[i].nodes);
+        }
+        free(found);
     }
     mesh_term list, nodes;
     int rc = items_list(&all, &list);

@@ -5,6 +5,10 @@
 
 enum {
     RULES_SLOW_STORE_MS = 2000,
+    RULES_SLOW_COMMIT_MS = 500, /* a call may wait for two */
+    RULES_SLOW_COMMITS_MIN = 3,
+    RULES_SLOW_CALLS_MIN = 5,
+    RULES_SLOW_CALLS_ONE_IN = 10,
     RULES_FULL_PERCENT = 80,
     RULES_EXPIRY_DAYS = 28,
     RULES_REFUSALS_MIN = 5,
@@ -15,10 +19,38 @@ enum {
 
 /* ---- State and store ---- */
 
+static void rules_speed(struct findings *f, mesh_term vitals, struct culprit node, bool judges_store)
+{
+    uint64_t span_ms, commits, sum_ms, calls, slow;
+    if (mesh_match(vitals, "%{span_ms: ~u, commits: %{count: ~u, sum_ms: ~u}, calls: %{count: ~u, slow: ~u}}", &span_ms,
+                   &commits, &sum_ms, &calls, &slow) != MESH_OK)
+        return;
+    node = FINDINGS_CAUSE(node, mesh_str("slow"));
+    if (judges_store && commits >= RULES_SLOW_COMMITS_MIN && sum_ms / commits >= RULES_SLOW_COMMIT_MS)
+        findings_add(f, FINDING_SLOW_STORE, node, "Its %s of the last %s took %s on average.",
+                     findings_count(commits, "commit").text, findings_time(span_ms).text,
+                     findings_time(sum_ms / commits).text);
+    if (slow >= RULES_SLOW_CALLS_MIN && slow > calls / RULES_SLOW_CALLS_ONE_IN)
+        findings_add(f, FINDING_CALLS_SLOW, node, "%" PRIu64 " of its %s of the last %s took over a second.", slow,
+                     findings_count(calls, "call").text, findings_time(span_ms).text);
+}
+
+static void rules_unready(struct findings *f, mesh_term vitals, struct culprit node, mesh_bytes state, mesh_bytes why,
+                          const char *unsaved)
+{
+    const enum finding_kind kind = findings_kind_of_state(state);
+    struct finding_quote quote = {""};
+    if (kind == FINDING_EXCLUDED || kind == FINDING_STORE_UNPROVEN)
+        quote = FINDINGS_LOGGED(vitals, "capability settings differ between nodes",
+                                "store is not proven to be shared; durable processes wait");
+    findings_add(f, kind, FINDINGS_CAUSE(node, kind == FINDING_STORE_STALLED ? state : why), "Is not ready: %.*s.%s%s",
+                 FINDINGS_TEXT(why), unsaved, quote.text);
+}
+
 /* A node without `health` is judged by the statistics of its store. */
 static void rules_state(struct findings *f, const struct survey *s, size_t i, struct culprit node)
 {
-    const mesh_term stats = survey_reply(&s->stats, i);
+    const mesh_term stats = survey_reply(&s->stats, i), vitals = survey_reply(&s->vitals, i);
     const mesh_bytes state = survey_state(s, i);
     uint64_t failing_since_ms = 0, unsaved_ms = 0;
     mesh_bytes why = {NULL, 0};
@@ -27,18 +59,18 @@ static void rules_state(struct findings *f, const struct survey *s, size_t i, st
     if (mesh_match(stats, "%{health: %{store: %{oldest_unsaved_ms: ~u}}}", &unsaved_ms) == MESH_OK && unsaved_ms > 0)
         snprintf(unsaved, sizeof unsaved, " The oldest unsaved change is %s old.", findings_time(unsaved_ms).text);
     const bool names_store = bytes_have_prefix(state, "store");
+    rules_speed(f, vitals, node, !names_store && failing_since_ms == 0);
     if (failing_since_ms != 0 && !names_store)
-        findings_add(f, FINDING_STORE_FAILING, node, "Calls to durable processes wait: %.*s.%s", FINDINGS_TEXT(why),
-                     unsaved);
+        findings_add(f, FINDING_STORE_FAILING, FINDINGS_CAUSE(node, why), "Calls to durable processes wait: %.*s.%s",
+                     FINDINGS_TEXT(why), unsaved);
     else if (unsaved_ms >= RULES_SLOW_STORE_MS && !names_store)
-        findings_add(f, FINDING_SLOW_STORE, node, "%s", unsaved + 1);
-    if (bytes_equal_text(state, "drained") && mesh_match(survey_reply(&s->vitals, i), "%{stopping: false}") == MESH_OK)
-        findings_add(f, FINDING_DRAINED, node,
+        findings_add(f, FINDING_SLOW_STORE, FINDINGS_CAUSE(node, mesh_str("slow")), "%s", unsaved + 1);
+    if (bytes_equal_text(state, "drained") && mesh_match(vitals, "%{stopping: false}") == MESH_OK)
+        findings_add(f, FINDING_DRAINED, FINDINGS_CAUSE(node, mesh_str(node.node)),
                      "Has handed its shards over, and serves none until it is restarted or undrained.");
     else if (mesh_match(survey_reply(&s->health, i), "%{why: ~b}", &why) == MESH_OK &&
              !bytes_equal_text(state, "serving") && !bytes_have_prefix(state, "drain"))
-        findings_add(f, findings_kind_of_state(state), node, "Is not ready: %.*s.%s", FINDINGS_TEXT(why),
-                     names_store ? unsaved : "");
+        rules_unready(f, vitals, node, state, why, names_store ? unsaved : "");
 }
 
 static void rules_saved_data(struct findings *f, mesh_term vitals, struct culprit node)
@@ -46,12 +78,19 @@ static void rules_saved_data(struct findings *f, mesh_term vitals, struct culpri
     uint64_t count, ago_ms;
     if (mesh_match(vitals, "%{schema_refusals: %{count: ~u, ago_ms: ~u}}", &count, &ago_ms) == MESH_OK && count > 0 &&
         ago_ms < RULES_EVENT_MS)
-        findings_add(f, FINDING_TYPES_CHANGED, node, "Has refused %s since its start to misread saved data.",
-                     findings_count(count, "time").text);
-    if (mesh_match(vitals, "%{lost_states: %{count: ~u, ago_ms: ~u}}", &count, &ago_ms) == MESH_OK && count > 0 &&
-        ago_ms < RULES_EVENT_MS)
-        findings_add(f, FINDING_STATES_LOST, node, "Has dropped or failed to save %s since its start.",
-                     findings_count(count, "snapshot").text);
+        findings_add(f, FINDING_TYPES_CHANGED, FINDINGS_CAUSE(node, mesh_str("types")),
+                     "Has refused %s since its start to misread saved data.%s", findings_count(count, "time").text,
+                     FINDINGS_LOGGED(vitals, "access to saved data refused").text);
+    if (mesh_match(vitals, "%{lost_states: %{count: ~u, ago_ms: ~u}}", &count, &ago_ms) != MESH_OK || count == 0 ||
+        ago_ms >= RULES_EVENT_MS)
+        return;
+    const struct finding_quote quote =
+        FINDINGS_LOGGED(vitals, "cannot save snapshot", "cannot delete snapshot", "cannot store migrated snapshot",
+                        "dropping a kept snapshot; the store has a later one",
+                        "snapshot memory limit reached; evicting oldest snapshots");
+    findings_add(f, FINDING_STATES_LOST, FINDINGS_CAUSE(node, (mesh_bytes){quote.text, strcspn(quote.text, ",")}),
+                 "Has dropped or failed to save %s since its start.%s", findings_count(count, "snapshot").text,
+                 quote.text);
 }
 
 /* ---- Resources ---- */
@@ -70,20 +109,23 @@ static void rules_resources(struct findings *f, mesh_term vitals, struct culprit
                    "spans: %{sent: ~u, dropped: ~u}}",
                    &span_ms, &memory, &memory_limit, &files, &max_files, &sent, &dropped) != MESH_OK)
         return;
+    const struct culprit shared = FINDINGS_CAUSE(node, mesh_str("usage"));
     if (rules_is_nearly_full(memory, memory_limit))
-        findings_add(f, FINDING_MEMORY, node, "Uses %s of its limit of %s.", findings_size(memory).text,
+        findings_add(f, FINDING_MEMORY, shared, "Uses %s of its limit of %s.", findings_size(memory).text,
                      findings_size(memory_limit).text);
     if (rules_is_nearly_full(files, max_files))
-        findings_add(f, FINDING_OPEN_FILES, node, "Has %" PRIu64 " of at most %" PRIu64 " files open.", files,
+        findings_add(f, FINDING_OPEN_FILES, shared, "Has %" PRIu64 " of at most %" PRIu64 " files open.", files,
                      max_files);
     if (dropped > sent / 9)
-        findings_add(f, FINDING_SPANS_DROPPED, node, "Has dropped %s in the last %s, and sent %" PRIu64 ".",
-                     findings_count(dropped, "span").text, findings_time(span_ms).text, sent);
+        findings_add(f, FINDING_SPANS_DROPPED, shared, "Has dropped %s in the last %s, and sent %" PRIu64 ".%s",
+                     findings_count(dropped, "span").text, findings_time(span_ms).text, sent,
+                     FINDINGS_LOGGED(vitals, "span export failed", "collector rejected spans").text);
     struct item_cursor limits = findings_list(vitals, "limits");
     for (mesh_term item; items_next(&limits, &item);)
         if (mesh_match(item, "%{limit: ~b, count: ~u}", &name, &count) == MESH_OK)
-            findings_add(f, FINDING_LIMIT_REACHED, node, "Has reached the limit %.*s %s in the last %s.",
-                         FINDINGS_TEXT(name), findings_count(count, "time").text, findings_time(span_ms).text);
+            findings_add(f, FINDING_LIMIT_REACHED, FINDINGS_CAUSE(node, name),
+                         "Has reached the limit %.*s %s in the last %s.", FINDINGS_TEXT(name),
+                         findings_count(count, "time").text, findings_time(span_ms).text);
 }
 
 /* ---- Secrets ---- */
@@ -97,7 +139,7 @@ static void rules_expiry(struct findings *f, struct culprit node, const char *wh
         findings_add(f, FINDING_CERTIFICATE, node, "%s expires in %s.", what, findings_time(end_ms - now_ms).text);
 }
 
-static void rules_secrets(struct findings *f, mesh_term health, struct culprit node)
+static void rules_secrets(struct findings *f, mesh_term health, mesh_term vitals, struct culprit node)
 {
     uint64_t now_ms, certificate_ms, chain_ms, ca_ms, refused, plain_allowed, plain_links, old_links;
     if (mesh_match(health,
@@ -110,12 +152,13 @@ static void rules_secrets(struct findings *f, mesh_term health, struct culprit n
     rules_expiry(f, node, "An intermediate certificate", chain_ms, now_ms);
     rules_expiry(f, node, "The certificate of its CA", ca_ms, now_ms);
     if (refused != 0)
-        findings_add(f, FINDING_TLS_FILES, node, "Has refused its new files, and uses the old ones.");
+        findings_add(f, FINDING_TLS_FILES, node, "Has refused its new files, and uses the old ones.%s",
+                     FINDINGS_LOGGED(vitals, "cannot reload TLS certificates; keeping the old ones").text);
     if (plain_allowed != 0)
-        findings_add(f, FINDING_PLAIN_ALLOWED, node, "Accepts connections without TLS, and has %" PRIu64 ".",
-                     plain_links);
+        findings_add(f, FINDING_PLAIN_ALLOWED, FINDINGS_CAUSE(node, mesh_str("links")),
+                     "Accepts connections without TLS, and has %" PRIu64 ".", plain_links);
     if (old_links != 0)
-        findings_add(f, FINDING_OLD_COOKIE, node, "Has %s made with the old cookie.",
+        findings_add(f, FINDING_OLD_COOKIE, FINDINGS_CAUSE(node, mesh_str("links")), "Has %s made with the old cookie.",
                      findings_count(old_links, "link").text);
 }
 
@@ -125,7 +168,7 @@ void rules_of_node(struct findings *f, const struct survey *s, size_t i)
     rules_state(f, s, i, node);
     rules_saved_data(f, survey_reply(&s->vitals, i), node);
     rules_resources(f, survey_reply(&s->vitals, i), node);
-    rules_secrets(f, survey_reply(&s->health, i), node);
+    rules_secrets(f, survey_reply(&s->health, i), survey_reply(&s->vitals, i), node);
 }
 
 /* ---- Clients: gateway/ports/client_report.h ---- */
@@ -155,7 +198,7 @@ static void rules_refusals(struct findings *f, mesh_term report, struct culprit 
             most = count, commonest = reason;
     }
     if (total >= RULES_REFUSALS_MIN && total > identified / (RULES_REFUSED_ONE_IN - 1))
-        findings_add(f, FINDING_CLIENTS_REFUSED, node,
+        findings_add(f, FINDING_CLIENTS_REFUSED, FINDINGS_CAUSE(node, commonest),
                      "Has refused %s of its public port in the last %s, %" PRIu64 " with the reason \"%.*s\".",
                      findings_count(total, "client").text, findings_time(span_ms).text, most, FINDINGS_TEXT(commonest));
 }
@@ -174,16 +217,16 @@ static void rules_gateway(struct findings *f, mesh_term report, struct culprit n
         findings_add(f, FINDING_TOKEN_KEYS, node, "Cannot renew the keys that verify tokens: %.*s.",
                      FINDINGS_TEXT(problem));
     if (opened >= RULES_STORM_MIN && opened / 2 > peak)
-        findings_add(f, FINDING_RECONNECT_STORM, node,
+        findings_add(f, FINDING_RECONNECT_STORM, FINDINGS_CAUSE(node, mesh_str("storm")),
                      "Has accepted %" PRIu64 " sockets in the last %s, with at most %" PRIu64 " open at a time.%s",
                      opened, findings_time(span_ms).text, peak, busiest);
     struct item_cursor limits = findings_list(report, "limits");
     for (mesh_term item; items_next(&limits, &item);)
         if (mesh_match(item, "%{reason: ~b, count: ~u}", &limit, &count) == MESH_OK &&
             count > peak / RULES_SOCKETS_PER_EXCESS)
-            findings_add(f, FINDING_SOCKET_LIMIT, node, "Has reached the limit %.*s %s in the last %s.%s",
-                         FINDINGS_TEXT(limit), findings_count(count, "time").text, findings_time(span_ms).text,
-                         busiest);
+            findings_add(f, FINDING_SOCKET_LIMIT, FINDINGS_CAUSE(node, limit),
+                         "Has reached the limit %.*s %s in the last %s.%s", FINDINGS_TEXT(limit),
+                         findings_count(count, "time").text, findings_time(span_ms).text, busiest);
 }
 
 void rules_of_reports(struct findings *f, const struct survey *s, size_t i)
@@ -192,8 +235,8 @@ void rules_of_reports(struct findings *f, const struct survey *s, size_t i)
     const struct culprit node = {.node = s->info.nodes[i].name};
     for (mesh_term report; items_next(&reports, &report);) {
         mesh_bytes why;
-        if (mesh_match(report, "%{starting: ~b}", &why) == MESH_OK)
-            findings_add_once(f, FINDING_NOT_READY, node, "Is not ready: %.*s.", FINDINGS_TEXT(why));
+        if (mesh_match(report, "%{starting: ~b}", &why) == MESH_OK && !bytes_equal_text(survey_state(s, i), "starting"))
+            findings_add(f, FINDING_NOT_READY, node, "Is not ready: %.*s.", FINDINGS_TEXT(why));
         rules_gateway(f, report, node);
     }
 }

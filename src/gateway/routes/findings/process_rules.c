@@ -49,8 +49,9 @@ static void rules_crash(struct findings *f, const char *node, mesh_term item)
     if (count > 1)
         snprintf(others, sizeof others, " Its module has had %" PRIu64 " crashes %s since the start of %s.", count,
                  pattern.len > 0 ? "like this" : "of various kinds", node);
-    findings_add(f, FINDING_CRASH, rules_process(node, item), "Crashed %s ago with %.*s.%s", findings_time(ago_ms).text,
-                 FINDINGS_TEXT(reason), others);
+    const struct culprit c = rules_process(node, item);
+    findings_add(f, FINDING_CRASH, FINDINGS_CAUSE(c, c.module, pattern), "Crashed %s ago with %.*s.%s",
+                 findings_time(ago_ms).text, FINDINGS_TEXT(reason), others);
 }
 
 static void rules_errors(struct findings *f, const char *node, mesh_term vitals)
@@ -65,8 +66,9 @@ static void rules_errors(struct findings *f, const char *node, mesh_term vitals)
             (c.module.len == 0 && count < RULES_TYPOS))
             continue;
         c.name = mesh_str(c.module.len == 0 ? "unknown or other modules" : "");
-        findings_add(f, FINDING_CALLS_FAILING, c, "%s from %s failed with %.*s in the last %s.",
-                     findings_count(count, "message").text, node, FINDINGS_TEXT(error), findings_time(span_ms).text);
+        findings_add(f, FINDING_CALLS_FAILING, FINDINGS_CAUSE(c, c.capability, c.module, error),
+                     "%s from %s failed with %.*s in the last %s: %s.", findings_count(count, "message").text, node,
+                     FINDINGS_TEXT(error), findings_time(span_ms).text, mesh_strerror(admin_client_error_of(error)));
     }
 }
 
@@ -78,6 +80,7 @@ static void rules_fetches(struct findings *f, const char *node, mesh_term item)
     if (mesh_match(item, "%{server: ~b, capability: ~b, module: ~b, why: ~b, attempts: ~u, errors: ~u, streak: ~u}",
                    &c.name, &c.capability, &c.module, &why, &attempts, &errors, &streak) != MESH_OK)
         return;
+    c = FINDINGS_CAUSE(c, c.name.len > 0 ? c.name : c.module, why);
     if (c.name.len == 0)
         findings_add(f, FINDING_FETCHES_FAILING, c, "Has saved fetches that %s cannot send: %.*s.", node,
                      FINDINGS_TEXT(why));
@@ -99,7 +102,8 @@ static void rules_reload(struct findings *f, const char *node, mesh_term status)
         return;
     const bool is_named = mesh_match(refusal, "%{reason: ~b}", &reason) == MESH_OK;
     reason = is_named ? reason : mesh_str("an earlier build");
-    findings_add(f, FINDING_RELOAD_REFUSED, is_named ? rules_process(node, refusal) : (struct culprit){.node = node},
+    const struct culprit c = is_named ? rules_process(node, refusal) : (struct culprit){.node = node};
+    findings_add(f, FINDING_RELOAD_REFUSED, FINDINGS_CAUSE(c, c.module, reason),
                  "Has refused the new code: %.*s. Processes that run old code on %s, and may not start after its next "
                  "restart: %" PRIu64 "%s.",
                  FINDINGS_TEXT(reason), node, refused, rejected ? ", and all new ones of that module" : "");
@@ -110,11 +114,12 @@ static void rules_quarantined(struct findings *f, const char *node, mesh_term it
     mesh_term signal;
     mesh_bytes name;
     uint64_t remaining_ms;
+    const struct culprit c = rules_process(node, item);
     if (mesh_match(item, "%{signal: ~t, remaining_ms: ~u}", &signal, &remaining_ms) == MESH_OK &&
         (mesh_match(signal, "~b", &name) == MESH_OK || mesh_match(signal, "~a", &name) == MESH_OK))
-        findings_add_once(f, FINDING_QUARANTINED, rules_process(node, item),
-                          "Has ended a node with %.*s, and may not run for %s.", FINDINGS_TEXT(name),
-                          findings_time(remaining_ms).text);
+        findings_add(f, FINDING_QUARANTINED, FINDINGS_CAUSE(c, c.capability, c.module, c.id),
+                     "Has ended a node with %.*s, and may not run for %s.", FINDINGS_TEXT(name),
+                     findings_time(remaining_ms).text);
 }
 
 /* ---- Stores ---- */
@@ -177,6 +182,17 @@ static void rules_letters(struct findings *f, const char *node, mesh_term census
                  "%sThe store has %s%s.", text, more ? "over " : "", findings_count(count, noun).text);
 }
 
+static void rules_clock_mark(struct findings *f, const char *node, mesh_term census)
+{
+    uint64_t now_ms, set_ms;
+    if (mesh_match(census, "%{counted_ms: ~u, last_set_ms: ~u}", &now_ms, &set_ms) == MESH_OK && set_ms > now_ms &&
+        set_ms - now_ms >= RULES_CLOCK_MS)
+        findings_add(f, FINDING_REMINDERS_AHEAD, (struct culprit){.node = node},
+                     "Its store has reminders that were set at a time still %s ahead of its clock, so a clock is wrong "
+                     "or has jumped back. They fire that much later than intended.",
+                     findings_time(set_ms - now_ms).text);
+}
+
 static void rules_table(struct findings *f, const char *node, mesh_term item)
 {
     mesh_bytes table;
@@ -210,6 +226,7 @@ void rules_of_processes(struct findings *f, const struct survey *s, size_t i)
     if (rules_store_is_known(&s->letter_counts, i, "census") ||
         !items_find(survey_reply(&s->letter_counts, i), "census", &census))
         return;
+    rules_clock_mark(f, node, census);
     rules_letters(f, node, census, "post", FINDING_POSTS_WAITING, "undelivered post");
     rules_letters(f, node, census, "reminder", FINDING_REMINDERS_LATE, "overdue reminder");
     rules_letters(f, node, census, "dead", FINDING_DEAD_LETTERS, "dead letter");

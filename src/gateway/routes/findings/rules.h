@@ -13,7 +13,10 @@ enum finding_kind {
     FINDING_KINDS
 };
 
-enum { RULES_EVENT_MS = 900000 }; /* for which a serious event remains a finding */
+enum {
+    RULES_EVENT_MS = 900000, /* for which a serious event remains a finding */
+    RULES_CLOCK_MS = 15000,  /* a smaller difference between clocks may be the delay of a reply */
+};
 
 /* Whom a finding is about. The texts may contain any bytes. */
 struct culprit {
@@ -21,16 +24,23 @@ struct culprit {
     mesh_bytes name;                   /* if it is neither that node nor a process or module */
     mesh_bytes capability, module, id; /* a process, or without id.data a module */
     bool is_truncated;                 /* the id is only a beginning */
+    uint64_t cause;                    /* from findings_cause; 0: the culprit, unless it is a node, and the text */
 };
 
 struct findings;
 
-/* Adds a finding, whose text is a sentence about the culprit. findings_add_once drops it if the culprit has one of this
- * kind, for what several nodes report. */
+/* Adds a finding, whose text is a sentence about the culprit. If there is one with its kind and cause, only the
+ * reporting node is added to that one. */
 void findings_add(struct findings *f, enum finding_kind kind, struct culprit culprit, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
-void findings_add_once(struct findings *f, enum finding_kind kind, struct culprit culprit, const char *format, ...)
-    __attribute__((format(printf, 4, 5)));
+
+/* FINDINGS_CAUSE(c, texts...) returns the culprit c, with a cause that consists of one or more mesh_bytes. */
+#define FINDINGS_CAUSE(c, ...)                                                                                         \
+    findings_cause(c, (const mesh_bytes[]){__VA_ARGS__}, sizeof((const mesh_bytes[]){__VA_ARGS__}) / sizeof(mesh_bytes))
+struct culprit findings_cause(struct culprit c, const mesh_bytes *texts, size_t count);
+
+/* Whether there is a finding of this kind whose cause is a name alone. */
+bool findings_have(const struct findings *f, enum finding_kind kind, mesh_bytes name);
 
 /* Returns the kind that is named like a state of /health, or FINDING_NOT_READY. */
 enum finding_kind findings_kind_of_state(mesh_bytes state);
@@ -44,6 +54,14 @@ struct finding_figure {
 struct finding_figure findings_time(uint64_t ms);
 struct finding_figure findings_size(uint64_t bytes);
 struct finding_figure findings_count(uint64_t count, const char *noun); /* "1 call", "2 calls" */
+
+/* FINDINGS_LOGGED(vitals, messages...).text is a sentence, after a space, that quotes the latest of these log messages
+ * of a node. It is empty if the node has none, or does not report them. */
+struct finding_quote {
+    char text[720];
+};
+#define FINDINGS_LOGGED(vitals, ...) findings_logged(vitals, (const char *const[]){__VA_ARGS__, NULL})
+struct finding_quote findings_logged(mesh_term vitals, const char *const *messages);
 
 /* Returns a cursor over the list under an atom key of a map. It has no elements if there is no such list. */
 struct item_cursor findings_list(mesh_term map, const char *key);

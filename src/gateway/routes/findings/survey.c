@@ -5,6 +5,8 @@
 
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/util/durations.h"
+#include "base/util/os/os_clock.h"
 
 enum { SURVEY_STORE_MS = 2000 }; /* further time for a function that reads the store */
 
@@ -40,6 +42,7 @@ void survey_take(struct survey *survey, const struct admin_request *request)
     const size_t count = survey->info.count;
     bool *is_silent = must_calloc(count + 1, sizeof *is_silent);
     each.args = mesh_constant("[]");
+    survey->clock_offset_ms = (int64_t)(os_clock_ns(CLOCK_REALTIME) / NS_PER_MS) - (int64_t)os_now_ms();
     struct view *view;
     for (size_t f = 0; (view = survey_view(survey, f, &each.function)) != NULL; f++) {
         if (view != &survey->info)

@@ -25,6 +25,7 @@
 struct survey {
 #define SURVEY_FIELD(function, reads_store) struct view function;
     SURVEY_FUNCTIONS(SURVEY_FIELD)
+    int64_t clock_offset_ms; /* of this program's wall clock from the at_ns of the replies */
 };
 
 /* Calls the nodes that the caller has listed in survey->info, with the request's function and arguments replaced. A

@@ -60,20 +60,41 @@
 #define SETTING(scope, value)                                                                                          \
     "%{reports: [%{settings: [%{name: \"stuck-ms\", scope: " #scope ", value: \"" value "\"}]}]}"
 
+#define SPEED(commits, sum, calls, slow)                                                                               \
+    "%{span_ms: 35000, commits: %{count: " #commits ", sum_ms: " #sum "}, calls: %{count: " #calls ", slow: " #slow "}}"
+#define MISSING(node) "missing: [%{node: \"" node "\", since_ms: 25000, why: \"the cookies differ\"}]"
+#define MARK(set) "%{store: \"s\", census: %{counted_ms: 1000000, last_set_ms: " #set "}}"
+#define LINE(number, message, fields) "%{number: " #number ", message: \"" message "\", fields: \"" fields "\"}"
+
 /* The replies of the nodes a@h and b@h to one function, and the findings as lines. The rest is healthy or unknown. */
 static const struct example {
     const char *function, *a, *b, *findings;
 } examples[] = {
     {"health", STATE("serving"), STATE("draining"), ""},
     {"vitals", "%{reports: [%{starting: \"it waits\"}]}", NULL, "not ready|a@h|Is not ready: it waits.\n"},
-    {"health", STATE("starting"), STATE("store"),
-     "not ready|a@h|Is not ready: no way.\nnot ready|b@h|Is not ready: no way.\n"},
+    {"health", STATE("starting"), STATE("store"), "not ready|a@h|Is not ready: no way. The same holds for b@h.\n"},
+    {"health", STATE("store_unreachable"), "%{state: :store_unreachable, why: \"password\"}",
+     "store unreachable|a@h|Is not ready: no way.\nstore unreachable|b@h|Is not ready: password.\n"},
+    {"vitals", SPEED(2, 9000, 4, 4), SPEED(3, 1499, 50, 5), ""},
+    {"vitals", SPEED(3, 1500, 49, 5), SPEED(10, 12000, 10, 10),
+     "slow store|a@h|Its 3 commits of the last 35 s took 500 ms on average. The same holds for b@h.\n"
+     "calls slow|a@h|5 of its 49 calls of the last 35 s took over a second. The same holds for b@h.\n"},
+    {"letter_counts", MARK(1014999), NULL, ""},
+    {"letter_counts", MARK(8200000), MARK(8200000),
+     "reminders ahead|a@h|Its store has reminders that were set at a time still 2 h ahead of its clock, so a clock is "
+     "wrong or has jumped back. They fire that much later than intended.\n"},
+    {"vitals", "%{" MISSING("c@h") "}", "%{" MISSING("c@h") "}",
+     "missing node|c@h|Is listed by discovery, but a@h has failed to connect to it for 25 s: the cookies differ. Also "
+     "reported by b@h.\n"},
+    {"vitals", "%{" MISSING("c@h") ", losses: [" LOSS("c@h", 1, 30000) "]}", NULL,
+     "lost node|c@h|Left 30 s ago without a stop: it has crashed or was killed, or a@h cannot reach it. Attempts to "
+     "connect fail: the cookies differ.\n"},
     {"health", STATE("no_majority"), STATE("refused"),
      "refused|b@h|Is not ready: no way.\nno majority|a@h|Is not ready: no way.\n"},
     {"health", STATE("excluded"), STATE("lease_expired"),
      "excluded|a@h|Is not ready: no way.\nlease expired|b@h|Is not ready: no way.\n"},
     {"health", STATE("stalled"), STATE("store_unreachable"),
-     "stalled|a@h|Is not ready: no way.\nstore unreachable|b@h|Is not ready: no way.\n"},
+     "store unreachable|b@h|Is not ready: no way.\nstalled|a@h|Is not ready: no way.\n"},
     {"health", STATE("store_full"), STATE("store_stalled"),
      "store full|a@h|Is not ready: no way.\nstore stalled|b@h|Is not ready: no way.\n"},
     {"health", STATE("store_unproven"), NULL, "store unproven|a@h|Is not ready: no way.\n"},
@@ -88,8 +109,8 @@ static const struct example {
      "limit reached|b@h|Has reached the limit timers 3 times in the last 35 s.\n"
      "spans dropped|b@h|Has dropped 11 spans in the last 35 s, and sent 90.\n"},
     {"health", SECRETS(2420200000, 0, 0, 0), SECRETS(260200000, 1, 1, 1),
-     "certificate|b@h|Its certificate expires in 3 d.\nTLS files|b@h|Has refused its new files, and uses the old "
-     "ones.\n"
+     "TLS files|b@h|Has refused its new files, and uses the old ones.\ncertificate|b@h|Its certificate expires in 3 "
+     "d.\n"
      "plain allowed|b@h|Accepts connections without TLS, and has 2.\nold cookie|b@h|Has 1 link made with the old "
      "cookie.\n"},
     {"health", SECRETS(0, 0, 0, 0), SECRETS(999000, 0, 0, 0),
@@ -103,9 +124,9 @@ static const struct example {
      "token keys|a@h|Cannot renew the keys that verify tokens: junk.\n"},
     {"vitals", GATEWAY(49, 1, 0, KEYS_WORK), GATEWAY(2000, 1000, 0, GREEDY(1)), ""},
     {"vitals", GATEWAY(50, 24, 0, KEYS_WORK), GATEWAY(0, 999, 0, GREEDY(1)),
-     "reconnect storm|a@h|Has accepted 50 sockets in the last 35 s, with at most 24 open at a time.\n"
      "socket limit|b@h|Has reached the limit socket_rate 1 time in the last 35 s. The busiest subject is eve, with 90 "
-     "requests a second.\n"},
+     "requests a second.\n"
+     "reconnect storm|a@h|Has accepted 50 sockets in the last 35 s, with at most 24 open at a time.\n"},
 
     {"busy", BUSY(999, 4096, false), BUSY(4, 10, false), ""},
     {"busy", BUSY(1000, 0, false), BUSY(10, 10, false),
@@ -114,12 +135,17 @@ static const struct example {
     {"busy", BUSY(10, 10, true),
      "[%{capability: nil, module: nil, id: \"\", mailbox: 0, max_mailbox: 0, handler_ms: 7200000, stuck: true}]",
      "stuck|Room lobby|Has held a thread of a@h for 2.5 s.\nstuck|a task|Has held a thread of b@h for 2 h.\n"},
+    {"crashes", CRASH(40), "[%{" ROOM "id: \"hall\", pattern: \":oops\", reason: \":oops\", crashes: 1, ago_ms: 9}]",
+     "crash|Room lobby|Crashed 40 ms ago with :oops. Its module has had 2 crashes like this since the start of a@h. "
+     "Also reported by b@h.\n"},
     {"crashes", CRASH(60000), CRASH(40),
      "crash|Room lobby|Crashed 40 ms ago with :oops. Its module has had 2 crashes like this since the start of b@h.\n"},
     {"vitals", "%{span_ms: 35000, errors: [%{" ROOM "error: :MESH_EBUSY, count: 1}]}",
      "%{span_ms: 35000, errors: [%{capability: \"\", module: \"\", error: :MESH_ENOMODULE, count: 5}]}",
-     "calls failing|Room in chat|1 message from a@h failed with MESH_EBUSY in the last 35 s.\n"
-     "calls failing|unknown or other modules|5 messages from b@h failed with MESH_ENOMODULE in the last 35 s.\n"},
+     "calls failing|Room in chat|1 message from a@h failed with MESH_EBUSY in the last 35 s: busy: a mailbox, the "
+     "queue for a node or the store, or the room for idempotency keys is full.\n"
+     "calls failing|unknown or other modules|5 messages from b@h failed with MESH_ENOMODULE in the last 35 s: no "
+     "module of this name is registered.\n"},
     {"vitals", FETCHES("pay", 3, 2, 2),
      "%{span_ms: 1, errors: [%{capability: \"\", module: \"\", error: :x, count: 4}]}", ""},
     {"vitals", FETCHES("pay", 100, 10, 2), FETCHES("pay", 100, 11, 0),
@@ -132,7 +158,7 @@ static const struct example {
      "after its next restart: 3.\n"},
     {"quarantined", "[%{" LOBBY "signal: \"SIGSEGV\", remaining_ms: 9000}]",
      "[%{" LOBBY "signal: \"SIGSEGV\", remaining_ms: 8000}]",
-     "quarantined|Room lobby|Has ended a node with SIGSEGV, and may not run for 9 s.\n"},
+     "quarantined|Room lobby|Has ended a node with SIGSEGV, and may not run for 9 s. Also reported by b@h.\n"},
     {"letter_counts", "%{store: \"s\", census: nil}",
      CENSUS("post", LETTER("post", "new", 5, "nil") ", " LETTER("post", "old", 9000, "%{" LOBBY "n: 1}")),
      "posts waiting|Room old|Its post to Room lobby in chat has waited 9 s: why. The store has 2 undelivered posts.\n"},
@@ -168,8 +194,9 @@ static const struct example {
      NULL, ""},
     {"vitals", "%{losses: [" LOSS("c@h", 2, 1000) ", " LOSS("c@h", 1, 9000) "]}",
      "%{losses: [" LOSS("c@h", 2, 1000) "]}",
-     "lost node|c@h|Left 1 s ago without a stop: it has crashed or was killed, or a@h cannot reach it.\n"
-     "restarts|c@h|Has been killed or has crashed 2 times in 30 min, last 1 s ago.\n"},
+     "restarts|c@h|Has been killed or has crashed 2 times in 30 min, last 1 s ago.\n"
+     "lost node|c@h|Left 1 s ago without a stop: it has crashed or was killed, or a@h cannot reach it. Also reported "
+     "by b@h.\n"},
     {"vitals", "%{losses: [%{node: \"c@h\", creation: 1, ago_ms: 5, is_back: true}]}", NULL, ""},
     {"info", INFO("a@h", ""), INFO("b@h", ""),
      "missing link|a@h|Is not connected to b@h, so both may run the same process.\n"},
@@ -220,6 +247,7 @@ static int set_up(void **state)
     }
     reply("info", 0, INFO("a@h", LINK("b@h")));
     reply("info", 1, INFO("b@h", LINK("a@h")));
+    survey.clock_offset_ms = 1000000; /* as in SECRETS */
     mesh_buf_init(&result);
     return 0;
 }
@@ -313,6 +341,64 @@ static void a_stuck_handler_is_not_also_a_long_wait(void **state)
     expect("stuck|Room lobby|Has held a thread of b@h for 2.5 s.\n");
 }
 
+static void the_clock_that_differs_from_most_is_named(void **state)
+{
+    (void)state;
+    reply("health", 0, "%{now_ms: 1000000}");
+    reply("health", 1, "%{now_ms: 1014999}");
+    expect("");
+    reply("health", 1, "%{now_ms: 1600000}");
+    survey.clock_offset_ms = 999000;
+    expect("clock differs|b@h|Its clock is 10 min ahead of that of a@h.\n");
+    survey.clock_offset_ms = 1601000;
+    expect("clock differs|a@h|Its clock is 10 min behind that of b@h.\n");
+    reply("health", 0, NULL);
+    survey.clock_offset_ms = 1000000;
+    expect("clock differs|b@h|Its clock is 10 min ahead of that of the machine that asks.\n");
+    survey.clock_offset_ms = 2200000;
+    expect("clock differs|b@h|Its clock is 10 min behind that of the machine that asks.\n");
+    reply("health", 0, "%{now_ms: 1600000}"); /* only the machine that asks is wrong */
+    expect("");
+}
+
+static void a_finding_has_its_reason_and_follows_its_cause(void **state)
+{
+    (void)state;
+    reply("health", 0, STATE("excluded"));
+    reply("vitals", 0,
+          "%{logged: [" LINE(7, "capability settings differ between nodes", "text=shards=8") ", " LINE(
+              9, "peer rejected", "why=x") ", " LINE(3, "store is not proven to be shared; durable processes wait",
+                                                     "") "]}");
+    expect(
+        "excluded|a@h|Is not ready: no way. Its log says: capability settings differ between nodes, text=shards=8\n");
+    reply("health", 0, NULL);
+    reply("vitals", 0, "%{span_ms: 35000, errors: [%{" ROOM "error: :MESH_ETIMEOUT, count: 2}]}");
+    reply("vitals", 1, "%{span_ms: 35000, errors: [%{" ROOM "error: :MESH_ETIMEOUT, count: 7}]}");
+    reply("stats", 1, STORE(0, 6000));
+    struct item_cursor at = build();
+    mesh_term first = {0}, second = {0};
+    assert_true(items_next(&at, &first) && items_next(&at, &second) && at.left == 0);
+    assert_int_equal(mesh_match(first, "%{kind: \"slow store\", level: \"warn\", nodes: [\"b@h\"]}"), MESH_OK);
+    assert_int_equal(mesh_match(second, "%{kind: \"calls failing\", nodes: [\"a@h\", \"b@h\"], of_kind: 1}"), MESH_OK);
+}
+
+static void a_missing_node_is_asked_next_and_a_missing_link_has_its_reason(void **state)
+{
+    mesh_term item;
+    (void)state;
+    reply("vitals", 0, "%{" MISSING("c@h") "}");
+    struct item_cursor at = build();
+    assert_true(items_next(&at, &item));
+    assert_int_equal(mesh_match(item, "%{next: \"mesh doctor --node c@h\"}"), MESH_OK);
+    reply("health", 0, STATE("refused"));
+    expect("refused|a@h|Is not ready: no way.\n");
+    reply("health", 0, NULL);
+    reply("vitals", 0, "%{" MISSING("b@h") "}");
+    reply("info", 0, INFO("a@h", ""));
+    expect("missing link|a@h|Is not connected to b@h, so both may run the same process. Attempts to connect fail: the "
+           "cookies differ.\n");
+}
+
 static void expect_refusal_of(mesh_bytes id, const char *who, const char *next)
 {
     mesh_bytes shown, command, raw;
@@ -355,7 +441,8 @@ static void each_kind_is_listed_up_to_a_bound(void **state)
     (void)state;
     LOCAL_ITEMS(errors);
     for (int i = 0; i < 1000; i++)
-        ITEMS_ADD(&errors, "%{" ROOM "error: :MESH_EBUSY, count: 1}");
+        ITEMS_ADD(&errors, "%{capability: ~b, module: \"Room\", error: :MESH_EBUSY, count: 1}",
+                  ((mesh_bytes){&i, sizeof i}));
     assert_int_equal(items_list(&errors, &list), MESH_OK);
     n->answered = mesh_build(&n->value, "%{span_ms: 1, errors: ~t}", list) == MESH_OK;
     struct item_cursor at = build();
@@ -377,6 +464,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_node_that_stops_is_no_finding, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_node_that_the_asked_one_does_not_reach_is_named, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_stuck_handler_is_not_also_a_long_wait, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_clock_that_differs_from_most_is_named, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_finding_has_its_reason_and_follows_its_cause, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_missing_node_is_asked_next_and_a_missing_link_has_its_reason, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(an_id_stays_text_in_findings_and_commands, set_up, tear_down),
         cmocka_unit_test_setup_teardown(each_kind_is_listed_up_to_a_bound, set_up, tear_down),
         cmocka_unit_test(the_tests_have_seen_every_kind),
