@@ -122,7 +122,7 @@ static bool database_fail(const struct database *d, const char *what)
 static const char *database_name(const char *folders, enum database_route way)
 {
     static char address[256];
-    static const char *const names[] = {"postgres", "by_session", "by_transaction"};
+    static const char *const names[] = {"postgres", "by_session", "by_transaction", "by_statement"};
     snprintf(address, sizeof address, "postgresql://postgres@/%s?host=%s&port=%d", names[way], folders,
              way == DATABASE_DIRECT ? DATABASE_PORT : DATABASE_POOL_PORT);
     return address;
@@ -354,9 +354,10 @@ static bool database_begin_pool(struct database *d)
             "[databases]\n"
             "by_session = host=%s user=postgres dbname=postgres pool_mode=session pool_size=10\n"
             "by_transaction = host=%s user=postgres dbname=postgres pool_mode=transaction pool_size=3\n"
+            "by_statement = host=%s user=clerk dbname=postgres pool_mode=statement pool_size=3\n"
             "[pgbouncer]\nlisten_addr =\nlisten_port = %d\nunix_socket_dir = %s\nauth_type = any\n"
             "server_login_retry = 0.1\n",
-            d->folder, d->folder, DATABASE_POOL_PORT, d->folder);
+            d->folder, d->folder, d->folder, DATABASE_POOL_PORT, d->folder);
     if (fclose(file) != 0 || chmod(path, 0644) != 0)
         return database_fail(d, "the settings of pgbouncer cannot be written");
     const char *const words[] = {"pgbouncer", path, NULL};

@@ -6,8 +6,9 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* How its address leads to it. The pools give a connection for as long as a client has one, or for a transaction. */
-enum database_route { DATABASE_DIRECT, DATABASE_SESSION_POOL, DATABASE_TRANSACTION_POOL };
+/* How its address leads to it. The pools give a connection for as long as a client has one, for a transaction, or for
+ * a statement. The last logs in as the role "clerk", which the test creates. */
+enum database_route { DATABASE_DIRECT, DATABASE_SESSION_POOL, DATABASE_TRANSACTION_POOL, DATABASE_STATEMENT_POOL };
 
 struct database {
     char folder[64], programs[64]; /* where it is, and what it is made of */

@@ -21,10 +21,11 @@
 #include "base/util/alloc.h"
 
 /* The role's defaults are replaced. Its timeouts would end a long upgrade, or the wait for another node's; and with a
- * stricter isolation level, the snapshot would predate that wait. PostgreSQL 12 restarts its statement timer only at
- * BEGIN. Running nodes queue behind a request for a table's lock, so that wait is short. */
+ * stricter isolation level, the snapshot would predate that wait. PostgreSQL 12 has one timer for the whole message,
+ * which only a timeout of 0 stops. Running nodes queue behind a request for a table's lock, so that wait is short. */
 static const char postgres_preamble[] =
-    "SET LOCAL statement_timeout='10min'; SET LOCAL lock_timeout=0; BEGIN ISOLATION LEVEL READ COMMITTED;"
+    "SET LOCAL statement_timeout=0; SET LOCAL statement_timeout='10min'; SET LOCAL lock_timeout=0;"
+    "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;"
     "SELECT set_config('transaction_timeout', '0', true) WHERE current_setting('transaction_timeout', true)<>'0';"
     "SELECT " POSTGRES_SCHEMA_LOCK "; SET LOCAL lock_timeout='10s';";
 
@@ -164,13 +165,12 @@ static const char postgres_function[] =
 
 char *postgres_schema_transaction(const char *const *parts)
 {
-    size_t size = sizeof postgres_preamble + sizeof "COMMIT";
+    size_t size = sizeof postgres_preamble;
     for (const char *const *part = parts; *part != NULL; part++)
         size += strlen(*part);
     char *statements = must_calloc(1, size), *end = stpcpy(statements, postgres_preamble);
     for (; *parts != NULL; parts++)
         end = stpcpy(end, *parts);
-    memcpy(end, "COMMIT", sizeof "COMMIT");
     return statements;
 }
 

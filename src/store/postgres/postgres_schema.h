@@ -64,7 +64,8 @@ enum { POSTGRES_FORMAT = 2 };
 #define POSTGRES_GENERATION "(SELECT generation FROM mesh_tables WHERE key=s.key AND name='')"
 
 /* Returns the statements that create or upgrade a store, which the caller frees. They are one transaction, to be sent
- * in one message, so that the server never holds locks while waiting for a node that has lost power. */
+ * in one message, so that the server never holds locks while waiting for a node that has lost power. It has no BEGIN:
+ * a failure would then leave it open, and a pooler of statements would close the connection. */
 char *postgres_schema_statements(void);
 
 /* Returns such a transaction, under the schema's lock, of the statements in a list that ends with NULL. */

@@ -106,7 +106,7 @@ static int postgres_create(struct postgres *p, enum postgres_condition before, s
     PGresult *result = postgres_change_schema(p, p->conn, statements, state, &failure);
     free(statements);
     const bool created = result != NULL;
-    pq.clear(created ? result : postgres_run(p, p->conn, "ROLLBACK", NULL, NULL, why));
+    pq.clear(result);
     enum postgres_condition after;
     const int error = postgres_survey(p, &after, why);
     if (after == POSTGRES_CURRENT) /* also after a failure, if a node with more rights was faster */

@@ -63,7 +63,7 @@ static int postgres_add_additions(struct postgres *p, bool *exist, char state[6]
     PGresult *result = postgres_change_schema(p, p->conn, statements, state, failure);
     free(statements);
     const bool is_transient = result == NULL && postgres_is_transient(p, state);
-    pq.clear(result != NULL ? result : postgres_run(p, p->conn, "ROLLBACK", NULL, NULL, why));
+    pq.clear(result);
     return is_transient ? store_explain_as(why, failure->cause, "%s", failure->text)
                         : postgres_survey_additions(p, exist, why);
 }
@@ -97,8 +97,7 @@ static const char postgres_has_old_function[] =
                      " FROM pg_proc WHERE oid=to_regproc('mesh_commit_tables')";
 
 /* The old function gives the same results, so a role that cannot replace it only warns. Without mesh_load_parts, each
- * batch of loads is only planned anew. No table is locked. Such a role must not try, because a pooler of statements
- * closes the connection over a failed transaction. */
+ * batch of loads is only planned anew. No table is locked. */
 static int postgres_renew_functions(struct postgres *p, store_reason *why)
 {
     char state[6];

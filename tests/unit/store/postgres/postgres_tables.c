@@ -43,14 +43,19 @@ static const char *address_of(const char *role)
     return address;
 }
 
-static struct store *open_as(const char *role)
+static struct store *open_at(const char *address)
 {
     struct store *store = NULL;
     mesh_reason why = {""};
-    if (store_open(address_of(role), &store, &why) != MESH_OK)
+    if (store_open(address, &store, &why) != MESH_OK)
         fail_msg("%s", why.text);
     store_attach(store, &logger);
     return store;
+}
+
+static struct store *open_as(const char *role)
+{
+    return open_at(address_of(role));
 }
 
 static void close_store(struct store *store)
@@ -731,7 +736,7 @@ static void a_load_reads_only_the_marks_that_it_needs(void **state)
         const long before = count_rows_read(), failures = count_rollbacks();
         load_few_marks(i == 2 ? open_old_node() : open_as(i == 0 ? "clerk" : "app"), i == 2 ? 4 : 5);
         assert_in_range(count_rows_read() - before, 1, READ_MAX);
-        assert_true(i > 0 || count_rollbacks() == failures); /* which a pooler of statements would not survive */
+        assert_true(i > 0 || count_rollbacks() == failures); /* it has tried no DDL */
         assert_string_equal(server_ask("SELECT count(to_regproc('mesh_load_parts'))"), i == 0 ? "0" : "1");
     }
     assert_string_equal(server_ask("SELECT count(*) FROM mesh_load(ARRAY(SELECT key FROM mesh_states), 1001, 0)"),
@@ -831,6 +836,25 @@ static void a_role_that_cannot_add_tables_still_saves(void **state)
     }
 }
 
+/* Such a pooler ends a connection that is left in a transaction, even a failed one. */
+static void a_refused_change_of_the_schema_is_explained_behind_a_pooler_of_statements(void **state)
+{
+    (void)state;
+    if (!database_can_pool())
+        skip();
+    struct store *store = open_at(server_address(DATABASE_STATEMENT_POOL));
+    assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
+    step_assert(store, "a", 1, "one");
+    assert_logged("WARN store cannot hold tables or tags why=*as the role that owns*permission denied*");
+    close_store(store);
+
+    mesh_reason why = {""};
+    server_ask("DROP FUNCTION mesh_commit");
+    assert_int_equal(store_open(server_address(DATABASE_STATEMENT_POOL), &store, &why), MESH_ESYSTEM);
+    assert_non_null(strstr(why.text, "as the role that owns them"));
+    server_ask("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename='clerk'");
+}
+
 static PGconn *begin_transaction(const char *statement)
 {
     const char *const keys[] = {"dbname", NULL}, *const values[] = {address_of("app"), NULL};
@@ -920,6 +944,7 @@ int postgres_tables_run_tests(void)
         cmocka_unit_test_setup(loads_outlast_their_function, reset),
         cmocka_unit_test_setup(an_older_node_keeps_and_forgets_tables, reset),
         cmocka_unit_test_setup(a_role_that_cannot_add_tables_still_saves, reset),
+        cmocka_unit_test_setup(a_refused_change_of_the_schema_is_explained_behind_a_pooler_of_statements, reset),
         cmocka_unit_test_setup(nodes_add_tables_together_during_a_dump, reset),
         cmocka_unit_test_setup(a_lock_delays_tables_but_not_the_start, reset),
     };
