@@ -35,8 +35,9 @@ enum { POSTGRES_INDEX_OTHERS, POSTGRES_INDEX_DATED, POSTGRES_INDEX_UNITS, POSTGR
 
 /* Warnings from opening the store, kept until a node attaches its logger. */
 struct postgres_findings {
-    store_reason other_store;  /* "": nothing, like the other reasons */
-    store_reason old_function; /* why an earlier release's mesh_commit_tables remains */
+    store_reason other_store;      /* "": nothing, like the other reasons */
+    store_reason old_function;     /* why an earlier release's mesh_commit_tables remains */
+    store_reason no_load_function; /* why mesh_load_parts was not added, unless that is the same reason */
     struct postgres_index {
         const char *name;
         bool is_valid;
@@ -50,9 +51,8 @@ struct postgres_findings {
 struct postgres_table_access {
     bool is_wanted; /* the store was opened to be written, and created if necessary */
     bool can_read, can_write;
-    /* mesh_load_parts, which release 0.5 has added; it implies can_read. Relaxed: it orders no other data. */
-    _Atomic bool has_load_function;
-    store_reason why_not; /* unless can_write */
+    bool has_load_function; /* mesh_load_parts, which release 0.5 has added; it implies can_read */
+    store_reason why_not;   /* unless can_write */
 };
 
 struct postgres_sweeper {
@@ -85,6 +85,8 @@ struct postgres {
     /* When the default deadline of a wait last passed, and how often it is doubled. Relaxed: they order nothing. */
     _Atomic uint64_t expired_ms;
     _Atomic unsigned doublings;
+
+    _Atomic uint64_t load_function_ms; /* it has vanished, and loads omit it until then. Relaxed: it orders nothing */
 
     pthread_mutex_t lock; /* guards the fields below; a leaf lock */
     struct postgres_primary primary;

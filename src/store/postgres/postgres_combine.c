@@ -3,10 +3,13 @@
 
 #include <string.h>
 
+#include "base/util/clock.h"
+#include "base/util/log/log.h"
 #include "base/util/minmax.h"
 #include "store/postgres/postgres.h"
 
 enum { POSTGRES_POSITIONS_MAX = 4096 }; /* with many more, the server would compile the statement, which takes longer */
+enum { POSTGRES_FUNCTION_RETRY_MS = 60000 };
 
 /* Returns NULL if the role cannot run such reads. */
 static const struct postgres_read_form *postgres_form_of(struct postgres *p, enum store_read_kind kind)
@@ -15,8 +18,10 @@ static const struct postgres_read_form *postgres_form_of(struct postgres *p, enu
     case STORE_READ_PROCESS:
     case STORE_READ_LARGE:
         postgres_log_findings(p); /* a node's start loads its system rows */
-        return &postgres_load_forms[p->tables.can_read +
-                                    atomic_load_explicit(&p->tables.has_load_function, memory_order_relaxed)];
+        if (p->tables.has_load_function &&
+            clock_now_ms() >= atomic_load_explicit(&p->load_function_ms, memory_order_relaxed))
+            return &postgres_load_call_form;
+        return p->tables.can_read ? &postgres_load_query_form : &postgres_load_plain_form;
     case STORE_READ_NAMED:
         return &postgres_named_form;
     default:
@@ -54,11 +59,13 @@ static PGresult *postgres_run_batch(struct postgres *p, const struct postgres_re
     char state[6];
     PGresult *result =
         postgres_query_with_state(p, is_bounded ? form->bounded : form->statement, form->fill, batch, state, why);
-    if (result != NULL || form != &postgres_load_forms[2] || strcmp(state, "42883") != 0)
+    if (result != NULL || form != &postgres_load_call_form || strcmp(state, "42883") != 0)
         return result;
     /* The server has been replaced by a copy from before the function was added. */
-    atomic_store_explicit(&p->tables.has_load_function, false, memory_order_relaxed);
-    form = &postgres_load_forms[1];
+    atomic_store_explicit(&p->load_function_ms, clock_now_ms() + POSTGRES_FUNCTION_RETRY_MS, memory_order_relaxed);
+    store_log(atomic_load_explicit(&p->store, memory_order_acquire), MESH_LOG_WARN,
+              "store lacks a function; loads are slower", log_bytes("why", mesh_str(why->text)));
+    form = &postgres_load_query_form;
     return postgres_query(p, is_bounded ? form->bounded : form->statement, form->fill, batch, why);
 }
 

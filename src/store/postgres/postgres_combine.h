@@ -38,8 +38,8 @@ struct postgres_read_form {
     " sum(64+coalesce(" size ", 0)) OVER w<=8388608 AS fits FROM (" statement ") r(" columns ")"                       \
     " WINDOW w AS (ROWS UNBOUNDED PRECEDING)) b WHERE fits"
 
-/* Those of loads: without generations, with them, and by the function mesh_load_parts. */
-extern const struct postgres_read_form postgres_load_forms[3];
+/* Those of loads: by the function mesh_load_parts, by its query, and by that query without generations. */
+extern const struct postgres_read_form postgres_load_call_form, postgres_load_query_form, postgres_load_plain_form;
 extern const struct postgres_read_form postgres_named_form, postgres_table_form, postgres_count_form;
 
 /* The operation `read` of struct store_engine. */

@@ -277,6 +277,9 @@ void postgres_log_findings(struct postgres *p)
     if (first && f->old_function.text[0] != '\0')
         log_write(logger, MESH_LOG_WARN, "store has an outdated function; deleting rows of large tables is slow",
                   log_bytes("why", mesh_str(f->old_function.text)));
+    if (first && f->no_load_function.text[0] != '\0')
+        log_write(logger, MESH_LOG_WARN, "store lacks a function; loads are slower",
+                  log_bytes("why", mesh_str(f->no_load_function.text)));
     if (first && p->tables.is_wanted && !p->tables.can_write)
         log_write(logger, MESH_LOG_WARN, "store cannot hold tables or tags",
                   log_bytes("why", mesh_str(p->tables.why_not.text)));

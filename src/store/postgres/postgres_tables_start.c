@@ -96,8 +96,8 @@ static const char postgres_has_old_function[] =
                      " pg_has_role(proowner, 'USAGE') AND has_schema_privilege(pronamespace, 'CREATE')"
                      " FROM pg_proc WHERE oid=to_regproc('mesh_commit_tables')";
 
-/* The old function gives the same results, so a role that cannot replace it only warns. Without mesh_load_parts, each
- * batch of loads is only planned anew. No table is locked. */
+/* The old function gives the same results, and without mesh_load_parts each batch of loads is planned anew. So a role
+ * that cannot renew them only warns. No table is locked. */
 static int postgres_renew_functions(struct postgres *p, store_reason *why)
 {
     char state[6];
@@ -109,12 +109,14 @@ static int postgres_renew_functions(struct postgres *p, store_reason *why)
     pq.clear(result);
     if (failed)
         return store_explain_as(why, failure.cause, "%s", failure.text);
-    if (is_old && !may_renew)
-        store_explain(&p->findings.old_function,
-                      "%s: permission denied: start a node once as the role that owns the mesh_* functions", p->name);
-    if (!may_renew || (!is_old && p->tables.has_load_function))
+    if (!is_old && p->tables.has_load_function)
         return MESH_OK;
-    return postgres_add_additions(p, &(bool){false}, state, is_old ? &p->findings.old_function : &failure, why);
+    store_reason *why_not = is_old ? &p->findings.old_function : &p->findings.no_load_function;
+    if (may_renew)
+        return postgres_add_additions(p, &(bool){false}, state, why_not, why);
+    store_explain(why_not, "%s: permission denied: start a node once as the role that owns the mesh_* functions",
+                  p->name);
+    return MESH_OK;
 }
 
 int postgres_prepare_additions(struct postgres *p, bool may_create, store_reason *why)

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/util/clock.h"
 #include "base/util/load.h"
 #include "base/util/log/log.h"
 #include "store/front.h"
@@ -755,6 +756,7 @@ static void a_load_without_its_function_reads_no_rows_of_large_processes(void **
     const long before = count_rows_read();
     store = open_as("clerk");
     assert_int_equal(count_loaded_rows(store), 2);
+    assert_logged("WARN store lacks a function; loads are slower why=*denied*");
     close_store(store);
     assert_in_range(count_rows_read() - before, 0, 30);
 }
@@ -767,6 +769,14 @@ static void loads_outlast_their_function(void **state)
     fill(store, "old", 0);
     server_ask("DROP FUNCTION mesh_load_parts");
     assert_int_equal(count_loaded_rows(store), 2);
+    assert_logged("WARN store lacks a function; loads are slower why=*mesh_load_parts*does not exist*");
+    assert_int_equal(count_loaded_rows(store), 2);
+    assert_int_equal(logged_count("*lacks a function*"), 0);
+
+    struct postgres *p = store->context;
+    assert_in_range(atomic_exchange(&p->load_function_ms, clock_now_ms()), 1, clock_now_ms() + LONG_MS);
+    assert_int_equal(count_loaded_rows(store), 2); /* it tries the function again */
+    assert_logged("WARN store lacks a function; loads are slower *");
     close_store(store);
 }
 
