@@ -103,6 +103,11 @@ static uint32_t due_collect(struct due_scheduler *s, uint64_t now_ns)
     return s->ready.count;
 }
 
+static bool due_wants_items(const struct due_scheduler *s)
+{
+    return s->ready.count < STORE_DUE_MAX && s->items.count < due_items_max;
+}
+
 static uint64_t due_time_of(const struct due_item *item)
 {
     return item->is_ready ? 0 : item->timer.deadline_ns;
@@ -317,9 +322,10 @@ bool due_runs_short(struct runtime *rt)
     struct due_scheduler *s = rt->durable->scheduler;
     const uint64_t now_ns = clock_now_ns();
     spin_lock(&s->lock);
-    const uint32_t ready = due_collect(s, now_ns);
+    (void)due_collect(s, now_ns);
+    const bool runs_short = due_wants_items(s);
     spin_unlock(&s->lock);
-    return ready < STORE_DUE_MAX;
+    return runs_short;
 }
 
 void due_note_saved(struct runtime *rt)
@@ -378,7 +384,7 @@ static void due_on_alarm(struct worker *w, struct alarm *alarm)
     const bool stepped = due_clock_stepped(s);
     spin_lock(&s->lock);
     const uint32_t ready = due_collect(s, now_ns);
-    const bool polls = stepped || s->poll_ns <= now_ns;
+    const bool runs_short = due_wants_items(s), polls = stepped || s->poll_ns <= now_ns;
     if (polls) {
         s->poll_ns = UINT64_MAX;
         s->polls.needs_poll = true;
@@ -391,7 +397,7 @@ static void due_on_alarm(struct worker *w, struct alarm *alarm)
         s->job = (struct sweep_job){.runs_handlers = true, .step = due_wake_batch};
         sweep_start(w->runtime, &s->job);
     }
-    if (polls || (ready < STORE_DUE_MAX && atomic_exchange(&s->polls.is_paused, false)))
+    if (polls || (runs_short && atomic_exchange(&s->polls.is_paused, false)))
         background_request(&s->polls.job, 0);
 }
 

@@ -37,7 +37,7 @@ void due_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at
 /* Like due_add, on a node with a store. Returns false if the scheduler is full; a later poll then finds the work. */
 bool due_add_or_poll(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms);
 
-/* Whether less than a page of processes waits to be woken. Thread-safe. */
+/* Whether less than a page of processes waits to be woken, and there is room for another. Thread-safe. */
 bool due_runs_short(struct runtime *rt);
 
 /* Reports the end of a save of due work, which may have opened the window. Thread-safe. */

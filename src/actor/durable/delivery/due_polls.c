@@ -18,7 +18,7 @@ enum { DUE_RETRY_MS = 500 }; /* delay after a failed poll */
 
 struct due_query {
     struct due_polls *polls;
-    struct due_cursor at;
+    struct due_cursor at; /* stays before a result that the scheduler refuses */
     uint32_t received;
     bool at_once;      /* ignore the stored times */
     bool full;         /* the scheduler has refused an item, and arranged another poll */
@@ -29,6 +29,8 @@ static void due_set_cursor(struct due_cursor *at, const struct store_due *due)
 {
     mesh_buf_clear(&at->names);
     at->last.due_ms = 0;
+    if (due->due_ms == 0)
+        return;
     if (mesh_buf_append(&at->names, due->of.module.data, due->of.module.len) != MESH_OK ||
         mesh_buf_append(&at->names, due->of.id.data, due->of.id.len) != MESH_OK)
         return; /* the results will be listed again */
@@ -43,16 +45,14 @@ static const struct store_due *due_after(const struct due_query *q)
     return q->at.last.due_ms != 0 ? &q->at.last : NULL;
 }
 
-static void due_on_result(void *context, const struct store_due *due)
+/* Returns false if the scheduler is full. */
+static bool due_accept_result(const struct due_query *q, const struct store_due *due)
 {
-    struct due_query *q = context;
     struct runtime *rt = q->polls->runtime;
     char module[MESH_NAME_SIZE];
     struct class *class;
-    q->received++;
-    due_set_cursor(&q->at, due);
-    if (due->of.module.len >= sizeof module || q->full)
-        return;
+    if (due->of.module.len >= sizeof module)
+        return true;
     memcpy(module, due->of.module.data, due->of.module.len);
     module[due->of.module.len] = '\0';
     const int rc = runtime_class_here(rt, module, q->at.capability->name, &class);
@@ -60,10 +60,20 @@ static void due_on_result(void *context, const struct store_due *due)
         const bool may_wait = fetch_hooks_have_waiters(&rt->fetches); /* for a place, with a row that stays due */
         const uint64_t at_ms = max_u64(due->due_ms, may_wait ? rt->fetches.next_ms(rt, class, due->of.id) : 0);
         const bool is_added = due_add_or_poll(rt, class, due->of.id, q->at_once ? 0 : at_ms);
-        q->full = !is_added && (q->at_once || at_ms == due->due_ms); /* or else later results may be due earlier */
-    } else if (!q->at_once && (rc == MESH_OK || rc == MESH_ENOMODULE)) {
-        due_unserved_note(&q->polls->unserved, &due->of);
+        return is_added || (!q->at_once && at_ms != due->due_ms); /* later results may be due earlier */
     }
+    if (!q->at_once && (rc == MESH_OK || rc == MESH_ENOMODULE))
+        due_unserved_note(&q->polls->unserved, &due->of);
+    return true;
+}
+
+static void due_on_result(void *context, const struct store_due *due)
+{
+    struct due_query *q = context;
+    q->received++;
+    q->full = q->full || !due_accept_result(q, due);
+    if (!q->full)
+        due_set_cursor(&q->at, due);
 }
 
 /* Whether a listing goes on to its next page. */
@@ -104,7 +114,7 @@ static int due_list_page(struct due_query *q, const uint64_t held[STORE_SHARD_WO
 
 /* ---- The backlog ---- */
 
-/* Moves a poll past overdue work, which it leaves to the listing of the backlog. */
+/* Leaves the overdue work behind a poll's cursor to the listing of the backlog, and moves the poll past it. */
 static void due_skip_backlog(struct due_query *q, uint64_t now_ms)
 {
     struct due_polls *polls = q->polls;
@@ -115,17 +125,17 @@ static void due_skip_backlog(struct due_query *q, uint64_t now_ms)
     q->at.last.due_ms = max_u64(q->at.last.due_ms + 1, now_ms - min_u64(now_ms, DUE_RECENT_MS));
 }
 
-/* Lists a page at the cursor of the backlog, and advances that cursor. */
-static int due_list_backlog_page(struct due_polls *polls)
+/* Lists a page at the cursor of the backlog, and advances that cursor. Clears *owes_page unless the page is empty. */
+static int due_list_backlog_page(struct due_polls *polls, bool *owes_page)
 {
     struct due_cursor *at = &polls->backlog;
     struct due_query q = {.polls = polls, .at.capability = at->capability};
     uint64_t held[STORE_SHARD_WORDS];
     mesh_buf_init(&q.at.names);
-    if (at->last.due_ms != 0)
-        due_set_cursor(&q.at, &at->last);
+    due_set_cursor(&q.at, &at->last);
     const int rc = due_held_shards(at->capability, held) ? due_list_page(&q, held, clock_wall_ms()) : MESH_OK;
-    if (due_has_next_page(&q, rc)) {
+    *owes_page = *owes_page && q.received == 0;
+    if (q.full || due_has_next_page(&q, rc)) {
         due_set_cursor(at, &q.at.last);
     } else if (rc == MESH_OK) {
         at->capability = at->capability->next;
@@ -137,14 +147,13 @@ static int due_list_backlog_page(struct due_polls *polls)
 
 /* Lists the backlog until its end, or until the scheduler has enough work or needs a poll. After a poll, it lists a
  * page in any case: recurring work that outruns the store would otherwise keep the scheduler busy for good. */
-static int due_list_backlog(struct due_polls *polls, bool follows_poll)
+static int due_list_backlog(struct due_polls *polls, bool owes_page)
 {
     struct runtime *rt = polls->runtime;
     int rc = MESH_OK;
     while (rc == MESH_OK && polls->backlog.capability != NULL &&
-           (follows_poll || (!polls->needs_poll && due_runs_short(rt)))) {
-        follows_poll = false;
-        rc = due_list_backlog_page(polls);
+           (owes_page || (!polls->needs_poll && due_runs_short(rt)))) {
+        rc = due_list_backlog_page(polls, &owes_page);
         if (polls->backlog.capability == NULL && polls->repeats_backlog) {
             polls->backlog.capability = rt->capabilities;
             polls->repeats_backlog = false;
@@ -178,7 +187,11 @@ static void due_poll_capability(struct due_polls *polls, struct capability *cap,
             due_skip_backlog(&q, o->now_ms);
             o->has_skipped = true;
         }
-    if (due_after(&q) != NULL || store_is_shared(store))
+    if (q.full) {
+        due_skip_backlog(&q, o->now_ms);
+        o->has_skipped = true;
+    }
+    if (q.full || due_after(&q) != NULL || store_is_shared(store))
         q.later_ms = until_ms; /* a listed process hides its later rows, and other nodes may add some */
     else if (rc == MESH_OK)
         rc = store_find_next_due(store, mesh_str(cap->name), held, due_on_later_result, &q);

@@ -2,9 +2,9 @@
  *
  * A poll lists the work up to DUE_HORIZON_MS ahead. It starts from the beginning, because a later save may be due
  * earlier. After a full page of overdue work it skips to the recent work, so that a backlog hides nothing that is due
- * now. What it has skipped is listed afterwards, a page after each poll and whenever the scheduler runs short. That
- * listing keeps its cursor through further polls, because overdue rows may stay in the store and would keep it at the
- * beginning.
+ * now. It also skips what a full scheduler refuses. The skipped work is listed afterwards, a page after each poll and
+ * whenever the scheduler runs short. That listing keeps its cursor through further polls and refusals, because overdue
+ * rows may stay in the store and would keep it at the beginning.
  *
  * Both run in one background job, which is retried after a failure. */
 #ifndef ACTOR_DURABLE_DELIVERY_DUE_POLLS_H

@@ -90,6 +90,7 @@ static void begin_with(mesh_node_options options, bool is_shared)
     memset(&seen, 0, sizeof seen);
     seen.before_other = UINT32_MAX;
     due_window_max = WINDOW;
+    due_items_max = UINT16_MAX;
     mesh_test_begin(1);
     fake_init(&fake);
     front = fake_open(&fake, is_shared);
@@ -119,7 +120,7 @@ static int end(void **state)
 }
 
 /* Saves a process with a reminder, as another node has done long ago. */
-static void write_reminder(const char *module, const char *id, uint64_t at_ms)
+static void write_reminder_in(const char *capability, const char *module, const char *id, uint64_t at_ms)
 {
     LOCAL_BUF(state);
     LOCAL_BUF(reminder);
@@ -128,8 +129,23 @@ static void write_reminder(const char *module, const char *id, uint64_t at_ms)
     const struct store_row rows[] = {{.part = STORE_STATE, .value = mesh_buf_bytes(&state), .due_ms = 1},
                                      {STORE_REMINDER, mesh_str("r"), mesh_buf_bytes(&reminder), at_ms}};
     struct store_save save = {
-        .of = {mesh_str("test"), mesh_str(module), mesh_str(id)}, .version = {1, 1}, .rows = rows, .row_count = 2};
+        .of = {mesh_str(capability), mesh_str(module), mesh_str(id)}, .version = {1, 1}, .rows = rows, .row_count = 2};
     memory_apply(fake.memory, &save);
+}
+
+static void write_reminder(const char *module, const char *id, uint64_t at_ms)
+{
+    write_reminder_in("test", module, id, at_ms);
+}
+
+/* Saves a page of rows that stay due, because no node has their module. */
+static void write_unserved_page(const char *capability)
+{
+    char id[16];
+    for (uint32_t i = 0; i < STORE_DUE_MAX; i++) {
+        snprintf(id, sizeof id, "%u", i);
+        write_reminder_in(capability, "Absent", id, 1000);
+    }
 }
 
 /* Saves reminders from at_ms on, apart_ms after each other, and has the node poll as if their shards had arrived. */
@@ -346,16 +362,11 @@ static void a_poll_finds_recent_work_behind_that_of_an_outage(void **state)
     assert_poll_passes_backlog(HOUR_MS, 100);
 }
 
-/* Adds older work behind a page of rows that stay due, because no node has their module. */
 static void bring_older_work(struct fake *f)
 {
-    char id[16];
     (void)f;
     wait_ms(ROUND_TRIP_MS);
-    for (uint32_t i = 0; i < STORE_DUE_MAX; i++) {
-        snprintf(id, sizeof id, "%u", i);
-        write_reminder("Absent", id, 1000);
-    }
+    write_unserved_page("test");
     write_reminder("Member", "other", 2000);
     due_poll_soon(&node->runtime);
     wait_ms(STALL_MS);
@@ -374,27 +385,87 @@ static void work_that_arrives_behind_the_cursor_of_a_backlog_is_listed(void **st
     assert_in_range(seen.before_other, 0, COUNT);
 }
 
-static void a_scheduler_that_stays_busy_still_lists_the_backlog(void **state)
+/* first: a capability that is polled before "test" and also has a page of rows, or NULL. */
+static void assert_busy_scheduler_lists_backlog(const char *first)
 {
-    char id[16];
-    (void)state;
     begin();
+    if (first != NULL)
+        assert_int_equal(mesh_register_capability(node, first, NULL), MESH_OK);
+    mesh_test_advance(1000);
     slow_down_commits();
     write_herd(2 * STORE_DUE_MAX, clock_wall_ms() + 100, 0);
     struct simulation *s = simulation_here();
     const uint64_t until_ns = s->now_ns + HOUR_MS * NS_PER_MS;
     while (seen.fired == 0 && s->now_ns < until_ns)
         s->turn(s, until_ns, false);
-    for (uint32_t i = 0; i < STORE_DUE_MAX; i++) {
-        snprintf(id, sizeof id, "%u", i);
-        write_reminder("Absent", id, 1000);
-    }
+    write_unserved_page("test");
     write_reminder("Member", "other", 2000);
+    if (first != NULL) { /* one more poll, for the first page of "test" */
+        write_unserved_page(first);
+        due_poll_soon(&node->runtime);
+        wait_ms(2 * (uint64_t)DUE_SOON_MS);
+    }
     due_poll_soon(&node->runtime);
     while (seen.fired < HERD && s->now_ns < until_ns)
         s->turn(s, until_ns, false);
     assert_in_range(seen.before_other, 0, HERD);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
+}
+
+static void a_scheduler_that_stays_busy_still_lists_the_backlog(void **state)
+{
+    (void)state;
+    assert_busy_scheduler_lists_backlog(NULL);
+}
+
+static void an_empty_page_of_the_backlog_does_not_use_up_a_poll(void **state)
+{
+    (void)state;
+    assert_busy_scheduler_lists_backlog("first");
+}
+
+/* ---- A full scheduler ---- */
+
+/* The row of this post stays due, and comes first in every poll. */
+static void post_to_absent_capability(mesh_process *self)
+{
+    const mesh_request to = {.capability = "absent", .module = "Member", .id = mesh_str("a")};
+    assert_int_equal(mesh_postf(self, &to, "nil"), MESH_OK);
+}
+
+static void rows_that_stay_due_do_not_keep_others_out_of_a_full_scheduler(void **state)
+{
+    enum { ITEMS = 2, STUCK = 3 * ITEMS, SECONDS = 10 };
+    (void)state;
+    begin();
+    seen.on_reminder = post_to_absent_capability;
+    write_herd(STUCK, clock_wall_ms(), 0);
+    mesh_test_advance(100);
+    due_items_max = ITEMS;
+    write_reminder("Member", "other", clock_wall_ms());
+    due_poll_soon(&node->runtime);
+    mesh_test_advance(100);
+    assert_int_equal(seen.before_other, STUCK);
+
+    const uint32_t polls = fake.polls;
+    mesh_test_advance(SECONDS * UINT64_C(1000));
+    assert_in_range(fake.polls - polls, SECONDS, SECONDS * (STUCK / ITEMS + 1));
+}
+
+static void a_scheduler_without_room_is_refilled_only_once_a_second(void **state)
+{
+    enum { SECONDS = 10 };
+    (void)state;
+    begin();
+    due_items_max = 0;
+    write_herd(1, clock_wall_ms(), 0);
+    mesh_test_advance(100);
+    const uint32_t polls = fake.polls;
+    mesh_test_advance(SECONDS * UINT64_C(1000));
+    assert_in_range(fake.polls - polls, SECONDS, 2 * SECONDS);
+    due_items_max = 1;
+    mesh_test_advance(1000);
+    assert_int_equal(seen.fired, 1);
 }
 
 int main(void)
@@ -411,6 +482,9 @@ int main(void)
         cmocka_unit_test_teardown(a_poll_finds_recent_work_behind_that_of_an_outage, end),
         cmocka_unit_test_teardown(work_that_arrives_behind_the_cursor_of_a_backlog_is_listed, end),
         cmocka_unit_test_teardown(a_scheduler_that_stays_busy_still_lists_the_backlog, end),
+        cmocka_unit_test_teardown(an_empty_page_of_the_backlog_does_not_use_up_a_poll, end),
+        cmocka_unit_test_teardown(rows_that_stay_due_do_not_keep_others_out_of_a_full_scheduler, end),
+        cmocka_unit_test_teardown(a_scheduler_without_room_is_refilled_only_once_a_second, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
