@@ -16,6 +16,7 @@
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
+#include "actor/state/state.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/minmax.h"
@@ -173,7 +174,8 @@ static bool agenda_is_interrupted(struct actor *a, struct gate *g)
     const bool is_refused = rows_are_changed(g->rows) || (g->has_failed_work && gate_is_stale(g));
     const bool has_claims =
         g->rows->reminders.count < rows_count(g->rows, STORE_REMINDER) + rows_count(g->rows, STORE_FETCH);
-    return has_claims || rows_count(g->rows, STORE_POST) > 0 || is_refused || agenda_must_restart(a, g);
+    const bool has_withheld = g->rows->waiting > 0 && state_stop_began_ns(g->runtime) != 0; /* no lane offers those */
+    return has_claims || has_withheld || rows_count(g->rows, STORE_POST) > 0 || is_refused || agenda_must_restart(a, g);
 }
 
 void agenda_on_exit(struct actor *a, struct gate *g)

@@ -4,6 +4,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "actor/durable/delivery/due.h"
+#include "actor/runtime/classes.h"
+#include "node/core/node.h"
+#include "simulated/property/slow_store.h"
+
 enum { TURN_MS = 100, RESPONSE_TURNS = 4, OPEN_MAX = 64 };
 
 static mesh_node *old;
@@ -162,6 +167,51 @@ static void a_stop_shortens_the_wait_of_a_move(void **state)
     scene_end();
 }
 
+static uint64_t wake_in_ms;
+
+/* Prolongs the stop until ada is passivated, and looks for her next wake-up. */
+static void find_wakeup_of_ada(mesh_process *self)
+{
+    struct class *class;
+    uint64_t now_ms, at_ms;
+    (void)self;
+    slow_store_wait(1500);
+    assert_int_equal(scene_stats().processes, 1);
+    assert_int_equal(runtime_class_here(&scene.node->runtime, "Saved", "shop", &class), MESH_OK);
+    assert_true(due_find_wakeup(&scene.node->runtime, class, mesh_str("ada"), &now_ms, &at_ms));
+    wake_in_ms = at_ms - now_ms;
+}
+
+/* A handler may start the process again before the stop ends, and that activation knows of no withheld fetch. */
+static void a_fetch_that_a_stop_has_withheld_is_scheduled_after_a_passivation(void **state)
+{
+    const mesh_request bob = {.capability = "shop", .module = "Saved", .id = mesh_str("bob")};
+    (void)state;
+    scene_begin(NULL);
+    scene.module = "Saved";
+    scene.options.idle_timeout_ms = 100;
+    scene.node = scene_add_node("a@test");
+    assert_string_equal(mesh_test_call(scene.node, "shop", "Saved", "bob", ":outcomes"), "0");
+    mesh_test_advance(1000);
+    scene.request.attempts = 1;
+    scene.request.timeout_ms = 300;
+    scene.refetches = true;
+    assert_string_equal(ask("{:fetch, \"charge\"}"), ":ok");
+    (void)await_request(0);
+    scene.on_restore = find_wakeup_of_ada;
+    assert_int_equal(mesh_castf(scene.node, &bob, "{:block, 1}"), MESH_OK);
+    assert_int_equal(mesh_node_stop(scene.node), MESH_OK);
+    assert_in_range(wake_in_ms, 1, 1000);
+    assert_null(mesh_test_next_fetch());
+
+    scene.on_restore = NULL;
+    scene.refetches = false;
+    scene.node = scene_add_node("b@test");
+    respond(await_request(100), 200, "");
+    assert_int_equal(stored_rows(STORE_FETCH), 0);
+    scene_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -171,6 +221,7 @@ int main(void)
         cmocka_unit_test(a_reply_may_depend_on_a_fetch_that_the_move_has_withheld),
         cmocka_unit_test(a_stream_gets_half_of_the_drain_time),
         cmocka_unit_test(a_stop_shortens_the_wait_of_a_move),
+        cmocka_unit_test(a_fetch_that_a_stop_has_withheld_is_scheduled_after_a_passivation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
