@@ -58,6 +58,8 @@ static void fake_take(struct fake *f, struct store_save *save)
         f->largest_save = count;
     if (save->outcome == MESH_OK && f->on_save != NULL)
         f->on_save(f, save);
+    if (save->outcome != MESH_OK && f->on_refusal != NULL)
+        f->on_refusal(f, save);
 }
 
 static int fake_commit(void *context, struct store_save *batch, bool again, store_reason *why)

@@ -44,6 +44,7 @@ struct fake {
     bool (*reach)(struct fake *f);
     /* Runs under the lock of this fake after each save that it has accepted. */
     void (*on_save)(struct fake *f, const struct store_save *save);
+    void (*on_refusal)(struct fake *f, const struct store_save *save); /* likewise, after any other */
 
     uint32_t begun;        /* commits started */
     uint32_t commits;      /* commits acknowledged */

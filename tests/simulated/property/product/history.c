@@ -224,7 +224,8 @@ static uint32_t version_in_reply(const struct op *op, mesh_term reply)
     return number_in(body);
 }
 
-/* A roll-back is no crash, either for its caller or for later ones. A failed load backs off too. */
+/* A roll-back is no crash, either for its caller or for later ones. A failed load backs off too. A roll-back on a stale
+ * state counts for nothing: its call is queued again, where a kill of the process fails it like any other. */
 static void check_error(const struct op *op, int error, const mesh_result *result)
 {
     const char id = letter_of(op->process);
@@ -235,7 +236,9 @@ static void check_error(const struct op *op, int error, const mesh_result *resul
         return;
     EXPECT(result == NULL || mesh_match(result->value, "{:refused, _}") != MESH_OK,
            "%c fails op%u with the reason of a roll-back", id, op->number);
-    EXPECT(op->undone_run == 0 || op->runs > 1 || op->calls > 1 || may_have_crashed,
+    const bool was_killed_in_queue = op->may_be_requeued && error == MESH_ECRASHED && result != NULL &&
+                                     mesh_match(result->value, ":killed") == MESH_OK;
+    EXPECT(op->undone_run == 0 || op->runs > 1 || op->calls > 1 || may_have_crashed || was_killed_in_queue,
            "%c has rolled back op%u, but answers %s", id, op->number, mesh_error_name(error));
 }
 
@@ -489,6 +492,15 @@ static void on_key(mesh_bytes key)
     run.occurred[USES_SHORT_KEYS] = run.has[USES_SHORT_KEYS];
     EXPECT(!op->is_keyed_request || !op->script.only_reads || op->has_started || op->has_busy_snapshot,
            "%c has stored the key of op%u, a refusal without an effect", letter_of(op->process), number);
+}
+
+void history_on_refused_save(int node, const struct store_save *save)
+{
+    if (!bytes_equal(save->of.capability, mesh_str(CAPABILITY)))
+        return;
+    const int process = *(const char *)save->of.id.data - 'a';
+    for (struct op *op = &ops[1]; op <= &ops[history.op_count]; op++)
+        op->may_be_requeued |= op->process == process && op->runs > 0 && op->ran_on == node;
 }
 
 void history_on_save(int node, const struct store_save *save, const struct memory *memory)

@@ -104,6 +104,7 @@ struct op {
     bool is_keyed_request, is_hook; /* kinds of VIA_REQUEST */
     bool has_started;               /* its process, in the same step */
     bool has_busy_snapshot;         /* which may have given its step an effect */
+    bool may_be_requeued;           /* the store has refused a save of its process since it ran there */
     bool is_accepted;               /* a cast */
     bool is_given_up, is_cancelled;
 };
@@ -212,6 +213,7 @@ mesh_bytes history_tag_of(uint32_t version, mesh_buf *key);
 void history_on_run(struct op *op, int node);
 void history_on_outcome(struct op *op, int error, const mesh_result *result);
 void history_on_save(int node, const struct store_save *save, const struct memory *memory);
+void history_on_refused_save(int node, const struct store_save *save);
 void history_on_death(int node);
 
 /* Allows the loss of the changes until then, for one process that is not durable or for all of them. */

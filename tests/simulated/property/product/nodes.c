@@ -281,6 +281,11 @@ static void on_save(struct fake *fake, const struct store_save *save)
     history_on_save(((struct node *)fake)->number, save, nodes.states.memory);
 }
 
+static void on_refusal(struct fake *fake, const struct store_save *save)
+{
+    history_on_refused_save(((struct node *)fake)->number, save);
+}
+
 static const mesh_store *open_store(struct node *node)
 {
     fake_init(&node->fake);
@@ -290,6 +295,7 @@ static const mesh_store *open_store(struct node *node)
     node->fake.is_database = run.has[USES_DATABASE];
     node->fake.keys = node->fake.marks = node->fake.batch_max = tiny[TINY_CACHES];
     node->fake.on_save = on_save;
+    node->fake.on_refusal = on_refusal;
     faults_attach(node);
     node->store = fake_open(&node->fake, run.has[USES_DATABASE]);
     node->adapter = store_adapter_of(node->store);
