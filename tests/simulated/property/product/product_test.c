@@ -51,6 +51,9 @@ enum {
         3 * DELAY_MAX_MS, /* longer than an action or the delay of a retry, and far shorter than a poll's period */
 };
 
+static const uint64_t found_seeds[] = {603, 1096, 1397,
+                                       1778}; /* have failed in the long form; the short one adds them */
+
 static char missing[256];            /* why the last condition did not hold */
 static uint64_t quiet_ms;            /* when the last fault ended */
 static uint64_t quiet_wall_ms;       /* the same by the wall clock */
@@ -445,6 +448,10 @@ int main(void)
     uint64_t played = 1;
     while (played < count || (count >= SEEDS_SHORT && played < SEEDS_COVERING && !run_has_covered_all())) {
         (void)play(first + played++);
+        run_end();
+    }
+    for (size_t i = 0; i < sizeof found_seeds / sizeof *found_seeds && count == SEEDS_SHORT; i++, played++) {
+        (void)play(found_seeds[i]);
         run_end();
     }
     if (count > 1 && play(first) != digest)
