@@ -59,13 +59,12 @@ struct due_scheduler {
     struct runtime *runtime; /* constant */
     struct alarm alarm;
     struct due_polls polls;
-    _Atomic uint32_t round;     /* counts the arrivals of shards */
-    _Atomic uint64_t closed_ns; /* since when the window is closed; 0: it is open. Relaxed: it only hastens the alarm */
+    struct due_window window;
+    _Atomic uint32_t round; /* counts the arrivals of shards */
 
     /* Used only by worker 0. */
     struct sweep_job job; /* wakes one batch */
     bool has_job;
-    struct due_window window;
     int64_t offset_ms; /* wall clock minus monotonic clock */
 
     struct spin lock; /* guards all fields below */
@@ -330,7 +329,7 @@ bool due_runs_short(struct runtime *rt)
 
 void due_note_saved(struct runtime *rt)
 {
-    if (atomic_load_explicit(&rt->durable->scheduler->closed_ns, memory_order_relaxed) != 0)
+    if (due_window_closed_ns(&rt->durable->scheduler->window) != 0)
         due_ring(rt);
 }
 
@@ -346,12 +345,9 @@ static void due_wake_next(struct due_scheduler *s)
 }
 
 /* Returns when to test the closed window again. The interval grows during a stall. */
-static uint64_t due_note_closed(struct due_scheduler *s, uint64_t now_ns)
+static uint64_t due_next_test_ns(const struct due_scheduler *s, uint64_t now_ns)
 {
-    const uint64_t closed_ns = atomic_load_explicit(&s->closed_ns, memory_order_relaxed);
-    if (closed_ns == 0)
-        atomic_store_explicit(&s->closed_ns, now_ns, memory_order_relaxed);
-    return now_ns + min_u64(NS_PER_MS + (closed_ns != 0 ? now_ns - closed_ns : 0) / 8, DUE_CLOSED_MS * NS_PER_MS);
+    return now_ns + min_u64(NS_PER_MS + (now_ns - due_window_closed_ns(&s->window)) / 8, DUE_CLOSED_MS * NS_PER_MS);
 }
 
 /* Each batch is a job of its own, so that a backlog delays no other sweep, such as that of a stop. */
@@ -365,12 +361,10 @@ static bool due_wake_batch(struct runtime *rt, struct worker *w, struct sweep_jo
     const uint32_t admitted = due_window_admit(&s->window, rt, ready < DUE_BATCH ? ready : DUE_BATCH);
     for (uint32_t i = 0; i < admitted; i++)
         due_wake_next(s);
-    if (admitted > 0)
-        atomic_store_explicit(&s->closed_ns, 0, memory_order_relaxed);
     if (admitted == ready)
         due_resize(s);
     s->has_job = false;
-    due_set_alarm(s, admitted > 0 ? clock_now_ns() : due_note_closed(s, clock_now_ns()));
+    due_set_alarm(s, admitted > 0 ? clock_now_ns() : due_next_test_ns(s, clock_now_ns()));
     return true;
 }
 

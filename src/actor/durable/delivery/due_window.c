@@ -32,11 +32,10 @@ static void due_window_spend(struct due_pass *pass, uint64_t count)
 /* Every herd closes the window now and then, which needs no operator. So only a long closure counts as a limit. */
 static void due_window_count(struct due_window *window, struct runtime *rt, bool is_closed)
 {
-    if (!is_closed)
-        window->closed_ns = 0;
-    else if (window->closed_ns == 0)
-        window->closed_ns = clock_now_ns();
-    else if (clock_now_ns() >= window->closed_ns + DUE_REPORT_AFTER_MS * NS_PER_MS)
+    const uint64_t closed_ns = due_window_closed_ns(window);
+    if (!is_closed || closed_ns == 0)
+        atomic_store_explicit(&window->closed_ns, is_closed ? clock_now_ns() : 0, memory_order_relaxed);
+    else if (clock_now_ns() >= closed_ns + DUE_REPORT_AFTER_MS * NS_PER_MS)
         limit_reached(rt->limits, LIMIT_DUE_WINDOW);
 }
 

@@ -13,6 +13,7 @@
 #ifndef ACTOR_DURABLE_DELIVERY_DUE_WINDOW_H
 #define ACTOR_DURABLE_DELIVERY_DUE_WINDOW_H
 
+#include <stdatomic.h>
 #include <stdint.h>
 
 struct runtime;
@@ -28,11 +29,17 @@ struct due_pass {
 
 struct due_window {
     struct due_pass loads, saves;
-    uint64_t closed_ns; /* since when it has admitted nothing; 0: it is open */
+    _Atomic uint64_t closed_ns; /* relaxed: other threads read it only to hasten an alarm */
 };
 
 /* Returns how many of `wanted` processes may be woken now, and counts them as woken. The node has a store, and the
  * caller holds no lock. */
 uint32_t due_window_admit(struct due_window *window, struct runtime *rt, uint32_t wanted);
+
+/* Returns since when the window has admitted nothing, or 0 if it is open. Thread-safe. */
+static inline uint64_t due_window_closed_ns(const struct due_window *window)
+{
+    return atomic_load_explicit(&window->closed_ns, memory_order_relaxed);
+}
 
 #endif
