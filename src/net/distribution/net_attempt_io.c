@@ -400,6 +400,21 @@ static void attempt_on_authenticated(struct attempt *s)
     }
 }
 
+static struct attempt *attempt_find(const struct net *net, uint64_t conn)
+{
+    struct attempt *s = conn != 0 ? net->attempts : NULL;
+    while (s != NULL && s->conn != conn)
+        s = s->next;
+    return s;
+}
+
+static bool attempt_is_connecting(const struct net *net, const char *name)
+{
+    const struct net_peer *peer = peers_find(&net->peers, mesh_str(name));
+    const struct attempt *out = peer != NULL ? attempt_find(net, peer->out.conn) : NULL;
+    return out != NULL && (out->stage == ATTEMPT_LOOKUP || out->stage == ATTEMPT_CONNECTING);
+}
+
 /* Chooses the status for a peer that has sent its name, and ends any attempt that loses to this one. */
 static enum handshake_event attempt_on_name(struct attempt *s)
 {
@@ -411,12 +426,11 @@ static enum handshake_event attempt_on_name(struct attempt *s)
         return event;
     }
     memcpy(s->name, s->handshake.peer, sizeof s->name);
-    enum handshake_status status = peers_accept(&net->peers, mesh_str(s->name), s->conn, s->challenge, &abort);
-    for (struct attempt *other = abort != 0 ? net->attempts : NULL; other != NULL; other = other->next)
-        if (other->conn == abort) {
-            attempt_end(other, NET_HANDSHAKE, REFUSAL_SUPERSEDED);
-            break;
-        }
+    const enum handshake_status status = peers_accept(&net->peers, mesh_str(s->name), s->conn, s->challenge,
+                                                      attempt_is_connecting(net, s->name), &abort);
+    struct attempt *loser = attempt_find(net, abort);
+    if (loser != NULL)
+        attempt_end(loser, NET_HANDSHAKE, REFUSAL_SUPERSEDED);
     return handshake_answer(&s->handshake, status);
 }
 

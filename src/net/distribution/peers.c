@@ -97,7 +97,7 @@ bool peers_admit(struct peers *peers)
 }
 
 enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_t conn, uint32_t challenge,
-                                   uint64_t *abort)
+                                   bool out_unconnected, uint64_t *abort)
 {
     assert(conn != 0);
     *abort = 0;
@@ -109,7 +109,7 @@ enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_
     if (!p) {
         p = peers_add(peers, name);
     } else if (p->out.conn) {
-        if (order > 0)
+        if (order > 0 && !out_unconnected)
             return HANDSHAKE_NOK;
         *abort = p->out.conn;
         p->out = peers_no_attempt;

@@ -18,6 +18,9 @@
  * authentication, so a client that claims a name can make attempts fail for as long as it persists. It cannot affect an
  * established connection, which is replaced only after the cookie is verified (peers_authenticated).
  *
+ * An outgoing attempt that has yet to connect always loses. The peer cannot have seen it, and it may hang on an address
+ * that the peer no longer has.
+ *
  * An outgoing attempt that ends with REFUSAL_PEER_NOK has lost to the peer's. The caller waits for that attempt, and
  * redials after a delay in case it fails.
  *
@@ -82,9 +85,10 @@ enum peers_answer peers_redial(struct peers *peers, mesh_bytes name, uint64_t co
 bool peers_admit(struct peers *peers);
 
 /* Returns the status for an admitted connection whose peer has sent its name (HANDSHAKE_NAMED). Sets *abort to 0, or to
- * a losing attempt, which the caller must close and pass to peers_closed. */
+ * a losing attempt, which the caller must close and pass to peers_closed. out_unconnected: there is an outgoing attempt
+ * that has yet to connect. */
 enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_t conn, uint32_t challenge,
-                                   uint64_t *abort);
+                                   bool out_unconnected, uint64_t *abort);
 
 /* Whether conn is still this node's outgoing attempt (HANDSHAKE_MUST_CONFIRM). */
 bool peers_is_current(const struct peers *peers, mesh_bytes name, uint64_t conn);

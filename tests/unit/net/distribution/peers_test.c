@@ -48,14 +48,14 @@ static void simultaneous_attempts_are_decided_by_name(void **state)
     peers_init(&p, name("m@h"), 0);
     assert_int_equal(peers_dial(&p, name("a@h"), 1, 0), PEERS_GO);
     assert_true(peers_admit(&p));
-    assert_int_equal(peers_accept(&p, name("a@h"), 2, 0, &abort), HANDSHAKE_NOK);
+    assert_int_equal(peers_accept(&p, name("a@h"), 2, 0, false, &abort), HANDSHAKE_NOK);
     assert_int_equal(abort, 0);
     assert_false(peers_closed(&p, name("a@h"), 2));
     assert_true(peers_is_current(&p, name("a@h"), 1));
 
     assert_int_equal(peers_dial(&p, name("z@h"), 3, 33), PEERS_GO);
     assert_true(peers_admit(&p));
-    assert_int_equal(peers_accept(&p, name("z@h"), 4, 44, &abort), HANDSHAKE_OK_SIMULTANEOUS);
+    assert_int_equal(peers_accept(&p, name("z@h"), 4, 44, false, &abort), HANDSHAKE_OK_SIMULTANEOUS);
     assert_int_equal(abort, 3);
     assert_false(peers_outstanding(&p, 33));
     assert_true(peers_outstanding(&p, 44));
@@ -85,7 +85,7 @@ static void a_peer_that_is_up_is_dialled_again(void **state)
     assert_int_equal(old, 1);
 
     assert_true(peers_admit(&p)); /* the peer dials, too */
-    assert_int_equal(peers_accept(&p, name("z@h"), 4, 44, &abort), HANDSHAKE_OK_SIMULTANEOUS);
+    assert_int_equal(peers_accept(&p, name("z@h"), 4, 44, false, &abort), HANDSHAKE_OK_SIMULTANEOUS);
     assert_int_equal(abort, 2);
     assert_false(peers_closed(&p, name("z@h"), 2));
     assert_int_equal(peers_redial(&p, name("z@h"), 5, 55), PEERS_IS_PENDING);
@@ -113,7 +113,7 @@ static void names_compare_by_bytes(void **state)
         peers_init(&p, name(cases[i].self), 0);
         assert_int_equal(peers_dial(&p, name(cases[i].peer), 1, 0), PEERS_GO);
         assert_true(peers_admit(&p));
-        assert_int_equal(peers_accept(&p, name(cases[i].peer), 2, 0, &abort), cases[i].status);
+        assert_int_equal(peers_accept(&p, name(cases[i].peer), 2, 0, false, &abort), cases[i].status);
         peers_fini(&p);
     }
 }
@@ -127,11 +127,11 @@ static void an_old_connection_ends_before_a_new_one_is_up(void **state)
     assert_int_equal(peers_dial(&p, name("a@h"), 1, 0), PEERS_GO);
     peers_set_up(&p, name("a@h"), 1);
     assert_true(peers_admit(&p));
-    assert_int_equal(peers_accept(&p, name("a@h"), 2, 0, &abort), HANDSHAKE_ALIVE);
+    assert_int_equal(peers_accept(&p, name("a@h"), 2, 0, false, &abort), HANDSHAKE_ALIVE);
     assert_int_equal(abort, 0);
     assert_int_equal(peers_find(&p, name("a@h"))->up, 1); /* no stranger ends it */
     assert_true(peers_admit(&p));
-    assert_int_equal(peers_accept(&p, name("a@h"), 3, 0, &abort), HANDSHAKE_ALIVE);
+    assert_int_equal(peers_accept(&p, name("a@h"), 3, 0, false, &abort), HANDSHAKE_ALIVE);
     assert_int_equal(abort, 2);
     assert_false(peers_closed(&p, name("a@h"), 2));
     assert_true(peers_authenticated(&p, name("a@h"), 3, &old));
@@ -150,14 +150,14 @@ static void a_second_attempt_of_a_peer_replaces_the_first(void **state)
     uint64_t abort;
     peers_init(&p, name("m@h"), 0);
     assert_true(peers_admit(&p));
-    assert_int_equal(peers_accept(&p, name("a@h"), 1, 0, &abort), HANDSHAKE_OK);
+    assert_int_equal(peers_accept(&p, name("a@h"), 1, 0, false, &abort), HANDSHAKE_OK);
     assert_true(peers_admit(&p));
-    assert_int_equal(peers_accept(&p, name("a@h"), 2, 0, &abort), HANDSHAKE_OK);
+    assert_int_equal(peers_accept(&p, name("a@h"), 2, 0, false, &abort), HANDSHAKE_OK);
     assert_int_equal(abort, 1);
     assert_false(peers_closed(&p, name("a@h"), 1));
     assert_int_equal(peers_dial(&p, name("a@h"), 3, 0), PEERS_IS_PENDING);
     assert_true(peers_admit(&p));
-    assert_int_equal(peers_accept(&p, name("m@h"), 4, 0, &abort), HANDSHAKE_NOT_ALLOWED); /* our own name */
+    assert_int_equal(peers_accept(&p, name("m@h"), 4, 0, false, &abort), HANDSHAKE_NOT_ALLOWED); /* our own name */
     assert_false(peers_closed(&p, name("m@h"), 4));
     assert_int_equal(p.half_open, 1);
     peers_fini(&p);
@@ -176,7 +176,7 @@ static void half_open_connections_are_counted(void **state)
     assert_int_equal(peers_dial(&p, name("b@h"), 2, 0), PEERS_FULL);
     assert_null(peers_find(&p, name("b@h")));
     assert_false(peers_closed(&p, (mesh_bytes){NULL, 0}, 3)); /* never said its name */
-    assert_int_equal(peers_accept(&p, name("c@h"), 4, 0, &abort), HANDSHAKE_OK);
+    assert_int_equal(peers_accept(&p, name("c@h"), 4, 0, false, &abort), HANDSHAKE_OK);
     peers_set_up(&p, name("c@h"), 4); /* what is up counts no more */
     assert_true(peers_admit(&p));
     assert_true(peers_admit(&p));
@@ -319,7 +319,8 @@ static void handle(struct world *w, struct conn *c, int n, enum handshake_event 
     struct handshake *h = &c->ends[n].handshake;
     uint64_t abort = 0;
     if (event == HANDSHAKE_NAMED) {
-        enum handshake_status status = peers_accept(&w->peers[n], name(h->peer), id_of(w, c), h->challenge, &abort);
+        enum handshake_status status =
+            peers_accept(&w->peers[n], name(h->peer), id_of(w, c), h->challenge, false, &abort);
         event = handshake_answer(h, status);
         if (abort)
             close_end(w, &w->conns[abort - 1], n);

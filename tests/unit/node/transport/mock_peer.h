@@ -68,16 +68,21 @@ static inline bool peer_has_issued(void *context, uint32_t challenge)
 }
 
 /* Connects to the node as a BEAM would, with these flags besides the usual ones, and waits until the link is up. */
-static inline void peer_connect(struct link *peer, uint64_t flags)
+static inline void peer_connect_as(struct link *peer, const char *name, uint64_t flags)
 {
     static struct handshake_config config = {.creation = 7, .allowed = peer_allows, .outstanding = peer_has_issued};
-    config.name = mesh_str(PEER);
+    config.name = mesh_str(name);
     config.cookie = mesh_str("mesh");
     config.flags = DIST_OFFERED | flags;
     link_connect(peer, node_port);
     handshake_dial(&peer->handshake, &config, mesh_str(NODE), 1, beam_now_ms());
     assert_int_equal(link_run_handshake(peer), HANDSHAKE_DONE);
-    assert_logged("INFO connected peer=" PEER "*");
+    assert_logged("INFO connected peer=%s*", name);
+}
+
+static inline void peer_connect(struct link *peer, uint64_t flags)
+{
+    peer_connect_as(peer, PEER, flags);
 }
 
 #endif

@@ -240,6 +240,24 @@ static void a_failed_heartbeat_is_logged(void **state)
     node_stop();
 }
 
+/* As when a pod returns at a new address. Of two attempts that have connected, this node's would win by its name. */
+static void a_hanging_dial_does_not_keep_the_peer_out(void **state)
+{
+    uint16_t port;
+    (void)state;
+    const int listener = link_listen(&port);
+    assert_int_equal(listen(listener, 0), 0);
+    const int queued = connect_socket(open_socket(), port); /* the listener now ignores further connections */
+    node_start((mesh_cluster_options){.dial_port = port});
+    assert_int_equal(mesh_connect(node, "A@127.0.0.1", 0), MESH_OK);
+    peer_connect_as(&peer, "A@127.0.0.1", 0);
+    assert_int_equal(logged_count("WARN *"), 0);
+    link_close(&peer);
+    node_stop();
+    close(queued);
+    close(listener);
+}
+
 static void a_silent_handshake_times_out(void **state)
 {
     uint16_t port;
@@ -474,6 +492,7 @@ int main(void)
         cmocka_unit_test(a_peer_that_does_not_read_is_sent_a_bounded_number_of_events),
         cmocka_unit_test(a_failed_heartbeat_is_logged),
         cmocka_unit_test(a_pending_call_of_a_tool_is_logged_at_a_stop),
+        cmocka_unit_test(a_hanging_dial_does_not_keep_the_peer_out),
         /* Last, because timed waits are longer by the time that is skipped. */
         cmocka_unit_test(a_silent_handshake_times_out),
         cmocka_unit_test(a_wait_for_discovery_is_logged_and_ends),
