@@ -289,7 +289,7 @@ enum cluster_note {
     CLUSTER_NOTE_SUSPECT,  /* this node was paused for `number` ms, and probes its peers */
     CLUSTER_NOTE_SERVING,  /* the probes are answered */
     CLUSTER_NOTE_UNBACKED, /* `number` shards were released for lack of a backing majority */
-    CLUSTER_NOTE_PARTIAL,  /* `number` peers have had other links than this node for some time */
+    CLUSTER_NOTE_PARTIAL,  /* `number` peers, such as `peer`, have had other links than this node for some time */
     CLUSTER_NOTE_HEALED,   /* all peers have the same links again */
     CLUSTER_NOTE_UNPROVEN, /* peer is too old to prove that it shares the store */
     CLUSTER_NOTE_PROVING,  /* capability has waited `number` ms for the proof of its store */

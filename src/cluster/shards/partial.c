@@ -62,21 +62,24 @@ bool partial_may_block(const struct cluster *c, const struct cluster_request *r)
     return !partial_servers_agree(c, cap) && c->now_ms >= c->topology_ms + c->config.join_ms / PARTIAL_BRIDGE_PART;
 }
 
-/* Whether some peer's links have differed from this node's for two thirds of join_ms, with no change on either side. */
-static bool partial_has_lasted(const struct cluster *c)
+/* Returns a peer whose links have differed from this node's for two thirds of join_ms, with no change on either side,
+ * or NO_MEMBER. */
+static uint16_t partial_find_lasting(const struct cluster *c)
 {
     const uint64_t lasting_ms = 2 * (uint64_t)c->config.join_ms / 3;
     for (uint16_t slot = 1; c->now_ms >= c->links_ms + lasting_ms && slot < c->member_count; slot++)
         if (partial_differs(c, slot) && c->now_ms >= c->members[slot].digest_ms + lasting_ms)
-            return true;
-    return false;
+            return slot;
+    return NO_MEMBER;
 }
 
 void partial_run(struct cluster *c)
 {
-    const bool partitioned = c->differing > 0 && (c->partitioned || partial_has_lasted(c));
+    const uint16_t peer = c->differing > 0 && !c->partitioned ? partial_find_lasting(c) : NO_MEMBER;
+    const bool partitioned = c->differing > 0 && (c->partitioned || peer != NO_MEMBER);
     if (partitioned != c->partitioned)
-        action_note(c, partitioned ? CLUSTER_NOTE_PARTIAL : CLUSTER_NOTE_HEALED, 0, NULL, c->differing, "");
+        action_note(c, partitioned ? CLUSTER_NOTE_PARTIAL : CLUSTER_NOTE_HEALED, partitioned ? peer : 0, NULL,
+                    c->differing, "");
     c->partitioned = partitioned;
     if (c->now_ms < c->reroute_ms || (!partitioned && partial_find_bridge(c, NO_MEMBER) == NO_MEMBER))
         return;

@@ -148,7 +148,7 @@ static void a_partial_partition_is_logged_until_it_heals(void **state)
     join_three();
     mesh_test_cut(a, b);
     mesh_test_advance(UINT64_C(2) * SETTLE_MS);
-    assert_logged("WARN partial partition detected * number=2 *");
+    assert_logged("WARN partial partition detected peer=?@test * number=2 *");
     assert_logged("WARN peer is linked to other nodes but not to this one peer=a@test *");
     assert_logged("WARN peer is linked to other nodes but not to this one peer=b@test *");
     assert_true(reports_partial_partition(c));
