@@ -69,6 +69,7 @@ struct net_reason {
     bool mismatch;
     enum handshake_standing standing; /* of such a peer */
     bool no_route;                    /* for a failed dial: the peer's host or network is unreachable */
+    bool announced;                   /* for an ended link: the peer, a C node, has said that it ends it */
     uint64_t untaken;                 /* for an ended link: the bytes of lost messages, without housekeeping */
 };
 

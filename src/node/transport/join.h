@@ -123,6 +123,9 @@ struct join {
 
     _Atomic uint64_t old_cookie_connections; /* a counter: relaxed */
 
+    char departed[MESH_NAME_SIZE]; /* under lock: the last peer that has ended its link in order, until it returns */
+    uint64_t departed_ms;
+
     struct log_limit log_dial, log_elixir, log_old_cookie;
 };
 

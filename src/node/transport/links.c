@@ -16,6 +16,8 @@
 #include "node/core/services/rights.h"
 #include "node/transport/join.h"
 
+enum { JOIN_LINK_ABSENCE_MS = 60000 };
+
 /* ---- peers ------------------------------------------------------------------------------------------------------- */
 
 struct join_peer *peer_hold(struct join_peer *p)
@@ -97,6 +99,8 @@ static void join_link_on_up(void *context, struct net_link *link)
     pthread_mutex_lock(&j->lock);
     p->next = j->peers;
     j->peers = p;
+    if (strcmp(j->departed, net_link_peer(link)) == 0)
+        j->departed[0] = '\0';
     join_link_notify_waiters(j, net_link_peer(link), true);
     pthread_mutex_unlock(&j->lock);
 }
@@ -198,6 +202,10 @@ static void join_link_on_down(void *context, struct net_link *link, const struct
     while (*at != p)
         at = &(*at)->next;
     *at = p->next;
+    if (p->visible && reason->announced) {
+        bytes_to_text(j->departed, mesh_str(net_link_peer(link)));
+        j->departed_ms = clock_now_ms();
+    }
     pthread_cond_broadcast(&j->changed);
     pthread_mutex_unlock(&j->lock);
     incoming_close(p);
@@ -209,11 +217,23 @@ static void join_link_on_down(void *context, struct net_link *link, const struct
     peer_release(p);
 }
 
+/* A peer that has stopped in order is expected to be away for a while, as in a rolling restart. */
+static bool join_link_is_absence_expected(struct join *j, const char *name)
+{
+    pthread_mutex_lock(&j->lock);
+    const bool expected = strcmp(j->departed, name) == 0 && clock_now_ms() < j->departed_ms + JOIN_LINK_ABSENCE_MS;
+    pthread_mutex_unlock(&j->lock);
+    return expected;
+}
+
 static void join_link_on_dial_failed(void *context, const char *name, const struct net_reason *reason)
 {
     struct join *j = context;
+    const bool is_absent = reason->why == NET_HOST || reason->why == NET_UNKNOWN || reason->why == NET_UNREACHED ||
+                           reason->why == NET_TIMEOUT;
+    const mesh_log_level level = is_absent && join_link_is_absence_expected(j, name) ? MESH_LOG_DEBUG : MESH_LOG_WARN;
     if (reason->why != NET_STOPPING)
-        log_limited(&j->node->runtime.log, &j->log_dial, clock_now_ns(), MESH_LOG_WARN, "cannot connect to node",
+        log_limited(&j->node->runtime.log, &j->log_dial, clock_now_ns(), level, "cannot connect to node",
                     log_name("peer", mesh_str(name)), log_bytes("why", mesh_str(net_reason_text(reason))));
     if (reason->why == NET_STOPPING || reason->why == NET_TIMEOUT) /* otherwise there is no such recipient */
         join_link_note_lost(j, name, remote_count_queued(j->node->remote, mesh_str(name)));
