@@ -79,6 +79,7 @@ add_library(mesh_cli STATIC
     config/setting_defs.c
     config/shared.c
     config/settings.c
+    config/shown.c
     dev/build.c
     dev/child.c
     dev/libraries.c

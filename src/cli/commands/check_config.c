@@ -1,19 +1,14 @@
 /* mesh check-config: resolves the settings as a node would, and prints each value and its source. */
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <mesh/admin.h>
 
-#include "base/json/print.h"
-#include "base/term/items.h"
 #include "base/term/local_buf.h"
-#include "base/util/alloc.h"
 #include "base/util/os/journal.h"
 #include "base/util/os/secret_file.h"
 #include "base/util/reason.h"
@@ -24,6 +19,7 @@
 #include "cli/config/options.h"
 #include "cli/config/outside.h"
 #include "cli/config/resolve.h"
+#include "cli/config/shown.h"
 #include "cli/text/columns.h"
 #include "cli/text/secrets.h"
 #include "cli/text/terminal.h"
@@ -156,106 +152,6 @@ static bool check_config_files(const struct resolved *r, bool strict)
 
 /* ---- The settings ---- */
 
-/* Prints a capability in flag syntax, NAME[,OPTION=VALUE]..., and adds it to a list for JSON. */
-static void check_config_put_capability(const struct capability_setting *c, FILE *to, struct item_list *json)
-{
-    fputs(c->name, to);
-    if (c->strategy == MESH_MODULO)
-        fputs(",strategy=modulo", to);
-    if (c->shards != 0)
-        fprintf(to, ",shards=%" PRIu32, c->shards);
-    if (c->weight != 0)
-        fprintf(to, ",weight=%" PRIu32, c->weight);
-    ITEMS_ADD(json, "%{name: ~s, strategy: ~s, shards: {:if, ~o, ~u}, weight: {:if, ~o, ~u}}", (const char *)c->name,
-              c->strategy == MESH_MODULO ? "modulo" : "capped", (bool)(c->shards != 0), c->shards,
-              (bool)(c->weight != 0), c->weight);
-}
-
-/* Returns a valid text of a setting without its secrets. The caller frees it. */
-static char *check_config_hide(const struct resolved *r, enum setting which, const char *text)
-{
-    const struct setting_def *def = &setting_defs[which];
-    const bool is_secret = def->secret || (def->secret_file && secret_shown_path(text) != text);
-    const size_t len = strlen(text), visible = is_secret ? 0 : secrets_visible_in_url(text, len);
-    char *shown = NULL;
-    size_t shown_len;
-    LOCAL_BUF(address);
-    if (which == SETTING_STORE)
-        return mesh_store_check_address(text, &address, NULL) == MESH_OK ? must_copy(address.data, address.len)
-                                                                         : must_strdup("");
-    FILE *to = open_memstream(&shown, &shown_len);
-    if (to == NULL)
-        abort();
-    if (which == SETTING_SECRETS || which == SETTING_SERVICES)
-        outside_print(r, which, text, to);
-    else
-        fprintf(to, "%.*s%s", (int)visible, text, visible < len ? SECRETS_HIDDEN : "");
-    fclose(to);
-    return shown;
-}
-
-static void check_config_add_cell(struct columns *table, const char *text, const char *json)
-{
-    columns_text(table, mesh_str(text));
-    columns_json(table, json);
-}
-
-static void check_config_add_list(struct columns *table, const struct resolved *r, enum setting which)
-{
-    const struct settings *s = &r->settings;
-    const struct setting_value *v = &s->values[which];
-    char *text = NULL, *json = NULL;
-    size_t text_len, json_len;
-    FILE *words = open_memstream(&text, &text_len), *array = open_memstream(&json, &json_len);
-    mesh_term list;
-    LOCAL_ITEMS(items);
-    if (words == NULL || array == NULL)
-        abort();
-    for (size_t i = 0; i < v->count; i++) {
-        char *shown = check_config_hide(r, which, v->list[i]);
-        fprintf(words, "%s%s", i > 0 ? " " : "", shown);
-        ITEMS_ADD(&items, "~b", mesh_str(shown));
-        free(shown);
-    }
-    for (size_t i = 0; which == SETTING_CAPABILITIES && i < s->capability_count; i++) {
-        fputs(i > 0 ? " " : "", words);
-        check_config_put_capability(&s->capabilities[i], words, &items);
-    }
-    if (items_list(&items, &list) != MESH_OK)
-        abort();
-    JSON_PRINT_PART(array, "~t", list);
-    fclose(words);
-    fclose(array);
-    check_config_add_cell(table, text_len > 0 ? text : "none", json);
-    free(text);
-    free(json);
-}
-
-static void check_config_add_value(struct columns *table, const struct resolved *r, enum setting which)
-{
-    const struct settings *s = &r->settings;
-    const struct setting_def *def = &setting_defs[which];
-    const struct setting_value *v = &s->values[which];
-    char digits[24];
-    if (def->kind == SETTING_KIND_LIST || def->kind == SETTING_KIND_CAPABILITIES) {
-        check_config_add_list(table, r, which);
-    } else if (def->kind == SETTING_KIND_SWITCH) {
-        const char *word = settings_on(s, which) ? "true" : "false";
-        check_config_add_cell(table, word, word);
-    } else if (def->kind == SETTING_KIND_WORD) {
-        columns_text(table, mesh_str(def->words[settings_number(s, which) - 1]));
-    } else if (v->text != NULL) {
-        char *shown = check_config_hide(r, which, v->text);
-        columns_text(table, mesh_str(shown));
-        free(shown);
-    } else if (def->default_text != NULL && v->number == 0) { /* the library or the system chooses the value */
-        check_config_add_cell(table, def->default_text, "null");
-    } else {
-        snprintf(digits, sizeof digits, "%" PRIu64, settings_number(s, which));
-        check_config_add_cell(table, digits, digits);
-    }
-}
-
 static void check_config_add_row(struct columns *table, const char *name, const char *value, const char *from)
 {
     columns_text(table, mesh_str(name));
@@ -280,8 +176,12 @@ static const char *check_config_origin(const struct settings *s, enum setting wh
 static void check_config_add_setting(struct columns *table, const struct resolved *r, enum setting which)
 {
     char name[64], from[4200];
+    struct shown_value value = shown_value_of(r, which);
     columns_text(table, mesh_str(setting_path(which, name, sizeof name)));
-    check_config_add_value(table, r, which);
+    columns_text(table, mesh_str(value.text));
+    if (value.json != NULL)
+        columns_json(table, value.json);
+    shown_value_fini(&value);
     columns_text(table, mesh_str(check_config_origin(&r->settings, which, r->file, from, sizeof from)));
 }
 
@@ -341,11 +241,12 @@ static bool check_config_validate_traces(const struct settings *s)
 
 struct check_config_result {
     struct resolved *resolved;
-    bool json, strict;
+    bool json, quiet, strict;
 };
 
 static const struct flag check_config_flags[] = {
     {"json", NULL, "print JSON", FLAG_FIELD(struct check_config_result, json)},
+    {"quiet", NULL, "print only the problems", FLAG_FIELD(struct check_config_result, quiet)},
     {"strict", NULL, "exit with 2 if a file would keep the node from starting",
      FLAG_FIELD(struct check_config_result, strict)},
     {0}};
@@ -391,7 +292,7 @@ static int check_config_run(struct invocation *in)
                            check_config_validate_traces(&c->resolved->settings);
     if (code == EXIT_DONE && !can_start && c->strict)
         code = EXIT_USAGE;
-    if (code == EXIT_DONE)
+    if (code == EXIT_DONE && !c->quiet)
         check_config_print(c);
     return code;
 }

@@ -19,6 +19,7 @@
 #include "cli/commands/systemd.h"
 #include "cli/config/options.h"
 #include "cli/config/shared.h"
+#include "cli/config/shown.h"
 #include "cli/text/notice.h"
 #include "cli/text/shutdown.h"
 
@@ -133,6 +134,31 @@ static void cli_run_raise_file_limit(void)
     }
 }
 
+/* Logs the settings that were given, on as few lines as hold them. The store and the services must have been
+ * accepted: a malformed value may have a secret anywhere. */
+static void cli_run_log_settings(const struct resolved *r)
+{
+    mesh_log_field fields[MESH_LOG_FIELDS_MAX];
+    char keys[MESH_LOG_FIELDS_MAX][64];
+    struct shown_value values[MESH_LOG_FIELDS_MAX];
+    for (enum setting which = 0; which < SETTING_COUNT;) {
+        size_t count = 0;
+        for (size_t len = 0; which < SETTING_COUNT && count < MESH_LOG_FIELDS_MAX && len < LOG_LINE_MAX_BYTES / 2;
+             which++) {
+            if (r->settings.values[which].origin == FROM_DEFAULT)
+                continue;
+            values[count] = shown_value_of(r, which);
+            fields[count] = log_name(setting_path(which, keys[count], sizeof *keys), mesh_str(values[count].text));
+            len += strlen(keys[count]) + strlen(values[count].text);
+            count++;
+        }
+        if (count > 0)
+            log_emit(&notice_log, MESH_LOG_INFO, "settings", fields, count);
+        while (count > 0)
+            shown_value_fini(&values[--count]);
+    }
+}
+
 static int cli_run_serve(mesh_node *node, const struct resolved *r, mesh_gateway **gateway)
 {
     const struct settings *s = &r->settings;
@@ -142,6 +168,8 @@ static int cli_run_serve(mesh_node *node, const struct resolved *r, mesh_gateway
     if ((rc = rc ? rc : mesh_report_set(node, "settings", mesh_buf_term(&shared))) != MESH_OK)
         notice_print(MESH_LOG_WARN, command_run.name, "cannot report the settings: %s", mesh_strerror(rc));
     int code = start_services(node, r, &command_run);
+    if (code == EXIT_DONE && log_enabled(&notice_log, MESH_LOG_INFO))
+        cli_run_log_settings(r);
     if (code == EXIT_DONE)
         code = start_modules(node, s, &command_run);
     if (code == EXIT_DONE)
@@ -192,6 +220,7 @@ static size_t cli_run_close_gateway(mesh_node *node, const struct resolved *r, m
 static int cli_run_stop(mesh_node *node, const struct resolved *r, mesh_gateway *gateway, int code)
 {
     systemd_notify("STOPPING=1");
+    shutdown_log_begin();
     shutdown_unblock_signals();
     (void)mesh_node_begin_stop(node);
     const size_t unanswered = gateway != NULL ? cli_run_close_gateway(node, r, gateway, code) : 0;
@@ -202,6 +231,7 @@ static int cli_run_stop(mesh_node *node, const struct resolved *r, mesh_gateway 
     if (rc != MESH_OK) {
         /* exit would run the destructors of libraries under the code that is stuck, and might wait for it. */
         code = start_fail(&command_run, "cannot stop the node", mesh_strerror(rc));
+        shutdown_log_end(code);
         fflush(stdout);
         _exit(code);
     }
@@ -230,6 +260,8 @@ static int cli_run_node(struct invocation *in)
     cli_run_raise_file_limit();
     shutdown_block_signals();
     signal(SIGPIPE, SIG_IGN); /* stdout may be a closed pipe */
+    log_write(&notice_log, MESH_LOG_INFO, "node starting", log_name("version", mesh_str(mesh_version())),
+              log_number("pid", getpid()));
     const bool waits =
         settings_on(&r->settings, SETTING_WAIT_FOR_STORE) && settings_text(&r->settings, SETTING_STORE) != NULL;
     int code = waits ? store_wait_open(&r->settings, &store) : start_store(r, &command_run, &store);
@@ -243,7 +275,9 @@ static int cli_run_node(struct invocation *in)
         return start_close_store(store, &command_run,
                                  start_fail(&command_run, "cannot start the node", mesh_strerror(rc)));
     code = cli_run_serve(node, r, &gateway);
-    return start_close_store(store, &command_run, cli_run_stop(node, r, gateway, code));
+    code = start_close_store(store, &command_run, cli_run_stop(node, r, gateway, code));
+    shutdown_log_end(code);
+    return code;
 }
 
 const struct command command_run = {"run",

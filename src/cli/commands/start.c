@@ -36,8 +36,8 @@ int start_check(struct invocation *in)
     int code = resolve(r, command);
     if (code == EXIT_DONE)
         code = resolve_start(r, command);
-    if (settings_number(&r->settings, SETTING_LOG_FORMAT) == SETTING_FORMAT_JSON)
-        notice_use_json();
+    notice_configure((mesh_log_level)settings_number(&r->settings, SETTING_LOG_LEVEL),
+                     settings_number(&r->settings, SETTING_LOG_FORMAT) == SETTING_FORMAT_JSON);
     env_warn_typos(command->name, stderr);
     items_warn_atoms(&r->settings, command->name, stderr);
     return code;

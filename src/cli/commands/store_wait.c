@@ -50,6 +50,8 @@ static _Noreturn void store_wait_exit(const struct store_wait *w, int code)
     if (w->is_trying)
         pthread_detach(w->thread);
     systemd_notify("STOPPING=1");
+    shutdown_log_begin();
+    shutdown_log_end(code);
     _exit(code);
 }
 

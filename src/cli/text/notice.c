@@ -10,18 +10,18 @@
 #include "base/util/reason.h"
 #include "cli/text/syntax.h"
 
-static bool notice_is_json;
+struct logger notice_log;
 
-void notice_use_json(void)
+void notice_configure(mesh_log_level level, bool is_json)
 {
-    notice_is_json = true;
+    log_init(&notice_log, level, is_json ? mesh_log_json : NULL, NULL);
 }
 
 void notice_print(mesh_log_level level, const char *command, const char *format, ...)
 {
     char text[2 * SYNTAX_TEXT_MAX_BYTES]; /* room for a setting's value and the error */
     REASON_FORMAT(text, format);
-    if (notice_is_json)
+    if (notice_log.sink == mesh_log_json)
         mesh_log_json(NULL, &(mesh_log_event){.level = level, .wall_ms = mesh_now_ms(), .message = text});
     else
         fprintf(stderr, "%smesh %s: %s\n", journal_prefix(level), command, text);

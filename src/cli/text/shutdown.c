@@ -6,12 +6,15 @@
 #include <time.h>
 
 #include "base/util/os/os_clock.h"
+#include "cli/text/notice.h"
 
 enum { SHUTDOWN_DUPLICATE_MS = 1000 };
 
 static const int shutdown_signals[] = {SIGTERM, SIGINT, SIGHUP};
 
-static uint64_t shutdown_first_ms; /* time of the first signal; written before the handler is installed */
+/* The first signal and its time; written before the handler is installed. */
+static int shutdown_first;
+static uint64_t shutdown_first_ms;
 
 static void shutdown_signal_set(sigset_t *set)
 {
@@ -35,10 +38,27 @@ bool shutdown_await(uint32_t timeout_ms)
     const struct timespec timeout = os_timespec(timeout_ms * NS_PER_MS);
     sigset_t set;
     shutdown_signal_set(&set);
-    if (sigtimedwait(&set, NULL, &timeout) <= 0)
+    const int number = sigtimedwait(&set, NULL, &timeout);
+    if (number <= 0)
         return false;
+    shutdown_first = number;
     shutdown_first_ms = os_now_ms();
     return true;
+}
+
+void shutdown_log_begin(void)
+{
+    const char *name = shutdown_first == SIGTERM ? "SIGTERM" : shutdown_first == SIGINT ? "SIGINT" : "SIGHUP";
+    if (shutdown_first != 0)
+        log_write(&notice_log, MESH_LOG_INFO, "node stopping", log_name("signal", mesh_str(name)));
+}
+
+void shutdown_log_end(int exit_code)
+{
+    if (shutdown_first != 0)
+        log_write(&notice_log, MESH_LOG_INFO, "node stopped",
+                  log_number("after_ms", (int64_t)(os_now_ms() - shutdown_first_ms)),
+                  log_number("exit_code", exit_code));
 }
 
 static void shutdown_on_repeat(int number)

@@ -14,6 +14,10 @@ void shutdown_block_signals(void);
 /* Waits for a shutdown signal. Returns false on timeout. */
 bool shutdown_await(uint32_t timeout_ms);
 
+/* Log the beginning and the end of a node's stop, if a signal has caused it. A failed start ends with its error. */
+void shutdown_log_begin(void);
+void shutdown_log_end(int exit_code);
+
 /* Unblocks the signals. The next one kills the program, unless it duplicates the one that shutdown_await received. */
 void shutdown_unblock_signals(void);
 

@@ -278,6 +278,8 @@ static enum spawn_outcome functions_progress(struct functions *f, mesh_term args
 static enum spawn_outcome functions_undrain(struct functions *f, mesh_term args, mesh_buf *result)
 {
     (void)args;
+    if (view_stats(f->node).draining)
+        log_text(&f->node->runtime.log, MESH_LOG_INFO, "drain cancelled by operator");
     membership_undrain(f->node->membership);
     return OUTCOME_BUILD(result, ":ok");
 }

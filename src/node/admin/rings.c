@@ -158,6 +158,8 @@ enum spawn_outcome admin_drain(struct functions *f, mesh_term args, mesh_buf *re
     if (!forced && !arguments_timeout(args, &timeout_ms))
         return outcome_badarg(result);
     int rc = forced ? MESH_OK : rings_check_takers(f->node, &why);
+    if (rc == MESH_OK && !view_stats(f->node).draining)
+        log_text(&f->node->runtime.log, MESH_LOG_INFO, "drain started by operator");
     if (rc == MESH_OK)
         rc = leaving_drain(f->node, timeout_ms, &why);
     if (rc == MESH_OK && !forced) /* they may have gone meanwhile */

@@ -6,7 +6,7 @@ dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 export LC_ALL=C
 # src/node/api/log.c passes on the program's own texts.
-find src \( -name '*.[ch]' -o -name hazards.def \) ! -path 'src/cli/*' ! -path src/node/api/log.c \
+find src \( -name '*.[ch]' -o -name hazards.def \) ! -path 'src/cli/dev/*' ! -path src/node/api/log.c \
     -exec awk -f tests/project/checks/log_messages.awk {} + >"$dir/all"
 sort -u "$dir/all" >"$dir/logged"
 [ "$(wc -l <"$dir/logged")" -gt 80 ]

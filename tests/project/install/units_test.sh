@@ -18,7 +18,7 @@ for needed in network.target nss-lookup.target remote-fs.target postgresql.servi
 done
 run 0 sed '1,/^\[Service\]/d' "$units/mesh@.service"
 has_line Restart=on-failure
-has_line "ExecStartPre=$prefix/bin/mesh check-config --strict /etc/mesh/%i.yml"
+has_line "ExecStartPre=$prefix/bin/mesh check-config --strict --quiet /etc/mesh/%i.yml"
 has_line Environment=MESH_WAIT_FOR_STORE=true
 ! grep ^LimitNOFILE "$dir/out" || fail "the unit lowers systemd's limit on open files"
 

@@ -26,6 +26,8 @@ has_error '^good\.yml:4: store: warning: .*/bank\.db does not exist; a node woul
 : >bank.db
 run 0 "$program" check-config --strict good.yml
 [ ! -s err ] || fail "a warning about good files"
+run 0 "$program" check-config --strict --quiet good.yml
+[ ! -s out ] || fail "--quiet prints the settings"
 
 # All problems are reported, and are errors only with --strict.
 sed 's/good\.so/none.so, good.yml/; s|bank\.db|none/bank.db|; s/ca\.pem/none.pem/' good.yml >bad.yml

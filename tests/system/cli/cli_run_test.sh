@@ -33,6 +33,17 @@ start w --name w@127.0.0.1 --listen 127.0.0.1 --wait-for 2
 await grep -qx 'mesh run: waiting for a connection to 2 nodes (--wait-for)' "$dir/w.err"
 stop "$pid"
 
+# The log has the settings that were given, without secrets, and both ends of a stop.
+run 0 cut -d ' ' -f 2- "$dir/w.err"
+has '^INFO node starting version=[0-9.]+ pid='"$pid\$"
+has '^INFO settings name=w@127.0.0.1 cookie="\(not shown\)" wait-for=2 listen=127.0.0.1( workers=[0-9]+)?$'
+has_line 'INFO node stopping signal=SIGTERM'
+tail -n 1 "$dir/out" | grep -qE '^INFO node stopped after_ms=[0-9]+ exit_code=0$' || fail "the stop has no end"
+start q --log-level warn
+await grep -q 'is ready' "$dir/q.out"
+stop "$pid"
+[ ! -s "$dir/q.err" ] || fail "the level is ignored"
+
 # One whose name leads elsewhere says so, too.
 start f --name f@192.0.2.1 --listen 127.0.0.1
 await grep -qx 'mesh run: other nodes may be unable to reach f@192.0.2.1: its host is not an address of this machine' "$dir/f.err"
@@ -41,7 +52,7 @@ stop "$pid"
 # Three that connect by a list. Each serves when the others are there.
 for n in a b c; do
     start "$n" --name "$n@127.0.0.1" --listen 127.0.0.1 --connect a@127.0.0.1 --connect b@127.0.0.1 --connect c@127.0.0.1 \
-        --wait-for 2 --module "$module" --capability hall
+        --wait-for 2 --module "$module" --capability hall --log-level debug
     eval "pid_$n=$pid"
 done
 for n in a b c; do
@@ -51,13 +62,18 @@ done
 {
     stop "$pid_b"
     await grep -q 'INFO disconnected peer=b@127.0.0.1' "$dir/c.err"
+    # The absence of a node that has stopped is no cause for a warning, but that of a killed one is.
+    logged_since_loss() { tac "$dir/c.err" | sed '/INFO disconnected/q' | grep -q "$1"; }
+    await logged_since_loss 'DEBUG cannot connect to node peer=b@'
+    ! logged_since_loss 'WARN cannot connect' || fail "a warning about a stopped node"
     start b --name b@127.0.0.1 --listen 127.0.0.1 --connect a@127.0.0.1 --connect c@127.0.0.1 --wait-for 2 \
         --capability hall,shards=64
     await grep -q 'is ready; connected to 2 nodes' "$dir/b.out"
     await grep -qF 'ERROR capability settings differ between nodes peer="" capability=hall number=4096 text="this node differs' \
         "$dir/b.err"
     await grep -qF 'ERROR capability settings differ between nodes peer=b@127.0.0.1 capability=hall' "$dir/c.err"
-    stop "$pid"
+    kill -KILL "$pid"
+    await logged_since_loss 'WARN cannot connect to node peer=b@'
     stop "$pid_a" # it was the epmd of the others
     stop "$pid_c"
 }
@@ -100,6 +116,7 @@ code=0
 wait "$pid" || code=$?
 [ "$code" = 0 ] || fail "exit code $code after SIGHUP and SIGTERM"
 await grep -qx STOPPING=1 "$dir/told"
+grep -q 'INFO node stopping signal=SIGHUP$' "$dir/h.err" || fail "the log does not name the signal"
 
 # Without an epmd: the same port on two addresses, and settings from a file.
 printf 'name: d@127.0.0.2\ncookie: mesh\nlisten: 127.0.0.2\nno-epmd: true\nport: %s\nmodules: [%s]\n' \
@@ -110,6 +127,11 @@ d=$!
 start e --name e@127.0.0.3 --listen 127.0.0.3 --no-epmd --port "${ports#* }" --connect d@127.0.0.2 --wait-for 1
 await grep -q 'd@127.0.0.2 is ready; connected to 1 nodes' "$dir/d.out"
 run 1 "$program" drain f --config "$dir/d.yml"
+run 0 "$program" drain d@127.0.0.2 --force --config "$dir/d.yml"
+run 0 "$program" drain d@127.0.0.2 --undo --config "$dir/d.yml"
+run 0 cut -d ' ' -f 2- "$dir/d.err"
+has_line 'INFO drain started by operator'
+has_line 'INFO drain cancelled by operator'
 stop "$pid"
 stop "$d"
 

@@ -20,6 +20,7 @@ start() {
 stop() {
     kill "$node"
     wait "$node" || fail "exit code $? after SIGTERM"
+    has_error ' INFO node stopped after_ms=[0-9]+ exit_code=0$'
 }
 waits_with() { await answers /health "\"store_unreachable\".*$1.* 503"; }
 # exits_with ADDRESS REASON
