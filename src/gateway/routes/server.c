@@ -10,6 +10,7 @@
 #include "base/util/alloc.h"
 #include "base/util/defs/defaults.h"
 #include "base/util/os/os_clock.h"
+#include "base/util/os/os_usage.h"
 #include "base/util/reason.h"
 #include "gateway/routes/exchange.h"
 
@@ -190,6 +191,7 @@ int http_start(const struct http_options *options, mesh_node *node, struct http_
         free(s);
         return MESH_ESYSTEM;
     }
+    os_usage_prepare();
     s->node = node;
     http_configure(s, options);
     if (!loops_init(&s->loops, options->max_threads) || !listener_start(&s->listener, s->loops.at[0], http_admit, s) ||

@@ -23,7 +23,8 @@ static uint64_t machine_memory(const char *text, const char *name)
 static int machine_put_memory(mesh_buf *out)
 {
     char text[4096] = "\n"; /* so that a newline precedes every name */
-    (void)os_file_read("/proc/meminfo", text + 1, sizeof text - 2);
+    if (os_file_read("/proc/meminfo", text + 1, sizeof text - 2) < 0)
+        return MESH_ESYSTEM;
     const uint64_t total = machine_memory(text, "\nMemTotal:");
     return mesh_build(out,
                       "[{:total_memory, ~u}, {:system_total_memory, ~u}, {:free_memory, ~u}, {:buffered_memory, ~u}, "

@@ -19,23 +19,9 @@
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/os/os_clock.h"
-#include "base/util/os/os_file.h"
+#include "base/util/os/os_usage.h"
 
 /* ---- memory ------------------------------------------------------------------------------------------------------ */
-
-/* Reads the resident and code sizes in bytes: fields 2 and 4 of /proc/self/statm. */
-static void tool_read_pages(uint64_t *resident, uint64_t *code)
-{
-    unsigned long long pages[4] = {0, 0, 0, 0};
-    char text[128] = "";
-    (void)os_file_read("/proc/self/statm", text, sizeof text - 1);
-    char *at = text;
-    for (size_t i = 0; i < 4; i++)
-        pages[i] = strtoull(at, &at, 10);
-    const uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
-    *resident = pages[1] * page;
-    *code = pages[3] * page;
-}
 
 /* Subtracts up to `part` from *left and returns the amount subtracted. */
 static uint64_t tool_part_of(uint64_t *left, uint64_t part)
@@ -48,12 +34,12 @@ static uint64_t tool_part_of(uint64_t *left, uint64_t part)
 void tool_read_memory(struct mesh_node *node, struct tool_memory *memory)
 {
     struct runtime *rt = &node->runtime;
-    uint64_t left, code;
-    tool_read_pages(&left, &code);
+    const struct os_memory process = os_memory_read();
+    uint64_t left = process.resident_bytes;
     memory->total = left;
     memory->processes = tool_part_of(&left, slab_chunk_bytes(&rt->cells));
     memory->snapshots = tool_part_of(&left, atomic_load_explicit(&rt->state->snapshots.bytes, memory_order_relaxed));
-    memory->code = tool_part_of(&left, code);
+    memory->code = tool_part_of(&left, process.code_bytes);
 }
 
 int tool_put_memory(const struct tool_call *q, mesh_buf *out)

@@ -2,31 +2,81 @@
 #include "base/util/os/os_usage.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <limits.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "base/util/bytes.h"
 #include "base/util/os/os_file.h"
 
-/* The second field of /proc/self/statm is the resident size in pages. */
+/* The last good readings. Relaxed: each stands alone. */
+static struct {
+    _Atomic uint64_t mapped, resident, code, files, limit, start;
+} os_last;
+
+/* Returns a reading, or for 0 the last one that was not. */
+static uint64_t os_remember(_Atomic uint64_t *last, uint64_t reading)
+{
+    if (reading != 0)
+        atomic_store_explicit(last, reading, memory_order_relaxed);
+    return reading != 0 ? reading : atomic_load_explicit(last, memory_order_relaxed);
+}
+
+void os_usage_prepare(void)
+{
+    if (os_remember(&os_last.start, 0) != 0)
+        return;
+    (void)os_memory_read();
+    (void)os_memory_limit();
+    (void)os_start_ticks();
+}
+
+/* The fields of /proc/self/statm count pages. */
+struct os_memory os_memory_read(void)
+{
+    enum { MAPPED, RESIDENT, SHARED, CODE, FIELDS };
+    uint64_t bytes[FIELDS];
+    char text[128] = "", *at = text;
+    (void)os_file_read("/proc/self/statm", text, sizeof text - 1);
+    for (size_t i = 0; i < FIELDS; i++)
+        bytes[i] = strtoull(at, &at, 10) * (uint64_t)sysconf(_SC_PAGESIZE);
+    return (struct os_memory){.mapped_bytes = os_remember(&os_last.mapped, bytes[MAPPED]),
+                              .resident_bytes = os_remember(&os_last.resident, bytes[RESIDENT]),
+                              .code_bytes = os_remember(&os_last.code, bytes[CODE])};
+}
+
 uint64_t os_resident_bytes(void)
 {
-    char text[128] = "";
-    (void)os_file_read("/proc/self/statm", text, sizeof text - 1);
-    return strtoull(text + strcspn(text, " "), NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE);
+    return os_memory_read().resident_bytes;
+}
+
+uint64_t os_start_ticks(void)
+{
+    enum { STARTTIME = 22 }; /* the field's number in proc(5) */
+    char text[1024] = "";
+    (void)os_file_read("/proc/self/stat", text, sizeof text - 1);
+    const char *at = strrchr(text, ')'); /* ends field 2, the command name, which may have spaces and parentheses */
+    for (unsigned i = 2; at != NULL && i < STARTTIME; i++)
+        at = strchr(at + 1, ' ');
+    return os_remember(&os_last.start, at != NULL ? strtoull(at, NULL, 10) : 0);
 }
 
 uint64_t os_open_files(void)
 {
+    struct rlimit files;
     uint64_t count = 0;
     DIR *folder = opendir("/proc/self/fd");
+    if (folder == NULL && errno == EMFILE && getrlimit(RLIMIT_NOFILE, &files) == 0)
+        return files.rlim_cur;
     while (folder != NULL && readdir(folder) != NULL)
         count++;
     if (folder != NULL)
         closedir(folder);
-    return count > 3 ? count - 3 : 0; /* excludes ".", ".." and the directory's own descriptor */
+    return os_remember(&os_last.files, count > 3 ? count - 3 : 0); /* without ".", ".." and the folder's descriptor */
 }
 
 /* ---- Control groups ---- */
@@ -113,8 +163,13 @@ uint64_t os_group_memory(const char *directory, bool v2)
     return os_lower(strtoull(hard, NULL, 10), strtoull(high, NULL, 10));
 }
 
+/* A file that cannot be opened looks like a group without a limit, so a reading counts only if one can be. */
 uint64_t os_memory_limit(void)
 {
-    return os_lower((uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE),
-                    os_group_lowest("/sys/fs/cgroup", "/proc/self/cgroup", "memory", os_group_memory));
+    char first;
+    const uint64_t machine = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+    const uint64_t limit =
+        os_lower(machine, os_group_lowest("/sys/fs/cgroup", "/proc/self/cgroup", "memory", os_group_memory));
+    const bool can_open = os_file_read("/proc/self/cgroup", &first, 1) >= 0;
+    return os_lower(limit, os_remember(&os_last.limit, can_open ? limit : 0));
 }

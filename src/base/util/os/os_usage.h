@@ -1,4 +1,7 @@
-/* The resources that this OS process uses, and the limits that its control groups set. Thread-safe; reads files. */
+/* The resources that this OS process uses, and the limits that its control groups set. Thread-safe.
+ *
+ * The readings open files. While that fails, as when all descriptors are in use, they repeat their last result, or
+ * return 0 if there was none. Each library that links this file has its own last results. */
 #ifndef BASE_UTIL_OS_OS_USAGE_H
 #define BASE_UTIL_OS_OS_USAGE_H
 
@@ -7,8 +10,20 @@
 
 #include <mesh/bytes.h>
 
-/* Both return 0 if /proc cannot be read. */
+/* Takes the first readings, once. Call it at a start, while descriptors are available. */
+void os_usage_prepare(void);
+
+struct os_memory {
+    uint64_t mapped_bytes, resident_bytes, code_bytes;
+};
+
+struct os_memory os_memory_read(void);
 uint64_t os_resident_bytes(void);
+
+/* Returns the clock ticks between the machine's boot and the start of this process. */
+uint64_t os_start_ticks(void);
+
+/* Returns the number of open descriptors, also when it has reached the limit. */
 uint64_t os_open_files(void);
 
 /* Returns the lowest memory limit of the control groups, or the machine's memory if that is less. */

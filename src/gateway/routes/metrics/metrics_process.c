@@ -2,29 +2,15 @@
 #include "gateway/routes/metrics/metrics.h"
 
 #include <stdatomic.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include "base/util/os/os_clock.h"
-#include "base/util/os/os_file.h"
 #include "base/util/os/os_usage.h"
 
 static void metrics_put_process(FILE *to, const char *name, const char *help, const char *type, double value)
 {
     fprintf(to, "# HELP process_%s %s\n# TYPE process_%s %s\nprocess_%s %.15g\n", name, help, name, type, name, value);
-}
-
-/* Returns a numeric field of /proc/self/stat, numbered as in proc(5), or 0 if it is missing. field must exceed 2. */
-static double metrics_stat(unsigned field)
-{
-    char text[1024] = "";
-    (void)os_file_read("/proc/self/stat", text, sizeof text - 1);
-    const char *at = strrchr(text, ')'); /* the command name may contain spaces and parentheses */
-    for (unsigned i = 2; at != NULL && i < field; i++)
-        at = strchr(at + 1, ' ');
-    return at != NULL ? strtod(at, NULL) : 0;
 }
 
 /* Converts the clock ticks between boot and the start to Unix time in seconds. The first result is kept, because alerts
@@ -40,20 +26,20 @@ static double metrics_start(double ticks)
 
 void metrics_write_process(FILE *to)
 {
-    enum { METRICS_STARTTIME = 22, METRICS_VSIZE = 23 };
+    const struct os_memory memory = os_memory_read();
     struct rusage usage;
     struct rlimit files;
     if (getrusage(RUSAGE_SELF, &usage) == 0)
         metrics_put_process(to, "cpu_seconds_total", "User and system CPU time.", "counter",
                             (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
                                 (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6);
-    metrics_put_process(to, "resident_memory_bytes", "Resident memory.", "gauge", (double)os_resident_bytes());
+    metrics_put_process(to, "resident_memory_bytes", "Resident memory.", "gauge", (double)memory.resident_bytes);
     metrics_put_number(to, "memory_limit_bytes", "Memory limit of the control group, or memory of the machine.",
                        os_memory_limit());
-    metrics_put_process(to, "virtual_memory_bytes", "Address space in use.", "gauge", metrics_stat(METRICS_VSIZE));
+    metrics_put_process(to, "virtual_memory_bytes", "Address space in use.", "gauge", (double)memory.mapped_bytes);
     metrics_put_process(to, "open_fds", "Open files and sockets.", "gauge", (double)os_open_files());
     if (getrlimit(RLIMIT_NOFILE, &files) == 0)
         metrics_put_process(to, "max_fds", "Maximum number of open descriptors.", "gauge", (double)files.rlim_cur);
     metrics_put_process(to, "start_time_seconds", "Unix time at which the program started.", "gauge",
-                        metrics_start(metrics_stat(METRICS_STARTTIME)));
+                        metrics_start((double)os_start_ticks()));
 }

@@ -158,6 +158,7 @@ int stats_history_put(struct stats_history *p, uint32_t seconds, mesh_buf *out)
 struct stats_history *stats_history_create(struct runtime *rt)
 {
     struct stats_history *p = must_calloc(1, sizeof *p);
+    os_usage_prepare();
     p->runtime = rt;
     p->last_ns = clock_now_ns();
     pthread_mutex_init(&p->lock, NULL);

@@ -1,8 +1,10 @@
-/* Tests of CPU core detection: parsing valid and malformed kernel files, and a fake cgroup tree. */
+/* Tests of the readings of cores, memory and descriptors: parsing valid and malformed kernel files, and a fake cgroup
+ * tree. */
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -203,6 +205,23 @@ static void the_affinity_mask_limits_the_cores(void **state)
     assert_int_equal(cpus_usable(), usable);
 }
 
+static void readings_survive_a_lack_of_descriptors(void **state)
+{
+    struct rlimit files;
+    (void)state;
+    os_usage_prepare();
+    const uint64_t limit = os_memory_limit(), start = os_start_ticks();
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){3, files.rlim_max}), 0);
+    const struct os_memory memory = os_memory_read();
+    const uint64_t open = os_open_files(), limit_then = os_memory_limit(), start_then = os_start_ticks();
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
+    assert_int_equal(open, 3);
+    assert_true(memory.resident_bytes > 0 && memory.code_bytes > 0 && memory.mapped_bytes >= memory.resident_bytes);
+    assert_int_equal(limit_then, limit);
+    assert_true(start > 0 && start_then == start);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -215,6 +234,7 @@ int main(void)
         cmocka_unit_test(a_path_of_the_host_falls_back_to_the_root),
         cmocka_unit_test(the_lower_of_the_v1_and_v2_quotas_applies),
         cmocka_unit_test(the_affinity_mask_limits_the_cores),
+        cmocka_unit_test(readings_survive_a_lack_of_descriptors),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
