@@ -1,15 +1,15 @@
-/* Overview screen for all nodes, or for one (#overview/NODE). Rates and latencies cover the last polling interval. */
+/* Overview screen for all nodes, or for one (#overview/NODE). Rates and latencies cover about ten seconds. */
 import {queryAll, queryOne} from "./api.js";
 import {Attention} from "./attention.js";
 import {gatewaysOf} from "./clients.js";
 import {element, Summary, Table} from "./dom.js";
 import {Hour} from "./history.js";
 import {HotIds} from "./hot.js";
-import {buildsOf, releaseOf} from "./usage.js";
+import {buildsOf, recentOf, releaseOf} from "./usage.js";
 import {byName, bytes, count, duration, listed, millis, NONE, path, quantile, rate, sum, text} from "./values.js";
 
 /** @typedef {{calls: number, errors: number, callTimes: Times, handlerTimes: Times}} Work */
-/** @typedef {Answer<Stats> & Work} Row */
+/** @typedef {Answer<Stats> & Work & {replies?: {at: number, stats: Stats}[]}} Row the recent replies, oldest first */
 
 const HOT_IDS_SHOWN = 5;
 const CAPABILITIES_SHOWN = 3;
@@ -28,15 +28,22 @@ function errorsOf(stats) {
     return stats.errors ?? stats.timeouts + stats.busy + stats.refused + stats.crashes;
 }
 
-/** Computes rates from two replies. A cached reply may repeat, and a restart resets the counters.
+/** Computes rates since an earlier reply. One polling interval would miss most errors of calls that time out.
  * @param {Row | undefined} before @param {Answer<Stats>} now @returns {Row} */
 function rowOf(before, now) {
-    const [was, is] = [before?.value, now.value];
-    if (!before || !was || !is || is.calls < was.calls || errorsOf(is) < errorsOf(was)) return {...now, ...UNKNOWN};
-    if (before.at_ms === now.at_ms) return before;
-    const seconds = (Number(now.at_ms) - Number(before.at_ms)) / 1000;
+    const [at, is] = [Number(now.at_ms), now.value];
+    if (!is) return {...now, ...UNKNOWN};
+    const earlier = recentOf(
+        before?.replies,
+        at,
+        ({stats}) => stats.calls <= is.calls && errorsOf(stats) <= errorsOf(is),
+    );
+    const replies = [...earlier, {at, stats: is}];
+    if (earlier.length === 0) return {...now, ...UNKNOWN, replies};
+    const [was, seconds] = [earlier[0].stats, (at - earlier[0].at) / 1000];
     return {
         ...now,
+        replies,
         calls: (is.calls - was.calls) / seconds,
         errors: (errorsOf(is) - errorsOf(was)) / seconds,
         callTimes: timesBetween(was.call_times, is.call_times),

@@ -19,12 +19,21 @@ function keyOf(stats) {
     return JSON.stringify([stats.capability, stats.module]);
 }
 
-/** Stores a reply, and returns the one to compare it with. A restart resets a node's counters.
+/** Returns those of a node's earlier replies that rates may still need; the first is the one to compare with. A cached
+ * reply may repeat, and a restart resets the counters.
+ * @template {{at: number}} R @param {R[] | undefined} earlier @param {number} at the time of the latest reply
+ * @param {(reply: R) => boolean} hasLowerCounters */
+export function recentOf(earlier = [], at, hasLowerCounters) {
+    const kept = earlier.every(hasLowerCounters) ? earlier.filter((r) => r.at < at && at - r.at < STALE_MS) : [];
+    while (kept.length > 1 && at - kept[1].at >= RATES_MS) kept.shift();
+    return kept;
+}
+
+/** Stores a reply, and returns the one to compare it with.
  * @param {string} node @param {number} at @param {ClusterQueries["modules"]} report */
 function earlierThan(node, at, {count, modules}) {
     const calls = sum([0, ...modules.map((stats) => stats.calls)]);
-    const kept = (replies.get(node) ?? []).filter((r) => r.at < at && at - r.at < STALE_MS && r.calls <= calls);
-    while (kept.length > 1 && at - kept[1].at >= RATES_MS) kept.shift();
+    const kept = recentOf(replies.get(node), at, (r) => r.calls <= calls);
     const byKey = new Map(modules.map((stats) => [keyOf(stats), stats]));
     replies.set(node, [...kept, {at, byKey, complete: count === modules.length, calls}]);
     return kept.at(0);

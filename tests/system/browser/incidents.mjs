@@ -31,6 +31,16 @@ await test("a healthy cluster needs no attention", async (page) => {
     await picture(page, "healthy");
 });
 
+await test("an error counts for longer than one poll", async (page) => {
+    const rate = page.locator(".sums div").filter({hasText: "errors/s"}).locator("dd");
+    const poll = () => page.waitForResponse(/admin\/stats/);
+    await sees(rate.locator(".."), /^0$/);
+    await post("office/Nobody/a", null);
+    await sees(rate.locator(".."), /^0\.\d+$/);
+    for (let i = 0; i < 3; i++) await poll();
+    assert.notEqual(await rate.innerText(), "0");
+});
+
 await test("a hot id among many, while the load lasts", async (page) => {
     const turn = (/** @type {number} */ n) =>
         Promise.all([call("fan", tuple(":pester", MARKUP, 10)), call("courier", tuple(":hire", 40 * n, 40 * n + 40))]);
