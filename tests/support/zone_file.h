@@ -24,4 +24,13 @@ static inline void zone_file_write(const char *name, const char *rule)
     assert_int_equal(setenv("TZDIR", folder_path(""), 1), 0);
 }
 
+/* Writes the folder's tzdata.zi. */
+static inline void zone_file_write_links(const char *text)
+{
+    FILE *file = fopen(folder_path("tzdata.zi"), "w");
+    assert_non_null(file);
+    fputs(text, file);
+    assert_int_equal(fclose(file), 0);
+}
+
 #endif

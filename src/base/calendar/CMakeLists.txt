@@ -1,4 +1,5 @@
 mesh_sources(
     cron.c
     tzif.c
+    zone_links.c
     zones.c)

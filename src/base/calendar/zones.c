@@ -1,5 +1,6 @@
 /* Reading and caching of time zones: see zones.h. The hash of a file's path selects its slot in the cache, and a zone
- * replaces the one that is there. */
+ * replaces the one that is there. The links have a slot of their own, so that no choice of names has them read again.
+ */
 #include "base/calendar/zones.h"
 
 #include <errno.h>
@@ -7,6 +8,7 @@
 #include <string.h>
 
 #include "base/calendar/civil.h"
+#include "base/calendar/zone_links.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/os/os_file.h"
@@ -14,7 +16,7 @@
 #include "base/util/siphash.h"
 #include "base/util/threads/lock.h"
 
-enum { ZONES_SLOTS = 1024, ZONES_PATH_SIZE = 1024 };
+enum { ZONES_SLOTS = 1024, ZONES_PATH_SIZE = 1024, ZONES_SOURCE_MAX = 1 << 20 /* of tzdata.zi */, ZONES_HOPS_MAX = 8 };
 
 struct zones_entry {
     uint64_t read_ms;
@@ -23,7 +25,7 @@ struct zones_entry {
 };
 
 static struct spin zones_lock; /* no other lock is taken under it */
-static struct zones_entry *zones_cache[ZONES_SLOTS];
+static struct zones_entry *zones_cache[ZONES_SLOTS], *zones_links;
 
 /* A name has no dot, so it cannot leave the directory. "localtime" is a link out of it, and differs between nodes. */
 static bool zones_is_name(mesh_bytes name)
@@ -35,36 +37,104 @@ static bool zones_is_name(mesh_bytes name)
     return name.len > 0 && name.len <= ZONES_NAME_MAX && !bytes_equal_text(name, "localtime");
 }
 
-/* Like os_file_read, through the cache. */
-static ssize_t zones_read_file(const char *path, char file[ZONES_FILE_MAX])
+/* ---- The cache ---- */
+
+/* Copies the slot's file and returns its length, or -1 if it is another one or too old. */
+static ssize_t zones_recall(struct zones_entry *const *slot, const char *path, char file[ZONES_FILE_MAX])
 {
-    const size_t path_size = strlen(path) + 1;
     const uint64_t now_ms = clock_now_ms();
-    struct zones_entry **slot = &zones_cache[siphash13((struct siphash_key){0, 0}, path, path_size) % ZONES_SLOTS];
     ssize_t len = -1;
     spin_lock(&zones_lock);
-    struct zones_entry *e = *slot;
+    const struct zones_entry *e = *slot;
     if (e != NULL && now_ms - e->read_ms < ZONES_FRESH_MS && strcmp(e->path, path) == 0) {
-        memcpy(file, e->path + path_size, e->len);
+        memcpy(file, e->path + strlen(path) + 1, e->len);
         len = (ssize_t)e->len;
     }
     spin_unlock(&zones_lock);
-    if (len >= 0 || (len = os_file_read(path, file, ZONES_FILE_MAX)) < 0 ||
-        (e = malloc(sizeof *e + path_size + (size_t)len)) == NULL)
-        return len;
-    *e = (struct zones_entry){now_ms, (size_t)len};
-    memcpy(mempcpy(e->path, path, path_size), file, e->len);
+    return len;
+}
+
+static void zones_keep(struct zones_entry **slot, const char *path, const char *file, size_t len)
+{
+    const size_t path_size = strlen(path) + 1;
+    struct zones_entry *e = malloc(sizeof *e + path_size + len);
+    if (e == NULL)
+        return;
+    *e = (struct zones_entry){clock_now_ms(), len};
+    memcpy(mempcpy(e->path, path, path_size), file, len);
     spin_lock(&zones_lock);
     struct zones_entry *replaced = *slot;
     *slot = e;
     spin_unlock(&zones_lock);
     free(replaced);
+}
+
+/* ---- Files: each function returns a length, or -1 with errno set ---- */
+
+static void zones_path(const char *directory, mesh_bytes name, char path[ZONES_PATH_SIZE])
+{
+    snprintf(path, ZONES_PATH_SIZE, "%s/%.*s", directory, (int)name.len, (const char *)name.data);
+}
+
+static bool zones_is_absent(int error)
+{
+    return error == ENOENT || error == ENOTDIR || error == EISDIR;
+}
+
+/* A missing or forbidden tzdata.zi has no links. */
+static ssize_t zones_read_links(const char *directory, char links[ZONES_FILE_MAX])
+{
+    char path[ZONES_PATH_SIZE];
+    zones_path(directory, mesh_str("tzdata.zi"), path);
+    const ssize_t known = zones_recall(&zones_links, path, links);
+    char *source = known < 0 ? malloc(ZONES_SOURCE_MAX) : NULL;
+    if (source == NULL)
+        return known;
+    const ssize_t source_len = os_file_read(path, source, ZONES_SOURCE_MAX);
+    const int error = errno;
+    const size_t len =
+        source_len > 0 ? zone_links_extract((mesh_bytes){source, (size_t)source_len}, links, ZONES_FILE_MAX) : 0;
+    free(source);
+    errno = error;
+    if (source_len < 0 && !zones_is_absent(error) && error != EACCES)
+        return -1;
+    zones_keep(&zones_links, path, links, len);
+    return (ssize_t)len;
+}
+
+/* Reads the zone's file, or else that of the first zone along its links that has one. */
+static ssize_t zones_follow(const char *directory, mesh_bytes name, char file[ZONES_FILE_MAX])
+{
+    char path[ZONES_PATH_SIZE];
+    zones_path(directory, name, path);
+    for (unsigned hops = 0;; hops++) {
+        ssize_t len = os_file_read(path, file, ZONES_FILE_MAX);
+        if (len >= 0 || !zones_is_absent(errno) || hops == ZONES_HOPS_MAX)
+            return len;
+        if ((len = zones_read_links(directory, file)) < 0)
+            return -1;
+        name = zone_links_find((mesh_bytes){file, (size_t)len}, mesh_str(path + strlen(directory) + 1));
+        if (!zones_is_name(name)) {
+            errno = ENOENT;
+            return -1;
+        }
+        zones_path(directory, name, path);
+    }
+}
+
+static ssize_t zones_read_file(const char *directory, mesh_bytes name, char file[ZONES_FILE_MAX])
+{
+    char path[ZONES_PATH_SIZE];
+    zones_path(directory, name, path);
+    struct zones_entry **slot = &zones_cache[siphash13((struct siphash_key){0, 0}, path, strlen(path)) % ZONES_SLOTS];
+    ssize_t len = zones_recall(slot, path, file);
+    if (len < 0 && (len = zones_follow(directory, name, file)) >= 0)
+        zones_keep(slot, path, file, (size_t)len);
     return len;
 }
 
 int zones_read(mesh_bytes name, char file[ZONES_FILE_MAX], struct tzif *zone, mesh_reason *why)
 {
-    char path[ZONES_PATH_SIZE];
     *zone = (struct tzif){0};
     if (bytes_equal_text(name, "UTC"))
         return MESH_OK;
@@ -72,15 +142,15 @@ int zones_read(mesh_bytes name, char file[ZONES_FILE_MAX], struct tzif *zone, me
         return reason_set(why, MESH_ENOZONE, "time zone: expected a name such as Europe/Berlin or UTC");
     const char *directory = secure_getenv("TZDIR");
     directory = directory != NULL && directory[0] != '\0' ? directory : "/usr/share/zoneinfo";
-    if (snprintf(path, sizeof path, "%s/%.*s", directory, (int)name.len, (const char *)name.data) >= ZONES_PATH_SIZE)
+    if (strlen(directory) + sizeof "/" + ZONES_NAME_MAX > ZONES_PATH_SIZE)
         return reason_set(why, MESH_ENOZONE, "time zone: TZDIR is too long");
-    const ssize_t len = zones_read_file(path, file);
-    const bool is_absent = len < 0 && (errno == ENOENT || errno == ENOTDIR || errno == EISDIR);
+    const ssize_t len = zones_read_file(directory, name, file);
+    const bool is_absent = len < 0 && zones_is_absent(errno);
     if (len >= 0 && tzif_parse((mesh_bytes){file, (size_t)len}, zone))
         return MESH_OK;
     const char *fault = len >= 0    ? "its file is not in the TZif format, or counts leap seconds"
                         : is_absent ? "unknown, or tzdata is not installed"
                                     : strerror(errno);
-    return reason_set(why, len >= 0 || is_absent ? MESH_ENOZONE : MESH_ESYSTEM, "time zone \"%s\": %s",
-                      path + strlen(directory) + 1, fault);
+    return reason_set(why, len >= 0 || is_absent ? MESH_ENOZONE : MESH_ESYSTEM, "time zone \"%.*s\": %s", (int)name.len,
+                      (const char *)name.data, fault);
 }

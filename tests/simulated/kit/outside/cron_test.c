@@ -404,6 +404,18 @@ static void it_waits_for_a_missing_zone(void **state)
     assert_int_equal(stored_rows(&after), 0);
 }
 
+static void it_fires_when_its_zone_has_become_a_link(void **state)
+{
+    (void)state;
+    call("{\"*/5 * * * *\", \"Z\"}");
+    assert_int_equal(unlink(folder_path("Z")), 0);
+    zone_file_write("New", ZONE_CENTRAL_EUROPE);
+    zone_file_write_links("L New Z\n");
+    restart(0);
+    mesh_test_advance(5 * MINUTE_MS);
+    expect_last(1, 5 * MINUTE_MS, 0, ":bill");
+}
+
 /* The saved time is 8:00 UTC. The zone's new rule is an hour behind the old one, and then an hour ahead. */
 static void an_occurrence_that_new_rules_move_fires_once(void **state)
 {
@@ -463,6 +475,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(failures_are_retried_and_become_dead_letters, begin, end),
         cmocka_unit_test_setup_teardown(one_that_has_ended_nodes_resumes_with_its_dead_letter, begin, end),
         cmocka_unit_test_setup_teardown(it_waits_for_a_missing_zone, begin, end),
+        cmocka_unit_test_setup_teardown(it_fires_when_its_zone_has_become_a_link, begin, end),
         cmocka_unit_test_setup_teardown(an_occurrence_that_new_rules_move_fires_once, begin, end),
         cmocka_unit_test_setup_teardown(one_that_an_earlier_release_has_forgotten_is_dropped, begin, end),
     };

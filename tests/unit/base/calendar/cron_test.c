@@ -158,6 +158,40 @@ static void an_updated_file_is_noticed(void **state)
     mesh_test_end();
 }
 
+static void a_name_without_a_file_follows_its_links(void **state)
+{
+    static const char *const linked[] = {"Old/Name", "Older", "Oldest"};
+    static const char *const unknown[] = {"Loop", "Self", "Dangling", "Out", "Hidden", "Rule", "Old", "Cut"};
+    (void)state;
+    zone_file_write("Z", "AAA-1");
+    zone_file_write("Own", "AAA-2");
+    zone_file_write_links("L Older Oldest\nL Z Old/Name\n  Link\tOld/Name\t Older# note\r\nL Z Own\n"
+                          "L Loop Pool\nL Pool Loop\nL Self Self\nL Nowhere Dangling\nL ./Z Out\n"
+                          "# L Z Hidden\nR Z Rule\nL Z\nL Z Cut");
+    for (size_t i = 0; i < sizeof linked / sizeof *linked; i++)
+        expect_times("@daily", linked[i], "2026-01-01 00:00, 2026-01-01 23:00");
+    expect_times("@daily", "Own", "2026-01-01 00:00, 2026-01-01 22:00");
+    for (size_t i = 0; i < sizeof unknown / sizeof *unknown; i++)
+        expect_refusal("@daily", unknown[i], MESH_ENOZONE, "unknown");
+}
+
+static void links_are_read_once_a_minute(void **state)
+{
+    (void)state;
+    mesh_test_begin(1);
+    zone_file_write("Z", "AAA-1");
+    expect_refusal("@daily", "Old", MESH_ENOZONE, "unknown");
+    zone_file_write_links("L Z Old\n");
+    expect_refusal("@daily", "Old", MESH_ENOZONE, "unknown");
+    mesh_test_advance(ZONES_FRESH_MS);
+    expect_refusal("@daily", "Other", MESH_ENOZONE, "unknown");
+    zone_file_write_links("");
+    expect_times("@daily", "Old", "2026-01-01 00:00, 2026-01-01 23:00");
+    assert_int_equal(unlink(folder_path("Z")), 0);
+    expect_times("@daily", "Old", "2026-01-01 00:00, 2026-01-01 23:00");
+    mesh_test_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -168,6 +202,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(every_form_of_a_rule_is_read, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_bad_zone_is_refused, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(an_updated_file_is_noticed, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_name_without_a_file_follows_its_links, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(links_are_read_once_a_minute, folder_make, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
