@@ -50,7 +50,7 @@ static struct thread_slot *thread_slot_find(struct runtime *rt)
         thread->next = rt->thread_slots;
         rt->thread_slots = thread;
     }
-    atomic_store_explicit(&thread->occupied, true, memory_order_relaxed);
+    atomic_store_explicit(&thread->occupied, true, memory_order_release); /* passes those writes on to the watchdog */
     spin_unlock(&rt->thread_slots_lock);
     return thread;
 }
@@ -85,6 +85,8 @@ void thread_slot_release(struct thread_slot *thread)
     thread_slot_set_current(NULL);
     context_fini(&thread->base);
     atomic_store_explicit(&thread->tid, 0, memory_order_relaxed);
+    /* Otherwise the watchdog could report the next thread as stuck, before that has set up the slot. */
+    atomic_store_explicit(&thread->taken, SLOT_OWNED, memory_order_relaxed);
     atomic_store_explicit(&thread->occupied, false, memory_order_release);
 }
 

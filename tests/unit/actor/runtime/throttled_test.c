@@ -1,4 +1,5 @@
-/* Tests that a pause of the whole program, as by a CPU quota, does not count as running time of its handlers. */
+/* Tests that a pause of the whole program, as by a CPU quota, does not count as running time of its handlers, and
+ * that no thread inherits the overrun of another. */
 #include "support/agent.h"
 
 #include <signal.h>
@@ -6,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "actor/runtime/scheduler/thread_slot.h"
 #include "node/core/node.h"
 
 enum { STUCK_MS = 300, STOPPED_MS = 500 };
@@ -69,8 +71,36 @@ static void a_stop_of_the_program_makes_no_handler_stuck(void **state)
     assert_int_equal(WEXITSTATUS(status), 0);
 }
 
+static bool has_free_slot(struct runtime *rt, uint32_t *taken)
+{
+    spin_lock(&rt->thread_slots_lock);
+    const struct thread_slot *thread = rt->thread_slots;
+    while (thread != NULL && atomic_load(&thread->occupied))
+        thread = thread->next;
+    *taken = thread != NULL ? atomic_load(&thread->taken) : 0;
+    spin_unlock(&rt->thread_slots_lock);
+    return thread != NULL;
+}
+
+/* The watchdog may see the slot as soon as its next thread has claimed it. */
+static void the_slot_of_an_overrun_is_free_of_its_mark(void **state)
+{
+    uint32_t taken;
+    (void)state;
+    mesh_node *node = agent_node(&(mesh_node_options){.workers = 1});
+    act_cast(node, "stays", stay, NULL);
+    gate_await(&begun, 1);
+    act_number(node, "other", act_add, NULL); /* on a second thread */
+    gate_add(&reported);
+    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; !has_free_slot(&node->runtime, &taken); usleep(1000))
+        assert_true(now_ms() < until_ms);
+    assert_int_equal(taken, SLOT_OWNED);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_stop_of_the_program_makes_no_handler_stuck)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_stop_of_the_program_makes_no_handler_stuck),
+                                       cmocka_unit_test(the_slot_of_an_overrun_is_free_of_its_mark)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
