@@ -54,6 +54,7 @@ static void rules_crash(struct findings *f, const char *node, mesh_term item)
                  findings_time(ago_ms).text, FINDINGS_TEXT(reason), others);
 }
 
+/* MESH_ENOPROCESS is no fault: it tells a live client to join again, after its process has moved. */
 static void rules_errors(struct findings *f, const char *node, mesh_term vitals)
 {
     uint64_t span_ms, count;
@@ -63,7 +64,7 @@ static void rules_errors(struct findings *f, const char *node, mesh_term vitals)
         struct culprit c = {.node = node};
         if (mesh_match(item, "%{capability: ~b, module: ~b, error: ~a, count: ~u}", &c.capability, &c.module, &error,
                        &count) != MESH_OK ||
-            (c.module.len == 0 && count < RULES_TYPOS))
+            (c.module.len == 0 && count < RULES_TYPOS) || bytes_equal_text(error, "MESH_ENOPROCESS"))
             continue;
         c.name = mesh_str(c.module.len == 0 ? "unknown or other modules" : "");
         findings_add(f, FINDING_CALLS_FAILING, FINDINGS_CAUSE(c, c.capability, c.module, error),

@@ -146,6 +146,7 @@ static const struct example {
      "queue for a node or the store, or the room for idempotency keys is full.\n"
      "calls failing|unknown or other modules|5 messages from b@h failed with MESH_ENOMODULE in the last 35 s: no "
      "module of this name is registered.\n"},
+    {"vitals", "%{span_ms: 35000, errors: [%{" ROOM "error: :MESH_ENOPROCESS, count: 9}]}", NULL, ""},
     {"vitals", FETCHES("pay", 3, 2, 2),
      "%{span_ms: 1, errors: [%{capability: \"\", module: \"\", error: :x, count: 4}]}", ""},
     {"vitals", FETCHES("pay", 100, 10, 2), FETCHES("pay", 100, 11, 0),
