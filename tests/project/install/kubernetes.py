@@ -93,7 +93,6 @@ check(env["NODE"] == "mesh@mesh-0.mesh.prod.svc.cluster.local", f"the node's nam
 command, config, *flags = map(expand, container["args"])
 check(command == "run" and config == f"--config={env.get('MESH_CONFIG')}" and env.get("MESH_NAME") == env["NODE"],
       "commands in the pod find the node without flags")
-check(env.get("MESH_WAIT_FOR_DNS") == "true", "a pod waits until DNS lists it")
 check("wait-for-dns" not in settings, "pods of 0.4, which read the ConfigMap during an update, know all its keys")
 
 Path("secret").touch(0o600)
@@ -103,7 +102,7 @@ Path("mesh.yml").write_text(here)
 told = subprocess.run([mesh, "check-config", "mesh.yml", *flags], capture_output=True, text=True, timeout=100,
                       env={**env, "MESH_CONFIG": "mesh.yml", "HOME": os.getcwd()}, check=False)
 check(told.returncode == 0, f"the settings: {told.stderr}")
-for setting, value in {"kubernetes-dns-srv": "true", "kubernetes-dns-srv.service": "mesh",
+for setting, value in {"wait-for-dns": "true", "kubernetes-dns-srv": "true", "kubernetes-dns-srv.service": "mesh",
                        "kubernetes-dns-srv.namespace": "prod", "kubernetes-dns-srv.application_name": "mesh"}.items():
     check(re.search(rf"^{re.escape(setting)} +{value} ", told.stdout, re.MULTILINE), f"{setting} is {value}")
 
