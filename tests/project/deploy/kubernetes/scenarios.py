@@ -14,6 +14,7 @@ from pods import Pod, get, read_object
 
 TERMINATIONS = "graceful terminations with no failed call"
 STARTS = "fresh starts in which no pod served apart"
+BAD = "game:bad"
 DNS_LAG_S = 45  # more than the cache and one poll of discovery
 ALONE_S = 60  # more than a node without wait-for-dns looks for peers
 
@@ -43,7 +44,7 @@ def gracefully(site: Installation, live: Browsers, what: str) -> Iterator[None]:
     with calls(site):
         yield
         site.settle()
-    ended = [pod for pod in site.pods.gone[earlier:] if pod.image != "game:bad"]
+    ended = [pod for pod in site.pods.gone[earlier:] if pod.image != BAD]
     check_ends(site, ended)
     require(not any(pod.restarts for pod in ended + site.pods.now()), f"{what}: a container was restarted")
     live.check_current()
@@ -52,8 +53,9 @@ def gracefully(site: Installation, live: Browsers, what: str) -> Iterator[None]:
 
 
 def check_healthy(site: Installation) -> None:
-    """`mesh doctor` passes in each pod. A busy machine may delay that, but it must never blame a replaced node."""
-    replaced = {pod.node for pod in site.pods.gone} - {pod.node for pod in site.pods.now()}
+    """`mesh doctor` passes in each pod. A busy machine may delay that, but it must never blame a node that has left
+    in good order. A bad pod is rightly missing for as long as DNS lists it."""
+    replaced = {pod.node for pod in site.pods.gone if pod.image != BAD} - {pod.node for pod in site.pods.now()}
     blames: list[str] = []
 
     def check(pod: Pod) -> None:
@@ -68,14 +70,16 @@ def check_healthy(site: Installation) -> None:
 
 
 def check_together(site: Installation, splits: list[str]) -> None:
-    """Notes a pod that serves without a link to the others that do. A link through a third pod counts, because the
-    links of a new node do not come up at the same instant."""
+    """Notes pods that serve apart. Ready pods must be linked with each other. Until the kubelet has found a pod ready,
+    a link through a third one counts, because the links of a new node do not come up at the same instant."""
     serving = [pod for pod in site.pods.now() if pod.probe("/health")[0] == 200]
     try:
         links = {pod.node: pod.links() | {pod.node} for pod in serving}
     except Failure:  # too busy to answer
         return
-    if any(not ours & theirs for ours in links.values() for theirs in links.values()):
+    ready = {pod.node for pod in serving if pod.ready}
+    if (any(not ready <= links[node] for node in ready)
+            or any(not ours & theirs for ours in links.values() for theirs in links.values())):
         splits.append(f"{time.strftime('%T')} {links}")
 
 
@@ -130,15 +134,14 @@ def updates(site: Installation) -> None:
 def bad_image(site: Installation) -> None:
     """An update stops at a pod whose module does not load, and is undone."""
     def check_finding() -> None:
-        bad = [pod for pod in site.pods.now() if pod.image == "game:bad" and pod.restarts > 0]
+        bad = [pod for pod in site.pods.now() if pod.image == BAD and pod.restarts > 0]
         require(bad, "no pod has failed")
         code, output = site.doctor(site.ready_pod())
         require(code == 1 and bad[0].node in output, f"mesh doctor exits with {code} for {bad[0].node}:\n{output}")
-        site.say(f"mesh doctor says:\n{output}")
 
     with running(site) as live:
         with gracefully(site, live, "the bad update and its undoing"):
-            site.kubectl("set", "image", site.workload, "*=game:bad")
+            site.kubectl("set", "image", site.workload, f"*={BAD}")
             eventually(check_finding, pause_s=5)
             time.sleep(DNS_LAG_S)  # the finding is no passing effect of the old pod's end
             eventually(check_finding, pause_s=5)
@@ -259,8 +262,9 @@ def renamed(site: Installation) -> None:
     require(not any(pod.ready or pod.probe("/health")[0] == 200 for pod in site.pods.now()), "a pod serves alone")
     await_pods(site, explains, "say why they wait")
     code, output = site.doctor(site.pods.now()[0])
-    require(code == 1, f"mesh doctor exits with {code}:\n{output}")
-    site.say(f"/health says {site.pods.now()[0].probe('/health')[1]}mesh doctor says:\n{output}")
+    # A pod of a StatefulSet cannot resolve the wrong name of its own node.
+    reason = "cannot connect" if site.kind == "statefulset" else "DNS"
+    require(code == 1 and reason in output, f"mesh doctor exits with {code}:\n{output}")
 
     site.apply(manifests.with_name_prefix(manifests.discovering(manifest, "game-mesh"), site.prefix))
     site.kubectl("delete", "pods", "--selector=app=mesh")
