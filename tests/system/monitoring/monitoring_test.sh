@@ -40,6 +40,7 @@ has '^mesh_capability_call_seconds_bucket\{capability="hall",le="\+Inf"\} [1-9]'
 await sh -c "curl -s http://$server/metrics | grep '^mesh_capability_handler_seconds_count{capability=\"hall\"} [1-9]'"
 await sh -c "curl -s http://$server/metrics | grep '^mesh_letters{'"
 await sh -c "curl -s http://$server/metrics | grep '^mesh_largest_table_bytes{'"
+run 0 curl -sS "http://$server/call/hall/Nobody/1" -H 'Content-Type: application/json' -d 1 # for a series of errors
 started=$(curl -fsS "http://$server/metrics" | grep '^process_start_time_seconds')
 scrape "$server"
 has_line "$started" # MeshNodeRestarting counts its changes
