@@ -86,7 +86,9 @@ typedef struct mesh_gateway_options {
      * token. See docs/reference/hooks.md. */
     const char *const *public_hooks;
     size_t public_hook_count;
-    bool http_hooks; /* for development: `http` serves the hooks too, and they need no public_address */
+    bool http_hooks;               /* for development: `http` serves the hooks too, and they need no public_address */
+    const char *const *jwt_scopes; /* a valid token has each of these words in "scope" or "scp" */
+    size_t jwt_scope_count;
 } mesh_gateway_options;
 
 /* Starts a gateway. The options are copied. The node must run until mesh_gateway_close or mesh_gateway_stop returns.

@@ -42,6 +42,7 @@ static const struct flag cli_token_flags[] = {
     {"jwt-audience", "TEXT", "the claim aud", .kind = FLAG_SETTING},
     {"jwt-extra-audience", "TEXT", "without --jwt-audience, the first is the claim aud", .kind = FLAG_SETTING},
     {"jwt-claim", "NAME=VALUE", "claim that the node requires; of several values, the first", .kind = FLAG_SETTING},
+    {"jwt-scope", "WORD", "word of the claim scope", .kind = FLAG_SETTING},
     {"config", "FILE", "read these jwt settings from a node's configuration file (default: $MESH_CONFIG)",
      CLIENT_FIELD(resolved.file), .last_wins = true},
     {0}};
@@ -135,6 +136,18 @@ static void cli_token_add_default(struct cli_token *t, const char *name, json_t 
     json_decref(value);
 }
 
+/* Returns the scopes as one string, or NULL if there are none. */
+static json_t *cli_token_join_scopes(const struct setting_value *scopes)
+{
+    json_t *words = scopes->count > 0 ? json_string(scopes->list[0]) : NULL;
+    for (size_t i = 1; i < scopes->count && words != NULL; i++) {
+        json_t *longer = json_pack("s++", json_string_value(words), " ", scopes->list[i]);
+        json_decref(words);
+        words = longer;
+    }
+    return words;
+}
+
 /* Adds what a node with these settings requires. */
 static bool cli_token_add_settings(struct cli_token *t, const struct settings *s)
 {
@@ -153,6 +166,7 @@ static bool cli_token_add_settings(struct cli_token *t, const struct settings *s
               json_object_set_new(t->claims, name, json_string(claim + len + 1)) == 0);
         free(name);
     }
+    cli_token_add_default(t, "scope", cli_token_join_scopes(&s->values[SETTING_JWT_SCOPES]));
     return ok;
 }
 
@@ -167,10 +181,12 @@ static int cli_token_print(struct cli_token *t, const struct jwt_key *key)
     char *claims = json_dumps(t->claims, JSON_COMPACT);
     LOCAL_BUF(token);
     const int rc = claims != NULL ? jwt_sign(key, mesh_str(claims), &token) : MESH_ENOMEM;
-    const int code = rc != MESH_OK               ? cli_token_fail("cannot sign", mesh_strerror(rc))
-                     : token.len > JWT_MAX_BYTES ? cli_token_fail("too many claims", "a token has at most 8192 bytes")
-                                                 : EXIT_DONE;
-    if (code == EXIT_DONE)
+    int code = EXIT_DONE;
+    if (rc != MESH_OK)
+        code = cli_token_fail("cannot sign", mesh_strerror(rc));
+    else if (token.len > JWT_MAX_BYTES)
+        code = command_fail(&command_token, "too many claims: a token has at most %d bytes", JWT_MAX_BYTES);
+    else
         printf("%.*s\n", (int)token.len, (const char *)token.data);
     free(claims);
     return code;
@@ -195,7 +211,7 @@ static bool cli_token_uses_setting(const struct settings *s, enum setting which)
 {
     (void)s;
     return which == SETTING_JWT_KEY_FILE || which == SETTING_JWT_ISSUER || which == SETTING_JWT_AUDIENCE ||
-           which == SETTING_JWT_EXTRA_AUDIENCES || which == SETTING_JWT_CLAIMS;
+           which == SETTING_JWT_EXTRA_AUDIENCES || which == SETTING_JWT_CLAIMS || which == SETTING_JWT_SCOPES;
 }
 
 static int cli_token_run(struct invocation *in)

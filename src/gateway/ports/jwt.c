@@ -204,6 +204,30 @@ static bool jwt_has_required(mesh_term claims, const char *required, struct jwt_
     return false;
 }
 
+static bool jwt_has_word(mesh_bytes words, mesh_bytes wanted)
+{
+    const char *text = words.data;
+    for (size_t begin = 0, end = 0; begin < words.len; begin = ++end) {
+        while (end < words.len && text[end] != ' ')
+            end++;
+        if (bytes_equal((mesh_bytes){text + begin, end - begin}, wanted))
+            return true;
+    }
+    return false;
+}
+
+/* RFC 9068 has the words in "scope". Entra has them in "scp", and Okta an array there. */
+static bool jwt_has_scope(mesh_term claims, const char *scope)
+{
+    static const char *const names[] = {"scope", "scp"};
+    mesh_term claim;
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (jwt_claims_find(claims, mesh_str(names[i]), &claim) &&
+            jwt_claims_search(claim, jwt_has_word, mesh_str(scope)) == 1)
+            return true;
+    return false;
+}
+
 static enum jwt_fault jwt_check_parties(mesh_term claims, const struct jwt_rules *rules)
 {
     mesh_bytes issuer;
@@ -215,6 +239,9 @@ static enum jwt_fault jwt_check_parties(mesh_term claims, const struct jwt_rules
     for (size_t i = 0; i < rules->required.count; i++)
         if (!jwt_has_required(claims, rules->required.at[i], rules->required))
             return JWT_REQUIRED;
+    for (size_t i = 0; i < rules->scopes.count; i++)
+        if (!jwt_has_scope(claims, rules->scopes.at[i]))
+            return JWT_SCOPE;
     return JWT_VALID;
 }
 

@@ -5,14 +5,14 @@
 #include "gateway/ports/jwt_keys.h"
 
 enum {
-    JWT_MAX_BYTES = 8192,
+    JWT_MAX_BYTES = 16384, /* holds 200 groups of Entra, and fits a request's head even in base64 */
     JWT_SUBJECT_MAX_BYTES = 255,
     JWT_LEEWAY_S = 5, /* for nbf, since the issuer's clock may be ahead */
 };
 
 /* X(enumerator, label in metrics, message for the client) */
 #define JWT_FAULTS(X)                                                                                                  \
-    X(JWT_MALFORMED, "malformed", "expected a signed JWT of at most 8192 bytes, without critical extensions")          \
+    X(JWT_MALFORMED, "malformed", "expected a signed JWT of at most 16384 bytes, without critical extensions")         \
     X(JWT_ALGORITHM, "algorithm", "the server has no key for the token's algorithm")                                   \
     X(JWT_SIGNATURE, "signature", "the token is not signed with a key of the server")                                  \
     X(JWT_CLAIMS, "claims", "expected a number as exp and any nbf, 1 to 255 bytes as sub, and strings as any topics")  \
@@ -21,6 +21,7 @@ enum {
     X(JWT_ISSUER, "issuer", "the token's iss is not the server's jwt-issuer")                                          \
     X(JWT_AUDIENCE, "audience", "the token's aud does not match the server's jwt-audience")                            \
     X(JWT_REQUIRED, "required_claim", "the token lacks one of the server's jwt-claims")                                \
+    X(JWT_SCOPE, "scope", "the token lacks one of the server's jwt-scopes")                                            \
     X(JWT_UNKNOWN_KEY, "unknown_key", "the token is not signed with a key of the server's identity provider")
 
 #define JWT_FAULTS_ENUMERATOR(fault, label, message) fault,
@@ -35,6 +36,7 @@ struct jwt_rules {
     const char *issuer;         /* NULL: any */
     struct jwt_texts audiences; /* if there are none, the token must have none (RFC 7519, 4.1.3) */
     struct jwt_texts required;  /* NAME=VALUE; a token needs one of the values of each name */
+    struct jwt_texts scopes;    /* a token needs all of them */
 };
 
 /* The content of a valid token. The views point into the buffer that was passed to jwt_verify. */

@@ -53,6 +53,12 @@ static const char *jwt_options_check_claim(const mesh_gateway_options *o, const 
     return strncmp(claim, "aud=", 4) == 0 ? "use jwt-audience for this claim" : NULL;
 }
 
+static const char *jwt_options_check_scope(const mesh_gateway_options *o, const char *scope)
+{
+    (void)o;
+    return strchr(scope, ' ') != NULL ? "expected one word; give each scope separately" : NULL;
+}
+
 /* Checks a rule of that module, also against the rules before it, which are checked already. */
 static const char *jwt_options_check_pattern(const mesh_gateway_options *o, const char *rule, const char *module)
 {
@@ -98,6 +104,8 @@ const char *jwt_options_check(const mesh_gateway_options *o, mesh_reason *reason
         return "jwt-extra-audience";
     if (!jwt_options_check_each(o, o->jwt_claims, o->jwt_claim_count, jwt_options_check_claim, reason))
         return "jwt-claim";
+    if (!jwt_options_check_each(o, o->jwt_scopes, o->jwt_scope_count, jwt_options_check_scope, reason))
+        return "jwt-scope";
     if (!jwt_options_check_each(o, o->public_topics, o->public_topic_count, jwt_options_check_address, reason))
         return "public-topic";
     if (jwt_options_have_provider(o) && !jwt_options_check_provider(o, reason))
@@ -126,6 +134,7 @@ void jwt_options_init(struct jwt_options *copy, const mesh_gateway_options *o)
     copy->rules.issuer = must_strdup(o->jwt_issuer);
     copy->rules.audiences = jwt_options_copy(o->jwt_audiences, o->jwt_audience_count, o->jwt_audience);
     copy->rules.required = jwt_options_copy(o->jwt_claims, o->jwt_claim_count, NULL);
+    copy->rules.scopes = jwt_options_copy(o->jwt_scopes, o->jwt_scope_count, NULL);
     copy->addresses = jwt_options_copy(o->public_topics, o->public_topic_count, NULL);
 }
 
@@ -134,5 +143,6 @@ void jwt_options_fini(struct jwt_options *copy)
     free((void *)copy->rules.issuer);
     jwt_options_free(copy->rules.audiences);
     jwt_options_free(copy->rules.required);
+    jwt_options_free(copy->rules.scopes);
     jwt_options_free(copy->addresses);
 }

@@ -28,8 +28,9 @@ static const struct jwt_keys *fixed_keys(void)
 
 static bool is_accepted(const struct jwt_keys *keys, mesh_bytes token)
 {
-    const struct jwt_rules rules = {
-        "https://login.example.com", {(const char *[]){"game"}, 1}, {(const char *[]){"sub=ada"}, 1}};
+    const struct jwt_rules rules = {.issuer = "https://login.example.com",
+                                    .audiences = {(const char *[]){"game"}, 1},
+                                    .required = {(const char *[]){"sub=ada"}, 1}};
     struct jwt t;
     mesh_buf claims;
     mesh_buf_init(&claims);

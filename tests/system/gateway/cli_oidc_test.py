@@ -121,6 +121,7 @@ def settings_are_checked() -> None:
         ([*PARTIES, "--jwt-key-url", ISSUER, "--jwt-key-file", "old"], "cannot be combined"),
         ([*PARTIES, "--jwt-ca-file", "missing"], "No such file"),
         ([*PARTIES, "--jwt-claim", "role"], "expected NAME=VALUE"),
+        ([*PARTIES, "--jwt-scope", "openid chat"], "expected one word"),
         ([*PARTIES, "--public-topic", "app:Probe:{sub}*"], "after a claim"),
         ([*PARTIES, "--public-topic", "app:Probe:team/{groups}"], "overlaps an earlier rule"),
         ([*PARTIES, "--public-topic", "app:Other:{sub}"], "one of the public-modules"),

@@ -16,6 +16,7 @@ public-modules: [hall:Greeter]
 public-origins: [https://example.com]
 jwt-key-file: jwt.key
 jwt-audience: hall
+jwt-scopes: [knock, enter]
 END
 
 # ---- mesh token ----
@@ -26,10 +27,19 @@ has_error 'expected CAPABILITY:MODULE:ID'
 run 0 "$program" token ada --config mesh.yaml --create-key --topic hall:Greeter:door --claim level=3 --claim name=Ada
 ada=$(cat out)
 cut -d. -f2 out | tr _- /+ | { base64 -d 2>/dev/null || true; } >claims
-grep -q '^{"sub":"ada","level":3,"name":"Ada","aud":"hall","iat":.*"topics":\["hall:Greeter:door"\]}$' claims ||
+grep -q '^{"sub":"ada","level":3,"name":"Ada","aud":"hall","scope":"knock enter","iat":.*"topics":\["hall:Greeter:door"\]}$' claims ||
     fail "$(cat claims)"
 run 0 "$program" token ada --config mesh.yaml --create-key --topic '*' --claim exp=1
 expired=$(cat out)
+run 0 env MESH_JWT_SCOPES=knock "$program" token ada --config mesh.yaml --topic '*'
+narrow=$(cat out)
+# groups COUNT: a claim with that many ids, as Entra lists them.
+groups() { echo "groups=[$(seq -s , -f '"00000000-0000-0000-0000-%012g"' "$1")]"; }
+run 0 "$program" token ada --config mesh.yaml --topic '*' --claim "$(groups 310)"
+large=$(cat out)
+[ ${#large} -gt 16200 ] || fail "the token is not near the limit"
+run 1 "$program" token ada --config mesh.yaml --claim "$(groups 320)"
+has_error 'at most 16384 bytes'
 
 # ---- Settings ----
 run 0 "$program" check-config mesh.yaml --strict
@@ -77,18 +87,39 @@ post window "$ada"
 has HTTP_TOPIC
 post door "$expired"
 has 'has expired'
+post door "$narrow"
+has jwt-scopes
+post door "$large"
+has MESH_ECRASHED
+post door "$large$ada"
+has 'at most 16384 bytes'
 
-# A WebSocket answers a close frame.
-perl -MIO::Socket::INET -e '
-    alarm 60;
-    my $s = IO::Socket::INET->new($ARGV[0]) or die $!;
-    print $s "GET /socket/websocket?vsn=2.0.0&token=$ARGV[1] HTTP/1.1\r\nHost: live.example.com\r\n",
-        "Origin: https://example.com\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n",
-        "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
-    while (<$s>) { print; last if $_ eq "\r\n" }
-    print $s "\x88\x80\0\0\0\0";
-    print unpack("H*", join "", <$s>), "\n"' "$front" "$ada" >out
-has '^HTTP/1.1 101 '
+# open_socket QUERY HEADER: opens a WebSocket, and sends a close frame.
+open_socket() {
+    perl -MIO::Socket::INET -e '
+        alarm 60;
+        my $s = IO::Socket::INET->new($ARGV[0]) or die $!;
+        print $s "GET /socket/websocket?vsn=2.0.0$ARGV[1] HTTP/1.1\r\nHost: live.example.com\r\n$ARGV[2]\r\n",
+            "Origin: https://example.com\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n",
+            "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
+        my %head;
+        while (<$s>) { print; $head{$1} = $2 if /^(.*): (.*)\r/; last if $_ eq "\r\n" }
+        if (read $s, $_, $head{"Content-Length"} // 0) { print; exit }
+        print $s "\x88\x80\0\0\0\0";
+        print unpack("H*", join "", <$s>), "\n"' "$front" "$1" "$2" >out
+}
+# open_each_way TOKEN PATTERN
+open_each_way() {
+    open_socket "&token=$1" 'Accept: */*'
+    has "$2"
+    open_socket '' "Authorization: Bearer $1"
+    has "$2"
+    open_socket '' "Sec-WebSocket-Protocol: phoenix, base64url.bearer.phx.$(printf %s "$1" | base64 -w 0 | tr -d =)"
+    has "$2"
+}
+open_each_way "$large$ada" 'at most 16384 bytes'
+open_each_way "$large" '^HTTP/1.1 101 '
+open_each_way "$ada" '^HTTP/1.1 101 '
 has '^8800$'
 
 # The proxy admits 200 open requests from one address.

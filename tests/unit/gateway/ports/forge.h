@@ -21,7 +21,7 @@ static inline char *forge_part(char *at, const void *bytes, size_t len)
 
 static inline char *forge_json(char *at, const char *text)
 {
-    char json[8192];
+    char json[16384];
     size_t len = 0;
     for (; text[len] != '\0'; len++)
         json[len] = (char)(text[len] == '\'' ? '"' : text[len]);
@@ -31,7 +31,7 @@ static inline char *forge_json(char *at, const char *text)
 /* The result lasts until the next call. Without a secret, the signature is empty. */
 static inline char *forge(const char *header, const char *claims, const char *secret)
 {
-    static char token[12288];
+    static char token[24576];
     unsigned char mac[32] = {0};
     char *end = forge_json(stpcpy(forge_json(token, header), "."), claims);
     if (secret != NULL)

@@ -130,7 +130,7 @@ static void claims_are_checked(void **state)
                  {ADA ",'topics':['*',1]}", JWT_CLAIMS},
                  {ADA ",'exp':3000}", JWT_MALFORMED},
                  {"[]", JWT_MALFORMED}};
-    char large[7000];
+    char large[13000];
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
         if (verify(SECRET, &no_rules, forge(HS256, cases[i].claims, SECRET)) != cases[i].fault)
@@ -141,9 +141,9 @@ static void claims_are_checked(void **state)
         JWT_AUDIENCE);
     snprintf(large, sizeof large, "{'sub':'%0256d','exp':2000}", 0);
     assert_int_equal(verify(SECRET, &no_rules, forge(HS256, large, SECRET)), JWT_CLAIMS);
-    snprintf(large, sizeof large, ADA ",'x':'%06000d'}", 0);
+    snprintf(large, sizeof large, ADA ",'x':'%012100d'}", 0);
     assert_int_equal(verify(SECRET, &no_rules, forge(HS256, large, SECRET)), JWT_VALID);
-    snprintf(large, sizeof large, ADA ",'x':'%06200d'}", 0);
+    snprintf(large, sizeof large, ADA ",'x':'%012300d'}", 0);
     assert_int_equal(verify(SECRET, &no_rules, forge(HS256, large, SECRET)), JWT_MALFORMED);
 }
 
@@ -151,6 +151,8 @@ static void audiences_and_required_claims_are_checked(void **state)
 {
     const struct jwt_rules audiences = {.audiences = {(const char *[]){"web", "app"}, 2}};
     const struct jwt_rules required = {.required = {(const char *[]){"o.id=a", "ok=true", "o.id=b"}, 3}};
+    const struct jwt_rules scopes = {.scopes = {(const char *[]){"chat", "a:b"}, 2}};
+    const struct jwt_rules exact = {.required = {(const char *[]){"scope=chat"}, 1}};
     const struct {
         const struct jwt_rules *rules;
         const char *claims;
@@ -166,7 +168,18 @@ static void audiences_and_required_claims_are_checked(void **state)
                  {&required, ADA ",'o':{'id':'b'},'ok':false}", JWT_REQUIRED},
                  {&required, ADA ",'o':{'id':'b'},'ok':'a'}", JWT_REQUIRED},
                  {&required, ADA ",'o':'a','ok':true}", JWT_REQUIRED},
-                 {&required, ADA ",'o':{'id':'b'}}", JWT_REQUIRED}};
+                 {&required, ADA ",'o':{'id':'b'}}", JWT_REQUIRED},
+                 {&exact, ADA ",'scope':'openid chat'}", JWT_REQUIRED},
+                 {&scopes, ADA ",'scope':'openid a:b chat'}", JWT_VALID},
+                 {&scopes, ADA ",'scp':' chat  a:b '}", JWT_VALID},
+                 {&scopes, ADA ",'scp':['a:b','x','chat']}", JWT_VALID},
+                 {&scopes, ADA ",'scope':['chat'],'scp':'a:b'}", JWT_VALID},
+                 {&scopes, ADA ",'scope':'chat'}", JWT_SCOPE},
+                 {&scopes, ADA ",'scope':'a:b chatter cha xchat Chat'}", JWT_SCOPE},
+                 {&scopes, ADA ",'scope':'a:b,chat'}", JWT_SCOPE},
+                 {&scopes, ADA ",'scp':['a:b','chat',1]}", JWT_SCOPE},
+                 {&scopes, ADA ",'scope':{'chat':true,'a:b':true},'scp':''}", JWT_SCOPE},
+                 {&scopes, ADA "}", JWT_SCOPE}};
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
         if (verify(SECRET, cases[i].rules, forge(HS256, cases[i].claims, SECRET)) != cases[i].fault)

@@ -777,8 +777,10 @@ static void a_program_may_have_only_hooks(void **state)
     o.size = offsetof(mesh_gateway_options, public_hooks);
     assert_int_equal(mesh_gateway_start(w->node, &o, &server.gateway, NULL), MESH_OK);
     assert_int_equal(mesh_gateway_stop(server.gateway), MESH_OK);
-    o.size = sizeof o;
     o.public_address = "127.0.0.1:0";
+    o.size = offsetof(mesh_gateway_options, jwt_scopes); /* of 0.4 */
+    is_invalid(w, o, "public_hooks: /health=lab:Room:1: conflicts");
+    o.size = sizeof o;
     is_invalid(w, o, "public_hooks: /health=lab:Room:1: conflicts");
     o.public_hook_count = 1;
     assert_int_equal(mesh_gateway_start(w->node, &o, &server.gateway, NULL), MESH_OK);
