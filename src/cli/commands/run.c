@@ -21,6 +21,7 @@
 #include "cli/config/shared.h"
 #include "cli/config/shown.h"
 #include "cli/text/notice.h"
+#include "cli/text/secrets.h"
 #include "cli/text/shutdown.h"
 
 enum { CLI_RUN_POLL_MS = 100, FOREVER_MS = 60000 };
@@ -148,8 +149,10 @@ static void cli_run_log_settings(const struct resolved *r)
             if (r->settings.values[which].origin == FROM_DEFAULT)
                 continue;
             values[count] = shown_value_of(r, which);
-            fields[count] = log_name(setting_path(which, keys[count], sizeof *keys), mesh_str(values[count].text));
-            len += strlen(keys[count]) + strlen(values[count].text);
+            const char *text =
+                which == SETTING_PUBLIC_HOOKS ? SECRETS_HIDDEN : values[count].text; /* a path may be secret */
+            fields[count] = log_name(setting_path(which, keys[count], sizeof *keys), mesh_str(text));
+            len += strlen(keys[count]) + strlen(text);
             count++;
         }
         if (count > 0)

@@ -39,6 +39,10 @@ has '^INFO node starting version=[0-9.]+ pid='"$pid\$"
 has '^INFO settings name=w@127.0.0.1 cookie="\(not shown\)" wait-for=2 listen=127.0.0.1( workers=[0-9]+)?$'
 has_line 'INFO node stopping signal=SIGTERM'
 tail -n 1 "$dir/out" | grep -qE '^INFO node stopped after_ms=[0-9]+ exit_code=0$' || fail "the stop has no end"
+start p --public "127.0.0.1:${ports#* }" --public-hook /unguessable=hall:Greeter:a
+await grep -q 'is ready' "$dir/p.out"
+stop "$pid"
+grep -qF 'public-hooks="(not shown)"' "$dir/p.err" || fail "the path of a hook is logged"
 start q --log-level warn
 await grep -q 'is ready' "$dir/q.out"
 stop "$pid"
