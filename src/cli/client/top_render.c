@@ -42,6 +42,8 @@ int64_t render_rate(uint64_t before, uint64_t before_ns, uint64_t now, uint64_t 
     if (now < before || now_ns <= before_ns)
         return -1;
     const double tenths = (double)(now - before) * 1e10 / (double)(now_ns - before_ns) + 0.5;
+    if (tenths < 1)
+        return now > before; /* a rare error must not read as none */
     return tenths < 1e15 ? (int64_t)tenths : -1;
 }
 

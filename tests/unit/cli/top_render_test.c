@@ -17,6 +17,7 @@ static void rates_are_differences(void **state)
     assert_int_equal(render_rate(10, SECOND, 30, 3 * SECOND), 100); /* 10.0 a second */
     assert_int_equal(render_rate(0, 0, 1, 3 * SECOND), 3);          /* 0.33 */
     assert_int_equal(render_rate(0, 0, 2, 3 * SECOND), 7);          /* 0.67 */
+    assert_int_equal(render_rate(0, 0, 1, 60 * SECOND), 1);         /* rare, but not none */
     assert_int_equal(render_rate(5, 0, 5, SECOND), 0);              /* nothing happened */
     assert_int_equal(render_rate(30, SECOND, 10, 2 * SECOND), -1);  /* it began anew */
     assert_int_equal(render_rate(10, SECOND, 30, SECOND), -1);      /* no time in between */
