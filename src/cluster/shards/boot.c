@@ -18,7 +18,7 @@ enum {
 static uint64_t boot_deadline(const struct cluster *c)
 {
     const uint64_t settled_ms = c->last_link_ms + BOOT_SETTLE_MS, late_ms = c->first_link_ms + c->config.boot_ms;
-    if (c->ever_linked && (!c->config.needs_discovered || c->discovered || c->peer_claims))
+    if (c->ever_linked && (!c->config.needs_discovered || c->discovered || c->peer_claims || c->peer_holds))
         return settled_ms < late_ms ? settled_ms : late_ms;
     return c->discovered ? c->discovered_ms + c->config.boot_ms : UINT64_MAX;
 }
@@ -105,7 +105,7 @@ bool boot_is_done(const struct cluster *c)
 
 bool boot_delays_service(const struct cluster *c)
 {
-    return !boot_is_done(c) && (c->members[SELF].entry_count > 0 || c->barred);
+    return !boot_is_done(c) && (c->members[SELF].entry_count > 0 || c->barred || c->config.needs_discovered);
 }
 
 void cluster_all_linked(struct cluster *c)

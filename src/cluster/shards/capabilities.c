@@ -710,6 +710,7 @@ static int capabilities_read_sets(struct cluster *c, uint16_t slot, const struct
         items_close(&it, arity, 3, &error);
         if (!error)
             error = total == 0 ? MESH_EBADTERM : shards_read(bytes, total, &set);
+        c->peer_holds |= !error && f == F_HOLDS && set.count > 0;
         struct cluster_cap *cap = error ? NULL : capability_find(c, name);
         if (cap != NULL && f == F_LEFT && cap->record_count == total)
             orphans_await(c, cap, &set, slot);

@@ -47,7 +47,7 @@ struct cluster_config {
     mesh_bytes name; /* the full node name */
     uint32_t creation;
     bool discovery;         /* claim nothing before the first link, or boot_ms after cluster_discovered */
-    bool needs_discovered;  /* before cluster_discovered, a link counts only once a peer has claimed a shard */
+    bool needs_discovered;  /* before cluster_discovered, a link counts only once a peer has or claims a shard */
     uint32_t join_ms;       /* a node that peers reach and this node does not counts as down after this time */
     uint32_t claim_ms;      /* timeout of a claim, after which the policy decides */
     uint32_t boot_ms;       /* see discovery */

@@ -370,6 +370,7 @@ struct cluster {
     uint64_t discovered_ms;
     bool knows_cluster; /* the first discovery has ended, and its nodes have announced their capabilities */
     enum cluster_refusal refusal;
+    bool peer_holds;    /* a peer held a shard when it was linked */
     bool peer_claims;   /* a peer has claimed or announced a shard */
     uint64_t barred_ms; /* when the refusal that delays the boot makes requests fail; 0: there is none */
     bool barred;        /* that time has come */

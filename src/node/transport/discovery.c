@@ -269,6 +269,7 @@ int join_discovery_start(struct join *j, const mesh_discovery *discovery, size_t
     j->wait_log_ms = j->began_ms + JOIN_DISCOVERY_LOG_MS;
     for (size_t i = 0; i < count && rc == MESH_OK; i++)
         rc = join_discovery_start_one(j, &discovery[i], reason);
+    j->waits_for_dns = join_discovery_awaited_name(j) != NULL; /* not without a DNS strategy */
     return rc;
 }
 

@@ -150,7 +150,7 @@ static void join_become_member(struct join *j, const mesh_cluster_options *o)
 {
     const struct transport transport = {&join_transport_ops, j};
     const struct membership_options membership = {.discovery = o->discovery_count > 0,
-                                                  .needs_discovered = o->wait_for_dns,
+                                                  .needs_discovered = j->waits_for_dns,
                                                   .join_ms = o->join_ms,
                                                   .claim_ms = o->claim_ms,
                                                   .boot_ms = o->boot_ms,

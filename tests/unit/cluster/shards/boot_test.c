@@ -105,18 +105,37 @@ static void two_linked_nodes_overrule_a_node_but_not_a_cluster(void **state)
     pair_fini(&p);
 }
 
+static void start_unlisted(struct pair *p, uint32_t i)
+{
+    const struct cluster_config config = {
+        .name = mesh_str(p->node[i].name), .creation = i + 1, .discovery = true, .needs_discovered = true};
+    cluster_destroy(p->node[i].cluster);
+    p->node[i].cluster = cluster_create(&config, p->now_ms, p->now_ms);
+    assert_true(pair_stats(p, i).boots); /* even without a capability */
+    pair_register(p, i);
+}
+
+static void an_unlisted_node_joins_one_that_serves(void **state)
+{
+    struct pair p;
+    (void)state;
+    pair_init(&p, 2);
+    boot(&p, 0, CLUSTER_NOT_REFUSED);
+    pair_wait(&p, LONG_MS);
+    start_unlisted(&p, 1);
+    pair_link(&p, 0, 1);
+    pair_wait(&p, LONG_MS);
+    assert_true(pair_stats(&p, 1).held > 0);
+    pair_fini(&p);
+}
+
 static void two_unlisted_nodes_wait_until_one_has_ended_discovery(void **state)
 {
     struct pair p;
     (void)state;
     pair_init(&p, 2);
-    for (uint32_t i = 0; i < 2; i++) {
-        const struct cluster_config config = {
-            .name = mesh_str(p.node[i].name), .creation = i + 1, .discovery = true, .needs_discovered = true};
-        cluster_destroy(p.node[i].cluster);
-        p.node[i].cluster = cluster_create(&config, p.now_ms, p.now_ms);
-        pair_register(&p, i);
-    }
+    start_unlisted(&p, 0);
+    start_unlisted(&p, 1);
     pair_link(&p, 0, 1);
     pair_wait(&p, LONG_MS);
     assert_int_equal(pair_stats(&p, 0).claims + pair_stats(&p, 1).claims, 0);
@@ -133,6 +152,7 @@ int main(void)
         cmocka_unit_test(a_serving_node_ignores_refusals),
         cmocka_unit_test(a_revoked_boot_releases_the_shards_until_the_refusal_ends),
         cmocka_unit_test(two_linked_nodes_overrule_a_node_but_not_a_cluster),
+        cmocka_unit_test(an_unlisted_node_joins_one_that_serves),
         cmocka_unit_test(two_unlisted_nodes_wait_until_one_has_ended_discovery),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
