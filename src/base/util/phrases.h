@@ -20,6 +20,7 @@
 /* In the field `why` of the log message about a failed connection. */
 #define PHRASE_EPMD_UNREACHABLE "its epmd is unreachable"
 #define PHRASE_NOT_REGISTERED "not registered with the epmd"
+#define PHRASE_HOST_UNRESOLVED "the peer's host name does not resolve"
 #define PHRASE_PORT_UNREACHABLE "the peer's port is unreachable"
 #define PHRASE_COOKIES_DIFFER "the cookies differ"
 #define PHRASE_OTHER_HOST "certificate does not match the host"

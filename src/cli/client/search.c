@@ -21,7 +21,8 @@ struct search_failure {
 
 bool search_is_unreachable(const mesh_reason *reason)
 {
-    return phrase_in(reason->text, PHRASE_EPMD_UNREACHABLE) || phrase_in(reason->text, PHRASE_PORT_UNREACHABLE);
+    return phrase_in(reason->text, PHRASE_EPMD_UNREACHABLE) || phrase_in(reason->text, PHRASE_PORT_UNREACHABLE) ||
+           phrase_in(reason->text, PHRASE_HOST_UNRESOLVED);
 }
 
 static enum search_progress search_progress_of(const mesh_reason *reason)

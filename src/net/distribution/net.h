@@ -52,6 +52,7 @@ struct worker;
     X(DESCRIPTORS, "this node has reached its limit of open files (ulimit -n, LimitNOFILE)")                           \
     X(HOST, "unknown host, or " PHRASE_EPMD_UNREACHABLE)                                                               \
     X(UNKNOWN, PHRASE_NOT_REGISTERED " on its host")                                                                   \
+    X(UNRESOLVED, PHRASE_HOST_UNRESOLVED)                                                                              \
     X(UNREACHED, PHRASE_PORT_UNREACHABLE)                                                                              \
     X(HANDSHAKE, "the peer closed the handshake; maybe " PHRASE_COOKIES_DIFFER)                                        \
     X(TIMEOUT, "timed out")

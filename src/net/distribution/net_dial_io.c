@@ -134,7 +134,12 @@ static void dial_on_connected(void *context, int fd, const union socket_address 
     struct attempt *s = context;
     s->connector = NULL;
     if (fd < 0) {
-        attempt_fail(s, fd, descriptors_exhausted(fd) ? NET_DESCRIPTORS : NET_UNREACHED, REFUSAL_NONE);
+        const bool is_unresolved = fd <= UV_EAI_ADDRFAMILY && fd >= UV_EAI_PROTOCOL; /* the range of getaddrinfo */
+        attempt_fail(s, fd,
+                     descriptors_exhausted(fd) ? NET_DESCRIPTORS
+                     : is_unresolved           ? NET_UNRESOLVED
+                                               : NET_UNREACHED,
+                     REFUSAL_NONE);
         return;
     }
     s->address = *address;

@@ -176,8 +176,8 @@ void admission_on_link_up(struct join *j, const struct net_link *link)
 /* Whether a dial shows that the peer is not running. Silence does not: the peer may be serving behind a partition. */
 static bool admission_shows_down(const struct net_reason *reason)
 {
-    return reason->why == NET_HOST || reason->why == NET_UNKNOWN || reason->why == NET_UNREACHED ||
-           (reason->why == NET_HANDSHAKE && !reason->mismatch);
+    return reason->why == NET_HOST || reason->why == NET_UNKNOWN || reason->why == NET_UNRESOLVED ||
+           reason->why == NET_UNREACHED || (reason->why == NET_HANDSHAKE && !reason->mismatch);
 }
 
 void admission_on_dial_failed(struct join *j, const char *name, const struct net_reason *reason)

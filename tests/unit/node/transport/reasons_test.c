@@ -145,6 +145,7 @@ static void a_failed_dial_is_logged(void **state)
     (void)state;
     node_start((mesh_cluster_options){.dial_port = free_port()});
     assert_dial_fails(PEER, "the peer's port is unreachable");
+    assert_dial_fails("b@a..b", "the peer's host name does not resolve"); /* refused without a query */
     node_stop();
     node_start((mesh_cluster_options){0});
     assert_dial_fails(NODE, "invalid, local or disallowed node name");
