@@ -38,8 +38,9 @@ static int admin_client_fail(const struct admin_request *request, struct admin_f
     return error;
 }
 
-/* Calls f->node through another node, which is the one at fault if it does not answer. Returns MESH_ENOPROCESS if the
- * function has not run: that node is of an earlier release, is overloaded, or lacks the link or the right. */
+/* Calls f->node through another node, which is the one at fault if it does not answer. Returns MESH_ENOPROCESS if a
+ * direct call is safe and may succeed: that node is of an earlier release, is overloaded, lacks the link or the right,
+ * or accepts no message so large, which only a function that reads can send. */
 static int admin_client_relay(const struct admin_request *request, struct admin_failure *f, mesh_buf *value)
 {
     LOCAL_BUF(args);
@@ -55,7 +56,8 @@ static int admin_client_relay(const struct admin_request *request, struct admin_
         return rc;
     }
     if (rc != MESH_OK || mesh_match(mesh_buf_term(&reply), "{~i, ~t}", &error, &relayed) != MESH_OK ||
-        mesh_match(relayed, "{:error, %{error: :MESH_EDENIED}}") == MESH_OK)
+        mesh_match(relayed, "{:error, %{error: :MESH_EDENIED}}") == MESH_OK || error == MESH_ETOOBIG ||
+        (error == MESH_ECRASHED && mesh_match(relayed, ":toobig") == MESH_OK))
         return MESH_ENOPROCESS;
     rc = mesh_put_term(value, relayed);
     return rc ? rc : error;

@@ -103,20 +103,22 @@ static int call_through(const char *node, const char *first_reply, int error)
     return rc;
 }
 
-static void calls_directly_only_if_the_relay_has_not_run_the_function(void **state)
+static void calls_directly_only_if_the_relay_cannot_serve(void **state)
 {
-    char timeout[32];
+    char reply[32];
     (void)state;
     assert_int_equal(call_through("a@h", ":shown", MESH_OK), MESH_OK);
     assert_string_equal(calls, "a@h show;");
     assert_int_equal(call_through("b@h", "{0, :shown}", MESH_OK), MESH_OK);
     assert_string_equal(calls, "a@h ask;");
-    snprintf(timeout, sizeof timeout, "{%d, nil}", MESH_ETIMEOUT);
-    assert_int_equal(call_through("b@h", timeout, MESH_OK), MESH_ETIMEOUT);
+    snprintf(reply, sizeof reply, "{%d, nil}", MESH_ETIMEOUT);
+    assert_int_equal(call_through("b@h", reply, MESH_OK), MESH_ETIMEOUT);
     assert_string_equal(culprit, "b@h");
     assert_int_equal(call_through("b@h", "nil", MESH_ELOST), MESH_ELOST);
     assert_string_equal(culprit, "a@h");
     assert_string_equal(calls, "a@h ask;");
+    snprintf(reply, sizeof reply, "{%d, :toobig}", MESH_ECRASHED);
+    assert_int_equal(call_through("b@h", reply, MESH_OK), MESH_OK);
     assert_int_equal(call_through("b@h", ":unlinked", MESH_OK), MESH_OK);
     assert_int_equal(call_through("b@h", "{0, {:error, %{error: :MESH_EDENIED}}}", MESH_OK), MESH_OK);
     assert_int_equal(call_through("b@h", "{:EXIT, {:undef, []}}", MESH_ECRASHED), MESH_OK);
@@ -128,7 +130,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(decodes_each_failure),
         cmocka_unit_test(follows_at_most_four_redirects),
-        cmocka_unit_test(calls_directly_only_if_the_relay_has_not_run_the_function),
+        cmocka_unit_test(calls_directly_only_if_the_relay_cannot_serve),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
