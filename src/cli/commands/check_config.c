@@ -275,6 +275,9 @@ static int check_config_run(struct invocation *in)
     struct check_config_result *c = in->options;
     c->resolved = &in->client->resolved;
     c->resolved->file = in->words[0];
+    resolve_default_file(c->resolved);
+    if (c->resolved->file == NULL)
+        return command_usage_error(&command_check_config, "expected a file");
     int code = resolve(c->resolved, &command_check_config);
     env_warn_typos(command_check_config.name, stderr);
     items_warn_atoms(&c->resolved->settings, command_check_config.name, stderr);
@@ -297,13 +300,13 @@ static int check_config_run(struct invocation *in)
     return code;
 }
 
-const struct command command_check_config = {
-    "check-config",
-    "FILE [FLAGS]",
-    "Validate a configuration file and print the effective settings",
-    check_config_description,
-    .traits = COMMAND_SETTINGS | COMMAND_LISTS_SETTINGS | COMMAND_LISTS_GATEWAY | COMMAND_HIDES_URLS,
-    .words = {.min = 1, .max = 1, .missing = "a file", .surplus = "expected only one file"},
-    .flags = check_config_flags,
-    .options_size = sizeof(struct check_config_result),
-    .run = check_config_run};
+const struct command command_check_config = {"check-config",
+                                             "FILE [FLAGS]",
+                                             "Validate a configuration file and print the effective settings",
+                                             check_config_description,
+                                             .traits = COMMAND_SETTINGS | COMMAND_LISTS_SETTINGS |
+                                                       COMMAND_LISTS_GATEWAY | COMMAND_HIDES_URLS,
+                                             .words = {.max = 1, .surplus = "expected only one file"},
+                                             .flags = check_config_flags,
+                                             .options_size = sizeof(struct check_config_result),
+                                             .run = check_config_run};

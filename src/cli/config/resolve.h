@@ -27,7 +27,7 @@ void resolved_fini(struct resolved *r);
  * tokens. Prints errors to stderr. Returns EXIT_DONE or EXIT_USAGE. */
 int resolve(struct resolved *r, const struct command *command);
 
-/* For a command that works with a running node: uses the file in MESH_CONFIG, unless one was given. */
+/* For a command that starts no node: uses the file in MESH_CONFIG, unless one was given. */
 void resolve_default_file(struct resolved *r);
 
 /* Only merges the environment and the file into the settings, with the results of resolve. */

@@ -112,6 +112,7 @@ has ' on 2 nodes$'
 ! grep -q 'silent node' "$dir/out" || fail "mesh doctor does not ask through the selected node"
 run 0 in_pod log --timeout-ms 60000
 has " g@127.0.0.1 "
+run 0 in_pod check-config --quiet
 run 1 in_pod log --node g@127.0.0.1
 
 "$program" run --name i@127.0.0.1 --listen 127.0.0.1 --cookie new --connect h@127.0.0.1 --module "$module" \
