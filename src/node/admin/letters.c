@@ -136,7 +136,10 @@ static int letters_count(struct background *job)
 {
     struct mesh_node *node = job->runtime->owner;
     const struct letters_query query = {.is_served = letters_is_served, .node = node};
-    return letter_census_count(node->census, node->durable.store, query, &node->runtime.stopping);
+    const int rc = letter_census_count(node->census, node->durable.store, query, &node->runtime.stopping);
+    if (letter_census_has_future_mark(node->census)) /* so that it expires even if no reminder is set */
+        clock_mark_note(&node->durable.clock_mark);
+    return rc;
 }
 
 const struct background_type letters_census = {.name = "letter census", .run = letters_count};

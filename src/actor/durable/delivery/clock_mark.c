@@ -7,6 +7,7 @@
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "base/util/load.h"
+#include "base/util/threads/simulation.h"
 #include "store/system_rows.h"
 
 enum { CLOCK_MARK_WRITE_MS = 1000, CLOCK_MARK_VALUE_BYTES = 16 };
@@ -61,7 +62,7 @@ void clock_mark_init(struct clock_mark *mark, struct runtime *rt)
 {
     static const struct background_type type = {"clock mark", clock_mark_run,
                                                 .retry = {.first_ms = 1000, .max_ms = 60000}};
-    mark->is_written = rt->simulation == NULL;
+    mark->is_written = simulation_here() == NULL;
     background_init(&mark->job, rt, &type);
 }
 

@@ -23,7 +23,8 @@ struct clock_mark {
 
 void clock_mark_init(struct clock_mark *mark, struct runtime *rt);
 
-/* Call when a reminder is set. Renews the mark in the background, at most every CLOCK_MARK_EVERY_MS. */
+/* Call when a reminder is set, or the mark is in the future. Renews the mark in the background, at most every
+ * CLOCK_MARK_EVERY_MS. */
 void clock_mark_note(struct clock_mark *mark);
 
 /* Reads the mark, or 0 if there is none. Blocks. Errors: those of system_rows_load. */

@@ -145,6 +145,14 @@ void letter_census_read(struct letter_census *census, mesh_letter_stats *stats)
     pthread_mutex_unlock(&census->lock);
 }
 
+bool letter_census_has_future_mark(struct letter_census *census)
+{
+    pthread_mutex_lock(&census->lock);
+    const bool is_future = census->result->last_set_ms > census->result->counted_ms;
+    pthread_mutex_unlock(&census->lock);
+    return is_future;
+}
+
 int letter_census_build(struct letter_census *census, mesh_buf *out)
 {
     mesh_buf kinds[LETTERS_KINDS];

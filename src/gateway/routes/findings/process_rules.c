@@ -189,7 +189,7 @@ static void rules_clock_mark(struct findings *f, const char *node, mesh_term cen
     if (mesh_match(census, "%{counted_ms: ~u, last_set_ms: ~u}", &now_ms, &set_ms) == MESH_OK && set_ms > now_ms &&
         set_ms - now_ms >= RULES_CLOCK_MS)
         findings_add(f, FINDING_REMINDERS_AHEAD, (struct culprit){.node = node},
-                     "Its store has reminders that were set at a time still %s ahead of its clock, so a clock is wrong "
+                     "Reminders in its store were set at a time still %s ahead of its clock, so a clock is wrong "
                      "or has jumped back. They fire that much later than intended.",
                      findings_time(set_ms - now_ms).text);
 }

@@ -677,6 +677,8 @@ static void the_clock_mark_shows_a_clock_that_was_ahead_for_a_day(void **state)
     struct shelf s = {0};
     (void)state;
     shelf_open(&s, false);
+    assert_true(set_with_skew(&s, 0) == -(int64_t)clock_wall_ms()); /* none in the test kit */
+    mesh_test_advance(1);
     s.node->durable.clock_mark.is_written = true;
     assert_true(set_with_skew(&s, 0) == 0);
     mesh_test_advance(CLOCK_MARK_EVERY_MS - 1);

@@ -81,7 +81,7 @@ static const struct example {
      "calls slow|a@h|5 of its 49 calls of the last 35 s took over a second. The same holds for b@h.\n"},
     {"letter_counts", MARK(1014999), NULL, ""},
     {"letter_counts", MARK(8200000), MARK(8200000),
-     "reminders ahead|a@h|Its store has reminders that were set at a time still 2 h ahead of its clock, so a clock is "
+     "reminders ahead|a@h|Reminders in its store were set at a time still 2 h ahead of its clock, so a clock is "
      "wrong or has jumped back. They fire that much later than intended.\n"},
     {"vitals", "%{" MISSING("c@h") "}", "%{" MISSING("c@h") "}",
      "missing node|c@h|Is listed by discovery, but a@h has failed to connect to it for 25 s: the cookies differ. Also "
