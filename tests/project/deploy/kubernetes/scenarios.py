@@ -54,19 +54,19 @@ def gracefully(site: Installation, live: Browsers, what: str) -> Iterator[None]:
 
 def check_healthy(site: Installation) -> None:
     """`mesh doctor` passes in each pod. A busy machine may delay that, but it must never blame a node that has left
-    in good order. A bad pod is rightly missing for as long as DNS lists it."""
+    in good order, or a push that has met a move. A bad pod is rightly missing for as long as DNS lists it."""
     replaced = {pod.node for pod in site.pods.gone if pod.image != BAD} - {pod.node for pod in site.pods.now()}
     blames: list[str] = []
 
     def check(pod: Pod) -> None:
         code, output = site.doctor(pod)
-        if replaced & {word.strip(".,:;") for word in output.split()}:
+        if "MESH_ENOPROCESS" in output or replaced & {word.strip(".,:;") for word in output.split()}:
             blames.append(output)
         require(code == 0, f"mesh doctor in {pod.name} exits with {code}:\n{output}")
 
     for pod in site.pods.now():
         eventually(lambda: check(pod), pause_s=5)
-    require(not blames, "mesh doctor blames a node that was replaced:\n" + "\n".join(blames[:1]))
+    require(not blames, "mesh doctor reports a normal effect of a replacement:\n" + "\n".join(blames[:1]))
 
 
 def check_together(site: Installation, splits: list[str]) -> None:
