@@ -13,7 +13,8 @@ function shortened(findings, isWhole) {
         const all = findings.filter((f) => f.kind === kind);
         const total = isWhole ? all[0].of_kind : all.length;
         const more = {...all[0], who: `${count(total - PER_KIND_MAX + 1)} more`, what: "mesh doctor lists them."};
-        const shown = total <= PER_KIND_MAX ? all : [...all.slice(0, PER_KIND_MAX - 1), {...more, remedy: "", process: null}];
+        const shown =
+            total <= PER_KIND_MAX ? all : [...all.slice(0, PER_KIND_MAX - 1), {...more, remedy: "", process: null}];
         return shown.map((f, i) => ({...f, key: `${kind} ${i}`}));
     });
 }
