@@ -184,6 +184,9 @@ spec:
             failureThreshold: 30
           readinessProbe:
             httpGet: {path: /health, port: http}
+            # Evictions ignore minReadySeconds. This and preStop's sleep keep two replacements further apart than DNS
+            # caches an answer, or the two new pods could not find each other.
+            initialDelaySeconds: 25
             periodSeconds: 5
             timeoutSeconds: 5
           livenessProbe: # minutes: a node that is killed takes its processes with it

@@ -75,6 +75,8 @@ check(steps and int(steps[1]) >= 5, f"a deleted pod serves until Services have d
 check(steps and pod["terminationGracePeriodSeconds"] * 1000
       > int(steps[1]) * 1000 + int(steps[2]) + 5 * settings["drain-ms"], "there is time for the delay and both drains")
 check(stateful["minReadySeconds"] > 30 + 5, "an update outwaits the DNS cache and one poll")
+check(steps and container["readinessProbe"].get("initialDelaySeconds", 0) + int(steps[1]) > 30,
+      "evictions outwait the DNS cache")
 
 # ---- The node's settings
 

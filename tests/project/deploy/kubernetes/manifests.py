@@ -19,8 +19,8 @@ def edit(manifest: str, pattern: str, replacement: str) -> str:
 def as_deployment(manifest: str) -> str:
     """Follows docs/containers.md. The strategy and its two options are those of libcluster's Kubernetes.DNS."""
     manifest = edit(manifest, "kind: StatefulSet", "kind: Deployment")
-    for key in "serviceName", "podManagementPolicy", "minReadySeconds":
-        manifest = edit(manifest, rf"  {key}: .*\n", "")
+    for key in "serviceName", "podManagementPolicy", "minReadySeconds", "initialDelaySeconds":
+        manifest = edit(manifest, rf" +{key}: .*\n", "")
     manifest = edit(manifest, r"(( +)- --kubernetes-dns-srv-.*\n)+",
                     r"\2- --kubernetes-dns-service=mesh\n\2- --kubernetes-dns-application-name=mesh\n")
     manifest = edit(manifest, r"name: POD_NAME\n(.*)metadata.name", r"name: POD_IP\n\1status.podIP")
