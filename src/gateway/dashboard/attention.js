@@ -31,7 +31,8 @@ export class Attention {
     table = new Table("Needs attention", "", (f) => f.key, [
         {title: "problem", look: "kind", value: (f) => ({text: f.kind, look: `badge ${f.level}`})},
         {title: "who", look: "who", value: culpritCell},
-        {title: "what", look: "what", value: (f) => text(`${f.what} ${f.remedy}`.trimEnd())},
+        {title: "what", look: "what", value: (f) => text(f.what)},
+        {title: "remedy", look: "what quiet", value: (f) => text(f.remedy)},
         {title: "details", look: "number", value: (f) => ({text: `${f.screen} ›`, href: `#${f.screen.toLowerCase()}`})},
     ]);
 

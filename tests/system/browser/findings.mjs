@@ -52,5 +52,6 @@ export async function named(page, kind, who, what) {
         return found !== undefined;
     });
     assert.ok(found);
+    await sees(finding(page, kind, who), found.remedy);
     return found;
 }
