@@ -217,9 +217,12 @@ static void on_terminate(mesh_process *self, void *state, mesh_term reason)
         history_excuse(process, mesh_test_now_ms());
     if (step_is_undoing(self) && !self->actor->class->reloadable && state_pins_has(self->runtime, state))
         causes_on_exit(process, &nodes.all[node], reason); /* a task outlives the state, so no restore follows */
+    uint32_t *running = &history.processes[process].running[node];
+    while (step_is_undoing(self) && *running != 0 && !version_at(*running)->is_boundary)
+        *running = version_at(*running)->parent; /* the restore may come only after an operator's edit */
     if (mesh_is_reloading(self))
         return;
-    history.processes[process].running[node] = 0;
+    *running = 0;
     if (self->coroutine->ending == NULL) /* a merge does not end the process */
         return;
     causes_on_exit(process, &nodes.all[node], reason);

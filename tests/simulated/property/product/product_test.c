@@ -51,8 +51,8 @@ enum {
         3 * DELAY_MAX_MS, /* longer than an action or the delay of a retry, and far shorter than a poll's period */
 };
 
-static const uint64_t found_seeds[] = {603, 1096, 1397,
-                                       1778}; /* have failed in the long form; the short one adds them */
+/* These have failed in the long form. The short one adds them. */
+static const uint64_t found_seeds[] = {405, 603, 1096, 1397, 1778};
 
 static char missing[256];            /* why the last condition did not hold */
 static uint64_t quiet_ms;            /* when the last fault ended */
