@@ -40,7 +40,8 @@ constexpr public_method public_method_of(parameters<First, More...>, const mesh_
 {
     using first = std::decay_t<First>;
     static_assert(!(std::is_base_of_v<client, std::decay_t<More>> || ...) || std::is_base_of_v<client, first>,
-                  "mesh::client precedes the other parameters, except mesh::process & and mesh::deferred<R> &");
+                  "a mesh::client as the first parameter makes a method public, so that any client may invoke it; an "
+                  "internal method, such as that of a timer, takes the client's id or subject instead");
     return {std::is_same_v<first, requester> ? audience::requesters
             : std::is_same_v<first, client>  ? audience::clients
                                              : audience::internal,

@@ -108,7 +108,9 @@ END
     done
     actor 'std::vector<handle> files;' ', files' '' '' | names cart::files 'has no mesh::codec'
     actor 'void open(handle);' '' ', open' 'node.add<cart>("Cart")' | names cart::open 'has no mesh::codec'
-    actor 'mesh::http::reply a(mesh::http::request), b(mesh::http::request); void c(mesh::http::request);' '' \
-        ', a, b, c' 'node.add<cart>("Cart")' | refused 'error.*the method of a hook returns'
+    actor 'mesh::http::reply a(mesh::http::request), b(mesh::http::request); void c(mesh::http::request);
+        void award(int, const mesh::client &);' '' \
+        ', a, b, c, award' 'node.add<cart>("Cart")' | refused 'error.*the method of a hook returns'
+    grep -q 'error.*any client may invoke it' "$dir/said" || { echo "$compiler does not explain a late client" && exit 1; }
     grep -q 'error.*only one listed method' "$dir/said" || { echo "$compiler accepts two hooks" && exit 1; }
 done
