@@ -87,10 +87,11 @@ static void elf_read_needed(mesh_bytes table, mesh_bytes strings, struct elf_obj
 }
 
 /* Whether a mangled name belongs to the headers of libstdc++ or of Mesh, whose visible statics are safe to share
- * between builds. That includes the cache of a pattern in a user's function, which is used only for the same text. */
+ * between builds. That includes the cache of a pattern in a user's function, which is used only for the same text.
+ * It excludes the tables of std::visit, which point to the code of the user's visitors. */
 static bool elf_is_safe_to_share(const char *name)
 {
-    if (strncmp(name, "_Z", 2) != 0)
+    if (strncmp(name, "_Z", 2) != 0 || strstr(name, "9_S_vtableE") != NULL)
         return false;
     name += strncmp(name, "_ZGV", 4) == 0 ? 4 : 2; /* the guard of a static variable */
     for (int i = 0; i < 3 && *name != '\0' && strchr("ZNK", *name) != NULL; i++)

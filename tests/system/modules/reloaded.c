@@ -30,10 +30,11 @@ struct tally {
     bool has_name;
 };
 
-/* STB_GNU_UNIQUE symbols as g++ makes them: one of the C++ library, whose name a test changes, and those of Mesh. */
+/* STB_GNU_UNIQUE symbols as g++ makes them: two of the C++ library, whose names tests change, and those of Mesh. */
 #define UNIQUE(name)                                                                                                   \
     __asm__(".pushsection .data\n.globl " name "\n.type " name ", %gnu_unique_object\n" name ": .byte 0\n.popsection")
 UNIQUE("_ZSt6shared");
+UNIQUE("_ZNSt8__detail9__variant12__gen_vtableIiE9_S_digitsE");
 UNIQUE("_ZN4mesh6detail18newest_module_nameI4cartEE");
 UNIQUE("_ZGVZN4mesh8categoryEvE4only");
 UNIQUE("_ZZN4cart3addEvE10mesh_site__0");

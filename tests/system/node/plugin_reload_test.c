@@ -515,6 +515,16 @@ static void shared_statics_are_reported(void **state)
     assert_logged("WARN module file shares C++ statics between versions file=*m.so\" symbol=_ZN5sharedE");
 }
 
+static void shared_visitors_are_reported(void **state)
+{
+    (void)state;
+    install(layouts[0], NULL, NULL, "m.so");
+    load("m.so");
+    install(layouts[1], "9_S_digitsE", "9_S_vtableE", "m.so");
+    reload(1);
+    assert_logged("WARN module file shares C++ statics between versions file=*m.so\" symbol=_ZNSt*9_S_vtableE");
+}
+
 static void reloads_are_limited_and_exclusive(void **state)
 {
     (void)state;
@@ -651,6 +661,7 @@ int main(void)
         TEST(several_files_are_reloaded_together_or_not_at_all),
         TEST(a_file_cannot_replace_a_module_of_the_program),
         TEST(shared_statics_are_reported),
+        TEST(shared_visitors_are_reported),
         TEST(reloads_are_limited_and_exclusive),
         TEST(c_modules_are_reloaded_under_load),
         TEST(typed_actors_are_reloaded_under_load),
