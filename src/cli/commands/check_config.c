@@ -23,12 +23,14 @@
 #include "cli/text/columns.h"
 #include "cli/text/secrets.h"
 #include "cli/text/terminal.h"
+#include "gateway/routes/exchange.h"
 
 static const char check_config_description[] =
     "Reads FILE (YAML), applies overrides from flags and the environment, and prints each setting with its\n"
     "value and source. Secrets are hidden. The first error is printed to stderr with FILE:LINE, and the exit\n"
     "code is 2. Modules, TLS files and other files that the settings name are checked too, with the rights of the\n"
-    "current user. Their problems are warnings, since the node may run on another machine.\n\n"
+    "current user. Their problems are warnings, since the node may run on another machine. With --strict\n"
+    "they are errors, and the modules are also loaded, which runs their static constructors.\n\n"
     "Keys in FILE are named like the flags. Discovery strategies (gossip, epmd, local-epmd, erlang-hosts,\n"
     "kubernetes-dns, kubernetes-dns-srv, dns-poll) take true or a mapping of options. ${NAME} in a value expands\n"
     "an environment variable. Each setting also has its own variable, such as MESH_MAX_MAILBOX for max-mailbox.\n";
@@ -36,7 +38,7 @@ static const char check_config_description[] =
 /* ---- The files that the settings name ---- */
 
 /* Checks each path among the settings: modules, the store and TLS files by their contents, and all others for being
- * readable. Nothing is created or run. */
+ * readable. Nothing is created, and only a strict check loads the modules. */
 
 struct check_files {
     const struct resolved *resolved;
@@ -76,11 +78,37 @@ static void check_files_path(struct check_files *c, enum setting which, const ch
     } else if (which == SETTING_MODULES) {
         const bool passed = mesh_check_plugin_file(path, &why) == MESH_OK;
         check_files_report(c, which, path, passed, why.text);
+    } else if (which == SETTING_HTTP_PAGE) {
+        if (!folder_route_can_serve(path, &why))
+            check_files_report(c, which, NULL, false, why.text);
     } else {
         const char *unreadable = check_files_why_unreadable(path);
         check_files_report(c, which, setting_defs[which].secret_file ? secret_shown_path(path) : path,
                            unreadable[0] == '\0', unreadable);
     }
+}
+
+/* Loads the modules as `mesh run` does, but into a node without a name, capabilities or a store, so that no process
+ * runs. The store stays closed, because a running node may have it open. */
+static void check_files_load_modules(struct check_files *c)
+{
+    const struct settings *s = &c->resolved->settings;
+    const struct setting_value *files = &s->values[SETTING_MODULES];
+    const mesh_node_options options = {.size = sizeof options, .workers = 1, .log_level = MESH_LOG_ERROR};
+    mesh_node *node;
+    mesh_reason why;
+    int rc = mesh_node_start(&options, &node);
+    if (rc != MESH_OK) {
+        check_files_report(c, SETTING_MODULES, "cannot start a node to load them", false, mesh_strerror(rc));
+        return;
+    }
+    for (size_t i = 0; i < files->count; i++) {
+        rc = mesh_load_modules(node, files->list[i], NULL, &why);
+        if (rc != MESH_OK && (rc != MESH_ENOSTORE || settings_text(s, SETTING_STORE) == NULL))
+            check_files_report(c, SETTING_MODULES, files->list[i], false, why.text);
+    }
+    if ((rc = mesh_node_stop(node)) != MESH_OK)
+        check_files_report(c, SETTING_MODULES, "cannot stop the node that loaded them", false, mesh_strerror(rc));
 }
 
 /* Checks the TLS files together, unless one has been reported as unreadable. */
@@ -142,6 +170,8 @@ static bool check_config_files(const struct resolved *r, bool strict)
         for (size_t i = 0; i < v->count; i++)
             check_files_path(&c, which, v->list[i]);
     }
+    if (strict && c.usable && r->settings.values[SETTING_MODULES].count > 0)
+        check_files_load_modules(&c);
     check_files_tls(&c);
     check_files_collector(&c);
     struct outside_problem problem;

@@ -4,7 +4,7 @@ foreach(engine file postgres)
     mesh_script_test(cli_check_${engine} cli_check_test.sh mesh till_1 till_2 meter_1 meter_2 purse purse_swapped
                      ARGS ${engine} SLOW_IN tsan)
 endforeach()
-mesh_script_test(cli_check_config cli_check_config_test.sh mesh greeter SLOW_IN release tsan)
+mesh_script_test(cli_check_config cli_check_config_test.sh mesh greeter account SLOW_IN release tsan)
 mesh_script_test(cli_cluster cli_cluster_test.sh mesh greeter SLOW_IN asan tsan)
 mesh_script_test(cli_dns cli_dns_test.sh mesh greeter SLOW_IN release tsan)
 mesh_script_test(cli_doctor cli_doctor_test.sh mesh greeter faulty SLOW_IN release tsan)

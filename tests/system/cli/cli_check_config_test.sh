@@ -1,9 +1,10 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
 # Tests that mesh check-config reports unusable files, and that no command prints a secret or asks for one.
-#   cli_check_config_test.sh MESH MODULE    MODULE: any shared object with a module
+#   cli_check_config_test.sh MESH MODULE DURABLE    shared objects without and with a durable module
 . "$(dirname "$0")/../../support/lib.sh"
 cp "$2" "$dir/good.so"
+cp "$3" "$dir/durable.so"
 cd "$dir" || exit
 
 run 0 "$program" certificates 127.0.0.1
@@ -48,6 +49,20 @@ run 2 "$program" check-config --strict good.yml --name a@127.0.0.2
 has_error '^good\.yml:5: tls-cert: error: 127\.0\.0\.1\.pem: the certificate is not for 127\.0\.0\.2'
 run 2 "$program" check-config --strict empty.yml --connect a@127.0.0.1
 has_error 'requires name or sname'
+
+# The page is a folder.
+run 0 "$program" check-config --strict empty.yml --http 127.0.0.1:8080 --http-page .
+run 2 "$program" check-config --strict empty.yml --http 127.0.0.1:8080 --http-page good.yml
+has_error 'http-page: error: good\.yml: cannot serve this folder: Not a directory$'
+
+# A strict check refuses the modules that a node would refuse.
+run 0 "$program" check-config --strict good.yml --module durable.so
+run 0 "$program" check-config empty.yml --module durable.so
+run 2 "$program" check-config --strict empty.yml --module durable.so
+has_error 'error: durable\.so: module Account: .*store'
+cp good.so twin.so
+run 2 "$program" check-config --strict good.yml --module good.so --module twin.so
+has_error 'error: twin\.so: module Greeter: already registered'
 
 # Root may read anything, except in a user namespace without its capabilities.
 as_user() {
