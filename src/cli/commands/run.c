@@ -174,7 +174,7 @@ static int cli_run_serve(mesh_node *node, const struct resolved *r, mesh_gateway
     if (code == EXIT_DONE && log_enabled(&notice_log, MESH_LOG_INFO))
         cli_run_log_settings(r);
     if (code == EXIT_DONE)
-        code = start_modules(node, s, &command_run);
+        code = start_modules(node, s, &command_run, NULL);
     if (code == EXIT_DONE)
         code = start_traces(node, s, &command_run);
     if (code == EXIT_DONE && !listens_late)

@@ -19,6 +19,7 @@
 #include "cli/shell/modules.h"
 #include "cli/text/editor.h"
 #include "cli/text/history.h"
+#include "cli/text/notice.h"
 #include "cli/text/screen.h"
 #include "cli/text/terminal.h"
 #include "cli/text/text.h"
@@ -409,13 +410,31 @@ static int cli_shell_run_session(mesh_node *node, const struct resolved *r)
     return code;
 }
 
+/* Loads the user's modules, then the demo modules whose names remain free. The durable modules of a node's file cannot
+ * run without that node's store. The shell then must not take any of their ids, so *serves is false. */
+static int cli_shell_load_modules(mesh_node *node, const struct settings *s, bool *serves)
+{
+    const bool must_serve =
+        s->values[SETTING_MODULES].origin == FROM_FLAG || s->values[SETTING_CAPABILITIES].origin == FROM_FLAG;
+    const char *skipped = NULL;
+    const int code = start_modules(node, s, &command_shell, must_serve ? NULL : &skipped);
+    if (code != EXIT_DONE)
+        return code;
+    if (skipped != NULL)
+        notice_print(MESH_LOG_WARN, command_shell.name,
+                     "%s needs --store, so this shell does not load it, and serves no configured capability", skipped);
+    *serves = skipped == NULL;
+    const int rc = shell_modules_register(node);
+    return rc == MESH_OK ? EXIT_DONE : cli_shell_fail("modules", mesh_strerror(rc));
+}
+
 static int cli_shell_serve(mesh_node *node, const struct resolved *r)
 {
     const struct settings *s = &r->settings;
-    int rc = shell_modules_register(node);
-    int code = rc == MESH_OK ? start_services(node, r, &command_shell) : cli_shell_fail("modules", mesh_strerror(rc));
+    bool serves = false;
+    int code = start_services(node, r, &command_shell);
     if (code == EXIT_DONE)
-        code = start_modules(node, s, &command_shell);
+        code = cli_shell_load_modules(node, s, &serves);
     if (code == EXIT_DONE)
         code = start_traces(node, s, &command_shell);
     if (code == EXIT_DONE && r->node[0] != '\0')
@@ -425,7 +444,7 @@ static int cli_shell_serve(mesh_node *node, const struct resolved *r)
         if (others > 0)
             mesh_wait_for(node, others + 1, MESH_NEVER);
     }
-    if (code == EXIT_DONE)
+    if (code == EXIT_DONE && serves)
         code = start_capabilities(node, s, &command_shell);
     return code == EXIT_DONE ? cli_shell_run_session(node, r) : code;
 }

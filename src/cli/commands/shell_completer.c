@@ -23,7 +23,8 @@ static void completer_add_modules(struct completer *c, const char *file)
     void *object = dlopen(path, RTLD_NOW | RTLD_NOLOAD);
     const mesh_plugin *p = object != NULL ? dlsym(object, MESH_PLUGIN_SYMBOL) : NULL;
     for (uint64_t i = 0; p != NULL && i < p->count && i < COMPLETER_MODULES_PER_FILE; i++)
-        c->modules[c->module_count++] = p->modules[i]->name;
+        if (!bytes_text_is_among(p->modules[i]->name, shell_modules, SHELL_MODULES))
+            c->modules[c->module_count++] = p->modules[i]->name;
     if (object != NULL)
         dlclose(object);
 }

@@ -94,13 +94,17 @@ int start_services(mesh_node *node, const struct resolved *r, const struct comma
                : start_fail(command, "--service", "fetches need " WEB_CLIENT_LIBRARY);
 }
 
-int start_modules(mesh_node *node, const struct settings *s, const struct command *command)
+int start_modules(mesh_node *node, const struct settings *s, const struct command *command, const char **skipped)
 {
     const struct setting_value *modules = &s->values[SETTING_MODULES];
     mesh_reason reason;
-    for (size_t i = 0; i < modules->count; i++)
-        if (mesh_load_modules(node, modules->list[i], NULL, &reason) != MESH_OK)
+    for (size_t i = 0; i < modules->count; i++) {
+        const int rc = mesh_load_modules(node, modules->list[i], NULL, &reason);
+        if (rc == MESH_ENOSTORE && skipped != NULL)
+            *skipped = modules->list[i];
+        else if (rc != MESH_OK)
             return start_fail(command, modules->list[i], reason.text);
+    }
     return EXIT_DONE;
 }
 

@@ -32,8 +32,9 @@ int start_traces(mesh_node *node, const struct settings *s, const struct command
 /* Adds the secrets, the services and the allowed ranges. Call it before any process can run. */
 int start_services(mesh_node *node, const struct resolved *r, const struct command *command);
 
-/* Loads the configured shared objects. */
-int start_modules(mesh_node *node, const struct settings *s, const struct command *command);
+/* Loads the configured shared objects. One that needs a missing store is an error if `skipped` is NULL; otherwise it is
+ * skipped, and *skipped is set to its path. */
+int start_modules(mesh_node *node, const struct settings *s, const struct command *command, const char **skipped);
 
 /* Joins the cluster, first starting epmd if necessary. */
 int start_join(mesh_node *node, const struct resolved *r, const struct command *command);

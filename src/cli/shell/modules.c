@@ -177,10 +177,10 @@ int shell_modules_register(mesh_node *node)
                                            .restore = shell_module_chat_restore}};
     int error = MESH_OK;
     modules[3] = modules[0];
-    for (size_t i = 0; i < SHELL_MODULES && !error; i++) {
+    for (size_t i = 0; i < SHELL_MODULES && (error == MESH_OK || error == MESH_EEXISTS); i++) {
         modules[i].size = sizeof modules[i];
         modules[i].name = shell_modules[i];
         error = mesh_register_module(node, &modules[i]);
     }
-    return error;
+    return error == MESH_EEXISTS ? MESH_OK : error;
 }

@@ -7,7 +7,7 @@
 enum { SHELL_MODULES = 4 };
 extern const char *const shell_modules[SHELL_MODULES]; /* module names */
 
-/* Returns the errors of mesh_register_module. */
+/* Registers those whose names are still free. Returns the other errors of mesh_register_module. */
 int shell_modules_register(mesh_node *node);
 
 #endif

@@ -1,6 +1,7 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
 # Tests mesh shell with piped input: the session in Elixir Mesh's README, error positions and exit codes.
+#   cli_shell_test.sh MESH GREETER ACCOUNT
 . "$(dirname "$0")/../../support/lib.sh"
 
 # session EXIT-CODE: evaluates standard input.
@@ -130,4 +131,25 @@ has_line '"hello"'
 run 0 "$program" shell --name shell@127.0.0.1 --cookie secret --no-epmd \
     --port "$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)" <"$dir/in"
 has_error 'WARN process crashed'
+
+# A loaded module replaces the demo module of its name, and the others remain.
+perl -pe 's/Greeter/Counter/g' "$2" >"$dir/counter.so"
+run 0 "$program" shell --module "$dir/counter.so" --capability c <<'IN'
+Mesh.call(%Mesh.Request{module: Counter, id: "x", payload: {:greet, "Ada"}, capability: :c})
+{:ok, _, %{players: 1}} = Mesh.call(%Mesh.Request{module: Game, id: "g", payload: %{action: :join, player: "Ada"}, capability: :c})
+IN
+has ':hello, "Ada", 1'
+
+# A node's file with a durable module gives a shell that takes no ids, unless flags ask for that.
+cp "$3" "$dir/account.so"
+printf 'modules: [account.so]\ncapabilities: [bank]\nstore: bank.db\n' >"$dir/bank.yml"
+echo 'Mesh.all_capabilities()' >"$dir/in"
+run 0 "$program" shell --config "$dir/bank.yml" <"$dir/in"
+has_error 'account\.so needs --store'
+! grep -q bank "$dir/out" || fail "the shell serves a capability without its module"
+[ ! -e "$dir/bank.db" ] || fail "the shell has opened the node's store"
+run 0 "$program" shell --config "$dir/bank.yml" --store "$dir/own.db" <"$dir/in"
+has bank
+run 1 "$program" shell --config "$dir/bank.yml" --capability bank <"$dir/in"
+run 1 "$program" shell --module "$dir/account.so" <"$dir/in"
 echo "shell: passed"
