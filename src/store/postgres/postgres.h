@@ -27,8 +27,10 @@ struct postgres_writer {
     uint64_t fence;  /* 0 if it has to be raised. Its column is "session" */
     /* The number of the last confirmed batch. The monitor reads it, relaxed: any earlier value was confirmed too. */
     _Atomic uint64_t batch;
-    bool in_doubt; /* batch + 1 was sent, and may have been committed */
-    bool done;     /* its part of the current commit has its outcomes */
+    bool in_doubt;    /* batch + 1 was sent, and may have been committed */
+    bool done;        /* its current batch has its outcomes */
+    uint32_t settled; /* saves of its share of the current commit that were in earlier batches */
+    uint32_t limit;   /* of the saves in a batch, until the commit ends */
 };
 
 enum { POSTGRES_INDEX_OTHERS, POSTGRES_INDEX_DATED, POSTGRES_INDEX_UNITS, POSTGRES_INDEXES };

@@ -5,12 +5,14 @@
  * standby, even a batch of only version checks writes, and no outcome is reported unless its wait has completed.
  *
  * A batch is limited by server CPU, and a connection uses one core there. So a large commit is split over several
- * writers, which is safe because each save is accepted or rejected on its own. */
+ * writers, which is safe because each save is accepted or rejected on its own. For the same reason a writer can
+ * commit its share in several batches, which it does after a batch was cut short, as by a statement_timeout. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/util/alloc.h"
+#include "base/util/minmax.h"
 #include "store/postgres/postgres.h"
 #include "store/postgres/postgres_fence.h"
 #include "store/postgres/postgres_tables.h"
@@ -330,11 +332,31 @@ static uint32_t postgres_admit_saves(const struct postgres *p, struct store_save
     return count;
 }
 
+/* Commits the next batch of each writer's share. After an error, the next call has the same batches. */
+static int postgres_commit_next(struct postgres *p, const struct postgres_batch *shares, store_reason *why)
+{
+    enum { POSTGRES_ATTEMPTS = 20 };
+    struct postgres_batch batches[POSTGRES_WRITERS];
+    for (int i = 0; i < POSTGRES_WRITERS; i++) {
+        const struct postgres_writer *w = &p->writers[i];
+        const uint32_t count = (uint32_t)min_u64(shares[i].count - w->settled, w->limit);
+        batches[i] = (struct postgres_batch){shares[i].saves + w->settled, count, shares[i].keys + w->settled, false};
+    }
+    int error = MESH_EMOVED;
+    for (int i = 0; i < POSTGRES_ATTEMPTS && error == MESH_EMOVED; i++)
+        error = postgres_try(p, batches, why);
+    for (int i = 0; i < POSTGRES_WRITERS && error == MESH_OK; i++) {
+        p->writers[i].settled += batches[i].count;
+        p->writers[i].done = false;
+    }
+    return error;
+}
+
 int postgres_commit(void *context, struct store_save *batch, bool retry, store_reason *why)
 {
-    enum { POSTGRES_ATTEMPTS = 20, POSTGRES_SPLIT_SAVES = 32 }; /* fewer saves are not worth another statement */
+    enum { POSTGRES_SPLIT_SAVES = 32 }; /* fewer saves are not worth another statement */
     struct postgres *p = context;
-    struct postgres_batch batches[POSTGRES_WRITERS] = {{0}};
+    struct postgres_batch shares[POSTGRES_WRITERS];
     uint32_t count = 0;
     for (const struct store_save *save = batch; save != NULL; save = save->next)
         count++;
@@ -348,13 +370,18 @@ int postgres_commit(void *context, struct store_save *batch, bool retry, store_r
     const uint32_t parts = max > 0 ? max : 1;
     for (uint32_t i = 0; i < POSTGRES_WRITERS; i++) {
         const uint32_t from = i < parts ? count * i / parts : 0, to = i < parts ? count * (i + 1) / parts : 0;
-        batches[i] = (struct postgres_batch){saves + from, to - from, keys + from, false};
-        p->writers[i].done &= retry;
-        p->writers[i].in_doubt &= retry; /* the outcome of an abandoned batch says nothing about this one */
+        struct postgres_writer *w = &p->writers[i];
+        shares[i] = (struct postgres_batch){saves + from, to - from, keys + from, false};
+        if (!retry) { /* the outcome of an abandoned batch says nothing about this one */
+            w->done = w->in_doubt = false;
+            w->settled = 0;
+            w->limit = UINT32_MAX;
+        }
     }
-    int error = MESH_EMOVED;
-    for (int i = 0; i < POSTGRES_ATTEMPTS && error == MESH_EMOVED; i++)
-        error = postgres_try(p, batches, why);
+    int error;
+    do
+        error = postgres_commit_next(p, shares, why);
+    while (error == MESH_OK && p->writers[0].settled + p->writers[1].settled < count);
     if (p->conn != NULL && p->conn->lost)
         postgres_close_connection(p);
     free(keys);

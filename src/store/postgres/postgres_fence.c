@@ -135,8 +135,7 @@ static void postgres_report_loss(const struct postgres *p, uint64_t commits)
               log_number("commits", (int64_t)commits));
 }
 
-int postgres_resume(struct postgres *p, struct postgres_writer *w, const struct postgres_batch *batch,
-                    store_reason *why)
+int postgres_resume(struct postgres *p, struct postgres_writer *w, struct postgres_batch *batch, store_reason *why)
 {
     uint64_t fence, last;
     if (postgres_raise_fence(p, w, &fence, &last, why) != MESH_OK)
@@ -146,6 +145,8 @@ int postgres_resume(struct postgres *p, struct postgres_writer *w, const struct 
         return MESH_ESYSTEM;
     if (last < w->batch)
         postgres_report_loss(p, w->batch - last);
+    if (w->in_doubt && !committed)
+        w->limit = batch->count = (batch->count + 1) / 2;
     w->fence = fence;
     w->batch = last;
     w->in_doubt = false;

@@ -28,9 +28,9 @@ void postgres_set_outcomes(const PGresult *result, const struct postgres_batch *
 /* Records that the writer's last batch has an unknown outcome, so that it needs a new fence. */
 void postgres_doubt(struct postgres_writer *w);
 
-/* Raises the writer's fence over p->conn. If the batch in doubt was committed, sets its outcomes and w->done. */
-int postgres_resume(struct postgres *p, struct postgres_writer *w, const struct postgres_batch *batch,
-                    store_reason *why);
+/* Raises the writer's fence over p->conn. If the batch in doubt was committed, sets its outcomes and w->done. If it
+ * was not, halves it and w->limit, since it may be too slow for a timeout of the server or a pooler. */
+int postgres_resume(struct postgres *p, struct postgres_writer *w, struct postgres_batch *batch, store_reason *why);
 
 /* Gives the row of a writer that has a fence its next key, if that is due. The writer may lose its fence. */
 int postgres_move_writer(struct postgres *p, struct postgres_writer *w, store_reason *why);

@@ -287,6 +287,43 @@ static void a_commit_that_fails_after_its_rows_is_retried(void **state)
     server_ask("DROP FUNCTION spoil CASCADE; DROP SEQUENCE commits");
 }
 
+/* The trigger cancels a statement as statement_timeout does, but by the number of its saves. Every seventh save is
+ * stale. */
+static void a_commit_that_times_out_is_repeated_in_parts(void **state)
+{
+    enum { SAVES = 75 }; /* for both writers, in unequal shares */
+    static struct store_save saves[SAVES];
+    static char ids[SAVES][16];
+    const struct store_row row = {.part = STORE_STATE, .value = mesh_str("new")};
+    store_reason why = {0};
+    void *engine = NULL;
+    (void)state;
+    assert_int_equal(postgres_engine.open(server_address(DATABASE_DIRECT), &engine, &why), MESH_OK);
+    server_ask("CREATE FUNCTION cancel() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN"
+               " IF (SELECT count(*) FROM added)>10 THEN RAISE query_canceled; END IF; RETURN NULL; END $$;"
+               "CREATE TRIGGER cancel AFTER INSERT ON mesh_states REFERENCING NEW TABLE AS added"
+               " EXECUTE FUNCTION cancel()");
+    for (int i = 0; i < SAVES; i++) {
+        snprintf(ids[i], sizeof ids[i], "%d", i);
+        saves[i] = (struct store_save){.next = i + 1 < SAVES ? &saves[i + 1] : NULL,
+                                       .of = step_id(ids[i]),
+                                       .expected = step_version(i % 7 == 0),
+                                       .version = step_version(2),
+                                       .rows = &row,
+                                       .row_count = 1,
+                                       .outcome = MESH_ELOST};
+    }
+    int failures = 0;
+    while (failures < 10 && postgres_engine.commit(engine, saves, failures > 0, &why) != MESH_OK)
+        failures++;
+    postgres_engine.close(engine);
+    server_ask("DROP FUNCTION cancel CASCADE");
+    assert_in_range(failures, 1, 9);
+    for (int i = 0; i < SAVES; i++)
+        assert_int_equal(saves[i].outcome, i % 7 == 0 ? MESH_ENOTSAVED : MESH_OK);
+    assert_string_equal(server_ask("SELECT count(*) FROM mesh_states WHERE state='new'"), "64");
+}
+
 /* ---- Many loads ---- */
 
 static void cut_connections(int n)
@@ -458,7 +495,7 @@ static void a_lost_response_is_recovered(void **state)
     w->fence = 0;
     w->batch--;
     w->in_doubt = true;
-    w->done = false;
+    w->settled = 0;
     taken.outcome = refused.outcome = -1;
     assert_int_equal(postgres_engine.commit(p, &taken, true, &why), MESH_OK);
     assert_int_equal(taken.outcome, MESH_OK);
@@ -557,7 +594,7 @@ static void a_move_needs_no_known_outcome(void **state)
 
     w->batch--; /* the response to the first batch after that move is lost */
     postgres_doubt(w);
-    w->done = false;
+    w->settled = 0;
     assert_int_equal(commit_pair(p, n, true), MESH_OK);
 
     server_ask("ALTER TABLE mesh_writers ADD CHECK(writer&4095<2)"); /* no move succeeds */
@@ -743,6 +780,7 @@ int main(void)
         cmocka_unit_test_setup(creation_and_migration_are_atomic, clear),
         cmocka_unit_test_setup(of_two_nodes_each_change_counts_once, clear),
         cmocka_unit_test_setup(a_commit_that_fails_after_its_rows_is_retried, clear),
+        cmocka_unit_test_setup(a_commit_that_times_out_is_repeated_in_parts, clear),
         cmocka_unit_test_setup(concurrent_loads_get_their_own_rows, clear),
         cmocka_unit_test_setup(one_of_several_servers_is_enough, clear),
         cmocka_unit_test_setup(cut_connections_are_reopened, clear),
