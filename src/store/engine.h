@@ -229,6 +229,9 @@ enum { STORE_GIVE_UP_POLL_MS = 100 };
 void store_release_batch(struct store *store);
 bool store_reclaim_batch(struct store *store);
 
+/* Whether a node is stopping or the store is closing, so that a save that fails now is lost. */
+bool store_is_ending(const struct store *store);
+
 /* Reports that long work advances, so that a close keeps waiting for it. Takes no lock. */
 void store_note_progress(struct store *store);
 

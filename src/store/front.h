@@ -33,6 +33,7 @@ struct store_stop {
     _Atomic uint64_t give_up_ns;   /* queries then fail, and saves without an outcome get MESH_ELOST */
     _Atomic uint64_t began_ns;     /* of the latest stop; 0: no node is stopping */
     _Atomic uint64_t patience_ns;  /* of the latest stop, also after its end */
+    _Atomic bool is_final;         /* the store is being flushed for its close */
     unsigned nodes;                /* that are stopping */
     uint64_t flush_ns;             /* the deadline of store_flush, or UINT64_MAX */
     uint64_t spent_ns, counted_ns; /* the total time of the latest stop's failures and stalls, up to counted_ns */

@@ -299,6 +299,7 @@ void store_close(struct store *store, uint32_t timeout_ms)
 {
     if (store == NULL)
         return;
+    atomic_store_explicit(&store->stop.is_final, true, memory_order_relaxed);
     store_flush(store, timeout_ms);
     if (store_orphan(store))
         return;
@@ -339,6 +340,7 @@ int store_close_or_abandon(struct store *store, uint32_t timeout_ms)
     const bool has_stopped = atomic_load_explicit(&store->stop.patience_ns, memory_order_relaxed) != 0;
     const uint64_t patience_ns = has_stopped ? store_remaining_patience_ns(store) : timeout_ms * NS_PER_MS;
     pthread_mutex_unlock(&store->lock);
+    atomic_store_explicit(&store->stop.is_final, true, memory_order_relaxed);
     store_flush(store, (uint32_t)(patience_ns / NS_PER_MS));
     if (store_orphan(store))
         return MESH_OK;

@@ -201,6 +201,12 @@ void store_end_stop(struct store *store)
     pthread_mutex_unlock(&store->lock);
 }
 
+bool store_is_ending(const struct store *store)
+{
+    return atomic_load_explicit(&store->stop.began_ns, memory_order_relaxed) != 0 ||
+           atomic_load_explicit(&store->stop.is_final, memory_order_relaxed);
+}
+
 bool store_has_given_up(struct store *store)
 {
     pthread_mutex_lock(&store->lock);

@@ -56,8 +56,8 @@ static bool file_adds_data(const struct store_save *save)
     bool adds = false;
     for (uint32_t i = 0; i < save->row_count; i++) {
         const struct store_row *row = &save->rows[i];
-        if (store_is_state(row) && row->value.data == NULL)
-            return false;
+        if (store_is_state(row) && row->value.data == NULL && save->expected.count != 0)
+            return false; /* it forgets a stored process */
         adds = adds || row->value.data != NULL;
     }
     return adds && (save->of.capability.len == 0 || *(const char *)save->of.capability.data != '\0');
@@ -69,7 +69,7 @@ static bool file_may_use_reserve(const struct file *f, const struct store_save *
     const struct store *front = atomic_load_explicit(&f->database.front, memory_order_acquire);
     while (batch != NULL && !file_adds_data(batch))
         batch = batch->next;
-    return batch == NULL || (front != NULL && store_give_up_ns(front) != UINT64_MAX);
+    return batch == NULL || (front != NULL && store_is_ending(front));
 }
 
 int file_check_space(struct file *f, const struct store_save *batch, size_t len, store_reason *why)

@@ -270,6 +270,24 @@ static void a_stop_saves_into_the_reserve(void **state)
     assert_int_equal(step_await(&step), MESH_OK);
 }
 
+/* An import flushes each batch, and may add processes without a state. */
+static void a_flush_does_not_save_into_the_reserve(void **state)
+{
+    (void)state;
+    const struct store_row rows[] = {{.part = STORE_STATE}, {STORE_MARK, mesh_str("sender"), mesh_str("1"), 0}};
+    struct store_step step,
+        stateless = {.save = {.of = step_id("x"), .version = step_version(1), .rows = rows, .row_count = 2}};
+    struct store *store = open_at("a.db");
+    disk.capacity = 200000;
+    begin_nth(store, &step, 0);
+    store_flush(store, 100);
+    assert_int_equal(step_await(&step), MESH_ELOST);
+    step_begin_save(store, &stateless);
+    store_flush(store, 100);
+    assert_int_equal(step_await(&stateless), MESH_ELOST);
+    store_close(store, LONG_MS);
+}
+
 static int count_scanned(void *context, const struct store_scanned *found)
 {
     *(int *)context += found->row.value.data != NULL;
@@ -314,6 +332,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_failed_sync_is_not_acknowledged, make_disk, folder_remove),
         cmocka_unit_test_setup_teardown(an_unwritable_store_does_not_open, make_disk, folder_remove),
         cmocka_unit_test_setup_teardown(a_store_that_has_filled_its_disk_can_free_space, make_disk, folder_remove),
+        cmocka_unit_test_setup_teardown(a_flush_does_not_save_into_the_reserve, make_disk, folder_remove),
         cmocka_unit_test_setup_teardown(a_stop_saves_into_the_reserve, make_disk, folder_remove),
         cmocka_unit_test_setup_teardown(a_store_is_exported_from_a_disk_without_any_space, make_disk, folder_remove),
     };
