@@ -121,17 +121,6 @@ static int import_begin_process(struct import *im, const struct records_row *r, 
     return MESH_OK;
 }
 
-/* Refuses a table row or a tag that no handler could have saved. */
-static int import_check_owner(struct import *im, const struct store_row *row, uint64_t line)
-{
-    const struct import_process *p = &im->batch[im->count - 1];
-    mesh_reason text;
-    if (!import_has_generation(row) || !import_is_stateless(p))
-        return MESH_OK;
-    reason_fail(im->why, "tables and tags need a state, but %s is \"stateless\"", records_describe(&p->save.of, &text));
-    return import_refuse(im, line);
-}
-
 /* A dry run does not add the schema for tables to an older database, so it cannot tell whether the import could. */
 static int import_check_store(struct import *im, const struct store_row *row)
 {
@@ -216,7 +205,6 @@ static int import_add_record(struct import *im, mesh_term record, uint64_t line)
     rc = import_check_order(im, &r, line);
     if (rc == MESH_OK && store_is_state(&r.row))
         rc = import_begin_process(im, &r, line);
-    rc = rc == MESH_OK ? import_check_owner(im, &r.row, line) : rc;
     rc = rc == MESH_OK ? import_check_store(im, &r.row) : rc;
     return rc == MESH_OK ? import_add_with_anchor(im, &r, line) : rc;
 }

@@ -101,12 +101,6 @@ static inline bool import_has_generation(const struct store_row *row)
     return row->part == STORE_TABLE_ROW || row->part == STORE_TAG;
 }
 
-/* Whether the process was given by a "stateless" record. Requires its `last` rows. */
-static inline bool import_is_stateless(const struct import_process *p)
-{
-    return p->last.at[0].value.data == NULL;
-}
-
 /* Chooses the process's new generation if a given or stored row needs one. */
 void import_choose_generation(struct import *im, struct import_process *p, const struct store_row *row);
 

@@ -178,8 +178,6 @@ static int import_save_now(struct import *im, struct import_process *p, const st
 static int import_complete_rows(struct import_process *p)
 {
     int rc = MESH_OK;
-    if (import_is_stateless(p))
-        p->generation = 0; /* deleting the state clears the stored one */
     for (uint32_t i = 0; i < p->last.count && rc == MESH_OK; i++)
         if (!import_is_sent(&p->last.at[i]) || p->given.sent >= p->stored.sent)
             rc = import_rows_add(&p->rows, &p->last.at[i]);

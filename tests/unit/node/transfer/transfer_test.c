@@ -504,15 +504,31 @@ static void duplicate_and_misplaced_records_are_refused(void **state)
     assert_refused(2, "no \"sent\" record with at least that number");
 }
 
-static void tables_and_tags_that_no_handler_could_save_are_refused(void **state)
+/* A rescue leaves such a process if only its state was damaged. */
+static void tables_and_tags_without_a_state_are_kept(void **state)
 {
     (void)state;
     add("stateless", "a", "version: 1");
     add("table_row", "a", "table: \"t\", key: 1, value: 1");
-    assert_refused(2, "tables and tags need a state");
-    add("stateless", "a", "version: 1");
     add("tag", "a", "name: \"t\", value: 1");
-    assert_refused(2, "tables and tags need a state");
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_OK);
+    assert_store_has_input();
+
+    begin(&input);
+    add("stateless", "a", "version: 2");
+    add("table_row", "a", "table: \"t\", key: 2, value: 2");
+    assert_int_equal(import(MESH_EXISTING_OVERWRITE), MESH_OK);
+    assert_store_has_input();
+
+    begin(&input);
+    add("stateless", "a", "version: 3");
+    assert_int_equal(import(MESH_EXISTING_OVERWRITE), MESH_OK);
+    assert_store_has_input();
+}
+
+static void tables_and_tags_that_no_handler_could_save_are_refused(void **state)
+{
+    (void)state;
     add("state", "a", "state: 1");
     add("table_row", "a", "table: \"t\", key: 0.0, value: 1");
     add("table_row", "a", "table: \"t\", key: -0.0, value: 2");
@@ -803,6 +819,7 @@ static int use_database(void **state)
         cmocka_unit_test_setup_teardown(a_process_is_overwritten_only_on_request, setup, teardown),                    \
         cmocka_unit_test_setup_teardown(overwriting_keeps_a_higher_count_of_posts, setup, teardown),                   \
         cmocka_unit_test_setup_teardown(tables_and_tags_are_compared_and_replaced, setup, teardown),                   \
+        cmocka_unit_test_setup_teardown(tables_and_tags_without_a_state_are_kept, setup, teardown),                    \
         cmocka_unit_test_setup_teardown(no_tag_finds_a_process_before_its_import_is_complete, setup, teardown),        \
         cmocka_unit_test_setup_teardown(an_interrupted_import_serves_no_half_process_and_resumes, setup, teardown)
 
