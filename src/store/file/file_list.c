@@ -1,8 +1,8 @@
 /* Listing queries of the file store: processes with due work, process ids, and capabilities.
  *
  * The unmerged changes and then the table are read in result order from the cursor on, so a page costs what it returns.
- * Rows that have a newer unmerged version are skipped. The lock is held for one row at a time, so that a listing never
- * stalls commits. */
+ * Rows that an unmerged change has outdated are skipped. The lock is held for one row at a time, so that a listing
+ * never stalls commits. */
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
@@ -195,6 +195,7 @@ static bool file_has_state(const struct file_list *list, const struct store_id *
     return has;
 }
 
+/* Only a deletion hides an id of the table: an unmerged state may be newer than the walk over the unmerged changes. */
 static bool file_visit_id(void *context, const struct store_id *of)
 {
     struct file_list *list = context;
@@ -202,7 +203,7 @@ static bool file_visit_id(void *context, const struct store_id *of)
     bool known;
     if (!file_has_prefix(of->id, list->like->id) || list_top_ends_before(&list->top, &one))
         return false;
-    if (list_top_accepts(&list->top, &one) && !file_has_state(list, of, &known) && !known)
+    if (list_top_accepts(&list->top, &one) && (file_has_state(list, of, &known) || !known))
         list_top_add(&list->top, &one);
     return true;
 }

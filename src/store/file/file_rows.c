@@ -34,6 +34,14 @@ static void file_rows_add(struct file_rows *list, const struct store_entry *key)
         list->keys[list->count++] = *key;
 }
 
+/* Whether no unmerged change has deleted the row or moved it in the order. A change that has done neither must not hide
+ * it, since the pinned lists lack the latest changes. The lock must be held. */
+static bool file_rows_is_current(const struct file_rows *list, const struct store_entry *key)
+{
+    const struct store_row *newest = file_find_pinned(&list->pinned, &key->of, key->row.part, key->row.name);
+    return newest == NULL || (newest->value.data != NULL && newest->due_ms == key->row.due_ms);
+}
+
 static void file_rows_collect_unmerged(struct file_rows *list, const struct unmerged_due *due)
 {
     for (; due != NULL; due = due->next) {
@@ -41,15 +49,15 @@ static void file_rows_collect_unmerged(struct file_rows *list, const struct unme
             continue;
         pthread_mutex_lock(&list->file->lock);
         const struct store_entry key = {due->process->of, due->row->row};
-        const bool matches = key.row.due_ms == due->due_ms && file_rows_matches(list->range, &key) &&
-                             file_find_pinned(&list->pinned, &key.of, key.row.part, key.row.name) == &due->row->row;
+        const bool matches =
+            key.row.due_ms == due->due_ms && file_rows_matches(list->range, &key) && file_rows_is_current(list, &key);
         pthread_mutex_unlock(&list->file->lock);
         if (matches)
             file_rows_add(list, &key);
     }
 }
 
-/* Adds a row of the table to list->merged, unless an unmerged change overrides it. */
+/* Adds a row of the table to list->merged, if it is current. */
 static void file_rows_visit(struct file_rows *list, sqlite3_stmt *rows)
 {
     const struct store_range *range = list->range;
@@ -59,9 +67,9 @@ static void file_rows_visit(struct file_rows *list, sqlite3_stmt *rows)
     if (!file_rows_matches(range, &key))
         return;
     pthread_mutex_lock(&list->file->lock);
-    const bool is_newest = file_find_pinned(&list->pinned, &key.of, key.row.part, key.row.name) == NULL;
+    const bool is_current = file_rows_is_current(list, &key);
     pthread_mutex_unlock(&list->file->lock);
-    if (is_newest)
+    if (is_current)
         store_page_add(&list->merged, &key);
 }
 
@@ -135,7 +143,7 @@ int file_list_rows(void *context, const struct store_range *range, struct store_
     if (list.count > 1)
         qsort(list.keys, list.count, sizeof *list.keys, store_compare_entries);
     for (size_t i = 0; i < list.count && error == MESH_OK && !store_page_is_full(page); i++)
-        if (i == 0 || store_compare_entries(&list.keys[i - 1], &list.keys[i]) != 0) /* a row may regain a due time */
+        if (i == 0 || store_compare_entries(&list.keys[i - 1], &list.keys[i]) != 0) /* a key may be found twice */
             error = file_rows_read_value(list.file, list.keys[i], page, why);
     free(list.keys);
     store_page_fini(&list.merged);

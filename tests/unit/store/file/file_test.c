@@ -15,6 +15,7 @@
 
 #include "store/file/database/database_tables.h"
 #include "store/file/file.h"
+#include "store/page.h"
 #include "support/rounds.h"
 #include "support/shortage.h"
 #include "support/store/folder.h"
@@ -653,6 +654,93 @@ static int stop_keeping_holes(void **state)
     return folder_remove(state);
 }
 
+/* ---- Listings during commits ---- */
+
+enum { LISTED = 500, REWRITTEN = 20 };
+
+static struct store_save listed[LISTED];
+static _Atomic int rewritten, listings;
+
+/* Saves at most one process per listing, beginning with those that a listing reaches last. */
+static void *rewrite_listed(void *file)
+{
+    for (; rewritten < REWRITTEN; rewritten++) {
+        for (const int before = listings; listings == before;)
+            sched_yield();
+        struct store_save *save = &listed[LISTED - 1 - rewritten];
+        save->next = NULL;
+        save->expected = step_version(1);
+        save->version = step_version(2);
+        (void)file_commit(file, save, false, &(store_reason){0});
+    }
+    return NULL;
+}
+
+static void count_listed(void *context, const struct store_id *of)
+{
+    (void)of;
+    ++*(uint32_t *)context;
+}
+
+static uint32_t count_ids(void *file)
+{
+    const struct store_id like = step_id("");
+    const struct store_ids_query query = {.like = &like, .limit = LISTED};
+    uint32_t count = 0;
+    return file_list_ids(file, &query, count_listed, &count, &(store_reason){0}) == MESH_OK ? count : 0;
+}
+
+static uint32_t count_posts(void *file)
+{
+    const struct store_rows_query query = {.part = STORE_POST, .until_ms = UINT64_MAX, .limit = LISTED};
+    struct store_page page;
+    const int error = store_page_fill(&file_engine, file, &query, &page, &(store_reason){0});
+    const uint32_t count = error == MESH_OK ? page.count : 0;
+    store_page_fini(&page);
+    return count;
+}
+
+static void assert_complete_during_commits(uint32_t (*count)(void *file))
+{
+    static char ids[LISTED][16];
+    const struct store_row rows[] = {{.part = STORE_STATE, .value = mesh_str("state")},
+                                     {STORE_POST, mesh_str("1"), mesh_str("post"), STORE_DUE_AT_ONCE}};
+    store_reason why = {0};
+    void *file = NULL;
+    pthread_t writer;
+    for (int i = 0; i < LISTED; i++) {
+        snprintf(ids[i], sizeof ids[i], "%03d", i);
+        listed[i] = (struct store_save){.next = i + 1 < LISTED ? &listed[i + 1] : NULL,
+                                        .of = step_id(ids[i]),
+                                        .version = step_version(1),
+                                        .rows = rows,
+                                        .row_count = 2};
+    }
+    assert_int_equal(file_engine.open(folder_path("a.db"), &file, &why), MESH_OK);
+    assert_int_equal(file_commit(file, listed, false, &why), MESH_OK);
+    assert_int_equal(file_settle(file, &why), MESH_OK);
+    rewritten = 0;
+    assert_int_equal(pthread_create(&writer, NULL, rewrite_listed, file), 0);
+    int incomplete = 0;
+    for (; rewritten < REWRITTEN; listings++)
+        incomplete += count(file) != LISTED;
+    pthread_join(writer, NULL);
+    file_engine.close(file);
+    assert_int_equal(incomplete, 0);
+}
+
+static void a_commit_hides_no_id_from_a_listing(void **state)
+{
+    (void)state;
+    assert_complete_during_commits(count_ids);
+}
+
+static void a_commit_hides_no_row_from_a_listing(void **state)
+{
+    (void)state;
+    assert_complete_during_commits(count_posts);
+}
+
 int main(void)
 {
     file_verify_ms = 0;
@@ -665,6 +753,8 @@ int main(void)
         COMMON_KEY_TESTS(folder_make, folder_remove),
         COMMON_LIST_TESTS(folder_make, folder_remove),
         COMMON_ROW_TESTS(folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_commit_hides_no_id_from_a_listing, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_commit_hides_no_row_from_a_listing, folder_make, folder_remove),
         COMMON_TABLE_TESTS(folder_make, folder_remove),
         COMMON_TABLE_TESTS(keep_holes, stop_keeping_holes),
         cmocka_unit_test_setup_teardown(common_tables_follow_a_model, sweep_slowly, stop_keeping_holes),
