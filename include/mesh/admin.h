@@ -107,8 +107,8 @@ MESH_API int mesh_store_reclaim(const char *where, mesh_reclaim *reclaim, mesh_r
  * each further one is the `next` of the previous result, which is nil at the end.
  *
  *     store(), store(Capability, Module)
- *         store: as in mesh_letter_stats, or "" if the node has none; has_module; has_unsaved: the node has
- *         snapshots of the module that the store has not confirmed
+ *         store: as in mesh_letter_stats, or "" if the node has none; has_module; is_durable; has_unsaved: the node
+ *         has snapshots of the module that the store has not confirmed
  *     letters(%{capability, module, id, kind, in_transit}, Cursor)
  *         letters: a page of the waiting posts and fetches, overdue reminders and dead letters, possibly empty; next.
  *         nil matches any name or kind. Without a node, or with in_transit, all posts and fetches are listed.

@@ -341,6 +341,7 @@ static const struct functions_row {
     {"quarantined", 0, admin_quarantined, ADMIN_BLOCKS | ADMIN_OFFLINE},
     {"lift", 3, admin_lift, ADMIN_USES_STORE | ADMIN_OFFLINE},
     {"find", 1, admin_find, ADMIN_BLOCKS},
+    {"running", 3, admin_running, ADMIN_BLOCKS},
     {"largest", 1, admin_largest, ADMIN_BLOCKS},
     {"look", 3, admin_look, ADMIN_BLOCKS},
     {"stop", 3, admin_stop, ADMIN_BLOCKS},

@@ -64,6 +64,8 @@
  *    store, letters, edit, saved, purge, accept    see mesh_store_admin in mesh/admin.h
  *    find(Prefix)               %{processes: [%{capability, module, id, alive}], more, has_store}: local processes and
  *                                 in-memory snapshots. Use ids to search a store
+ *    running(Capability, Module, From)    {:ok, %{ids, next}}: a page of the module's local processes, which is empty
+ *                                 at the end. From is 0, or the `next` of the previous page
  *    largest(Part)              %{processes: [%{capability, module, id, bytes}], seen, weighed, parts}: the largest
  *                                 processes of one part (0 to parts - 1). bytes counts the process, its messages
  *                                 and, if it was measured (weighed), a fresh snapshot

@@ -59,7 +59,7 @@ extern admin_fn admin_quarantined, admin_lift;
 extern admin_fn admin_reload_status, admin_reload;
 extern admin_fn admin_ring, admin_leave, admin_drain;
 extern admin_fn admin_table, admin_largest_tables;
-extern admin_fn admin_find, admin_largest;
+extern admin_fn admin_find, admin_running, admin_largest;
 extern admin_fn admin_tagged, admin_activate;
 
 /* Sets `owner` to the node whose store has a capability's processes, or to "" for f->store. Blocks. In persistence.c.

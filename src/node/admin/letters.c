@@ -35,12 +35,13 @@ enum spawn_outcome admin_store(struct functions *f, mesh_term args, mesh_buf *re
     if (!named && mesh_match(args, "[]") != MESH_OK)
         return outcome_badarg(result);
     letters_label_store(f->store, label);
-    const bool has_module = named && view_class(f->node, capability.text, module.text) != NULL;
+    const struct class *class = named ? view_class(f->node, capability.text, module.text) : NULL;
+    const bool has_module = class != NULL, is_durable = has_module && class->module->ops.durable;
     const bool has_unsaved = named && f->node != NULL && /* in this order, since an arrival may become kept */
                              (arrivals_has_module(&f->node->runtime, capability.text, module.text) ||
                               unsaved_has_module(&f->node->runtime, capability.text, module.text));
-    return OUTCOME_BUILD(result, "{:ok, %{node: ~s, store: ~s, has_module: ~o, has_unsaved: ~o}}", functions_name(f),
-                         (const char *)label, has_module, has_unsaved);
+    return OUTCOME_BUILD(result, "{:ok, %{node: ~s, store: ~s, has_module: ~o, is_durable: ~o, has_unsaved: ~o}}",
+                         functions_name(f), (const char *)label, has_module, is_durable, has_unsaved);
 }
 
 void letters_label_store(struct store *store, char label[MESH_STORE_LABEL_SIZE])

@@ -1,5 +1,5 @@
-/* The mesh_admin functions find (ids by prefix) and largest (processes by size). They scan the node's processes on a
- * helper thread. There is no index, so they cost nothing until called. */
+/* The mesh_admin functions find (ids by prefix), running (ids of a module) and largest (processes by size). They scan
+ * the node's processes on a helper thread. There is no index, so they cost nothing until called. */
 #include <string.h>
 
 #include "actor/durable/durable.h"
@@ -14,6 +14,7 @@
 #include "base/util/clock.h"
 #include "node/admin/jobs.h"
 #include "node/admin/live_process.h"
+#include "node/admin/view.h"
 
 /* ---- find ---- */
 
@@ -84,6 +85,33 @@ enum spawn_outcome admin_find(struct functions *f, mesh_term args, mesh_buf *res
     rc = rc ? rc
             : mesh_build(result, "%{processes: ~t, more: ~o, has_store: ~o}", list,
                          (bool)(found.count == FUNCTIONS_FOUND_MAX), (bool)(rt->durable->store != NULL));
+    return outcome_of(rc, result);
+}
+
+/* ---- running ---- */
+
+enum { SEARCH_RUNNING_PAGE = 256 };
+
+enum spawn_outcome admin_running(struct functions *f, mesh_term args, mesh_buf *result)
+{
+    struct process_scan scan = {.runtime = &f->node->runtime};
+    struct process_scan_entry p;
+    struct name_argument capability, module;
+    mesh_term names[2], list;
+    if (mesh_match(args, "[~t, ~t, ~u]", &names[0], &names[1], &scan.slot) != MESH_OK ||
+        !arguments_read_name(names[0], &capability) || !arguments_read_name(names[1], &module))
+        return outcome_badarg(result);
+    const struct class *class = view_class(f->node, capability.text, module.text);
+    LOCAL_ITEMS(ids);
+    /* The scan reads ahead, so its slot is a cursor only at the end of a batch. */
+    for (uint32_t count = 0; (count < SEARCH_RUNNING_PAGE || scan.at < scan.count) && process_scan_next(&scan, &p);) {
+        if (p.info.class != class || class->capability->supervised)
+            continue;
+        ITEMS_ADD(&ids, "~b", ((mesh_bytes){p.id, p.info.id_len}));
+        count++;
+    }
+    int rc = items_list(&ids, &list);
+    rc = rc ? rc : mesh_build(result, "{:ok, %{ids: ~t, next: ~u}}", list, scan.slot);
     return outcome_of(rc, result);
 }
 

@@ -81,6 +81,17 @@ sql 'ALTER TABLE mesh_states DROP CONSTRAINT outage'
 await forget_tallies
 [ "$(sql "SELECT count(*) FROM mesh_states WHERE module = 'Tally' AND state IS NOT NULL")" = 0 ] || fail "a state remains"
 
+# Running processes that were never saved are forgotten too, on a node other than the one that is asked.
+"$program" run --cookie mesh --name d@127.0.0.1 --listen 127.0.0.1 --connect a@127.0.0.1 --wait-for 1 --module "$3" \
+    --capability scores --store "$postgres_url" >"$dir/d.out" 2>"$dir/d.err" &
+await grep -q 'is ready' "$dir/d.out"
+score() { "$program" call scores Tally "$1" 5 --cookie mesh --node d@127.0.0.1; }
+first=$(score x)
+run 0 score y
+run 0 "$program" forget scores Tally --yes --cookie mesh --node a@127.0.0.1
+has '^processes forgotten: 2;'
+[ "$(score x)" = "$first" ] || fail "a running process has kept its state"
+
 # A server that hides its connections can be exported and filled, but an import does not assume that nodes have stopped.
 sql 'CREATE ROLE tenant LOGIN; GRANT ALL ON ALL TABLES IN SCHEMA public TO tenant; REVOKE ALL ON pg_stat_activity FROM PUBLIC'
 run 0 "$program" export "$dir/one.jsonl" --id 2 --store "$postgres_url&user=tenant"

@@ -1,4 +1,4 @@
-/* mesh forget: stops a process and deletes its saved state, or does so for all stored processes of a module. */
+/* mesh forget: stops a process and deletes its saved state, or does so for all processes of a module. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -16,8 +16,8 @@ static const char cli_forget_description[] =
     "A durable process keeps its undelivered posts, its returned posts that are dead letters, and the records\n"
     "that detect duplicate posts and idempotency keys. It is not an error if the process does not exist.\n\n"
     "Without ID, it counts the processes of the module that have state in a store. With --yes it forgets them\n"
-    "all, and if no node has the module, also deletes their idempotency keys. It reports the posts that remain,\n"
-    "which only mesh letters deletes.\n";
+    "all, and those that run and have not been saved yet. If no node has the module, it also deletes their\n"
+    "idempotency keys. It reports the posts that remain, which only mesh letters deletes.\n";
 
 struct cli_forget {
     struct client *client;
@@ -65,18 +65,18 @@ static int cli_forget_process(const struct cli_forget *f, const char *id)
 /* ---- A whole module ---- */
 
 /* Counts the ids of a page, and forgets each if `deletes` is set. *last: the cursor, with len 0 at the end. */
-static int cli_forget_page(struct cli_forget *f, mesh_term page, bool deletes, mesh_term *last)
+static int cli_forget_page(struct cli_forget *f, const char *function, mesh_term page, bool deletes, mesh_term *last)
 {
     mesh_term list;
     mesh_bytes id;
     int code = EXIT_DONE;
     *last = (mesh_term){.len = 0};
     if (mesh_match(page, "{:ok, %{ids: ~t}}", &list) != MESH_OK || items_of(list).rc != MESH_OK)
-        return client_bad_reply(f->client, "saved");
+        return client_bad_reply(f->client, function);
     for (struct item_cursor at = items_of(list); code == EXIT_DONE && items_next(&at, last);) {
         LOCAL_BUF(reply);
         if (mesh_match(*last, "~b", &id) != MESH_OK)
-            code = client_bad_reply(f->client, "saved");
+            code = client_bad_reply(f->client, function);
         else if (deletes)
             code = cli_forget_request(f, id, &reply);
         f->processes += code == EXIT_DONE;
@@ -90,11 +90,31 @@ static int cli_forget_each(struct cli_forget *f, const struct stores_store *stor
     for (mesh_term last, args = CLIENT_ARGS(&buf, "[~s, ~s, nil]", f->capability, f->module);;) {
         LOCAL_BUF(reply);
         if (client_call_node(f->client, store->node, "saved", args, &reply) != EXIT_DONE ||
-            cli_forget_page(f, mesh_buf_term(&reply), deletes, &last) != EXIT_DONE)
+            cli_forget_page(f, "saved", mesh_buf_term(&reply), deletes, &last) != EXIT_DONE)
             return EXIT_FAILED;
         if (last.len == 0)
             return EXIT_DONE;
         args = CLIENT_ARGS(&buf, "[~s, ~s, ~t]", f->capability, f->module, last);
+    }
+}
+
+/* A process that is not durable may be in no store until it stops. So this must precede the listing of the stores. */
+static int cli_forget_running(struct cli_forget *f, const struct view_node *node)
+{
+    if (!node->answered ||
+        mesh_match(mesh_buf_term(&node->value), "{:ok, %{has_module: true, is_durable: false}}") != MESH_OK)
+        return EXIT_DONE;
+    for (uint64_t from = 0;;) {
+        LOCAL_BUF(buf);
+        LOCAL_BUF(reply);
+        mesh_term last, args = CLIENT_ARGS(&buf, "[~s, ~s, ~u]", f->capability, f->module, from);
+        if (client_call_node(f->client, node->name, "running", args, &reply) != EXIT_DONE ||
+            cli_forget_page(f, "running", mesh_buf_term(&reply), true, &last) != EXIT_DONE)
+            return EXIT_FAILED;
+        if (last.len == 0)
+            return EXIT_DONE;
+        if (mesh_match(mesh_buf_term(&reply), "{:ok, %{next: ~u}}", &from) != MESH_OK)
+            return client_bad_reply(f->client, "running");
     }
 }
 
@@ -174,6 +194,8 @@ static int cli_forget_module(struct cli_forget *f, bool deletes)
     code = code == EXIT_DONE ? cli_forget_check_saved(c, &stores.view) : code;
     if (code == EXIT_DONE && stores.count == 0)
         code = client_fail(c, "no node has a store");
+    for (size_t i = 0; deletes && i < stores.view.count && code == EXIT_DONE; i++)
+        code = cli_forget_running(f, &stores.view.nodes[i]);
     for (size_t i = 0; i < stores.count && code == EXIT_DONE; i++)
         code = cli_forget_in_store(f, &stores.all[i], deletes);
     stores_fini(&stores);

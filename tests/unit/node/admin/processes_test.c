@@ -526,6 +526,32 @@ static void an_exact_id_is_found_among_prefix_matches(void **state)
     kept_close(&k);
 }
 
+static void pages_of_running_processes_omit_none(void **state)
+{
+    enum { RUNNING = 700 };
+    struct kept k;
+    char text[64];
+    uint32_t from = 0, found = 0, pages = 0;
+    (void)state;
+    kept_open(&k, true);
+    for (int i = 0; i < RUNNING; i++) {
+        snprintf(text, sizeof text, "u%d", i);
+        add(&k, i % 10 == 0 ? "Keeper" : "Agent", text);
+    }
+    for (uint32_t count = 1; count > 0; found += count, pages++) {
+        mesh_term ids;
+        snprintf(text, sizeof text, "[\"test\", \"Agent\", %u]", from);
+        const mesh_term page = admin_call(&k.client, "running", text);
+        assert_int_equal(mesh_match(page, "{:ok, %{ids: ~t, next: ~u}}", &ids, &from), MESH_OK);
+        count = (uint32_t)length_of(ids);
+    }
+    assert_int_equal(found, RUNNING - RUNNING / 10);
+    assert_true(pages > 2);
+    matches(&k, "running", "[\"test\", \"Missing\", 0]", "{:ok, %{ids: []}}");
+    admin_call_refused(&k.client, "running", "[\"test\", \"Agent\", nil]", "badarg");
+    kept_close(&k);
+}
+
 static void a_suspended_process_is_stopped(void **state)
 {
     static const char x[] = "[\"test\", \"Keeper\", \"x\"]";
@@ -664,6 +690,7 @@ int main(void)
         cmocka_unit_test(store_jobs_leave_room_for_other_jobs),
         cmocka_unit_test(active_and_passivated_processes_are_found),
         cmocka_unit_test(an_exact_id_is_found_among_prefix_matches),
+        cmocka_unit_test(pages_of_running_processes_omit_none),
         cmocka_unit_test(a_suspended_process_is_stopped),
         cmocka_unit_test(crashes_are_listed_and_logged),
         cmocka_unit_test(quarantined_ids_are_listed_and_lifted),
