@@ -129,6 +129,7 @@ static struct scope *groups_create_scope(struct groups *g, const char *name)
                                      .ref_word = GROUPS_REF_WORD,
                                      .shared = &g->shared,
                                      .max_own_groups = g->rt->max_relations,
+                                     .max_message = g->rt->options.max_message,
                                      .key = g->key};
     s->pg = pg_create(&config);
     s->next = g->scopes;

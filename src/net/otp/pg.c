@@ -12,8 +12,9 @@
 #include "base/util/log/limits.h"
 
 enum {
-    PG_BATCH_MAX = 4096,      /* maximum pids per group in one message */
-    PG_SYNC_BYTES = 256 << 10 /* approximate size limit of a sync; the rest follows as joins */
+    PG_BATCH_BYTES = 256 << 10, /* of the names and pids in one message, unless max_message is less */
+    PG_BATCH_MIN = 32,          /* pids beside a long name; they fit into a link's allowance beyond max_message */
+    PG_PID_BYTES = 16           /* at most, of an encoded pid without its node's name */
 };
 
 /* ---- lifecycle --------------------------------------------------------------------------------------------------- */
@@ -22,6 +23,8 @@ struct pg *pg_create(const struct pg_config *config)
 {
     struct pg *pg = must_calloc(1, sizeof *pg);
     pg->config = *config;
+    if (config->max_message == 0 || config->max_message > PG_BATCH_BYTES)
+        pg->config.max_message = PG_BATCH_BYTES;
     list_init(&pg->peers);
     list_init(&pg->self.sets);
     return pg;
@@ -169,12 +172,20 @@ static int pg_put_numbers(const struct pg *pg, mesh_buf *out, const uint64_t *nu
     return rc ? rc : mesh_put_empty(out);
 }
 
+/* Returns how many local pids fit into a message that has `used` bytes. */
+static uint32_t pg_room_for_pids(const struct pg *pg, size_t used)
+{
+    const size_t max = pg->config.max_message, each = PG_PID_BYTES + service_self(pg->config.service).len;
+    return used < max ? (uint32_t)((max - used) / each) : 0;
+}
+
 /* Sends the members of one group as join messages of bounded size. */
 static void pg_send_joins(const struct pg *pg, const struct pg_peer *p, const struct pg_member_set *s)
 {
     const mesh_pid self = pg_self(pg);
-    for (uint32_t at = 0; at < s->numbers.count; at += PG_BATCH_MAX) {
-        const uint32_t left = s->numbers.count - at, count = left < PG_BATCH_MAX ? left : PG_BATCH_MAX;
+    const uint32_t room = pg_room_for_pids(pg, s->group->len), batch = room > PG_BATCH_MIN ? room : PG_BATCH_MIN;
+    for (uint32_t at = 0; at < s->numbers.count; at += batch) {
+        const uint32_t left = s->numbers.count - at, count = left < batch ? left : batch;
         LOCAL_BUF(pids);
         LOCAL_BUF(message);
         int built = pg_put_numbers(pg, &pids, s->numbers.numbers + at, count);
@@ -190,7 +201,7 @@ static int pg_put_sets(struct pg *pg, mesh_buf *out)
     LOCAL_ITEMS(sets);
     for (struct list *at = pg->self.sets.next; at != &pg->self.sets; at = at->next) {
         struct pg_member_set *s = (struct pg_member_set *)at;
-        s->late = s->numbers.count > PG_BATCH_MAX || sets.all.len > PG_SYNC_BYTES;
+        s->late = s->numbers.count > pg_room_for_pids(pg, sets.all.len + s->group->len);
         if (s->late)
             continue;
         LOCAL_BUF(pids);
@@ -424,7 +435,8 @@ static int pg_leave_batch(struct pg *pg, uint64_t number, mesh_buf *list)
 {
     const struct pg_group *g;
     LOCAL_ITEMS(groups);
-    while (groups.all.len < PG_SYNC_BYTES && (g = pg_any_group(pg, number)) != NULL) {
+    while ((g = pg_any_group(pg, number)) != NULL &&
+           (groups.all.len == 0 || groups.all.len + g->len <= pg->config.max_message)) {
         ITEMS_ADD(&groups, "~t", pg_group_term(g));
         (void)pg_remove_local(pg, pg_group_term(g), number);
     }

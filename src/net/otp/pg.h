@@ -38,6 +38,7 @@ struct pg_config {
     uint32_t ref_word;             /* reserved third word of the scope's references */
     struct pg_shared *shared;      /* must outlive the scope */
     uint32_t max_own_groups;       /* of one local process; 0: no limit */
+    uint32_t max_message;          /* bytes; longer lists are sent in several messages. 0: no limit */
     struct siphash_key key;        /* random */
 };
 

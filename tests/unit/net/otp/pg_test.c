@@ -11,7 +11,7 @@
 #include "support/check.h"
 #include "support/limits.h"
 
-enum { NODES = 3, SCOPE = 32, QUEUE = 1 << 14 };
+enum { NODES = 3, SCOPE = 32, QUEUE = 1 << 14, MAX_MESSAGE = 8192 };
 
 struct node {
     struct service service;
@@ -53,6 +53,7 @@ static void put(struct node *to, const char *from, enum control_kind kind, mesh_
 static void on_send(void *context, mesh_bytes peer, const struct control *c)
 {
     const struct node *n = context;
+    assert_in_range(c->message.len, 0, MAX_MESSAGE + 512); /* links allow for the envelope */
     put(node_of(peer), n->service.self, c->kind, c->kind == CONTROL_MONITOR ? c->ref : c->message);
 }
 
@@ -65,6 +66,7 @@ static void start(struct node *n)
                                      .number = ++n->lives << 32 | SCOPE,
                                      .ref_word = 2,
                                      .shared = &n->shared,
+                                     .max_message = MAX_MESSAGE,
                                      .key = {1, 2}};
     n->pg = pg_create(&config);
     for (size_t i = 0; i < NODES; i++)
@@ -200,9 +202,13 @@ static void a_large_scope_sends_all_members(void **state)
         snprintf(group, sizeof group, "%d", (int)i);
         join(&nodes[0], ":many", i);
         join(&nodes[0], group, i);
+        join(&nodes[0], group, MANY + 1);
     }
     settle();
     start(&nodes[1]);
+    settle();
+    assert_int_equal(pg_count(nodes[1].pg).members, 3 * MANY);
+    pg_process_exited(nodes[0].pg, MANY + 1);
     settle();
     assert_int_equal(pg_count(nodes[1].pg).members, 2 * MANY);
     assert_string_equal(members(&nodes[1], "10000"), "a 10000");
