@@ -1,7 +1,9 @@
 /* Outgoing remote function calls, sent as a gen_call to the peer's rex process, which all OTP versions support.
  *
- *    request  {'$gen_call', {Pid, N}, {call, Module, Function, Args, Leader}}
+ *    request  {'$gen_call', {Pid, N}, {call, Module, Function, Args, user}}
  *    reply    {N, Value}, or {N, {badrpc, Reason}}
+ *
+ * `user` gives the function its own node's group leader. With one on this node, OTP's logger would drop its events.
  *
  * A call to the local node uses the same messages, so it reaches only the remotely callable functions. */
 #include <string.h>
@@ -82,15 +84,11 @@ void rpc_fail(struct join *j, const char *name, int error)
 
 int rpc_write(struct join *j, uint64_t pid, const char *module, const char *function, mesh_term args, mesh_buf *out)
 {
-    const struct service *s = &j->system.service;
     LOCAL_BUF(from);
-    LOCAL_BUF(leader);
-    int rc = service_put_pid(s, &from, pid);
-    if (rc == MESH_OK)
-        rc = service_put_pid(s, &leader, PIDS_SERVICES + SYSTEM_LEADER);
+    const int rc = service_put_pid(&j->system.service, &from, pid);
     return rc ? rc
-              : mesh_build(out, "{:\"$gen_call\", {~t, ~i}, {:call, ~a, ~a, ~t, ~t}}", mesh_buf_term(&from),
-                           (int64_t)(pid >> 32), mesh_str(module), mesh_str(function), args, mesh_buf_term(&leader));
+              : mesh_build(out, "{:\"$gen_call\", {~t, ~i}, {:call, ~a, ~a, ~t, :user}}", mesh_buf_term(&from),
+                           (int64_t)(pid >> 32), mesh_str(module), mesh_str(function), args);
 }
 
 /* link is NULL for the local node. */

@@ -293,6 +293,18 @@ static void c_calls_a_beam(void **state)
     ask_beam(s, "timer", "sleep", "[60000]", 50, MESH_ETIMEOUT, NULL);
 }
 
+/* OTP's logger drops the events of a process whose group leader is on another node. */
+static void a_called_function_has_a_local_group_leader(void **state)
+{
+    const struct stage *s = *state;
+    mesh_buf value;
+    mesh_pid leader;
+    assert_int_equal(mesh_rpcf(s->c, BEAM, "erlang", "group_leader", PATIENCE_MS, &value, "[]"), MESH_OK);
+    assert_int_equal(mesh_match(mesh_buf_term(&value), "~p", &leader), MESH_OK);
+    assert_string_equal(leader.node, BEAM);
+    mesh_buf_fini(&value);
+}
+
 /* Who sends or asks for too much is told, and the connection stays. */
 static void oversized_message_is_rejected_without_disconnecting(void **state)
 {
@@ -467,6 +479,7 @@ int main(void)
                                        cmocka_unit_test(async_calls_and_multicall_are_served),
                                        cmocka_unit_test(reply_after_a_timeout_is_dropped),
                                        cmocka_unit_test(c_calls_a_beam),
+                                       cmocka_unit_test(a_called_function_has_a_local_group_leader),
                                        cmocka_unit_test(oversized_message_is_rejected_without_disconnecting),
                                        cmocka_unit_test(unexported_function_is_undef),
                                        cmocka_unit_test(standard_monitoring_calls_are_served),
