@@ -24,6 +24,7 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
+#include "node/core/services/rights.h"
 #include "node/transport/join.h"
 
 enum { STOP_TIMEOUT_MS = 9500 /* the caller times out after 10 s */ };
@@ -220,6 +221,12 @@ static enum spawn_outcome join_elixir_stop_actors(void *context, const struct sp
     size_t count = 0;
     if (!elixir_read_stop(call->args, &sets, &count))
         return outcome_badarg(result);
+    for (size_t i = 0; i < count; i++) {
+        if (!rights_may_serve(j->node->rights, call->peer, sets[i].capability)) {
+            free(sets);
+            return outcome_of(mesh_build(result, "{:error, :denied}"), result);
+        }
+    }
     struct join_elixir_stopping *s = must_calloc(1, sizeof *s);
     struct yield_shards *shards = must_calloc(count + 1, sizeof *shards);
     *s = (struct join_elixir_stopping){.join = j, .token = call->token};

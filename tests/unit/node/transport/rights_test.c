@@ -88,6 +88,23 @@ static void unauthorized_peers_cannot_call(void **state)
     assert_int_equal(act_number(nodes[FRIEND], "a", act_add, NULL), 2);
 }
 
+/* Elixir Mesh asks for this before it takes over shards. The right to call is not enough. */
+static void unauthorized_peers_cannot_stop_processes(void **state)
+{
+    mesh_buf value;
+    (void)state;
+    assert_int_equal(act_number(nodes[SERVER], "b", act_add, NULL), 1);
+    for (int i = FRIEND; i <= STRANGER; i++) {
+        assert_int_equal(mesh_rpcf(nodes[i], "server@127.0.0.1", "Elixir.Mesh.Cluster.Rebalancing",
+                                   "stop_actors_for_shards_local", PATIENCE_MS, &value, "[[{0, :open}, {~u, :test}]]",
+                                   mesh_shard_for(mesh_str("b"))),
+                         MESH_OK);
+        assert_int_equal(mesh_match(mesh_buf_term(&value), "{:error, :denied}"), MESH_OK);
+        mesh_buf_fini(&value);
+    }
+    assert_int_equal(act_number(nodes[SERVER], "b", act_add, NULL), 2);
+}
+
 static void unauthorized_servers_are_ignored(void **state)
 {
     (void)state;
@@ -134,8 +151,9 @@ static void first_version_options_are_accepted(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(unauthorized_peers_cannot_call), cmocka_unit_test(unauthorized_servers_are_ignored),
-        cmocka_unit_test(rules_need_valid_syntax_and_tls), cmocka_unit_test(first_version_options_are_accepted)};
+        cmocka_unit_test(unauthorized_peers_cannot_call), cmocka_unit_test(unauthorized_peers_cannot_stop_processes),
+        cmocka_unit_test(unauthorized_servers_are_ignored), cmocka_unit_test(rules_need_valid_syntax_and_tls),
+        cmocka_unit_test(first_version_options_are_accepted)};
     certificates_begin();
     certificates_authority("ca");
     certificates_named("bank", "127.0.0.1", "bank", "ca", -1, 1);
