@@ -42,6 +42,10 @@ enum fate process_after_handler(struct runtime *rt, struct coroutine *c, struct 
 enum fate process_handle_signal(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                                 struct message *m);
 
+/* Applies the queued links and monitors of a process that is ending, so that they get its reason and not :noproc. The
+ * other messages stay in the mailbox, in order. Owner only. */
+void process_take_relations(struct runtime *rt, struct worker *w, struct actor *a);
+
 /* Answers a request of OTP's sys (sys.c). */
 void sys_handle(struct mesh_process *self, mesh_from from, mesh_term request);
 

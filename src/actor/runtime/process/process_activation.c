@@ -265,12 +265,12 @@ static struct message *process_take_mailbox(struct actor *a)
 
 void process_lost(struct runtime *rt, struct actor *a, mesh_term reason)
 {
+    atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);
     deferred_reply_fail_all(rt, NULL, a);
     for (struct message *next, *m = process_take_mailbox(a); m != NULL; m = next) {
         next = (struct message *)m->item.next;
         process_refuse(rt, NULL, a->class, m, process_error_behind(m, MESH_ECRASHED), reason);
     }
-    atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);
     process_notify_exit(rt, NULL, a, reason);
 }
 
@@ -295,8 +295,10 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
     struct message *refused = e->error != MESH_OK ? process_take_mailbox(a) : NULL;
     if (kind->on_dropped != NULL)
         kind->on_dropped(rt, a, e->failed, refused);
-    deferred_reply_fail_all(rt, w, a);
     atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);
+    deferred_reply_fail_all(rt, w, a);
+    if (e->error == MESH_OK) /* otherwise they are refused with the reason */
+        process_take_relations(rt, w, a);
     process_notify_exit(rt, w, a, e->reason);
     if (!dormant)
         stats_count(worker_stats(w, class_index_of(class)), e->counter);

@@ -218,6 +218,46 @@ static void process_update_relation(struct actor *a, const struct message *m)
     }
 }
 
+/* Applies m if it changes a relation of this activation, and returns whether it did. A call from another node is not
+ * handled any more, which its monitor reports as :noproc, so that the caller may repeat it. */
+static bool process_apply_queued(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m)
+{
+    const bool relates = m->kind == MESSAGE_MONITOR || m->kind == MESSAGE_DEMONITOR || m->kind == MESSAGE_LINK ||
+                         m->kind == MESSAGE_UNLINK;
+    const bool is_pid_call = message_has_trait(m, HAS_TICKET) && m->waiter == WAITER_PID_CALL;
+    if ((!relates && !is_pid_call) || m->pid != actor_number(a))
+        return false;
+    uint8_t space[MESSAGE_INLINE];
+    if (relates)
+        process_update_relation(a, m);
+    else if (m->ref != 0 && a->relations != NULL && relation_remove(&a->relations->watchers, m->from, m->ref))
+        signal_push_reliably(
+            rt, w, m->from,
+            (struct signal){
+                .kind = MESSAGE_DOWN, .from = m->pid, .ref = m->ref, .term = process_atom_term("noproc", space)});
+    return relates;
+}
+
+void process_take_relations(struct runtime *rt, struct worker *w, struct actor *a)
+{
+    struct message *arrived = actor_take(a);
+    for (struct message **at = &a->pending; *at != NULL || arrived != NULL;) {
+        if (*at == NULL) {
+            *at = arrived;
+            arrived = NULL;
+        }
+        struct message *m = *at;
+        if (!process_apply_queued(rt, w, a, m)) {
+            at = (struct message **)&m->item.next;
+            continue;
+        }
+        *at = (struct message *)m->item.next;
+        atomic_fetch_sub_explicit(&a->queued, 1, memory_order_relaxed);
+        signal_settled(rt, m);
+        message_unref(rt, w, m);
+    }
+}
+
 /* Links to a remote supervisor, whose pid is the body of m. */
 static int process_link_remote_parent(struct coroutine *c, struct actor *a, const struct message *m)
 {

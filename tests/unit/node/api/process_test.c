@@ -438,6 +438,34 @@ static void test_normal_end_of_a_link(void **state)
     assert_int_equal(script_count(&script.terminates), 1);
 }
 
+/* Stops once its call, which is parked in s->arg, is answered. */
+static int wait_and_stop(struct scene *s)
+{
+    const int rc = act_call(s->node, "parking", act_park, s->arg, NULL);
+    return rc == MESH_OK ? act_stop(s) : rc;
+}
+
+/* The link and the monitor are still in the mailbox when the process stops. */
+static void test_normal_end_of_a_busy_process(void **state)
+{
+    (void)state;
+    static struct parked parked = PARKED_INIT;
+    static struct outcome busy = {.gate = GATE_INIT};
+    mesh_pid b = pid_of("b");
+    assert_int_equal(act_number(node, "a", act_add, NULL), 1);
+    call_later("b", wait_and_stop, &parked, &busy);
+    gate_await(&parked.gate, 1);
+    assert_int_equal(act_call(node, "a", join, &b, NULL), MESH_OK);
+    assert_int_equal(act_cast(node, "b", act_add, NULL), MESH_OK);
+    assert_int_equal(act_call(node, "watcher", watch, &b, NULL), MESH_OK);
+    assert_int_equal(reply_number(parked.from[0], 0), MESH_OK);
+    check_outcome(&busy, MESH_OK, ":ok");
+    script_await(&script.infos, 1);
+    assert_int_equal(mesh_match(script.info[0], "{:DOWN, _, :process, _, :normal}"), MESH_OK);
+    assert_int_equal(act_number(node, "b", act_add, NULL), 2); /* the cast has reached the next activation */
+    assert_int_equal(act_number(node, "a", act_add, NULL), 2);
+}
+
 static void test_trapped_link(void **state)
 {
     (void)state;
@@ -577,6 +605,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_link, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_link_works_both_ways, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_normal_end_of_a_link, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_normal_end_of_a_busy_process, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_trapped_link, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_unlink, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_link_to_a_missing_process, set_up, tear_down),
