@@ -167,6 +167,8 @@ bool remote_client_on_down(struct remote *f, struct worker *w, mesh_bytes peer, 
         remote_client_complete(f, w, a, MESH_ENOPROCESS, (mesh_term){0});
     else if (mesh_match(c->message, ":system_limit") == MESH_OK)
         remote_client_complete(f, w, a, MESH_EBUSY, (mesh_term){0});
+    else if (mesh_match(c->message, ":noreply") == MESH_OK)
+        remote_client_complete(f, w, a, MESH_ENOREPLY, (mesh_term){0});
     else if (mesh_match(c->message, ":noconnection") == MESH_OK)
         remote_client_complete(f, w, a, MESH_ELOST, (mesh_term){0});
     else

@@ -1,8 +1,8 @@
 /* Incoming gen_server and sys requests from other nodes, to local processes and to the registered name `mesh`.
  *
  * A reply is sent by the thread that produces it, so it precedes the DOWN of a process that replies and exits. As in
- * OTP, a failed call to a process gets no reply: the caller's monitor reports the exit. The name `mesh` replies to
- * every call, and to sys requests with an error:
+ * OTP, a failed call to a process gets no reply: the caller's monitor reports the exit, or fires by itself if a
+ * living process refuses or drops the call. The name `mesh` replies to every call, and to sys requests with an error:
  *
  *      {call, …}             {ok, Pid, Reply} | {error, Reason}; see named_request.h
  *      {cast, …}             sent as a cast; no reply, so a failure is logged
@@ -168,8 +168,8 @@ static void remote_report_cycle(const struct incoming_call *a, mesh_term ring)
 static void remote_on_process_reply(void *context, int error, const mesh_result *result)
 {
     struct incoming_call *a = context;
+    const struct service_call call = remote_service_call_of(a);
     if (error == MESH_OK) {
-        const struct service_call call = remote_service_call_of(a);
         mesh_term answer = result->value;
         if (a->plain_state)
             mesh_match(result->value, "{:ok, ~t}", &answer);
@@ -177,6 +177,8 @@ static void remote_on_process_reply(void *context, int error, const mesh_result 
         service_reply_term(&a->remote->service, service_node(call.from), a->number, &call, answer);
     } else if (error == MESH_ECYCLE) {
         remote_report_cycle(a, result->value);
+    } else if ((error == MESH_EBUSY || error == MESH_ENOREPLY) && route_is_alive(a->remote->runtime, a->number)) {
+        remote_reject_call(a->remote, NULL, &call, error);
     }
     remote_free_incoming(a);
 }
@@ -192,10 +194,8 @@ static int remote_call_process(struct remote *f, struct worker *w, uint64_t numb
 {
     const bool durable = kind == MESSAGE_CALL && remote_server_is_durable(f, number);
     struct incoming_call *a = remote_create_incoming(f, number, durable, call);
-    if (a == NULL) {
-        remote_reject_call(f, w, call);
+    if (a == NULL)
         return MESH_EBUSY;
-    }
     a->plain_state = kind == MESSAGE_SYSTEM && remote_expects_plain_state(call);
     struct signal signal = {.kind = kind, .context = a, .term = call->request, .trace = trace};
     remote_attach_monitor(f, call, &signal);
@@ -211,10 +211,11 @@ bool remote_serve_process(struct remote *f, struct worker *w, uint64_t number, m
     struct service_call call;
     struct signal signal = {.kind = MESSAGE_INFO, .term = message};
     int rc;
-    if (service_is_call(message, &call)) {
-        rc = remote_call_process(f, w, number, MESSAGE_CALL, &call, trace);
-    } else if (service_is_system(message, &call)) {
-        rc = remote_call_process(f, w, number, MESSAGE_SYSTEM, &call, NULL);
+    const bool is_call = service_is_call(message, &call);
+    if (is_call || service_is_system(message, &call)) {
+        rc = remote_call_process(f, w, number, is_call ? MESSAGE_CALL : MESSAGE_SYSTEM, &call, is_call ? trace : NULL);
+        if (rc == MESH_EBUSY)
+            remote_reject_call(f, w, &call, rc);
     } else {
         if (mesh_match(message, "{:\"$gen_cast\", ~t}", &signal.term) == MESH_OK) {
             signal.kind = MESSAGE_CAST;

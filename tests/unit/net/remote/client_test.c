@@ -130,6 +130,7 @@ static void test_down_reason_maps_to_error(void **state)
     } ends[] = {{":noproc", "nil", MESH_ENOPROCESS},
                 {":noconnection", "nil", MESH_ELOST},
                 {":normal", ":normal", MESH_ECRASHED},
+                {":noreply", "nil", MESH_ENOREPLY},
                 {"{:boom, [1]}", "{:boom, [1]}", MESH_ECRASHED}};
     const mesh_pid b = beam(1), from = asking();
     label(&b, "b");

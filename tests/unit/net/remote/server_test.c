@@ -252,17 +252,57 @@ static void test_reply_precedes_down(void **state)
     expect_nothing();
 }
 
+static void test_dropped_call(void **state)
+{
+    (void)state;
+    static struct parked parked = PARKED_INIT;
+    mesh_pid x = pid_of("x"), b = caller();
+    assert_true(come_monitor(&b, &x, 1));
+    assert_true(come_act_call(&b, &x, act_park, &parked));
+    gate_await(&parked.gate, 1);
+    assert_int_equal(mesh_from_drop(parked.from[0]), MESH_OK);
+    expect("beam@host down x b ref1 :noreply");
+    act_on("x", act_trap, NULL);
+    expect_counts(0, 0);
+    expect_nothing();
+}
+
+static int hold_and_stop(struct scene *s)
+{
+    const int rc = act_hold(s);
+    return rc == MESH_OK ? mesh_stopf(s->self, ":normal") : rc;
+}
+
+/* A queued monitor gets the real reason, unless it belongs to a call that the process has not handled. */
+static void test_stop_with_queued_monitors(void **state)
+{
+    (void)state;
+    static struct gate inside = GATE_INIT, go = GATE_INIT;
+    struct gate *gates[] = {&inside, &go};
+    mesh_pid x = pid_of("x"), b = caller();
+    assert_true(come_act_call(&b, &x, hold_and_stop, gates));
+    gate_await(&inside, 1);
+    assert_true(come_monitor(&b, &x, 1));
+    assert_true(come_act_call(&b, &x, act_ok, NULL));
+    assert_true(come_monitor(&b, &x, 2));
+    gate_add(&go);
+    expect(answer("x", 1, ":ok"));
+    expect("beam@host down x b ref1 :noproc");
+    expect("beam@host down x b ref2 :normal");
+    expect_nothing();
+}
+
 /* A process that exits with deferred replies sends remote callers no reply. */
 static void test_exit_without_reply(void **state)
 {
     (void)state;
     struct parked parked = PARKED_INIT;
     mesh_pid x = pid_of("x"), b = caller();
-    assert_true(come_monitor(&b, &x, 3));
+    assert_true(come_monitor(&b, &x, 1)); /* that of the call */
     assert_true(come_act_call(&b, &x, act_park, &parked));
     gate_await(&parked.gate, 1);
     assert_true(come_exit2(&b, &x, ":boom"));
-    expect("beam@host down x b ref3 :boom");
+    expect("beam@host down x b ref1 :boom");
     script_await(&script.terminates, 1);
     assert_int_equal(reply_number(parked.from[0], 1), MESH_EREPLIED);
     expect_nothing();
@@ -370,7 +410,10 @@ static void test_full_mailbox(void **state)
     assert_true(come_act_call(&b, &x, act_hold, gates));
     gate_await(&inside, 1);
     assert_true(come_act_call(&b, &x, act_ok, NULL));
+    assert_true(come_monitor(&b, &x, 1));
     assert_true(come_act_call(&b, &x, act_ok, NULL));
+    expect("beam@host down small b ref1 :system_limit");
+    expect_counts(0, 0);
     assert_true(come_send(&x, ":info"));
     assert_int_equal(dropped(), 2);
     gate_add(&go);
@@ -694,6 +737,8 @@ int main(void)
         TEST(test_monitor_reports_crash),
         TEST(test_deferred_reply),
         TEST(test_reply_precedes_down),
+        TEST(test_dropped_call),
+        TEST(test_stop_with_queued_monitors),
         TEST(test_exit_without_reply),
         TEST(test_bounds),
         TEST(test_durable_call_limit),
