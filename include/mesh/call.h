@@ -1,8 +1,8 @@
 /* Calls and casts: sending messages to processes (actors), and replying.
  *
  * A request addresses a process by (capability, module, id) and starts it if it is not running. Delivery is at most
- * once. Every call ends with exactly one reply or one error, at most 100 ms after its deadline. Messages from one
- * sender to one process arrive in order, even while the process moves to another node; docs/reference/processes.md
+ * once. Every call ends with exactly one reply or one error, at most 100 ms after its deadline. The casts and calls
+ * of one sender to one id arrive in order, even while the process moves to another node; docs/reference/processes.md
  * lists the exceptions.
  *
  * Every term argument is validated first. If it is malformed (MESH_EBADTERM) or larger than the node's max_message
@@ -177,7 +177,7 @@ static inline mesh_server mesh_server_global(mesh_term name)
  * result: as for mesh_call. result->pid is the server's if it was called by pid or by global name.
  *
  * Errors after which the call had no effect: MESH_EINVAL (NULL, or not exactly one of pid, name and global is set),
- * MESH_EBADNAME, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS (no such process or name), MESH_EBUSY (the local mailbox
+ * MESH_EBADNAME, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS (no such process or name), MESH_EBUSY (the mailbox
  * or the queue for the link is full), MESH_ESUSPENDED, MESH_ECONTEXT, MESH_ECYCLE, MESH_ENOMEM, MESH_ENOTSAVED. As in
  * OTP, a remote server that exits with the reason :noproc or :system_limit looks as if it had rejected the call.
  *

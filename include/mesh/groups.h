@@ -23,7 +23,8 @@ extern "C" {
  * versa. Set `pubsub` in mesh_cluster_options to the name of that application's PubSub.
  *
  * A message is sent to each node once, however many subscribers the node has. Delivery is at most once, and in order
- * for each sender. A topic is up to MESH_TOPIC_MAX arbitrary bytes; in Elixir it is a binary. */
+ * for each sender, but a later cast or call can overtake it. A topic is up to MESH_TOPIC_MAX arbitrary bytes; in Elixir
+ * it is a binary. */
 
 /* The maximum length of a topic, in bytes. */
 enum { MESH_TOPIC_MAX = 4096 };
