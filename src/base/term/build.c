@@ -8,6 +8,7 @@
 #include "base/term/fields.h"
 #include "base/term/head.h"
 #include "base/term/local_buf.h"
+#include "base/term/order.h"
 #include "base/term/pattern.h"
 #include "base/term/wire.h"
 
@@ -245,6 +246,8 @@ static int build_general(struct mesh_pattern *site, size_t *column, mesh_buf *bu
     if (!error)
         error = p->flags & PATTERN_HAS_STRUCT ? build_with_structs(p, program.code, program.len, &at, buf, args)
                                               : build_term(p, program.code, program.len, &at, buf, args);
+    if (!error && p->flags & PATTERN_HAS_TAIL)
+        error = list_join(buf);
     if (!error && p->flags & PATTERN_HAS_KEY_HOLE)
         error = build_check_keys(p, &at, buf);
     if (error == MESH_EINVAL)

@@ -3,9 +3,8 @@
  * There is no recursion: a depth-limited stack has a frame per open container. The first frames and keys are on the C
  * stack; the rest are on the heap, in proportion to the input.
  *
- * When a map ends, its keys are sorted to find duplicates in O(n log n). All comparisons share a budget that is linear
- * in the input's length. Normal terms use little of it; keys crafted to compare slowly (maps nested in keys) exhaust
- * it. */
+ * When a map ends, its keys are sorted to find duplicates in O(n log n). All comparisons share a budget of that
+ * order. Only keys crafted to compare slowly (maps nested deeply in keys) exhaust it. */
 #include <stdlib.h>
 
 #include "base/term/head.h"
@@ -257,7 +256,7 @@ int mesh_term_check(const void *data, size_t len, const mesh_limits *limits, siz
     c.end = c.data + len;
     c.limits.depth = term_check_limit_or(limits->depth, MESH_TERM_MAX_DEPTH, MESH_TERM_MAX_DEPTH);
     c.limits.elements = term_check_limit_or(limits->elements, MESH_TERM_MAX_ELEMENTS, UINT32_MAX);
-    c.order = (struct order){(1u << 16) + 8 * (uint64_t)len, MESH_OK};
+    c.order = order_for_keys(len);
     c.elements = c.depth = c.key_count = 0;
     c.keys = c.local_keys;
     c.key_cap = sizeof c.local_keys / sizeof *c.local_keys;

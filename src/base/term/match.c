@@ -341,7 +341,7 @@ static int match_pattern(const struct mesh_pattern *p, const uint8_t *code, size
             return pattern_reject_argument(p, column, i);
     if (term->len == 0)
         return MESH_ENOMATCH;
-    if (p->flags == 0 && match_try_linear(&m, code, len, term)) {
+    if ((p->flags & ~PATTERN_HAS_TAIL) == 0 && match_try_linear(&m, code, len, term)) {
         for (uint32_t i = 0; i < p->count; i++)
             match_write_capture(&args[i], &m.capture[i]);
         return MESH_OK;

@@ -10,6 +10,14 @@ struct order {
     int error; /* MESH_ETOOBIG (budget exhausted) or MESH_ENOMEM; results are then meaningless */
 };
 
+/* The budget for finding duplicate keys in len bytes. A sort compares each key about log2(len) times, and a comparison
+ * of ordinary keys, such as structs, costs about one unit per byte. */
+static inline struct order order_for_keys(size_t len)
+{
+    const uint64_t passes = (uint64_t)(64 - __builtin_clzll(len | 1));
+    return (struct order){(1u << 16) + 2 * passes * len, MESH_OK};
+}
+
 /* Subtracts cost from the budget. Returns false, and sets the error, if the budget is exhausted. */
 static inline bool order_spend(struct order *o, uint64_t cost)
 {
@@ -61,5 +69,11 @@ void list_start(struct list_iterator *l, const struct head *h, const uint8_t *en
 /* Advances the iterator. For an element or an improper tail, l->at points to it and the caller must skip it. A
  * character (stored in *c) and the final [] are consumed. Malformed bytes yield LIST_END. */
 enum list_step list_next(struct list_iterator *l, uint8_t *c);
+
+/* Rewrites the term in buf so that [1 | [2]] becomes [1, 2]: mesh_read_list sees only a list's first segment, and each
+ * further one counts as a level of depth. Accepts any bytes, and leaves malformed ones unchanged. Lists within more
+ * than LIST_JOIN_DEPTH lists are copied as they are. Errors: those of mesh_buf_reserve. */
+enum { LIST_JOIN_DEPTH = 64 };
+int list_join(mesh_buf *buf);
 
 #endif

@@ -14,6 +14,7 @@ enum {
     PATTERN_HAS_ANY = 1,      /* contains `_`: cannot build */
     PATTERN_HAS_KEY_HOLE = 2, /* has a hole in a map key: cannot match */
     PATTERN_HAS_STRUCT = 4,   /* contains ~m: takes no fast path */
+    PATTERN_HAS_TAIL = 8,     /* contains `|`: a build joins the segments of its lists */
 };
 
 enum { PATTERN_EMPTY, PATTERN_FILLING, PATTERN_READY, PATTERN_TOO_LONG };

@@ -2,6 +2,7 @@
  * merge sort, so crafted keys cannot make it worse than O(n log n). */
 #include <stdlib.h>
 
+#include "base/term/local_buf.h"
 #include "base/term/order.h"
 #include "base/term/wire.h"
 
@@ -189,4 +190,48 @@ enum list_step list_next(struct list_iterator *l, uint8_t *c)
             return LIST_TAIL;
         list_start(l, &h, l->end);
     }
+}
+
+/* Appends the elements of an Erlang string, and the tail that it implies. */
+static int term_sort_put_characters(mesh_buf *out, const struct head *h)
+{
+    int error = MESH_OK;
+    for (uint32_t i = 0; i < h->count && !error; i++)
+        error = mesh_put_uint(out, h->data[i]);
+    return error ? error : mesh_put_empty(out);
+}
+
+int list_join(mesh_buf *buf)
+{
+    struct {
+        size_t count_at; /* in out */
+        uint64_t after;  /* the value of `unread` at the list's tail */
+    } open[LIST_JOIN_DEPTH];
+    const uint8_t *at = buf->data, *end = at + buf->len;
+    uint32_t depth = 0;
+    int error = MESH_OK;
+    struct head h;
+    LOCAL_BUF(out);
+    for (uint64_t unread = 1; unread-- > 0 && !error; unread += head_children(&h), at = h.next) {
+        if (head_read(at, end, &h) != MESH_OK)
+            return MESH_OK;
+        const bool is_tail = depth > 0 && open[depth - 1].after == unread;
+        if (is_tail && h.type == MESH_TYPE_LIST) {
+            uint8_t *count = out.data + open[depth - 1].count_at;
+            store_be32(count, load_be32(count) + h.count);
+            error = head_is_string(&h) ? term_sort_put_characters(&out, &h) : MESH_OK;
+            depth -= head_is_string(&h);
+            continue;
+        }
+        depth -= is_tail;
+        if (h.tag == TAG_LIST && depth < LIST_JOIN_DEPTH) {
+            open[depth].count_at = out.len + 1;
+            open[depth++].after = unread;
+        }
+        error = mesh_buf_append(&out, at, (size_t)(h.next - at));
+    }
+    if (error || at != end)
+        return error;
+    mesh_buf_clear(buf);
+    return mesh_buf_append(buf, out.data, out.len);
 }

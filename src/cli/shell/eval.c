@@ -72,12 +72,26 @@ static int eval_children(struct evaluation *e, uint32_t first, mesh_buf *out)
     return error;
 }
 
+/* Rebuilds the list at an offset of out from its head and tail, which joins a tail that is a list. */
+static int eval_join_list(mesh_buf *out, size_t start)
+{
+    LOCAL_BUF(joined);
+    mesh_term head, tail = {0};
+    int error = mesh_match(((mesh_term){out->data + start, out->len - start, NULL}), "[~t | ~t]", &head, &tail);
+    if (!error)
+        error = mesh_build(&joined, "[~t | ~t]", head, tail);
+    mesh_term_release(&tail);
+    out->len = start;
+    return error ? error : mesh_put_term(out, mesh_buf_term(&joined));
+}
+
 static int eval_list(struct evaluation *e, const struct shell_node *node, mesh_buf *out)
 {
+    const size_t start = out->len;
     int error = eval_check(e, mesh_put_list(out, node->count - node->has_tail), node);
     if (!error)
         error = eval_children(e, node->first, out);
-    return error || node->has_tail ? error : eval_check(e, mesh_put_empty(out), node);
+    return error ? error : eval_check(e, node->has_tail ? eval_join_list(out, start) : mesh_put_empty(out), node);
 }
 
 static int eval_map(struct evaluation *e, const struct shell_node *node, mesh_buf *out)

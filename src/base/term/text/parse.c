@@ -124,7 +124,7 @@ static int parse_check_keys(struct term_parser *p, const struct parse_frame *f)
     const uint8_t *data = p->out->data;
     const uint8_t *end = data + p->out->len;
     const uint8_t *at = data + f->header + 5;
-    struct order o = {(1u << 16) + 8 * (uint64_t)p->out->len, MESH_OK};
+    struct order o = order_for_keys(p->out->len);
     struct entry local[16];
     uint32_t n = 0;
     if (f->count < 2)
@@ -475,6 +475,8 @@ int mesh_parse(const char *text, size_t len, mesh_buf *out, size_t *column)
     mesh_buf_clear(out);
     int error =
         len > MESH_TERM_MAX_BYTES ? MESH_ETOOBIG : parse_text(text, len, MESH_TERM_MAX_DEPTH, NULL, out, &fault);
+    if (!error && memchr(text, '|', len) != NULL)
+        error = list_join(out);
     if (error)
         mesh_buf_clear(out);
     if (error == MESH_EINVAL && column)

@@ -42,6 +42,18 @@ static void writes(const char *term, const char *json)
     mesh_buf_fini(&got);
 }
 
+/* [1 | [2, 3]] in two segments, which the parser would join. */
+static void writes_segments(void)
+{
+    static const uint8_t list[] = {108, 0, 0, 0, 1, 97, 1, 108, 0, 0, 0, 2, 97, 2, 97, 3, 106};
+    mesh_buf got;
+    mesh_buf_init(&got);
+    assert_int_equal(convert_write((mesh_term){list, sizeof list, NULL}, &got), MESH_OK);
+    assert_int_equal(mesh_buf_append(&got, "", 1), MESH_OK);
+    assert_string_equal((const char *)got.data, "[1,2,3]");
+    mesh_buf_fini(&got);
+}
+
 /* Asserts the conversion in both directions. */
 static void round_trips(const char *json, const char *term)
 {
@@ -125,7 +137,7 @@ static void other_terms_are_text(void **state)
     (void)state;
     round_trips("{\"$term\":\"18446744073709551616\"}", "18446744073709551616");
     round_trips("{\"$term\":\"[1 | 2]\"}", "[1 | 2]");
-    writes("[1 | [2, 3]]", "[1,2,3]");
+    writes_segments();
     round_trips("{\"$term\":\"%{1 => 2}\"}", "%{1 => 2}");
     round_trips("{\"$term\":\"%{:a => 1, \\\"b\\\" => 2}\"}", "%{:a => 1, \"b\" => 2}");
     round_trips("{\"$term\":\"<<1::size(3)>>\"}", "<<1::size(3)>>");

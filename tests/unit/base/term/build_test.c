@@ -228,6 +228,56 @@ static void large_arguments_grow_the_buffer(void **state)
     mesh_buf_fini(&b);
 }
 
+static void assert_encoded_like(const mesh_buf *built, const char *flat)
+{
+    mesh_buf b;
+    mesh_buf_init(&b);
+    const mesh_term wanted = parsed(&b, flat);
+    assert_int_equal(built->len, wanted.len);
+    assert_memory_equal(built->data, wanted.data, wanted.len);
+    mesh_buf_fini(&b);
+}
+
+static void a_tail_that_is_a_list_is_joined(void **state)
+{
+    (void)state;
+    mesh_buf b;
+    mesh_buf_init(&b);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(mesh_build(&b, "%{at: [~i | ~t]}", 1, mesh_constant("[:b, {}]")), MESH_OK);
+        assert_encoded_like(&b, "%{at: [1, :b, {}]}");
+        assert_int_equal(mesh_build(&b, "{[[:a | ~t] | ~t], []}", TERM(107, 0, 2, 2, 3), mesh_constant("[:b | :c]")),
+                         MESH_OK);
+        assert_encoded_like(&b, "{[[:a, 2, 3], :b | :c], []}");
+        assert_int_equal(mesh_build(&b, "[:a | [:b | [[:c] | {[:d]}]]]"), MESH_OK);
+        assert_encoded_like(&b, "[:a, :b, [:c] | {[:d]}]");
+    }
+    parsed(&b, "[:a | [:b | [:c]]]");
+    assert_encoded_like(&b, "[:a, :b, :c]");
+    /* An argument is not validated here. */
+    assert_int_equal(mesh_build(&b, "[1 | ~t]", ((mesh_term){(const uint8_t[]){108, 0, 0}, 3, NULL})), MESH_OK);
+    assert_int_equal(mesh_term_check(b.data, b.len, NULL, NULL), MESH_EBADTERM);
+    mesh_buf_fini(&b);
+}
+
+static void prepending_adds_no_depth(void **state)
+{
+    (void)state;
+    enum { COUNT = MESH_TERM_MAX_DEPTH + 2 };
+    mesh_buf b[2];
+    mesh_buf_init(&b[0]);
+    mesh_buf_init(&b[1]);
+    parsed(&b[0], "[]");
+    for (int i = 0; i < COUNT; i++)
+        assert_int_equal(mesh_build(&b[(i + 1) % 2], "[~i | ~t]", i, mesh_buf_term(&b[i % 2])), MESH_OK);
+    mesh_reader r = mesh_reader_of(checked(b[COUNT % 2].data, b[COUNT % 2].len));
+    uint32_t count = 0;
+    assert_int_equal(mesh_read_list(&r, &count), MESH_OK);
+    assert_int_equal(count, COUNT);
+    mesh_buf_fini(&b[0]);
+    mesh_buf_fini(&b[1]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -238,6 +288,8 @@ int main(void)
         cmocka_unit_test(invalid_arguments_are_rejected_with_their_column),
         cmocka_unit_test(malformed_patterns_are_refused_with_their_column),
         cmocka_unit_test(run_time_patterns_are_compiled_on_each_call),
+        cmocka_unit_test(a_tail_that_is_a_list_is_joined),
+        cmocka_unit_test(prepending_adds_no_depth),
         cmocka_unit_test(long_patterns_work_too),
         cmocka_unit_test(large_arguments_grow_the_buffer),
     };

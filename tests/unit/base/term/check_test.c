@@ -1,4 +1,5 @@
 /* Tests of term validation: malformed input, error offsets, limits and bounded cost. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "support/record.h"
@@ -271,6 +272,27 @@ static void keys_of_large_maps_are_compared_in_bounded_time(void **state)
     mesh_buf_fini(&b);
 }
 
+/* Maps and sets of points, in an order that is far from sorted, as text and as terms. */
+static void large_maps_may_have_compound_keys(void **state)
+{
+    (void)state;
+    enum { KEYS = 8000 };
+    static const char *const forms[][2] = {{"%{", "0 => 0}"}, {"MapSet.new([", "0])"}};
+    static char text[KEYS * 32];
+    mesh_buf b;
+    mesh_buf_init(&b);
+    for (size_t form = 0; form < 2; form++) {
+        char *end = stpcpy(text, forms[form][0]);
+        for (int i = 0; i < KEYS; i++)
+            end += form == 0 ? sprintf(end, "%%{y: %d, x: %d} => 1,", i * 7919 % KEYS / 100, i * 7919 % 100)
+                             : sprintf(end, "{%%{x: %d}, [%%{y: %d}]},", i * 7919 % KEYS / 100, i * 7919 % 100);
+        stpcpy(end, forms[form][1]);
+        const mesh_term term = parsed(&b, text);
+        assert_int_equal(mesh_term_check(term.data, term.len, NULL, NULL), MESH_OK);
+    }
+    mesh_buf_fini(&b);
+}
+
 /* A map whose keys are maps whose keys are maps …, each level with three of them. */
 static void put_key_tree(mesh_buf *b, unsigned levels, int64_t seed)
 {
@@ -329,6 +351,7 @@ int main(void)
         cmocka_unit_test(depth_bombs_end_at_the_limit),
         cmocka_unit_test(atoms_count_characters),
         cmocka_unit_test(keys_of_large_maps_are_compared_in_bounded_time),
+        cmocka_unit_test(large_maps_may_have_compound_keys),
         cmocka_unit_test(maps_inside_keys_are_limited),
         cmocka_unit_test(decode_requires_the_version_byte),
     };

@@ -69,6 +69,8 @@ static void literals_follow_elixir(void **state)
     gives("%{:a => 1, \"b\" => %{}}", "%{:a => 1, \"b\" => %{}}");
     gives("%Mesh.Request{id: \"x\"}", "%Mesh.Request{id: \"x\"}");
     gives("[1 | [2]] # a comment", "[1, 2]");
+    gives("[1, 2, c] = [1 | [2 | [3]]]", "[1, 2, 3]");
+    gives("{0, [1 | []], [1 | 2]}", "{0, [1], [1 | 2]}");
     gives("{\n}", "{}");
     gives("[]", "[]");
     gives("\"#\"", "\"#\"");
