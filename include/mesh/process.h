@@ -201,7 +201,8 @@ typedef int (*mesh_task_fn)(mesh_node *node, void *arg);
 /* Starts a task that runs fn(node, arg).
  * task: receives a handle, which must be passed to mesh_await until that succeeds, or to mesh_detach. Pass NULL for a
  * detached task.
- * Errors: MESH_EINVAL, MESH_ESUSPENDED (max_suspended tasks already exist), MESH_ESTOPPING. */
+ * Errors: MESH_EINVAL, MESH_ESUSPENDED (max_suspended tasks already exist, or a handler or task asks for a handle
+ * while max_suspended of them wait), MESH_ESTOPPING. */
 MESH_API int mesh_spawn(mesh_node *node, mesh_task_fn fn, void *arg, mesh_task **task);
 
 /* Like mesh_spawn, for a tool that must work while the application overloads the node, such as an admin endpoint. The
@@ -215,8 +216,8 @@ MESH_API int mesh_spawn_service(mesh_node *node, mesh_task_fn fn, void *arg, mes
  * timeout_ms: 0 or MESH_NEVER waits without limit.
  * value: may be NULL; receives the task function's return value.
  * Errors, after which the task continues and must be awaited again: MESH_EINVAL (task is NULL), MESH_ETIMEOUT,
- * MESH_ESUSPENDED, MESH_ECONTEXT (called from snapshot or a completion callback), MESH_ESTOPPING (the calling process
- * must end; this is reported once, and a second mesh_await waits for the task). */
+ * MESH_ECONTEXT (called from snapshot or a completion callback), MESH_ESTOPPING (the calling process must end;
+ * this is reported once, and a second mesh_await waits for the task). */
 MESH_API int mesh_await(mesh_task *task, uint32_t timeout_ms, int *value);
 
 /* Gives up the handle of a task, which continues and is freed when it returns. Does not wait. Ignores NULL. */

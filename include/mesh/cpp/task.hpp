@@ -161,9 +161,8 @@ template <class R> class task
         state_ptr(static_cast<state *>(arg))->run();
         return MESH_OK;
     }
-    // Waits for the task, retrying after MESH_ESTOPPING, which is reported only once, and MESH_ESUSPENDED, which clears
-    // when another handler finishes. In snapshot or a completion callback, where waiting is impossible, it terminates
-    // the program.
+    // Waits for the task, retrying after MESH_ESTOPPING, which is reported only once. In snapshot or a completion
+    // callback, where waiting is impossible, it terminates the program.
     void join() noexcept
     {
         if (raw_ == nullptr)
@@ -171,7 +170,7 @@ template <class R> class task
         int error;
         do
             error = detail::suspending(mesh_await, raw_, 0u, static_cast<int *>(nullptr));
-        while (error == MESH_ESTOPPING || error == MESH_ESUSPENDED);
+        while (error == MESH_ESTOPPING);
         if (error != MESH_OK)
             std::terminate();
         raw_ = nullptr;

@@ -15,6 +15,7 @@
 #include "actor/runtime/process/registered.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/scheduler/task.h"
 #include "actor/supervisor/spec.h"
 #include "actor/supervisor/supervisor.h"
 #include "actor/supervisor/supervisor_start.h"
@@ -149,6 +150,7 @@ void supervisor_start_child(struct mesh_process *self, struct supervisor *s, uin
     struct runtime *rt = self->runtime;
     const struct child_spec *entry = &s->spec->children[child];
     mesh_result result = {.held = NULL};
+    const enum helper_kind before = task_set_helper_kind(HELPER_SERVICE); /* an overload must not fail the start */
     int rc = supervisor_launch_child(self, s, entry, &result);
     s->halted = rc == MESH_ESTOPPING;
     if (rc == MESH_OK) {
@@ -163,6 +165,10 @@ void supervisor_start_child(struct mesh_process *self, struct supervisor *s, uin
         supervise_start_failed(&s->core, child);
     }
     mesh_result_release(&result);
+    task_set_helper_kind(before);
+    struct worker *w = coroutine_enter();
+    coroutine_refill_reserve(w);
+    user_begin(w);
 }
 
 /* ---- Stopping ---- */

@@ -27,6 +27,7 @@ static struct {
     mesh_store store;
     int bills, blocked, refused;
     bool has_ledger;
+    mesh_task *task;
 } lab;
 
 struct account {
@@ -395,6 +396,86 @@ static void user_code_cannot_take_the_reserve_of_tasks_and_stacks(void **state)
     assert_int_equal(rt->coroutines_live, rt->coroutine_max);
 }
 
+/* Makes handlers wait until user code gets no further stack. */
+static void exhaust_stacks(mesh_node *node)
+{
+    simulation_here()->bounds_pools = false;
+    for (int i = 0; i < 2 * SUSPENDED; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%d", i);
+        const mesh_request to = address_of("Idler", id);
+        assert_int_equal(mesh_castf(node, &to, "nil"), MESH_OK);
+        mesh_test_settle();
+    }
+    assert_true(times_reached(node, "max_suspended") > 0);
+}
+
+static int join_task(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    mesh_task *task = lab.task;
+    (void)state, (void)message;
+    int rc = task != NULL ? MESH_OK : mesh_spawn(mesh_process_node(self), block, NULL, &task);
+    const char *last = rc == MESH_OK ? "await" : "spawn";
+    if (rc == MESH_OK)
+        rc = mesh_await(task, 0, NULL);
+    return mesh_replyf(from, "{~a, ~a}", last, mesh_error_name(rc));
+}
+
+/* The destructor of a C++ task cannot give up, and would spin if its wait were refused. */
+static void the_limit_refuses_a_task_but_never_the_wait_for_one(void **state)
+{
+    static const mesh_module module = {.size = sizeof module, .name = "Joiner", .handle_call = join_task};
+    mesh_node *node = begin_alone();
+    (void)state;
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    assert_int_equal(mesh_spawn(node, wait_long, NULL, &lab.task), MESH_OK);
+    exhaust_stacks(node);
+    mesh_task *const running = lab.task;
+    lab.task = NULL;
+    assert_string_equal(mesh_test_call(node, "lab", "Joiner", "x", "nil"), "{:spawn, :MESH_ESUSPENDED}");
+    lab.task = running;
+    const mesh_request to = {.capability = "lab", .module = "Joiner", .id = mesh_str("x"), .timeout_ms = MESH_NEVER};
+    mesh_result result;
+    assert_int_equal(mesh_callf(node, &to, &result, "nil"), MESH_OK);
+    assert_int_equal(mesh_match(result.value, "{:await, :MESH_OK}"), MESH_OK);
+    mesh_result_release(&result);
+    assert_true(node->runtime.coroutines_live <= node->runtime.coroutine_max);
+}
+
+static int child_connect(mesh_process *self, void *state, mesh_term init_arg)
+{
+    (void)init_arg;
+    return block(mesh_process_node(self), state);
+}
+
+static int child_crash(mesh_process *self, void *state, mesh_term message)
+{
+    (void)state;
+    return mesh_crash(self, message);
+}
+
+static void a_supervisor_restarts_a_child_at_the_limit(void **state)
+{
+    static const mesh_module module = {
+        .size = sizeof module, .name = "Child", .init = child_connect, .handle_info = child_crash};
+    const mesh_child child = {.id = "child", .module = "Child", .name = "child"};
+    const mesh_supervisor inner = {.size = sizeof inner, .children = &child, .count = 1, .no_restarts = true};
+    const mesh_child branch = {.id = "inner", .supervisor = &inner};
+    const mesh_supervisor tree = {.size = sizeof tree, .children = &branch, .count = 1};
+    mesh_node *node = begin_alone();
+    mesh_pid pid;
+    (void)state;
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    assert_int_equal(mesh_supervisor_start(node, &tree, &pid), MESH_OK);
+    exhaust_stacks(node);
+    assert_int_equal(mesh_whereis(node, "child", &pid), MESH_OK);
+    assert_int_equal(mesh_sendf(node, &pid, ":once"), MESH_OK);
+    mesh_test_settle();
+    assert_int_equal(lab.blocked, 2);
+    assert_int_equal(mesh_whereis(node, "child", &pid), MESH_OK);
+    assert_true(node->runtime.coroutines_live <= node->runtime.coroutine_max);
+}
+
 static void service_tasks_have_a_limit(void **state)
 {
     mesh_node *node = begin_alone();
@@ -421,6 +502,8 @@ int main(void)
         cmocka_unit_test_teardown(blocking_waits_for_a_thread_with_a_bound, end),
         cmocka_unit_test_teardown(the_callbacks_of_a_store_have_their_own_threads, end),
         cmocka_unit_test_teardown(user_code_cannot_take_the_reserve_of_tasks_and_stacks, end),
+        cmocka_unit_test_teardown(the_limit_refuses_a_task_but_never_the_wait_for_one, end),
+        cmocka_unit_test_teardown(a_supervisor_restarts_a_child_at_the_limit, end),
         cmocka_unit_test_teardown(service_tasks_have_a_limit, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

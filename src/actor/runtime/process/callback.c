@@ -44,6 +44,8 @@ int callback_start(struct coroutine *c, enum callback callback, const mesh_term 
         rc = ops->init(&c->self, actor_state(a), payload_term(&c->current->init_arg));
     struct worker *w = process_after_user(c);
     c->self.callback = IN_RUNTIME;
+    if (a->class->capability->supervised)
+        coroutine_refill_reserve(w);
     if (rc != MESH_OK)
         diagnosis_note_failure(c, snapshot != NULL ? "restore" : "init", (mesh_term){0}, rc);
     if (rc != MESH_OK && snapshot != NULL)

@@ -9,6 +9,7 @@
 #include "actor/runtime/call/call_async.h"
 #include "actor/runtime/call/call_batch.h"
 #include "actor/runtime/call/deadlock.h"
+#include "actor/runtime/classes.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/samples.h"
 #include "actor/runtime/process/process.h"
@@ -105,10 +106,17 @@ ON_PATH struct coroutine *coroutine_get(struct worker *w)
     return c;
 }
 
+/* A supervised `init` may, because each refusal would count as a restart, and a few would end the tree. */
+static bool coroutine_may_use_reserve(const struct coroutine *c)
+{
+    return c->helper == HELPER_SERVICE ||
+           (c->self.callback == IN_START && c->self.actor != NULL && c->self.actor->class->capability->supervised);
+}
+
 static OFF_PATH bool coroutine_reserve_new(struct worker *w)
 {
     const struct coroutine *running = coroutine_here();
-    struct coroutine *c = coroutine_create(w, running != NULL && running->helper == HELPER_SERVICE);
+    struct coroutine *c = coroutine_create(w, running != NULL && coroutine_may_use_reserve(running));
     if (c == NULL)
         return false;
     coroutine_put(w, c);

@@ -3,7 +3,7 @@
  * A coroutine always resumes on its own worker, but that worker may have moved to another thread (thread_slot.h).
  *
  * Beyond the limit for user code, the node has a reserve of coroutines. A worker continues on one of them while a
- * service task waits, a process waits for the store, or a handler overruns. */
+ * service task waits, a supervisor starts a child, a process waits for the store or a task, or a handler overruns. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_COROUTINE_H
 #define ACTOR_RUNTIME_SCHEDULER_COROUTINE_H
 

@@ -89,8 +89,22 @@ static int task_spawn_as(struct runtime *rt, bool is_service, mesh_task_fn fn, v
     return MESH_OK;
 }
 
+/* The wait for a task is never refused, since the task may use its spawner's variables. So the limit on waits applies
+ * before it starts. Returns false if the caller is a handler or task that could not wait now. */
+static bool task_reserve_wait(struct runtime *rt)
+{
+    struct worker *w = coroutine_enter();
+    if (w == NULL)
+        return true;
+    const bool has_stack = w->runtime != rt || coroutine_reserve(w);
+    user_begin(w);
+    return has_stack;
+}
+
 int task_spawn(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task)
 {
+    if (task != NULL && !task_reserve_wait(rt))
+        return limit_refuse(rt->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
     coroutine_note_effect(coroutine_here());
     return task_spawn_as(rt, false, fn, arg, task);
 }
@@ -288,8 +302,6 @@ static int task_await_in_coroutine(struct worker *w, struct coroutine *c, struct
         return MESH_ECONTEXT;
     if (c->step != NULL)
         coroutine_step_ops(c)->on_suspend(w, c, false);
-    if (!coroutine_reserve(w))
-        return limit_refuse(w->runtime->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
     atomic_store_explicit(&c->call_number, coroutine_next_number(w), memory_order_release);
     if (task_set_waiter(task, c))
         return MESH_OK;
@@ -300,6 +312,7 @@ static int task_await_in_coroutine(struct worker *w, struct coroutine *c, struct
         /* A handler that awaits again after MESH_ESTOPPING needs the task to end, so it is not interrupted twice. */
         coroutine_suspend(w, c, c->interrupted ? WAIT_BLOCKING : WAIT_TASK);
         rc = c->outcome;
+        coroutine_refill_reserve(w);
     }
     c->interrupted = c->interrupted || rc == MESH_ESTOPPING;
     if (rc != MESH_OK && task_set_waiter(task, NULL)) {
