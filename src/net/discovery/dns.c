@@ -131,19 +131,14 @@ void dns_answer(struct source *s, size_t index, mesh_bytes hosts, bool complete,
     const char *host = hosts.data;
     poller_finish(&d->poller, index, now_ms);
     d->queries[index].answered = true;
-    d->poller.counts[POLLER_GOOD_ANSWERS] += complete;
-    d->poller.counts[POLLER_BAD_ANSWERS] += !complete && hosts.len > 0;
     if (complete)
         roster_unlist(&s->roster, (uint16_t)index);
-    for (size_t at = 0; at < hosts.len; at += strlen(host + at) + 1) {
-        d->poller.counts[POLLER_RECORDS]++;
+    for (size_t at = 0; at < hosts.len; at += strlen(host + at) + 1)
         poller_list(&d->poller, index, mesh_str(d->base), host + at, now_ms, ROSTER_FOREVER);
-    }
 }
 
 void dns_failed(struct source *s, size_t index, uint64_t now_ms)
 {
     struct dns *d = (struct dns *)s;
-    d->poller.counts[POLLER_FAILED_QUERIES]++;
     poller_finish(&d->poller, index, now_ms);
 }

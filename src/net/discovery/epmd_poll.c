@@ -60,24 +60,17 @@ void epmd_poll_answer(struct source *s, size_t host, mesh_bytes reply, uint64_t 
     struct epmd_poll *a = (struct epmd_poll *)s;
     enum refusal why;
     mesh_bytes text, name;
-    uint32_t bad = 0;
     uint16_t port;
     epmd_poll_finish(a, host, now_ms);
-    if (epmd_read_names(reply, &text, &why) != EPMD_COMPLETE) {
-        a->poller.counts[POLLER_BAD_ANSWERS]++;
+    if (epmd_read_names(reply, &text, &why) != EPMD_COMPLETE)
         return;
-    }
-    a->poller.counts[POLLER_GOOD_ANSWERS]++;
     roster_unlist(&s->roster, (uint16_t)host);
-    while (epmd_next_name(&text, &name, &port, &bad))
+    while (epmd_next_name(&text, &name, &port))
         poller_list(&a->poller, host, name, a->hosts[host], now_ms,
                     now_ms + (uint64_t)EPMD_POLL_GRACE_INTERVALS * a->poller.interval_ms);
-    a->poller.counts[POLLER_BAD_LINES] += bad;
 }
 
 void epmd_poll_failed(struct source *s, size_t host, uint64_t now_ms)
 {
-    struct epmd_poll *a = (struct epmd_poll *)s;
-    a->poller.counts[POLLER_FAILED_QUERIES]++;
-    epmd_poll_finish(a, host, now_ms);
+    epmd_poll_finish((struct epmd_poll *)s, host, now_ms);
 }

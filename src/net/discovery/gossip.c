@@ -11,8 +11,7 @@
 struct gossip {
     struct source source;
     struct gossip_codec codec;
-    uint64_t send_ms; /* when the next packet is due */
-    uint64_t verdicts[GOSSIP_VERDICT_COUNT];
+    uint64_t send_ms;                        /* when the next packet is due */
     uint8_t packet[GOSSIP_PACKET_MAX_BYTES]; /* the last one sent */
 };
 
@@ -64,13 +63,6 @@ void gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms)
 {
     struct gossip *g = (struct gossip *)s;
     char name[NODE_NAME_MAX_BYTES + 1];
-    enum gossip_verdict verdict = gossip_decode(&g->codec, packet, name);
-    if (verdict == GOSSIP_GOOD && source_list(s, mesh_str(name), 0, now_ms, now_ms + GOSSIP_SILENCE_MS) == ROSTER_OWN)
-        verdict = GOSSIP_OWN;
-    g->verdicts[verdict]++;
-}
-
-uint64_t gossip_count(const struct source *s, enum gossip_verdict verdict)
-{
-    return ((const struct gossip *)s)->verdicts[verdict];
+    if (gossip_decode(&g->codec, packet, name) == GOSSIP_GOOD)
+        roster_list(&s->roster, mesh_str(name), 0, now_ms, now_ms + GOSSIP_SILENCE_MS);
 }

@@ -26,10 +26,7 @@ int gossip_options_check(const mesh_gossip_options *options, struct gossip_addre
  * and gone. Errors: MESH_EBADNAME, and those of gossip_codec_init. */
 int gossip_create(const struct discovery_env *env, const mesh_gossip_options *options, struct source **out);
 
-/* Handles a received packet, which may be any bytes. */
+/* Handles a received packet, which may be any bytes. An invalid one is ignored: other programs may share the port. */
 void gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms);
-
-/* For tests: returns how many received packets had this verdict. */
-uint64_t gossip_count(const struct source *s, enum gossip_verdict verdict);
 
 #endif

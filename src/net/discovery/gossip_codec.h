@@ -24,16 +24,14 @@
 #define GOSSIP_PLAIN_MAX_BYTES (11 + 6 + 7 + 3 + NODE_NAME_MAX_BYTES)
 #define GOSSIP_PACKET_MAX_BYTES (GOSSIP_IV_BYTES + (GOSSIP_PLAIN_MAX_BYTES / 16 + 1) * 16)
 
-/* Classification of a received packet. Each kind is counted, and all but GOOD are ignored. */
+/* Classification of a received packet. All but GOOD are ignored. */
 enum gossip_verdict {
     GOSSIP_GOOD,         /* a valid node name */
-    GOSSIP_OWN,          /* this node's, looped back */
     GOSSIP_LONG,         /* longer than any valid packet */
     GOSSIP_FOREIGN,      /* no "heartbeat::": another protocol or secret */
     GOSSIP_UNDECIPHERED, /* with a secret: bad length or padding */
     GOSSIP_BADTERM,      /* not a map of the key `node` to an atom */
     GOSSIP_BADNAME,      /* an atom that is not a node name */
-    GOSSIP_VERDICT_COUNT
 };
 
 struct gossip_codec {
@@ -52,7 +50,7 @@ size_t gossip_encode(struct gossip_codec *c, const char *name, const uint8_t iv[
                      uint8_t out[GOSSIP_PACKET_MAX_BYTES]);
 
 /* Decodes any bytes, without allocating. On GOSSIP_GOOD, name is a valid, NUL-terminated node name; otherwise it is
- * undefined. Never returns GOSSIP_OWN. */
+ * undefined. */
 enum gossip_verdict gossip_decode(struct gossip_codec *c, mesh_bytes packet, char name[NODE_NAME_MAX_BYTES + 1]);
 
 #endif

@@ -23,7 +23,6 @@ bool poller_next(struct source *s, uint64_t now_ms, struct source_action *out)
         if (p->queries[i].in_flight || p->queries[i].due_ms > now_ms)
             continue;
         p->queries[i].in_flight = true;
-        p->counts[POLLER_QUERIES]++;
         *out = (struct source_action){.kind = ACTION_QUERY, .host = i};
         return true;
     }
@@ -61,8 +60,6 @@ void poller_list(struct poller *p, size_t index, mesh_bytes name, const char *ho
 {
     char node[NODE_NAME_MAX_BYTES + 1];
     const int len = snprintf(node, sizeof node, "%.*s@%s", (int)name.len, (const char *)name.data, host);
-    if (len > NODE_NAME_MAX_BYTES || !node_name_valid(mesh_str(node)))
-        p->counts[POLLER_BAD_NAMES]++;
-    else
-        source_list(&p->source, mesh_str(node), (uint16_t)index, now_ms, until_ms);
+    if (len <= NODE_NAME_MAX_BYTES && node_name_valid(mesh_str(node)))
+        roster_list(&p->source.roster, mesh_str(node), (uint16_t)index, now_ms, until_ms);
 }

@@ -13,23 +13,10 @@ struct poller_query {
     bool answered; /* at least once; set by the embedding source */
 };
 
-/* Events that tests wait for. */
-enum poller_counter {
-    POLLER_QUERIES,
-    POLLER_FAILED_QUERIES,
-    POLLER_GOOD_ANSWERS,
-    POLLER_BAD_ANSWERS, /* malformed or truncated */
-    POLLER_BAD_NAMES,
-    POLLER_BAD_LINES, /* of epmd */
-    POLLER_RECORDS,   /* of DNS */
-    POLLER_COUNTERS
-};
-
 /* The first member of a polling source. */
 struct poller {
     struct source source;
     uint32_t interval_ms;
-    uint64_t counts[POLLER_COUNTERS];
     size_t count;
     struct poller_query *queries; /* owned by the embedding source */
 };

@@ -41,14 +41,6 @@ void source_destroy(struct source *s)
         free(s);
 }
 
-enum roster_outcome source_list(struct source *s, mesh_bytes name, uint16_t group, uint64_t now_ms, uint64_t until_ms)
-{
-    enum roster_outcome outcome = roster_list(&s->roster, name, group, now_ms, until_ms);
-    s->evicted += outcome == ROSTER_EVICTED;
-    s->full += outcome == ROSTER_FULL;
-    return outcome;
-}
-
 bool source_next(struct source *s, uint64_t now_ms, struct source_action *out)
 {
     if (s->ops->next != NULL && s->ops->next(s, now_ms, out))

@@ -44,7 +44,6 @@ struct source {
     const struct source_ops *ops;
     struct roster roster;
     char *own;
-    uint64_t evicted, full; /* names evicted, and names rejected for lack of room */
 };
 
 /* Initializes a zeroed, heap-allocated s. env->random must not be NULL. Returns MESH_EBADNAME if env->node is invalid;
@@ -54,9 +53,6 @@ int source_init(struct source *s, const struct source_ops *ops, const struct dis
 
 /* Frees an initialized source. Accepts NULL. */
 void source_destroy(struct source *s);
-
-/* Calls roster_list, and counts the outcome. */
-enum roster_outcome source_list(struct source *s, mesh_bytes name, uint16_t group, uint64_t now_ms, uint64_t until_ms);
 
 /* Returns the next due action, or false. */
 bool source_next(struct source *s, uint64_t now_ms, struct source_action *out);

@@ -155,7 +155,7 @@ static int api_epmd_collect_names(mesh_bytes text, mesh_names **names)
     char **list = calloc(capacity, sizeof *list);
     if (list == NULL)
         return MESH_ENOMEM;
-    while (count < capacity && epmd_next_name(&text, &name, &port, NULL))
+    while (count < capacity && epmd_next_name(&text, &name, &port))
         if (api_epmd_is_valid_name(name))
             list[count++] = must_copy(name.data, name.len);
     return name_list_take_sorted(list, count, names);

@@ -15,7 +15,7 @@ static void check_again(mesh_bytes name, uint16_t port)
     mesh_buf_init(&line);
     if (mesh_buf_append(&line, "port", 4) != MESH_OK || epmd_put_name_line(&line, &node) != MESH_OK ||
         epmd_read_names(mesh_buf_bytes(&line), &text, &why) != EPMD_COMPLETE ||
-        !epmd_next_name(&text, &again, &port_again, NULL) || again.len != name.len ||
+        !epmd_next_name(&text, &again, &port_again) || again.len != name.len ||
         memcmp(again.data, name.data, name.len) != 0 || port_again != port)
         abort();
     mesh_buf_fini(&line);
@@ -39,15 +39,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     size_t lines = 0, found = 0;
     for (size_t i = 0; i < text.len; i++)
         lines += ((const uint8_t *)text.data)[i] == '\n';
-    uint32_t bad = 0;
-    while (epmd_next_name(&text, &name, &port, &bad)) {
+    while (epmd_next_name(&text, &name, &port)) {
         const uint8_t *at = name.data;
         found++;
         if (!names_valid_alive(name) || port == 0 || at < data + 4 || at + name.len >= data + size)
             abort();
         check_again(name, port);
     }
-    if (found + bad != lines)
+    if (found > lines || text.len != 0)
         abort();
     return 0;
 }

@@ -31,7 +31,7 @@ static enum gossip_verdict judge(struct gossip_codec *codec, const void *data, s
                                  char name[NODE_NAME_MAX_BYTES + 1])
 {
     enum gossip_verdict verdict = gossip_decode(codec, (mesh_bytes){data, len}, name);
-    if (verdict == GOSSIP_OWN || verdict >= GOSSIP_VERDICT_COUNT)
+    if (verdict > GOSSIP_BADNAME)
         abort();
     if (verdict == GOSSIP_GOOD && !node_name_valid(mesh_str(name)))
         abort();

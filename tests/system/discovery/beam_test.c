@@ -138,9 +138,8 @@ static void gossip_both_ways(const mesh_gossip_options *given, const char *minor
     while (s.world.seen[0] == 0)
         stage_step(&s);
     await_text(&s, &beam, "connect " OURS);
-    assert_int_equal(gossip_count(d->source, GOSSIP_BADTERM), 0);
-    assert_int_equal(gossip_count(d->source, GOSSIP_FOREIGN), 0);
-    assert_int_equal(gossip_count(d->source, GOSSIP_UNDECIPHERED), 0);
+    assert_int_equal(s.world.all_seen, s.world.seen[0]);
+    assert_true(d->source->roster.has_listed_own);
     discovery_stop(d, NULL, NULL);
     end(&s, &beam);
     stage_close(&s);
@@ -173,8 +172,7 @@ static void follow_a_node(const struct discovery_strategy *strategy, struct stag
                                       "mesh", "-start_epmd", "false", NULL};
     struct child beam;
     struct discovery *d = start(s, strategy, options);
-    while (stage_count(d, POLLER_GOOD_ANSWERS) < 2)
-        stage_step(s);
+    stage_await_valid_answer(s, d);
     assert_int_equal(s->world.all_seen, 0);
     for (int life = 0; life < 2; life++) {
         world_forget(&s->world);
@@ -182,6 +180,7 @@ static void follow_a_node(const struct discovery_strategy *strategy, struct stag
         while (s->world.seen[0] == 0)
             stage_step(s);
         world_connect(&s->world, BEAM);
+        stage_await_valid_answer(s, d);
         unsigned asked = s->world.asked;
         while (s->world.asked < asked + 3)
             stage_step(s);
@@ -191,7 +190,6 @@ static void follow_a_node(const struct discovery_strategy *strategy, struct stag
         while (s->world.gone[0] == 0)
             stage_step(s);
     }
-    assert_int_equal(stage_count(d, POLLER_BAD_ANSWERS) + stage_count(d, POLLER_BAD_LINES), 0);
     discovery_stop(d, NULL, NULL);
 }
 

@@ -41,10 +41,17 @@ static void on_log(void *context, const mesh_log_event *event)
     logged[len + log_line(event, false, logged + len, LOG_LINE_MAX_BYTES)] = '\0';
 }
 
+static unsigned times_logged(const char *text)
+{
+    unsigned times = 0;
+    for (const char *at = strstr(logged, text); at != NULL; at = strstr(at + 1, text))
+        times++;
+    return times;
+}
+
 static void assert_logged_once(const char *text)
 {
-    const char *first = strstr(logged, text);
-    if (first == NULL || strstr(first + 1, text) != NULL)
+    if (times_logged(text) != 1)
         fail_msg("expected \"%s\" once in: %s", text, logged);
 }
 
@@ -86,16 +93,25 @@ static void close_scene(struct scene *c)
     stage_close(&c->stage);
 }
 
-static uint64_t count(const struct scene *c, enum poller_counter counter)
+static bool is_failing(void)
 {
-    return stage_count(c->running, counter);
+    return times_logged("DNS query failed") > times_logged("DNS recovered");
 }
 
-/* Runs until a counter has grown by so many. */
-static void await(struct scene *c, enum poller_counter counter, uint64_t more)
+/* Runs until the only query has failed so many times. */
+static void await_failures(struct scene *c, unsigned failures)
 {
-    uint64_t end = count(c, counter) + more;
-    while (count(c, counter) < end)
+    while (!is_failing())
+        stage_step(&c->stage);
+    stage_await_rounds(&c->stage, c->running, failures - 1);
+    assert_true(is_failing());
+}
+
+/* Runs until each query has ended so many times, and none is failing. */
+static void await_answers(struct scene *c, unsigned rounds)
+{
+    stage_await_rounds(&c->stage, c->running, rounds);
+    while (is_failing())
         stage_step(&c->stage);
 }
 
@@ -145,7 +161,7 @@ static void connected_node_without_a_record_stays_connected(void **state)
     world_connect(&c.stage.world, FIRST);
     dnsmasq_hosts(&c.dns, "");
     await_gone(&c, 1); /* an answer without records: whoever is not connected is gone */
-    await(&c, POLLER_GOOD_ANSWERS, 3);
+    await_answers(&c, 3);
     assert_int_equal(c.stage.world.gone[0], 0);
     world_connect(&c.stage.world, NULL);
     await_gone(&c, 0);
@@ -204,12 +220,11 @@ static void nxdomain_for_a_search_domain_name_removes_nothing(void **state)
     dnsmasq_hosts(&c.dns, "");
     while (strstr(logged, "no records") == NULL)
         stage_step(&c.stage);
-    await(&c, POLLER_QUERIES, 3);
+    await_answers(&c, 3);
     assert_int_equal(c.stage.world.all_gone, 0);
     await_seen(&c, 0);
     assert_logged_once("INFO DNS name has no records name=game\n");
     assert_null(strstr(logged, "WARN"));
-    assert_int_equal(count(&c, POLLER_BAD_ANSWERS), 0);
     dnsmasq_hosts(&c.dns, "127.0.0.3 game.b.test\n");
     await_gone(&c, 0);
     close_scene(&c);
@@ -227,7 +242,7 @@ static void a_failing_domain_removes_nothing_and_hides_nothing(void **state)
     await_seen(&c, 0);
     logged[0] = '\0';
     dnsmasq_hosts(&c.dns, "");
-    await(&c, POLLER_FAILED_QUERIES, 2);
+    await_failures(&c, 2);
     dnsmasq_hosts(&c.dns, "127.0.0.3 game.c.test\n");
     await_seen(&c, 1);
     await_seen(&c, 0);
@@ -256,11 +271,11 @@ static void a_missing_address_family_is_no_failure(void **state)
         begin_search(&c, "game@somewhere.test");
         while (c.stage.world.all_seen == 0)
             stage_step(&c.stage);
-        await(&c, POLLER_QUERIES, 4); /* earlier queries have ended */
-        const uint64_t failed = count(&c, POLLER_FAILED_QUERIES);
-        await(&c, POLLER_QUERIES, 8);
-        assert_int_equal(count(&c, POLLER_FAILED_QUERIES), failed);
-        assert_int_equal(strstr(logged, "DNS query failed") != NULL, strstr(logged, "DNS recovered") != NULL);
+        stage_await_rounds(&c.stage, c.running, 2); /* earlier queries have ended */
+        const unsigned failed = times_logged("DNS query failed");
+        stage_await_rounds(&c.stage, c.running, 4);
+        assert_int_equal(times_logged("DNS query failed"), failed);
+        assert_int_equal(times_logged("DNS recovered"), failed);
         assert_null(strstr(logged, "no records"));
         close_scene(&c);
     }
@@ -354,7 +369,7 @@ static void servfail_removes_nothing(void **state)
     dnsmasq_stop(&c.dns);
     dnsmasq_hosts(&c.dns, "");
     dnsmasq_start(&c.dns, forwarding);
-    await(&c, POLLER_FAILED_QUERIES, 5);
+    await_failures(&c, 5);
     await_seen(&c, 0);
     assert_int_equal(c.stage.world.all_gone, 0);
     dnsmasq_hosts(&c.dns, SECOND_LINE);
@@ -375,7 +390,7 @@ static void a_silent_server_removes_nothing(void **state)
     await_seen(&c, 0);
     dnsmasq_silence(&c.dns, 1);
     uint64_t start_ms = uv_now(&c.stage.loop);
-    await(&c, POLLER_FAILED_QUERIES, 1);
+    await_failures(&c, 1);
     assert_true(uv_now(&c.stage.loop) - start_ms >= 1000);
     await_seen(&c, 0);
     assert_int_equal(c.stage.world.all_gone, 0);
@@ -395,7 +410,7 @@ static void a_shortage_of_descriptors_removes_nothing(void **state)
     begin_poll(&c, "game.test");
     await_seen(&c, 0);
     const rlim_t usual = shortage_limit_descriptors(3);
-    await(&c, POLLER_FAILED_QUERIES, 2);
+    await_failures(&c, 2);
     shortage_limit_descriptors(usual);
     dnsmasq_hosts(&c.dns, FIRST_LINE SECOND_LINE);
     await_seen(&c, 1);
@@ -410,9 +425,10 @@ static void unanswered_query_can_be_cancelled(void **state)
     open_scene(&c);
     dnsmasq_start(&c.dns, local);
     begin_poll(&c, "game.test");
-    await(&c, POLLER_GOOD_ANSWERS, 1);
+    await_answers(&c, 1);
     dnsmasq_silence(&c.dns, 1);
-    await(&c, POLLER_QUERIES, 1);
+    while (!((const struct poller *)c.running->source)->queries[0].in_flight)
+        stage_step(&c.stage);
     for (int i = 0; i < 3; i++) /* it is under way */
         uv_run(&c.stage.loop, UV_RUN_NOWAIT);
     close_scene(&c);
@@ -424,7 +440,7 @@ static void server_that_starts_later_is_used(void **state)
     struct scene c;
     open_scene(&c);
     begin_poll(&c, "game.test");
-    await(&c, POLLER_FAILED_QUERIES, 2);
+    await_failures(&c, 2);
     dnsmasq_hosts(&c.dns, FIRST_LINE);
     dnsmasq_start(&c.dns, local);
     await_seen(&c, 0);
@@ -452,7 +468,7 @@ static void srv_records_name_pods(void **state)
                                              .polling_interval_ms = 20,
                                              .server = c.dns.server});
     await_seen(&c, 3);
-    assert_true(count(&c, POLLER_RECORDS) >= 3);
+    assert_true(c.running->source->roster.has_listed_own && c.running->source->roster.count == 1);
     assert_int_equal(c.stage.world.all_seen, c.stage.world.seen[3]); /* twice in DNS, once here */
     dnsmasq_stop(&c.dns);
     dnsmasq_start(&c.dns, local);
@@ -476,7 +492,7 @@ static void address_family_follows_the_local_node(void **state)
         begin(&c, &discovery_dns_poll, owns[i],
               &(mesh_dns_poll_options){
                   .query = "game.test", .node_basename = "game", .poll_interval_ms = 20, .server = c.dns.server});
-        await(&c, POLLER_GOOD_ANSWERS, 4);
+        await_answers(&c, 4);
         while (ipv4[i] && c.stage.world.seen[0] == 0)
             stage_step(&c.stage);
         while (ipv6[i] && c.stage.world.seen[3] == 0)
@@ -534,14 +550,14 @@ static void a_thousand_records_come_by_tcp(void **state)
                                    .server = c.dns.server});
     while (c.stage.world.seen[3] == 0 || c.stage.world.seen[4] == 0)
         stage_step(&c.stage);
-    assert_int_equal(count(&c, POLLER_BAD_ANSWERS), 0);
-    assert_int_equal(count(&c, POLLER_RECORDS) % 1000, 0);
+    assert_null(strstr(logged, "truncated"));
+    assert_int_equal(c.running->source->roster.count, 1000);
     close_scene(&c);
 }
 
-/* Lists FIRST by a whole answer, then sends the truncated one until the counter has grown. FIRST must stay listed,
- * until a whole answer leaves it out. Returns how many records were read meanwhile. */
-static uint64_t survive_truncation(struct truncating_dns_answer truncated, enum poller_counter counter)
+/* Lists FIRST by a whole answer, then sends the truncated one twice, which must be logged with `warning`. FIRST must
+ * stay listed, until a whole answer leaves it out. Returns how many other names were listed meanwhile. */
+static size_t survive_truncation(struct truncating_dns_answer truncated, const char *warning)
 {
     struct scene c;
     struct truncating_dns server;
@@ -556,11 +572,11 @@ static uint64_t survive_truncation(struct truncating_dns_answer truncated, enum 
                                    .server = server.server});
     await_seen(&c, 0);
     server.answer = truncated;
-    const uint64_t before = count(&c, POLLER_RECORDS), end = count(&c, counter) + 2;
-    while (count(&c, counter) < end && c.stage.world.all_gone == 0)
+    while (strstr(logged, warning) == NULL && c.stage.world.all_gone == 0)
         stage_step(&c.stage);
+    stage_await_rounds(&c.stage, c.running, 1);
     assert_int_equal(c.stage.world.all_gone, 0);
-    const uint64_t records = count(&c, POLLER_RECORDS) - before;
+    const size_t records = c.running->source->roster.count - 1;
     await_seen(&c, 0);
     server.answer = (struct truncating_dns_answer){.first = INADDR_LOOPBACK + 2, .records = 1};
     await_seen(&c, 1);
@@ -575,7 +591,7 @@ static void a_truncated_answer_adds_its_records_and_removes_nothing(void **state
     (void)state;
     const struct truncating_dns_answer full = {
         .first = 0x7F010000, .records = TRUNCATING_DNS_MAX_RECORDS, .truncated = true};
-    assert_true(survive_truncation(full, POLLER_BAD_ANSWERS) >= 2 * (uint64_t)TRUNCATING_DNS_MAX_RECORDS);
+    assert_int_equal(survive_truncation(full, "DNS reply truncated"), TRUNCATING_DNS_MAX_RECORDS);
     assert_logged_once("WARN DNS reply truncated; some nodes are not discovered name=game.test\n");
     assert_logged_once("INFO DNS recovered");
 }
@@ -583,14 +599,14 @@ static void a_truncated_answer_adds_its_records_and_removes_nothing(void **state
 static void a_truncated_answer_without_records_removes_nothing(void **state)
 {
     (void)state;
-    survive_truncation((struct truncating_dns_answer){.truncated = true}, POLLER_FAILED_QUERIES);
-    survive_truncation((struct truncating_dns_answer){.truncated = true, .no_such_name = true}, POLLER_FAILED_QUERIES);
+    survive_truncation((struct truncating_dns_answer){.truncated = true}, "DNS query failed");
+    survive_truncation((struct truncating_dns_answer){.truncated = true, .no_such_name = true}, "DNS query failed");
 }
 
 static void a_referral_removes_nothing(void **state)
 {
     (void)state;
-    survive_truncation((struct truncating_dns_answer){.referral = true}, POLLER_FAILED_QUERIES);
+    survive_truncation((struct truncating_dns_answer){.referral = true}, "DNS query failed");
     assert_logged_once("The server refers to others instead of answering");
 }
 

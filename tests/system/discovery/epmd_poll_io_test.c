@@ -40,17 +40,38 @@ static void refuses(struct stage *s, const struct discovery_strategy *strategy, 
 /* What the kernel's buffers may take of an endless answer, beside the 64 KiB that are read. */
 #define MOST_SENT_BYTES (UINT64_C(16) << 20)
 
-/* Asks an epmd of this mode until the counter moves. */
-static void expect_count(enum fake_epmd_mode mode, const char *answer, enum poller_counter counter)
+static void note_message(void *context, const mesh_log_event *event)
+{
+    unsigned *messages = context;
+    messages[strcmp(event->message, "epmd query failed") == 0 ? 0 : 1]++;
+}
+
+enum outcome { VALID, INVALID, FAILED };
+
+/* Asks an epmd of this mode at least three times. `names` is the number of nodes that it makes known. */
+static void expect_outcome(enum fake_epmd_mode mode, const char *answer, enum outcome outcome, size_t names)
 {
     struct stage s;
     struct fake_epmd epmd;
+    struct logger logger;
+    unsigned messages[2] = {0, 0};
+    mesh_reason reason = {""};
+    struct discovery *d = NULL;
+    log_init(&logger, MESH_LOG_INFO, note_message, messages);
     stage_open(&s);
     fake_epmd_open(&epmd, &s.loop, mode, answer);
     mesh_local_epmd_options options = {.timeout_ms = 10, .epmd_port = epmd.port};
-    struct discovery *d = start(&s, &discovery_local_epmd, &options);
-    while (stage_count(d, counter) < 3)
-        stage_step(&s);
+    struct discovery_env env = stage_env(&s, OWN);
+    env.logger = &logger;
+    assert_int_equal(discovery_local_epmd.start(&env, &options, &d, &reason), MESH_OK);
+    if (outcome == VALID)
+        stage_await_valid_answer(&s, d);
+    else
+        stage_list_stale(&s, d);
+    stage_await_rounds(&s, d, 3);
+    assert_int_equal(d->source->roster.count, names + (outcome != VALID));
+    assert_int_equal(s.world.gone[STAGE_STALE], 0);
+    assert_int_equal(messages[0] - messages[1], outcome == FAILED);
     assert_true(epmd.requests >= 3);
     discovery_stop(d, stage_on_stopped, &s);
     while (s.stopped == 0)
@@ -61,20 +82,14 @@ static void expect_count(enum fake_epmd_mode mode, const char *answer, enum poll
     assert_true(epmd.sent <= epmd.requests * MOST_SENT_BYTES);
 }
 
-static void epmd_replies_are_validated_and_counted(void **state)
+static void epmd_replies_are_validated(void **state)
 {
     (void)state;
-    expect_count(FAKE_ANSWERS, "name a at port 1\n", POLLER_GOOD_ANSWERS);
-    expect_count(FAKE_ANSWERS, "", POLLER_GOOD_ANSWERS);
-    expect_count(FAKE_ANSWERS, "name a at po", POLLER_BAD_ANSWERS);
-    expect_count(FAKE_DROPS, "", POLLER_BAD_ANSWERS);
-    expect_count(FAKE_ENDLESS, "name a at port 1\nname b at port 1\nname c at port 1\n", POLLER_FAILED_QUERIES);
-}
-
-static void note_message(void *context, const mesh_log_event *event)
-{
-    unsigned *messages = context;
-    messages[strcmp(event->message, "epmd query failed") == 0 ? 0 : 1]++;
+    expect_outcome(FAKE_ANSWERS, "name a at port 1\n", VALID, 1);
+    expect_outcome(FAKE_ANSWERS, "", VALID, 0);
+    expect_outcome(FAKE_ANSWERS, "name a at po", INVALID, 0);
+    expect_outcome(FAKE_DROPS, "", INVALID, 0);
+    expect_outcome(FAKE_ENDLESS, "name a at port 1\nname b at port 1\nname c at port 1\n", FAILED, 0);
 }
 
 /* What was said is said once, however often it is asked. */
@@ -92,11 +107,9 @@ static void absent_epmd_is_retried(void **state)
     struct discovery_env env = stage_env(&s, OWN);
     env.logger = &logger;
     assert_int_equal(discovery_local_epmd.start(&env, &options, &d, &reason), MESH_OK);
-    while (stage_count(d, POLLER_FAILED_QUERIES) < 5)
-        stage_step(&s);
+    stage_await_rounds(&s, d, 5);
     assert_int_equal(messages[0], 1);
     assert_int_equal(messages[1], 0);
-    assert_int_equal(stage_count(d, POLLER_GOOD_ANSWERS), 0);
     discovery_stop(d, NULL, NULL);
     stage_close(&s);
 }
@@ -116,10 +129,9 @@ static void query_to_a_silent_epmd_times_out_and_can_be_cancelled(void **state)
     discovery_stop(second, stage_on_stopped, &s); /* in the middle of its question */
     while (s.stopped == 0)
         stage_step(&s);
-    while (stage_count(first, POLLER_FAILED_QUERIES) < 1)
-        stage_step(&s);
-    const uint64_t failed = stage_count(first, POLLER_FAILED_QUERIES);
-    assert_in_range(stage_count(first, POLLER_QUERIES), failed, failed + 1); /* one at a time */
+    const uint64_t before = epmd.requests;
+    stage_await_rounds(&s, first, 1);
+    assert_in_range(epmd.requests, before, before + 2); /* one at a time: that which timed out, and the next */
     discovery_stop(first, NULL, NULL);
     fake_epmd_close(&epmd);
     stage_close(&s);
@@ -225,14 +237,12 @@ static void epmd_port_defaults_to_the_environment(void **state)
     }
     mesh_local_epmd_options given = {.timeout_ms = 10, .epmd_port = epmd.port}, zero = {.timeout_ms = 10};
     struct discovery *d = start(&s, &discovery_local_epmd, &given); /* ERL_EPMD_PORT is not looked at */
-    while (stage_count(d, POLLER_GOOD_ANSWERS) == 0)
-        stage_step(&s);
+    stage_await_valid_answer(&s, d);
     discovery_stop(d, NULL, NULL);
     snprintf(text, sizeof text, "%u", (unsigned)epmd.port);
     setenv("ERL_EPMD_PORT", text, 1);
     d = start(&s, &discovery_local_epmd, &zero);
-    while (stage_count(d, POLLER_GOOD_ANSWERS) == 0)
-        stage_step(&s);
+    stage_await_valid_answer(&s, d);
     discovery_stop(d, NULL, NULL);
     unsetenv("ERL_EPMD_PORT");
     fake_epmd_close(&epmd);
@@ -242,7 +252,7 @@ static void epmd_port_defaults_to_the_environment(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(epmd_replies_are_validated_and_counted),
+        cmocka_unit_test(epmd_replies_are_validated),
         cmocka_unit_test(absent_epmd_is_retried),
         cmocka_unit_test(query_to_a_silent_epmd_times_out_and_can_be_cancelled),
         cmocka_unit_test(hosts_file_is_read_from_the_working_directory_then_home),

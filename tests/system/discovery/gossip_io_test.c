@@ -27,9 +27,11 @@ static struct discovery *start(struct stage *s, struct world *w, const char *nod
     return d;
 }
 
-static uint64_t count(const struct discovery *d, enum gossip_verdict verdict)
+/* Runs until one more of the node's own heartbeats has come back. */
+static void await_own_heartbeat(struct stage *s, struct discovery *d)
 {
-    return gossip_count(d->source, verdict);
+    for (d->source->roster.has_listed_own = false; !d->source->roster.has_listed_own;)
+        stage_step(s);
 }
 
 /* Two nodes with these options report each other, and not themselves. */
@@ -41,7 +43,7 @@ static void find_each_other(const mesh_gossip_options *options)
     world_watch(&s.world, 0, TWO);
     world_watch(&two, 0, ONE);
     struct discovery *first = start(&s, &s.world, ONE, options), *second = start(&s, &two, TWO, options);
-    while (s.world.seen[0] == 0 || two.seen[0] == 0 || count(first, GOSSIP_OWN) == 0)
+    while (s.world.seen[0] == 0 || two.seen[0] == 0 || !first->source->roster.has_listed_own)
         stage_step(&s);
     assert_int_equal(s.world.all_seen, s.world.seen[0]);
     assert_int_equal(two.all_seen, two.seen[0]);
@@ -82,21 +84,28 @@ static void two_nodes_find_each_other_by_broadcast(void **state)
 static void nodes_with_different_secrets_do_not_see_each_other(void **state)
 {
     (void)state;
+    static const char *const secrets[] = {NULL, "s3cret", "another"};
+    static const char *const names[] = {"a@h", "b@h", "c@h", "a2@h", "b2@h", "c2@h"};
     struct stage s;
-    mesh_gossip_options plain = {.port = port_of_this_process(), .multicast_if = "127.0.0.1"};
-    mesh_gossip_options secret = plain, other = plain;
-    secret.secret = "s3cret";
-    other.secret = "another";
+    struct world worlds[6] = {{0}};
+    struct discovery *nodes[6];
     stage_open(&s);
-    struct discovery *a = start(&s, &s.world, "a@h", &plain), *b = start(&s, &s.world, "b@h", &secret),
-                     *c = start(&s, &s.world, "c@h", &other);
-    while (count(a, GOSSIP_FOREIGN) < 2 || count(b, GOSSIP_UNDECIPHERED) + count(b, GOSSIP_FOREIGN) < 2 ||
-           count(c, GOSSIP_UNDECIPHERED) + count(c, GOSSIP_FOREIGN) < 2 || count(a, GOSSIP_OWN) == 0)
-        stage_step(&s);
-    assert_int_equal(s.world.all_seen, 0);
-    discovery_stop(a, NULL, NULL);
-    discovery_stop(b, NULL, NULL);
-    discovery_stop(c, NULL, NULL);
+    /* Each of the first three gets the others' heartbeats before that of the later node with its own secret. */
+    for (int i = 0; i < 6; i++) {
+        const mesh_gossip_options options = {
+            .port = port_of_this_process(), .multicast_if = "127.0.0.1", .secret = secrets[i % 3]};
+        world_watch(&worlds[i], 0, names[(i + 3) % 6]);
+        nodes[i] = start(&s, &worlds[i], names[i], &options);
+        await_own_heartbeat(&s, nodes[i]);
+    }
+    for (int i = 0; i < 3; i++) {
+        while (worlds[i].seen[0] == 0)
+            stage_step(&s);
+        assert_int_equal(worlds[i].all_seen, worlds[i].seen[0]);
+        assert_int_equal(nodes[i]->source->roster.count, 1);
+    }
+    for (int i = 0; i < 6; i++)
+        discovery_stop(nodes[i], NULL, NULL);
     stage_close(&s);
 }
 
@@ -112,7 +121,10 @@ static void nodes_of_different_groups_do_not_see_each_other(void **state)
     other.multicast_addr = "239.7.7.8";
     stage_open(&s);
     struct discovery *a = start(&s, &s.world, ONE, &options), *b = start(&s, &others, TWO, &other);
-    while (count(a, GOSSIP_OWN) < 2 || count(b, GOSSIP_OWN) < 2)
+    while (!a->source->roster.has_listed_own || !b->source->roster.has_listed_own)
+        stage_step(&s);
+    a->source->roster.has_listed_own = b->source->roster.has_listed_own = false; /* and their second heartbeats */
+    while (!a->source->roster.has_listed_own || !b->source->roster.has_listed_own)
         stage_step(&s);
     assert_int_equal(s.world.all_seen, 0);
     assert_int_equal(others.all_seen, 0);
@@ -137,7 +149,7 @@ static void send_one(int fd, const struct sockaddr_in *group, const void *data, 
     assert_int_equal(sendto(fd, data, len, 0, (const struct sockaddr *)group, sizeof *group), (ssize_t)len);
 }
 
-static void invalid_packet_is_counted_and_skipped(void **state)
+static void invalid_packet_is_skipped(void **state)
 {
     (void)state;
     static uint8_t largest[65507];
@@ -163,11 +175,8 @@ static void invalid_packet_is_counted_and_skipped(void **state)
     gossip_codec_fini(&codec);
     while (s.world.seen[0] == 0)
         stage_step(&s);
-    assert_int_equal(count(d, GOSSIP_FOREIGN), 2);
-    assert_int_equal(count(d, GOSSIP_LONG), 1);
-    assert_int_equal(count(d, GOSSIP_BADTERM), 1);
-    assert_int_equal(count(d, GOSSIP_BADNAME), 1);
-    assert_int_equal(count(d, GOSSIP_GOOD), 1);
+    assert_int_equal(s.world.all_seen, s.world.seen[0]);
+    assert_int_equal(d->source->roster.count, 1);
     discovery_stop(d, NULL, NULL);
     close(fd);
     stage_close(&s);
@@ -202,7 +211,7 @@ int main(void)
         cmocka_unit_test(two_nodes_find_each_other_by_broadcast),
         cmocka_unit_test(nodes_with_different_secrets_do_not_see_each_other),
         cmocka_unit_test(nodes_of_different_groups_do_not_see_each_other),
-        cmocka_unit_test(invalid_packet_is_counted_and_skipped),
+        cmocka_unit_test(invalid_packet_is_skipped),
         cmocka_unit_test(failed_start_cleans_up_and_reports_the_reason),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

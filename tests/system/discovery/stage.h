@@ -91,10 +91,37 @@ static inline void stage_close(struct stage *s)
     assert_int_equal(stage_descriptors(), s->descriptors);
 }
 
-/* The value of a counter of a running strategy that polls epmd or DNS. */
-static inline uint64_t stage_count(const struct discovery *d, enum poller_counter counter)
+/* Runs until each query of a strategy that polls epmd or DNS has ended so many more times, with or without success. */
+static inline void stage_await_rounds(struct stage *s, const struct discovery *d, unsigned rounds)
 {
-    return ((const struct poller *)d->source)->counts[counter];
+    const struct poller *p = (const struct poller *)d->source;
+    for (size_t i = 0; i < rounds * p->count; i++) {
+        const struct poller_query *query = &p->queries[i % p->count];
+        for (const uint64_t due_ms = query->due_ms; query->due_ms == due_ms;)
+            stage_step(s);
+    }
+}
+
+enum { STAGE_STALE = WORLD_NAMES - 1 };
+
+/* Lists and watches a name, as if an earlier answer to the first query had had it. Only a valid answer removes it. */
+static inline void stage_list_stale(struct stage *s, struct discovery *d)
+{
+    world_watch(&s->world, STAGE_STALE, "stale@127.0.0.1");
+    assert_int_equal(roster_list(&d->source->roster, mesh_str("stale@127.0.0.1"), 0, driver_now_ms(d), ROSTER_FOREVER),
+                     ROSTER_LISTED);
+}
+
+/* Runs until the first query has had a valid answer. The world keeps no report of the stale name. */
+static inline void stage_await_valid_answer(struct stage *s, struct discovery *d)
+{
+    struct world *w = &s->world;
+    stage_list_stale(s, d);
+    while (w->gone[STAGE_STALE] == 0)
+        stage_step(s);
+    w->all_seen -= w->seen[STAGE_STALE];
+    w->all_gone -= w->gone[STAGE_STALE];
+    w->seen[STAGE_STALE] = w->gone[STAGE_STALE] = 0;
 }
 
 #endif

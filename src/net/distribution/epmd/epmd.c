@@ -273,7 +273,7 @@ static bool epmd_read_line(mesh_bytes line, mesh_bytes *name, uint16_t *port)
     return false;
 }
 
-bool epmd_next_name(mesh_bytes *text, mesh_bytes *name, uint16_t *port, uint32_t *bad)
+bool epmd_next_name(mesh_bytes *text, mesh_bytes *name, uint16_t *port)
 {
     while (text->len > 0) {
         const char *data = text->data;
@@ -284,8 +284,6 @@ bool epmd_next_name(mesh_bytes *text, mesh_bytes *name, uint16_t *port, uint32_t
         text->len -= step;
         if (epmd_read_line(line, name, port))
             return true;
-        if (bad != NULL)
-            ++*bad;
     }
     return false;
 }

@@ -69,8 +69,8 @@ enum epmd_read epmd_read_lookup(mesh_bytes reply, mesh_bytes name, struct epmd_n
 enum epmd_read epmd_read_names(mesh_bytes reply, mesh_bytes *text, enum refusal *why);
 
 /* Parses the next "name N at port P" line; returns false at the end. Any local client can inject lines by registering
- * an odd name, so malformed lines are skipped, and counted in *bad (may be NULL). */
-bool epmd_next_name(mesh_bytes *text, mesh_bytes *name, uint16_t *port, uint32_t *bad);
+ * an odd name, so malformed lines are skipped. */
+bool epmd_next_name(mesh_bytes *text, mesh_bytes *name, uint16_t *port);
 
 /* ---- server ------------------------------------------------------------------------------------------------------ */
 

@@ -107,7 +107,7 @@ static void expect_sound(struct gossip_codec *c, const uint8_t *packet, size_t l
     assert_non_null(exact);
     memset(name, 'x', sizeof name);
     enum gossip_verdict verdict = gossip_decode(c, (mesh_bytes){exact, len}, name);
-    assert_true(verdict != GOSSIP_OWN && verdict != GOSSIP_LONG && verdict < GOSSIP_VERDICT_COUNT);
+    assert_true(verdict != GOSSIP_LONG && verdict <= GOSSIP_BADNAME);
     if (verdict == GOSSIP_GOOD)
         assert_true(node_name_valid(mesh_str(name)));
     free(exact);

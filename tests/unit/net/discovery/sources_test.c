@@ -361,11 +361,6 @@ static void many_nodes_are_all_reported_but_not_at_once(const struct subject *su
     end(&r);
 }
 
-static uint64_t count_of(const struct run *r, enum poller_counter counter)
-{
-    return ((const struct poller *)r->source)->counts[counter];
-}
-
 static void rejects_an_invalid_own_name(const struct subject *subject)
 {
     struct world w = {.random = 1};
@@ -420,10 +415,13 @@ static void a_flood_of_forged_names_is_bounded_and_blocks_no_real_node(void **st
     pass(&r, 0);
     world_connect(&r.world, PEER);
     pass(&r, DEFAULT_DISCOVERY_MS);
+    unsigned admitted = 0;
     for (unsigned i = 0; i < 30000; i++) {
         snprintf(name, sizeof name, "forged%u@10.0.0.1", i);
         size_t len = gossip_encode(&codec, name, NULL, packet);
         gossip_receive(r.source, (mesh_bytes){packet, len}, r.now_ms);
+        admitted +=
+            roster_list(&r.source->roster, mesh_str(name), 0, r.now_ms, r.now_ms + GOSSIP_SILENCE_MS) == ROSTER_LISTED;
         r.now_ms += i % 10 == 0;
         if (i % 100 == 0)
             turn(&r);
@@ -437,7 +435,7 @@ static void a_flood_of_forged_names_is_bounded_and_blocks_no_real_node(void **st
     assert_in_range(r.most_in_a_second, 1, 2 * DISCOVERY_PER_SECOND);
     pass(&r, DEFAULT_DISCOVERY_MS);
     assert_true(r.world.seen[0] >= 1);
-    assert_true(r.source->evicted > 20000);
+    assert_true(admitted > ROSTER_MAX + 20000); /* by evicting others */
     gossip_codec_fini(&codec);
     end(&r);
 }
@@ -459,7 +457,7 @@ static void a_replayed_packet_is_one_name_that_backs_off(void **state)
     end(&r);
 }
 
-static void invalid_epmd_replies_are_counted(void **state)
+static void invalid_epmd_replies_are_ignored(void **state)
 {
     (void)state;
     struct run r;
@@ -480,12 +478,12 @@ static void invalid_epmd_replies_are_counted(void **state)
     while (source_next(r.source, r.now_ms, &action))
         if (action.kind == ACTION_QUERY)
             break;
+    assert_int_equal(action.kind, ACTION_QUERY);
     epmd_poll_answer(r.source, 0, (mesh_bytes){"cut", 3}, r.now_ms);
-    assert_int_equal(count_of(&r, POLLER_QUERIES), 2);
-    assert_int_equal(count_of(&r, POLLER_GOOD_ANSWERS), 1);
-    assert_int_equal(count_of(&r, POLLER_BAD_ANSWERS), 1);
-    assert_int_equal(count_of(&r, POLLER_BAD_LINES), 1);
-    assert_int_equal(count_of(&r, POLLER_BAD_NAMES), 1);
+    r.now_ms += DEFAULT_DISCOVERY_MS;
+    while (source_next(r.source, r.now_ms, &action))
+        assert_int_not_equal(action.kind, ACTION_GONE);
+    assert_int_equal(r.source->roster.count, 1);
     source_destroy(r.source);
 }
 
@@ -536,18 +534,20 @@ static void names_outlive_all_failures_of_dns(void **state)
     begin(&r, &subjects[6], peer_alive, 1);
     pass(&r, 0);
     world_forget(&r.world);
+    unsigned queries[2] = {0, 0}; /* failed, and incomplete */
     for (uint64_t end_ms = r.now_ms + 60 * MINUTE_MS; r.now_ms < end_ms; r.now_ms = source_next_ms(r.source))
         while (source_next(r.source, r.now_ms, &action)) {
             assert_int_not_equal(action.kind, ACTION_GONE);
             r.world.all_seen += action.kind == ACTION_SEEN;
+            queries[r.now_ms % 2] += action.kind == ACTION_QUERY;
             if (action.kind == ACTION_QUERY && r.now_ms % 2 == 0)
                 dns_failed(r.source, action.host, r.now_ms);
             else if (action.kind == ACTION_QUERY)
                 dns_answer(r.source, action.host, (mesh_bytes){"a.b", 4}, false, r.now_ms);
         }
     assert_true(r.world.all_seen > 60 * MINUTE_MS / DEFAULT_DISCOVERY_MS);
-    assert_in_range(count_of(&r, POLLER_FAILED_QUERIES), 100, 1000);
-    assert_in_range(count_of(&r, POLLER_BAD_ANSWERS), 100, 1000);
+    assert_in_range(queries[0], 100, 1000);
+    assert_in_range(queries[1], 100, 1000);
     pass(&r, DEFAULT_DISCOVERY_MS); /* a whole answer, that has PEER, and not the other */
     assert_int_equal(r.world.gone[0], 0);
     assert_int_equal(r.world.all_gone, 1);
@@ -580,7 +580,7 @@ static void an_answer_affects_only_its_record_type(void **state)
 }
 
 /* A target of a dot, and one that is too long. */
-static void invalid_dns_records_are_counted(void **state)
+static void invalid_dns_records_are_ignored(void **state)
 {
     (void)state;
     char hosts[1 + 254 + 2];
@@ -593,8 +593,8 @@ static void invalid_dns_records_are_counted(void **state)
     assert_int_equal(action.kind, ACTION_QUERY);
     dns_answer(r.source, 0, (mesh_bytes){hosts, sizeof hosts}, true, r.now_ms);
     assert_false(source_next(r.source, r.now_ms, &action));
-    assert_int_equal(count_of(&r, POLLER_RECORDS), 2);
-    assert_int_equal(count_of(&r, POLLER_BAD_NAMES), 2);
+    assert_int_equal(r.source->roster.count, 0);
+    assert_true(source_is_ready(r.source));
     source_destroy(r.source);
 }
 
@@ -629,12 +629,12 @@ int main(void)
         cmocka_unit_test(gossip_sends_at_start_and_then_every_2_5_seconds_on_average),
         cmocka_unit_test(a_flood_of_forged_names_is_bounded_and_blocks_no_real_node),
         cmocka_unit_test(a_replayed_packet_is_one_name_that_backs_off),
-        cmocka_unit_test(invalid_epmd_replies_are_counted),
+        cmocka_unit_test(invalid_epmd_replies_are_ignored),
         cmocka_unit_test(a_name_that_epmd_no_longer_lists_is_gone_soon),
         cmocka_unit_test(names_outlive_three_failures_of_their_epmd),
         cmocka_unit_test(names_outlive_all_failures_of_dns),
         cmocka_unit_test(an_answer_affects_only_its_record_type),
-        cmocka_unit_test(invalid_dns_records_are_counted),
+        cmocka_unit_test(invalid_dns_records_are_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,7 +18,7 @@ static mesh_bytes bytes_of(const char *text, size_t len)
     return (mesh_bytes){text, len};
 }
 
-/* The names of an answer, each followed by a space; NULL when the answer is refused. */
+/* The names of an answer, each followed by a space; NULL when the answer is refused. *bad: the skipped lines. */
 static const char *names_in(mesh_bytes reply, char *out, size_t size, uint32_t *bad)
 {
     mesh_bytes text, name;
@@ -31,7 +31,10 @@ static const char *names_in(mesh_bytes reply, char *out, size_t size, uint32_t *
     }
     out[0] = 0;
     *bad = 0;
-    while (epmd_next_name(&text, &name, &port, bad)) {
+    for (size_t i = 0; i < text.len; i++)
+        *bad += ((const char *)text.data)[i] == '\n';
+    while (epmd_next_name(&text, &name, &port)) {
+        --*bad;
         assert_true(port > 0 && name.len > 0);
         assert_true((const char *)name.data >= (const char *)reply.data + 4 &&
                     (const char *)name.data + name.len < (const char *)reply.data + reply.len);
@@ -47,18 +50,17 @@ static void a_recorded_answer_is_read(void **state)
     mesh_bytes text, name;
     enum refusal why;
     uint16_t port;
-    uint32_t bad = 0;
     assert_int_equal(epmd_read_names(bytes_of(recorded, RECORDED_BYTES), &text, &why), EPMD_COMPLETE);
-    assert_true(epmd_next_name(&text, &name, &port, &bad));
+    assert_true(epmd_next_name(&text, &name, &port));
     assert_int_equal(name.len, 4);
     assert_memory_equal(name.data, "beta", 4);
     assert_int_equal(port, 36051);
-    assert_true(epmd_next_name(&text, &name, &port, &bad));
+    assert_true(epmd_next_name(&text, &name, &port));
     assert_memory_equal(name.data, "alpha", 5);
     assert_int_equal(port, 41839);
-    assert_false(epmd_next_name(&text, &name, &port, &bad));
-    assert_false(epmd_next_name(&text, &name, &port, &bad));
-    assert_int_equal(bad, 0);
+    assert_int_equal(text.len, 0);
+    assert_false(epmd_next_name(&text, &name, &port));
+    assert_false(epmd_next_name(&text, &name, &port));
 }
 
 static void an_epmd_without_nodes_sends_its_port_only(void **state)
@@ -151,14 +153,13 @@ static void an_answer_that_is_too_long_is_refused(void **state)
     mesh_bytes text, name;
     enum refusal why;
     uint16_t port;
-    uint32_t bad = 0;
     assert_non_null(reply);
     memset(reply, '\n', EPMD_NAMES_MAX_BYTES + 1);
     assert_int_equal(epmd_read_names(bytes_of(reply, EPMD_NAMES_MAX_BYTES + 1), &text, &why), EPMD_REFUSED);
     assert_int_equal(why, REFUSAL_LENGTH);
     assert_int_equal(epmd_read_names(bytes_of(reply, EPMD_NAMES_MAX_BYTES), &text, &why), EPMD_COMPLETE);
-    assert_false(epmd_next_name(&text, &name, &port, &bad));
-    assert_int_equal(bad, EPMD_NAMES_MAX_BYTES - 4);
+    assert_false(epmd_next_name(&text, &name, &port));
+    assert_int_equal(text.len, 0);
     free(reply);
 }
 
