@@ -117,7 +117,7 @@ struct membership {
     mesh_reason start_wait; /* from membership_explain_start, or "" */
     _Atomic bool drained;   /* all shards and states have left; also read without the lock */
     uint64_t updated_ns;    /* last update of the cluster's clock */
-    uint64_t last_number;   /* for traces, syncs and recalls */
+    uint64_t last_number;   /* for syncs and recalls */
     struct handover handover;
     struct runner runner;
     struct requests requests;

@@ -23,7 +23,7 @@ bool oversized_handle_envelope(struct join_peer *p, struct worker *w, mesh_term 
     if (envelope_read((mesh_bytes){message.data, message.len}, message.len, &e) != MESH_OK)
         return false;
     if (e.op == ENVELOPE_CALL)
-        relay_reject(m, p->member, e.number, e.trace, MESH_ETOOBIG);
+        relay_reject(m, p->member, e.number, MESH_ETOOBIG);
     if (e.op == ENVELOPE_REPLY) {
         e.error = e.error != MESH_OK ? e.error : MESH_ENOREPLY;
         e.value = (mesh_term){0};

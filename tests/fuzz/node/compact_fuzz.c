@@ -5,9 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/util/load.h"
 #include "node/core/wire/compact.h"
 
-static size_t write_again(const struct envelope *e, uint8_t *to)
+enum { NUMBER_AT = 12 };
+
+/* A decoded cast has no number, so it comes from the original frame. */
+static size_t write_again(const struct envelope *e, const uint8_t *frame, uint8_t *to)
 {
     if (e->op == ENVELOPE_REPLY)
         return compact_put_reply(to, e->number, e->clock, e->pid.number, (mesh_bytes){e->value.data, e->value.len});
@@ -22,7 +26,7 @@ static size_t write_again(const struct envelope *e, uint8_t *to)
                                       .chain = e->chain,
                                       .chain_count = e->chain_count};
     const size_t len = compact_put_request(to, &r);
-    compact_put_number(to, e->trace);
+    compact_put_number(to, e->op == ENVELOPE_CALL ? e->number : load_be64(frame + NUMBER_AT));
     return len;
 }
 
@@ -34,7 +38,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const uint64_t answers = compact_reply_number((mesh_bytes){data, size});
     if (compact_read((mesh_bytes){data, size}, &e) != MESH_OK)
         return 0;
-    if (answers != (e.op == ENVELOPE_REPLY ? e.number : 0) || write_again(&e, again) != size ||
+    if (answers != (e.op == ENVELOPE_REPLY ? e.number : 0) || write_again(&e, data, again) != size ||
         (e.left_ms <= ENVELOPE_LEFT_MAX_MS && memcmp(again, data, size) != 0))
         abort();
     if (envelope_write(&e, &encoded) != MESH_OK ||

@@ -33,7 +33,7 @@ static void must_be_same(const struct envelope *e, const struct envelope *again)
     must(e->op == again->op);
     if (e->op == ENVELOPE_OTHER)
         return;
-    must(e->number == again->number && e->clock == again->clock && e->trace == again->trace);
+    must(e->number == again->number && e->clock == again->clock);
     if (e->op <= ENVELOPE_CAST) {
         must(e->hops == again->hops && e->left_ms == again->left_ms && e->followed == again->followed);
         must(same(e->capability, again->capability) && same(e->module, again->module) && same(e->id, again->id));

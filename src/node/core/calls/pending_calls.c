@@ -129,7 +129,7 @@ static OFF_PATH struct request *pending_make_request(const struct pending_entry 
 {
     const struct route r = {.class = entry->class, .id = {entry->id, entry->id_len}, .message = entry->message};
     struct request *q = request_from_call(&r, phash2_binary(r.id));
-    q->number = q->trace = entry->number;
+    q->number = entry->number;
     return q;
 }
 

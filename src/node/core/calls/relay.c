@@ -123,7 +123,6 @@ static int relay_write_message(struct membership *m, struct worker *w, const str
     envelope_clear(&e, res->call ? ENVELOPE_CALL : ENVELOPE_CAST);
     e.number = res->call ? res->number : 0;
     e.clock = membership_clock(m);
-    e.trace = m->self_hash + res->number;
     e.once = message_once_of(message);
     e.traceparent = tracing_of_message(message);
     e.left_ms = res->call ? relay_left_ms(message->deadline_ns, now_ns) : CAST_WAIT_MS;
@@ -147,7 +146,6 @@ static int relay_begin_call(struct membership *m, struct worker *w, const struct
         pending_cancel(res);
         return MESH_ENOMEM;
     }
-    q->trace = m->self_hash + res->number;
     int rc = relay_send_call(m, q, res, encoded, relay_batch_worker(r->message, w));
     if (rc != MESH_OK)
         request_free(q); /* the caller keeps the message */
@@ -163,7 +161,6 @@ static OFF_PATH int relay_begin_beam(struct membership *m, struct worker *w, con
         pending_cancel(res);
         return MESH_ENOMEM;
     }
-    q->trace = m->self_hash + res->number;
     int rc = beam_send(m, w, q, res);
     if (rc != MESH_OK)
         request_free(q); /* the caller keeps the message */
@@ -304,7 +301,6 @@ static void relay_fill_envelope(struct membership *m, const struct request *q, s
 {
     envelope_clear(e, q->cast ? ENVELOPE_CAST : ENVELOPE_CALL);
     e->clock = membership_clock(m);
-    e->trace = q->trace;
     e->once = q->once;
     e->traceparent = q->traceparent;
     e->left_ms = relay_left_ms(q->deadline_ns, clock_now_ns());
@@ -399,7 +395,6 @@ void relay_end(struct membership *m, struct worker *w, struct request *q, int er
     struct envelope reply;
     envelope_clear(&reply, ENVELOPE_REPLY);
     reply.number = q->from_number;
-    reply.trace = q->trace;
     reply.error = error;
     reply.value = value;
     if (place != NULL) {
@@ -415,7 +410,6 @@ static OFF_PATH void relay_forward_reply(struct node_link *from, struct request 
     struct envelope reply;
     envelope_clear(&reply, ENVELOPE_REPLY);
     reply.number = q->from_number;
-    reply.trace = q->trace;
     reply.error = e->error;
     reply.value = e->value;
     reply.pid = link_is_of_peer(from, &e->pid) ? from->self : e->pid;
@@ -442,7 +436,7 @@ static OFF_PATH void relay_on_moved(struct node_link *from, struct worker *w, st
     uint16_t peer = 0;
     struct request_decision d;
     if (q->from != NULL) {
-        relay_send_moved(m, q->from, q->from_number, q->trace, e->node);
+        relay_send_moved(m, q->from, q->from_number, e->node);
         request_free(q);
         return;
     }

@@ -52,8 +52,8 @@ int relay_serve(struct membership *m, struct worker *w, struct request *q, uint6
 int relay_serve_envelope(struct node_link *from, struct worker *w, const struct envelope *e, uint64_t deadline_ns);
 
 /* Reply to a peer's call with an error, or with the name of the node to try instead. */
-void relay_reject(struct membership *m, struct node_link *to, uint64_t number, uint64_t trace, int error);
-void relay_send_moved(struct membership *m, struct node_link *to, uint64_t number, uint64_t trace, mesh_bytes node);
+void relay_reject(struct membership *m, struct node_link *to, uint64_t number, int error);
+void relay_send_moved(struct membership *m, struct node_link *to, uint64_t number, mesh_bytes node);
 
 /* Sends a draining node's SYNC or, with `reply`, the SYNCED. */
 void relay_send_sync(struct membership *m, struct node_link *to, uint64_t number, bool reply);

@@ -51,36 +51,35 @@ void relay_send_envelope(struct membership *m, struct node_link *to, struct enve
     relay_send_with(m, to, e, opts);
 }
 
-static void relay_init_envelope(struct envelope *e, enum envelope_op op, uint64_t number, uint64_t trace)
+static void relay_init_envelope(struct envelope *e, enum envelope_op op, uint64_t number)
 {
     envelope_clear(e, op);
     e->number = number;
-    e->trace = trace;
 }
 
 static void relay_send_status(struct membership *m, struct node_link *to, enum envelope_op op, uint64_t number,
-                              uint64_t trace, int error)
+                              int error)
 {
     struct envelope e;
-    relay_init_envelope(&e, op, number, trace);
+    relay_init_envelope(&e, op, number);
     e.error = error;
     relay_send_envelope(m, to, &e);
 }
 
 /* A stopping node has not handled the call. After a drain the peer already has the new holder, from the same link, so
  * it gets MOVED with its own name, which means "route again". */
-void relay_reject(struct membership *m, struct node_link *to, uint64_t number, uint64_t trace, int error)
+void relay_reject(struct membership *m, struct node_link *to, uint64_t number, int error)
 {
     if (error == MESH_ESTOPPING && atomic_load_explicit(&m->drained, memory_order_relaxed))
-        relay_send_moved(m, to, number, trace, mesh_str(to->self.node));
+        relay_send_moved(m, to, number, mesh_str(to->self.node));
     else
-        relay_send_status(m, to, ENVELOPE_REPLY, number, trace, error);
+        relay_send_status(m, to, ENVELOPE_REPLY, number, error);
 }
 
-void relay_send_moved(struct membership *m, struct node_link *to, uint64_t number, uint64_t trace, mesh_bytes node)
+void relay_send_moved(struct membership *m, struct node_link *to, uint64_t number, mesh_bytes node)
 {
     struct envelope e;
-    relay_init_envelope(&e, ENVELOPE_MOVED, number, trace);
+    relay_init_envelope(&e, ENVELOPE_MOVED, number);
     e.node = node;
     relay_send_envelope(m, to, &e);
 }
@@ -88,14 +87,14 @@ void relay_send_moved(struct membership *m, struct node_link *to, uint64_t numbe
 void relay_return_call(struct membership *m, const struct request *q, mesh_bytes node)
 {
     struct envelope e;
-    relay_init_envelope(&e, ENVELOPE_MOVED, q->from_number, q->trace);
+    relay_init_envelope(&e, ENVELOPE_MOVED, q->from_number);
     e.node = node;
     relay_send_with(m, q->from, &e, (struct send_options){.order = relay_recall_order(q->shard)});
 }
 
 void relay_send_sync(struct membership *m, struct node_link *to, uint64_t number, bool reply)
 {
-    relay_send_status(m, to, reply ? ENVELOPE_SYNCED : ENVELOPE_SYNC, number, 0, MESH_OK);
+    relay_send_status(m, to, reply ? ENVELOPE_SYNCED : ENVELOPE_SYNC, number, MESH_OK);
 }
 
 /* Returns 0 if the capability is unknown. */
@@ -113,7 +112,7 @@ void relay_send_recall_op(struct node_link *to, enum envelope_op op, mesh_bytes 
                           uint64_t number)
 {
     struct envelope e;
-    relay_init_envelope(&e, op, number, 0);
+    relay_init_envelope(&e, op, number);
     e.capability = capability;
     e.shard = shard;
     const struct send_options opts = {.order = op == ENVELOPE_REDIRECT ? 0 : relay_recall_order(shard),
@@ -124,15 +123,14 @@ void relay_send_recall_op(struct node_link *to, enum envelope_op op, mesh_bytes 
 
 /* ---- serving ---- */
 
-static OFF_PATH void relay_reply_as_term(struct node_link *to, const uint64_t tags[2], int error,
-                                         const mesh_result *result)
+static OFF_PATH void relay_reply_as_term(struct node_link *to, uint64_t number, int error, const mesh_result *result)
 {
     struct envelope e;
     if (error == MESH_ESTOPPING) {
-        relay_reject(to->m, to, tags[0], tags[1], error);
+        relay_reject(to->m, to, number, error);
         return;
     }
-    relay_init_envelope(&e, ENVELOPE_REPLY, tags[0], tags[1]);
+    relay_init_envelope(&e, ENVELOPE_REPLY, number);
     e.error = error;
     if (error == MESH_OK || error == MESH_ECRASHED || error == MESH_EINIT || error == MESH_ECYCLE ||
         error == MESH_EBACKOFF || error == MESH_EBUSY)
@@ -158,12 +156,12 @@ static OFF_PATH bool relay_reply_compact(struct node_link *to, uint64_t number, 
     return len > 0;
 }
 
-/* Completion callback of a peer's call. tags are the call's number and trace. */
+/* Completion callback of a peer's call. tags[0] is the call's number. */
 static void relay_on_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
     struct node_link *to = context;
     if (error != MESH_OK || !relay_reply_compact(to, tags[0], result))
-        relay_reply_as_term(to, tags, error, result);
+        relay_reply_as_term(to, tags[0], error, result);
     link_drop(to);
 }
 
@@ -178,7 +176,7 @@ static void relay_on_durable_reply(void *context, const uint64_t tags[2], int er
 /* A request's reply address. */
 struct relay_sender {
     struct node_link *from;
-    uint64_t number, trace; /* number is 0 for a cast */
+    uint64_t number; /* number is 0 for a cast */
 };
 
 /* Completes s with the chain, given in wire form, and the reply callback, then delivers it. */
@@ -197,7 +195,6 @@ static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, s
         s->done = durable ? relay_on_durable_reply : relay_on_reply;
         s->context = link_hold(sender->from);
         s->tags[0] = sender->number;
-        s->tags[1] = sender->trace;
     }
     int rc = incoming_send_to_id(m->runtime, w, s);
     if (rc != MESH_OK && durable)
@@ -226,7 +223,7 @@ int relay_serve(struct membership *m, struct worker *w, struct request *q, uint6
                                  .once = q->once,
                                  .trace = q->traceparent,
                                  .chain_count = q->chain_count};
-    const struct relay_sender sender = {q->from, q->from_number, q->trace};
+    const struct relay_sender sender = {q->from, q->from_number};
     int rc = relay_find_class(m, q->module, q->capability, &s.class);
     return rc == MESH_OK ? relay_serve_message(m, w, &s, &sender, q->chain) : rc;
 }
@@ -263,7 +260,7 @@ ON_PATH int relay_serve_envelope(struct node_link *from, struct worker *w, const
                                  .once = e->once,
                                  .trace = e->traceparent,
                                  .chain_count = e->chain_count};
-    const struct relay_sender sender = {from, e->op == ENVELOPE_CALL ? e->number : 0, e->trace};
+    const struct relay_sender sender = {from, e->op == ENVELOPE_CALL ? e->number : 0};
     /* If this node lacks the class, the cluster routes the request. */
     if (relay_find_cached_class(from, e, &s.class) != MESH_OK)
         return MESH_EMOVED;

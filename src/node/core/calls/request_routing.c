@@ -284,7 +284,7 @@ int request_execute(struct membership *m, struct worker *w, struct request *q, c
     case DECISION_REFUSED:
         return d->error;
     case DECISION_MOVED:
-        relay_send_moved(m, q->from, q->from_number, q->trace, mesh_str(d->name));
+        relay_send_moved(m, q->from, q->from_number, mesh_str(d->name));
         request_free(q);
         return MESH_OK;
     case DECISION_SERVE:
@@ -319,7 +319,6 @@ int request_route_message(void *context, struct worker *w, const struct route *r
     if (q == NULL)
         return MESH_ENOMEM;
     pthread_mutex_lock(&m->lock);
-    q->trace = m->self_hash + ++m->last_number;
     request_submit_new(m, q, &d);
     pthread_mutex_unlock(&m->lock);
     int rc = request_execute(m, w, q, &d);
@@ -352,7 +351,7 @@ static bool request_serve_at_once(struct node_link *from, struct worker *w, cons
     if (rc == MESH_OK)
         pending_increment(&calls->served);
     else if (e->op == ENVELOPE_CALL)
-        relay_reject(m, from, e->number, e->trace, rc);
+        relay_reject(m, from, e->number, rc);
     else
         request_report_dropped(m, e->capability, e->module, rc);
     return true;
@@ -383,7 +382,7 @@ void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes,
         return;
     if (m->node->rights != NULL && !rights_may_call(m->node->rights, mesh_str(from->self.node), e->capability)) {
         if (e->op == ENVELOPE_CALL)
-            relay_reject(m, from, e->number, e->trace, MESH_EDENIED);
+            relay_reject(m, from, e->number, MESH_EDENIED);
         else
             request_report_dropped(m, e->capability, e->module, MESH_EDENIED);
         return;
@@ -393,7 +392,7 @@ void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes,
     struct request *q = request_from_peer(from, bytes, e);
     if (q == NULL) {
         if (e->op == ENVELOPE_CALL)
-            relay_reject(m, from, e->number, e->trace, MESH_ENOMEM);
+            relay_reject(m, from, e->number, MESH_ENOMEM);
         return;
     }
     pthread_mutex_lock(&m->lock);

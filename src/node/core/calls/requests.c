@@ -120,7 +120,6 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
     q->from_number = e->op == ENVELOPE_CALL ? e->number : 0;
     q->cast = e->op == ENVELOPE_CAST;
     q->once = e->once;
-    q->trace = e->trace;
     q->hops = (uint8_t)e->hops;
     q->followed = e->followed;
     q->direct = e->hops == 1 && e->way == ENVELOPE_DEFAULT;
@@ -166,7 +165,7 @@ void request_end(struct membership *m, struct worker *w, struct request *q, int 
         if (q->message != NULL)
             stats_note(m->runtime, w, class_index_of(q->class), COUNT_DROPPED);
     } else if (q->from != NULL) {
-        relay_reject(m, q->from, q->from_number, q->trace, error);
+        relay_reject(m, q->from, q->from_number, error);
     }
     if (q->message != NULL)
         ticket_end(m->runtime, w, q->message, error, (mesh_term){0}, 0, NULL);

@@ -59,7 +59,6 @@ struct request {
     const mesh_trace *traceparent; /* may be NULL */
     uint64_t deadline_ns;          /* 0 for none */
     uint64_t parked_ns;            /* when first parked on this node, or 0 */
-    uint64_t trace;                /* identifies the request on every hop */
     uint64_t number;               /* in the pending-call table */
     uint32_t hash;                 /* phash2 of the id */
     uint32_t shard;

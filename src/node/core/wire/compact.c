@@ -92,8 +92,8 @@ static ON_PATH int compact_read_request(struct cursor *c, struct envelope *e)
     envelope_clear(e, head[0] == COMPACT_CALL ? ENVELOPE_CALL : ENVELOPE_CAST);
     e->hops = 1;
     e->left_ms = load_be32(head + 8);
-    e->trace = load_be64(head + COMPACT_NUMBER_AT);
-    e->number = head[0] == COMPACT_CALL ? e->trace : 0;
+    const uint64_t number = load_be64(head + COMPACT_NUMBER_AT);
+    e->number = head[0] == COMPACT_CALL ? number : 0;
     e->clock = load_be64(head + 20);
     e->chain_count = head[3];
     for (uint32_t i = 0; i < e->chain_count; i++) {
@@ -104,7 +104,7 @@ static ON_PATH int compact_read_request(struct cursor *c, struct envelope *e)
     e->module = cursor_bytes(c, head[2]);
     e->id = cursor_bytes(c, load_be16(head + 4));
     const mesh_bytes init_arg = cursor_bytes(c, load_be16(head + 6));
-    if (c->failed || e->trace == 0 || e->capability.len == 0 || e->module.len == 0 || e->id.len == 0 ||
+    if (c->failed || number == 0 || e->capability.len == 0 || e->module.len == 0 || e->id.len == 0 ||
         memchr(e->capability.data, 0, e->capability.len + e->module.len) != NULL)
         return MESH_EBADTERM;
     const int rc = compact_take_term(init_arg, &e->init_arg);

@@ -136,7 +136,7 @@ static uint8_t *envelope_put_reply(uint8_t *p, const struct envelope *e, uint32_
 /* Returns the end of the encoded message. */
 static uint8_t *envelope_put_all(uint8_t *p, const struct envelope *e)
 {
-    uint32_t pairs = 1u + (e->number != 0) + (e->trace != 0);
+    uint32_t pairs = 1u + (e->number != 0);
     memcpy(p, envelope_head, sizeof envelope_head);
     p = envelope_put_name(p + sizeof envelope_head, &envelope_ops[envelope_written_op(e)]);
     uint8_t *map = p;
@@ -145,8 +145,6 @@ static uint8_t *envelope_put_all(uint8_t *p, const struct envelope *e)
     if (e->number != 0)
         p = envelope_put_number(p, KEY_NUMBER, e->number);
     p = envelope_put_number(p, KEY_CLOCK, e->clock);
-    if (e->trace != 0)
-        p = envelope_put_number(p, KEY_TRACE, e->trace);
     if (e->op <= ENVELOPE_CAST) {
         p = envelope_put_request(p, e, &pairs);
     } else if (e->op == ENVELOPE_REPLY) {
@@ -380,6 +378,7 @@ static ON_PATH bool envelope_take_reply(struct envelope_cursor *c, struct envelo
 static ON_PATH bool envelope_take_all(struct envelope_cursor *c, struct envelope *e)
 {
     uint32_t have = 0;
+    uint64_t unused;
     enum envelope_op op = 0;
     if (envelope_left(c) < sizeof envelope_head || !envelope_is_same(c->at, envelope_head, sizeof envelope_head))
         return false;
@@ -394,7 +393,7 @@ static ON_PATH bool envelope_take_all(struct envelope_cursor *c, struct envelope
     op = e->op;
     bool fits = (!envelope_take_key(c, KEY_NUMBER, &have) || envelope_take_number(c, UINT64_MAX, &e->number)) &&
                 envelope_take_key(c, KEY_CLOCK, &have) && envelope_take_number(c, UINT64_MAX, &e->clock) &&
-                (!envelope_take_key(c, KEY_TRACE, &have) || envelope_take_number(c, UINT64_MAX, &e->trace));
+                (!envelope_take_key(c, KEY_TRACE, &have) || envelope_take_number(c, UINT64_MAX, &unused));
     if (op <= ENVELOPE_CAST)
         fits = fits && envelope_take_request(c, e, &have);
     else if (op == ENVELOPE_REPLY)

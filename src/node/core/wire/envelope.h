@@ -49,7 +49,6 @@ struct envelope {
     enum envelope_op op;
     uint64_t number; /* assigned to a call by the sender; 0 for a cast */
     uint64_t clock;
-    uint64_t trace; /* identifies the request on every hop */
 
     /* call, cast */
     uint64_t left_ms; /* remaining time; 0 for no deadline */
@@ -79,7 +78,7 @@ struct envelope {
 static ON_PATH void envelope_clear(struct envelope *e, enum envelope_op op)
 {
     e->op = op;
-    e->number = e->clock = e->trace = e->left_ms = 0;
+    e->number = e->clock = e->left_ms = 0;
     e->hops = e->chain_count = 0;
     e->followed = false;
     e->traceparent = NULL;

@@ -52,7 +52,7 @@ static inline void envelope_clear_for_op(struct envelope *e, enum envelope_op op
 enum envelope_key {
     KEY_NUMBER,
     KEY_CLOCK,
-    KEY_TRACE,
+    KEY_TRACE, /* only read, and ignored: it keeps the messages of releases up to 0.4 on the fast path */
     KEY_LEFT,
     KEY_HOPS,
     KEY_FOLLOWED,

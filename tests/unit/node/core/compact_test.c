@@ -65,7 +65,7 @@ static void test_call_round_trip(void **state)
     struct envelope e;
     assert_bytes(put(bytes, &r), BYTES(a_call));
     assert_int_equal(compact_read(BYTES(a_call), &e), MESH_OK);
-    assert_true(e.op == ENVELOPE_CALL && e.number == UINT64_C(0x0102030405060708) && e.trace == e.number);
+    assert_true(e.op == ENVELOPE_CALL && e.number == UINT64_C(0x0102030405060708));
     assert_true(e.clock == 9 && e.left_ms == 4999 && e.hops == 1 && !e.followed && e.traceparent == NULL);
     assert_true(e.chain_count == 1 && e.chain[0].pid == 1 && e.chain[0].call == 3);
     assert_bytes(e.capability, r.capability);

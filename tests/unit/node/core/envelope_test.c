@@ -34,7 +34,6 @@ static struct envelope a_call(mesh_term payload, mesh_term init_arg)
     struct envelope e = {.op = ENVELOPE_CALL,
                          .number = UINT64_MAX,
                          .clock = 1,
-                         .trace = 7,
                          .left_ms = 4999,
                          .hops = 2,
                          .followed = true,
@@ -66,7 +65,7 @@ static void test_a_call(void **state)
     struct envelope e = a_call(term_of(&one, "%{action: :join}"), term_of(&two, "[1, 2]"));
     struct envelope out = again(&e, &encoded);
     assert_int_equal(out.op, ENVELOPE_CALL);
-    assert_true(out.number == UINT64_MAX && out.clock == 1 && out.trace == 7 && out.left_ms == 4999);
+    assert_true(out.number == UINT64_MAX && out.clock == 1 && out.left_ms == 4999);
     assert_true(out.hops == 2 && out.followed && out.chain_count == MESSAGE_CHAIN_MAX);
     assert_memory_equal(out.traceparent, &a_trace, sizeof a_trace);
     assert_memory_equal(out.chain, e.chain, sizeof e.chain);
@@ -207,7 +206,7 @@ static void must_read_alike(mesh_bytes bytes, int rc, const struct envelope *e)
     assert_int_equal(e->op, any.op);
     if (e->op == ENVELOPE_OTHER)
         return;
-    assert_true(e->number == any.number && e->clock == any.clock && e->trace == any.trace);
+    assert_true(e->number == any.number && e->clock == any.clock);
     assert_true(e->left_ms == any.left_ms && e->hops == any.hops && e->followed == any.followed);
     assert_true(same(e->capability, any.capability) && same(e->module, any.module) && same(e->id, any.id));
     assert_true(same_term(e->payload, any.payload) && same_term(e->init_arg, any.init_arg));
@@ -215,6 +214,27 @@ static void must_read_alike(mesh_bytes bytes, int rc, const struct envelope *e)
     assert_memory_equal(e->chain, any.chain, e->chain_count * sizeof *e->chain);
     assert_true(e->error == any.error && same_term(e->value, any.value) && same(e->node, any.node));
     assert_true(mesh_pid_equal(&e->pid, &any.pid));
+}
+
+/* Releases up to 0.4 send the key `trace`. */
+static void test_trace_number_is_ignored(void **state)
+{
+    (void)state;
+    static const char trace[] = "w\5tracea\7";
+    uint8_t bytes[ENCODED_INLINE_BYTES];
+    struct encoded_message encoded;
+    struct envelope e = {.op = ENVELOPE_REPLY, .number = 3, .clock = 9};
+    assert_int_equal(envelope_write(&e, &encoded), MESH_OK);
+    memcpy(bytes, encoded.bytes.data, encoded.bytes.len);
+    memcpy(bytes + encoded.bytes.len, trace, sizeof trace - 1);
+    uint8_t *map = memchr(bytes, 't', encoded.bytes.len); /* its tag */
+    assert_non_null(map);
+    map[4]++;
+    const mesh_bytes old = {bytes, encoded.bytes.len + sizeof trace - 1};
+    assert_int_equal(envelope_read(old, MAX_BYTES, &e), MESH_OK);
+    assert_true(e.op == ENVELOPE_REPLY && e.number == 3 && e.clock == 9);
+    must_read_alike(old, MESH_OK, &e);
+    encoded_fini(&encoded);
 }
 
 /* A byte of what is usual is changed. */
@@ -242,7 +262,7 @@ static void test_both_readers_agree(void **state)
     struct envelope call = a_call(payload, value), plain = a_call(payload, (mesh_term){0});
     change_each(&call);
     plain.op = ENVELOPE_CAST;
-    plain.number = plain.trace = plain.left_ms = plain.chain_count = 0;
+    plain.number = plain.left_ms = plain.chain_count = 0;
     plain.followed = false;
     change_each(&plain);
     struct envelope reply = {.op = ENVELOPE_REPLY, .number = 1000, .clock = 1 << 30, .value = value};
@@ -315,6 +335,7 @@ int main(void)
         cmocka_unit_test(test_malformed_messages),
         cmocka_unit_test(test_broken_bytes),
         cmocka_unit_test(test_both_readers_agree),
+        cmocka_unit_test(test_trace_number_is_ignored),
         cmocka_unit_test(test_long_message),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
