@@ -1,4 +1,4 @@
-/* Reads the counters of a node's requests to BEAM nodes. */
+/* Reads the sizes of a node's tables of actors on BEAM nodes. */
 #ifndef TESTS_SUPPORT_BEAM_COUNTS_H
 #define TESTS_SUPPORT_BEAM_COUNTS_H
 
@@ -6,11 +6,8 @@
 #include "node/core/membership.h"
 
 struct beam_counts {
-    uint32_t actors;       /* entries: actors that are cached or have requests */
-    uint32_t known;        /* the monitored ones among them */
-    size_t bytes;          /* memory used by the entries */
-    uint64_t owner;        /* total requests sent through a shard's owner */
-    uint64_t late_replies; /* total replies to requests that had already ended */
+    uint32_t actors; /* entries: actors that are cached or have requests */
+    uint32_t known;  /* the monitored ones among them */
 };
 
 static inline void beam_count(struct membership *m, struct beam_counts *counts)
@@ -19,11 +16,7 @@ static inline void beam_count(struct membership *m, struct beam_counts *counts)
     spin_lock(&b->lock);
     uint32_t known = b->used_slots;
     spin_unlock(&b->lock);
-    *counts = (struct beam_counts){.actors = atomic_load_explicit(&b->actor_count, memory_order_relaxed),
-                                   .known = known,
-                                   .bytes = atomic_load_explicit(&b->bytes, memory_order_relaxed),
-                                   .owner = atomic_load_explicit(&b->owner, memory_order_relaxed),
-                                   .late_replies = atomic_load_explicit(&b->late_replies, memory_order_relaxed)};
+    *counts = (struct beam_counts){.actors = (uint32_t)id_table_count(&b->actors), .known = known};
 }
 
 #endif

@@ -63,10 +63,9 @@ static void await_nothing(const struct pair *p)
         counts = counts_of(p);
         assert_int_equal(mesh_cluster_stats_read(p->node, &stats), MESH_OK);
         if (now_ms() > until_ms)
-            fail_msg("%u processes, %u known, %zu bytes, %u requests", counts.actors, counts.known, counts.bytes,
-                     (unsigned)stats.waiting);
+            fail_msg("%u processes, %u known, %u requests", counts.actors, counts.known, (unsigned)stats.waiting);
         sched_yield();
-    } while (counts.actors > 0 || counts.known > 0 || counts.bytes > 0 || stats.waiting > 0);
+    } while (counts.actors > 0 || counts.known > 0 || stats.waiting > 0);
 }
 
 /* Whether the task has ended that empties the cache of pids, some time after a connection (elixir_ops.settled). */
@@ -167,26 +166,37 @@ static void cast(struct pair *p, const char *id, const char *payload)
 
 #define INC "%{action: :increment}"
 
+/* Checks how many calls and casts the BEAM node's shard owners have been asked for, since call counting began. */
+static void expect_owner_requests(struct pair *p, int least, int most)
+{
+    char text[256];
+    snprintf(text, sizeof text,
+             "Enum.sum(for f <- [:call, :cast], do: "
+             "elem(:erlang.trace_info({Mesh.Actors.ActorOwner, f, 5}, :call_count), 1)) in %d..%d",
+             least, most);
+    beam_expect(&p->beam, text, "true");
+}
+
 /* The first call goes by the owner of the shard, the next ones to the process. */
 static void calls_and_casts_reach_a_gen_server(void **state)
 {
     struct pair *p = *state;
-    const uint64_t before = counts_of(p).owner;
+    beam_expect(&p->beam, ":erlang.trace_pattern({Mesh.Actors.ActorOwner, :_, :_}, true, [:call_count]) > 0", "true");
     expect(p, "a", INC, "1");
     expect(p, "a", INC, "2");
     expect(p, "a", "{:echo, [1.5, \"x\", %{a: nil}]}", "[1.5, \"x\", %{a: nil}]");
-    assert_int_equal(counts_of(p).owner, before + 1);
+    expect_owner_requests(p, 1, 1);
     for (int i = 0; i < 100; i++)
         cast(p, "a", INC);
     expect(p, "a", INC, "103");
-    assert_int_equal(counts_of(p).owner, before + 1);
+    expect_owner_requests(p, 1, 1);
     /* Of the casts that wait together, only the first takes a round trip. */
     kill(p->beam.pid, SIGSTOP);
     for (int i = 0; i < MANY; i++)
         cast(p, "casts", INC);
     kill(p->beam.pid, SIGCONT);
     expect(p, "casts", INC, "1001");
-    assert_in_range(counts_of(p).owner, before + 2, before + MANY / 2);
+    expect_owner_requests(p, 2, MANY / 2);
     expect_for(p, "MyApp.Counter", "init", INC, "100", MESH_OK, "101");
     expect_for(p, "Elixir.MyApp.Counter", "init", INC, NULL, MESH_OK, "102");
 }
@@ -368,7 +378,12 @@ static void calls_to_a_paused_beam_time_out(void **state)
     expect_many(&m, MESH_ETIMEOUT);
     kill(p->beam.pid, SIGCONT);
     expect(p, "sync", "{:echo, 1}", "1"); /* late answers have found nobody */
-    assert_true(counts_of(p).late_replies >= MANY / 2);
+    for (int i = 0; i < MANY; i += 2) {
+        char id[16];
+        snprintf(id, sizeof id, "s%d", i);
+        expect(p, id, INC, "3"); /* the late answer was 2 */
+    }
+    assert_int_equal(gate_count(&m.done), MANY);
     assert_int_equal(mesh_disconnect(p->node, BEAM), MESH_OK);
     await_nothing(p);
     assert_int_equal(mesh_connect(p->node, BEAM, PATIENCE_MS), MESH_OK);

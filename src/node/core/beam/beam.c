@@ -54,8 +54,6 @@ void beam_drop(struct beam_actor *a)
     /* Acquire-release: other holders' accesses happen before the free. */
     if (atomic_fetch_sub_explicit(&a->refs, 1, memory_order_acq_rel) > 1)
         return;
-    atomic_fetch_sub_explicit(&a->beams->actor_count, 1, memory_order_relaxed);
-    atomic_fetch_sub_explicit(&a->beams->bytes, a->size, memory_order_relaxed);
     block_release(a->monitor.pid);
     link_drop(a->link);
     free(a);
@@ -91,7 +89,6 @@ static struct beam_actor *beam_create_actor(struct beams *b, const struct beam_k
     a->window = &b->windows[link_pending(k->link)->slot];
     a->hash = k->hash;
     a->order = order;
-    a->size = size;
     a->link = link_hold((struct node_link *)k->link);
     a->capability_len = k->capability.len;
     a->module_len = k->module.len;
@@ -103,8 +100,6 @@ static struct beam_actor *beam_create_actor(struct beams *b, const struct beam_k
     list_init(&a->direct);
     atomic_init(&a->refs, 1); /* the table's reference */
     a->listed = true;
-    atomic_fetch_add_explicit(&b->actor_count, 1, memory_order_relaxed);
-    atomic_fetch_add_explicit(&b->bytes, size, memory_order_relaxed);
     return a;
 }
 

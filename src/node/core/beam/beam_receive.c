@@ -149,14 +149,10 @@ static void beam_on_owner(struct worker *w, struct request *q, const struct rese
 static struct request *beam_take_request(struct node_link *link, uint64_t number, struct reservation *res)
 {
     struct pending_calls *calls = link_pending(link);
-    struct request *q = NULL;
-    if (calls != NULL) {
-        number |= (uint64_t)calls->slot << PENDING_SLOT_SHIFT;
-        q = res != NULL ? pending_reclaim(calls, number, res) : pending_take(calls, number);
-    }
-    if (q == NULL)
-        atomic_fetch_add_explicit(&link->m->beams->late_replies, 1, memory_order_relaxed);
-    return q;
+    if (calls == NULL)
+        return NULL;
+    number |= (uint64_t)calls->slot << PENDING_SLOT_SHIFT;
+    return res != NULL ? pending_reclaim(calls, number, res) : pending_take(calls, number);
 }
 
 /* Decodes {Number, Value}. Returns the number, or 0 for any other message. */

@@ -47,7 +47,6 @@ struct beam_actor {
     uint64_t hash;
     struct node_link *link; /* holds a reference */
     uint64_t order;         /* send_options.order of its messages */
-    size_t size;            /* of this allocation */
 
     _Atomic uint32_t refs;
     _Atomic bool used; /* reference bit for eviction */
@@ -97,9 +96,6 @@ struct beams {
     struct beam_actor *pausing;                 /* actors in back-off, by next_pausing */
 
     _Atomic uint32_t casts; /* whose stage is not BEAM_STAGE_NONE */
-    _Atomic uint32_t actor_count;
-    _Atomic size_t bytes;
-    _Atomic uint64_t owner, late_replies; /* totals: requests via a shard's owner; replies to ended requests */
 };
 
 /* ---- beam.c ---- */

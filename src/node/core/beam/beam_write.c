@@ -90,7 +90,6 @@ int beam_send_owner(const struct beam_actor *a, uint64_t number, mesh_term argum
 {
     LOCAL_BUF(tag);
     int rc = beam_put_request_ref(a->beams, number, &tag);
-    atomic_fetch_add_explicit(&a->beams->owner, 1, memory_order_relaxed);
     return rc ? rc : beam_spawn(a, mesh_buf_term(&tag), arguments, rank);
 }
 

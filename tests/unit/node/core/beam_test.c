@@ -30,7 +30,7 @@ static struct {
     struct said said[SAID_MAX];
     int count, taken;
     int refuse; /* tell gives this */
-    bool released;
+    atomic_bool released;
 } peer = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
 
 /* ---- the transport ---- */
@@ -349,12 +349,14 @@ static void test_the_owner_first_then_the_process(void **state)
     assert_true(mesh_pid_equal(&a.pid, &pid));
     (void)expect(CONTROL_MONITOR);
     s = expect(CONTROL_SPAWN);
+    assert_int_not_equal(mesh_match(mesh_buf_term(&s->message), "[_, :\"Elixir.Mesh.Actors.ActorOwner\", _, _]"),
+                         MESH_OK);
     expect_nothing();
     come_lives(s, true);
     come_reply(expect(CONTROL_SEND), 2);
     expect_end(&b, MESH_OK, 2);
     assert_true(mesh_pid_equal(&b.pid, &pid));
-    assert_int_equal(counts().owner, 1);
+    expect_nothing();
     assert_int_equal(counts().known, 1);
 }
 
@@ -416,7 +418,6 @@ static void test_replies_come_before_the_end(void **state)
     (void)state;
     for (uint32_t i = 0; i < node->runtime.worker_count; i++)
         end_while_called(&node->runtime.workers[i]);
-    assert_int_equal(counts().late_replies, 0);
 }
 
 static void test_a_process_that_ends(void **state)
@@ -430,7 +431,7 @@ static void test_a_process_that_ends(void **state)
     expect_end(&a, MESH_ECRASHED, -1);
     assert_string_equal(a.text, ":noproc");
     come_reply(sent, 1);
-    assert_int_equal(counts().late_replies, 1);
+    assert_int_equal(gate_count(&a.done), 1); /* the late reply is ignored */
     assert_int_equal(counts().known, 0);
     call(&a, "x", PATIENCE_MS);
     come_owned(expect(CONTROL_SPAWN), 6, 7);
@@ -511,7 +512,7 @@ static void test_deadlines_and_refusals(void **state)
     assert_int_equal(s->kind, CONTROL_SPAWN);
     /* The second one may have had its turn when the first was given up. */
     come_owned(s, 5, 1);
-    assert_int_equal(counts().late_replies, 1);
+    assert_int_equal(gate_count(&a.done), 1); /* the late reply is ignored */
     assert_int_equal(counts().known, 0);
     peer.refuse = MESH_EBUSY;
     mesh_result result;
@@ -530,13 +531,15 @@ static void test_a_link_that_breaks(void **state)
     call(&b, "y", PATIENCE_MS);
     (void)expect(CONTROL_SPAWN);
     call(&c, "y", PATIENCE_MS);
+    peer.released = false;
     lose_link();
     expect_end(&a, MESH_ELOST, -1);
     expect_end(&b, MESH_ELOST, -1);
     gate_await(&c.done, 1); /* was not sent */
     assert_int_equal(c.error, MESH_ENOCAPABILITY);
     assert_int_equal(counts().actors, 0);
-    assert_int_equal(counts().bytes, 0);
+    for (const uint64_t late_ms = now_ms() + PATIENCE_MS; !peer.released;) /* each entry holds the link */
+        assert_true(now_ms() < late_ms && sched_yield() == 0);
     link_beam();
     (void)get_known("x", 5);
 }
