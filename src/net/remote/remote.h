@@ -12,7 +12,7 @@
  * requests of docs/elixir.md. Outgoing calls (mesh_gen_call) are in remote_client.c.
  *
  * A message, monitor or link for an unconnected node requests a connection and waits in a bounded FIFO queue. If the
- * connection fails, messages are dropped, as on a BEAM, and monitors and links fire with :noconnection. Replies, DOWN
+ * connection fails, messages are dropped and counted, and monitors and links fire with :noconnection. Replies, DOWN
  * and EXIT never request a connection, because the peer has already lost its side.
  *
  * All functions are thread-safe. One lock guards the relations; sending to a connected node takes none. `w` is the

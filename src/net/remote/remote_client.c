@@ -141,10 +141,8 @@ bool remote_client_on_reply(struct remote *f, struct worker *w, mesh_bytes peer,
         mesh_read_term(&r, &value) != MESH_OK)
         return false;
     struct outgoing_call *a = remote_client_remove(f, remote_tag_to_handle(tag), peer);
-    if (a == NULL) {
-        count_dropped(f); /* late reply */
-        return true;
-    }
+    if (a == NULL)
+        return true; /* late reply */
     remote_client_demonitor(f, a);
     remote_client_complete(f, w, a, MESH_OK, value);
     return true;

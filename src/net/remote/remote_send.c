@@ -10,6 +10,7 @@
 #include "net/remote/remote_state.h"
 
 #include "actor/runtime/message/signals.h"
+#include "actor/runtime/metrics/stats.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/log/limits.h"
@@ -66,9 +67,12 @@ static int remote_enqueue(struct remote *f, struct remote_peer *peer, const stru
     return MESH_OK;
 }
 
-static bool remote_is_message(enum control_kind kind)
+/* Whether c is a message or exit signal whose sender would not learn of its loss, unlike that of a call. */
+static bool remote_is_one_way(const struct control *c)
 {
-    return kind == CONTROL_SEND || kind == CONTROL_SEND_NAME || kind == CONTROL_EXIT2;
+    struct service_call call;
+    return (c->kind == CONTROL_SEND || c->kind == CONTROL_SEND_NAME || c->kind == CONTROL_EXIT2) &&
+           !service_is_call(c->message, &call);
 }
 
 /* Ends a connection attempt: sends or drops the queued messages. */
@@ -79,8 +83,8 @@ static void remote_empty_queue(struct remote *f, struct remote_peer *peer, bool 
         next = w->next;
         if (send)
             send = f->ops.send(f->context, remote_peer_name(peer), &w->control, w->sender) != MESH_ENOPROCESS;
-        if (!send && remote_is_message(w->control.kind))
-            count_dropped(f);
+        if (!send && remote_is_one_way(&w->control))
+            stats_note_shared(f->runtime, CLASS_UNLISTED, COUNT_DROPPED);
         waiting--;
         f->waiting_bytes -= w->len;
         free(w);
@@ -105,9 +109,8 @@ void remote_drop_queue(struct remote *f, struct remote_peer *peer)
 static size_t remote_count_queue(const struct remote_peer *peer)
 {
     size_t bytes = 0;
-    struct service_call call;
     for (const struct queued_control *w = peer->waiting; w != NULL; w = w->next)
-        if (remote_is_message(w->control.kind) && !service_is_call(w->control.message, &call))
+        if (remote_is_one_way(&w->control))
             bytes += w->len;
     return bytes;
 }
@@ -157,8 +160,7 @@ static void remote_send_behind(struct remote *f, mesh_bytes name, const struct c
 
 void remote_send_reply(struct remote *f, mesh_bytes peer, const struct control *message, uint64_t sender)
 {
-    if (f->ops.send(f->context, peer, message, sender) != MESH_OK)
-        count_dropped(f);
+    f->ops.send(f->context, peer, message, sender);
 }
 
 void remote_send_exit(struct remote *f, mesh_bytes peer, const struct exit_notice *e)
@@ -186,8 +188,6 @@ int remote_send_or_connect(struct remote *f, mesh_bytes peer, const struct contr
     pthread_mutex_lock(&f->lock);
     rc = remote_send_locked(f, peer, c, sender);
     pthread_mutex_unlock(&f->lock);
-    if (rc != MESH_OK)
-        count_dropped(f);
     return rc;
 }
 

@@ -51,8 +51,9 @@ struct incoming_call {
 
 static void remote_server_on_disconnect(void *context, mesh_bytes peer)
 {
+    struct remote *f = context;
     (void)peer; /* out of memory: the caller will time out */
-    count_dropped(context);
+    stats_note_shared(f->runtime, CLASS_UNLISTED, COUNT_DROPPED);
 }
 
 /* Sends a reply built by service_reply. The caller can be local, if its request was forwarded. */
@@ -223,11 +224,11 @@ bool remote_serve_process(struct remote *f, struct worker *w, uint64_t number, m
             signal.term.owner = message.owner;
         }
         rc = signal_push(f->runtime, w, number, &signal);
+        if (rc != MESH_OK && rc != MESH_ENOPROCESS)
+            stats_note_shared(f->runtime, CLASS_UNLISTED, COUNT_DROPPED);
     }
-    if (rc != MESH_OK && rc != MESH_ENOPROCESS) {
-        count_dropped(f);
+    if (rc != MESH_OK && rc != MESH_ENOPROCESS)
         clients_on_dropped(f->runtime, w, number, message);
-    }
     return rc != MESH_ENOPROCESS;
 }
 
@@ -434,7 +435,6 @@ static void remote_report_dropped(struct remote *f, mesh_bytes peer, const struc
     mesh_bytes option = {"", 0};
     if (parsed->bad_option.len > 0)
         (void)mesh_match(parsed->bad_option, "~a", &option);
-    count_dropped(f);
     stats_note_shared(rt, CLASS_UNLISTED, COUNT_DROPPED);
     log_limited(&rt->log, &f->log_dropped, clock_now_ns(), MESH_LOG_WARN, "message to the server mesh dropped",
                 log_name("peer", peer), log_name("error", mesh_str(mesh_error_name(error))),

@@ -112,7 +112,6 @@ struct remote {
     _Atomic uint32_t waiting; /* written under the lock; senders read it without, and skip the lock if it is 0 */
     _Atomic uint32_t calls;
     _Atomic uint32_t durable; /* incoming calls to durable processes, limited to half of all (base/util/half_quota.h) */
-    _Atomic uint64_t dropped;
 };
 
 /* ---- remote_relations.c ---- */
@@ -240,10 +239,5 @@ bool remote_client_on_down(struct remote *f, struct worker *w, mesh_bytes peer, 
 /* _take removes and returns the calls to a peer (empty: all peers), and may run under the lock. _fail ends them. */
 struct outgoing_call *remote_client_take(struct remote *f, mesh_bytes peer);
 void remote_client_fail(struct remote *f, struct worker *w, struct outgoing_call *taken, int error);
-
-static inline void count_dropped(struct remote *f)
-{
-    atomic_fetch_add_explicit(&f->dropped, 1, memory_order_relaxed);
-}
 
 #endif

@@ -6,7 +6,6 @@
 
 struct remote_counts {
     uint32_t relations, proxies, calls, outgoing, waiting;
-    uint64_t dropped; /* messages to unreachable nodes, or rejected by a full mailbox or a limit */
 };
 
 static inline void remote_count(struct remote *f, struct remote_counts *counts)
@@ -19,8 +18,7 @@ static inline void remote_count(struct remote *f, struct remote_counts *counts)
                                      .proxies = f->proxy_count,
                                      .calls = atomic_load_explicit(&f->calls, memory_order_relaxed),
                                      .outgoing = outgoing,
-                                     .waiting = atomic_load_explicit(&f->waiting, memory_order_relaxed),
-                                     .dropped = atomic_load_explicit(&f->dropped, memory_order_relaxed)};
+                                     .waiting = atomic_load_explicit(&f->waiting, memory_order_relaxed)};
     pthread_mutex_unlock(&f->lock);
 }
 

@@ -84,13 +84,6 @@ static bool come_reply(const mesh_pid *to, const mesh_ref *ref, const char *valu
     return there;
 }
 
-static uint64_t dropped(void)
-{
-    struct remote_counts counts;
-    remote_count(remote, &counts);
-    return counts.dropped;
-}
-
 /* Begins a call of a process of beam@host, and sees it sent. Returns its mark. */
 static mesh_ref begin(struct caller *c, const mesh_pid *b, const mesh_pid *from)
 {
@@ -114,10 +107,9 @@ static void test_reply_completes_call(void **state)
     expect_outcome(&c, MESH_OK, "{:pong, 1}");
     assert_true(mesh_pid_equal(&c.result.pid, &b));
     /* What comes later finds nobody. */
-    const uint64_t before = dropped();
     assert_true(come_reply(&from, &ref, ":late"));
     assert_true(come_down(&b, &from, &ref, ":late"));
-    assert_int_equal(dropped(), before + 1);
+    expect_outcome(&c, MESH_OK, "{:pong, 1}");
     expect_nothing();
 }
 

@@ -99,7 +99,9 @@ static void test_cannot_connect(void **state)
     expect_exit(1, &one, ":noconnection");
     remote_count(remote, &counts);
     assert_int_equal(counts.waiting, 0);
-    assert_int_equal(counts.dropped, 1);
+    mesh_stats stats = {.size = sizeof stats};
+    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
+    assert_int_equal(stats.dropped, 1);
     expect_counts(0, 0);
     act_on("x", act_write, &t);
     assert_int_equal(connects(), 2);

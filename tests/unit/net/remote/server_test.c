@@ -73,11 +73,11 @@ static uint32_t calls_open(void)
     return counts.calls;
 }
 
-static uint64_t dropped(void)
+static mesh_stats node_stats(void)
 {
-    struct remote_counts counts;
-    remote_count(remote, &counts);
-    return counts.dropped;
+    mesh_stats stats = {.size = sizeof stats};
+    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
+    return stats;
 }
 
 /* ---- To a process ---- */
@@ -229,7 +229,6 @@ static void test_deferred_reply(void **state)
     while (calls_open() > 0 && now_ms() < until)
         act_call(node, "x", act_ok, NULL, NULL);
     assert_int_equal(calls_open(), 0);
-    assert_int_equal(dropped(), 1);
     assert_int_equal(connects(), 0);
     expect_nothing();
 }
@@ -318,7 +317,7 @@ static void test_bounds(void **state)
         assert_true(come_act_call(&b, &x, act_park, &parked));
     act_call(node, "x", act_ok, NULL, NULL);
     assert_int_equal(gate_count(&parked.gate), 2);
-    assert_int_equal(dropped(), 1);
+    assert_int_equal(times_reached(node, "incoming_calls"), 1);
     static const uint8_t request[] = {119, 1, 'x'};
     assert_true(come_call(&b, NULL, TAG_PLAIN, 4, (mesh_term){.data = request, .len = sizeof request}));
     expect(answer("c@host/11", 4, "{:error, :nomatch}"));
@@ -415,7 +414,8 @@ static void test_full_mailbox(void **state)
     expect("beam@host down small b ref1 :system_limit");
     expect_counts(0, 0);
     assert_true(come_send(&x, ":info"));
-    assert_int_equal(dropped(), 2);
+    assert_int_equal(node_stats().busy, 1);
+    assert_int_equal(node_stats().dropped, 1);
     gate_add(&go);
     expect(answer("small", 1, ":ok"));
     expect(answer("small", 1, ":ok"));
@@ -538,12 +538,12 @@ static void test_mesh_casts(void **state)
     assert_true(come_to_name("mesh", mesh_buf_term(&message)));
     assert_int_equal(act_number(node, "x", act_add, &none), 5);
     assert_int_equal(script.init_arg, 4);
-    assert_int_equal(dropped(), 0);
+    assert_int_equal(node_stats().dropped, 0);
     assert_int_equal(mesh_build(&message, "{:\"$gen_cast\", {:cast, :none, :Agent, \"x\", ~t}}", mesh_buf_term(&act)),
                      MESH_OK);
     assert_true(come_to_name("mesh", mesh_buf_term(&message)));
     assert_true(come_to_name("mesh", mesh_buf_term(&act))); /* no request at all */
-    assert_int_equal(dropped(), 2);
+    assert_int_equal(node_stats().dropped, 2);
     assert_false(come_to_name("rex", mesh_buf_term(&message)));
     mesh_buf_fini(&act);
     mesh_buf_fini(&message);
@@ -572,7 +572,6 @@ static void test_dropped_messages_are_reported(void **state)
         {":hello", "MESH_ENOMATCH *"},
     };
     enum { CASES = sizeof cases / sizeof cases[0], FLOOD = 1000 };
-    mesh_stats stats = {.size = sizeof stats};
     (void)state;
     remote->log_dropped.per_second = CASES;
     for (size_t i = 0; i < CASES; i++) {
@@ -582,8 +581,7 @@ static void test_dropped_messages_are_reported(void **state)
     for (int i = 0; i < FLOOD; i++)
         come_text(":hello");
     assert_logged("WARN log messages suppressed by rate limit *");
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    assert_int_equal(stats.dropped, CASES + FLOOD);
+    assert_int_equal(node_stats().dropped, CASES + FLOOD);
     expect_nothing();
 }
 
@@ -616,7 +614,7 @@ static void test_options_as_init_arg(void **state)
     }
     come_text("{:\"$gen_cast\", {:cast, :test, :Agent, \"y\", :hi, [key: \"k\"]}}");
     assert_logged("WARN options in the place of init_arg peer=beam@host module=Agent option=key");
-    assert_int_equal(dropped(), 0);
+    assert_int_equal(node_stats().dropped, 0);
 }
 
 /* The node lacks the capability, so a request that is passed on fails for that reason. */
