@@ -159,7 +159,7 @@ static bool groups_evict_scope(struct groups *g)
     struct scope *s = *oldest;
     *oldest = s->next;
     g->scope_count--;
-    trim_note_freed(g->rt, pg_count(s->pg).members);
+    trim_note_freed(g->rt, pg_count_remote_members(s->pg));
     pg_exit(s->pg);
     pg_destroy(s->pg);
     free(s);
@@ -212,9 +212,9 @@ void groups_peer_down(struct groups *g, mesh_bytes peer)
     if (p != NULL) {
         *at = p->next;
         for (struct scope *s = g->scopes; s != NULL; s = s->next) {
-            const uint64_t members = pg_count(s->pg).members;
+            const uint64_t members = pg_count_remote_members(s->pg);
             pg_peer_down(s->pg, peer);
-            trim_note_freed(g->rt, members - pg_count(s->pg).members);
+            trim_note_freed(g->rt, members - pg_count_remote_members(s->pg));
         }
         publish_refresh(g);
         pthread_cond_broadcast(&g->changed);

@@ -79,7 +79,6 @@ struct peer_state *peer_get(struct global *g, mesh_bytes name)
     if (p || !names_valid_node(name) || global_is_self(g, name))
         return p;
     if (g->peer_count >= GLOBAL_PEERS_MAX) {
-        g->counts.refused++;
         limit_reached(g->service->limits, LIMIT_GLOBAL);
         return NULL;
     }
@@ -270,23 +269,20 @@ static void global_on_call(struct global *g, struct peer_state *p, const struct 
     /* Accept only the peer's own processes: a third node's lock would not be released when this connection closes. */
     if (name_equals(p->name, service_node(call->from)) && global_on_request(g, call, &value, &built))
         service_reply(g->service, mesh_str(p->name), g->config.server, call, built, &value);
-    else
-        g->counts.dropped++;
 }
 
 /* Handles {Ref, Value}, the reply to a global_send_call. */
-static bool global_on_reply(struct global *g, struct peer_state *p, mesh_term message)
+static void global_on_reply(struct global *g, struct peer_state *p, mesh_term message)
 {
     mesh_ref ref;
     mesh_term value;
     if (mesh_match(message, "{~r, ~t}", &ref, &value) != MESH_OK)
-        return false;
+        return;
     if (ref.count != 3 || ref.words[2] != g->config.ref_word || strcmp(ref.node, g->service->self) != 0)
-        return false;
+        return;
     const uint64_t number = (uint64_t)ref.words[1] << 32 | ref.words[0];
     if (!session_on_reply(g, p, number, value))
         request_on_reply(g, mesh_str(p->name), number, value); /* ignores del_lock replies and late replies */
-    return true;
 }
 
 void global_message(struct global *g, mesh_bytes peer, mesh_term message, uint64_t now_ms)
@@ -296,10 +292,8 @@ void global_message(struct global *g, mesh_bytes peer, mesh_term message, uint64
     mesh_term request, name, from, tag;
     mesh_bytes node;
     global_begin(g, now_ms);
-    if (!p || !p->up || g->closing) {
-        g->counts.dropped++;
+    if (!p || !p->up || g->closing)
         return;
-    }
     if (service_is_call(message, &call))
         global_on_call(g, p, &call);
     else if (mesh_match(message, "{:\"$gen_cast\", ~t}", &request) == MESH_OK)
@@ -311,8 +305,8 @@ void global_message(struct global *g, mesh_bytes peer, mesh_term message, uint64
         lost_remove(g, node);
     else if (mesh_match(message, "{:lost_connection, _, _, _, _}") == MESH_OK)
         lost_connection(g, message);
-    else if (!session_info(g, p, message) && !global_on_reply(g, p, message))
-        g->counts.dropped++;
+    else if (!session_info(g, p, message))
+        global_on_reply(g, p, message);
 }
 
 void global_monitor_down(struct global *g, mesh_bytes peer, const struct control *down, uint64_t now_ms)

@@ -105,13 +105,4 @@ int global_resolve(struct global *g, mesh_term method, mesh_term name, mesh_term
 /* Returns whether there are peers, each has reported its known nodes, and all of those are connected. */
 bool global_is_fully_connected(const struct global *g);
 
-struct global_counts {
-    uint32_t requests;  /* pending local requests */
-    uint64_t sessions;  /* completed name exchanges */
-    uint64_t restarted; /* sessions restarted after a tag mismatch */
-    uint64_t timed_out; /* steps that timed out */
-    uint64_t refused;   /* rejected by a limit */
-    uint64_t dropped;   /* invalid messages */
-};
-
 #endif

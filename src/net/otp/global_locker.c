@@ -186,7 +186,6 @@ static void locker_check_timeout(struct global *g)
     struct peer_state *p = g->locking;
     if (!p || g->now_ms < g->locker_since_ms + GLOBAL_STEP_MS)
         return;
-    g->counts.timed_out++;
     if (g->locker <= LOCKER_PASSIVE) {
         multilock_release(g, &g->locker_lock);
         locker_on_lock_result(g, MULTILOCK_FAILED);

@@ -147,7 +147,6 @@ static bool global_locks_holder_add(struct global *g, struct global_lock *lock, 
             return true;
     mesh_term copy;
     if (count >= GLOBAL_HOLDERS_MAX || mesh_term_keep(pid, &copy) != MESH_OK) {
-        g->counts.refused++;
         limit_reached(g->service->limits, LIMIT_GLOBAL);
         return false;
     }
@@ -168,7 +167,6 @@ bool lock_set(struct global *g, mesh_term id, mesh_term pid)
         return mesh_term_equal(lock->requester, requester) && global_locks_holder_add(g, lock, pid);
     lock = global_lock_make(g, resource, requester);
     if (!lock) {
-        g->counts.refused++;
         limit_reached(g->service->limits, LIMIT_GLOBAL);
         return false;
     }

@@ -83,10 +83,8 @@ void lost_connection(struct global *g, mesh_term message)
     mesh_bytes a, b;
     int64_t incarnation, op;
     if (mesh_match(message, "{:lost_connection, ~a, ~i, ~i, ~a}", &a, &incarnation, &op, &b) != MESH_OK ||
-        !names_valid_node(a) || !names_valid_node(b)) {
-        g->counts.dropped++;
+        !names_valid_node(a) || !names_valid_node(b))
         return;
-    }
     struct peer_state *p = peer_find(g, global_is_self(g, b) ? a : b);
     if ((p && p->is_mesh) || !lost_prevents_overlap(g) || !lost_is_new(g, a, b, incarnation, op))
         return;

@@ -83,10 +83,8 @@ void name_insert(struct global *g, mesh_term name, mesh_term pid, mesh_term meth
     uint64_t number;
     size_t at;
     const mesh_bytes node = service_node(pid);
-    if (service_type(pid) != MESH_TYPE_PID || !names_valid_node(node)) {
-        g->counts.dropped++;
+    if (service_type(pid) != MESH_TYPE_PID || !names_valid_node(node))
         return;
-    }
     name_delete(g, name);
     if (service_is_own(g->service, pid, &number) ? !g->config.alive(g->config.context, number)
                                                  : global_is_self(g, node))
@@ -94,7 +92,6 @@ void name_insert(struct global *g, mesh_term name, mesh_term pid, mesh_term meth
     global_names_search(g, name, &at);
     struct global_name *n = g->name_count < GLOBAL_NAMES_MAX ? global_name_make(name, pid, method) : NULL;
     if (!n) {
-        g->counts.refused++;
         limit_reached(g->service->limits, LIMIT_GLOBAL);
         return;
     }
@@ -183,8 +180,6 @@ void names_apply(struct global *g, mesh_term ops, mesh_term requester)
                 name_delete(g, name);
         } else if (mesh_match(op, "{:delete, ~t}", &name) == MESH_OK) {
             name_delete(g, name);
-        } else {
-            g->counts.dropped++;
         }
     }
 }
@@ -255,7 +250,6 @@ static void global_names_queue_signal(struct global *g, enum control_kind kind, 
     for (const struct global_queued_signal *queued = p ? p->queued : NULL; queued; queued = queued->next)
         count++;
     if (!p || count >= QUEUED_SIGNALS_MAX || g->closing) {
-        g->counts.refused++;
         if (!g->closing)
             limit_reached(g->service->limits, LIMIT_GLOBAL);
         return;

@@ -9,16 +9,6 @@
 #include "base/util/log/limits.h"
 #include "base/util/retry_policy.h"
 
-struct global_request {
-    struct global_request *next;
-    uint64_t token;
-    uint32_t tries;
-    uint64_t wake_ms; /* time of the next retry; 0 while in progress */
-    bool ended, yes;
-    mesh_term name, pid; /* owned; without a pid, the request unregisters the name */
-    struct multilock multilock;
-};
-
 static void global_request_free(struct global_request *r)
 {
     mesh_term_release(&r->name);
@@ -31,7 +21,7 @@ static void global_request_remove(struct global *g, struct global_request **at)
 {
     struct global_request *r = *at;
     *at = r->next;
-    g->counts.requests--;
+    g->request_count--;
     global_request_free(r);
 }
 
@@ -167,7 +157,7 @@ static int global_request_add(struct global *g, mesh_term name, mesh_term pid, u
     global_begin(g, now_ms);
     if (g->closing)
         return MESH_EBUSY;
-    if (g->counts.requests >= GLOBAL_REQUESTS_MAX)
+    if (g->request_count >= GLOBAL_REQUESTS_MAX)
         return limit_refuse(g->service->limits, LIMIT_GLOBAL, MESH_EBUSY);
     struct global_request *r = must_calloc(1, sizeof *r);
     r->token = token;
@@ -179,7 +169,7 @@ static int global_request_add(struct global *g, mesh_term name, mesh_term pid, u
     while (*at)
         at = &(*at)->next;
     *at = r;
-    g->counts.requests++;
+    g->request_count++;
     global_request_run(g);
     return MESH_OK;
 }
@@ -237,7 +227,6 @@ void request_tick(struct global *g)
         const enum multilock_step step = r->multilock.step;
         if (step == MULTILOCK_IDLE || step == MULTILOCK_HELD || g->now_ms < r->multilock.since_ms + GLOBAL_STEP_MS)
             continue;
-        g->counts.timed_out++;
         if (step == MULTILOCK_BROADCAST) { /* applied on all responsive nodes */
             global_request_end_change(g, r, true);
         } else {

@@ -67,7 +67,6 @@ static void session_restart(struct global *g, struct peer_state *p)
     const bool had_one = p->my_tag != 0;
     p->pending = p->pending && had_one;
     session_end(g, p);
-    g->counts.restarted++;
     if (had_one)
         session_start(g, p);
 }
@@ -76,7 +75,6 @@ static void session_init_connect(struct global *g, struct peer_state *p, uint32_
                                  mesh_term locker)
 {
     if (version < GLOBAL_VERSION) { /* older versions lack init_connect_ack and would block on locks */
-        g->counts.refused++;
         g->service->actions->disconnect(g->service->context, mesh_str(p->name));
         return;
     }
@@ -159,7 +157,6 @@ static void session_finish(struct global *g, struct peer_state *p)
     session_end(g, p);
     p->known = p->synced = true;
     global_add_known(g, peer_known);
-    g->counts.sessions++;
     locker_schedule(g, true);
     mesh_term_release(&peer_known);
 }
@@ -201,10 +198,8 @@ void session_locked(struct global *g, struct peer_state *p)
 /* Saves a term from the peer for later. Returns false for a duplicate or if out of memory. */
 static bool session_save_once(struct global *g, struct peer_state *p, mesh_term term, mesh_term *where)
 {
-    if (where->len > 0) {
-        g->counts.dropped++;
+    if (where->len > 0)
         return false;
-    }
     if (mesh_term_keep(term, where) == MESH_OK)
         return true;
     g->service->actions->disconnect(g->service->context, mesh_str(p->name));
@@ -242,6 +237,7 @@ static void session_in_sync(struct global *g, struct peer_state *p)
 
 /* ---- incoming messages ------------------------------------------------------------------------------------------- */
 
+/* Ignores unknown casts, and the obsolete async_del_name and async_del_lock, which monitors replace. */
 void session_cast(struct global *g, struct peer_state *p, mesh_term message)
 {
     mesh_term a, b, c;
@@ -265,9 +261,6 @@ void session_cast(struct global *g, struct peer_state *p, mesh_term message)
         session_new_nodes(g, a, b, c);
     } else if (mesh_match(message, "{:in_sync, ~a, _}", &node) == MESH_OK) {
         session_in_sync(g, p);
-    } else if (mesh_match(message, "{:async_del_name, _, _}") != MESH_OK &&
-               mesh_match(message, "{:async_del_lock, _, _}") != MESH_OK) { /* obsolete; monitors replace them */
-        g->counts.dropped++;
     }
     locker_poll(g);
 }

@@ -87,9 +87,18 @@ enum multilock_result { MULTILOCK_PENDING, MULTILOCK_DONE, MULTILOCK_FAILED };
 
 enum locker_step { LOCKER_IDLE, LOCKER_ACTIVE, LOCKER_PASSIVE, LOCKER_WAITS_PEER, LOCKER_WAITS_END };
 
-struct global_lock;    /* global_locks.c */
-struct global_name;    /* global_names.c */
-struct global_request; /* global_request.c */
+struct global_request {
+    struct global_request *next;
+    uint64_t token;
+    uint32_t tries;
+    uint64_t wake_ms; /* time of the next retry; 0 while in progress */
+    bool ended, yes;
+    mesh_term name, pid; /* owned; without a pid, the request unregisters the name */
+    struct multilock multilock;
+};
+
+struct global_lock; /* global_locks.c */
+struct global_name; /* global_names.c */
 struct lock_whereis_query;
 struct lost;
 
@@ -125,7 +134,7 @@ struct global {
     struct global_request *requests; /* oldest first */
     struct lost *lost;               /* newest first */
 
-    struct global_counts counts;
+    uint32_t request_count; /* pending local requests */
 };
 
 static inline bool name_equals(const char *name, mesh_bytes bytes)

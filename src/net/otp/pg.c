@@ -298,8 +298,7 @@ void pg_monitored(struct pg *pg, mesh_bytes peer, const struct control *monitor)
         !mesh_pid_equal(&from, &p->process))
         return;
     mesh_buf_clear(&p->watcher);
-    if (mesh_put_term(&p->watcher, monitor->ref) != MESH_OK)
-        pg->counts.dropped++;
+    (void)mesh_put_term(&p->watcher, monitor->ref); /* without memory, the monitor fires only when the link ends */
 }
 
 /* ---- incoming messages ------------------------------------------------------------------------------------------- */
@@ -317,23 +316,18 @@ static bool pg_read_element(mesh_reader *r, mesh_buf *space, mesh_term *out)
     return true;
 }
 
-static int pg_add_remote(struct pg *pg, struct pg_peer *p, mesh_term group, uint64_t number)
-{
-    if (pg->counts.members >= PG_MEMBERS_MAX)
-        return limit_refuse(pg->config.service->limits, LIMIT_GROUP_MEMBERS, MESH_ELIMIT);
-    return pg_add(pg, p, group, number);
-}
-
 static void pg_change(struct pg *pg, struct pg_peer *p, mesh_term group, mesh_term pid, bool joins)
 {
     mesh_reader r = mesh_reader_of(pid);
     mesh_pid member;
     if (mesh_read_pid(&r, &member) != MESH_OK || strcmp(member.node, p->name) != 0)
-        pg->counts.dropped++;
-    else if (!joins)
+        return;
+    if (!joins)
         pg_remove(pg, p, group, member.number);
-    else if (pg_add_remote(pg, p, group, member.number) != MESH_OK)
-        pg->counts.refused++;
+    else if (pg->remote_members >= PG_MEMBERS_MAX)
+        limit_reached(pg->config.service->limits, LIMIT_GROUP_MEMBERS);
+    else
+        (void)pg_add(pg, p, group, member.number);
 }
 
 /* pids is a pid or a list of pids. */
@@ -397,8 +391,8 @@ void pg_message(struct pg *pg, mesh_bytes peer, mesh_term message)
     const bool known = p != NULL && strcmp(from.node, p->name) == 0 &&
                        (kind == DISCOVER || kind == SYNC || mesh_pid_equal(&p->process, &from));
     if (!known || kind == OTHER || from.number == 0)
-        pg->counts.dropped++;
-    else if (kind == DISCOVER)
+        return;
+    if (kind == DISCOVER)
         pg_on_discover(pg, p, &from);
     else if (kind == SYNC)
         pg_on_sync(pg, p, &from, a);
@@ -507,7 +501,7 @@ struct pg_view *pg_get_members(const struct pg *pg, mesh_term group)
     return v;
 }
 
-struct pg_counts pg_count(const struct pg *pg)
+uint64_t pg_count_remote_members(const struct pg *pg)
 {
-    return pg->counts;
+    return pg->remote_members;
 }

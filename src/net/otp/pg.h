@@ -108,11 +108,6 @@ struct pg_view {
  * appears once for each time it joined. */
 struct pg_view *pg_get_members(const struct pg *pg, mesh_term group);
 
-struct pg_counts {
-    uint64_t members; /* remote members */
-    uint64_t refused; /* over a limit, or out of memory */
-    uint64_t dropped; /* invalid messages */
-};
-struct pg_counts pg_count(const struct pg *pg);
+uint64_t pg_count_remote_members(const struct pg *pg);
 
 #endif

@@ -83,7 +83,7 @@ static void pg_member_set_trim(struct pg *pg, struct pg_member_set *s)
 static void pg_count_members(struct pg *pg, const struct pg_peer *peer, int64_t more)
 {
     if (peer != &pg->self)
-        pg->counts.members += (uint64_t)more;
+        pg->remote_members += (uint64_t)more;
 }
 
 int pg_add(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t number)

@@ -51,7 +51,7 @@ struct pg {
     struct hash_table groups, own, by_name;
     struct list peers; /* without `self` */
     struct pg_peer self;
-    struct pg_counts counts;
+    uint64_t remote_members;
 };
 
 /* ---- pg_members.c ---- */

@@ -153,7 +153,6 @@ static void spawn_job_run(struct spawn *spawn, struct spawn_job *job)
     const mesh_term nothing = {NULL, 0, NULL};
     LOCAL_BUF(result);
     job->token = job_token(spawn);
-    spawn->calls++;
     const enum spawn_outcome outcome = spawn_run_function(spawn, job, &result);
     if (outcome != SPAWN_LATER)
         spawn_job_end(spawn, job, outcome, outcome == SPAWN_UNDEF ? nothing : mesh_buf_term(&result));
@@ -285,32 +284,26 @@ static void spawn_rex_run(struct spawn *spawn, struct spawn_job *job)
     service_reply(spawn->service, job->peer, job->pid, &call, built, &reply);
 }
 
-bool spawn_rex_call(struct spawn *spawn, mesh_bytes peer, uint64_t rex, const struct service_call *call)
+void spawn_rex_call(struct spawn *spawn, mesh_bytes peer, uint64_t rex, const struct service_call *call)
 {
     struct spawn_job job = {.form = FORM_REX_CALL, .pid = rex, .peer = peer, .from = call->from, .tag = call->tag};
-    if (!spawn_read_mfa(call->request, &job))
-        return false;
-    spawn_rex_run(spawn, &job);
-    return true;
+    if (spawn_read_mfa(call->request, &job))
+        spawn_rex_run(spawn, &job);
 }
 
-bool spawn_rex_cast(struct spawn *spawn, mesh_bytes peer, mesh_term request)
+void spawn_rex_cast(struct spawn *spawn, mesh_bytes peer, mesh_term request)
 {
     struct spawn_job job = {.form = FORM_CAST, .peer = peer};
-    if (!spawn_read_mfa(request, &job))
-        return false;
-    spawn_rex_run(spawn, &job);
-    return true;
+    if (spawn_read_mfa(request, &job))
+        spawn_rex_run(spawn, &job);
 }
 
-bool spawn_rex_info(struct spawn *spawn, mesh_bytes peer, uint64_t rex, mesh_term message)
+void spawn_rex_info(struct spawn *spawn, mesh_bytes peer, uint64_t rex, mesh_term message)
 {
     static const uint8_t atom_rex[] = {TAG_SMALL_ATOM_UTF8, 3, 'r', 'e', 'x'};
     struct spawn_job job = {.form = FORM_REX_INFO, .pid = rex, .peer = peer, .tag = {atom_rex, sizeof atom_rex, NULL}};
     mesh_term request;
-    if (mesh_match(message, "{~t, ~t}", &job.from, &request) != MESH_OK || service_type(job.from) != MESH_TYPE_PID ||
-        !spawn_read_mfa(request, &job))
-        return false;
-    spawn_rex_run(spawn, &job);
-    return true;
+    if (mesh_match(message, "{~t, ~t}", &job.from, &request) == MESH_OK && service_type(job.from) == MESH_TYPE_PID &&
+        spawn_read_mfa(request, &job))
+        spawn_rex_run(spawn, &job);
 }

@@ -90,9 +90,8 @@ struct spawn {
     struct spawn_peer *peers;
     struct spawn_job **jobs; /* indexed by the low half of the token; NULL if unused */
     uint32_t cap;
-    uint32_t free;  /* first index that may be unused */
-    uint32_t last;  /* high half of the last token */
-    uint64_t calls; /* functions that were run, for tests */
+    uint32_t free; /* first index that may be unused */
+    uint32_t last; /* high half of the last token */
 };
 
 /* Starts with an empty table; fill it with spawn_table_add. The arguments are borrowed and must outlive spawn. */
@@ -103,14 +102,13 @@ void spawn_fini(struct spawn *spawn);
 /* Handles a CONTROL_SPAWN. */
 void spawn_request(struct spawn *spawn, mesh_bytes peer, const struct control *request);
 
-/* Handles a gen_call {call | block_call, M, F, Args, _} to rex, whose pid number is `rex`. Returns false for any other
- * request. */
-bool spawn_rex_call(struct spawn *spawn, mesh_bytes peer, uint64_t rex, const struct service_call *call);
+/* Handles a gen_call {call | block_call, M, F, Args, _} to rex, whose pid number is `rex`. Ignores other requests. */
+void spawn_rex_call(struct spawn *spawn, mesh_bytes peer, uint64_t rex, const struct service_call *call);
 
 /* Handle rex's other messages: the gen_cast {cast, M, F, Args, _}, and {From, {call, M, F, Args, _}} from non-BEAM
  * nodes, whose reply is {rex, Reply}. */
-bool spawn_rex_cast(struct spawn *spawn, mesh_bytes peer, mesh_term request);
-bool spawn_rex_info(struct spawn *spawn, mesh_bytes peer, uint64_t rex, mesh_term message);
+void spawn_rex_cast(struct spawn *spawn, mesh_bytes peer, mesh_term request);
+void spawn_rex_info(struct spawn *spawn, mesh_bytes peer, uint64_t rex, mesh_term message);
 
 /* Completes a call that returned SPAWN_LATER. outcome must not be SPAWN_LATER; result is empty for SPAWN_UNDEF. Returns
  * false if the call was abandoned or already completed. */

@@ -82,10 +82,8 @@ static void system_to_net_kernel(struct system *sys, mesh_bytes peer, mesh_term 
 {
     struct service_call call;
     mesh_bytes node;
-    if (!service_is_call(message, &call) || mesh_match(call.request, "{:is_auth, ~a}", &node) != MESH_OK) {
-        sys->dropped++;
+    if (!service_is_call(message, &call) || mesh_match(call.request, "{:is_auth, ~a}", &node) != MESH_OK)
         return;
-    }
     LOCAL_BUF(yes);
     const int built = mesh_build(&yes, ":yes");
     service_reply(&sys->service, peer, system_number_of(sys, SYSTEM_NET_KERNEL), &call, built, &yes);
@@ -102,15 +100,12 @@ static void system_to_rex(struct system *sys, mesh_bytes peer, mesh_term message
         service_send(&sys->service, peer, rex, from, built, &reply);
         return;
     }
-    bool taken;
     if (service_is_call(message, &call))
-        taken = spawn_rex_call(&sys->spawn, peer, rex, &call);
+        spawn_rex_call(&sys->spawn, peer, rex, &call);
     else if (mesh_match(message, "{:\"$gen_cast\", ~t}", &request) == MESH_OK)
-        taken = spawn_rex_cast(&sys->spawn, peer, request);
+        spawn_rex_cast(&sys->spawn, peer, request);
     else
-        taken = spawn_rex_info(&sys->spawn, peer, rex, message);
-    if (!taken)
-        sys->dropped++;
+        spawn_rex_info(&sys->spawn, peer, rex, message);
 }
 
 /* Erlang's I/O protocol. The writer blocks until it receives a reply. */
@@ -118,10 +113,8 @@ static void system_to_leader(struct system *sys, mesh_bytes peer, mesh_term mess
 {
     mesh_term from, as, request;
     if (mesh_match(message, "{:io_request, ~t, ~t, ~t}", &from, &as, &request) != MESH_OK ||
-        service_type(from) != MESH_TYPE_PID) {
-        sys->dropped++;
+        service_type(from) != MESH_TYPE_PID)
         return;
-    }
     const bool output = mesh_match(request, "{:put_chars, _, _}") == MESH_OK ||
                         mesh_match(request, "{:put_chars, _, _, _, _}") == MESH_OK ||
                         mesh_match(request, "{:put_chars, _}") == MESH_OK;
@@ -175,10 +168,8 @@ static bool system_deliver(struct system *sys, mesh_bytes peer, const struct con
 static void system_on_unlink(struct system *sys, mesh_bytes peer, const struct control *c, unsigned which)
 {
     const struct control ack = {.kind = CONTROL_UNLINK_ACK, .id = c->id, .from = c->to, .to = c->from};
-    if (!bytes_equal(service_node(c->to), service_self(&sys->service))) {
-        sys->dropped++; /* the target is not a local process */
-        return;
-    }
+    if (!bytes_equal(service_node(c->to), service_self(&sys->service)))
+        return; /* the target is not a local process */
     if (which == SYSTEM_PIDS)
         system_deliver(sys, peer, c);
     sys->service.actions->send(sys->service.context, peer, &ack);
@@ -213,8 +204,8 @@ void system_message(struct system *sys, mesh_bytes peer, const struct control *c
     case CONTROL_SEND_ALIAS:
         if (which != SYSTEM_PIDS)
             system_to_service(sys, peer, which, c->message, now_ms);
-        else if (!system_deliver(sys, peer, c))
-            sys->dropped++;
+        else
+            system_deliver(sys, peer, c);
         break;
     case CONTROL_MONITOR:
     case CONTROL_LINK:
@@ -231,8 +222,8 @@ void system_message(struct system *sys, mesh_bytes peer, const struct control *c
     default:
         if (which == SYSTEM_SERVER && c->kind == CONTROL_DOWN)
             global_monitor_down(sys->global, peer, c, now_ms);
-        else if (which == SYSTEM_PIDS && !system_deliver(sys, peer, c))
-            sys->dropped++;
+        else if (which == SYSTEM_PIDS)
+            system_deliver(sys, peer, c);
         break;
     }
 }

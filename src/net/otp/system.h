@@ -7,7 +7,7 @@
  *    spawn requests      function calls (spawn.h)
  *
  * Other messages go to the `deliver` callback. If the target does not exist, monitors and links get noproc, as on a
- * BEAM, and messages are counted and dropped. See service.h for events, actions and threading. */
+ * BEAM, and messages are dropped. See service.h for events, actions and threading. */
 #ifndef NET_OTP_SYSTEM_H
 #define NET_OTP_SYSTEM_H
 
@@ -58,7 +58,6 @@ struct system {
     struct system_config config;
     struct spawn spawn;
     struct global *global; /* for the requests of global.h */
-    uint64_t dropped;      /* undeliverable messages */
 };
 
 /* Copies the config and its functions, which must be distinct; other referenced objects must outlive sys. sys must not

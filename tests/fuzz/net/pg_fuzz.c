@@ -48,7 +48,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (mesh_term_check(message.data, message.len, NULL, NULL) == MESH_OK)
             pg_message(pg, peer, message);
     pg_peer_down(pg, peer);
-    must(pg_count(pg).members == 0 && pg_has(pg, mesh_buf_term(&group)));
+    must(pg_count_remote_members(pg) == 0 && pg_has(pg, mesh_buf_term(&group)));
     pg_process_exited(pg, 100);
     must(!pg_has(pg, mesh_buf_term(&group)));
     pg_destroy(pg);

@@ -1,4 +1,4 @@
-/* The sizes of a global name server's tables, and its counters. */
+/* The sizes of a global name server's tables, and whether it has waited too long. */
 #ifndef SUPPORT_NET_GLOBAL_COUNT_H
 #define SUPPORT_NET_GLOBAL_COUNT_H
 
@@ -6,25 +6,27 @@
 
 struct global_summary {
     uint32_t peers, known, synced, names, locks, requests;
-    uint64_t sessions, restarted, timed_out, refused, dropped;
 };
 
 static inline struct global_summary global_count(const struct global *g)
 {
-    struct global_summary c = {.peers = g->peer_count,
-                               .names = (uint32_t)g->name_count,
-                               .locks = g->lock_count,
-                               .requests = g->counts.requests,
-                               .sessions = g->counts.sessions,
-                               .restarted = g->counts.restarted,
-                               .timed_out = g->counts.timed_out,
-                               .refused = g->counts.refused,
-                               .dropped = g->counts.dropped};
+    struct global_summary c = {
+        .peers = g->peer_count, .names = (uint32_t)g->name_count, .locks = g->lock_count, .requests = g->request_count};
     for (const struct peer_state *p = g->peers; p; p = p->next) {
         c.known += p->known;
         c.synced += p->synced;
     }
     return c;
+}
+
+/* Whether a tick at now_ms will find a step that has timed out. */
+static inline bool global_is_overdue(const struct global *g, uint64_t now_ms)
+{
+    for (const struct global_request *r = g->requests; r; r = r->next)
+        if (r->multilock.step != MULTILOCK_IDLE && r->multilock.step != MULTILOCK_HELD &&
+            now_ms >= r->multilock.since_ms + GLOBAL_STEP_MS)
+            return true;
+    return g->locking != NULL && now_ms >= g->locker_since_ms + GLOBAL_STEP_MS;
 }
 
 #endif

@@ -12,6 +12,7 @@
 #include "base/term/local_buf.h"
 #include "net/distribution/codec/flags.h"
 #include "support/check.h"
+#include "support/net/global_count.h"
 
 /* ---- functions that others may call ------------------------------------------------------------------------------ */
 
@@ -324,7 +325,9 @@ void member_serve(struct member *m, int wait_ms, int also)
     if (fds[0].revents != 0)
         accept_one(m);
     answer_later(m);
-    system_tick(&m->system, beam_now_ms());
+    const uint64_t tick_ms = beam_now_ms();
+    m->timed_out += global_is_overdue(m->system.global, tick_ms);
+    system_tick(&m->system, tick_ms);
     for (size_t i = 0; i < MEMBER_LINKS_MAX; i++)
         if (m->links[i].up && m->links[i].closing)
             take_down(m, &m->links[i]);

@@ -22,6 +22,7 @@ struct member {
     struct handshake_config config;
     struct member_link links[MEMBER_LINKS_MAX];
     struct system system;
+    uint64_t timed_out;                                /* ticks at which a step of global was overdue */
     char wanted[MEMBER_LINKS_MAX][NAME_MAX_BYTES + 1]; /* connects not yet made */
     size_t wanted_count;
     uint64_t last_pid;

@@ -245,7 +245,7 @@ static void global_names_survive_repeated_joins_and_leaves(void **state)
         AWAIT(c, global_count(c->us.system.global).names == (uint32_t)round + 1);
         AWAIT(c, global_count(c->us.system.global).locks == 0);
     }
-    assert_int_equal(global_count(c->us.system.global).timed_out, 0);
+    assert_int_equal(c->us.timed_out, 0);
     stop(c, true);
 }
 

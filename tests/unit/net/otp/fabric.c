@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "support/limits.h"
+#include "support/net/global_count.h"
 
 static size_t index_of(const struct fabric *f, mesh_bytes name)
 {
@@ -140,8 +141,9 @@ static void on_done(void *context, uint64_t token, bool yes)
 
 static enum spawn_outcome run_outcome(void *context, const struct spawn_call *call, mesh_buf *result)
 {
+    struct fabric_node *node = context;
     mesh_bytes how;
-    (void)context;
+    node->outcomes++;
     if (mesh_match(call->args, "[~a]", &how) != MESH_OK)
         return SPAWN_UNDEF;
     mesh_put_atom(result, how);
@@ -356,8 +358,10 @@ void fabric_pass(struct fabric *f, uint64_t ms)
     for (uint64_t end = f->now_ms + ms; f->now_ms < end;) {
         f->now_ms += 100;
         for (size_t i = 0; i < f->count; i++)
-            if (f->nodes[i].alive && !f->nodes[i].scripted)
+            if (f->nodes[i].alive && !f->nodes[i].scripted) {
+                f->nodes[i].timed_out += global_is_overdue(f->nodes[i].system.global, f->now_ms);
                 system_tick(&f->nodes[i].system, f->now_ms);
+            }
         fabric_settle(f);
     }
 }

@@ -37,6 +37,8 @@ struct fabric_node {
     uint64_t last_pid;
     uint64_t done, done_yes;       /* requests that ended, and those of them with yes */
     uint64_t killed;               /* exit signals for its processes */
+    uint64_t timed_out;            /* ticks at which a step of global was overdue */
+    uint64_t outcomes;             /* calls of t:outcome/1 */
     uint64_t later;                /* token of the last call of t:later/0 */
     char *heard[FABRIC_HEARD_MAX]; /* a script: kind and message of what came; others: what was delivered */
     size_t heard_count;

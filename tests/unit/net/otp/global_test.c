@@ -64,7 +64,7 @@ static void assert_whole(struct fabric *f, uint32_t alive, uint32_t named)
         assert_int_equal(c.synced, alive - 1);
         assert_int_equal(c.names, named);
         assert_int_equal(c.locks, 0);
-        assert_int_equal(c.timed_out, 0);
+        assert_int_equal(f->nodes[i].timed_out, 0);
         assert_int_equal(c.requests, 0);
     }
 }
@@ -83,7 +83,7 @@ static void two_nodes_synchronize(void **state)
     assert_whole(&f, 2, 2);
     assert_string_equal(holder(&f, a, "{:two, 2}"), "b@h");
     assert_string_equal(holder(&f, b, ":one"), "a@h");
-    assert_int_equal(counts(&f, a).sessions, 1);
+    assert_int_equal(global_of(&f, a)->last_tag, 1); /* one session was enough */
 
     give_name(&f, b, ":one"); /* taken */
     fabric_pass(&f, 3000);
@@ -543,7 +543,7 @@ static void active_locker_completes_a_session(void **state)
     fabric_pass(&p.f, GLOBAL_STEP_MS);
     heard(&p, "send_name {:\"$gen_call\", {#PID<"); /* and gives it up: del_lock */
     assert_int_equal(counts(&p.f, p.us).locks, 0);
-    assert_int_equal(counts(&p.f, p.us).timed_out, 1);
+    assert_int_equal(p.f.nodes[p.us].timed_out, 1);
     assert_true(p.f.nodes[p.us].linked[p.script]);
     pair_stop(&p);
 }
@@ -562,7 +562,7 @@ static void stalled_steps_time_out(void **state)
     fabric_pass(&p.f, 500);
     assert_false(p.f.nodes[p.us].linked[p.script]);
     assert_int_equal(counts(&p.f, p.us).locks, 0);
-    assert_int_equal(counts(&p.f, p.us).timed_out, 1);
+    assert_int_equal(p.f.nodes[p.us].timed_out, 1);
     pair_stop(&p);
 }
 
@@ -593,10 +593,11 @@ static void mismatched_sessions_restart(void **state)
     heard(&p, "send_name {:init_connect_ack, :b@h, 80, 4}");
     say_lock_set(&p, true);
     assert_int_equal(counts(&p.f, p.us).locks, 1);
+    fabric_forget_all(p.peer);
     mesh_buf_init(&m);
     info(&p, mesh_build(&m, "{:cancel_connect, :\"a@h\", 4}"), &m); /* the lock goes too */
     assert_int_equal(counts(&p.f, p.us).locks, 0);
-    assert_int_equal(counts(&p.f, p.us).restarted, 4);
+    heard(&p, "send_name {:\"$gen_cast\", {:init_connect, {8, 5}");
     pair_stop(&p);
 }
 
@@ -689,7 +690,6 @@ static void tables_are_bounded(void **state)
     assert_int_equal(mesh_put_empty(&ops), MESH_OK);
     cast(&p, mesh_build(&m, "{:new_nodes, :\"a@h\", ~t, [], [], []}", mesh_buf_term(&ops)), &m);
     assert_int_equal(counts(&p.f, p.us).names, GLOBAL_NAMES_MAX);
-    assert_int_equal(counts(&p.f, p.us).refused, 6);
     assert_int_equal(times_reached_in(p.f.limits, "global"), 6);
     mesh_buf_fini(&ops);
     mesh_buf_fini(&op);
@@ -799,17 +799,21 @@ static void invalid_messages_are_dropped(void **state)
     mesh_buf m;
     (void)state;
     pair_start(&p);
+    const struct global_summary before = counts(&p.f, p.us);
     for (size_t i = 0; i < sizeof messages / sizeof *messages; i++) {
         parsed(&m, messages[i]);
         info(&p, MESH_OK, &m);
-        assert_int_equal(counts(&p.f, p.us).dropped, i + 1);
+        assert_string_equal(fabric_heard(p.peer), "");
     }
     parsed(&m, ":unknown_call");
     call(&p, MESH_OK, &m);
     assert_string_equal(fabric_heard(p.peer), "");
     parsed(&m, "{:async_del_name, :x, :y}"); /* of old nodes */
     cast(&p, MESH_OK, &m);
-    assert_int_equal(counts(&p.f, p.us).dropped, sizeof messages / sizeof *messages + 1);
+    const struct global_summary after = counts(&p.f, p.us);
+    assert_memory_equal(&after, &before, sizeof before);
+    assert_string_equal(fabric_heard(p.peer), "");
+    assert_true(p.f.nodes[p.us].linked[p.script]);
 
     mesh_buf_init(&m); /* too old to be in step with */
     cast(&p, mesh_build(&m, "{:init_connect, {5, 1}, :\"a@h\", {:locker, 1, %{}, ~t}}", mesh_buf_term(&p.locker)), &m);

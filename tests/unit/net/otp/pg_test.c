@@ -207,15 +207,15 @@ static void a_large_scope_sends_all_members(void **state)
     settle();
     start(&nodes[1]);
     settle();
-    assert_int_equal(pg_count(nodes[1].pg).members, 3 * MANY);
+    assert_int_equal(pg_count_remote_members(nodes[1].pg), 3 * MANY);
     pg_process_exited(nodes[0].pg, MANY + 1);
     settle();
-    assert_int_equal(pg_count(nodes[1].pg).members, 2 * MANY);
+    assert_int_equal(pg_count_remote_members(nodes[1].pg), 2 * MANY);
     assert_string_equal(members(&nodes[1], "10000"), "a 10000");
     for (uint64_t i = 1; i <= MANY; i++)
         pg_process_exited(nodes[0].pg, i);
     settle();
-    assert_int_equal(pg_count(nodes[1].pg).members, 0);
+    assert_int_equal(pg_count_remote_members(nodes[1].pg), 0);
 }
 
 /* ---- As a BEAM says it ---- */
@@ -283,7 +283,7 @@ static void members_of_peers_are_limited(void **state)
     (void)state;
     struct limits *limits = nodes[0].service.limits = limits_create(limits_ignore_wake, NULL);
     start(&nodes[0]);
-    nodes[0].pg->counts.members = PG_MEMBERS_MAX - 1;
+    nodes[0].pg->remote_members = PG_MEMBERS_MAX - 1;
     say(5, "{:\"$gen_cast\", {:sync, ~p, [{:g, [~p]}]}}");
     say(5, "{:join, ~p, :h, ~p}");
     assert_string_equal(members(&nodes[0], ":h"), "");
@@ -323,7 +323,7 @@ static void invalid_messages_are_dropped(void **state)
     (void)state;
     start(&nodes[0]);
     settle();
-    const uint64_t dropped = pg_count(nodes[0].pg).dropped;
+    const size_t sent = last;
     say(5, "{:join, ~p, :g, ~p}");    /* nobody knows it */
     say(5, "{:leave, ~p, [~p], :g}"); /* likewise */
     say(5, "{:what, ~p}");
@@ -333,8 +333,8 @@ static void invalid_messages_are_dropped(void **state)
     assert_int_equal(mesh_build(&message, "{:discover, ~p}", &c), MESH_OK);
     pg_message(nodes[0].pg, mesh_str("b@test"), mesh_buf_term(&message)); /* in the name of another */
     mesh_buf_fini(&message);
-    assert_int_equal(pg_count(nodes[0].pg).dropped, dropped + 4);
-    assert_int_equal(pg_count(nodes[0].pg).members, 0);
+    assert_int_equal(last, sent);
+    assert_int_equal(pg_count_remote_members(nodes[0].pg), 0);
 }
 
 int main(void)

@@ -94,7 +94,7 @@ static void calls_end_as_erpc_expects(void **state)
         heard(&p, rows[i].down);
         heard(&p, "");
     }
-    assert_int_equal(spawn_of(&p)->calls, 8);
+    assert_int_equal(p.f.nodes[p.us].outcomes, 5); /* the other functions do not exist */
     fabric_fini(&p.f);
 }
 
@@ -149,7 +149,7 @@ static void bad_requests_are_refused(void **state)
         heard(&p, rows[i].reply);
         heard(&p, "");
     }
-    assert_int_equal(spawn_of(&p)->calls, 0);
+    assert_int_equal(p.f.nodes[p.us].outcomes, 0);
     spawn_mfa(&p, "t", "outcome", 2, "[]", "[:a]"); /* not as many as it says */
     heard(&p, "spawn_reply :badarg");
     spawn_mfa(&p, "t", "outcome", 1, "[{:priority, :high}, {:min_heap_size, 9}]", "[:a]"); /* as a BEAM takes them */
@@ -333,15 +333,16 @@ static void rex_answers_with_the_value(void **state)
                mesh_build(&message, "{~t, {:call, :t, :outcome, [:done], :user}}", fabric_pid(p.peer, 3, &pid)),
                &message);
     heard(&p, "send {:rex, :done}");
+    const uint64_t before = p.f.nodes[p.us].outcomes;
     mesh_buf_init(&message);
     fabric_say(&p.f, p.script, p.us, "rex",
                mesh_build(&message, "{:\"$gen_cast\", {:cast, :t, :outcome, [:done], :user}}"), &message);
     heard(&p, "");
-    assert_int_equal(spawn_of(&p)->calls, 13);
+    assert_int_equal(p.f.nodes[p.us].outcomes, before + 1);
     rex_call(&p, "{:call, :t, :outcome, :no_list, :user}", false); /* not answered, as by a BEAM */
     rex_call(&p, ":stop", false);
     heard(&p, "");
-    assert_int_equal(p.f.nodes[p.us].system.dropped, 2);
+    assert_int_equal(p.f.nodes[p.us].outcomes, before + 1);
     mesh_buf_fini(&pid);
     fabric_fini(&p.f);
 }

@@ -72,7 +72,7 @@ static void net_kernel_accepts_is_auth(void **state)
     mesh_buf_init(&m);
     fabric_say(&p.f, p.script, p.us, "net_kernel", mesh_build(&m, "{:\"$gen_call\", {~t, ~t}, :other}", from, tag), &m);
     silent(p.peer);
-    assert_int_equal(p.own->system.dropped, 1);
+    silent(p.own);
     mesh_buf_fini(&pid);
     mesh_buf_fini(&ref);
     fabric_fini(&p.f);
@@ -199,7 +199,7 @@ static void missing_processes_get_noproc(void **state)
     control(&p, CONTROL_LINK, NULL, FABRIC_FIRST_PID);
     heard(p.peer, "exit :noproc", "");
     silent(p.peer);
-    assert_int_equal(p.own->system.dropped, 4);
+    assert_true(p.own->linked[p.script]);
     fabric_fini(&p.f);
 }
 
@@ -224,7 +224,7 @@ static void other_messages_reach_user_processes(void **state)
             heard(p.peer, "unlink_ack", "");
     }
     silent(p.peer);
-    assert_int_equal(p.own->system.dropped, 0);
+    silent(p.own);
     fabric_fini(&p.f);
 }
 
