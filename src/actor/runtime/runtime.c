@@ -172,11 +172,12 @@ static int runtime_init_threads(struct runtime *rt)
 }
 
 /* The limit covers max_suspended, plus the running and cached coroutines of all workers. The reserve also has one for
- * each spare thread. */
+ * each spare thread, and one for the wait for each task, which is never refused. */
 static int runtime_init_coroutines(struct runtime *rt)
 {
     rt->coroutine_max = rt->options.max_suspended + 2 * rt->options.workers + rt->options.max_threads;
-    rt->coroutine_capacity = rt->coroutine_max + rt->options.max_threads + COROUTINES_RESERVED;
+    rt->coroutine_capacity =
+        rt->coroutine_max + rt->options.max_threads + rt->options.max_suspended + COROUTINES_RESERVED;
     /* waiting_at packs both. */
     assert(rt->coroutine_capacity < UINT32_C(1) << WAITING_BITS && rt->options.workers <= 256);
     rt->coroutines = must_calloc(rt->coroutine_capacity, sizeof *rt->coroutines);

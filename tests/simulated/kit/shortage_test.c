@@ -10,6 +10,7 @@
 
 #include "actor/runtime/classes.h"
 #include "actor/runtime/crash/quarantine.h"
+#include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
 #include "actor/state/store_adapter.h"
 #include "base/util/threads/simulation.h"
@@ -439,7 +440,11 @@ static void the_limit_refuses_a_task_but_never_the_wait_for_one(void **state)
     assert_int_equal(mesh_callf(node, &to, &result, "nil"), MESH_OK);
     assert_int_equal(mesh_match(result.value, "{:await, :MESH_OK}"), MESH_OK);
     mesh_result_release(&result);
-    assert_true(node->runtime.coroutines_live <= node->runtime.coroutine_max);
+    const struct runtime *rt = &node->runtime;
+    assert_true(rt->coroutines_live <= rt->coroutine_max);
+    /* Such waits for all tasks at once must leave the reserve to the workers and the store. */
+    assert_true(rt->coroutine_capacity - rt->coroutine_max >=
+                SUSPENDED + rt->options.max_threads + COROUTINES_RESERVED);
 }
 
 static int child_connect(mesh_process *self, void *state, mesh_term init_arg)
