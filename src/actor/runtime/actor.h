@@ -137,6 +137,7 @@ enum actor_fact {
     ACTOR_HAS_CLIENTS = 1,   /* relations->audience exists */
     ACTOR_HAS_TRANSFERS = 2, /* an attempt of a fetch is pending: fetch_hooks.h */
     ACTOR_FAILED_POST = 4,   /* the attempt of a post has ended its last activation: posts_receive.c */
+    ACTOR_MAY_RELATE = 8,    /* a link, a monitor or a call by pid was queued; set by its sender: route_to_pid */
 };
 
 struct relations;
@@ -156,7 +157,7 @@ struct actor {
     _Atomic uint32_t waiting;   /* where its handler is suspended (waiting_at in coroutine.h), or 0 */
     _Atomic uint32_t unreplied; /* number of deferred replies: deferred_reply.h */
     uint16_t id_len;
-    _Atomic uint8_t facts;       /* enum actor_fact. Written by the owner; relaxed */
+    _Atomic uint8_t facts;       /* enum actor_fact. Relaxed */
     _Atomic uint8_t late_posts;  /* admitted to a long mailbox, less the posts that have left it: route.c. Relaxed */
     struct relations *relations; /* usually NULL; owner only */
 };
@@ -196,11 +197,15 @@ static inline bool actor_has_fact(const struct actor *a, enum actor_fact fact)
     return (atomic_load_explicit(&a->facts, memory_order_relaxed) & fact) != 0;
 }
 
-/* Owner only. */
+/* Owner only, except to set ACTOR_MAY_RELATE. */
 static inline void actor_set_fact(struct actor *a, enum actor_fact fact, bool holds)
 {
-    const unsigned others = atomic_load_explicit(&a->facts, memory_order_relaxed) & ~(unsigned)fact;
-    atomic_store_explicit(&a->facts, (uint8_t)(holds ? others | fact : others), memory_order_relaxed);
+    if (actor_has_fact(a, fact) == holds)
+        return;
+    if (holds)
+        atomic_fetch_or_explicit(&a->facts, (uint8_t)fact, memory_order_relaxed);
+    else
+        atomic_fetch_and_explicit(&a->facts, (uint8_t) ~(unsigned)fact, memory_order_relaxed);
 }
 
 static inline bool actor_has_clients(const struct actor *a)

@@ -240,6 +240,9 @@ static bool process_apply_queued(struct runtime *rt, struct worker *w, struct ac
 
 void process_take_relations(struct runtime *rt, struct worker *w, struct actor *a)
 {
+    if (!actor_has_fact(a, ACTOR_MAY_RELATE)) /* or a process that stops after each message would take quadratic time */
+        return;
+    actor_set_fact(a, ACTOR_MAY_RELATE, false);
     struct message *arrived = actor_take(a);
     for (struct message **at = &a->pending; *at != NULL || arrived != NULL;) {
         if (*at == NULL) {

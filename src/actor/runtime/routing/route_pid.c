@@ -115,6 +115,9 @@ int route_to_pid(struct runtime *rt, struct worker *w, uint64_t number, struct m
     if (rc == MESH_OK) {
         if (m->kind == MESSAGE_RELEASE && rt->routing.reopened != NULL)
             atomic_fetch_or_explicit(&a->flags, ACTOR_CLOSED, memory_order_release);
+        if (m->kind == MESSAGE_LINK || m->kind == MESSAGE_UNLINK || m->kind == MESSAGE_MONITOR ||
+            m->kind == MESSAGE_DEMONITOR || message_has_trait(m, HAS_TICKET))
+            actor_set_fact(a, ACTOR_MAY_RELATE, true);
         route_interrupt_if_ending(rt, a, m);
         queue = actor_push(a, m);
     }

@@ -445,6 +445,24 @@ static int wait_and_stop(struct scene *s)
     return rc == MESH_OK ? act_stop(s) : rc;
 }
 
+/* A pass over the mailbox at each stop would take minutes. */
+static void test_stops_with_a_long_mailbox(void **state)
+{
+    enum { CASTS = 100000 };
+    static struct parked parked = PARKED_INIT;
+    static struct outcome busy = {.gate = GATE_INIT};
+    (void)state;
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    node = agent_node(&(mesh_node_options){.max_mailbox = 2 * CASTS});
+    call_later("b", wait_and_stop, &parked, &busy);
+    gate_await(&parked.gate, 1);
+    for (int i = 0; i < CASTS; i++)
+        assert_int_equal(act_cast(node, "b", act_stop, NULL), MESH_OK);
+    assert_int_equal(reply_number(parked.from[0], 0), MESH_OK);
+    check_outcome(&busy, MESH_OK, ":ok");
+    assert_int_equal(act_number(node, "b", act_add, NULL), 1);
+}
+
 /* The link and the monitor are still in the mailbox when the process stops. */
 static void test_normal_end_of_a_busy_process(void **state)
 {
@@ -605,6 +623,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_link, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_link_works_both_ways, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_normal_end_of_a_link, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_stops_with_a_long_mailbox, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_normal_end_of_a_busy_process, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_trapped_link, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_unlink, set_up, tear_down),
