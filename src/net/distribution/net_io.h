@@ -236,7 +236,8 @@ struct net_link {
     uint8_t first_ack[FRAME_ACK_BYTES]; /* sent first on an accepted resuming connection */
     mesh_buf early;                     /* packets received with the end of the handshake */
     mesh_buf expected;                  /* see net_link_expect */
-    bool early_delivered;               /* for the current connection */
+    bool is_reset;        /* during link_fail: a write has taken the error, so the reads end as after a close */
+    bool early_delivered; /* for the current connection */
     struct read_pace pace;
 
     struct poll_callback start, flush, close, end, unlist;
@@ -271,7 +272,7 @@ void link_schedule_end(struct net_link *link, enum net_end_reason why);
 /* On the link's worker. link_end is idempotent. link_break handles a lost connection, and link_fail an error of it. */
 void link_end(struct net_link *link, enum net_end_reason why, enum refusal refusal);
 void link_break(struct net_link *link, enum net_end_reason why);
-void link_fail(struct net_link *link);
+void link_fail(struct net_link *link, int error);
 
 /* Sets the events of libuv that a connected link waits for. On the link's worker. */
 void link_set_polled(struct net_link *link, int events);

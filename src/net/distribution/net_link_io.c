@@ -3,6 +3,7 @@
  *
  * A resumable link (net.h) survives a broken connection until worker 0 supplies a new one. Every link ends exactly
  * once, in link_end on its worker, which notifies worker 0 last. */
+#include <errno.h>
 #include <stdlib.h>
 
 #include "actor/runtime/scheduler/worker.h"
@@ -146,7 +147,7 @@ static void net_link_on_ready(uv_poll_t *poll, int status, int events)
 {
     struct net_link *link = poll->data;
     if (status < 0) { /* libuv has stopped polling */
-        link_fail(link);
+        link_fail(link, status);
         return;
     }
     if (events & UV_READABLE)
@@ -256,10 +257,12 @@ void link_break(struct net_link *link, enum net_end_reason why)
 
 /* Handles an error of the connection. Input that arrived before it is delivered first, unless it would overtake the
  * input that came with the handshake. */
-void link_fail(struct net_link *link)
+void link_fail(struct net_link *link, int error)
 {
+    link->is_reset = error == -ECONNRESET;
     while (link->early_delivered && link_read_some(link))
         ;
+    link->is_reset = false;
     if (link->poll != NULL) /* the reads did not reach the error */
         link_break(link, NET_BROKEN);
 }

@@ -198,7 +198,7 @@ bool link_read_some(struct net_link *link)
         if (n == -EAGAIN)
             break;
         if (n <= 0) {
-            link_break(link, n == 0 ? NET_CLOSED : NET_BROKEN);
+            link_break(link, n == 0 && !link->is_reset ? NET_CLOSED : NET_BROKEN);
             break;
         }
         any = true;

@@ -71,7 +71,7 @@ void link_flush(struct net_link *link)
         if (n == -EAGAIN)
             break;
         if (n < 0) {
-            link_fail(link);
+            link_fail(link, (int)n);
             return;
         }
         outbox_advance(batch, (size_t)n);
