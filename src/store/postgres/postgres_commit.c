@@ -349,6 +349,8 @@ static int postgres_commit_next(struct postgres *p, const struct postgres_batch 
         p->writers[i].settled += batches[i].count;
         p->writers[i].done = false;
     }
+    if (error == MESH_OK && p->store != NULL)
+        store_note_progress(p->store);
     return error;
 }
 
