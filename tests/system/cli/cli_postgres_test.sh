@@ -88,6 +88,8 @@ await grep -q 'is ready' "$dir/d.out"
 score() { "$program" call scores Tally "$1" 5 --cookie mesh --node d@127.0.0.1; }
 first=$(score x)
 run 0 score y
+run 1 "$program" forget scores Tally --cookie mesh --node a@127.0.0.1
+has_error 'running processes that would be forgotten, saved or not: 2$'
 run 0 "$program" forget scores Tally --yes --cookie mesh --node a@127.0.0.1
 has '^processes forgotten: 2;'
 [ "$(score x)" = "$first" ] || fail "a running process has kept its state"

@@ -99,7 +99,7 @@ static int cli_forget_each(struct cli_forget *f, const struct stores_store *stor
 }
 
 /* A process that is not durable may be in no store until it stops. So this must precede the listing of the stores. */
-static int cli_forget_running(struct cli_forget *f, const struct view_node *node)
+static int cli_forget_running(struct cli_forget *f, const struct view_node *node, bool deletes)
 {
     if (!node->answered ||
         mesh_match(mesh_buf_term(&node->value), "{:ok, %{has_module: true, is_durable: false}}") != MESH_OK)
@@ -109,7 +109,7 @@ static int cli_forget_running(struct cli_forget *f, const struct view_node *node
         LOCAL_BUF(reply);
         mesh_term last, args = CLIENT_ARGS(&buf, "[~s, ~s, ~u]", f->capability, f->module, from);
         if (client_call_node(f->client, node->name, "running", args, &reply) != EXIT_DONE ||
-            cli_forget_page(f, "running", mesh_buf_term(&reply), true, &last) != EXIT_DONE)
+            cli_forget_page(f, "running", mesh_buf_term(&reply), deletes, &last) != EXIT_DONE)
             return EXIT_FAILED;
         if (last.len == 0)
             return EXIT_DONE;
@@ -194,8 +194,13 @@ static int cli_forget_module(struct cli_forget *f, bool deletes)
     code = code == EXIT_DONE ? cli_forget_check_saved(c, &stores.view) : code;
     if (code == EXIT_DONE && stores.count == 0)
         code = client_fail(c, "no node has a store");
-    for (size_t i = 0; deletes && i < stores.view.count && code == EXIT_DONE; i++)
-        code = cli_forget_running(f, &stores.view.nodes[i]);
+    for (size_t i = 0; i < stores.view.count && code == EXIT_DONE; i++)
+        code = cli_forget_running(f, &stores.view.nodes[i], deletes);
+    if (!deletes && f->processes > 0) { /* those that were saved are counted again below */
+        fprintf(stderr, "mesh forget: running processes that would be forgotten, saved or not: %" PRIu64 "\n",
+                f->processes);
+        f->processes = 0;
+    }
     for (size_t i = 0; i < stores.count && code == EXIT_DONE; i++)
         code = cli_forget_in_store(f, &stores.all[i], deletes);
     stores_fini(&stores);
