@@ -38,14 +38,19 @@ static void call(struct caller *c, mesh_server to)
     assert_int_equal(pthread_create(&c->thread, NULL, run, c), 0);
 }
 
-static void expect_outcome(struct caller *c, int error, const char *value)
+static void expect_kept_outcome(const struct caller *c, int error, const char *value)
 {
     struct remote_counts counts;
-    pthread_join(c->thread, NULL);
     assert_int_equal(c->rc, error);
     assert_string_equal(c->value, value);
     remote_count(remote, &counts);
     assert_int_equal(counts.outgoing, 0);
+}
+
+static void expect_outcome(struct caller *c, int error, const char *value)
+{
+    pthread_join(c->thread, NULL);
+    expect_kept_outcome(c, error, value);
 }
 
 /* The pid that threads call by. */
@@ -109,7 +114,7 @@ static void test_reply_completes_call(void **state)
     /* What comes later finds nobody. */
     assert_true(come_reply(&from, &ref, ":late"));
     assert_true(come_down(&b, &from, &ref, ":late"));
-    expect_outcome(&c, MESH_OK, "{:pong, 1}");
+    expect_kept_outcome(&c, MESH_OK, "{:pong, 1}");
     expect_nothing();
 }
 
