@@ -10,10 +10,10 @@
 # The part `image` tests the Dockerfile, whose build takes much longer.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
-mkdir -p "$2/work"
+mkdir -p "$2/scratch"
 images=$(cd "$2" && pwd)
-cmake --install "$1" --prefix "$images/work/installed" >/dev/null
-cd "$images/work"
+cmake --install "$1" --prefix "$images/scratch/installed" >/dev/null
+cd "$images/scratch"
 
 # pack ROOT PROGRAM NAMES: writes an image of one layer, in the format of `docker save`. NAMES is a JSON array.
 pack() {
@@ -53,4 +53,4 @@ mv good bad
 echo 'void absent(void); void (*used)(void) = absent;' >absent.c
 module bad/modules/game.so game/game.c absent.c
 pack bad mesh '["game:bad"]'
-rm -rf "$images/work"
+rm -rf "$images/scratch"
