@@ -25,7 +25,7 @@
 
 struct roster_peer;
 
-/* What a failed dial has shown. */
+/* The response of the peer to a failed dial. */
 enum roster_answer {
     ROSTER_SILENCE,  /* the host is unknown, unreachable or silent */
     ROSTER_NO_NODE,  /* the host answers, but the node does not */

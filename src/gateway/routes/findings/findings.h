@@ -1,4 +1,4 @@
-/* Findings: what is wrong with a cluster now, with the culprit, the reason and the remedy. This is the only place with
+/* Findings: the current faults of a cluster, each with its culprit, reason and remedy. This is the only place with
  * such rules; the dashboard, `mesh top` and `mesh doctor` show its result. docs/reference/findings.md lists the rules.
  *
  * The rules read a survey and do no I/O. They run in the program that asks, so they also judge the nodes of earlier
