@@ -344,6 +344,7 @@ static void know_half(struct pair *p, char family)
         char id[16];
         snprintf(id, sizeof id, "%c%d", family, i);
         expect(p, id, INC, "1");
+        expect(p, id, "{:echo, 1}", "1"); /* waits for the liveness check that follows the first reply */
     }
 }
 
