@@ -54,6 +54,18 @@ bool awake_mark_stays(const struct coroutine *c, struct actor *a)
 
 /* ---- Processes that are not durable ---- */
 
+/* What the start of an activation did with the mark. */
+enum awake_mark_start {
+    AWAKE_MARK_CREATED,
+    AWAKE_MARK_INHERITED, /* an earlier activation has left it, or the store has failed */
+    AWAKE_MARK_COUNTED,   /* likewise, and the start counts as a restart */
+};
+
+static enum awake_mark_start awake_mark_start_of(const struct actor *a)
+{
+    return a->relations != NULL ? (enum awake_mark_start)a->relations->awake_start : AWAKE_MARK_CREATED;
+}
+
 /* The next four functions are of the type store_adapter_edit_fn. */
 
 static bool awake_mark_set(mesh_bytes old, mesh_buf *value)
@@ -77,17 +89,19 @@ static bool awake_mark_delete(mesh_bytes old, mesh_buf *value)
     return old.data != NULL;
 }
 
-static void awake_mark_edit(struct coroutine *c, struct actor *a, store_adapter_edit_fn edit)
+/* Returns the result of store_adapter_edit_row, and has logged a failure. */
+static int awake_mark_edit(struct coroutine *c, struct actor *a, store_adapter_edit_fn edit)
 {
     struct store *store = store_of(&c->self.runtime->state->store);
     if (store == NULL)
-        return;
+        return MESH_OK;
     const mesh_store_key key = state_key_of(a);
     user_begin(c->worker);
     const int rc = store_adapter_edit_row(store, &key, STORE_AWAKE, edit);
     process_after_user(c);
-    if (rc != MESH_OK)
+    if (rc != MESH_OK && rc != MESH_EEXISTS)
         state_report_failure(c, a, "cannot save whether process is awake", rc);
+    return rc;
 }
 
 /* The MESSAGE_WAKE of a handover has a body, and is no restart. */
@@ -95,17 +109,19 @@ void awake_mark_on_start(struct coroutine *c, struct actor *a)
 {
     if (!a->class->module->ops.awake)
         return;
-    const bool restarts = c->current->kind == MESSAGE_WAKE && c->current->body.data == NULL;
-    if (restarts)
-        relations_of(a)->was_restarted = true;
-    awake_mark_edit(c, a, restarts ? awake_mark_count_restart : awake_mark_set);
+    if (c->current->kind == MESSAGE_WAKE && c->current->body.data == NULL) {
+        relations_of(a)->awake_start = AWAKE_MARK_COUNTED;
+        awake_mark_edit(c, a, awake_mark_count_restart);
+    } else if (awake_mark_edit(c, a, awake_mark_set) != MESH_OK) {
+        relations_of(a)->awake_start = AWAKE_MARK_INHERITED;
+    }
 }
 
 /* Whether a process that was running has crashed, or has failed to restart. */
 static bool awake_mark_has_crashed(const struct coroutine *c, const struct actor *a)
 {
     return c->ending != NULL && c->ending->counter == COUNT_CRASHES && !actor_is_tentative(a) &&
-           (c->ending->started || (a->relations != NULL && a->relations->was_restarted));
+           (c->ending->started || awake_mark_start_of(a) != AWAKE_MARK_CREATED);
 }
 
 /* A process whose start was refused has not touched its mark. */
@@ -115,7 +131,7 @@ bool awake_mark_on_end(struct coroutine *c, struct actor *a)
         return true;
     if (!awake_mark_stays(c, a))
         awake_mark_edit(c, a, awake_mark_delete);
-    else if (a->relations != NULL && a->relations->was_restarted)
+    else if (awake_mark_start_of(a) == AWAKE_MARK_COUNTED)
         awake_mark_edit(c, a, awake_mark_clear_count);
     return true;
 }

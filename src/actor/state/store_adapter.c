@@ -249,7 +249,7 @@ static int adapter_change_row(void *context, const struct store_try *loaded)
     struct store_save save = loaded->save;
     LOCAL_BUF(value);
     if (!e->edit(loaded->count > 0 ? loaded->rows[0].value : (mesh_bytes){0}, &value))
-        return MESH_OK;
+        return MESH_EEXISTS;
     save.rows = &(struct store_row){.part = e->part, .value = value.len > 0 ? mesh_buf_bytes(&value) : (mesh_bytes){0}};
     save.row_count = value.len > 0 || loaded->has_state;
     save.version.count = max_u64(save.expected.count, 1);

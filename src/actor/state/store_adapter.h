@@ -25,7 +25,8 @@ int store_adapter_confirm(struct store *store, const struct store_id *of, struct
 typedef bool (*store_adapter_edit_fn)(mesh_bytes old, mesh_buf *value);
 
 /* Changes the row of a part that has an empty name, and keeps the snapshot and its epoch. May call `edit` repeatedly.
- * Nothing retries the change later, so a process waits for it through a stall, until a stop gives it up. */
+ * Nothing retries the change later, so a process waits for it through a stall, until a stop gives it up.
+ * MESH_EEXISTS: `edit` has found nothing to change. */
 int store_adapter_edit_row(struct store *store, const mesh_store_key *key, uint8_t part, store_adapter_edit_fn edit);
 
 /* store_read_now for user code: a process or task is suspended, within the limit on concurrent loads. */

@@ -213,6 +213,29 @@ static void a_durable_start_that_fails_is_repeated(void **state)
     assert_int_equal(count_listeners(start("a@test")), 1);
 }
 
+static void a_start_that_fails_after_a_move_is_repeated(void **state)
+{
+    (void)state;
+    start_with_listeners("a@test");
+    failing_starts = 2;
+    mesh_node *b = start("b@test");
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(failing_starts, 0);
+    assert_int_equal(count_listeners(b), LISTENERS);
+}
+
+static void a_failed_start_by_a_call_does_not_cancel_the_restart(void **state)
+{
+    (void)state;
+    mesh_node *node = start("a@test");
+    tell(node, 0, ":hello");
+    assert_string_equal(mesh_test_call(node, "radio", "Listener", "0", ":crash"), "MESH_ECRASHED");
+    failing_starts = 1;
+    assert_string_equal(mesh_test_call(node, "radio", "Listener", "0", ":hello"), "MESH_EINIT");
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(count_listeners(node), 1);
+}
+
 static uint64_t count_processes(mesh_node *node)
 {
     mesh_stats stats = {.size = sizeof stats};
@@ -297,6 +320,10 @@ int main(void)
         WITH(a_crashed_process_restarts_unless_it_never_ran, durable),
         WITH(a_crashed_process_restarts_unless_it_never_ran, not_durable),
         WITH(a_durable_start_that_fails_is_repeated, durable),
+        WITH(a_start_that_fails_after_a_move_is_repeated, durable),
+        WITH(a_start_that_fails_after_a_move_is_repeated, not_durable),
+        WITH(a_failed_start_by_a_call_does_not_cancel_the_restart, durable),
+        WITH(a_failed_start_by_a_call_does_not_cancel_the_restart, not_durable),
         WITH(the_idle_time_counts_from_a_restart, durable),
         WITH(the_idle_time_counts_from_a_restart, not_durable),
         WITH(a_forget_in_terminate_affects_no_process, durable),
