@@ -285,8 +285,16 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
     return rc;
 }
 
-/* A process is busy while it sends a post, so it cannot make room for the receiver. A post may therefore take one place
- * beyond max_processes. The next start evicts one more process. */
+/* Returns the places beyond max_processes that m may take if no process is idle. Later starts evict more processes.
+ * - A process is busy while it sends a post, so it cannot make room for the receiver.
+ * - Each refusal of a supervised child would count as a restart, and a few would end the tree. */
+static uint32_t route_spare_places(const struct message *m)
+{
+    if (m->kind == MESSAGE_START && m->from != 0)
+        return UINT32_MAX;
+    return m->once == MESSAGE_ONCE_POST ? 1 : 0;
+}
+
 int route_activate(struct runtime *rt, struct worker *w, struct route *r)
 {
     for (uint32_t spare = 0;;) {
@@ -295,9 +303,9 @@ int route_activate(struct runtime *rt, struct worker *w, struct route *r)
         if (!full)
             return rc;
         if (!lru_evict(rt, w)) {
-            if (spare > 0 || r->message->once != MESSAGE_ONCE_POST)
+            if (spare == route_spare_places(r->message))
                 return limit_refuse(rt->limits, LIMIT_PROCESSES, rc);
-            spare = 1;
+            spare = route_spare_places(r->message);
         }
         r->direct = false;
     }

@@ -297,6 +297,44 @@ static void test_stops_in_order_at_the_limit_on_timers(void **state)
     journal_await("+a+b+c-c-b-a");
 }
 
+static int act_subscribe(struct scene *s)
+{
+    return reply_number(s->from, mesh_subscribe(s->self, mesh_str("news")));
+}
+
+static _Atomic bool crowds;
+
+/* Gives the place of a stopped sibling to a process that cannot be passivated. */
+static int crowding_init(mesh_process *self, void *state, mesh_term init_arg)
+{
+    const uint64_t until_ms = now_ms() + PATIENCE_MS;
+    while (crowds && act_number(node, "subscriber", act_subscribe, NULL) != MESH_OK)
+        if (!keep_polling(until_ms)) /* the sibling frees its place just after its exit signal */
+            return MESH_ETIMEOUT;
+    return worker_init(self, state, init_arg);
+}
+
+static void test_restarts_at_the_limit_on_processes(void **state)
+{
+    (void)state;
+    mesh_node_options limited = node_options;
+    mesh_module crowding = worker_module;
+    limited.max_processes = 4;
+    children[0].module = crowding.name = "Crowding";
+    crowding.init = crowding_init;
+    restart(&limited);
+    assert_int_equal(mesh_register_module(node, &worker_module), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &crowding), MESH_OK);
+    options.strategy = MESH_ONE_FOR_ALL;
+    crowds = false;
+    mesh_pid pid = start();
+    crowds = true;
+    crash("b");
+    journal_await("+a+b+cxb-c-a+a+b+c");
+    assert_int_equal(act_call(node, "other", act_ok, NULL, NULL), MESH_ELIMIT);
+    stop(&pid);
+}
+
 static void test_kills_at_once(void **state)
 {
     (void)state;
@@ -453,6 +491,7 @@ int main(void)
         TEST(test_first_start_fails),
         TEST(test_trapping_worker_is_stopped),
         TEST(test_stops_in_order_at_the_limit_on_timers),
+        TEST(test_restarts_at_the_limit_on_processes),
         TEST(test_kills_at_once),
         TEST(test_tree),
         TEST(test_killing_a_supervisor_ends_its_children),
