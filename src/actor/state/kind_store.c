@@ -457,13 +457,15 @@ static enum fate kind_compare(struct coroutine *c, struct actor *a, struct messa
         rc = kind_merge_stored(c, a, m, &fate);
     if (rc == MESH_OK)
         return fate;
-    if (rc == MESH_ENOPROCESS || !message_has_trait(m, IS_ORDINARY) || m->conflict) {
+    if (rc == MESH_ENOPROCESS) {
         atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_COMPARES, memory_order_relaxed);
         return process_admit(c->worker, c, a, m);
     }
+    atomic_fetch_or_explicit(&a->flags, ACTOR_COMPARES, memory_order_relaxed);
+    if (!message_has_trait(m, IS_ORDINARY) || m->conflict)
+        return process_dispatch(c, a, m);
     uint8_t space[MESSAGE_INLINE];
     const mesh_term reason = process_atom_term(mesh_error_name(rc), space);
-    atomic_fetch_or_explicit(&a->flags, ACTOR_COMPARES, memory_order_relaxed);
     tracing_fail(c, MESH_EINIT, reason);
     process_refuse(c->self.runtime, c->worker, a->class, m, MESH_EINIT, reason);
     return ACTOR_KEPT;

@@ -254,15 +254,30 @@ static void a_moved_state_replaces_only_a_snapshot_from_the_far_future(void **st
 
 /* ---- After a partition ---- */
 
+static mesh_pid pid_of(mesh_node *node, int id)
+{
+    const char name[] = {(char)('0' + id), '\0'};
+    const mesh_request request = {
+        .capability = "math", .module = "Counter", .id = mesh_str(name), .payload = mesh_constant("0")};
+    mesh_result result;
+    assert_int_equal(mesh_call(node, &request, &result), MESH_OK);
+    const mesh_pid pid = result.pid;
+    mesh_result_release(&result);
+    return pid;
+}
+
 /* Both sides run every process. b changes them later, saves them and ends them, so only the store has its states. */
-static void expect_refusals_until_the_store_decides(bool *fault)
+static void expect_refusals_until_the_store_decides(bool *fault, bool sends_signals)
 {
     mesh_node *a = start_with("a@test", &own, false), *b = start_with("b@test", &own, false);
+    mesh_pid pids[IDS];
     int refused = 0;
     mesh_test_cut(a, b);
     mesh_test_advance(SETTLE_MS);
-    for (int id = 0; id < IDS; id++)
+    for (int id = 0; id < IDS; id++) {
         assert_string_equal(ask(a, id, "1"), "1");
+        pids[id] = pid_of(a, id);
+    }
     mesh_test_advance(SETTLE_MS);
     for (int id = 0; id < IDS; id++)
         assert_string_equal(ask(b, id, "5"), "5");
@@ -270,6 +285,8 @@ static void expect_refusals_until_the_store_decides(bool *fault)
     mesh_test_heal();
     mesh_test_advance(100);
     *fault = true;
+    for (int id = 0; sends_signals && id < IDS; id++)
+        (void)mesh_exit(a, &pids[id], mesh_constant(":normal")); /* it is ignored, or the process has moved */
     for (int id = 0; id < IDS; id++) {
         const char *answer = ask(a, id, "0");
         refused += strcmp(answer, "MESH_EINIT") == 0;
@@ -286,13 +303,19 @@ static void expect_refusals_until_the_store_decides(bool *fault)
 static void a_process_that_may_be_stale_refuses_while_loads_fail(void **state)
 {
     (void)state;
-    expect_refusals_until_the_store_decides(&loads_fail);
+    expect_refusals_until_the_store_decides(&loads_fail, false);
 }
 
 static void a_process_that_may_be_stale_refuses_while_writes_fail(void **state)
 {
     (void)state;
-    expect_refusals_until_the_store_decides(&writes_fail);
+    expect_refusals_until_the_store_decides(&writes_fail, false);
+}
+
+static void a_signal_does_not_cancel_the_comparison_with_the_store(void **state)
+{
+    (void)state;
+    expect_refusals_until_the_store_decides(&loads_fail, true);
 }
 
 int main(void)
@@ -307,6 +330,7 @@ int main(void)
         TEST(a_moved_state_replaces_only_a_snapshot_from_the_far_future),
         TEST(a_process_that_may_be_stale_refuses_while_loads_fail),
         TEST(a_process_that_may_be_stale_refuses_while_writes_fail),
+        TEST(a_signal_does_not_cancel_the_comparison_with_the_store),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
