@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "actor/runtime/metrics/tracing.h"
-#include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/routing/epochs.h"
@@ -408,7 +407,8 @@ static int kind_let_store_decide(struct runtime *rt, struct actor *a, mesh_buf *
         return rc == MESH_OK ? MESH_ENOPROCESS : rc;
     kind_add_ancestor(rt, a, own); /* without the epoch of the hold, which was renewed when the partition healed */
     const uint64_t other_epoch = kind_stored_epoch(rt, &key), epoch = state_version_store_epoch(rt, &own->version);
-    rc = kind_write_through(rt, &key, &(struct unsaved_write){.epoch = epoch, .snapshot = own->snapshot});
+    const struct unsaved_write write = {.epoch = epoch, .snapshot = own->snapshot};
+    rc = own->snapshot.data != NULL ? kind_write_through(rt, &key, &write) : MESH_EMOVED;
     if (rc != MESH_OK && rc != MESH_EMOVED)
         return rc;
     const bool refused = rc == MESH_EMOVED;
@@ -429,13 +429,10 @@ static int kind_merge_stored(struct coroutine *c, struct actor *a, struct messag
     struct merge merge = {.peer = mesh_str("the store")};
     LOCAL_BUF(own);
     LOCAL_BUF(stored);
-    int rc = callback_snapshot(c, &own);
-    if (rc == MESH_OK) {
-        merge.own = merge_describe(rt, a, mesh_buf_term(&own));
-        user_begin(c->worker);
-        rc = kind_let_store_decide(rt, a, &stored, &merge);
-        process_after_user(c);
-    }
+    (void)merge_take_own(c, a, &own, &merge.own);
+    user_begin(c->worker);
+    const int rc = kind_let_store_decide(rt, a, &stored, &merge);
+    process_after_user(c);
     struct message *conflict = rc == MESH_OK ? message_get(&rt->messages, worker_messages(c->worker)) : NULL;
     if (conflict != NULL) {
         conflict->kind = MESSAGE_CAST;

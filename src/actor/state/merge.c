@@ -145,6 +145,15 @@ void merge_log(struct runtime *rt, const mesh_store_key *key, mesh_bytes peer, b
                 log_name("module", mesh_str(key->module)), log_bytes("id", key->id));
 }
 
+int merge_take_own(struct coroutine *c, struct actor *a, mesh_buf *out, struct saved_state *own)
+{
+    const int rc = a->class->module->ops.snapshot != NULL ? callback_snapshot(c, out) : MESH_OK;
+    if (rc != MESH_OK)
+        state_report_failure(c, a, "cannot save snapshot", rc);
+    *own = rc == MESH_OK ? merge_describe(c->self.runtime, a, mesh_buf_term(out)) : (struct saved_state){0};
+    return rc;
+}
+
 /* Leaves both states to the next activation, which starts from the winner and is sent the loser. */
 static void merge_postpone(struct coroutine *c, struct actor *a, const struct merge *merge)
 {
@@ -216,9 +225,9 @@ enum fate merge_handle(struct coroutine *c, struct actor *a, struct message *m)
     struct merge merge;
     LOCAL_BUF(own);
     int rc = merge_decode(m, &merge);
-    if (rc == MESH_OK && a->class->module->ops.snapshot != NULL)
-        rc = callback_snapshot(c, &own);
-    merge.own = merge_describe(rt, a, mesh_buf_term(&own));
+    const int snapshot_rc = merge_take_own(c, a, &own, &merge.own);
+    if (rc == MESH_OK && a->class->durable) /* its saved state is intact, and must not lose */
+        rc = snapshot_rc;
     if (rc == MESH_OK && merge_decide(rt, a, &merge))
         rc = merge_apply(c, a, m, &merge);
     return process_after_handler(rt, c, a, m, rc);

@@ -45,6 +45,10 @@ uint64_t merge_hash(const struct runtime *rt, mesh_term snapshot);
 /* The running process's current snapshot with the time of its last change. Needs ownership of the process. */
 struct saved_state merge_describe(const struct runtime *rt, const struct actor *a, mesh_term snapshot);
 
+/* Takes the process's snapshot into out, and describes it in *own. If `snapshot` fails, that is logged and its error
+ * returned. *own then has no snapshot and no change, so it loses the merge. */
+int merge_take_own(struct coroutine *c, struct actor *a, mesh_buf *out, struct saved_state *own);
+
 /* Returns `other` to the cluster for a later merge with `kept`, which has taken its place. Does nothing if `other` has
  * no change of its own. */
 void merge_defer(struct runtime *rt, const struct class *class, mesh_bytes id, const struct saved_state *kept,

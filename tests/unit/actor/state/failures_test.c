@@ -17,7 +17,7 @@
 #include "support/logged.h"
 #include "support/store/fake.h"
 
-enum { IDS = 8, SETTLE_MS = 6000, HOUR_MS = 3600000 };
+enum { IDS = 8, SETTLE_MS = 6000, HOUR_MS = 3600000, UNSAVABLE_SUM = -1 };
 
 /* ---- A counter ---- */
 
@@ -35,7 +35,8 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
 
 static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
-    return self != NULL && snapshots_fail ? MESH_EINVAL : mesh_build(out, "~i", *(const int64_t *)state);
+    const int64_t sum = *(const int64_t *)state;
+    return sum == UNSAVABLE_SUM || (self != NULL && snapshots_fail) ? MESH_EINVAL : mesh_build(out, "~i", sum);
 }
 
 static int restore(mesh_process *self, void *state, mesh_term saved)
@@ -318,6 +319,37 @@ static void a_signal_does_not_cancel_the_comparison_with_the_store(void **state)
     expect_refusals_until_the_store_decides(&loads_fail, true);
 }
 
+/* a has states whose snapshots fail, and b has valid ones. */
+static void expect_the_valid_states_to_win(const mesh_store *store)
+{
+    mesh_node *a = start_with("a@test", store, false), *b = start_with("b@test", store, false);
+    mesh_test_cut(a, b);
+    mesh_test_advance(SETTLE_MS);
+    for (int id = 0; id < IDS; id++)
+        assert_string_equal(ask(a, id, "-1"), "-1");
+    mesh_test_advance(SETTLE_MS);
+    for (int id = 0; id < IDS; id++)
+        assert_string_equal(ask(b, id, "5"), "5");
+    assert_int_equal(mesh_passivate(b, "math", 0, NULL), MESH_OK);
+    mesh_test_heal();
+    mesh_test_advance(SETTLE_MS);
+    for (int id = 0; id < IDS; id++)
+        assert_string_equal(ask(a, id, "0"), "5");
+    assert_int_equal(logged_count("ERROR cannot save snapshot module=Counter *"), IDS);
+}
+
+static void a_state_without_a_snapshot_loses_to_that_of_a_peer(void **state)
+{
+    (void)state;
+    expect_the_valid_states_to_win(NULL);
+}
+
+static void a_state_without_a_snapshot_loses_to_a_stored_one(void **state)
+{
+    (void)state;
+    expect_the_valid_states_to_win(&own);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -331,6 +363,8 @@ int main(void)
         TEST(a_process_that_may_be_stale_refuses_while_loads_fail),
         TEST(a_process_that_may_be_stale_refuses_while_writes_fail),
         TEST(a_signal_does_not_cancel_the_comparison_with_the_store),
+        TEST(a_state_without_a_snapshot_loses_to_that_of_a_peer),
+        TEST(a_state_without_a_snapshot_loses_to_a_stored_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
