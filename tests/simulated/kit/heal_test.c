@@ -9,6 +9,8 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "actor/runtime/routing/shard.h"
+#include "base/placement/phash2.h"
 #include "cluster/shards/state.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
@@ -566,6 +568,45 @@ static void a_third_node_bridges_a_cut(void **state)
     mesh_test_end();
 }
 
+/* Counts the casts that arrive in order. */
+static int count_in_order(mesh_process *self, void *state, mesh_term message)
+{
+    int64_t *n = state, number;
+    (void)self;
+    assert_int_equal(mesh_match(message, "~i", &number), MESH_OK);
+    *n += number == *n;
+    return MESH_OK;
+}
+
+static int end_pause(mesh_node *node, void *shard)
+{
+    shard_set_guarded(node->runtime.capabilities, *(const uint32_t *)shard, false);
+    return MESH_OK;
+}
+
+/* The pause of a merge ends after the process has passed its first message to the cluster. */
+static void queued_casts_keep_their_order_in_a_pause(void **state)
+{
+    enum { BURST = 10 };
+    const mesh_request request = {.module = "Counter", .capability = "math", .id = mesh_str("id0")};
+    mesh_module ordered = counter;
+    (void)state;
+    ordered.handle_cast = count_in_order;
+    mesh_test_begin(0);
+    nodes[0] = start("a@test", &ordered);
+    assert_int_equal(add(nodes[0], 0, 0), 0);
+    mesh_test_advance(MOVED_MS);
+    for (int number = 0; number < BURST; number++)
+        assert_int_equal(mesh_castf(nodes[0], &request, "~i", number), MESH_OK);
+    struct capability *math = nodes[0]->runtime.capabilities;
+    uint32_t shard = phash2_range(request.id, math->shards);
+    shard_pause(math, shard);
+    assert_int_equal(mesh_spawn(nodes[0], end_pause, &shard, NULL), MESH_OK);
+    mesh_test_settle();
+    assert_int_equal(add(nodes[0], 0, 0), BURST);
+    mesh_test_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -582,6 +623,7 @@ int main(void)
         cmocka_unit_test(a_duplicate_snapshot_is_not_a_conflict),
         cmocka_unit_test(a_module_can_merge_both),
         cmocka_unit_test(the_later_change_wins_in_a_store),
+        cmocka_unit_test(queued_casts_keep_their_order_in_a_pause),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -264,13 +264,26 @@ static void process_reroute(struct runtime *rt, struct worker *w, struct actor *
         process_refuse(rt, w, a->class, m, error, term_nil());
 }
 
-/* Diverts a request while the shard waits for states from another node. False: the message is handled anyway. */
+/* Diverts a request while the shard waits for states from another node. The requests behind it follow at once, or they
+ * would overtake it when the pause ends. False: the message is handled anyway. */
 __attribute__((noinline, cold)) static bool process_divert_paused(struct runtime *rt, struct worker *w, struct actor *a,
                                                                   struct message *m)
 {
     if (!process_is_routable(m) || m->allowed || rt->routing.take == NULL)
         return false;
+    struct message *behind = process_take_mailbox(a), **last_kept = &a->pending;
     process_reroute(rt, w, a, m);
+    while ((m = behind) != NULL) {
+        behind = (struct message *)m->item.next;
+        m->item.next = NULL;
+        if (process_is_routable(m)) {
+            process_reroute(rt, w, a, m);
+        } else {
+            *last_kept = m;
+            last_kept = (struct message **)&m->item.next;
+            atomic_fetch_add_explicit(&a->queued, 1, memory_order_relaxed);
+        }
+    }
     return true;
 }
 

@@ -251,8 +251,7 @@ static void process_notify_exit(struct runtime *rt, struct worker *w, struct act
 
 /* ---- Ending ---- */
 
-/* Empties the mailbox into a list. */
-static struct message *process_take_mailbox(struct actor *a)
+struct message *process_take_mailbox(struct actor *a)
 {
     struct message *list = NULL, **tail = &list;
     for (struct message *m; (m = actor_next(a)) != NULL;) {

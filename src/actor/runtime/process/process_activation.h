@@ -57,6 +57,9 @@ enum replacement { REPLACE_RELOAD, REPLACE_UNDO, REPLACE_MERGE };
  * the old state in place, and in the other cases the activation must end. */
 int process_replace_state(struct coroutine *c, mesh_term snapshot, enum replacement why, struct module_version *v);
 
+/* Empties the mailbox into a list, oldest first. Owner only. */
+struct message *process_take_mailbox(struct actor *a);
+
 /* Ends the activation. Callers are notified last, so that their next request finds the next activation. */
 enum fate process_end(struct coroutine *c, const struct process_ending *e);
 
