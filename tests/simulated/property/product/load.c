@@ -316,9 +316,7 @@ static void command(struct node *node)
     if (!run_one_in(3)) {
         command_process();
     } else if (node->life == NODE_DRAINING) {
-        run_trace("n%d is undrained", node->number);
-        nodes_command(node, "undrain", mesh_constant("[]"));
-        node->life = NODE_SERVING;
+        nodes_undrain(node);
     } else {
         nodes_command(node, functions[run_below(8)], mesh_constant("[]"));
     }

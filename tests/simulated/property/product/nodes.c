@@ -444,6 +444,15 @@ void nodes_drain(struct node *node)
     (void)mesh_drain(node->handle, MESH_NO_WAIT);
 }
 
+void nodes_undrain(struct node *node)
+{
+    run_trace("n%d is undrained", node->number);
+    nodes_command(node, "undrain", mesh_constant("[]"));
+    node->life = NODE_SERVING;
+    if (run.has[USES_ONLY_PLANS])
+        await_readiness(node);
+}
+
 /* Whether a stop has a reason to leave states behind. */
 static bool may_lose_states(const struct node *node)
 {

@@ -72,6 +72,7 @@ void nodes_supervise(void);
 void nodes_add_services(void);
 
 void nodes_drain(struct node *node);
+void nodes_undrain(struct node *node);
 
 /* Stops a node in the background, and checks its report of lost states. */
 void nodes_stop(struct node *node);
