@@ -358,6 +358,7 @@ static int gateway_open(mesh_gateway *g, const mesh_gateway_options *o, const st
     const mesh_gateway_options only_hooks = {.public_hooks = o->public_hooks,
                                              .public_hook_count = o->public_hook_count,
                                              .public_timeout_ms = o->public_timeout_ms,
+                                             .socket_message_bytes = o->socket_message_bytes,
                                              .http_hooks = true};
     int rc = MESH_OK;
     if ((o->token_file != NULL && (g->tokens = tokens_open(o->token_file, reason)) == NULL) ||

@@ -792,6 +792,31 @@ static void a_program_may_have_only_hooks(void **state)
     free(w);
 }
 
+static void the_body_of_a_hook_is_limited_with_or_without_a_public_port(void **state)
+{
+    static const char *const hooks[] = {"/hooks/{id}=lab:Missing:{id}"}, *const addresses[] = {"127.0.0.1:0", NULL};
+    struct world *w = begin_node();
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        const mesh_gateway_options o = {.size = sizeof o,
+                                        .http = "127.0.0.1:0",
+                                        .public_address = addresses[i],
+                                        .public_hooks = hooks,
+                                        .public_hook_count = 1,
+                                        .http_hooks = true,
+                                        .socket_message_bytes = 4};
+        assert_int_equal(mesh_gateway_start(w->node, &o, &server.gateway, NULL), MESH_OK);
+        w->port = mesh_gateway_port(server.gateway);
+        ask(w, "POST /hooks/1", LOCAL, "1234");
+        assert_answer(w, 404, "MESH_ENOMODULE");
+        ask(w, "POST /hooks/1", LOCAL, "12345");
+        assert_answer(w, 413, "socket_message_bytes is 4");
+        assert_int_equal(mesh_gateway_stop(server.gateway), MESH_OK);
+    }
+    assert_int_equal(mesh_node_stop(w->node), MESH_OK);
+    free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -816,6 +841,7 @@ int main(void)
         cmocka_unit_test(a_socket_ends_with_its_token),
         cmocka_unit_test(a_program_needs_no_private_port_and_no_keys),
         cmocka_unit_test(a_program_may_have_only_hooks),
+        cmocka_unit_test(the_body_of_a_hook_is_limited_with_or_without_a_public_port),
     };
     sem_init(&server.reloaded, 0, 0);
     sem_init(&server.warned, 0, 0);
