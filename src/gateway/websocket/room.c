@@ -315,12 +315,10 @@ static struct ws_notice *ws_notice_create(struct ws_lane *lane, void (*run)(stru
     return n;
 }
 
-/* Different topics can name one process, such as those with Room and Elixir.Room. */
 static struct ws_group *ws_room_group_for(struct ws_room *room, const struct ws_channel *c)
 {
     struct ws_group *g = room->groups;
-    while (g != NULL && (g->lane != c->lane || g->version != c->socket->version || g->topic_len != c->topic_len ||
-                         memcmp(g->topic, c->topic, c->topic_len) != 0))
+    while (g != NULL && (g->lane != c->lane || g->version != c->socket->version))
         g = g->next;
     if (g != NULL)
         return g;

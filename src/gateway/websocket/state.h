@@ -3,7 +3,7 @@
  *    server -> lanes -> sockets -> channels <- groups <- room
  *
  * A *lane* is the server's part of one event loop, and only that loop's thread uses the lane's sockets. A *channel* is
- * one join of a socket. The channels of a room that share a lane, a topic and a protocol version form a *group*, which
+ * one join of a socket. The channels of a room that share a lane and a protocol version form a *group*, which
  * encodes a broadcast once. The endpoint's callbacks run on workers, and reach a lane as loop tasks, in their order.
  *
  * A *holder* is a subject, or all anonymous clients together (http/shares.h). */

@@ -40,14 +40,9 @@ struct ws_window *ws_window_of_holder(struct ws_lane *lane, mesh_bytes subject)
     return ws_window_hold(lane, NULL, subject.len > 0 ? subject : mesh_str(""));
 }
 
-/* Room and Elixir.Room are the same module. */
 struct ws_window *ws_window_of_room(struct ws_socket *s, const struct ws_topic *topic)
 {
-    static const char prefix[] = "Elixir.";
-    char name[WS_NAME_MAX_BYTES + 1];
-    const char *module = topic->module + (strncmp(topic->module, prefix, strlen(prefix)) == 0 ? strlen(prefix) : 0);
-    const char *end = mempcpy(stpcpy(stpcpy(name, topic->capability) + 1, module) + 1, topic->id.data, topic->id.len);
-    return ws_window_hold(s->lane, s->holder, (mesh_bytes){name, (size_t)(end - name)});
+    return ws_window_hold(s->lane, s->holder, topic->text);
 }
 
 void ws_window_release(struct ws_lane *lane, struct ws_window *w)
