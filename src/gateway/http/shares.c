@@ -7,11 +7,11 @@
 #include <string.h>
 
 #include "base/util/alloc.h"
+#include "base/util/bytes.h"
 
 static int shares_compare(const void *a, const void *b)
 {
-    const mesh_bytes x = ((const struct share *)a)->name, y = ((const struct share *)b)->name;
-    return x.len != y.len ? (x.len < y.len ? -1 : 1) : memcmp(x.data, y.data, x.len);
+    return bytes_compare(((const struct share *)a)->name, ((const struct share *)b)->name);
 }
 
 static struct share *shares_find_named(const struct shares *all, mesh_bytes name)

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/util/alloc.h"
+#include "base/util/bytes.h"
 #include "base/util/container_of.h"
 #include "gateway/websocket/state.h"
 
@@ -17,8 +18,7 @@ enum { WS_WINDOW_ROOM = 32, WS_WINDOW_ALL = 512, WS_WINDOW_WIDE_ROOM = 256, WS_W
 
 static int ws_window_compare(const void *a, const void *b)
 {
-    const mesh_bytes x = ((const struct ws_window *)a)->name, y = ((const struct ws_window *)b)->name;
-    return x.len != y.len ? (x.len < y.len ? -1 : 1) : memcmp(x.data, y.data, x.len);
+    return bytes_compare(((const struct ws_window *)a)->name, ((const struct ws_window *)b)->name);
 }
 
 static struct ws_window *ws_window_hold(struct ws_lane *lane, struct ws_window *holder, mesh_bytes name)
