@@ -113,7 +113,7 @@ static void serve_schedule_tick(struct coroutine *c, struct actor *a)
     timers_signal_at(c->worker, at_ns, actor_number(a), MESSAGE_CLIENTS, 0);
 }
 
-/* An early tick is that of an earlier audience. */
+/* A tick before tick_ns is for presence, or was scheduled by an earlier audience. */
 static void serve_on_tick(struct coroutine *c, struct actor *a)
 {
     struct audience *r = audience_of(a);
@@ -129,7 +129,7 @@ static void serve_on_tick(struct coroutine *c, struct actor *a)
 
 /* ---- Calls that run the handler ---- */
 
-/* What `init` has done does not count, or its timer or reminder would let any stranger leave a state. */
+/* The effects of `init` do not confirm a process. Otherwise its timer or reminder would let anybody create a state. */
 static void serve_watch(struct coroutine *c, struct actor *a, struct message *m)
 {
     if (audience_of(a)->watched++ == 0 && c->step != NULL) {
@@ -217,7 +217,7 @@ static bool serve_confirms(const struct coroutine *c, uint64_t outcome)
             rows_count(g->rows, STORE_FETCH) > r->init_fetches || (outcome == CLIENTS_EXPIRED && g->has_effect));
 }
 
-/* Acts on the outcome of a watched call. id: of its join, or 0. is_late: it comes as a signal. */
+/* Acts on the outcome of a watched call. outcome->from: its join's id, or 0. is_late: it comes as a signal. */
 static void serve_settle(struct coroutine *c, struct worker *w, const struct signal *outcome, bool is_late)
 {
     struct actor *a = c->self.actor;

@@ -24,7 +24,7 @@ struct client_report {
     mesh_reason key_problem;
     struct client_report_sample {
         uint64_t at_ms, opened, identified, refused[PUBLIC_REFUSALS], limits[WS_LIMITS_COUNT];
-        uint64_t peak;                /* until the next sample */
+        uint64_t peak;                /* since at_ms */
     } samples[CLIENT_REPORT_SAMPLES]; /* the newest first */
 };
 
