@@ -19,7 +19,7 @@ static void memory_on_restored(struct runtime *rt, struct actor *a)
 }
 
 /* A snapshot that was adopted since the process started is not its ancestor, so it must still be merged. */
-static int memory_save(struct runtime *rt, struct actor *a, const struct saved_state *state)
+static int memory_put(struct runtime *rt, struct actor *a, struct saved_state *state)
 {
     const mesh_store_key key = state_key_of(a);
     struct snapshot_entry *replaced = NULL;
@@ -33,13 +33,7 @@ static int memory_save(struct runtime *rt, struct actor *a, const struct saved_s
     return rc;
 }
 
-static int memory_put(struct runtime *rt, struct actor *a, struct saved_state *state)
-{
-    return memory_save(rt, a, state);
-}
-
-/* The deletion is the later change. A snapshot that was adopted since the process started loses to it, as a conflict.
- */
+/* A snapshot that was adopted since the process started loses to the deletion, which is logged as a conflict. */
 static int memory_remove(struct runtime *rt, struct actor *a)
 {
     const mesh_store_key key = state_key_of(a);
@@ -82,8 +76,9 @@ static bool memory_prepare_merge(struct runtime *rt, struct actor *a, struct sav
 /* A winning state is saved as if the process had started from it, so that a duplicate is recognized. */
 static void memory_on_merged(struct runtime *rt, struct actor *a, const struct saved_state *incoming, bool wins)
 {
+    struct saved_state winner = *incoming;
     if (wins)
-        (void)memory_save(rt, a, incoming);
+        (void)memory_put(rt, a, &winner);
 }
 
 const struct state_ops state_memory_ops = {

@@ -404,9 +404,10 @@ static struct snapshot_entry *snapshots_lock(struct snapshots *s, const mesh_sto
 
 /* Like snapshots_lock, but ignores an entry that is only a mark. */
 static struct snapshot_entry *snapshots_lock_state(struct snapshots *s, const mesh_store_key *key,
-                                                   struct flat_key *flat, struct id_table_stripe **stripe)
+                                                   struct id_table_stripe **stripe)
 {
-    struct snapshot_entry *k = snapshots_lock(s, key, flat, stripe);
+    struct flat_key flat;
+    struct snapshot_entry *k = snapshots_lock(s, key, &flat, stripe);
     if (k == NULL || k->len > 0)
         return k;
     id_table_unlock(*stripe);
@@ -415,11 +416,10 @@ static struct snapshot_entry *snapshots_lock_state(struct snapshots *s, const me
 
 int snapshots_load(struct snapshots *s, const mesh_store_key *key, mesh_buf *out, uint32_t *changed)
 {
-    struct flat_key flat;
     struct id_table_stripe *stripe;
     size_t capacity = out->cap;
     for (;;) {
-        struct snapshot_entry *k = snapshots_lock_state(s, key, &flat, &stripe);
+        struct snapshot_entry *k = snapshots_lock_state(s, key, &stripe);
         if (k == NULL)
             return MESH_ENOPROCESS;
         bool fits = k->len <= capacity; /* else allocate without the lock, and retry */
@@ -441,9 +441,8 @@ int snapshots_load(struct snapshots *s, const mesh_store_key *key, mesh_buf *out
 
 bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state)
 {
-    struct flat_key flat;
     struct id_table_stripe *stripe;
-    const struct snapshot_entry *k = snapshots_lock_state(s, key, &flat, &stripe);
+    const struct snapshot_entry *k = snapshots_lock_state(s, key, &stripe);
     if (k == NULL)
         return false;
     bool other = !snapshots_same(k, state);
@@ -453,9 +452,8 @@ bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const s
 
 bool snapshots_is_unmerged(struct snapshots *s, const mesh_store_key *key)
 {
-    struct flat_key flat;
     struct id_table_stripe *stripe;
-    const struct snapshot_entry *k = snapshots_lock_state(s, key, &flat, &stripe);
+    const struct snapshot_entry *k = snapshots_lock_state(s, key, &stripe);
     if (k == NULL)
         return false;
     const bool unmerged = k->adopted && k->changed != STATE_UNCHANGED;
@@ -465,9 +463,8 @@ bool snapshots_is_unmerged(struct snapshots *s, const mesh_store_key *key)
 
 uint64_t snapshots_epoch_of(struct snapshots *s, const mesh_store_key *key, mesh_term snapshot)
 {
-    struct flat_key flat;
     struct id_table_stripe *stripe;
-    const struct snapshot_entry *k = snapshots_lock_state(s, key, &flat, &stripe);
+    const struct snapshot_entry *k = snapshots_lock_state(s, key, &stripe);
     if (k == NULL)
         return 0;
     const uint64_t epoch =
@@ -478,11 +475,10 @@ uint64_t snapshots_epoch_of(struct snapshots *s, const mesh_store_key *key, mesh
 
 void snapshots_restored(struct snapshots *s, const mesh_store_key *key)
 {
-    struct flat_key flat;
     struct id_table_stripe *stripe;
     if (s->max_bytes == 0)
         return;
-    struct snapshot_entry *k = snapshots_lock_state(s, key, &flat, &stripe);
+    struct snapshot_entry *k = snapshots_lock_state(s, key, &stripe);
     if (k == NULL)
         return;
     spin_lock(&s->list_lock);
@@ -619,14 +615,10 @@ static void snapshots_take_listed(struct snapshots *s, const mesh_buf *keys, con
     }
 }
 
-static uint32_t snapshots_common_divisor(uint32_t a, uint32_t b)
+/* The distance between the stripes of one shard: the greatest common divisor of `shards` and SNAPSHOT_STRIPES. */
+static uint32_t snapshots_stripe_step(uint32_t shards)
 {
-    while (b != 0) {
-        uint32_t rest = a % b;
-        a = b;
-        b = rest;
-    }
-    return a;
+    return UINT32_C(1) << __builtin_ctz(shards | SNAPSHOT_STRIPES);
 }
 
 void snapshots_take_shard(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards,
@@ -635,7 +627,7 @@ void snapshots_take_shard(struct snapshots *s, const char *capability, uint32_t 
     if (snapshots_empty(s))
         return;
     LOCAL_BUF(keys);
-    uint32_t step = snapshots_common_divisor(shards, SNAPSHOT_STRIPES);
+    uint32_t step = snapshots_stripe_step(shards);
     for (uint32_t stripe = shard % step; stripe < SNAPSHOT_STRIPES; stripe += step) {
         mesh_buf_clear(&keys);
         snapshots_list(&s->table.stripes[stripe], capability, shard, shards, false, &keys);
@@ -658,14 +650,14 @@ static void snapshots_set_stripe(struct id_table_stripe *stripe, const char *cap
 
 void snapshots_set_changed(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards, uint32_t tick)
 {
-    uint32_t step = snapshots_common_divisor(shards, SNAPSHOT_STRIPES);
+    uint32_t step = snapshots_stripe_step(shards);
     for (uint32_t stripe = shard % step; !snapshots_empty(s) && stripe < SNAPSHOT_STRIPES; stripe += step)
         snapshots_set_stripe(&s->table.stripes[stripe], capability, shard, shards, tick);
 }
 
 void snapshots_list_awake(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards, mesh_buf *keys)
 {
-    uint32_t step = snapshots_common_divisor(shards, SNAPSHOT_STRIPES);
+    uint32_t step = snapshots_stripe_step(shards);
     for (uint32_t stripe = shard % step; !snapshots_empty(s) && stripe < SNAPSHOT_STRIPES; stripe += step)
         snapshots_list(&s->table.stripes[stripe], capability, shard, shards, true, keys);
 }
