@@ -17,9 +17,7 @@ enum { TRIM_BYTES_MIN = 2 << 20, TRIM_OBJECTS_MIN = 4096 };
 
 #define TRIM_TURN_NS UINT64_C(1000000000)
 #define TRIM_RETRY_NS UINT64_C(10000000000) /* while messages in use keep the pages of free ones */
-#define TRIM_NS_PER_TIMER                                                                                              \
-    UINT64_C(10000) /* between two passes over the timers, which then take under 1 % of a core                         \
-                     */
+#define TRIM_NS_PER_TIMER UINT64_C(10000)   /* between two passes over the timers: they take under 1 % of a core */
 
 /* Makes one worker empty its caches. */
 struct trim_callback {
@@ -31,8 +29,7 @@ struct trim {
     struct runtime *rt;
     struct threads thread;
     _Atomic bool requested; /* by trim_request; relaxed */
-    /* Release by the thread at its end, acquire in trim_turn. Worker 0 writes the fields below only while it is false.
-     */
+    /* Release by the thread at its end, acquire in trim_turn. While it is set, the fields below are constant. */
     _Atomic bool running;
     bool frees_memory, frees_timers; /* the tasks of the thread */
 
