@@ -51,7 +51,7 @@ typedef struct mesh_node_options {
     uint32_t max_mailbox; /* maximum queued messages per process, then MESH_EBUSY; default 4,096 */
     /* Maximum number of running processes; default: no limit. At the limit, starting a process passivates the one idle
      * longest, regardless of its module's settings, or fails with MESH_ELIMIT if all are busy. A post may then start
-     * one process beyond the limit. */
+     * one process beyond the limit, and a supervisor its children. */
     uint64_t max_processes;
     uint32_t max_shard;   /* running processes per shard (a post may add one), then MESH_ELIMIT; default 1,048,576 */
     uint32_t max_threads; /* maximum concurrent functions of mesh_blocking; default 512, at most 32,768 */
