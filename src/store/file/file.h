@@ -87,6 +87,10 @@ void file_unpin(struct file *f, struct file_pinned *pinned);
 const struct store_row *file_find_pinned(const struct file_pinned *pinned, const struct store_id *of, uint8_t part,
                                          mesh_bytes name);
 
+/* Whether no unmerged change has deleted a row or changed its due time. Other changes must not hide it from a listing,
+ * which may have walked the unmerged changes before they were made. file->lock must be held. */
+bool file_is_still_due(const struct file_pinned *pinned, const struct store_id *of, const struct store_row *row);
+
 /* Whether an unmerged change overrides this row of the table. Takes file->lock. */
 bool file_is_overridden(struct file *f, const struct file_pinned *pinned, const struct store_id *of,
                         const struct store_row *row);

@@ -63,6 +63,12 @@ const struct store_row *file_find_pinned(const struct file_pinned *pinned, const
     return NULL;
 }
 
+bool file_is_still_due(const struct file_pinned *pinned, const struct store_id *of, const struct store_row *row)
+{
+    const struct store_row *newest = file_find_pinned(pinned, of, row->part, row->name);
+    return newest == NULL || (newest->value.data != NULL && newest->due_ms == row->due_ms);
+}
+
 bool file_is_overridden(struct file *f, const struct file_pinned *pinned, const struct store_id *of,
                         const struct store_row *row)
 {

@@ -142,8 +142,7 @@ static enum file_step file_visit_unmerged_due(void *context, const void *entry)
     const bool is_stale = row->due_ms != due->due_ms;
     const bool matches = !is_stale && store_query_has_part(list->due, row->part) &&
                          store_has_shard(list->due->shards, due->process->shard) &&
-                         list_top_accepts(&list->top, &one) &&
-                         file_find_pinned(&list->pinned, &one.of, row->part, row->name) == row;
+                         list_top_accepts(&list->top, &one) && file_is_still_due(&list->pinned, &one.of, row);
     pthread_mutex_unlock(&list->file->lock);
     if (matches)
         list_top_add(&list->top, &one);
@@ -157,7 +156,10 @@ static bool file_visit_due(void *context, const struct store_due *due, const str
         return false;
     if (!store_has_shard(list->due->shards, shard) || !list_top_accepts(&list->top, due))
         return true;
-    if (!file_is_overridden(list->file, &list->pinned, &due->of, row))
+    pthread_mutex_lock(&list->file->lock);
+    const bool is_due = file_is_still_due(&list->pinned, &due->of, row);
+    pthread_mutex_unlock(&list->file->lock);
+    if (is_due)
         list_top_add(&list->top, due);
     return true;
 }

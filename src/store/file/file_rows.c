@@ -34,14 +34,6 @@ static void file_rows_add(struct file_rows *list, const struct store_entry *key)
         list->keys[list->count++] = *key;
 }
 
-/* Whether no unmerged change has deleted the row or moved it in the order. A change that has done neither must not hide
- * it, since the pinned lists lack the latest changes. The lock must be held. */
-static bool file_rows_is_current(const struct file_rows *list, const struct store_entry *key)
-{
-    const struct store_row *newest = file_find_pinned(&list->pinned, &key->of, key->row.part, key->row.name);
-    return newest == NULL || (newest->value.data != NULL && newest->due_ms == key->row.due_ms);
-}
-
 static void file_rows_collect_unmerged(struct file_rows *list, const struct unmerged_due *due)
 {
     for (; due != NULL; due = due->next) {
@@ -49,8 +41,8 @@ static void file_rows_collect_unmerged(struct file_rows *list, const struct unme
             continue;
         pthread_mutex_lock(&list->file->lock);
         const struct store_entry key = {due->process->of, due->row->row};
-        const bool matches =
-            key.row.due_ms == due->due_ms && file_rows_matches(list->range, &key) && file_rows_is_current(list, &key);
+        const bool matches = key.row.due_ms == due->due_ms && file_rows_matches(list->range, &key) &&
+                             file_is_still_due(&list->pinned, &key.of, &key.row);
         pthread_mutex_unlock(&list->file->lock);
         if (matches)
             file_rows_add(list, &key);
@@ -67,7 +59,7 @@ static void file_rows_visit(struct file_rows *list, sqlite3_stmt *rows)
     if (!file_rows_matches(range, &key))
         return;
     pthread_mutex_lock(&list->file->lock);
-    const bool is_current = file_rows_is_current(list, &key);
+    const bool is_current = file_is_still_due(&list->pinned, &key.of, &key.row);
     pthread_mutex_unlock(&list->file->lock);
     if (is_current)
         store_page_add(&list->merged, &key);

@@ -700,6 +700,19 @@ static uint32_t count_posts(void *file)
     return count;
 }
 
+static void count_listed_due(void *context, const struct store_due *due)
+{
+    count_listed(context, &due->of);
+}
+
+static uint32_t count_due(void *file)
+{
+    const struct store_due_query query = {
+        .capability = step_id("").capability, .until_ms = STORE_DUE_AT_ONCE, .limit = LISTED};
+    uint32_t count = 0;
+    return file_list_due(file, &query, count_listed_due, &count, &(store_reason){0}) == MESH_OK ? count : 0;
+}
+
 static void assert_complete_during_commits(uint32_t (*count)(void *file))
 {
     static char ids[LISTED][16];
@@ -741,6 +754,12 @@ static void a_commit_hides_no_row_from_a_listing(void **state)
     assert_complete_during_commits(count_posts);
 }
 
+static void a_commit_hides_no_due_work_from_a_listing(void **state)
+{
+    (void)state;
+    assert_complete_during_commits(count_due);
+}
+
 int main(void)
 {
     file_verify_ms = 0;
@@ -755,6 +774,7 @@ int main(void)
         COMMON_ROW_TESTS(folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_commit_hides_no_id_from_a_listing, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_commit_hides_no_row_from_a_listing, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_commit_hides_no_due_work_from_a_listing, folder_make, folder_remove),
         COMMON_TABLE_TESTS(folder_make, folder_remove),
         COMMON_TABLE_TESTS(keep_holes, stop_keeping_holes),
         cmocka_unit_test_setup_teardown(common_tables_follow_a_model, sweep_slowly, stop_keeping_holes),
