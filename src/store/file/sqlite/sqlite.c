@@ -129,7 +129,9 @@ int sqlite_report_damage(const char *path, store_reason *why)
 int sqlite_open(const char *path, int flags, sqlite3 **db, store_reason *why)
 {
     int reserved = VFS_SUM_BYTES;
-    int rc = sql.open_v2(path, db, flags | SQLITE_OPEN_NOMUTEX, VFS_NAME);
+    char name[PATH_MAX + 32];
+    snprintf(name, sizeof name, "%s%s", path[0] == '/' ? "" : "./", path); /* SQLite may take "file:x" for a URI */
+    int rc = sql.open_v2(name, db, flags | SQLITE_OPEN_NOMUTEX, VFS_NAME);
     if (rc == SQLITE_OK)
         rc = sql.file_control(*db, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserved);
     const bool read_only = rc == SQLITE_OK && sql.db_readonly(*db, "main") != 0;

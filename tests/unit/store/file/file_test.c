@@ -608,6 +608,22 @@ static void a_shortage_of_threads_loses_nothing(void **state)
     assert_true(saves > 0);
 }
 
+static void the_name_of_a_copy_is_not_a_uri(void **state)
+{
+    (void)state;
+    char before[PATH_MAX];
+    struct store *store = open_file();
+    assert_int_equal(step_do(store, "a", 0, "kept"), MESH_OK);
+    assert_non_null(getcwd(before, sizeof before));
+    assert_int_equal(chdir(folder_path(".")), 0);
+    assert_int_equal(store_copy(store, "file:copy.db", NULL), MESH_OK);
+    store_close(store, LONG_MS);
+    assert_int_equal(store_rescue("a.db", "file:rescued.db", &(struct store_rescued){0}, NULL), MESH_OK);
+    assert_int_equal(chdir(before), 0);
+    assert_saves("file:copy.db", 1);
+    assert_saves("file:rescued.db", 1);
+}
+
 static void a_store_cannot_be_opened_twice(void **state)
 {
     (void)state;
@@ -789,6 +805,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(symbolic_links_are_resolved, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(saves_fail_while_a_file_is_missing, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_deleted_store_can_be_backed_up, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(the_name_of_a_copy_is_not_a_uri, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_file_size_limit_acts_like_a_full_disk, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_shortage_of_descriptors_loses_nothing, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_shortage_of_threads_loses_nothing, folder_make, folder_remove),
