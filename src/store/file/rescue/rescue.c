@@ -276,6 +276,9 @@ static int rescue_run(const char *from, const char *to, struct store_rescued *fo
 int store_rescue(const char *from, const char *to, struct store_rescued *found, mesh_reason *why)
 {
     store_reason failure = {0};
+    sigset_t before;
+    store_block_sigxfsz(&before);
     const int error = rescue_run(from, to, found, &failure);
+    store_restore_sigxfsz(&before);
     return reason_set(why, error, "%s", failure.text);
 }

@@ -543,6 +543,23 @@ static void a_file_size_limit_acts_like_a_full_disk(void **state)
     assert_int_equal(status, 0);
 }
 
+static void a_file_size_limit_fails_a_rescue(void **state)
+{
+    (void)state;
+    store_close(open_file(), LONG_MS);
+    const pid_t pid = fork();
+    if (pid == 0) {
+        setrlimit(RLIMIT_FSIZE, &(struct rlimit){20000, RLIM_INFINITY});
+        const int error = store_rescue(folder_path("a.db"), folder_path("new.db"), &(struct store_rescued){0}, NULL);
+        setrlimit(RLIMIT_FSIZE, &(struct rlimit){RLIM_INFINITY, RLIM_INFINITY});
+        _exit(error != MESH_ESYSTEM);
+    }
+    int status;
+    assert_int_equal(waitpid(pid, &status, 0), pid);
+    assert_int_equal(status, 0);
+    assert_int_equal(access(folder_path("new.db.part"), F_OK), -1);
+}
+
 static bool ends_soon(struct store_step *step)
 {
     const struct timespec until = {.tv_sec = time(NULL) + 1, .tv_nsec = 100000000};
@@ -807,6 +824,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_deleted_store_can_be_backed_up, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(the_name_of_a_copy_is_not_a_uri, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_file_size_limit_acts_like_a_full_disk, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_file_size_limit_fails_a_rescue, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_shortage_of_descriptors_loses_nothing, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_shortage_of_threads_loses_nothing, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_store_cannot_be_opened_twice, folder_make, folder_remove),
