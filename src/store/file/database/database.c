@@ -219,7 +219,7 @@ int database_copy(struct database *s, const char *to, store_reason *why)
         sqlite3_backup *backup = sql.backup_init(copy, "main", from->db, "main");
         const int rc = backup != NULL ? sql.backup_step(backup, -1) : SQLITE_ERROR;
         if ((backup != NULL && sql.backup_finish(backup) != SQLITE_OK) || rc != SQLITE_DONE)
-            error = sqlite_explain(copy, to, why);
+            error = sqlite_explain(copy, rc == SQLITE_IOERR_DATA ? s->path : to, why); /* damage is in the source */
         database_put_reader(s, from);
     }
     if (error == MESH_OK && sqlite_run(copy, "UPDATE store SET id=abs(random() / 2) + 1") != SQLITE_OK)

@@ -480,6 +480,19 @@ static void a_read_of_any_size_verifies_its_pages(void **state)
     sql.close(db);
 }
 
+static void a_backup_names_the_damaged_store(void **state)
+{
+    (void)state;
+    struct store *store;
+    mesh_reason why = {""};
+    make_store(SAVES);
+    flip_bit(folder_path("a.db"), (long)size_of(folder_path("a.db")) - 100, 0);
+    assert_int_equal(try_open(&store), MESH_OK);
+    assert_int_equal(store_copy(store, folder_path("copy.db"), &why), MESH_ESYSTEM);
+    store_close(store, LONG_MS);
+    assert_non_null(strstr(why.text, "/a.db: the file is damaged"));
+}
+
 int main(void)
 {
     journal_preallocate_bytes = 0; /* a bit there says nothing */
@@ -500,6 +513,7 @@ int main(void)
                                         folder_remove),
         cmocka_unit_test_setup_teardown(a_newer_format_is_refused, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_read_of_any_size_verifies_its_pages, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_backup_names_the_damaged_store, folder_make, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
