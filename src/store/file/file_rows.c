@@ -69,25 +69,21 @@ static int file_rows_collect_merged(struct file_rows *list, store_reason *why)
 {
     const struct store_range *range = list->range;
     const struct store_id first = {.capability = range->like.capability};
+    const struct store_id *from = range->after != NULL ? &range->after->of : &first;
     struct database *s = &list->file->database;
     struct database_reader *reader = database_get_reader(s);
-    sqlite3_stmt *rows = NULL;
-    int rc = sqlite_prepare(
-        reader->db,
+    sqlite3_stmt *rows = query_first(
+        &reader->query,
         "SELECT module, id, name, due FROM states INDEXED BY states_due WHERE +part=?6 AND " DATABASE_DUE_FROM
         ", shard, part, name",
-        &rows);
-    if (rc == SQLITE_OK) {
-        database_bind_id(rows, range->after != NULL ? &range->after->of : &first);
-        sql.bind_int64(rows, 4, (sqlite3_int64)range->from_ms);
-        sql.bind_int64(rows, 5, (sqlite3_int64)range->until_ms);
-        sql.bind_int64(rows, 6, range->part);
-    }
-    for (; rc == SQLITE_OK && !store_page_is_full(&list->merged) && (rc = sql.step(rows)) == SQLITE_ROW; rc = SQLITE_OK)
+        QUERY_WITH(QUERY_ID(from), query_number(range->from_ms), query_number(range->until_ms),
+                   query_number(range->part)));
+    for (; rows != NULL; rows = query_next(&reader->query, rows)) {
         file_rows_visit(list, rows);
-    const int error = rc == SQLITE_OK || rc == SQLITE_DONE ? MESH_OK : sqlite_explain(reader->db, s->path, why);
-    sql.finalize(rows);
-    database_put_reader(s, reader);
+        if (store_page_is_full(&list->merged))
+            break;
+    }
+    const int error = database_end_read(s, reader, why);
     for (uint32_t i = 0; i < list->merged.count; i++) {
         struct store_entry key = list->merged.entries[i];
         key.row.due_ms = store_stored_due_ms(&key.row);

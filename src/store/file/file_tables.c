@@ -204,9 +204,7 @@ int file_size_tables(void *context, struct store_sizes_query *query, store_size_
         if (size.bytes > 0 && size.name.len <= STORE_TABLE_NAME_MAX)
             found(found_context, &size);
     }
-    const int error = query_end(&reader->query, why);
-    database_put_reader(&f->database, reader);
-    return error;
+    return database_end_read(&f->database, reader, why);
 }
 
 /* ---- Processes by tag ---- */

@@ -234,13 +234,14 @@ uint64_t database_checksum_add(uint64_t sum, mesh_bytes bytes);
 int64_t database_checksum(const struct store_id *of, struct store_version version, const struct store_row *row,
                           uint16_t shard);
 
-void database_bind_id(struct sqlite3_stmt *statement, const struct store_id *of);
-
 int database_add_reader(struct database *s, store_reason *why);
 
 /* Takes a reader from the pool. If all are in use, it waits for about one disk read. */
 struct database_reader *database_get_reader(struct database *s);
 void database_put_reader(struct database *s, struct database_reader *reader);
+
+/* Ends the reader's queries, and returns it to the pool. May return MESH_ESYSTEM. */
+int database_end_read(struct database *s, struct database_reader *reader, store_reason *why);
 
 /* Makes later loads see the current table. Waits briefly for running loads, and returns true if no reader still has an
  * older snapshot. */

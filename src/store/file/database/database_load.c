@@ -4,6 +4,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
+#include "base/util/minmax.h"
 #include "base/util/siphash.h"
 #include "base/util/threads/wait.h"
 #include "store/engine.h"
@@ -35,13 +36,6 @@ int64_t database_checksum(const struct store_id *of, struct store_version versio
         sum = siphash13(key, bytes, sizeof bytes);
     }
     return (int64_t)sum;
-}
-
-void database_bind_id(sqlite3_stmt *statement, const struct store_id *of)
-{
-    sqlite_bind(statement, 1, of->capability);
-    sqlite_bind(statement, 2, of->module);
-    sqlite_bind(statement, 3, of->id);
 }
 
 bool database_read_row(sqlite3_stmt *rows, const struct store_id *of, struct store_version *version,
@@ -197,8 +191,7 @@ const char *database_check(struct database *s)
                                                       : NULL;
 }
 
-/* Ends the reader's queries, and returns it to the pool. May return MESH_ESYSTEM. */
-static int database_end_read(struct database *s, struct database_reader *reader, store_reason *why)
+int database_end_read(struct database *s, struct database_reader *reader, store_reason *why)
 {
     const int error = query_end(&reader->query, why);
     database_put_reader(s, reader);
@@ -280,29 +273,21 @@ int database_list_due(struct database *s, const struct store_due *from, uint64_t
                       database_due_fn row, void *context, store_reason *why)
 {
     struct database_reader *reader = database_get_reader(s);
-    sqlite3_stmt *rows = NULL;
-    int rc = sqlite_prepare(reader->db,
-                            "SELECT module, id, due, shard, part, name FROM states INDEXED BY states_due"
-                            " WHERE (?6 IS NULL OR +part=?6) AND " DATABASE_DUE_FROM,
-                            &rows);
-    if (rc == SQLITE_OK) {
-        database_bind_id(rows, &from->of);
-        sql.bind_int64(rows, 4, (sqlite3_int64)from->due_ms);
-        sql.bind_int64(rows, 5, (sqlite3_int64)(until_ms < INT64_MAX ? until_ms : INT64_MAX));
-        if (only_posts)
-            sql.bind_int64(rows, 6, STORE_POST);
-    }
-    for (bool more = true; rc == SQLITE_OK && more && (rc = sql.step(rows)) == SQLITE_ROW; rc = SQLITE_OK) {
+    sqlite3_stmt *rows = query_first(&reader->query,
+                                     "SELECT module, id, due, shard, part, name FROM states INDEXED BY states_due"
+                                     " WHERE (NOT ?6 OR +part=?7) AND " DATABASE_DUE_FROM,
+                                     QUERY_WITH(QUERY_ID(&from->of), query_number(from->due_ms),
+                                                query_number(min_u64(until_ms, INT64_MAX)), query_number(only_posts),
+                                                query_number(STORE_POST)));
+    for (; rows != NULL; rows = query_next(&reader->query, rows)) {
         const struct store_due due = {{from->of.capability, sqlite_bytes(rows, 0), sqlite_bytes(rows, 1)},
                                       (uint64_t)sql.column_int64(rows, 2)};
         const struct store_row found = {
             .part = (uint8_t)sql.column_int64(rows, 4), .name = sqlite_bytes(rows, 5), .due_ms = due.due_ms};
-        more = row(context, &due, &found, (uint16_t)sql.column_int64(rows, 3));
+        if (!row(context, &due, &found, (uint16_t)sql.column_int64(rows, 3)))
+            break;
     }
-    const int error = rc == SQLITE_OK || rc == SQLITE_DONE ? MESH_OK : sqlite_explain(reader->db, s->path, why);
-    sql.finalize(rows);
-    database_put_reader(s, reader);
-    return error;
+    return database_end_read(s, reader, why);
 }
 
 #define DATABASE_IDS(condition)                                                                                        \
@@ -339,43 +324,30 @@ int database_list_ids(struct database *s, const struct store_id *from, database_
     return database_end_read(s, reader, why);
 }
 
-/* Copies the first result of a query to *name, and releases the query and its reader. rc: the status so far. */
-static int database_read_name(struct database *s, struct database_reader *reader, sqlite3_stmt *rows, int rc,
+/* Sets *name to a copy of a query's first result. Its data is NULL if there is none. */
+static int database_read_name(struct database *s, const char *text, const struct query_value *values, size_t count,
                               mesh_bytes *name, store_reason *why)
 {
+    struct database_reader *reader = database_get_reader(s);
+    sqlite3_stmt *row = query_first(&reader->query, text, values, count);
     *name = (mesh_bytes){NULL, 0};
-    if (rc == SQLITE_OK && (rc = sql.step(rows)) == SQLITE_ROW) {
-        const mesh_bytes found = sqlite_bytes(rows, 0);
+    if (row != NULL) {
+        const mesh_bytes found = sqlite_bytes(row, 0);
         *name = (mesh_bytes){must_copy(found.data, found.len), found.len};
     }
-    const int error = rc == SQLITE_ROW || rc == SQLITE_DONE ? MESH_OK : sqlite_explain(reader->db, s->path, why);
-    sql.finalize(rows);
-    database_put_reader(s, reader);
-    return error;
+    return database_end_read(s, reader, why);
 }
 
 int database_next_module(struct database *s, mesh_bytes capability, mesh_bytes *module, store_reason *why)
 {
-    struct database_reader *reader = database_get_reader(s);
-    sqlite3_stmt *rows = NULL;
-    int rc = sqlite_prepare(reader->db,
-                            module->data != NULL
-                                ? "SELECT module FROM states WHERE capability=?1 AND module>?2 ORDER BY module LIMIT 1"
-                                : "SELECT module FROM states WHERE capability=?1 ORDER BY module LIMIT 1",
-                            &rows);
-    if (rc == SQLITE_OK)
-        rc = sqlite_bind(rows, 1, capability);
-    if (rc == SQLITE_OK && module->data != NULL)
-        rc = sqlite_bind(rows, 2, *module);
-    return database_read_name(s, reader, rows, rc, module, why);
+    static const char first[] = "SELECT module FROM states WHERE capability=?1 AND module>=?2 ORDER BY 1 LIMIT 1";
+    static const char next[] = "SELECT module FROM states WHERE capability=?1 AND module>?2 ORDER BY 1 LIMIT 1";
+    return database_read_name(s, module->data != NULL ? next : first,
+                              QUERY_WITH(query_bytes(capability), query_bytes(*module)), module, why);
 }
 
 int database_next_capability(struct database *s, mesh_bytes *capability, store_reason *why)
 {
-    struct database_reader *reader = database_get_reader(s);
-    sqlite3_stmt *rows = NULL;
-    int rc = sqlite_prepare(reader->db, "SELECT capability FROM states WHERE capability>?1 ORDER BY 1 LIMIT 1", &rows);
-    if (rc == SQLITE_OK)
-        rc = sqlite_bind(rows, 1, *capability);
-    return database_read_name(s, reader, rows, rc, capability, why);
+    return database_read_name(s, "SELECT capability FROM states WHERE capability>?1 ORDER BY 1 LIMIT 1",
+                              QUERY_WITH(query_bytes(*capability)), capability, why);
 }
