@@ -18,7 +18,6 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
-#include "node/core/services/rights.h"
 #include "node/core/storage/quarantine_spread.h"
 #include "node/core/storage/quarantine_store.h"
 #include "node/core/vitals.h"
@@ -124,28 +123,15 @@ static void event_apply_down(struct membership *m, struct link_event *event)
     m->stats.links--;
 }
 
-static int event_apply_message(struct membership *m, const struct node_link *link, mesh_bytes message)
+static void event_apply_capabilities(struct membership *m, struct node_link *link, const struct block *block,
+                                     uint32_t shards)
 {
-    if (!rights_may_send(m->node->rights, mesh_str(link->self.node), message))
-        return MESH_EDENIED;
-    return cluster_receive(m->cluster, link->slot, message);
-}
-
-static int event_apply_capabilities(struct membership *m, struct node_link *link, const struct block *block,
-                                    uint32_t shards)
-{
-    int rc = MESH_OK;
     mesh_bytes *names = must_calloc(block->len + 1, sizeof *names);
     size_t count = 0;
-    for (size_t at = 0; at < block->len; at += names[count++].len + 1) {
+    for (size_t at = 0; at < block->len; at += names[count++].len + 1)
         names[count] = mesh_str((const char *)block->bytes + at);
-        if (!rights_may_serve(m->node->rights, mesh_str(link->self.node), names[count]))
-            rc = MESH_EDENIED;
-    }
-    if (link->slot != 0 && rc == MESH_OK)
-        cluster_beam_capabilities(m->cluster, link->slot, names, count, shards);
+    cluster_beam_capabilities(m->cluster, link->slot, names, count, shards);
     free(names);
-    return rc;
 }
 
 void event_apply(struct membership *m, struct link_event *event)
@@ -166,11 +152,11 @@ void event_apply(struct membership *m, struct link_event *event)
         rc = event_apply_up(m, link);
     else if (event->kind == EVENT_DOWN)
         event_apply_down(m, event);
-    else if (event->kind == EVENT_CAPABILITIES)
-        rc = event_apply_capabilities(m, link, event->block, (uint32_t)event->number);
+    else if (event->kind == EVENT_CAPABILITIES && link->slot != 0)
+        event_apply_capabilities(m, link, event->block, (uint32_t)event->number);
     else if (event->kind == EVENT_MESSAGE && link->slot != 0)
-        rc = event_apply_message(m, link, (mesh_bytes){event->block->bytes, event->block->len});
-    m->stats.malformed += rc != MESH_OK && rc != MESH_EDENIED && event->kind == EVENT_MESSAGE;
+        rc = cluster_receive(m->cluster, link->slot, (mesh_bytes){event->block->bytes, event->block->len});
+    m->stats.malformed += rc != MESH_OK && event->kind == EVENT_MESSAGE;
     event->error = rc;
     m->runner.needs_run = true;
 }
@@ -190,22 +176,12 @@ void event_apply_all(struct membership *m, struct list *applied)
 
 /* ---- finishing; without the lock ---- */
 
-static void event_log_refused(struct membership *m, const struct link_event *event)
-{
-    if (event->error == MESH_EDENIED) {
-        log_write(&m->runtime->log, MESH_LOG_ERROR, "peer is not authorized to serve its capability; disconnecting",
-                  log_name("peer", mesh_str(event->link->self.node)));
-        return;
-    }
-    log_write(&m->runtime->log, MESH_LOG_WARN, "link is unusable", log_name("peer", mesh_str(event->link->self.node)),
-              log_name("error", mesh_str(mesh_error_name(event->error))));
-}
-
 void event_finish(struct membership *m, struct link_event *event)
 {
     struct node_link *link = event->link;
     if (event->error != MESH_OK) {
-        event_log_refused(m, event);
+        log_write(&m->runtime->log, MESH_LOG_WARN, "link is unusable", log_name("peer", mesh_str(link->self.node)),
+                  log_name("error", mesh_str(mesh_error_name(event->error))));
         m->transport.ops->close(link->peer);
     }
     if (event->kind == EVENT_UP && event->error == MESH_OK)

@@ -162,8 +162,20 @@ static int link_queue_block(struct node_link *link, enum event_kind kind, struct
     return rc;
 }
 
+/* Rights are checked before an event is queued, because a peer's restrictions are forgotten when its link ends. Returns
+ * MESH_OK, since the message is not malformed. */
+static int link_close_unauthorized(const struct node_link *link)
+{
+    log_write(&link->m->runtime->log, MESH_LOG_ERROR, "peer is not authorized to serve its capability; disconnecting",
+              log_name("peer", mesh_str(link->self.node)));
+    link->m->transport.ops->close(link->peer);
+    return MESH_OK;
+}
+
 static int link_queue_message(struct node_link *link, mesh_bytes message)
 {
+    if (!rights_may_send(link->m->node->rights, mesh_str(link->self.node), message))
+        return link_close_unauthorized(link);
     struct block *block = block_copy(message.data, message.len);
     if (block == NULL)
         return MESH_ENOMEM;
@@ -287,8 +299,11 @@ void node_link_control(struct node_link *link, struct worker *w, const struct co
 int node_link_capabilities(struct node_link *link, const mesh_bytes *names, size_t count, uint32_t shards)
 {
     size_t bytes = 0;
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
+        if (!rights_may_serve(link->m->node->rights, mesh_str(link->self.node), names[i]))
+            return link_close_unauthorized(link);
         bytes += names[i].len + 1;
+    }
     struct block *block = block_create(bytes);
     if (block == NULL)
         return MESH_ENOMEM;

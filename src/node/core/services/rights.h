@@ -2,7 +2,7 @@
  * without rules is open to all. The checks are made in these places:
  *
  *      request_routing.c              rejects calls and casts from C nodes
- *      events.c                       closes the link of a node that announces a capability that it may not serve
+ *      links.c                        closes the link of a node that announces a capability that it may not serve
  *      node/transport/actor_owner.c   rejects calls from Elixir Mesh
  *      node/transport/elixir.c        lets only a node that may serve a capability stop its processes
  *      net/remote/                    rejects calls to the name `mesh`, and hides the capability's pids

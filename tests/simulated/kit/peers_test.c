@@ -1,0 +1,194 @@
+/* Tests of peers that differ from a node in their rights, their errors or their placement function. */
+#include "support/check.h"
+
+#include <mesh_test.h>
+
+#include "base/term/local_buf.h"
+#include "node/core/membership.h"
+#include "node/core/node.h"
+#include "node/core/services/rights.h"
+#include "support/logged.h"
+
+#define PEER "peer@test"
+
+enum { SETTLED_MS = 6000, DELAY_MS = 10 };
+
+/* ---- The module ---- */
+
+struct account {
+    int64_t sum;
+};
+
+static int cycles;
+
+static mesh_request request_to(const char *capability)
+{
+    return (mesh_request){.capability = capability, .module = "Account", .id = mesh_str("x")};
+}
+
+static int read_sum(mesh_node *node, const char *capability, int64_t *sum)
+{
+    const mesh_request r = request_to(capability);
+    mesh_result result;
+    int rc = mesh_call(node, &r, &result);
+    if (rc == MESH_OK)
+        rc = mesh_match(result.value, "~i", sum);
+    mesh_result_release(&result);
+    return rc;
+}
+
+static int account_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self, (void)message;
+    return mesh_replyf(from, "~i", ((struct account *)state)->sum);
+}
+
+/* Calls the account in the capability that the message names. */
+static int account_cast(mesh_process *self, void *state, mesh_term message)
+{
+    const char *capability = mesh_match(message, ":bank") == MESH_OK ? "bank" : "shop";
+    cycles += read_sum(mesh_process_node(self), capability, &((struct account *)state)->sum) == MESH_ECYCLE;
+    return MESH_OK;
+}
+
+static mesh_node *start(const char *name)
+{
+    static const mesh_field fields[] = {MESH_FIELD(struct account, sum), {0}};
+    const mesh_module module = {.size = sizeof module,
+                                .name = "Account",
+                                .fields = fields,
+                                .handle_call = account_call,
+                                .handle_cast = account_cast};
+    const mesh_node_options options = {.size = sizeof options, .name = name, .log = logged_sink};
+    mesh_node *node;
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    return node;
+}
+
+/* ---- A scripted peer, which serves the capability "shop" ---- */
+
+static struct {
+    mesh_node *node; /* at the other end of its link */
+    struct node_link *link;
+    uint64_t call_number; /* the latest that it has received */
+} peer;
+
+static int peer_receive(void *handle, mesh_bytes message, struct block *block, struct send_options opts)
+{
+    (void)handle, (void)block, (void)opts;
+    const mesh_term term = {.data = message.data, .len = message.len};
+    (void)mesh_match(term, "{:mesh, 1, :call, %{number: ~u}}", &peer.call_number);
+    return MESH_OK;
+}
+
+static void peer_ignore(void *handle)
+{
+    (void)handle;
+}
+
+static uint64_t peer_stop(void *context, uint64_t until_ns, char name[MESH_NAME_SIZE])
+{
+    (void)context, (void)until_ns;
+    name[0] = '\0';
+    return 0;
+}
+
+static bool peer_is_named(const void *of, mesh_bytes name)
+{
+    (void)name;
+    return *(const bool *)of;
+}
+
+static void peer_send(mesh_term message)
+{
+    assert_int_equal(node_link_message(peer.link, NULL, (mesh_bytes){message.data, message.len}), MESH_OK);
+}
+
+/* Starts a node that serves "bank", and links the peer to it. */
+static void peer_connect(bool may_serve_bank)
+{
+    static const struct transport_ops ops = {
+        .send = peer_receive, .close = peer_ignore, .release = peer_ignore, .stop = peer_stop};
+    const mesh_cluster_options rules = {
+        .tls_cert = "", .may_serve = &(const char *){"bank=bank"}, .may_serve_count = 1};
+    const mesh_capability_options bank = {.size = sizeof bank, .shards = 1};
+    peer.node = start("a@test");
+    assert_true(rights_create(&rules, &peer.node->rights, NULL));
+    assert_int_equal(node_join_cluster(peer.node, &(struct membership_options){0}, &(struct transport){&ops, NULL}),
+                     MESH_OK);
+    assert_int_equal(mesh_register_capability(peer.node, "bank", &bank), MESH_OK);
+    mesh_test_advance(SETTLED_MS);
+    rights_peer_up(peer.node->rights, mesh_str(PEER), peer_is_named, &may_serve_bank);
+    node_link_up(peer.node, mesh_str(PEER), 1, CLUSTER_C, &peer, &peer.link);
+    peer_send(mesh_constant("{:mesh, 1, :hello, %{versions: [1], clock: 1, counter: 1, digest: 0, holds: [], "
+                            "entries: [{\"shop\", :modulo, 1, 1, :active}]}}"));
+    mesh_test_settle();
+}
+
+static void peer_disconnect(void)
+{
+    node_link_down(peer.link, NULL);
+    rights_peer_down(peer.node->rights, mesh_str(PEER));
+    mesh_test_advance(SETTLED_MS);
+}
+
+/* ---- Tests ---- */
+
+/* The link ends before the runner applies the message. Returns the account's sum. */
+static int64_t hand_over_and_disconnect(bool may_serve_bank)
+{
+    const mesh_term snapshot = mesh_constant("%{sum: 7}");
+    const mesh_bytes bytes = {snapshot.data, snapshot.len};
+    int64_t sum = -1;
+    LOCAL_BUF(parcel);
+    assert_int_equal(mesh_build(&parcel,
+                                "{:mesh, 1, :parcel, %{capability: \"bank\", shards: 1, seq: 1, "
+                                "items: [{0, \"Account\", \"x\", 1, ~b, 0}]}}",
+                                bytes),
+                     MESH_OK);
+    peer_connect(may_serve_bank);
+    peer_send(mesh_buf_term(&parcel));
+    peer_disconnect();
+    assert_int_equal(read_sum(peer.node, "bank", &sum), MESH_OK);
+    return sum;
+}
+
+static void the_last_state_of_an_authorized_peer_is_adopted(void **state)
+{
+    (void)state;
+    assert_int_equal(hand_over_and_disconnect(true), 7);
+}
+
+static void the_last_state_of_an_unauthorized_peer_is_refused(void **state)
+{
+    (void)state;
+    assert_int_equal(hand_over_and_disconnect(false), 0);
+    assert_logged("ERROR peer is not authorized to serve its capability; disconnecting peer=%s", PEER);
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    mesh_test_begin(1);
+    logged_clear();
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    mesh_test_end();
+    return 0;
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(the_last_state_of_an_authorized_peer_is_adopted),
+        TEST(the_last_state_of_an_unauthorized_peer_is_refused),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
