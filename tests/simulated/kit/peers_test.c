@@ -167,6 +167,36 @@ static void the_last_state_of_an_unauthorized_peer_is_refused(void **state)
     assert_logged("ERROR peer is not authorized to serve its capability; disconnecting peer=%s", PEER);
 }
 
+static void store_error(void *out, int error, const mesh_result *result)
+{
+    (void)result;
+    *(int *)out = error;
+}
+
+/* Returns the error of a call to which the peer replies with `error`. */
+static int call_failing_peer(int error)
+{
+    const mesh_request r = request_to("shop");
+    int outcome = -1;
+    LOCAL_BUF(reply);
+    assert_int_equal(mesh_call_async(peer.node, &r, store_error, &outcome), MESH_OK);
+    mesh_test_settle();
+    assert_int_equal(
+        mesh_build(&reply, "{:mesh, 1, :reply, %{number: ~u, clock: 1, error: ~i}}", peer.call_number, error), MESH_OK);
+    peer_send(mesh_buf_term(&reply));
+    mesh_test_settle();
+    return outcome;
+}
+
+static void only_an_unknown_error_becomes_an_unknown_outcome(void **state)
+{
+    (void)state;
+    peer_connect(true);
+    assert_int_equal(call_failing_peer(1000), MESH_ELOST);
+    assert_int_equal(call_failing_peer(MESH_ENOCLIENTS), MESH_ENOCLIENTS);
+    peer_disconnect();
+}
+
 static int set_up(void **state)
 {
     (void)state;
@@ -189,6 +219,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(the_last_state_of_an_authorized_peer_is_adopted),
         TEST(the_last_state_of_an_unauthorized_peer_is_refused),
+        TEST(only_an_unknown_error_becomes_an_unknown_outcome),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -381,7 +381,10 @@ int relay_forward(struct membership *m, struct request *q, const struct reservat
 /* Maps an error code of a later version to MESH_ELOST, since its outcome is unknown. */
 static int relay_known_error(int error)
 {
-    return error > MESH_EDENIED ? MESH_ELOST : error;
+#define RELAY_ERROR(name, text) MESH_##name,
+    static const int known[] = {MESH_OK, MESH_ERRORS(RELAY_ERROR)};
+#undef RELAY_ERROR
+    return (size_t)error < sizeof known / sizeof *known ? known[error] : MESH_ELOST;
 }
 
 void relay_end(struct membership *m, struct worker *w, struct request *q, int error, mesh_term value, uint64_t number,
