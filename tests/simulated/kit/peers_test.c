@@ -197,6 +197,30 @@ static void only_an_unknown_error_becomes_an_unknown_outcome(void **state)
     peer_disconnect();
 }
 
+static size_t place_on_first(void *context, uint32_t shard, const mesh_bytes *nodes, size_t count)
+{
+    (void)context, (void)shard, (void)nodes, (void)count;
+    return 0;
+}
+
+static void a_deadlock_is_found_without_the_placement_function(void **state)
+{
+    const mesh_capability_options custom = {.size = sizeof custom, .strategy = MESH_CUSTOM, .place = place_on_first};
+    const mesh_request bank = request_to("bank"), shop = request_to("shop");
+    mesh_node *a = start("a@test"), *b = start("b@test");
+    (void)state;
+    mesh_test_join(a);
+    mesh_test_join(b);
+    assert_int_equal(mesh_register_capability(a, "bank", &custom), MESH_OK);
+    assert_int_equal(mesh_register_capability(b, "shop", NULL), MESH_OK);
+    mesh_test_advance(SETTLED_MS);
+    mesh_test_delay(a, b, DELAY_MS);
+    assert_int_equal(mesh_castf(a, &bank, ":shop"), MESH_OK);
+    assert_int_equal(mesh_castf(b, &shop, ":bank"), MESH_OK);
+    mesh_test_advance(SETTLED_MS);
+    assert_int_equal(cycles, 1);
+}
+
 static int set_up(void **state)
 {
     (void)state;
@@ -220,6 +244,7 @@ int main(void)
         TEST(the_last_state_of_an_authorized_peer_is_adopted),
         TEST(the_last_state_of_an_unauthorized_peer_is_refused),
         TEST(only_an_unknown_error_becomes_an_unknown_outcome),
+        TEST(a_deadlock_is_found_without_the_placement_function),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

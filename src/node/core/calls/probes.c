@@ -6,7 +6,6 @@
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "base/placement/phash2.h"
-#include "base/placement/ring.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
@@ -23,12 +22,12 @@ static struct node_link *probes_find_link(struct membership *m, const struct cla
     struct cluster_request r = {.key = {mesh_str(class->capability->name), mesh_str(class->module->ops.name), id, 0}};
     struct node_link *link = NULL;
     uint16_t peer = 0;
+    struct cluster_view view;
     int error;
     pthread_mutex_lock(&m->lock);
-    const struct ring *ring = cluster_ring(m->cluster, r.key.capability);
-    if (!m->closed && ring != NULL) {
+    if (!m->closed && cluster_get_view(m->cluster, r.key.capability, &view)) {
         membership_refresh(m);
-        r.key.shard = hash % ring_shards(ring);
+        r.key.shard = hash % view.shards;
         const enum cluster_decision decision = cluster_route(m->cluster, &r, &peer, &error);
         if ((decision == CLUSTER_TO || decision == CLUSTER_FOLLOW) &&
             cluster_supports_deadlock_probes(m->cluster, peer))
