@@ -278,9 +278,12 @@ static enum spawn_outcome functions_progress(struct functions *f, mesh_term args
 static enum spawn_outcome functions_undrain(struct functions *f, mesh_term args, mesh_buf *result)
 {
     (void)args;
-    if (view_stats(f->node).draining)
+    const bool was_draining = view_stats(f->node).draining;
+    const int rc = membership_undrain(f->node->membership);
+    if (rc != MESH_OK)
+        return outcome_failed(rc, NULL, result);
+    if (was_draining)
         log_text(&f->node->runtime.log, MESH_LOG_INFO, "drain cancelled by operator");
-    membership_undrain(f->node->membership);
     return OUTCOME_BUILD(result, ":ok");
 }
 

@@ -305,17 +305,20 @@ void membership_drain(struct membership *m)
     pthread_mutex_unlock(&m->lock);
 }
 
-void membership_undrain(struct membership *m)
+int membership_undrain(struct membership *m)
 {
     pthread_mutex_lock(&m->lock);
-    membership_refresh(m);
-    cluster_undrain(m->cluster);
-    if (m->draining)
+    const bool is_ending = state_stop_began_ns(m->runtime) != 0 || crash_has_happened(m->runtime);
+    if (m->draining && !is_ending) {
+        membership_refresh(m);
+        cluster_undrain(m->cluster);
         handover_cancel(m);
-    m->draining = false;
-    m->drained = false;
-    runner_wake_for_cluster(m);
+        m->draining = false;
+        m->drained = false;
+        runner_wake_for_cluster(m);
+    }
     pthread_mutex_unlock(&m->lock);
+    return is_ending ? MESH_ESTOPPING : MESH_OK;
 }
 
 /* Fails requests that were sent and may have been handled. Callers on other nodes outlive this one, so they get

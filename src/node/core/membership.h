@@ -136,8 +136,8 @@ struct membership *membership_create(struct mesh_node *node, const struct member
 /* Begins to hand all shards and processes to other nodes. Idempotent. leaving.h waits for the end. */
 void membership_drain(struct membership *m);
 
-/* Rejoins with the capabilities that the node had before it drained. */
-void membership_undrain(struct membership *m);
+/* Rejoins with the capabilities that the node had before it drained. MESH_ESTOPPING: the node is ending. */
+int membership_undrain(struct membership *m);
 
 /* Fails all requests with MESH_ESTOPPING and rejects new ones. Idempotent. */
 void membership_close(struct membership *m);

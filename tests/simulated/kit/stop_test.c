@@ -451,6 +451,24 @@ static void timers_continue_when_a_drain_is_undone(void **state)
     assert_all_steps_are_whole(run.node);
 }
 
+static int undo_drain_soon(mesh_node *node, void *arg)
+{
+    (void)node, (void)arg;
+    assert_int_equal(task_sleep(STEP_MS), MESH_OK);
+    assert_int_equal(membership_undrain(run.node->membership), MESH_ESTOPPING);
+    return MESH_OK;
+}
+
+static void the_drain_of_a_stop_cannot_be_undone(void **state)
+{
+    mesh_node *other = start("b@test");
+    (void)state;
+    mesh_test_delay(run.node, other, 2 * STEP_MS);
+    assert_int_equal(mesh_spawn(other, undo_drain_soon, NULL, NULL), MESH_OK);
+    assert_int_equal(stop_within(run.node, 3 * DRAIN_MS), 0);
+    assert_no_state_is_lost(other);
+}
+
 static void a_drain_fails_until_its_receiver_returns(void **state)
 {
     mesh_node *other = start("b@test");
@@ -573,6 +591,7 @@ int main(void)
         TEST(all_nodes_stop_together, MEMBER),
         TEST(a_drain_of_the_last_node_finishes_its_work, MEMBER | IN_MEMORY),
         TEST(timers_continue_when_a_drain_is_undone, MEMBER),
+        TEST(the_drain_of_a_stop_cannot_be_undone, MEMBER | IN_MEMORY),
         TEST(a_drain_fails_until_its_receiver_returns, MEMBER),
         TEST(a_drain_fails_until_its_receiver_returns, MEMBER | IN_MEMORY),
         TEST(a_drain_names_the_peer_that_has_yet_to_confirm, MEMBER),
