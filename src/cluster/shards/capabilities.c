@@ -262,9 +262,10 @@ bool cluster_mark_durable(struct cluster *c, mesh_bytes name)
 int cluster_unregister(struct cluster *c, mesh_bytes name)
 {
     struct cluster_cap *cap = capability_find(c, name);
-    if (cap == NULL || !cap->registered)
+    if (cap == NULL || !(cap->registered || cap->drained))
         return MESH_ENOCAPABILITY;
-    if (!cap->leaving) {
+    cap->drained = false;
+    if (cap->registered && !cap->leaving) {
         cap->leaving = true;
         capabilities_announce_own(c);
     }

@@ -469,6 +469,20 @@ static void the_drain_of_a_stop_cannot_be_undone(void **state)
     assert_no_state_is_lost(other);
 }
 
+static void undoing_a_drain_restores_no_removed_capability(void **state)
+{
+    mesh_node *other = start("b@test");
+    mesh_names *nodes;
+    (void)state;
+    assert_int_equal(mesh_drain(run.node, DRAIN_MS), MESH_OK);
+    assert_int_equal(mesh_unregister_capabilities(run.node, &(const char *){"rooms"}, 1), MESH_OK);
+    membership_undrain(run.node->membership);
+    mesh_test_advance(DRAIN_MS);
+    assert_int_equal(mesh_nodes_for(other, "rooms", &nodes), MESH_OK);
+    assert_int_equal(nodes->count, 1);
+    mesh_names_free(nodes);
+}
+
 static void a_drain_fails_until_its_receiver_returns(void **state)
 {
     mesh_node *other = start("b@test");
@@ -592,6 +606,7 @@ int main(void)
         TEST(a_drain_of_the_last_node_finishes_its_work, MEMBER | IN_MEMORY),
         TEST(timers_continue_when_a_drain_is_undone, MEMBER),
         TEST(the_drain_of_a_stop_cannot_be_undone, MEMBER | IN_MEMORY),
+        TEST(undoing_a_drain_restores_no_removed_capability, MEMBER),
         TEST(a_drain_fails_until_its_receiver_returns, MEMBER),
         TEST(a_drain_fails_until_its_receiver_returns, MEMBER | IN_MEMORY),
         TEST(a_drain_names_the_peer_that_has_yet_to_confirm, MEMBER),
