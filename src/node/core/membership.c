@@ -27,14 +27,6 @@
 
 enum { MEMBERSHIP_FRESH_MS = 10 }; /* fresh_ns, capped at half of suspect_ms */
 
-static bool membership_is_closed(struct membership *m)
-{
-    pthread_mutex_lock(&m->lock);
-    bool closed = m->closed;
-    pthread_mutex_unlock(&m->lock);
-    return closed;
-}
-
 void membership_update_lease(struct membership *m, bool settled)
 {
     struct runtime *rt = m->runtime;
@@ -70,12 +62,6 @@ void membership_refresh(struct membership *m)
 }
 
 /* ---- joining ---- */
-
-static void membership_init_lock(struct membership *m)
-{
-    wait_init_cond(&m->changed);
-    pthread_mutex_init(&m->lock, NULL);
-}
 
 uint64_t membership_hash_node(const char *name, uint32_t creation)
 {
@@ -125,7 +111,8 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     m->suspect_ns = suspect_ms * UINT64_C(1000000);
     m->fresh_ns = (suspect_ms < 2 * MEMBERSHIP_FRESH_MS ? suspect_ms / 2 : MEMBERSHIP_FRESH_MS) * UINT64_C(1000000);
     m->actions.adopt_limit = (struct log_limit)LOG_LIMIT(10);
-    membership_init_lock(m);
+    wait_init_cond(&m->changed);
+    pthread_mutex_init(&m->lock, NULL);
     list_init(&m->yields);
     runner_init(&m->runner);
     requests_init(&m->requests);
@@ -366,7 +353,7 @@ void membership_close(struct membership *m)
 
 void membership_unlink(struct membership *m)
 {
-    assert(membership_is_closed(m));
+    assert(m->closed);
     for (size_t i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         link_drop(m->links[i]);
         m->links[i] = NULL;

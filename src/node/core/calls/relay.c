@@ -360,8 +360,7 @@ int relay_forward(struct membership *m, struct request *q, const struct reservat
     }
     rc = relay_write_request(m, q, res, follow, &encoded);
     if (rc != MESH_OK) {
-        pending_cancel(res);
-        pending_release(res);
+        relay_cancel(res);
         return rc;
     }
     rc = res->call ? relay_send_call(m, q, res, &encoded, NULL)

@@ -62,11 +62,10 @@ bool rights_create(const mesh_cluster_options *o, struct rights **rights, mesh_r
     struct rights *r = must_calloc(1, sizeof *r);
     r->rules = must_calloc(count, sizeof *r->rules);
     pthread_rwlock_init(&r->lock, NULL);
-    for (bool valid = true; r->count < count && valid; r->count += valid) {
+    for (; r->count < count; r->count++) {
         const bool calls = r->count < o->may_call_count;
         const char *text = calls ? o->may_call[r->count] : o->may_serve[r->count - o->may_call_count];
-        valid = rights_read_rule(&r->rules[r->count], calls ? RIGHT_CALL : RIGHT_SERVE, text, reason);
-        if (!valid) {
+        if (!rights_read_rule(&r->rules[r->count], calls ? RIGHT_CALL : RIGHT_SERVE, text, reason)) {
             rights_destroy(r);
             return false;
         }

@@ -19,7 +19,6 @@ static void beam_outcome_read_exit(mesh_term reason, struct beam_outcome *o)
 {
     mesh_term inner, callee;
     int calls = 0;
-    o->error = MESH_ECRASHED;
     while (calls < 2 && beam_outcome_is_call_exit(reason, &inner, &callee)) {
         reason = inner;
         calls++;
@@ -63,7 +62,6 @@ static void beam_outcome_read_value(mesh_term value, struct beam_outcome *o)
 static void beam_outcome_read_error(mesh_term reason, mesh_term stack, struct beam_outcome *o, mesh_buf *space)
 {
     mesh_term rest = {0};
-    o->error = MESH_ECRASHED;
     if (mesh_match(reason, ":undef") == MESH_OK &&
         mesh_match(stack, "[{:\"Elixir.Mesh.Actors.ActorOwner\", _, _, _} | ~t]", &rest) == MESH_OK)
         o->error = MESH_ENOCAPABILITY; /* the node announced the capability but does not run Mesh */
@@ -83,11 +81,9 @@ void beam_outcome_read(mesh_term down, struct beam_outcome *o, mesh_buf *space)
     } else if (mesh_match(down, "{_, :error, ~t, ~t}", &value, &stack) == MESH_OK) {
         beam_outcome_read_error(value, stack, o, space);
     } else if (mesh_match(down, "{_, :throw, ~t}", &value) == MESH_OK) {
-        o->error = MESH_ECRASHED;
         if (mesh_build(space, "{:nocatch, ~t}", value) == MESH_OK)
             o->value = mesh_buf_term(space);
     } else {
-        o->error = MESH_ECRASHED;
         o->value = down;
     }
 }
