@@ -14,6 +14,10 @@
  * actor, and has lost ownership on return. */
 void process_run(struct worker *w, struct coroutine *c, struct actor *a, struct message *first);
 
+/* Whether the MESSAGE_EXIT m is from a linked process that has only moved, been passivated or rolled back, or whose
+ * node stops. Then a is not interrupted, saves its state, and leaves later requests to its next activation. */
+bool process_exit_keeps_state(const struct actor *a, const struct message *m);
+
 /* The rest is for process_*.c and the implementations of state_ops.h. a is the process that c runs. Reload c->worker
  * after any function that runs user code. */
 

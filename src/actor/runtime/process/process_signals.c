@@ -122,13 +122,18 @@ static bool process_is_of_parent(const struct actor *a, const struct message *m)
            mesh_term_equal(payload_term(&m->init_arg), (mesh_term){parent->bytes, parent->len, NULL});
 }
 
-/* Completes the ending of a process whose linked process has ended. If that has only moved, been passivated or
- * rolled back, or its node stops, this one keeps its state too, and its next activation handles the queued requests. */
+bool process_exit_keeps_state(const struct actor *a, const struct message *m)
+{
+    mesh_reader r = mesh_reader_of(payload_term(&m->body));
+    return m->by_link && !a->class->capability->supervised &&
+           (mesh_read_atom_named(&r, "shutdown") == MESH_OK || mesh_read_atom_named(&r, "passivate") == MESH_OK ||
+            mesh_read_atom_named(&r, "rolled_back") == MESH_OK);
+}
+
+/* Completes the ending of a process whose linked process has ended. */
 static void process_follow_link(const struct coroutine *c, const struct actor *a, struct process_ending *e)
 {
     const bool has_checkpoint = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0;
-    e->save = mesh_match(e->reason, ":shutdown") == MESH_OK || mesh_match(e->reason, ":passivate") == MESH_OK ||
-              mesh_match(e->reason, ":rolled_back") == MESH_OK;
     if (e->save)
         e->error = MESH_OK;
     else if (!a->class->durable && a->class->module->ops.snapshot != NULL && !has_checkpoint)
@@ -155,6 +160,7 @@ static enum fate process_exit_signal(struct runtime *rt, struct worker *w, struc
     uint8_t space[MESSAGE_INLINE];
     struct process_ending e = {.error = MESH_ECRASHED, .counter = COUNT_STOPS, .started = true};
     e.reason = m->ref == EXIT_KILL ? process_atom_term("killed", space) : payload_term(&m->body);
+    e.save = process_exit_keeps_state(a, m);
     if (m->by_link && !a->class->capability->supervised)
         process_follow_link(c, a, &e);
     const enum fate fate = process_end(c, &e);

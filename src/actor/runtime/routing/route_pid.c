@@ -6,6 +6,7 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/process/process.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
@@ -65,25 +66,25 @@ bool route_inspect(struct runtime *rt, uint64_t number, struct process_info *inf
     return true;
 }
 
+static bool route_is_interrupting(const struct actor *a, const struct message *m)
+{
+    if (m->kind != MESSAGE_EXIT)
+        return m->kind == MESSAGE_SHUTDOWN;
+    const bool traps = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_TRAPS) != 0;
+    return m->ref == EXIT_PLAIN ? !traps && !process_exit_keeps_state(a, m) : m->ref != EXIT_NORMAL;
+}
+
 /* Interrupts the suspended handler of a process that must end. Under the stripe lock. This sets the flag and then reads
  * `waiting`; a suspending handler does the reverse. Both are sequentially consistent, so one sees the other. */
-static void route_interrupt(struct runtime *rt, struct actor *a)
+static void route_interrupt_if_ending(struct runtime *rt, struct actor *a, const struct message *m)
 {
+    if (!route_is_interrupting(a, m))
+        return;
     atomic_fetch_or_explicit(&a->flags, ACTOR_ENDING, memory_order_seq_cst);
     perturb();
     uint32_t waiting = atomic_load_explicit(&a->waiting, memory_order_seq_cst);
     if (waiting != 0)
         coroutine_interrupt(rt, waiting, actor_number(a));
-}
-
-static void route_interrupt_if_ending(struct runtime *rt, struct actor *a, const struct message *m)
-{
-    if ((m->kind != MESSAGE_EXIT || m->ref == EXIT_NORMAL) && m->kind != MESSAGE_SHUTDOWN)
-        return;
-    if (m->kind == MESSAGE_EXIT && m->ref != EXIT_KILL && m->ref != EXIT_PARENT &&
-        (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_TRAPS) != 0)
-        return;
-    route_interrupt(rt, a);
 }
 
 bool route_mark_overdue(struct runtime *rt, uint64_t number)
