@@ -46,9 +46,9 @@ enum fate process_after_handler(struct runtime *rt, struct coroutine *c, struct 
 enum fate process_handle_signal(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                                 struct message *m);
 
-/* Applies the queued links and monitors of a process that is ending, so that they get its reason and not :noproc. The
- * other messages stay in the mailbox, in order. Owner only. */
-void process_take_relations(struct runtime *rt, struct worker *w, struct actor *a);
+/* Applies the queued changes to the links and monitors of an ending process, so that exactly the current ones get its
+ * reason. The other messages stay in the mailbox, in order. fails_calls: queued calls get it too. Owner only. */
+void process_take_relations(struct runtime *rt, struct worker *w, struct actor *a, bool fails_calls);
 
 /* Answers a request of OTP's sys (sys.c). */
 void sys_handle(struct mesh_process *self, mesh_from from, mesh_term request);

@@ -291,13 +291,12 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
     struct worker *w = c->worker;
     if (class->reloadable)
         instance_end(rt, a);
+    atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);
+    process_take_relations(rt, w, a, e->error != MESH_OK);
     struct message *refused = e->error != MESH_OK ? process_take_mailbox(a) : NULL;
     if (kind->on_dropped != NULL)
         kind->on_dropped(rt, a, e->failed, refused);
-    atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);
     deferred_reply_fail_all(rt, w, a);
-    if (e->error == MESH_OK) /* otherwise they are refused with the reason */
-        process_take_relations(rt, w, a);
     process_notify_exit(rt, w, a, e->reason);
     if (!dormant)
         stats_count(worker_stats(w, class_index_of(class)), e->counter);

@@ -224,13 +224,14 @@ static void process_update_relation(struct actor *a, const struct message *m)
     }
 }
 
-/* Applies m if it changes a relation of this activation, and returns whether it did. A call from another node is not
- * handled any more, which its monitor reports as :noproc, so that the caller may repeat it. */
-static bool process_apply_queued(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m)
+/* Applies m if it changes a relation of this activation, and returns whether it did. Unless `fails_calls` is set, the
+ * monitor of a call from another node reports :noproc, so that the caller may repeat it. */
+static bool process_apply_queued(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m,
+                                 bool fails_calls)
 {
     const bool relates = m->kind == MESSAGE_MONITOR || m->kind == MESSAGE_DEMONITOR || m->kind == MESSAGE_LINK ||
                          m->kind == MESSAGE_UNLINK;
-    const bool is_pid_call = message_has_trait(m, HAS_TICKET) && m->waiter == WAITER_PID_CALL;
+    const bool is_pid_call = !fails_calls && message_has_trait(m, HAS_TICKET) && m->waiter == WAITER_PID_CALL;
     if ((!relates && !is_pid_call) || m->pid != actor_number(a))
         return false;
     uint8_t space[MESSAGE_INLINE];
@@ -244,7 +245,7 @@ static bool process_apply_queued(struct runtime *rt, struct worker *w, struct ac
     return relates;
 }
 
-void process_take_relations(struct runtime *rt, struct worker *w, struct actor *a)
+void process_take_relations(struct runtime *rt, struct worker *w, struct actor *a, bool fails_calls)
 {
     if (!actor_has_fact(a, ACTOR_MAY_RELATE)) /* or a process that stops after each message would take quadratic time */
         return;
@@ -256,7 +257,7 @@ void process_take_relations(struct runtime *rt, struct worker *w, struct actor *
             arrived = NULL;
         }
         struct message *m = *at;
-        if (!process_apply_queued(rt, w, a, m)) {
+        if (!process_apply_queued(rt, w, a, m, fails_calls)) {
             at = (struct message **)&m->item.next;
             continue;
         }
