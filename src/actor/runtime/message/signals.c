@@ -134,14 +134,12 @@ static bool signal_try_gate(struct runtime *rt, const mesh_pid *pid, const struc
 static int signal_send_to_pid(struct runtime *rt, const mesh_pid *pid, struct signal *signal)
 {
     int rc;
+    signal->from = signal_running(rt);
     if (signal_try_gate(rt, pid, signal, &rc))
         return rc;
     if (!signal_is_remote(rt, pid))
         return signal_send(rt, runtime_number(rt, pid), signal);
-    if (rt->remote.send == NULL)
-        return MESH_ENOPROCESS;
-    signal->from = signal_running(rt);
-    return rt->remote.send(rt->remote.context, pid, signal);
+    return signal_push_to_pid(rt, NULL, pid, signal);
 }
 
 int signal_info(struct runtime *rt, const mesh_pid *pid, mesh_term message, enum send_rank rank)
