@@ -170,7 +170,7 @@ __attribute__((noinline)) void process_refuse(struct runtime *rt, struct worker 
         break;
     default:
         if (message_has_trait(m, HAS_TICKET))
-            ticket_fail(rt, w, m, error, reason);
+            ticket_fail(rt, w, m, m->by_pid && error == MESH_EMOVED ? MESH_ENOPROCESS : error, reason);
         else
             signal_settled(rt, m);
         break;
