@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/process/callback.h"
@@ -74,20 +75,15 @@ bool timers_series_has_ended(const struct message *m)
     return series != NULL && atomic_load_explicit(&series->has_ended, memory_order_relaxed);
 }
 
-/* The ticket is odd while the timer is pending. These three run under timers_lock. */
+/* The ticket is odd while the timer is pending. These two run under timers_lock. */
 static uint64_t timers_ticket(const struct message *m)
 {
     return atomic_load_explicit(&m->ticket, memory_order_relaxed);
 }
 
-static void timers_count_ticket(struct message *m)
-{
-    atomic_store_explicit(&m->ticket, timers_ticket(m) / 4 * 4 + 5, memory_order_relaxed);
-}
-
 static void timers_close_ticket(struct message *m)
 {
-    atomic_store_explicit(&m->ticket, timers_ticket(m) & ~(uint64_t)1, memory_order_relaxed);
+    atomic_store_explicit(&m->ticket, timers_ticket(m) & ~(uint64_t)TICKET_OPEN, memory_order_relaxed);
 }
 
 static void timers_deliver_noop(struct worker *w, struct deferred *p)
@@ -146,7 +142,7 @@ static void timers_start(struct runtime *rt, struct worker *w, uint64_t number, 
     const uint64_t now_ns = clock_now_ns();
     spin_lock(&at->timers_lock);
     uint64_t before = timers_next_locked_ns(at);
-    timers_count_ticket(m);
+    ticket_open(m);
     timers_insert(at, m, at_ns, now_ns);
     bool earlier = timers_next_locked_ns(at) < before;
     if (timer != NULL)
@@ -370,7 +366,7 @@ static void timers_repeat(struct worker *w, struct message *m)
 static void timers_postpone(struct worker *w, struct message *m)
 {
     spin_lock(&w->timers_lock);
-    atomic_fetch_or_explicit(&m->ticket, 1, memory_order_relaxed);
+    atomic_fetch_or_explicit(&m->ticket, TICKET_OPEN, memory_order_relaxed);
     timers_insert(w, m, w->now_ns + TIMERS_CLOSING_NS, w->now_ns);
     spin_unlock(&w->timers_lock);
 }
