@@ -10,6 +10,7 @@
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
@@ -19,9 +20,6 @@
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/log/limits.h"
-
-static const uint8_t signal_noproc[] = {119, 6, 'n', 'o', 'p', 'r', 'o', 'c'};
-static const uint8_t signal_noconnection[] = {119, 12, 'n', 'o', 'c', 'o', 'n', 'n', 'e', 'c', 't', 'i', 'o', 'n'};
 
 static bool signal_is_atom(mesh_term term, const char *name)
 {
@@ -161,9 +159,8 @@ int signal_exit(struct runtime *rt, const mesh_pid *pid, mesh_term reason)
 static int signal_answer_self(struct mesh_process *self, const mesh_pid *pid, struct signal signal)
 {
     struct runtime *rt = self->runtime;
-    bool remote = signal_is_remote(rt, pid);
-    signal.term.data = remote ? signal_noconnection : signal_noproc;
-    signal.term.len = remote ? sizeof signal_noconnection : sizeof signal_noproc;
+    uint8_t space[MESSAGE_INLINE];
+    signal.term = process_atom_term(signal_is_remote(rt, pid) ? "noconnection" : "noproc", space);
     LOCAL_BUF(who);
     int rc = mesh_put_pid(&who, pid);
     if (rc != MESH_OK)
