@@ -23,6 +23,40 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/term/local_buf.h"
 
+/* ---- Signals that become infos ---- */
+
+/* Reads the pid that a DOWN or EXIT is about. */
+static void process_read_subject(struct runtime *rt, const struct message *m, mesh_pid *pid)
+{
+    mesh_reader r = mesh_reader_of(payload_term(&m->init_arg));
+    if (m->init_arg.data == NULL || mesh_read_pid(&r, pid) != MESH_OK)
+        runtime_pid(rt, m->from, pid);
+}
+
+static int process_build_info(struct runtime *rt, const struct message *m, mesh_term reason, mesh_buf *out)
+{
+    mesh_pid from;
+    mesh_ref ref;
+    process_read_subject(rt, m, &from);
+    if (m->kind == MESSAGE_EXIT)
+        return mesh_build(out, "{:EXIT, ~p, ~t}", &from, reason);
+    runtime_make_ref(rt, m->ref, &ref);
+    return mesh_build(out, "{:DOWN, ~r, :process, ~p, ~t}", &ref, &from, reason);
+}
+
+static int process_run_info(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+{
+    if (m->kind == MESSAGE_DOWN && (a->relations == NULL || !relation_remove(&a->relations->watching, 0, m->ref)))
+        return MESH_OK; /* the monitor was removed */
+    LOCAL_BUF(info);
+    int rc = process_build_info(w->runtime, m, payload_term(&m->body), &info);
+    if (rc == MESH_ENOMEM)
+        rc = process_build_info(w->runtime, m, term_nil(), &info);
+    if (rc == MESH_OK)
+        rc = process_run_handler(w, c, a, m, mesh_buf_term(&info));
+    return rc; /* a process that misses a DOWN or EXIT crashes, or it would wait forever */
+}
+
 /* ---- Requests to end ---- */
 
 enum { PROCESS_RESAVE_TICKS = 448 }; /* a minute */
@@ -140,19 +174,19 @@ static void process_follow_link(const struct coroutine *c, const struct actor *a
         hazard_report_in(c, HAZARD_LINKED_EXIT, log_name("cause", mesh_str("link")), NULL);
 }
 
-/* Ends the process for an exit signal, or sets *info if it is trapped. */
+/* Ends the process for an exit signal, unless that is trapped or ignored. */
 static enum fate process_exit_signal(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
-                                     struct message *m, bool *info)
+                                     struct message *m)
 {
     uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
     bool linked = !m->by_link || (a->relations != NULL && relation_remove(&a->relations->links, m->from, 0));
     bool traps = linked && (flags & ACTOR_TRAPS) != 0, obeys = traps && process_is_of_parent(a, m);
-    *info = traps && !obeys && m->ref != EXIT_KILL && m->ref != EXIT_PARENT;
-    bool ends = linked && !*info && (obeys || m->ref != EXIT_NORMAL);
+    bool is_info = traps && !obeys && m->ref != EXIT_KILL && m->ref != EXIT_PARENT;
+    bool ends = linked && !is_info && (obeys || m->ref != EXIT_NORMAL);
     if (!ends) /* it began to trap exits, or unlinked, after the signal was sent */
         atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_ENDING, memory_order_relaxed);
-    if (*info)
-        return ACTOR_KEPT;
+    if (is_info)
+        return process_after_handler(rt, c, a, m, process_run_info(w, c, a, m));
     if (!ends) {
         message_unref(rt, w, m);
         return ACTOR_KEPT;
@@ -166,40 +200,6 @@ static enum fate process_exit_signal(struct runtime *rt, struct worker *w, struc
     const enum fate fate = process_end(c, &e);
     message_unref(rt, c->worker, m);
     return fate;
-}
-
-/* ---- Signals that become infos ---- */
-
-/* Reads the pid that a DOWN or EXIT is about. */
-static void process_read_subject(struct runtime *rt, const struct message *m, mesh_pid *pid)
-{
-    mesh_reader r = mesh_reader_of(payload_term(&m->init_arg));
-    if (m->init_arg.data == NULL || mesh_read_pid(&r, pid) != MESH_OK)
-        runtime_pid(rt, m->from, pid);
-}
-
-static int process_build_info(struct runtime *rt, const struct message *m, mesh_term reason, mesh_buf *out)
-{
-    mesh_pid from;
-    mesh_ref ref;
-    process_read_subject(rt, m, &from);
-    if (m->kind == MESSAGE_EXIT)
-        return mesh_build(out, "{:EXIT, ~p, ~t}", &from, reason);
-    runtime_make_ref(rt, m->ref, &ref);
-    return mesh_build(out, "{:DOWN, ~r, :process, ~p, ~t}", &ref, &from, reason);
-}
-
-static int process_run_info(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
-{
-    if (m->kind == MESSAGE_DOWN && (a->relations == NULL || !relation_remove(&a->relations->watching, 0, m->ref)))
-        return MESH_OK; /* the monitor was removed */
-    LOCAL_BUF(info);
-    int rc = process_build_info(w->runtime, m, payload_term(&m->body), &info);
-    if (rc == MESH_ENOMEM)
-        rc = process_build_info(w->runtime, m, term_nil(), &info);
-    if (rc == MESH_OK)
-        rc = process_run_handler(w, c, a, m, mesh_buf_term(&info));
-    return rc; /* a process that misses a DOWN or EXIT crashes, or it would wait forever */
 }
 
 /* ---- Relations and system requests ---- */
@@ -322,26 +322,21 @@ static enum fate process_run_system(struct runtime *rt, struct worker *w, struct
 __attribute__((noinline)) enum fate process_handle_signal(struct runtime *rt, struct worker *w, struct coroutine *c,
                                                           struct actor *a, struct message *m)
 {
-    bool info = false;
     signal_settled(rt, m);
     switch (m->kind) {
     case MESSAGE_PASSIVATE:
         return process_passivate(rt, w, c, a, m);
     case MESSAGE_EXPIRE_REPLIES:
         deferred_reply_expire(rt, w, a);
-        message_unref(rt, w, m);
-        return ACTOR_KEPT;
+        break;
     case MESSAGE_RETRY_RELEASE:
         deferred_reply_retry_releases(rt, w, a, m);
-        message_unref(rt, w, m);
-        return ACTOR_KEPT;
+        break;
     case MESSAGE_RELEASE:
     case MESSAGE_SHUTDOWN:
         return process_release(rt, w, c, a, m);
     case MESSAGE_EXIT:
-        if (process_exit_signal(rt, w, c, a, m, &info) == ACTOR_GONE)
-            return ACTOR_GONE;
-        return info ? process_after_handler(rt, c, a, m, process_run_info(w, c, a, m)) : ACTOR_KEPT;
+        return process_exit_signal(rt, w, c, a, m);
     case MESSAGE_DOWN:
         if (actor_has_clients(a) && rt->clients.on_down(c, a, m))
             return process_after_handler(rt, c, a, m, MESH_OK);
@@ -364,13 +359,13 @@ __attribute__((noinline)) enum fate process_handle_signal(struct runtime *rt, st
     case MESSAGE_RELOAD:
         return reload_switch(c, a, m);
     case MESSAGE_WAKE:
-        message_unref(rt, w, m);
-        return ACTOR_KEPT;
+        break;
     default:
         process_update_relation(a, m);
         if (m->kind == MESSAGE_DEMONITOR)
             deferred_reply_on_demonitor(rt, w, a, m->from, m->ref);
-        message_unref(rt, w, m);
-        return ACTOR_KEPT;
+        break;
     }
+    message_unref(rt, w, m);
+    return ACTOR_KEPT;
 }
