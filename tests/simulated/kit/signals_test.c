@@ -1,0 +1,255 @@
+/* Tests of exit signals and requests to end that meet a process with other work. */
+#include "support/check.h"
+
+#include <mesh.h>
+#include <mesh_test.h>
+
+#include "node/testkit/world.h"
+#include "support/logged.h"
+
+enum { WAIT_MS = 50, SETTLE_MS = 6000 };
+
+static mesh_node *node;
+static mesh_pid partner, exit_sender;
+static int outcome; /* of the latest mesh_gen_call */
+
+static mesh_request request_to(const char *capability, const char *id)
+{
+    return (mesh_request){.capability = capability, .module = "Tally", .id = mesh_str(id)};
+}
+
+/* Suspends the handler for WAIT_MS, in a call that gets no reply. */
+static int tally_wait(void)
+{
+    mesh_request mute = request_to("fixed", "mute");
+    mesh_result result;
+    mute.timeout_ms = WAIT_MS;
+    const int rc = mesh_callf(node, &mute, &result, ":no_reply");
+    return rc == MESH_ETIMEOUT ? MESH_OK : rc;
+}
+
+static int tally_apply(mesh_process *self, int *count, char operation)
+{
+    const mesh_server server = mesh_server_pid(&partner);
+    mesh_result result;
+    switch (operation) {
+    case '+':
+        ++*count;
+        return MESH_OK;
+    case 'p':
+        mesh_self(self, &partner);
+        return MESH_OK;
+    case 'l':
+        return mesh_link(self, &partner);
+    case 'u':
+        return mesh_unlink(self, &partner);
+    case 't':
+        mesh_trap_exits(self, true);
+        return MESH_OK;
+    case 'e':
+        return mesh_exit(node, &partner, mesh_constant(":boom"));
+    case 'g':
+        outcome = mesh_gen_call(node, &server, (mesh_term){0}, 0, &result);
+        return MESH_OK;
+    case 'w':
+        return tally_wait();
+    default:
+        return MESH_EINVAL;
+    }
+}
+
+/* A message or an init_arg is a string of operations. */
+static int tally_run(mesh_process *self, void *state, mesh_term message)
+{
+    mesh_bytes script = {0};
+    int rc = MESH_OK;
+    (void)mesh_match(message, "~b", &script);
+    for (size_t i = 0; i < script.len && rc == MESH_OK; i++)
+        rc = tally_apply(self, state, ((const char *)script.data)[i]);
+    return rc;
+}
+
+static int tally_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    const int rc = tally_run(self, state, message);
+    return rc != MESH_OK || mesh_match(message, ":no_reply") == MESH_OK ? rc : mesh_replyf(from, "~i", *(int *)state);
+}
+
+static int tally_info(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self, (void)state;
+    return mesh_match(message, "{:EXIT, ~p, :boom}", &exit_sender);
+}
+
+static int tally_snapshot(mesh_process *self, const void *state, mesh_buf *out)
+{
+    (void)self;
+    return mesh_build(out, "~i", *(const int *)state);
+}
+
+static int tally_restore(mesh_process *self, void *state, mesh_term saved)
+{
+    (void)self;
+    return mesh_match(saved, "~i", (int *)state);
+}
+
+static mesh_module tally = {.size = sizeof tally,
+                            .name = "Tally",
+                            .state_size = sizeof(int),
+                            .init = tally_run,
+                            .handle_call = tally_call,
+                            .handle_cast = tally_run,
+                            .handle_info = tally_info,
+                            .snapshot = tally_snapshot,
+                            .restore = tally_restore};
+static const mesh_capability_options one_shard = {.size = sizeof one_shard, .shards = 1};
+static mesh_store *store;
+
+static mesh_node *start_node(const char *name, bool is_clustered)
+{
+    const mesh_node_options options = {.size = sizeof options, .name = name, .log = logged_sink, .store = store};
+    mesh_node *started;
+    assert_int_equal(mesh_node_start(&options, &started), MESH_OK);
+    if (is_clustered)
+        mesh_test_join(started);
+    assert_int_equal(mesh_register_module(started, &tally), MESH_OK);
+    mesh_test_advance(SETTLE_MS);
+    return started;
+}
+
+/* Only `node` has the capabilities. */
+static int begin(bool is_durable)
+{
+    logged_clear();
+    mesh_test_begin(0);
+    tally.durable = is_durable;
+    store = is_durable ? mesh_test_store() : NULL;
+    node = start_node("b@test", true);
+    assert_int_equal(mesh_register_capability(node, "c", &one_shard), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, "fixed", &one_shard), MESH_OK);
+    mesh_test_advance(SETTLE_MS);
+    return 0;
+}
+
+static int begin_plain(void **state)
+{
+    (void)state;
+    return begin(false);
+}
+
+static int begin_durable(void **state)
+{
+    (void)state;
+    return begin(true);
+}
+
+static int end(void **state)
+{
+    (void)state;
+    mesh_test_end();
+    return 0;
+}
+
+static void cast(const char *capability, const char *id, const char *script)
+{
+    const mesh_request to = request_to(capability, id);
+    assert_int_equal(mesh_castf(node, &to, "~s", script), MESH_OK);
+    mesh_test_advance(5);
+}
+
+#define assert_call(id, script, reply)                                                                                 \
+    assert_string_equal(mesh_test_call(node, "c", "Tally", id, "\"" script "\""), reply)
+
+static void a_passivated_link_interrupts_no_handler(void **state)
+{
+    uint64_t count;
+    (void)state;
+    assert_call("partner", "p", "0");
+    cast("c", "a", "l+w+");
+    cast("c", "a", "+w+");
+    assert_int_equal(mesh_passivate(node, "c", 0, &count), MESH_OK);
+    assert_int_equal(count, 1);
+    assert_call("a", "", "4");
+}
+
+static void a_crash_after_an_unlink_interrupts_no_handler(void **state)
+{
+    (void)state;
+    assert_call("partner", "p", "0");
+    assert_call("a", "l", "0");
+    cast("c", "partner", "w!");
+    assert_call("a", "u+w+", "2");
+}
+
+static void a_trapped_exit_names_its_sender(void **state)
+{
+    (void)state;
+    assert_call("partner", "pt", "0");
+    assert_call("a", "ep", "0");
+    mesh_test_settle();
+    assert_int_equal(exit_sender.number, partner.number);
+}
+
+/* Adds a node that could take "c" over. */
+static void start_successor(void)
+{
+    assert_int_equal(mesh_register_capability(start_node("a@test", true), "c", &one_shard), MESH_OK);
+    mesh_test_advance(SETTLE_MS);
+    assert_call("partner", "p", "0");
+    assert_string_equal(partner.node, "b@test");
+}
+
+static void a_call_by_pid_behind_a_move_finds_no_process(void **state)
+{
+    (void)state;
+    start_successor();
+    cast("c", "partner", "wwwwwwww");
+    cast("fixed", "a", "wwwwwwg");
+    assert_int_equal(mesh_unregister_capabilities(node, (const char *const[]){"c"}, 1), MESH_OK);
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(outcome, MESH_ENOPROCESS);
+}
+
+static void expect_timeout(void *context, int error, const mesh_result *result)
+{
+    (void)context, (void)result;
+    assert_int_equal(error, MESH_ETIMEOUT);
+}
+
+/* The call that would start the process expires in its mailbox. */
+static void a_request_to_end_runs_no_init(void **state)
+{
+    mesh_request to = request_to("c", "a");
+    mesh_result result;
+    (void)state;
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    node = start_node("alone@test", false);
+    assert_int_equal(mesh_register_capability(node, "c", &one_shard), MESH_OK);
+    to.init_arg = mesh_constant("\"+++\"");
+    to.timeout_ms = 1;
+    world_pause(world_here(__func__), node, true);
+    assert_int_equal(mesh_call_async(node, &to, expect_timeout, NULL), MESH_OK);
+    mesh_test_advance(5);
+    world_pause(world_here(__func__), node, false);
+    assert_int_equal(mesh_unregister_capabilities(node, (const char *const[]){"c"}, 1), MESH_OK);
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(mesh_register_capability(node, "c", &one_shard), MESH_OK);
+    to.timeout_ms = 0;
+    assert_int_equal(mesh_call(node, &to, &result), MESH_OK);
+    const int rc = mesh_match(result.value, "3");
+    mesh_result_release(&result);
+    assert_int_equal(rc, MESH_OK);
+}
+
+#define TEST(name)                                                                                                     \
+    cmocka_unit_test_setup_teardown(name, begin_plain, end), cmocka_unit_test_setup_teardown(name, begin_durable, end)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_passivated_link_interrupts_no_handler), TEST(a_crash_after_an_unlink_interrupts_no_handler),
+        TEST(a_trapped_exit_names_its_sender),         TEST(a_call_by_pid_behind_a_move_finds_no_process),
+        TEST(a_request_to_end_runs_no_init),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
