@@ -145,13 +145,14 @@ static bool transfer_is_stream(const struct transfer *t, unsigned status, mesh_t
            (type.len >= sizeof events - 1 && strncasecmp(type.data, events, sizeof events - 1) == 0);
 }
 
-static void transfer_on_head(struct web_transfer *web, unsigned status, mesh_term headers)
+static void transfer_on_head(struct web_transfer *web, unsigned status, mesh_term headers, uint64_t retry_after_ms)
 {
     struct transfer *t = container_of(web, struct transfer, web);
     const bool is_stream = transfer_is_stream(t, status, headers);
     pthread_mutex_lock(&t->fetches->lock);
     if (!t->has_result) {
         t->result.status = status;
+        t->result.retry_after_ms = retry_after_ms;
         t->is_stream = is_stream;
         if (!transfer_append(&t->headers, (mesh_bytes){headers.data, headers.len}))
             transfer_refuse_size(t, "out of memory");
@@ -188,8 +189,6 @@ static void transfer_on_end(struct web_transfer *web, const struct web_end *end)
     services_release(&t->prepared);
     pthread_mutex_lock(&t->fetches->lock);
     const bool is_news = !t->has_result;
-    if (is_news)
-        t->result.retry_after_ms = end->retry_after_ms;
     transfer_set_result(t, errors[end->error], end->detail);
     if (!t->is_stream) {
         t->response_bytes = t->received.capacity + t->headers.capacity;

@@ -51,15 +51,15 @@ enum web_error {
 
 struct web_end {
     enum web_error error;
-    const char *detail;      /* a constant text for people, without any part of the request; "" for WEB_OK */
-    uint64_t retry_after_ms; /* from the response's Retry-After; or 0 */
+    const char *detail; /* a constant text for people, without any part of the request; "" for WEB_OK */
 };
 
 /* These run on the engine's thread without its lock, and must not block. They may call the functions below, except
  * web_engine_destroy. The arguments are valid during the call. */
 struct web_callbacks {
-    /* At most once, for the final head. headers: a list of {Name, Value} in their order, with names in lower case. */
-    void (*on_head)(struct web_transfer *t, unsigned status, mesh_term headers);
+    /* At most once, for the final head. headers: a list of {Name, Value} in their order, with names in lower case.
+     * retry_after_ms: from its Retry-After; or 0. */
+    void (*on_head)(struct web_transfer *t, unsigned status, mesh_term headers, uint64_t retry_after_ms);
     /* The next bytes of the decoded body. False leaves them with the engine, and pauses until web_engine_resume. */
     bool (*on_data)(struct web_transfer *t, mesh_bytes data);
     /* Exactly once, and last. Afterwards the engine uses t only in web_engine_cancel and web_engine_resume. */

@@ -135,7 +135,7 @@ static void web_job_report_head(struct web_job *job, unsigned status)
     if (items_list(&items, &headers) != MESH_OK)
         web_job_fail(job, WEB_ERROR_TOO_BIG, "no memory for the head of the response");
     else if (!atomic_load_explicit(&job->is_cancelled, memory_order_relaxed))
-        job->transfer->callbacks->on_head(job->transfer, status, headers);
+        job->transfer->callbacks->on_head(job->transfer, status, headers, web_curl_retry_after_ms(job->easy));
 }
 
 static size_t web_job_on_line(const char *data, size_t size, size_t count, void *context)
@@ -297,7 +297,6 @@ void web_job_conclude(struct web_job *job, int code)
         job->end = (struct web_end){.error = WEB_ERROR_CANCELLED, .detail = "cancelled"};
     if (job->end.error == WEB_OK && (code != 0 || !job->has_head || (f != NULL && f->z.total_in > 0 && !f->has_ended)))
         web_job_explain(job, code);
-    job->end.retry_after_ms = job->has_head ? web_curl_retry_after_ms(job->easy) : 0;
     if (f != NULL)
         (void)f->end(&f->z);
     free(f);

@@ -126,10 +126,7 @@ static void servers_end(struct servers_exchange *e, enum web_error error)
                                           [WEB_ERROR_TIMEOUT] = "the test has not responded in time",
                                           [WEB_ERROR_BROKEN] = "the test has cut the connection",
                                           [WEB_ERROR_CANCELLED] = "cancelled"};
-    const mesh_bytes wait = e->is_head_passed ? web_find_header(mesh_buf_term(&e->head), "retry-after") : mesh_str("");
-    char *seconds = must_copy(wait.data != NULL ? wait.data : "", wait.len);
-    const struct web_end end = {error, details[error], min_u64(strtoull(seconds, NULL, 10), UINT32_MAX) * 1000};
-    free(seconds);
+    const struct web_end end = {error, details[error]};
     list_unlink(&e->open);
     e->seen.is_open = false;
     e->has_end = true;
@@ -168,6 +165,15 @@ static uint64_t servers_deadline_ns(const struct servers_exchange *e)
     return e->is_paused ? e->until_ns : min_u64(e->until_ns, e->silent_ns);
 }
 
+static uint64_t servers_retry_after_ms(mesh_term headers)
+{
+    const mesh_bytes wait = web_find_header(headers, "retry-after");
+    char *text = must_copy(wait.data != NULL ? wait.data : "", wait.len);
+    const uint64_t seconds = min_u64(strtoull(text, NULL, 10), UINT32_MAX);
+    free(text);
+    return seconds * 1000;
+}
+
 static void servers_pass_data(struct servers_exchange *e)
 {
     const mesh_bytes part = {e->body.data + e->passed, min_u64(e->body.len - e->passed, SERVERS_PART_BYTES)};
@@ -190,7 +196,8 @@ static bool servers_advance(struct servers *s, struct servers_exchange *e)
     } else if (e->status != 0 && !e->is_head_passed) {
         e->is_head_passed = true;
         servers_note_progress(e);
-        e->transfer->callbacks->on_head(e->transfer, e->status, mesh_buf_term(&e->head));
+        e->transfer->callbacks->on_head(e->transfer, e->status, mesh_buf_term(&e->head),
+                                        servers_retry_after_ms(mesh_buf_term(&e->head)));
     } else if (e->passed < e->body.len && !e->is_paused) {
         servers_pass_data(e);
     } else if (e->has_end && e->passed == e->body.len) {

@@ -97,6 +97,19 @@ static void retry_after_is_obeyed(void **module)
     scene_end();
 }
 
+static void retry_after_is_obeyed_if_the_body_is_too_big(void **module)
+{
+    scene_begin(*module);
+    scene.request.max_body = 4;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_respond(await_request(0), 429, (mesh_fetch_header[]){{"Retry-After", "90"}, {0}}, mesh_str("slow down"));
+    mesh_test_advance(89999);
+    assert_null(mesh_test_next_fetch());
+    respond(await_request(600), 200, "paid");
+    assert_string_equal(heard(), "done 200 paid after 2");
+    scene_end();
+}
+
 static void a_conflict_is_retried_only_after_an_unknown_result(void **module)
 {
     scene_begin(*module);
@@ -605,6 +618,7 @@ int main(void)
         BOTH(a_request_keeps_its_own_idempotency_key),
         BOTH(failures_are_retried_with_one_key_and_growing_delays),
         BOTH(retry_after_is_obeyed),
+        BOTH(retry_after_is_obeyed_if_the_body_is_too_big),
         BOTH(a_conflict_is_retried_only_after_an_unknown_result),
         BOTH(a_conflict_is_retried_for_the_timeout),
         BOTH(each_attempt_of_a_stream_begins_with_a_start),

@@ -31,6 +31,7 @@ struct call {
     enum { TAKES, PAUSES_ONCE, ALTERNATES, CANCELS } manner;
     struct call *next; /* on_end starts it once the server has closed, so the engine cannot poll in between */
     unsigned status, heads, offers, ends;
+    uint64_t retry_after_ms;
     mesh_buf request_headers, body;
     struct web_end end;
 };
@@ -81,10 +82,11 @@ __attribute__((visibility("default"))) int getaddrinfo(const char *name, const c
     return is_known ? real("127.0.0.1", service, req, pai) : EAI_NONAME;
 }
 
-static void on_head(struct web_transfer *t, unsigned status, mesh_term headers)
+static void on_head(struct web_transfer *t, unsigned status, mesh_term headers, uint64_t retry_after_ms)
 {
     struct call *c = container_of(t, struct call, transfer);
     c->status = status;
+    c->retry_after_ms = retry_after_ms;
     mesh_inspect_text(headers, c->headers, sizeof c->headers);
     count_up(&c->heads);
 }
@@ -305,11 +307,11 @@ static void passes_only_the_final_head(void **state)
         c->headers,
         "[{\"location\", \"/B\"}, {\"empty\", \"\"}, {\"folded\", \"a b\"}, {\"retry-after\", "
         "\"7\"}, {\"set-cookie\", \"a=b\"}, {\"connection\", \"close\"}, {\"transfer-encoding\", \"chunked\"}]");
-    assert_int_equal(c->end.retry_after_ms, 7000);
+    assert_int_equal(c->retry_after_ms, 7000);
     assert_body(c, mesh_str("ok"));
     struct call *next = call("/");
     assert_int_equal(run(next), WEB_OK);
-    assert_int_equal(next->end.retry_after_ms, 0);
+    assert_int_equal(next->retry_after_ms, 0);
     assert_int_equal(web_server_requests(server), 2);
     assert_null(strstr(web_server_await(server, 1)->head, "Cookie"));
 }
