@@ -222,8 +222,17 @@ static uint64_t owned_move_end_ns(const struct runtime *rt, const struct actor *
     return owned_of(a)->held_ns + rt->options.drain_ms * NS_PER_MS * OWNED_MOVE_DRAINS;
 }
 
-bool owned_may_send(struct runtime *rt, const struct actor *a)
+/* On the last node the wait begins with the stop, because the handlers of the outcomes have to run while they can still
+ * call. A drain may yet be undone. */
+static void owned_notice_stop(struct runtime *rt, struct actor *a)
 {
+    if (!owned_is_leaving(a) && capability_is_closing(a->class->capability) && state_stop_began_ns(rt) != 0)
+        owned_create(a)->leave_ns = state_stop_began_ns(rt) + owned_wait_ns(rt, a);
+}
+
+bool owned_may_send(struct runtime *rt, struct actor *a)
+{
+    owned_notice_stop(rt, a);
     return !atomic_load_explicit(&rt->stopping, memory_order_relaxed) &&
            (!owned_is_leaving(a) || (owned_owes_reply(a) && clock_now_ns() < owned_last_ns(rt, a)));
 }
@@ -270,9 +279,7 @@ void owned_on_tick(struct worker *w, struct actor *a)
     owned->has_tick = false;
     if (owned->tick_ns <= now_ns)
         owned->tick_ns = 0;
-    /* The handlers of the outcomes have to run while they can still call. A drain may yet be undone. */
-    if (owned->leave_ns == 0 && capability_is_closing(a->class->capability) && state_stop_began_ns(w->runtime) != 0)
-        owned->leave_ns = state_stop_began_ns(w->runtime) + owned_wait_ns(w->runtime, a);
+    owned_notice_stop(w->runtime, a);
     if (owned->leave_ns != 0)
         next_ns = owned_continue_leaving(w, a, now_ns);
     for (struct list *at = owned->unsubmitted.next; at != &owned->unsubmitted;) {

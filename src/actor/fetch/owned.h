@@ -73,7 +73,7 @@ void owned_tick_at(struct worker *w, struct actor *a, uint64_t at_ns);
 void owned_on_tick(struct worker *w, struct actor *a);
 
 /* Whether a durable process may claim an attempt, or must leave it to its next activation. */
-bool owned_may_send(struct runtime *rt, const struct actor *a);
+bool owned_may_send(struct runtime *rt, struct actor *a);
 
 /* Whether a process that has to end has exceeded twice its wait. */
 bool owned_is_overdue(struct runtime *rt, const struct actor *a);

@@ -1,4 +1,4 @@
-/* The move of a durable process whose callers wait for its fetches. drain_ms is 5,000. */
+/* The move or stop of a process whose callers wait for its fetches. drain_ms is 5,000. */
 #include "simulated/kit/outside/fetcher.h"
 
 #include <stdio.h>
@@ -8,6 +8,7 @@
 #include "actor/runtime/classes.h"
 #include "node/core/node.h"
 #include "simulated/property/slow_store.h"
+#include "support/logged.h"
 
 enum { TURN_MS = 100, RESPONSE_TURNS = 4, OPEN_MAX = 64 };
 
@@ -212,6 +213,46 @@ static void a_fetch_that_a_stop_has_withheld_is_scheduled_after_a_passivation(vo
     scene_end();
 }
 
+static unsigned requests;
+
+/* Leaves the first request to its timeout. */
+static void answer_from_the_second(mesh_test_fetch *request, void *context)
+{
+    (void)context;
+    if (++requests > 1)
+        respond(request, 200, "");
+}
+
+/* Starts a node whose service has one place, and so two claims. */
+static void begin_alone(uint32_t attempts, uint32_t timeout_ms)
+{
+    scene_begin(NULL);
+    asked = answered = requests = 0;
+    scene.module = "Saved";
+    scene.max_transfers = 1;
+    scene.node = scene_add_node("a@test");
+    scene.request.attempts = attempts;
+    scene.request.timeout_ms = timeout_ms;
+    scene.request.retry_ms = 100;
+    mesh_test_serve(answer_from_the_second, NULL);
+}
+
+static void the_last_node_leaves_the_first_fetch_of_a_process_to_the_next_start(void **state)
+{
+    const mesh_request ada = {.capability = "shop", .module = "Saved", .id = mesh_str("ada")};
+    (void)state;
+    begin_alone(1, 0);
+    mesh_test_serve(NULL, NULL);
+    assert_int_equal(mesh_castf(scene.node, &ada, "{:block, 3000}"), MESH_OK);
+    assert_int_equal(mesh_castf(scene.node, &ada, "{:fetch, \"charge\"}"), MESH_OK);
+    assert_int_equal(mesh_node_stop(scene.node), MESH_OK);
+    assert_string_equal(heard(), "");
+    scene.node = scene_add_node("b@test");
+    respond(await_request(100), 200, "paid");
+    assert_string_equal(heard(), "done 200 paid after 1");
+    scene_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -222,6 +263,7 @@ int main(void)
         cmocka_unit_test(a_stream_gets_half_of_the_drain_time),
         cmocka_unit_test(a_stop_shortens_the_wait_of_a_move),
         cmocka_unit_test(a_fetch_that_a_stop_has_withheld_is_scheduled_after_a_passivation),
+        cmocka_unit_test(the_last_node_leaves_the_first_fetch_of_a_process_to_the_next_start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
