@@ -9,9 +9,11 @@
 #include "actor/durable/rows.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/crash/quarantine.h"
+#include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
+#include "actor/state/state.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
@@ -273,11 +275,12 @@ static struct waiters_entry *waiters_first(const struct list *list)
     return list_is_empty(list) ? NULL : container_of(list->next, struct waiters_entry, ticket.link);
 }
 
-/* If the shard returns, a poll finds the process again. */
-static bool waiters_has_left(struct runtime *rt, const struct waiters_entry *waiter)
+/* Whether the process has left the node, or will not be woken before the node stops. A poll finds it again. */
+static bool waiters_is_obsolete(struct runtime *rt, const struct waiters_entry *waiter)
 {
-    return !shard_is_held(waiter->class->capability, waiter->shard) &&
-           route_number(rt, waiter->class, (mesh_bytes){waiter->id, waiter->id_len}) == 0;
+    const mesh_bytes id = {waiter->id, waiter->id_len};
+    return (!shard_is_held(waiter->class->capability, waiter->shard) && route_number(rt, waiter->class, id) == 0) ||
+           (state_stop_began_ns(rt) != 0 && closing_delays_wakeup(rt, waiter->class, id));
 }
 
 /* Ends an offer that has lapsed, or wakes a process for a new one. False: neither is left. */
@@ -293,7 +296,7 @@ static bool waiters_serve_one(struct fetches *f)
     const bool has_lapsed = oldest != NULL && lapse_ns <= clock_now_ns();
     if (has_lapsed) {
         waiters_end_offer(f, oldest);
-    } else if (offered != NULL && waiters_has_left(f->runtime, offered)) {
+    } else if (offered != NULL && waiters_is_obsolete(f->runtime, offered)) {
         dropped = waiters_remove(f, offered);
     } else if (offered != NULL) {
         waiters_note_woken(f, offered);

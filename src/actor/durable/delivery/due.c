@@ -311,7 +311,7 @@ void due_wake(struct runtime *rt, struct class *class, mesh_bytes id)
 {
     const struct incoming_request s = {
         .class = class, .id = id, .signal = class->durable ? MESSAGE_DUE : MESSAGE_WAKE, .permit = 1};
-    const int rc = capability_is_closing(class->capability) ? MESH_EBUSY : incoming_send_to_id(rt, NULL, &s);
+    const int rc = closing_delays_wakeup(rt, class, id) ? MESH_EBUSY : incoming_send_to_id(rt, NULL, &s);
     if (rc != MESH_OK && rc != MESH_EMOVED && rc != MESH_ESTOPPING)
         due_add(rt, class, id, clock_wall_ms() + due_jitter_ms(rt, rc, id, DUE_LATER_MS));
 }

@@ -5,6 +5,7 @@
 
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/routing/shard_table.h"
@@ -43,6 +44,13 @@ bool closing_delays_timers(struct runtime *rt, uint64_t number)
     struct process_info info;
     return runtime_is_leaving(rt) && route_inspect(rt, number, &info, NULL) &&
            capability_is_closing(info.class->capability) && !info.has_deferred;
+}
+
+bool closing_delays_wakeup(struct runtime *rt, const struct class *class, mesh_bytes id)
+{
+    struct process_info info;
+    return capability_is_closing(class->capability) &&
+           !(route_inspect(rt, route_number(rt, class, id), &info, NULL) && info.has_deferred);
 }
 
 /* At this tick, a process notices that its fetches have to end (actor/fetch/owned.c). */

@@ -28,6 +28,9 @@ int closing_refusal(struct runtime *rt, const char *capability);
 bool closing_delays_timers(struct runtime *rt, uint64_t number);
 bool closing_refuses_cast(struct runtime *rt, uint64_t number);
 
+/* Whether the due work of a process, which need not be running, has to wait. The same exception applies. */
+bool closing_delays_wakeup(struct runtime *rt, const struct class *class, mesh_bytes id);
+
 /* The work of all processes. Of a supervised one, which may never rest, only the queued messages count. */
 struct closing_work {
     uint64_t queued;  /* messages; while they become fewer, the work is not endless */

@@ -237,6 +237,30 @@ static void begin_alone(uint32_t attempts, uint32_t timeout_ms)
     mesh_test_serve(answer_from_the_second, NULL);
 }
 
+static void the_last_node_sends_a_waiting_fetch_that_a_reply_needs(void **state)
+{
+    (void)state;
+    begin_alone(1, 300);
+    for (char id[] = "1"; id[0] <= '5'; id[0]++)
+        assert_string_equal(mesh_test_call(scene.node, "shop", "Saved", id, "{:fetch, \"a\"}"), ":ok");
+    await("charge");
+    mesh_test_settle();
+    assert_int_equal(mesh_node_stop(scene.node), MESH_OK);
+    assert_int_equal(answered, 1);
+    scene_end();
+}
+
+static void the_last_node_retries_a_fetch_that_a_reply_needs(void **state)
+{
+    (void)state;
+    begin_alone(2, 300);
+    await("charge");
+    mesh_test_settle();
+    assert_int_equal(mesh_node_stop(scene.node), MESH_OK);
+    assert_int_equal(answered, 1);
+    scene_end();
+}
+
 static void the_last_node_leaves_the_first_fetch_of_a_process_to_the_next_start(void **state)
 {
     const mesh_request ada = {.capability = "shop", .module = "Saved", .id = mesh_str("ada")};
@@ -253,6 +277,18 @@ static void the_last_node_leaves_the_first_fetch_of_a_process_to_the_next_start(
     scene_end();
 }
 
+static void the_last_node_sends_the_fetch_of_a_queued_call(void **state)
+{
+    const mesh_request ada = {.capability = "shop", .module = "Saved", .id = mesh_str("ada")};
+    (void)state;
+    begin_alone(2, 300);
+    assert_int_equal(mesh_castf(scene.node, &ada, "{:block, 500}"), MESH_OK);
+    await("charge");
+    assert_int_equal(mesh_node_stop(scene.node), MESH_OK);
+    assert_int_equal(answered, 1);
+    scene_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -263,7 +299,10 @@ int main(void)
         cmocka_unit_test(a_stream_gets_half_of_the_drain_time),
         cmocka_unit_test(a_stop_shortens_the_wait_of_a_move),
         cmocka_unit_test(a_fetch_that_a_stop_has_withheld_is_scheduled_after_a_passivation),
+        cmocka_unit_test(the_last_node_sends_a_waiting_fetch_that_a_reply_needs),
+        cmocka_unit_test(the_last_node_retries_a_fetch_that_a_reply_needs),
         cmocka_unit_test(the_last_node_leaves_the_first_fetch_of_a_process_to_the_next_start),
+        cmocka_unit_test(the_last_node_sends_the_fetch_of_a_queued_call),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
