@@ -319,6 +319,10 @@ bool owned_delays_end(struct coroutine *c, struct message *m)
     struct actor *a = c->self.actor;
     struct owned_transfers *owned = owned_of(a);
     assert(m->kind == MESSAGE_RELEASE || m->kind == MESSAGE_SHUTDOWN);
+    if (!a->class->durable && !actor_has_transfers(a)) {
+        owned->leave_ns = 0; /* it may yet serve calls while it waits for its deferred replies */
+        return false;
+    }
     const bool may_move = owned->leave_ns == 0 || owned->is_moving;
     owned->is_moving = may_move && a->class->durable && m->kind == MESSAGE_RELEASE;
     if (owned->leave_ns == 0)

@@ -289,6 +289,26 @@ static void the_last_node_sends_the_fetch_of_a_queued_call(void **state)
     scene_end();
 }
 
+static void a_plain_process_fetches_while_its_move_waits_for_a_reply(void **state)
+{
+    const mesh_request ada = {.capability = "shop", .module = "Plain", .id = mesh_str("ada"), .timeout_ms = 60000};
+    (void)state;
+    scene_begin("Plain");
+    old = scene.node;
+    asked = 1;
+    answered = 0;
+    assert_int_equal(mesh_call_asyncf(old, &ada, on_reply, NULL, "{:await, \"a\"}"), MESH_OK);
+    (void)await_request(0);
+    assert_string_equal(ask("{:cancel, \"a\"}"), ":ok");
+    begin_move();
+    mesh_test_advance(5000);
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    assert_int_equal(logged_count("*fetch dropped*"), 0);
+    respond(await_request(0), 200, "");
+    mesh_test_advance(500);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -303,6 +323,7 @@ int main(void)
         cmocka_unit_test(the_last_node_retries_a_fetch_that_a_reply_needs),
         cmocka_unit_test(the_last_node_leaves_the_first_fetch_of_a_process_to_the_next_start),
         cmocka_unit_test(the_last_node_sends_the_fetch_of_a_queued_call),
+        cmocka_unit_test(a_plain_process_fetches_while_its_move_waits_for_a_reply),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
