@@ -65,7 +65,7 @@ enum schemas_table_use { SCHEMAS_READ, SCHEMAS_WRITE, SCHEMAS_ADD_KEY };
 
 /* Judges an access to a typed table. Only a write makes a record. A failure of the store makes the step void. The
  * caller decides whether MESH_ENOMATCH affects its access, and then counts and logs it with schemas_note_refusal.
- * MESH_EBUSY: SCHEMAS_READ would wait, which gate.writing forbids. */
+ * MESH_EBUSY: SCHEMAS_READ would wait, which step.checks_write forbids. */
 int schemas_judge_table(struct coroutine *c, mesh_bytes name, const mesh_cpp_row_types *types,
                         enum schemas_table_use use, struct schemas_refusal *why);
 void schemas_note_refusal(struct coroutine *c, const char *text);

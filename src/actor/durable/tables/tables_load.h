@@ -2,7 +2,7 @@
  *
  * The caller holds the overlay's lock, which is released during each load. So the result of a load is used before any
  * thread can evict it. Errors: MESH_ENOMEM; MESH_ESYSTEM and MESH_ENOTSAVED, which make the step void;
- * MESH_EBUSY, if gate.writing forbids the load. */
+ * MESH_EBUSY, if step.checks_write forbids the load. */
 #ifndef ACTOR_DURABLE_TABLES_TABLES_LOAD_H
 #define ACTOR_DURABLE_TABLES_TABLES_LOAD_H
 
