@@ -294,11 +294,10 @@ void fetch_saved_on_tick(struct coroutine *c)
 static const struct fetch_result fetch_lost = {.error = FETCH_UNKNOWN,
                                                .detail = "its process has ended during the attempt"};
 
-static int fetch_hold_and_report(struct coroutine *c, mesh_bytes name, const struct fetch_record *record,
-                                 const char *why)
+static int fetch_hold_and_report(struct coroutine *c, const struct fetch_letter *l, const char *why)
 {
-    fetch_report_held(c, name, why);
-    return fetch_hold(c->step->gate, name, *record, why);
+    fetch_report_held(c, l->row->name, why);
+    return fetch_hold(c->step->gate, l->row->name, l->record, why);
 }
 
 static int fetch_open_attempt(struct step *s, void *letter)
@@ -345,7 +344,7 @@ static int fetch_claim_attempt(struct step *s, void *letter)
     if (schemas_admit_delivery(c, l->record.start_message, false, why.text, sizeof why.text) != MESH_OK ||
         schemas_admit_delivery(c, l->record.event_message, false, why.text, sizeof why.text) != MESH_OK) {
         fetch_drop_attempt(c->self.actor);
-        return fetch_hold_and_report(c, l->row->name, &l->record, why.text);
+        return fetch_hold_and_report(c, l, why.text);
     }
     struct transfer *t = owned_of(c->self.actor)->unclaimed;
     owned_of(c->self.actor)->unclaimed = NULL;
@@ -390,7 +389,7 @@ static enum fate fetch_begin_attempt(struct step *s, struct message *m, struct f
     int rc = transfer_check(c->self.runtime->fetches.context, &l->record, &l->lane, &why);
     (void)user_end(c);
     if (rc != MESH_OK) {
-        rc = fetch_hold_and_report(c, l->row->name, &l->record, why.text);
+        rc = fetch_hold_and_report(c, l, why.text);
     } else if (fetch_has_place(s, l->row->name, &l->record, &l->lane, l->row, &rc)) {
         if (l->record.attempt_message.len > 0)
             return fetch_deliver_attempt(s, m, l);

@@ -112,8 +112,7 @@ static void elf_read_symbols(mesh_bytes table, mesh_bytes strings, struct elf_ob
         const char *name = (const char *)strings.data + symbol.st_name;
         if (strcmp(name, MESH_PLUGIN_SYMBOL) == 0 || strcmp(name, MESH_PLUGIN_ACTORS_SYMBOL) == 0)
             object->is_library = false;
-        if (ELF64_ST_BIND(symbol.st_info) == STB_GNU_UNIQUE && !elf_is_safe_to_share(name) &&
-            object->unique_count++ == 0)
+        if (ELF64_ST_BIND(symbol.st_info) == STB_GNU_UNIQUE && !elf_is_safe_to_share(name) && object->unique == NULL)
             object->unique = name;
     }
 }

@@ -23,8 +23,7 @@ struct elf_object {
     const char *soname;  /* DT_SONAME, or NULL */
     size_t needed_count;
     const char *needed[ELF_NEEDED_MAX]; /* the first DT_NEEDED entries */
-    size_t unique_count;                /* STB_GNU_UNIQUE definitions, apart from those that are safe to share */
-    const char *unique;                 /* the name of the first one, or NULL */
+    const char *unique;                 /* the first STB_GNU_UNIQUE definition that is unsafe to share, or NULL */
     mesh_bytes symbols, symbol_names;   /* the dynamic symbol table, and its strings */
 };
 

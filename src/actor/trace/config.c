@@ -126,17 +126,12 @@ static const char *trace_config_take_lists(const mesh_trace_options *o, struct t
     return NULL;
 }
 
-static char *trace_config_copy(const char *text)
-{
-    return text != NULL ? must_strdup(text) : NULL;
-}
-
 static const char *trace_config_take_options(const mesh_trace_options *o, struct trace_config *config)
 {
-    *config = (struct trace_config){.url = trace_config_copy(o->url),
-                                    .ca_file = trace_config_copy(o->ca_file),
-                                    .cert_file = trace_config_copy(o->cert_file),
-                                    .key_file = trace_config_copy(o->key_file),
+    *config = (struct trace_config){.url = must_strdup(o->url),
+                                    .ca_file = must_strdup(o->ca_file),
+                                    .cert_file = must_strdup(o->cert_file),
+                                    .key_file = must_strdup(o->key_file),
                                     .protocol = o->protocol,
                                     .compression = o->compression,
                                     .sampler = spans_one_in(o->one_in != 0 ? o->one_in : o->default_one_in),

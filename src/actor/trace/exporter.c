@@ -163,15 +163,12 @@ static bool exporter_deliver(struct exporter *e, mesh_bytes body, uint32_t count
 
 static bool exporter_send(struct exporter *e, const struct span *batch, uint32_t count)
 {
-    bool is_done = true;
     LOCAL_BUF(body);
-    if (exporter_encode(e, batch, count, &body) == MESH_OK) {
-        is_done = exporter_deliver(e, mesh_buf_bytes(&body), count);
-    } else {
-        exporter_note_failure(e, &(struct collector_result){.outcome = COLLECTOR_PERMANENT, .why = {"no memory"}});
-        spans_done(e->spans, count, 0, 0);
-    }
-    return is_done;
+    if (exporter_encode(e, batch, count, &body) == MESH_OK)
+        return exporter_deliver(e, mesh_buf_bytes(&body), count);
+    exporter_note_failure(e, &(struct collector_result){.outcome = COLLECTOR_PERMANENT, .why = {"no memory"}});
+    spans_done(e->spans, count, 0, 0);
+    return true;
 }
 
 static void exporter_run(void *arg)

@@ -21,8 +21,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         check_text(data, size, function);
     if (elf_read((mesh_bytes){data, size}, &object) != MESH_PLUGIN_FINE)
         return 0;
-    if (object.loaded_bytes > size || object.needed_count > ELF_NEEDED_MAX ||
-        (object.unique != NULL) != (object.unique_count > 0))
+    if (object.loaded_bytes > size || object.needed_count > ELF_NEEDED_MAX)
         abort();
     for (size_t i = 0; i < object.needed_count; i++)
         check_text(data, size, object.needed[i]);
