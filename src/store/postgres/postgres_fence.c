@@ -63,7 +63,10 @@ void postgres_doubt(struct postgres_writer *w)
 /* Waits for the synchronous standby whatever the role's settings are, and so confirms the batch that it reports. The
  * backend of an abandoned attempt may still hold the row, hence the lock_timeout. Returns no row for another store.
  * An update that has waited for a move follows the row. A first raise that is delayed until after a move can leave a
- * second row, which has no batches, and a key that no move takes. */
+ * second row, which has no batches, and a key that no move takes.
+ *
+ * It also lifts the session's statement_timeout, or a save that needs longer would block all others for ever. A
+ * pooler's session is shared, and stays as it is. The pooler is recognized by its own process id in $5. */
 static const char postgres_fence_sql[] =
     "WITH s AS (SELECT FROM mesh_store WHERE id=$2"
     "  AND (SELECT set_config('lock_timeout', $3::text, true) || " POSTGRES_SHOW_WARNINGS
@@ -73,7 +76,9 @@ static const char postgres_fence_sql[] =
     "  RETURNING session, batch, writer),"
     " i AS (INSERT INTO mesh_writers AS w(writer, session, batch) SELECT $1, 1, 0 FROM s WHERE NOT EXISTS(TABLE u)"
     "  ON CONFLICT(writer) DO UPDATE SET session=w.session+1, seen=now() RETURNING session, batch, writer)"
-    " SELECT *, " POSTGRES_IS_REPLICATED " FROM (TABLE u UNION ALL TABLE i) r ORDER BY batch DESC";
+    " SELECT *, " POSTGRES_IS_REPLICATED ","
+    "  CASE WHEN pg_backend_pid()=$5 THEN set_config('statement_timeout', '0', false) END"
+    " FROM (TABLE u UNION ALL TABLE i) r ORDER BY batch DESC";
 
 /* Raises the fence, and returns it and the number of the last committed batch. Sets w->key. */
 static int postgres_raise_fence(struct postgres *p, struct postgres_writer *w, uint64_t *fence, uint64_t *last,
@@ -86,6 +91,7 @@ static int postgres_raise_fence(struct postgres *p, struct postgres_writer *w, u
     params_number(&params, p->id);
     params_number(&params, p->times.lock_ms);
     params_number(&params, w->number + (POSTGRES_WRITER_KEYS - 1));
+    params_number(&params, (uint64_t)pq.backendPID(p->conn->pq));
     if (postgres_begin_run(p, p->conn, postgres_fence_sql, &params, NULL, why) != MESH_OK)
         return MESH_ESYSTEM;
     PGresult *result = postgres_end_commit(p, p->conn, state, why);

@@ -324,6 +324,27 @@ static void a_commit_that_times_out_is_repeated_in_parts(void **state)
     assert_string_equal(server_ask("SELECT count(*) FROM mesh_states WHERE state='new'"), "64");
 }
 
+/* The trigger makes the save too slow for any timeout. */
+static void a_save_may_exceed_the_statement_timeout(void **state)
+{
+    const struct store_row row = {.part = STORE_STATE, .value = mesh_str("new")};
+    struct store_save save = {.of = step_id("a"), .version = step_version(1), .rows = &row, .row_count = 1};
+    char address[512];
+    store_reason why = {0};
+    void *engine = NULL;
+    (void)state;
+    snprintf(address, sizeof address, "%s&options=-cstatement_timeout%%3D1h", server_address(DATABASE_DIRECT));
+    assert_int_equal(postgres_engine.open(address, &engine, &why), MESH_OK);
+    server_ask("CREATE FUNCTION cancel() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN"
+               " IF current_setting('statement_timeout')<>'0' THEN RAISE query_canceled; END IF; RETURN NULL; END $$;"
+               "CREATE TRIGGER cancel AFTER INSERT ON mesh_states EXECUTE FUNCTION cancel()");
+    for (int failures = 0; failures < 3 && postgres_engine.commit(engine, &save, failures > 0, &why) != MESH_OK;)
+        failures++;
+    postgres_engine.close(engine);
+    server_ask("DROP FUNCTION cancel CASCADE");
+    assert_string_equal(server_ask("SELECT count(*) FROM mesh_states WHERE state='new'"), "1");
+}
+
 /* ---- Many loads ---- */
 
 static void cut_connections(int n)
@@ -781,6 +802,7 @@ int main(void)
         cmocka_unit_test_setup(of_two_nodes_each_change_counts_once, clear),
         cmocka_unit_test_setup(a_commit_that_fails_after_its_rows_is_retried, clear),
         cmocka_unit_test_setup(a_commit_that_times_out_is_repeated_in_parts, clear),
+        cmocka_unit_test_setup(a_save_may_exceed_the_statement_timeout, clear),
         cmocka_unit_test_setup(concurrent_loads_get_their_own_rows, clear),
         cmocka_unit_test_setup(one_of_several_servers_is_enough, clear),
         cmocka_unit_test_setup(cut_connections_are_reopened, clear),
