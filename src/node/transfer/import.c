@@ -35,10 +35,18 @@ int import_rows_add(struct import_rows *rows, const struct store_row *row)
     return MESH_OK;
 }
 
+void import_rows_truncate(struct import_rows *rows, uint32_t count)
+{
+    while (rows->count > count) {
+        const struct store_row *row = &rows->at[--rows->count];
+        rows->bytes -= row->name.len + row->value.len;
+        free((void *)(uintptr_t)row->name.data);
+    }
+}
+
 void import_rows_fini(struct import_rows *rows)
 {
-    for (uint32_t i = 0; i < rows->count; i++)
-        free((void *)(uintptr_t)rows->at[i].name.data);
+    import_rows_truncate(rows, 0);
     free(rows->at);
     *rows = (struct import_rows){0};
 }
@@ -78,7 +86,7 @@ static void import_drop(struct import *im, uint32_t count)
 
 static int import_flush(struct import *im, uint32_t count)
 {
-    const int rc = count > 0 ? import_save_complete(im, im->batch, count) : MESH_OK;
+    const int rc = import_save_complete(im, im->batch, count);
     import_drop(im, count);
     return rc;
 }

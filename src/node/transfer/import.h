@@ -81,6 +81,7 @@ struct import {
 
 /* Appends a copy. Errors: MESH_ENOMEM. */
 int import_rows_add(struct import_rows *rows, const struct store_row *row);
+void import_rows_truncate(struct import_rows *rows, uint32_t count);
 void import_rows_fini(struct import_rows *rows);
 
 /* Whether these numbers of rows and bytes reach the limits of a batch. */

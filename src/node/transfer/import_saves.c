@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
+#include "base/util/minmax.h"
 #include "base/util/reason.h"
 #include "node/transfer/import.h"
 #include "store/engine.h"
@@ -33,10 +34,12 @@ static bool import_is_deletable(const struct store_row *row)
 struct import_inspection {
     struct import *im;
     struct import_process *processes;
+    uint32_t count;
     size_t rows, bytes; /* of the deletions */
 };
 
-/* Summarizes a stored row, and prepares its deletion. A process whose deletions do not fit is replaced in steps. */
+/* Summarizes a stored row, and prepares its deletion. If the deletions exceed a batch, a single process is replaced in
+ * steps, and several get MESH_ETOOBIG. */
 static int import_on_stored(void *context, const struct store_scanned *found)
 {
     struct import_inspection *inspection = context;
@@ -52,8 +55,10 @@ static int import_on_stored(void *context, const struct store_scanned *found)
     if (inspection->im->options->existing != MESH_EXISTING_OVERWRITE || p->in_steps || !import_is_deletable(row) ||
         (p->given_count > 0 && bsearch(row, p->rows.at, p->given_count, sizeof *row, store_compare_rows) != NULL))
         return MESH_OK;
-    p->in_steps = import_is_full(inspection->rows++, inspection->bytes += row->name.len);
-    return p->in_steps ? MESH_OK : import_rows_add(&p->rows, &(struct store_row){.part = row->part, .name = row->name});
+    if (!import_is_full(inspection->rows++, inspection->bytes += row->name.len))
+        return import_rows_add(&p->rows, &(struct store_row){.part = row->part, .name = row->name});
+    p->in_steps = inspection->count == 1;
+    return p->in_steps ? MESH_OK : MESH_ETOOBIG;
 }
 
 /* Checks that no node serves the processes, and summarizes their stored rows. */
@@ -61,11 +66,12 @@ static int import_inspect(struct import *im, struct import_process *processes, u
 {
     if (im->store == NULL)
         return MESH_OK;
-    struct import_inspection inspection = {.im = im, .processes = processes};
+    struct import_inspection inspection = {.im = im, .processes = processes, .count = count};
     struct store_id *ids = must_calloc(count, sizeof *ids);
     const struct store_scan_query query = {.listed = ids, .listed_count = count};
     for (struct import_process *p = processes; p < processes + count; p++) {
         ids[p - processes] = p->save.of;
+        p->stored = (struct import_summary){0};
         p->given_count = p->rows.count;
         if (p->given_count > 1)
             qsort(p->rows.at, p->given_count, sizeof *p->rows.at, store_compare_rows);
@@ -263,7 +269,7 @@ static int import_prepare(struct import *im, struct import_process *processes, u
     return rc;
 }
 
-int import_save_complete(struct import *im, struct import_process *processes, uint32_t count)
+static int import_save_together(struct import *im, struct import_process *processes, uint32_t count)
 {
     int rc = import_prepare(im, processes, count);
     if (rc != MESH_OK)
@@ -280,4 +286,24 @@ int import_save_complete(struct import *im, struct import_process *processes, ui
         rc = rc == MESH_OK ? outcome : rc;
     }
     return rc;
+}
+
+/* A group is halved until its deletions fit into a batch. */
+int import_save_complete(struct import *im, struct import_process *processes, uint32_t count)
+{
+    for (uint32_t done = 0, group = count; done < count;) {
+        const int rc = import_save_together(im, processes + done, group);
+        if (rc == MESH_OK) {
+            for (uint32_t i = 0; i < group; i++)
+                import_rows_fini(&processes[done++].rows);
+            group = (uint32_t)min_u64(UINT64_C(2) * group, count - done);
+        } else if (rc == MESH_ETOOBIG && group > 1) {
+            for (uint32_t i = done; i < done + group; i++)
+                import_rows_truncate(&processes[i].rows, processes[i].given_count);
+            group /= 2;
+        } else {
+            return rc;
+        }
+    }
+    return MESH_OK;
 }

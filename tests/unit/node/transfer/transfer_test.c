@@ -369,6 +369,35 @@ static void an_interrupted_import_serves_no_half_process_and_resumes(void **stat
     assert_int_equal(result.records, 2);
 }
 
+/* The new records are one batch, and the keys that they delete are several. The first process is unchanged. */
+static void overwriting_may_delete_more_than_a_batch(void **state)
+{
+    (void)state;
+    import_batch_rows = 8;
+    for (int version = 1; version <= 2; version++) {
+        begin(&input);
+        add("state", "a", "version: 1, state: 1");
+        for (char id[] = "b"; id[0] <= 'f'; id[0]++) {
+            add("state", id, "version: %d, state: 1", version);
+            add_keys(id, 0, version == 1 ? 6 : id[0] == 'b');
+        }
+        assert_int_equal(import(MESH_EXISTING_OVERWRITE), MESH_OK);
+    }
+    assert_int_equal(result.unchanged, 1);
+    assert_int_equal(result.replaced, 5);
+    assert_store_has_input();
+}
+
+/* The constraint notices a placeholder, which is longer than these states. */
+static void small_processes_are_overwritten_whole(void **state)
+{
+    store_close(open_store(), 0);
+    server_ask("CREATE SEQUENCE placeholders; ALTER TABLE mesh_states"
+               " ADD CHECK(CASE WHEN length(state)>30 THEN nextval('placeholders')>0 END)");
+    overwriting_may_delete_more_than_a_batch(state);
+    assert_string_equal(server_ask("SELECT is_called FROM placeholders"), "f");
+}
+
 static void add_tagged(int version, int first_row, int rows)
 {
     begin(&input);
@@ -827,6 +856,7 @@ int main(void)
 {
     const struct CMUnitTest file_tests[] = {
         BOTH_ENGINES(use_file, folder_remove),
+        cmocka_unit_test_setup_teardown(overwriting_may_delete_more_than_a_batch, use_file, folder_remove),
         cmocka_unit_test_setup_teardown(duplicate_and_misplaced_records_are_refused, use_file, folder_remove),
         cmocka_unit_test_setup_teardown(a_process_may_have_more_tags_than_its_last_save_holds, use_file, folder_remove),
         cmocka_unit_test_setup_teardown(tables_and_tags_that_no_handler_could_save_are_refused, use_file,
@@ -841,6 +871,7 @@ int main(void)
     };
     const struct CMUnitTest database_tests[] = {
         BOTH_ENGINES(use_database, NULL),
+        cmocka_unit_test_setup(small_processes_are_overwritten_whole, use_database),
         cmocka_unit_test_setup(a_failing_commit_ends_the_import, use_database),
         cmocka_unit_test_setup(an_import_adds_the_schema_for_tables_if_its_role_may, use_database),
         cmocka_unit_test_setup(a_save_by_another_program_ends_the_import, use_database),
