@@ -60,17 +60,6 @@ int store_count_clients(struct store *store, struct store_clients *clients, mesh
     return store_pass_reason(error, &failure, why);
 }
 
-int store_check_location(const char *where, mesh_reason *why)
-{
-    char path[PATH_MAX];
-    const enum address_kind kind = address_classify(where, why);
-    if (kind != ADDRESS_FILE)
-        return kind == ADDRESS_INVALID ? MESH_EINVAL : MESH_OK;
-    store_reason failure = {0};
-    const int error = sqlite_load(&failure);
-    return store_pass_reason(error ? error : file_resolve(where, path, &failure), &failure, why);
-}
-
 /* Returns the separator for appending a parameter to a URL. A password may contain a question mark. */
 static const char *scan_separator(const char *url)
 {

@@ -61,10 +61,6 @@ struct store_clients {
 
 int store_count_clients(struct store *store, struct store_clients *clients, mesh_reason *why);
 
-/* Refuses an invalid address, and a path at which no store can be created, with the error and the explanation of
- * store_open. It changes nothing. */
-int store_check_location(const char *where, mesh_reason *why);
-
 /* Like store_open, or with `existing` store_open_existing, but store_count_clients omits its connections. */
 int store_open_for_transfer(const char *where, bool existing, struct store **store, mesh_reason *why);
 

@@ -4,6 +4,7 @@
 #include "base/util/reason.h"
 #include "node/api/store_errors.h"
 #include "node/transfer/transfer.h"
+#include "store/address.h"
 #include "store/scan.h"
 
 enum { API_TRANSFER_CLOSE_MS = 5000 };
@@ -58,15 +59,12 @@ int mesh_store_import(const mesh_transfer_options *options, mesh_record_source s
     int rc = api_transfer_begin(options, source != NULL, result, why);
     if (rc != MESH_OK)
         return rc;
-    rc = store_check_location(options->store, why);
-    if (rc != MESH_OK)
-        return rc;
     rc = store_open_for_transfer(options->store, options->dry_run, &store, why);
     if (rc == MESH_OK) {
         rc = api_transfer_import(store, options, source, context, result, why);
         store_close(store, API_TRANSFER_CLOSE_MS);
-    } else if (rc == MESH_EINVAL && options->dry_run) { /* the import would create it */
-        why->text[0] = '\0';
+    } else if (rc == MESH_EINVAL && options->dry_run && address_check_files(options->store, why) == MESH_OK) {
+        why->text[0] = '\0'; /* the store is missing, and the import would create it */
         rc = import_run(NULL, options, source, context, result, why);
     }
     if (rc == MESH_ENOMEM && why->text[0] == '\0')

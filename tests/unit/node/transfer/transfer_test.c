@@ -689,6 +689,16 @@ static void an_export_of_a_database_is_one_moment(void **state)
     assert_memory_equal(output.terms.data, input.terms.data, input.terms.len);
 }
 
+static void a_dry_run_refuses_an_invalid_address(void **state)
+{
+    (void)state;
+    add("state", "a", "state: 1");
+    assert_int_equal(import_with((mesh_transfer_options){.dry_run = true}), MESH_OK);
+    snprintf(where, sizeof where, "%s&sslmod=require", server_address(DATABASE_DIRECT));
+    assert_int_equal(import_with((mesh_transfer_options){.dry_run = true}), MESH_EINVAL);
+    assert_non_null(strstr(why.text, "sslmod"));
+}
+
 static void a_failing_commit_ends_the_import(void **state)
 {
     (void)state;
@@ -872,6 +882,7 @@ int main(void)
     const struct CMUnitTest database_tests[] = {
         BOTH_ENGINES(use_database, NULL),
         cmocka_unit_test_setup(small_processes_are_overwritten_whole, use_database),
+        cmocka_unit_test_setup(a_dry_run_refuses_an_invalid_address, use_database),
         cmocka_unit_test_setup(a_failing_commit_ends_the_import, use_database),
         cmocka_unit_test_setup(an_import_adds_the_schema_for_tables_if_its_role_may, use_database),
         cmocka_unit_test_setup(a_save_by_another_program_ends_the_import, use_database),
