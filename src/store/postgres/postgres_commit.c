@@ -358,7 +358,6 @@ int postgres_commit(void *context, struct store_save *batch, bool retry, store_r
 {
     enum { POSTGRES_SPLIT_SAVES = 32 }; /* fewer saves are not worth another statement */
     struct postgres *p = context;
-    struct postgres_batch shares[POSTGRES_WRITERS];
     uint32_t count = 0;
     for (const struct store_save *save = batch; save != NULL; save = save->next)
         count++;
@@ -367,18 +366,13 @@ int postgres_commit(void *context, struct store_save *batch, bool retry, store_r
     count = postgres_admit_saves(p, batch, saves);
 
     /* The split is deterministic, so a retry gives each writer the same saves. */
-    const uint32_t max =
-        count / POSTGRES_SPLIT_SAVES < POSTGRES_WRITERS ? count / POSTGRES_SPLIT_SAVES : POSTGRES_WRITERS;
-    const uint32_t parts = max > 0 ? max : 1;
-    for (uint32_t i = 0; i < POSTGRES_WRITERS; i++) {
-        const uint32_t from = i < parts ? count * i / parts : 0, to = i < parts ? count * (i + 1) / parts : 0;
-        struct postgres_writer *w = &p->writers[i];
-        shares[i] = (struct postgres_batch){saves + from, to - from, keys + from, false};
-        if (!retry) { /* the outcome of an abandoned batch says nothing about this one */
-            w->done = w->in_doubt = false;
-            w->settled = 0;
-            w->limit = UINT32_MAX;
-        }
+    const uint32_t split = count >= 2 * POSTGRES_SPLIT_SAVES ? count / 2 : count;
+    const struct postgres_batch shares[POSTGRES_WRITERS] = {{saves, split, keys, false},
+                                                            {saves + split, count - split, keys + split, false}};
+    for (struct postgres_writer *w = p->writers; !retry && w < p->writers + POSTGRES_WRITERS; w++) {
+        w->done = w->in_doubt = false; /* the outcome of an abandoned batch says nothing about this one */
+        w->settled = 0;
+        w->limit = UINT32_MAX;
     }
     int error;
     do
