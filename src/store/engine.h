@@ -116,13 +116,6 @@ struct store_range {
     const struct store_entry *after; /* a row of this capability that is due at from_ms, or NULL */
 };
 
-static inline bool store_id_is_like(const struct store_id *of, const struct store_id *like)
-{
-    return bytes_equal(of->capability, like->capability) &&
-           (like->module.data == NULL || bytes_equal(of->module, like->module)) &&
-           (like->id.data == NULL || bytes_equal(of->id, like->id));
-}
-
 static inline bool store_has_shard(const uint64_t *shards, uint16_t shard)
 {
     return shards == NULL || (shards[shard / 64] >> shard % 64 & 1) != 0;

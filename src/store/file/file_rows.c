@@ -23,7 +23,7 @@ struct file_rows {
 static bool file_rows_matches(const struct store_range *range, const struct store_entry *key)
 {
     return key->row.part == range->part && key->row.due_ms >= range->from_ms && key->row.due_ms <= range->until_ms &&
-           store_id_is_like(&key->of, &range->like) &&
+           store_id_matches(&key->of, &range->like) &&
            (range->after == NULL || store_compare_entries(key, range->after) > 0);
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
+#include "base/util/load.h"
 
 /* ---- Orders ---- */
 
@@ -149,8 +150,7 @@ static int memory_commit(void *context, struct store_save *batch, bool retry, st
 static void memory_deliver_generation(uint64_t generation, store_row_fn row, void *context)
 {
     uint8_t bytes[STORE_GENERATION_BYTES];
-    for (unsigned i = 0; i < sizeof bytes; i++)
-        bytes[i] = (uint8_t)(generation >> 8 * i);
+    store_le64(bytes, generation);
     row(context, &(struct store_row){.part = STORE_GENERATION, .name = {"", 0}, .value = {bytes, sizeof bytes}});
 }
 

@@ -209,7 +209,7 @@ int memory_list_rows(void *context, const struct store_range *range, struct stor
     pthread_mutex_lock(&memory->lock);
     for (const struct memory_process *p = memory_first_from(memory, &(struct store_id){.capability = capability});
          memory_is_of(p, capability); p = memory_next(p))
-        if (store_id_is_like(&p->of, &range->like))
+        if (store_id_matches(&p->of, &range->like))
             memory_add_due_rows(&found, p, range);
     memory_sort_entries(&found);
     for (size_t i = 0; i < found.count && !store_page_is_full(page); i++)

@@ -17,18 +17,13 @@ struct cli_edit {
     enum cli_letters_action action;
 };
 
-static int cli_edit_compare_bytes(mesh_bytes a, mesh_bytes b)
-{
-    return a.len != b.len ? (a.len > b.len) - (a.len < b.len) : memcmp(a.data, b.data, a.len);
-}
-
 static int cli_edit_compare(const void *a, const void *b)
 {
     const struct listed_letter *x = *(struct listed_letter *const *)a, *y = *(struct listed_letter *const *)b;
     int order = x->store == y->store ? 0 : x->store > y->store ? 1 : -1;
-    order = order != 0 ? order : cli_edit_compare_bytes(x->capability, y->capability);
-    order = order != 0 ? order : cli_edit_compare_bytes(x->module, y->module);
-    return order != 0 ? order : cli_edit_compare_bytes(x->id, y->id);
+    order = order != 0 ? order : bytes_compare(x->capability, y->capability);
+    order = order != 0 ? order : bytes_compare(x->module, y->module);
+    return order != 0 ? order : bytes_compare(x->id, y->id);
 }
 
 /* Sends an edit to the node that runs the process. If that is an older one, or has another store, the node that has

@@ -118,13 +118,6 @@ static void show_tables_print_list(const struct client *c, const struct show_tab
         printf("and %" PRIu64 " more, which mesh export includes\n", list->total - list->listed);
 }
 
-/* Prints the lists as text, each after a blank line. */
-static void show_tables_print(const struct client *c, struct show_tables *lists)
-{
-    show_tables_print_list(c, &lists->tags);
-    show_tables_print_list(c, &lists->tables);
-}
-
 /* Appends four cells for JSON: the tags, the tables, and the number of each. */
 static void show_tables_put_json(struct columns *row, struct show_tables *lists)
 {
@@ -377,8 +370,10 @@ static int cli_show_print(const struct client *c, const struct cli_show_process 
     client_print(c, t);
     if (!nests)
         show_tables_print_list(c, &fetches);
-    if (has_lists && !c->json)
-        show_tables_print(c, &lists);
+    if (has_lists && !c->json) {
+        show_tables_print_list(c, &lists.tags);
+        show_tables_print_list(c, &lists.tables);
+    }
     return rc == MESH_OK ? EXIT_DONE : client_fail(c, mesh_strerror(rc));
 }
 
