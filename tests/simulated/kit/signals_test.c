@@ -58,7 +58,7 @@ static int tally_apply(mesh_process *self, int *count, char operation)
     }
 }
 
-/* A message or an init_arg is a string of operations. */
+/* A message, an init_arg or an exit reason is a string of operations. */
 static int tally_run(mesh_process *self, void *state, mesh_term message)
 {
     mesh_bytes script = {0};
@@ -81,6 +81,11 @@ static int tally_info(mesh_process *self, void *state, mesh_term message)
     return mesh_match(message, "{:EXIT, ~p, :boom}", &exit_sender);
 }
 
+static void tally_terminate(mesh_process *self, void *state, mesh_term reason)
+{
+    (void)tally_run(self, state, reason);
+}
+
 static int tally_snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
     (void)self;
@@ -100,6 +105,7 @@ static mesh_module tally = {.size = sizeof tally,
                             .handle_call = tally_call,
                             .handle_cast = tally_run,
                             .handle_info = tally_info,
+                            .terminate = tally_terminate,
                             .snapshot = tally_snapshot,
                             .restore = tally_restore};
 static const mesh_capability_options one_shard = {.size = sizeof one_shard, .shards = 1};
@@ -190,6 +196,18 @@ static void a_trapped_exit_names_its_sender(void **state)
     assert_int_equal(exit_sender.number, partner.number);
 }
 
+static void terminate_can_call_after_an_exit_signal(void **state)
+{
+    (void)state;
+    assert_call("a", "p", "0");
+    const mesh_pid ending = partner;
+    assert_call("partner", "p", "0");
+    outcome = MESH_EINVAL;
+    assert_int_equal(mesh_exit(node, &ending, mesh_constant("\"g\"")), MESH_OK);
+    mesh_test_advance(WAIT_MS);
+    assert_int_equal(outcome, MESH_OK);
+}
+
 /* Adds a node that could take "c" over. */
 static void start_successor(void)
 {
@@ -247,8 +265,11 @@ static void a_request_to_end_runs_no_init(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a_passivated_link_interrupts_no_handler), TEST(a_crash_after_an_unlink_interrupts_no_handler),
-        TEST(a_trapped_exit_names_its_sender),         TEST(a_call_by_pid_behind_a_move_finds_no_process),
+        TEST(a_passivated_link_interrupts_no_handler),
+        TEST(a_crash_after_an_unlink_interrupts_no_handler),
+        TEST(a_trapped_exit_names_its_sender),
+        TEST(terminate_can_call_after_an_exit_signal),
+        TEST(a_call_by_pid_behind_a_move_finds_no_process),
         TEST(a_request_to_end_runs_no_init),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
