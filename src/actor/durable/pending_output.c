@@ -90,18 +90,22 @@ struct output_server_copy {
     char bytes[];
 };
 
-static void output_emit_server_cast(struct worker *w, struct pending_output *out, int outcome)
+static void output_send_server_cast(struct worker *w, const struct output_server_copy *s)
 {
-    struct output_server_copy *s = (struct output_server_copy *)out;
     struct runtime *rt = w->runtime;
     const struct signal cast = {.kind = MESSAGE_CAST, .term = s->to.message, .trace = s->to.trace};
-    uint64_t number;
-    if (outcome == MESH_OK && s->to.number != 0)
+    if (s->to.number != 0)
         (void)signal_push(rt, w, s->to.number, &cast);
-    else if (outcome == MESH_OK && rt->remote.call != NULL &&
+    else if (rt->remote.call != NULL &&
              signal_admit(rt, call_server_node(&s->to), cast.term.len, SEND_ACCEPTED) == MESH_OK)
-        (void)rt->remote.call(rt->remote.context, w, &s->to, s->from, NULL, &number);
-    free(s);
+        (void)rt->remote.call(rt->remote.context, w, &s->to, s->from, NULL, &(uint64_t){0});
+}
+
+static void output_emit_server_cast(struct worker *w, struct pending_output *out, int outcome)
+{
+    if (outcome == MESH_OK)
+        output_send_server_cast(w, (struct output_server_copy *)out);
+    free(out);
 }
 
 int output_server_cast(struct coroutine *c, const struct call_server *to)

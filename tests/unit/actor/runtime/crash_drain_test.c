@@ -234,12 +234,23 @@ static void crash_in_a_task(const char *text)
 
 enum { DEPOSITS = 50 };
 
-/* Replies before it crashes, so the reply is in the gate too. */
+static void send_in_every_way(mesh_process *self, mesh_term message)
+{
+    const mesh_request to = {.module = "Worker", .capability = "work", .id = mesh_id(self)};
+    mesh_pid pid;
+    mesh_self(self, &pid);
+    assert_int_equal(mesh_cast(node, &to), MESH_OK);
+    assert_int_equal(mesh_send(node, &pid, message), MESH_OK);
+    assert_int_equal(mesh_gen_cast(node, &(mesh_server){.pid = &pid}, message), MESH_OK);
+}
+
+/* Replies and sends before it crashes, so that output is in the gate too. */
 static int deposit(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
-    (void)self;
     while (atomic_load(&parked) == 0) /* until all calls are queued */
         sched_yield();
+    if (mesh_match(message, ":crash") == MESH_OK)
+        send_in_every_way(self, message);
     const int rc = mesh_replyf(from, "~i", ++*(int64_t *)state);
     if (mesh_match(message, ":crash") == MESH_OK)
         segfault();
