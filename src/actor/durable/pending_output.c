@@ -9,6 +9,7 @@
 #include "actor/runtime/call/call.h"
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/signals.h"
+#include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/routing/absent.h"
@@ -28,6 +29,13 @@ static const void *output_copy(char **at, const void *data, size_t len)
 static mesh_term output_copy_term(char **at, mesh_term term)
 {
     return (mesh_term){.data = output_copy(at, term.data, term.len), .len = term.len};
+}
+
+/* rc: the result of a send, which the handler can no longer get. */
+static void output_count_drop(struct worker *w, int rc)
+{
+    if (rc != MESH_OK && rc != MESH_ENOPROCESS)
+        stats_note(w->runtime, w, CLASS_UNLISTED, COUNT_DROPPED);
 }
 
 /* ---- Casts ---- */
@@ -95,7 +103,7 @@ static void output_send_server_cast(struct worker *w, const struct output_server
     struct runtime *rt = w->runtime;
     const struct signal cast = {.kind = MESSAGE_CAST, .term = s->to.message, .trace = s->to.trace};
     if (s->to.number != 0)
-        (void)signal_push(rt, w, s->to.number, &cast);
+        output_count_drop(w, signal_push(rt, w, s->to.number, &cast));
     else if (rt->remote.call != NULL &&
              signal_admit(rt, call_server_node(&s->to), cast.term.len, SEND_ACCEPTED) == MESH_OK)
         (void)rt->remote.call(rt->remote.context, w, &s->to, s->from, NULL, &(uint64_t){0});
@@ -146,7 +154,7 @@ static void output_emit_signal(struct worker *w, struct pending_output *out, int
     struct output_signal_copy *s = (struct output_signal_copy *)out;
     const enum send_rank rank = s->signal.kind == MESSAGE_INFO ? SEND_ACCEPTED : SEND_FORCED;
     if (outcome == MESH_OK && signal_admit(w->runtime, mesh_str(s->pid.node), s->signal.term.len, rank) == MESH_OK)
-        (void)signal_push_to_pid(w->runtime, w, &s->pid, &s->signal);
+        output_count_drop(w, signal_push_to_pid(w->runtime, w, &s->pid, &s->signal));
     free(s);
 }
 

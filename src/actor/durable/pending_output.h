@@ -1,5 +1,6 @@
 /* Pending output of a durable process: its casts and signals are copied into its gate (gate.h), and sent when their
- * step is saved. They are dropped silently if the receiver is gone by then, and with a count if its link is full.
+ * step is saved. They are dropped silently if the receiver is gone by then, and with a count if its mailbox or link is
+ * full.
  *
  * The process's handler calls these functions, in a step. It may be an overrunning handler. */
 #ifndef ACTOR_DURABLE_PENDING_OUTPUT_H

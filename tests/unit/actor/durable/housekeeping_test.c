@@ -517,6 +517,28 @@ static void waiting_calls_are_limited(void **state)
     end();
 }
 
+static void overfill_own_mailbox(mesh_process *self)
+{
+    const mesh_term nil = mesh_constant("nil");
+    mesh_pid pid;
+    mesh_self(self, &pid);
+    for (uint32_t i = 0; i <= node->runtime.options.max_mailbox; i++)
+        assert_int_equal(mesh_send(node, &pid, nil), MESH_OK);
+    assert_int_equal(mesh_gen_cast(node, &(mesh_server){.pid = &pid}, nil), MESH_OK);
+}
+
+static void output_that_meets_a_full_mailbox_is_counted(void **state)
+{
+    (void)state;
+    begin(FAKE_FILE, KEY_MS);
+    act = overfill_own_mailbox;
+    assert_int_equal(call(1, ":act").error, MESH_OK);
+    const uint64_t dropped = read_stats().dropped;
+    assert_int_equal(times_reached(node, "max_mailbox"), 2);
+    end();
+    assert_int_equal(dropped, 2);
+}
+
 /* ---- Expiry ---- */
 
 enum presence { RUNNING, PASSIVATED, FORGOTTEN, PRESENCES };
@@ -820,6 +842,7 @@ int main(void)
         cmocka_unit_test(reminders_and_posts_are_limited),
         cmocka_unit_test(a_message_waits_if_dead_letters_are_at_their_limit),
         cmocka_unit_test(waiting_calls_are_limited),
+        cmocka_unit_test(output_that_meets_a_full_mailbox_is_counted),
         cmocka_unit_test(expired_keys_are_deleted_while_the_node_runs),
         cmocka_unit_test(keys_expire_after_a_step_back_of_the_clock),
         cmocka_unit_test(keys_expire_after_an_outage_of_the_store),
