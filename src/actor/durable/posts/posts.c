@@ -613,12 +613,14 @@ static enum fate posts_complete_head(struct coroutine *c, struct message *m, str
     } else if (m->from == POSTS_NONCE || must_release) {
         advanced = posts_end_phase(c, m, queue, *v) == MESH_OK;
     } else if (is_final) {
+        posts_send_ready(c);
         return posts_return(c, m, queue, v);
     } else if (m->from == POSTS_COMPLETED) {
         advanced = posts_end_delivery(c, m, queue, v->payload.len + v->init_arg.len) == MESH_OK;
     }
     if (!advanced)
         posts_fail(c, m, queue, v);
+    posts_send_ready(c);
     message_unref(c->self.runtime, c->worker, m);
     return ACTOR_KEPT;
 }

@@ -539,6 +539,38 @@ static void output_that_meets_a_full_mailbox_is_counted(void **state)
     assert_int_equal(dropped, 2);
 }
 
+enum { RECEIVERS = 300 }; /* more than POSTS_IN_FLIGHT_MAX */
+
+static int postpone_post(mesh_process *self, void *state, mesh_term message)
+{
+    (void)state, (void)message;
+    fired++;
+    return mesh_retry_after(self, HOUR_MS);
+}
+
+static void post_to_many(mesh_process *self)
+{
+    for (int i = 0; i < RECEIVERS; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%d", i);
+        const mesh_request to = {.capability = "shop", .module = "Till", .id = mesh_str(id)};
+        assert_int_equal(mesh_post(self, &to), MESH_OK);
+    }
+}
+
+static void postponed_posts_do_not_delay_those_to_other_receivers(void **state)
+{
+    (void)state;
+    till.handle_cast = postpone_post;
+    begin(FAKE_FILE, KEY_MS);
+    till.handle_cast = NULL;
+    act = post_to_many;
+    assert_int_equal(call(1, ":act").error, MESH_OK);
+    mesh_test_advance(1000);
+    end();
+    assert_int_equal(fired, RECEIVERS);
+}
+
 /* ---- Expiry ---- */
 
 enum presence { RUNNING, PASSIVATED, FORGOTTEN, PRESENCES };
@@ -843,6 +875,7 @@ int main(void)
         cmocka_unit_test(a_message_waits_if_dead_letters_are_at_their_limit),
         cmocka_unit_test(waiting_calls_are_limited),
         cmocka_unit_test(output_that_meets_a_full_mailbox_is_counted),
+        cmocka_unit_test(postponed_posts_do_not_delay_those_to_other_receivers),
         cmocka_unit_test(expired_keys_are_deleted_while_the_node_runs),
         cmocka_unit_test(keys_expire_after_a_step_back_of_the_clock),
         cmocka_unit_test(keys_expire_after_an_outage_of_the_store),
