@@ -159,7 +159,7 @@ static enum fate durable_handle(struct coroutine *c, struct actor *a, struct mes
     if (m->kind == MESSAGE_EDIT)
         return letter_edits_handle(c, m);
     if (m->kind == MESSAGE_ANSWER)
-        return keys_handle_reply(rt, c, a, m);
+        return keys_handle_reply(c, m);
     return m->kind == MESSAGE_POSTS ? posts_handle_event(rt, c, m) : agenda_handle(c->step, m);
 }
 
@@ -207,10 +207,10 @@ static bool durable_flush(struct coroutine *c, struct actor *a)
 
 static void durable_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m)
 {
-    if (m->kind == MESSAGE_ANSWER)
-        keys_refuse(rt, w, m->done_context);
-    else
+    if (m->kind != MESSAGE_ANSWER)
         release_refuse(rt, w, class, m);
+    else if (m->done_context != NULL)
+        keys_refuse(rt, w, m->done_context);
 }
 
 /* ---- The node ---- */

@@ -152,9 +152,12 @@ void gate_reply(struct runtime *rt, struct worker *w, struct message *m)
         c->self.requests.notes |= NOTED_REFUSAL;
     m->gated = false;
     m->item.deliver = gate_emit_reply;
-    if (m->error != MESH_OK && m->client)
-        keys_count_failure(g, m);
     spin_lock(&g->lock);
+    if (m->once == MESSAGE_ONCE_DEFERRED && m->error != MESH_OK) {
+        spin_unlock(&g->lock);
+        keys_forward_failure(g, w, m);
+        spin_lock(&g->lock);
+    }
     const bool keyed = m->once == MESSAGE_ONCE_DEFERRED && m->error == MESH_OK;
     if (keyed || !g->running || m->gate_step != g->step)
         m->gate_step = 0; /* deferred: the step that handled the call may be saved */

@@ -311,7 +311,7 @@ static int keys_end(struct coroutine *c, struct message *m)
     if (has_reply && m->client)
         keys_count_outcome(g, call.payload, is_refusal);
     if (!has_reply)
-        keys_waiters_add_first(&g->keys->waiters, c->worker, keys_hash(g, call.bare), keys_expiry_ms(g), m);
+        keys_waiters_add_first(&g->keys->waiters, c->worker, keys_hash(g, call.bare), keys_expiry_ms(g));
     return keys_put(g, &call, has_reply && m->error == MESH_OK ? payload_term(&m->reply) : (mesh_term){0},
                     actor_is_tentative(c->self.actor));
 }
@@ -336,36 +336,42 @@ enum fate keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a,
 void keys_store_reply(struct gate *g, struct worker *w, struct message *m)
 {
     struct keys_call call;
-    const mesh_term reply = payload_term(&m->reply);
+    mesh_term reply = payload_term(&m->reply);
     const bool is_tentative =
         m->once == MESSAGE_ONCE_KEY /* a failed step */ && actor_is_tentative(worker_running(w)->self.actor);
-    if (keys_decode(m, &call) && keys_put(g, &call, reply, is_tentative) == MESH_OK) {
-        if (m->client)
-            keys_count_outcome(g, call.payload, keys_is_refusal(m));
-        keys_waiters_reply(&g->keys->waiters, g->runtime, w, keys_hash(g, call.bare), reply);
+    if (!keys_decode(m, &call))
         return;
+    if (keys_put(g, &call, reply, is_tentative) != MESH_OK) {
+        payload_drop(&m->reply);
+        m->error = MESH_ENOREPLY; /* a reply that is not stored could not be repeated */
+        reply = (mesh_term){0};
+    } else if (m->client) {
+        keys_count_outcome(g, call.payload, keys_is_refusal(m));
     }
-    payload_drop(&m->reply);
-    m->error = MESH_ENOREPLY; /* a reply that is not stored could not be repeated */
+    keys_waiters_reply(&g->keys->waiters, g->runtime, w, keys_hash(g, call.bare), reply);
 }
 
-void keys_count_failure(struct gate *g, const struct message *m)
+void keys_forward_failure(struct gate *g, struct worker *w, const struct message *m)
 {
     struct keys_call call;
-    spin_lock(&g->lock);
-    const bool is_stored = m->once == MESSAGE_ONCE_DEFERRED;
-    spin_unlock(&g->lock);
-    if (is_stored && keys_decode(m, &call))
+    if (!keys_decode_body(m, &call))
+        return;
+    if (m->client)
         keys_count_outcome(g, call.payload, true);
+    (void)signal_push(g->runtime, w, m->pid, &(struct signal){.kind = MESSAGE_ANSWER, .ref = keys_hash(g, call.bare)});
 }
 
-enum fate keys_handle_reply(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
+enum fate keys_handle_reply(struct coroutine *c, struct message *m)
 {
+    struct gate *g = c->step->gate;
     struct message *call = m->done_context;
-    (void)a;
-    gate_add_reply(c->step->gate, call);
-    keys_store_reply(c->step->gate, c->worker, call);
-    message_unref(rt, c->worker, m);
+    if (call != NULL) {
+        gate_add_reply(g, call);
+        keys_store_reply(g, c->worker, call);
+    } else {
+        keys_waiters_reply(&g->keys->waiters, g->runtime, c->worker, m->ref, (mesh_term){0});
+    }
+    message_unref(g->runtime, c->worker, m);
     return ACTOR_KEPT;
 }
 

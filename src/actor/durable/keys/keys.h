@@ -80,14 +80,15 @@ void keys_free(struct keys *keys);
 /* Handles m, a call with a key: runs the handler or repeats the stored reply. */
 enum fate keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
-/* Handles m, a MESSAGE_ANSWER from keys_forward_reply. Returns true. */
-enum fate keys_handle_reply(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
+/* Handles m, a MESSAGE_ANSWER from keys_forward_reply or keys_forward_failure. */
+enum fate keys_handle_reply(struct coroutine *c, struct message *m);
 
 /* Stores the deferred reply in m with its key, as part of the running step, and answers the waiting repeats. */
 void keys_store_reply(struct gate *g, struct worker *w, struct message *m);
 
-/* Counts a client's failed call as a stored refusal if it was deferred, since its key stays. Any thread. */
-void keys_count_failure(struct gate *g, const struct message *m);
+/* Makes the process fail the repeats of m, a deferred call that has failed. That of a client counts as a stored
+ * refusal, since its key stays. Any thread. */
+void keys_forward_failure(struct gate *g, struct worker *w, const struct message *m);
 
 /* Passes a deferred reply from outside the process to the process, which stores it. w: the running worker or NULL. */
 void keys_forward_reply(struct runtime *rt, struct worker *w, struct message *m);

@@ -25,7 +25,6 @@ struct keys_repeat {
 
 struct keys_awaited {
     struct hash_node hashed;
-    mesh_from first;
     uint64_t due_ms;
     struct keys_repeat *repeats;
 };
@@ -93,7 +92,7 @@ static void keys_prune(struct keys_waiters *waiters, struct worker *w, bool full
         struct keys_awaited *key = container_of(n, struct keys_awaited, hashed);
         next = hash_table_iterate(&waiters->keys, n);
         keys_prune_repeats(waiters, w, key, now_ns);
-        if (key->repeats == NULL && (!keys_is_open(key->first) || key->due_ms <= now_ms))
+        if (key->repeats == NULL && key->due_ms <= now_ms)
             keys_remove_awaited(waiters, key);
     }
     hash_table_shrink(&waiters->keys);
@@ -110,8 +109,7 @@ bool keys_waiters_have_room(struct keys_waiters *waiters, struct worker *w)
     return waiters->keys.count < keys_waiters_max;
 }
 
-void keys_waiters_add_first(struct keys_waiters *waiters, struct worker *w, uint64_t key, uint64_t due_ms,
-                            struct message *m)
+void keys_waiters_add_first(struct keys_waiters *waiters, struct worker *w, uint64_t key, uint64_t due_ms)
 {
     keys_prune(waiters, w, false);
     struct keys_awaited *awaited = keys_find_awaited(waiters, key); /* if the key has expired, and is used again */
@@ -120,7 +118,6 @@ void keys_waiters_add_first(struct keys_waiters *waiters, struct worker *w, uint
         awaited->hashed.hash = key;
         hash_table_must_add(&waiters->keys, &awaited->hashed);
     }
-    awaited->first = (mesh_from){m, ticket_value(m)};
     awaited->due_ms = due_ms;
 }
 
@@ -128,7 +125,7 @@ int keys_waiters_add_repeat(struct keys_waiters *waiters, struct worker *w, uint
 {
     keys_prune(waiters, w, waiters->repeats >= keys_waiters_max);
     struct keys_awaited *awaited = keys_find_awaited(waiters, key);
-    if (awaited == NULL || !keys_is_open(awaited->first))
+    if (awaited == NULL)
         return MESH_ENOREPLY;
     if (waiters->repeats >= keys_waiters_max)
         return MESH_EBUSY;
@@ -147,8 +144,12 @@ void keys_waiters_reply(struct keys_waiters *waiters, struct runtime *rt, struct
     struct keys_awaited *awaited = keys_find_awaited(waiters, key);
     if (awaited == NULL)
         return;
-    for (const struct keys_repeat *repeat = awaited->repeats; repeat != NULL; repeat = repeat->next)
-        ticket_answer_on(rt, w, repeat->from, reply);
+    for (const struct keys_repeat *repeat = awaited->repeats; repeat != NULL; repeat = repeat->next) {
+        if (reply.data != NULL)
+            ticket_answer_on(rt, w, repeat->from, reply);
+        else if (keys_is_open(repeat->from))
+            ticket_fail(rt, w, repeat->from.call, MESH_ENOREPLY, reply);
+    }
     keys_remove_awaited(waiters, awaited);
     hash_table_shrink(&waiters->keys);
 }

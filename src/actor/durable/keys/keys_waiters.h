@@ -31,14 +31,14 @@ void keys_waiters_fini(struct keys_waiters *waiters);
 /* Whether another first call may be added. w: the running worker, as below. */
 bool keys_waiters_have_room(struct keys_waiters *waiters, struct worker *w);
 
-/* Adds m, whose handler has deferred its reply. due_ms: when its key expires. */
-void keys_waiters_add_first(struct keys_waiters *waiters, struct worker *w, uint64_t key, uint64_t due_ms,
-                            struct message *m);
+/* Adds a key whose first call has a deferred reply. due_ms: when it expires. */
+void keys_waiters_add_first(struct keys_waiters *waiters, struct worker *w, uint64_t key, uint64_t due_ms);
 
 /* Adds m, a repeat. MESH_ENOREPLY: the first call can get no reply. MESH_EBUSY: the limit is reached. MESH_ENOMEM. */
 int keys_waiters_add_repeat(struct keys_waiters *waiters, struct worker *w, uint64_t key, struct message *m);
 
-/* Sends the reply to the repeats of a key, and removes the key. w may be NULL. */
+/* Sends the reply to the repeats of a key, and removes the key. reply.data NULL: they get MESH_ENOREPLY. w may be NULL.
+ */
 void keys_waiters_reply(struct keys_waiters *waiters, struct runtime *rt, struct worker *w, uint64_t key,
                         mesh_term reply);
 

@@ -571,6 +571,36 @@ static void postponed_posts_do_not_delay_those_to_other_receivers(void **state)
     assert_int_equal(fired, RECEIVERS);
 }
 
+static void a_repeat_that_is_queued_before_the_deferred_reply_gets_it(void **state)
+{
+    struct outcome first, repeat;
+    (void)state;
+    begin(FAKE_FILE, KEY_MS);
+    call_async(1, ":defer", &first);
+    send_call(1, ":defer", &repeat);
+    assert_int_equal(mesh_replyf(deferred[0], "5"), MESH_OK);
+    mesh_test_settle();
+    end();
+    assert_int_equal(first.number, 5);
+    assert_int_equal(repeat.error, MESH_OK);
+    assert_int_equal(repeat.number, 5);
+}
+
+static void waiting_repeats_fail_when_the_first_call_is_dropped(void **state)
+{
+    struct outcome first, repeat;
+    (void)state;
+    begin(FAKE_FILE, KEY_MS);
+    call_async(1, ":defer", &first);
+    call_async(1, ":defer", &repeat);
+    assert_int_equal(mesh_from_drop(deferred[0]), MESH_OK);
+    mesh_test_advance(6000);
+    assert_int_equal(call(1, ":defer").error, MESH_ENOREPLY);
+    end();
+    assert_int_equal(first.error, MESH_ENOREPLY);
+    assert_int_equal(repeat.error, MESH_ENOREPLY);
+}
+
 /* ---- Expiry ---- */
 
 enum presence { RUNNING, PASSIVATED, FORGOTTEN, PRESENCES };
@@ -876,6 +906,8 @@ int main(void)
         cmocka_unit_test(waiting_calls_are_limited),
         cmocka_unit_test(output_that_meets_a_full_mailbox_is_counted),
         cmocka_unit_test(postponed_posts_do_not_delay_those_to_other_receivers),
+        cmocka_unit_test(a_repeat_that_is_queued_before_the_deferred_reply_gets_it),
+        cmocka_unit_test(waiting_repeats_fail_when_the_first_call_is_dropped),
         cmocka_unit_test(expired_keys_are_deleted_while_the_node_runs),
         cmocka_unit_test(keys_expire_after_a_step_back_of_the_clock),
         cmocka_unit_test(keys_expire_after_an_outage_of_the_store),
