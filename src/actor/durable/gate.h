@@ -103,10 +103,12 @@ struct gate {
     struct keys *keys;                     /* idempotency keys, or NULL. Owner only */
     mesh_bytes dormant_state;              /* owned: the loaded state, until the module starts. Owner only */
     struct store_version loaded;           /* when the activation began. Owner only */
-    uint64_t round_ns,
-        round_posts_ns;  /* when the round of posts began, and their time in it: posts_receive.c. Owner only */
-    struct list in_node; /* in durable->gates, in the test kit */
-    char names[];        /* capability, module and id */
+    uint64_t receivers;                    /* of the output of finished steps: pending_output.c. Owner only */
+    uint64_t current_receivers;            /* the same for the running step */
+    uint64_t round_ns;                     /* when the round of posts began: posts_receive.c. Owner only */
+    uint64_t round_posts_ns;               /* the time of the posts in that round. Owner only */
+    struct list in_node;                   /* in durable->gates, in the test kit */
+    char names[];                          /* capability, module and id */
 };
 
 /* The result of a step. */

@@ -247,6 +247,8 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     const bool start = g->queued_save != NULL && g->active_save == NULL;
     if (start)
         gate_start_save(g);
+    g->receivers = (start && !g->emit_scheduled ? 0 : g->receivers) | g->current_receivers;
+    g->current_receivers = 0;
     g->running = step->partial;
     atomic_store_explicit(&g->has_sent, false, memory_order_relaxed);
     spin_unlock(&g->lock);

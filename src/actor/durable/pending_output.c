@@ -7,6 +7,7 @@
 #include "actor/durable/gate.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/call.h"
+#include "actor/runtime/call/dispatch.h"
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/metrics/stats.h"
@@ -15,6 +16,7 @@
 #include "actor/runtime/routing/absent.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "base/util/siphash.h"
 
 /* Copies bytes to *at and advances it. Returns the copy, or NULL if data is NULL. */
 static const void *output_copy(char **at, const void *data, size_t len)
@@ -36,6 +38,40 @@ static void output_count_drop(struct worker *w, int rc)
 {
     if (rc != MESH_OK && rc != MESH_ENOPROCESS)
         stats_note(w->runtime, w, CLASS_UNLISTED, COUNT_DROPPED);
+}
+
+/* ---- Receivers ----
+ *
+ * A gate has the receivers of its output in a Bloom filter of one word. So a call to any other process seldom waits for
+ * a commit, and the steps that make such calls still share theirs. */
+
+static uint64_t output_receiver_bits(uint64_t seed, mesh_bytes name)
+{
+    const uint64_t hash = siphash13((struct siphash_key){seed, 0}, name.data, name.len);
+    return UINT64_C(1) << hash % 64 | UINT64_C(1) << hash / 64 % 64;
+}
+
+static uint64_t output_id_bits(const mesh_request *to)
+{
+    return output_receiver_bits(output_receiver_bits(0, mesh_str(to->module)), to->id);
+}
+
+static uint64_t output_server_bits(const struct call_server *to)
+{
+    return to->pid != NULL ? output_receiver_bits(to->pid->number, mesh_str("")) : output_receiver_bits(0, to->name);
+}
+
+bool output_may_precede(const struct gate *g, const struct dispatch *call)
+{
+    const uint64_t bits = call->request != NULL ? output_id_bits(call->request) : output_server_bits(call->server);
+    return (g->receivers & bits) == bits;
+}
+
+static void output_add(struct gate *g, struct pending_output *out, size_t bytes, uint64_t receiver_bits)
+{
+    g->has_effect = true;
+    g->current_receivers |= receiver_bits;
+    gate_add_output(g, out, bytes);
 }
 
 /* ---- Casts ---- */
@@ -82,8 +118,7 @@ int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const
     cast->request.id.data = output_copy(&at, request->id.data, request->id.len);
     cast->request.payload = output_copy_term(&at, request->payload);
     cast->request.init_arg = output_copy_term(&at, request->init_arg);
-    c->step->gate->has_effect = true;
-    gate_add_output(c->step->gate, &cast->output, bytes);
+    output_add(c->step->gate, &cast->output, bytes, output_id_bits(request));
     return MESH_OK;
 }
 
@@ -135,8 +170,7 @@ int output_server_cast(struct coroutine *c, const struct call_server *to)
     s->to.name.data = output_copy(&at, to->name.data, to->name.len);
     s->to.node.data = output_copy(&at, to->node.data, to->node.len);
     s->to.message = output_copy_term(&at, to->message);
-    c->step->gate->has_effect = true;
-    gate_add_output(c->step->gate, &s->output, bytes);
+    output_add(c->step->gate, &s->output, bytes, output_server_bits(to));
     return MESH_OK;
 }
 
@@ -170,7 +204,6 @@ int output_signal(struct coroutine *c, const mesh_pid *pid, const struct signal 
     s->signal = *signal;
     s->signal.from = actor_number(c->self.actor);
     s->signal.term = output_copy_term(&at, signal->term);
-    c->step->gate->has_effect = true;
-    gate_add_output(c->step->gate, &s->output, bytes);
+    output_add(c->step->gate, &s->output, bytes, output_server_bits(&(struct call_server){.pid = pid}));
     return MESH_OK;
 }

@@ -10,6 +10,8 @@
 
 struct call_server;
 struct coroutine;
+struct dispatch;
+struct gate;
 struct runtime;
 struct signal;
 struct worker;
@@ -22,5 +24,8 @@ int output_server_cast(struct coroutine *c, const struct call_server *to);
 
 /* Implements mesh_send and mesh_exit, to a local or remote pid. Errors: MESH_ENOMEM. */
 int output_signal(struct coroutine *c, const mesh_pid *pid, const struct signal *signal);
+
+/* Whether a finished step may have unsent output for the receiver of a call, which must then wait for it. */
+bool output_may_precede(const struct gate *g, const struct dispatch *call);
 
 #endif

@@ -8,6 +8,7 @@
 #include "actor/durable/delivery/notes.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/keys/keys.h"
+#include "actor/durable/pending_output.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/retry.h"
 #include "actor/durable/savepoint.h"
@@ -215,16 +216,11 @@ int step_end(struct step *s)
     return MESH_OK;
 }
 
-void step_on_suspend(struct worker *w, struct coroutine *c, bool flush)
+/* Saves what the handler has done so far. */
+static void step_split(struct step *s)
 {
-    struct step *s = c->step;
+    struct coroutine *c = s->coroutine;
     struct undo *undo = s->undo;
-    if (s->phase == STEP_LOADING)
-        return;
-    retry_forbid(c);
-    if (s->phase != STEP_OPEN || !s->may_split || s->void_error != MESH_OK || c->self.requests.roll_back ||
-        !atomic_load_explicit(&s->gate->has_sent, memory_order_relaxed))
-        return;
     assert(!callback_is_start(&c->self));
     const uint64_t version = s->gate->version.count;
     if (step_save_state(s, true) == MESH_OK) {
@@ -236,6 +232,20 @@ void step_on_suspend(struct worker *w, struct coroutine *c, bool flush)
     s->reason = (mesh_term){0};                       /* only the snapshot at the handler's end can fail the step */
     if (c->self.requests.access == ACCESS_UNDECLARED) /* it may yet undo a change that is saved now */
         c->self.requests.access = ACCESS_WRITES;
-    if (flush)
+}
+
+void step_on_suspend(struct worker *w, struct coroutine *c, const struct dispatch *call)
+{
+    struct step *s = c->step;
+    if (s->phase == STEP_LOADING)
+        return;
+    retry_forbid(c);
+    const bool splits = s->phase == STEP_OPEN && s->may_split && s->void_error == MESH_OK &&
+                        !c->self.requests.roll_back && atomic_load_explicit(&s->gate->has_sent, memory_order_relaxed);
+    if (splits)
+        step_split(s);
+    if (call != NULL && (splits || output_may_precede(s->gate, call))) {
         gate_wait(s->gate, w, c);
+        s->gate->receivers = 0;
+    }
 }

@@ -28,6 +28,8 @@
 #include "actor/runtime/running_step.h"
 #include "actor/runtime/scheduler/coroutine.h"
 
+struct dispatch;
+
 /* Opens *s for the message m of the process on c, which has a gate. *begun must live as long. False: the activation is
  * stale, and the step must fail with STEP_STALE. */
 bool step_open(struct step *s, struct savepoint *begun, struct coroutine *c, struct message *m);
@@ -49,7 +51,7 @@ void step_delete_empty(struct step *s);
 /* Implement state_ops.digest, has_changed and on_suspend. */
 struct step_digest step_take_digest(struct step *s);
 bool step_has_changed(struct step *s, const struct step_digest *before);
-void step_on_suspend(struct worker *w, struct coroutine *c, bool flush);
+void step_on_suspend(struct worker *w, struct coroutine *c, const struct dispatch *call);
 
 /* Passes the step's changes to the store, and closes it. After an error, step_fail must follow. */
 int step_end(struct step *s);

@@ -24,6 +24,7 @@ struct actor;
 struct call_server;
 struct class;
 struct coroutine;
+struct dispatch;
 struct gate;
 struct message;
 struct process_ending;
@@ -92,8 +93,8 @@ struct state_ops {
     /* Run as user code before and after a handler, on a node that checks its handlers: durable/step_digest.c. */
     struct step_digest (*digest)(struct step *s);
     bool (*has_changed)(struct step *s, const struct step_digest *before);
-    /* The handler is about to suspend. flush: its output so far must be sent first. */
-    void (*on_suspend)(struct worker *w, struct coroutine *c, bool flush);
+    /* The handler is about to suspend. call: the call that it makes, which must not overtake its output; or NULL. */
+    void (*on_suspend)(struct worker *w, struct coroutine *c, const struct dispatch *call);
     /* The handler has an effect that a refused save cannot undo. */
     void (*on_effect)(const struct coroutine *c);
     /* The user code sends a message, whether or not it has a receiver. */

@@ -143,7 +143,7 @@ static ON_PATH int call_make(struct runtime *rt, struct worker *w, struct corout
     if (__builtin_expect(call_must_stop(rt, c), 0))
         return MESH_ESTOPPING;
     if (__builtin_expect(c->step != NULL, 0))
-        coroutine_step_ops(c)->on_suspend(w, c, true);
+        coroutine_step_ops(c)->on_suspend(w, c, d);
     if (!coroutine_reserve(w)) {
         limit_reached(rt->limits, LIMIT_SUSPENDED);
         return MESH_ESUSPENDED;

@@ -8,12 +8,13 @@
 #include <mesh_test.h>
 
 static const mesh_request office = {.capability = "c", .module = "Office", .id = {"o", 1}};
+static const mesh_request other_office = {.capability = "c", .module = "Office", .id = {"p", 1}};
 
 static struct {
     mesh_node *node;
     const char *start; /* the script of init and restore */
-    mesh_pid ended;
-    int casts;
+    mesh_pid ended, office;
+    int casts, casts_at_call;
 } t;
 
 static void do_nothing(void *arg)
@@ -43,9 +44,12 @@ static int send_to_nobody(mesh_process *self, char how)
     }
 }
 
-/* '+' counts, 'c' casts, '?' calls, 'b' blocks and '!' fails. Capitals are those of send_to_nobody. */
+/* '+' counts, 'c' casts, '?' calls, 'b' blocks and '!' fails. By pid, 'g' casts, 's' sends and 'q' calls. 'o' casts to
+ * another id. Capitals are those of send_to_nobody. */
 static int run_script(mesh_process *self, int64_t *count, mesh_bytes script)
 {
+    const mesh_server server = mesh_server_pid(&t.office);
+    const mesh_term nil = mesh_constant("nil");
     for (size_t i = 0; i < script.len; i++) {
         const char operation = ((const char *)script.data)[i];
         mesh_result result;
@@ -57,6 +61,14 @@ static int run_script(mesh_process *self, int64_t *count, mesh_bytes script)
             assert_int_equal(mesh_cast(t.node, &office), MESH_OK);
         else if (operation == '?')
             assert_int_equal(mesh_call(t.node, &office, &result), MESH_OK);
+        else if (operation == 'g')
+            assert_int_equal(mesh_gen_cast(t.node, &server, nil), MESH_OK);
+        else if (operation == 's')
+            assert_int_equal(mesh_send(t.node, &t.office, nil), MESH_OK);
+        else if (operation == 'q')
+            assert_int_equal(mesh_gen_call(t.node, &server, nil, 0, &result), MESH_OK);
+        else if (operation == 'o')
+            assert_int_equal(mesh_cast(t.node, &other_office), MESH_OK);
         else if (operation == 'b')
             assert_int_equal(mesh_blocking(t.node, do_nothing, NULL), MESH_OK);
         else
@@ -83,7 +95,9 @@ static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_te
 
 static int office_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
-    (void)self, (void)state;
+    (void)state;
+    mesh_self(self, &t.office);
+    t.casts_at_call = t.casts;
     return mesh_reply(from, message);
 }
 
@@ -107,8 +121,11 @@ static const mesh_module counter_module = {.size = sizeof(mesh_module),
                                            .handle_call = counter_call,
                                            .durable = true,
                                            .idle_timeout_ms = 1000};
-static const mesh_module office_module = {
-    .size = sizeof(mesh_module), .name = "Office", .handle_call = office_call, .handle_cast = office_cast};
+static const mesh_module office_module = {.size = sizeof(mesh_module),
+                                          .name = "Office",
+                                          .handle_call = office_call,
+                                          .handle_cast = office_cast,
+                                          .handle_info = office_cast};
 
 static void no_log(void *context, const mesh_log_event *event)
 {
@@ -194,6 +211,36 @@ static void the_first_use_of_a_scope_does_not_split_a_step(void **state)
     assert_string_equal(activate("", ""), "0");
 }
 
+static void expect_success(void *context, int error, const mesh_result *result)
+{
+    (void)context, (void)result;
+    assert_int_equal(error, MESH_OK);
+}
+
+/* Runs two steps in a row, and returns the number of casts that were handled before the call of the second. */
+static int count_casts_before(const char *first, const char *second)
+{
+    const mesh_request counter = {.capability = "c", .module = "Counter", .id = {"x", 1}};
+    (void)activate("", "?");
+    t.casts = 0;
+    assert_int_equal(mesh_call_asyncf(t.node, &counter, expect_success, NULL, "~s", first), MESH_OK);
+    assert_int_equal(mesh_call_asyncf(t.node, &counter, expect_success, NULL, "~s", second), MESH_OK);
+    mesh_test_advance(100);
+    assert_int_equal(t.casts, 1);
+    return t.casts_at_call;
+}
+
+static void a_call_follows_what_earlier_steps_have_sent_to_its_receiver(void **state)
+{
+    (void)state;
+    assert_int_equal(count_casts_before("+", "+c?"), 1);
+    assert_int_equal(count_casts_before("+o", "?"), 0); /* it waits for no other */
+    assert_int_equal(count_casts_before("+c", "?"), 1);
+    assert_int_equal(count_casts_before("+", "+cb?"), 1);
+    assert_int_equal(count_casts_before("+g", "q"), 1);
+    assert_int_equal(count_casts_before("+s", "q"), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -201,6 +248,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_unfinished_start_is_not_saved, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_message_to_nobody_splits_a_step_like_any_other, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_first_use_of_a_scope_does_not_split_a_step, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_call_follows_what_earlier_steps_have_sent_to_its_receiver, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
