@@ -389,8 +389,7 @@ int rows_drop_outdated(struct rows *rows, uint32_t *orphans)
     return rc;
 }
 
-/* evicted may be NULL. */
-static void rows_evict_part(struct rows *rows, enum store_part part, store_row_fn evicted, void *context)
+void rows_evict(struct rows *rows, enum store_part part, store_row_fn evicted, void *context)
 {
     for (struct hash_node *next, *n = hash_table_iterate(&rows->table[part], NULL); n != NULL; n = next) {
         struct rows_entry *k = container_of(n, struct rows_entry, hashed);
@@ -405,16 +404,6 @@ static void rows_evict_part(struct rows *rows, enum store_part part, store_row_f
     }
     rows_shrink(rows, part);
     rows_forget_looked_up(rows, part, (mesh_bytes){0});
-}
-
-void rows_evict(struct rows *rows, enum store_part part)
-{
-    rows_evict_part(rows, part, NULL, NULL);
-}
-
-void rows_evict_keys(struct rows *rows, store_row_fn evicted, void *context)
-{
-    rows_evict_part(rows, STORE_KEY, evicted, context);
 }
 
 mesh_bytes rows_note_looked_up(struct rows *rows, enum store_part part, mesh_bytes name)
@@ -437,7 +426,7 @@ void rows_forget_looked_up(struct rows *rows, enum store_part part, mesh_bytes n
     if (k != NULL)
         rows_uncache(rows->looked_up, k);
     else if (name.data == NULL && rows->looked_up != NULL)
-        rows_evict(rows->looked_up, part);
+        rows_evict(rows->looked_up, part, NULL, NULL);
 }
 
 bool rows_is_of_step(const struct rows *rows, const struct store_row *row)

@@ -122,11 +122,9 @@ int rows_drop_uncached(struct rows *rows, enum store_part part, mesh_bytes name)
 /* Releases the memory that a part's table no longer needs. It ends an iteration. */
 void rows_shrink(struct rows *rows, enum store_part part);
 
-/* Evicts a part's saved rows from memory, except the one with an empty name. durable_find loads them again. */
-void rows_evict(struct rows *rows, enum store_part part);
-
-/* rows_evict for the keys, which passes each to `evicted` first. */
-void rows_evict_keys(struct rows *rows, store_row_fn evicted, void *context);
+/* Evicts a part's saved rows from memory, except the one with an empty name. durable_find loads them again.
+ * Each is first passed to `evicted`, unless that is NULL. */
+void rows_evict(struct rows *rows, enum store_part part, store_row_fn evicted, void *context);
 
 /* Records that the table has the row of this name if the store has one. That holds until the part's next eviction, or
  * until rows_forget_looked_up. Returns a copy of the name that is valid as long, or data NULL if out of memory. */

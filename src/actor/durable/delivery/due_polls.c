@@ -8,6 +8,7 @@
 #include "actor/runtime/classes.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
+#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
 #include "base/util/minmax.h"
@@ -53,8 +54,7 @@ static bool due_accept_result(const struct due_query *q, const struct store_due 
     struct class *class;
     if (due->of.module.len >= sizeof module)
         return true;
-    memcpy(module, due->of.module.data, due->of.module.len);
-    module[due->of.module.len] = '\0';
+    bytes_to_text(module, due->of.module);
     const int rc = runtime_class_here(rt, module, q->at.capability->name, &class);
     if (rc == MESH_OK && class->durable) {
         const bool may_wait = fetch_hooks_have_waiters(&rt->fetches); /* for a place, with a row that stays due */

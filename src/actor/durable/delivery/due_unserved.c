@@ -25,7 +25,7 @@ struct due_orphan {
     uint64_t warn_ns;
     bool seen;   /* by the running poll */
     bool absent; /* the capability is missing, not the module */
-    char names[];
+    uint8_t names[];
 };
 
 void due_unserved_fini(struct due_unserved *unserved)
@@ -34,15 +34,6 @@ void due_unserved_fini(struct due_unserved *unserved)
         next = o->next;
         free(o);
     }
-}
-
-static mesh_bytes due_copy_name(char **to, mesh_bytes name)
-{
-    const mesh_bytes copy = {*to, name.len};
-    if (name.len > 0)
-        memcpy(*to, name.data, name.len);
-    *to += name.len;
-    return copy;
 }
 
 static void due_note_orphan(struct due_unserved *unserved, const struct store_id *of, bool absent)
@@ -54,10 +45,10 @@ static void due_note_orphan(struct due_unserved *unserved, const struct store_id
         return;
     if (o == NULL) {
         o = must_calloc(1, sizeof *o + of->capability.len + of->module.len + of->id.len);
-        char *to = o->names;
-        o->of.capability = due_copy_name(&to, of->capability);
-        o->of.module = due_copy_name(&to, of->module);
-        o->of.id = due_copy_name(&to, of->id);
+        uint8_t *to = o->names;
+        o->of.capability = bytes_pack(&to, of->capability);
+        o->of.module = bytes_pack(&to, of->module);
+        o->of.id = bytes_pack(&to, of->id);
         o->warn_ns = clock_now_ns() + DUE_CONFIRM_MS * NS_PER_MS;
         o->next = unserved->orphans;
         unserved->orphans = o;

@@ -172,17 +172,13 @@ int letter_edits_apply(struct rows *rows, mesh_term edit, mesh_buf *result)
 enum fate letter_edits_handle(struct coroutine *c, struct message *m)
 {
     struct gate *g = c->step->gate;
-    const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
     LOCAL_BUF(result);
     step_track_call(c->step, m);
     const int rc = letter_edits_apply(g->rows, payload_term(&m->body), &result);
-    if (rc == MESH_OK) {
-        user_begin(c->worker);
-        (void)ticket_answer(from, mesh_buf_term(&result));
-        (void)user_end(c);
-    } else {
+    if (rc == MESH_OK)
+        ticket_answer_on(c->self.runtime, c->worker, (mesh_from){m, ticket_value(m)}, mesh_buf_term(&result));
+    else
         ticket_fail(c->self.runtime, c->worker, m, rc, (mesh_term){0});
-    }
     message_unref(c->self.runtime, c->worker, m);
     if (step_commit_rows(c->step) == MESH_ENOMEM)
         return step_fail(c->step, STEP_CRASH, NULL, MESH_ENOMEM);

@@ -158,7 +158,7 @@ static void keys_evict(struct gate *g)
     struct keys_uncached *u = keys_uncached_of(g);
     if (!g->rows->keys_incomplete)
         u->filtering = true;
-    rows_evict_keys(g->rows, keys_on_evicted, g);
+    rows_evict(g->rows, STORE_KEY, keys_on_evicted, g);
     g->keys->kept_count = rows_count(g->rows, STORE_KEY);
     g->keys->kept_bytes = g->rows->key_bytes;
 }

@@ -82,7 +82,7 @@ int posts_load_mark(struct coroutine *c, mesh_bytes sender, struct posts_mark *m
         return MESH_OK;
     if (rows_count(rows, STORE_MARK) >= posts_marks_cached + rows->kept_marks &&
         store_can_find(c->step->gate->runtime->durable->store)) {
-        rows_evict(rows, STORE_MARK);
+        rows_evict(rows, STORE_MARK, NULL, NULL);
         rows->kept_marks = rows_count(rows, STORE_MARK);
     }
     const int rc = rows->incomplete ? durable_find(c, STORE_MARK, sender, posts_name_ahead) : MESH_OK;

@@ -77,10 +77,7 @@ static int posts_decode_incoming(struct message *m, char key[POSTS_KEY_BYTES], s
 
 static void posts_reply(struct coroutine *c, struct message *m, mesh_term reply)
 {
-    const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
-    user_begin(c->worker);
-    (void)ticket_answer(from, reply);
-    (void)user_end(c);
+    ticket_answer_on(c->self.runtime, c->worker, (mesh_from){m, ticket_value(m)}, reply);
 }
 
 static void posts_acknowledge(struct coroutine *c, const struct posts_incoming *post, bool refused)

@@ -16,6 +16,7 @@
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"
+#include "base/util/load.h"
 #include "node/core/wire/quarantine_message.h"
 #include "store/system_rows.h"
 
@@ -81,21 +82,13 @@ static void quarantine_rows_decode_holder(mesh_bytes name, struct quarantine_hol
                            (mesh_bytes){(const uint8_t *)name.data + sizeof node, name.len - sizeof node}, false);
 }
 
-static uint64_t quarantine_rows_decode_time(mesh_bytes value)
-{
-    uint64_t wall_ms = 0;
-    if (value.len == sizeof wall_ms)
-        memcpy(&wall_ms, value.data, sizeof wall_ms);
-    return be64toh(wall_ms);
-}
-
 static void quarantine_rows_on_row(void *context, const struct store_row *row)
 {
     struct quarantine_rows *rows = context;
     if (row->part == STORE_QUARANTINE && bytes_equal_text(row->name, QUARANTINE_ROWS_NAME))
         quarantine_rows_decode(row->value, quarantine_now(), rows);
     else if (row->part == STORE_QUARANTINE && bytes_equal_text(row->name, QUARANTINE_UNCLEAN_NAME))
-        rows->unclean_wall_ms = quarantine_rows_decode_time(row->value);
+        rows->unclean_wall_ms = row->value.len == sizeof(uint64_t) ? load_be64(row->value.data) : 0;
     else if (row->part == STORE_HOLDER)
         quarantine_rows_decode_holder(row->name, &rows->holders);
 }

@@ -147,7 +147,7 @@ static void roll_backs_nest(void **state)
     const struct rows_position inner = rows_position_of(rows);
     assert_int_equal(rows_drop(rows, STORE_REMINDER, mesh_str("a")), MESH_OK);
     put(rows, STORE_REMINDER, "b");
-    rows_evict(rows, STORE_MARK);
+    rows_evict(rows, STORE_MARK, NULL, NULL);
 
     rows_roll_back(rows, inner);
     assert_ptr_equal(rows_find(rows, STORE_REMINDER, mesh_str("a")), replaced);
