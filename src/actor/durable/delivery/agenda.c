@@ -93,15 +93,16 @@ struct agenda_wakeup {
     struct pending_output output; /* first */
     struct gate *gate;            /* which emits it, and so outlives it */
     uint64_t process, at_ms;
-    bool is_own_work; /* if the step is refused, no sender repeats it, and so starts the next activation */
+    bool is_own_work; /* no sender would repeat the step after a refusal, so a wake-up must */
 };
 
 static void agenda_on_saved(struct worker *w, struct pending_output *out, int outcome)
 {
     const struct agenda_wakeup *wakeup = (struct agenda_wakeup *)out;
     const struct gate *g = wakeup->gate;
-    const bool may_have_misled = fetch_hooks_have_waiters(&g->runtime->fetches); /* the polls, with an unsaved time */
-    if (outcome != MESH_OK && (wakeup->is_own_work || may_have_misled))
+    /* While fetches wait, polls rely on the time that agenda_settle has reported, which a refusal outdates. */
+    const bool polls_are_outdated = fetch_hooks_have_waiters(&g->runtime->fetches);
+    if (outcome != MESH_OK && (wakeup->is_own_work || polls_are_outdated))
         agenda_schedule(g->runtime, g->class, gate_id(g).id, 0);
     else if (outcome == MESH_OK && (wakeup->at_ms > clock_wall_ms() || !agenda_wake_now(w, wakeup->process)))
         agenda_schedule(g->runtime, g->class, gate_id(g).id, wakeup->at_ms);
