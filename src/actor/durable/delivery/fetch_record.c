@@ -10,6 +10,7 @@
 #include <mesh/pattern.h>
 #include <mesh/trace.h>
 
+#include "actor/durable/delivery/letter_rows.h"
 #include "base/util/bytes.h"
 #include "base/util/load.h"
 #include "base/util/minmax.h"
@@ -112,8 +113,7 @@ static bool fetch_is_setting(uint64_t value)
 int fetch_record_decode(mesh_bytes value, struct fetch_record *record)
 {
     struct fetch_record r;
-    if (value.len == 0 || mesh_term_check(value.data, value.len, NULL, NULL) != MESH_OK ||
-        fetch_record_read(value, &r) != MESH_OK)
+    if (!letter_is_term(value) || fetch_record_read(value, &r) != MESH_OK)
         return MESH_EBADTERM;
     if (r.key.len != FETCH_KEY_BYTES || (r.trace.len != 0 && r.trace.len != sizeof(mesh_trace)) || r.is_claimed > 1 ||
         r.stream > MESH_FETCH_CHUNKS || r.attempts > UINT32_MAX || !fetch_is_setting(r.max_attempts) ||

@@ -88,10 +88,12 @@ int letter_decode_dead(mesh_bytes value, struct letter_dead *dead);
 /* Returns the atom in {:returned, reason, …} for an enum letter_return. */
 const char *letter_return_atom(uint8_t returned);
 
-/* Whether a stored value is exactly one valid term. */
+/* Whether a stored value is exactly one valid term. It may have any size, since it wraps messages of up to the
+ * max_message of the node that wrote it. */
 static inline bool letter_is_term(mesh_bytes value)
 {
-    return value.len > 0 && mesh_term_check(value.data, value.len, NULL, NULL) == MESH_OK;
+    const mesh_limits limits = {.bytes = value.len, .elements = UINT32_MAX};
+    return value.len > 0 && mesh_term_check(value.data, value.len, &limits, NULL) == MESH_OK;
 }
 
 #endif

@@ -120,7 +120,7 @@ static int reminders_promote_successor(struct step *s, void *letter)
     const mesh_term value = {.data = row->value.data, .len = row->value.len};
     uint64_t subject, at_ms;
     mesh_term every, message;
-    if (mesh_term_check(value.data, value.len, NULL, NULL) != MESH_OK ||
+    if (!letter_is_term(row->value) ||
         mesh_match(value, "{~u, ~u, ~t, ~t}", &subject, &at_ms, &every, &message) != MESH_OK ||
         subject != o->row->due_ms)
         return delivery_drop_row(s->gate->rows, LETTER_SUCCESSOR, name);

@@ -2,6 +2,7 @@
 #include "simulated/kit/outside/fetcher.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "actor/fetch/transfer.h"
@@ -346,6 +347,20 @@ static void an_outcome_that_keeps_failing_becomes_a_dead_letter(void **state)
     scene_end();
 }
 
+static void a_request_of_max_message_bytes_has_an_outcome(void **state)
+{
+    (void)state;
+    void *body = calloc(1, MESH_TERM_MAX_BYTES);
+    assert_non_null(body);
+    scene_begin("Saved");
+    scene.request.body = (mesh_bytes){body, MESH_TERM_MAX_BYTES};
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_request(0), 200, "stored");
+    assert_string_equal(heard(), "done 200 stored after 1");
+    scene_end();
+    free(body);
+}
+
 static void a_failed_event_uses_up_an_attempt(void **state)
 {
     (void)state;
@@ -514,6 +529,7 @@ int main(void)
         cmocka_unit_test(only_the_delivery_of_a_failed_outcome_is_retried),
         cmocka_unit_test(an_outcome_may_ask_for_a_retry),
         cmocka_unit_test(an_outcome_that_keeps_failing_becomes_a_dead_letter),
+        cmocka_unit_test(a_request_of_max_message_bytes_has_an_outcome),
         cmocka_unit_test(a_failed_event_uses_up_an_attempt),
         cmocka_unit_test(a_node_without_the_service_keeps_the_fetch),
         cmocka_unit_test(a_process_that_cannot_start_sends_nothing),
