@@ -46,8 +46,6 @@ static int plugin_add(mesh_node *node, const char *path, const char *name, const
                       struct plugin_fault *fault)
 {
     struct plugin_image *image;
-    if (plugin_set_has(node->plugins, path))
-        return MESH_OK;
     int error = plugin_image_open(path, name, file, PLUGIN_IMAGE_LOAD, &image, fault);
     if (error != MESH_OK)
         return error;
@@ -75,18 +73,19 @@ static void plugin_make_absolute(const char *name, char path[2 * PATH_MAX])
 static int plugin_load(mesh_node *node, const char *given, struct plugin_fault *fault)
 {
     char name[PATH_MAX], path[2 * PATH_MAX];
-    struct module_file file;
+    struct module_file file = {.bytes = NULL};
+    int error = MESH_OK;
     /* Prefix "./" so that dlopen does not search the library path. */
     const int len = snprintf(name, sizeof name, "%s%s", strchr(given, '/') != NULL ? "" : "./", given);
     if (len < 0 || (size_t)len >= sizeof name)
         return plugin_reject(fault, MESH_PLUGIN_NOT_FOUND, "%s", strerror(ENAMETOOLONG));
     plugin_make_absolute(name, path);
-    int error = module_file_read(&file, name, fault);
-    if (error == MESH_OK) {
-        plugin_image_lock();
-        error = plugin_add(node, path, name, &file, fault);
-        plugin_image_unlock();
+    plugin_image_lock();
+    if (!plugin_set_has(node->plugins, path)) {
+        error = module_file_read(&file, name, fault);
+        error = error ? error : plugin_add(node, path, name, &file, fault);
     }
+    plugin_image_unlock();
     module_file_fini(&file);
     return error;
 }

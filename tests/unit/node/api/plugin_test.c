@@ -153,6 +153,18 @@ static void several_plugins_can_be_loaded(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
+static void a_loaded_path_is_not_read_again(void **state)
+{
+    (void)state;
+    mesh_node *node = start();
+    struct file f;
+    take(&f);
+    assert_int_equal(mesh_load_modules(node, put(&f, f.len), NULL, NULL), MESH_OK);
+    drop(&f);
+    assert_int_equal(mesh_load_modules(node, f.path, NULL, NULL), MESH_OK);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+}
+
 static void a_path_without_a_file_is_not_found(void **state)
 {
     (void)state;
@@ -329,6 +341,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(loaded_modules_serve_calls),
         cmocka_unit_test(several_plugins_can_be_loaded),
+        cmocka_unit_test(a_loaded_path_is_not_read_again),
         cmocka_unit_test(a_path_without_a_file_is_not_found),
         cmocka_unit_test(every_truncation_is_detected),
         cmocka_unit_test(other_file_types_are_rejected),
