@@ -93,11 +93,15 @@ int mesh_supervisor_stop(mesh_node *node, const mesh_pid *pid, uint32_t timeout_
     return !is_live(node) || pid == NULL ? check_error(node) : supervisor_stop(&node->runtime, pid, timeout_ms);
 }
 
-/* Whether a process whose state is being replaced registers a name that it has kept. holder: of that name, or 0. */
-static bool api_supervisor_has_kept(const struct runtime *rt, const mesh_pid *pid, uint64_t holder)
+/* Precedes the registration of a local or global name, and reports one that only init registers. Returns false if the
+ * process has kept the name while its state is being replaced. holder: the process that has the name, or 0. */
+static bool api_supervisor_prepare_name(const struct runtime *rt, const mesh_pid *pid, uint64_t holder)
 {
-    const enum callback callback = callback_of(rt, holder);
-    return (callback == IN_REPLACING_RESTORE || callback == IN_REPLACED_TERMINATE) && runtime_number(rt, pid) == holder;
+    const uint64_t number = runtime_number(rt, pid);
+    const enum callback callback = callback_of(rt, number);
+    if (callback == IN_START)
+        losses_note_setup(coroutine_here(), "a name");
+    return number != holder || (callback != IN_REPLACING_RESTORE && callback != IN_REPLACED_TERMINATE);
 }
 
 int mesh_register_name(mesh_node *node, const char *name, const mesh_pid *pid)
@@ -106,12 +110,9 @@ int mesh_register_name(mesh_node *node, const char *name, const mesh_pid *pid)
         return check_error(node);
     if (check_name(name) != MESH_OK || strcmp(name, "mesh") == 0)
         return MESH_EBADNAME;
-    if (api_supervisor_has_kept(&node->runtime, pid, registered_find(&node->runtime, mesh_str(name))))
+    if (!api_supervisor_prepare_name(&node->runtime, pid, registered_find(&node->runtime, mesh_str(name))))
         return MESH_OK;
-    const uint64_t number = runtime_number(&node->runtime, pid);
-    if (callback_of(&node->runtime, number) == IN_START)
-        losses_note_setup(coroutine_here(), "a name");
-    return registered_add(&node->runtime, mesh_str(name), number);
+    return registered_add(&node->runtime, mesh_str(name), runtime_number(&node->runtime, pid));
 }
 
 int mesh_unregister_name(mesh_node *node, const char *name)
@@ -155,7 +156,7 @@ static uint64_t api_supervisor_holder_of(mesh_node *node, mesh_term name)
 int mesh_register_global(mesh_node *node, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms)
 {
     int rc = pid == NULL ? check_error(node) : api_supervisor_check_global(node, "mesh_register_global", name);
-    if (rc != MESH_OK || api_supervisor_has_kept(&node->runtime, pid, api_supervisor_holder_of(node, name)))
+    if (rc != MESH_OK || !api_supervisor_prepare_name(&node->runtime, pid, api_supervisor_holder_of(node, name)))
         return rc;
     return join_register(api_supervisor_global_join(node), name, pid, timeout_ms);
 }

@@ -6,6 +6,7 @@
 #include "base/term/local_buf.h"
 #include "net/otp/global_state.h"
 #include "node/transport/join.h"
+#include "support/logged.h"
 
 static mesh_node *nodes[2];
 
@@ -225,12 +226,45 @@ static void the_restore_of_a_reload_can_register_its_name_again(void **state)
     agent_stop(node);
 }
 
+struct hall {
+    int guests;
+};
+
+static int hall_init(mesh_process *self, void *state, mesh_term init_arg)
+{
+    (void)state, (void)init_arg;
+    mesh_pid pid;
+    mesh_self(self, &pid);
+    return mesh_register_global(mesh_process_node(self), mesh_buf_term(&room), &pid, PATIENCE_MS);
+}
+
+static void a_name_that_only_init_registers_is_a_hazard(void **state)
+{
+    (void)state;
+    static const mesh_field fields[] = {MESH_FIELD(struct hall, guests), {0}};
+    const mesh_module module = {.size = sizeof module, .name = "Hall", .init = hall_init, .fields = fields};
+    const mesh_request to = {.capability = "halls", .module = "Hall", .id = mesh_str("a"), .timeout_ms = PATIENCE_MS};
+    mesh_result result;
+    nodes_log = logged_sink;
+    mesh_node *node = nodes_start("h@127.0.0.1", NULL, NULL);
+    nodes_log = NULL;
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, "halls", NULL), MESH_OK);
+    assert_int_equal(mesh_call(node, &to, &result), MESH_ENOREPLY);
+    mesh_result_release(&result);
+    agent_stop(node);
+    assert_int_equal(logged_count("WARN * hazard=only_in_init *"), 1);
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, start, stop)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {TEST(all_nodes_share_names), TEST(supervised_processes_have_names),
-                                       TEST(a_blocked_registration_times_out), TEST(some_nodes_have_no_global_names),
-                                       TEST(the_restore_of_a_reload_can_register_its_name_again)};
+    const struct CMUnitTest tests[] = {TEST(all_nodes_share_names),
+                                       TEST(supervised_processes_have_names),
+                                       TEST(a_blocked_registration_times_out),
+                                       TEST(some_nodes_have_no_global_names),
+                                       TEST(the_restore_of_a_reload_can_register_its_name_again),
+                                       TEST(a_name_that_only_init_registers_is_a_hazard)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
