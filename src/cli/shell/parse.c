@@ -100,12 +100,14 @@ static bool shell_parse_is_letter(char c)
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_' || (unsigned char)c >= 0x80;
 }
 
+/* Scans a name. It may contain "@", since Elixir allows :b@host without quotes. */
 static size_t shell_parse_identifier(const struct shell_parser *p, size_t ahead)
 {
     size_t n = 0;
     if (!shell_parse_is_letter(shell_parse_peek(p, ahead)))
         return 0;
-    while (shell_parse_is_letter(shell_parse_peek(p, ahead + n)) || utf8_is_digit(shell_parse_peek(p, ahead + n)))
+    while (shell_parse_is_letter(shell_parse_peek(p, ahead + n)) || utf8_is_digit(shell_parse_peek(p, ahead + n)) ||
+           shell_parse_peek(p, ahead + n) == '@')
         n++;
     char end = shell_parse_peek(p, ahead + n);
     return n + (end == '?' || end == '!');
@@ -417,9 +419,6 @@ static int shell_parse_atom(struct shell_parser *p, uint32_t *out)
             return shell_parse_unterminated(p, "a closing quote");
     } else {
         n = shell_parse_identifier(p, 1);
-        while (n > 0 && shell_parse_peek(p, n + 1) == '@' &&
-               (shell_parse_is_letter(shell_parse_peek(p, n + 2)) || utf8_is_digit(shell_parse_peek(p, n + 2))))
-            n += 1 + shell_parse_identifier(p, n + 2); /* Elixir allows :b@host without quotes */
     }
     if (n == 0) {
         p->at++;
