@@ -184,23 +184,11 @@ static int eval_value(struct evaluation *e, uint32_t index, mesh_buf *out)
 /* Returns MESH_OK, MESH_ENOMATCH, or another error after setting the diagnostic. */
 static int eval_match(struct evaluation *e, uint32_t index, mesh_term term);
 
-/* Copies the next list element. Also handles STRING_EXT, whose elements are bytes rather than terms. */
-static int eval_copy_element(mesh_reader *r, mesh_buf *out)
-{
-    mesh_term t;
-    int64_t n;
-    if (mesh_read_term(r, &t) == MESH_OK)
-        return mesh_put_term(out, t);
-    return mesh_read_int(r, &n) == MESH_OK ? mesh_put_int(out, n) : MESH_EBADTERM;
-}
-
 static int eval_match_next(struct evaluation *e, uint32_t index, mesh_reader *r)
 {
-    LOCAL_BUF(element);
-    int error = eval_check(e, eval_copy_element(r, &element), &e->tree->nodes[index]);
-    if (!error)
-        error = eval_match(e, index, mesh_buf_term(&element));
-    return error;
+    mesh_term element;
+    const int error = mesh_read_element(r, &element);
+    return error ? eval_check(e, error, &e->tree->nodes[index]) : eval_match(e, index, element);
 }
 
 static int eval_match_variable(struct evaluation *e, const struct shell_node *node, mesh_term term)
@@ -240,8 +228,11 @@ static int eval_match_tail(struct evaluation *e, uint32_t index, mesh_reader *r,
 {
     LOCAL_BUF(rest);
     int error = mesh_put_list(&rest, left);
-    for (uint32_t i = 0; i <= left && !error; i++)
-        error = eval_copy_element(r, &rest);
+    for (uint32_t i = 0; i <= left && !error; i++) {
+        mesh_term element;
+        error = mesh_read_element(r, &element);
+        error = error ? error : mesh_put_term(&rest, element);
+    }
     error = eval_check(e, error, &e->tree->nodes[index]);
     if (!error)
         error = eval_match(e, index, mesh_buf_term(&rest));
