@@ -32,3 +32,12 @@ kill -KILL "$node_b"
 for id in 1 2 3 4 5 6 7 8; do
     [ "$(call a "$id" :balance)" = $((100 + id)) ] || fail "a balance was in the other store"
 done
+
+# Forgetting a module does not reach the store of an excluded node, and says so.
+echo '{"kind":"state","capability":"accounts","module":"Account","id":"old","state":1}' >"$dir/old.jsonl"
+run 0 "$program" import "$dir/old.jsonl" --edited --store "$dir/c.db"
+start c
+await grep -q 'which was there first' "$dir/c.err"
+run 1 "$program" forget accounts Account --yes --cookie mesh --node c@127.0.0.1
+has_error 'the store of c@127.0.0.1 still has processes \(1\)'
+[ "$(call a 1 :balance)" = 0 ] || fail "the serving node's store was not cleared"

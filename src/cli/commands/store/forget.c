@@ -185,6 +185,19 @@ static int cli_forget_check_saved(const struct client *c, const struct view *vie
     return EXIT_DONE;
 }
 
+/* A process is forgotten by the node that serves it, which leaves a copy in another store. */
+static int cli_forget_check_empty(const struct cli_forget *f, const struct stores_store *store)
+{
+    struct cli_forget rest = {f->client, f->capability, f->module, .processes = 0};
+    const int code = cli_forget_each(&rest, store, false);
+    if (code != EXIT_DONE || rest.processes == 0)
+        return code;
+    return command_fail(&command_forget,
+                        "the store of %s still has processes (%" PRIu64 "): unless they are new, stop that node and "
+                        "use --store",
+                        store->node, rest.processes);
+}
+
 static int cli_forget_module(struct cli_forget *f, bool deletes)
 {
     struct client *c = f->client;
@@ -201,8 +214,13 @@ static int cli_forget_module(struct cli_forget *f, bool deletes)
                 f->processes);
         f->processes = 0;
     }
-    for (size_t i = 0; i < stores.count && code == EXIT_DONE; i++)
+    size_t with_module = 0;
+    for (size_t i = 0; i < stores.count && code == EXIT_DONE; i++) {
         code = cli_forget_in_store(f, &stores.all[i], deletes);
+        with_module += stores.all[i].has_module;
+    }
+    for (size_t i = 0; deletes && with_module > 1 && i < stores.count && code == EXIT_DONE; i++)
+        code = cli_forget_check_empty(f, &stores.all[i]);
     stores_fini(&stores);
     if (code == EXIT_DONE || (deletes && f->processes > 0))
         cli_forget_report(f, deletes);
