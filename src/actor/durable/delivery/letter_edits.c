@@ -92,8 +92,7 @@ static int letter_edits_take_back(struct letter_edit *e, const struct store_row 
     struct posts_view post;
     (void)delivery_read_row(e->rows, LETTER_OUTGOING, e->ref.name, 0, &attempt);
     e->outcome = attempt.returned != LETTER_NOT_RETURNED ? "returning" : "unreadable";
-    if (attempt.returned != LETTER_NOT_RETURNED ||
-        mesh_term_check(row->value.data, row->value.len, NULL, NULL) != MESH_OK || posts_read(row, &post) != MESH_OK)
+    if (attempt.returned != LETTER_NOT_RETURNED || !letter_is_term(row->value) || posts_read(row, &post) != MESH_OK)
         return MESH_OK;
     e->outcome = "done";
     post.crashes = POSTS_DROPPED;
