@@ -78,11 +78,12 @@ typedef enum mesh_plugin_problem {
 
 /* Loads a plugin (a shared object) and registers its modules with a node: either all of them or none. Any number of
  * nodes can load any number of plugins. Loading a path again succeeds and changes nothing, even if the file has
- * changed. Thread-safe, but it blocks on file I/O, so do not call it from a handler. path: the file to load. A name
- * without a '/' refers to the working directory; the library path is not searched. problem: may be NULL; receives the
- * reason for a rejection as a code. reason: may be NULL; receives it as text. Both are always set, unless node or path
- * is invalid. Errors: MESH_EINVAL (node or path is NULL, or path is empty), MESH_EPLUGIN (see problem), and the errors
- * of mesh_register_module, for which problem is MESH_PLUGIN_BAD_MODULE. */
+ * changed. Thread-safe, but it blocks on file I/O, so do not call it from a handler.
+ * path: the file to load. A name without a '/' refers to the working directory; the library path is not searched.
+ * problem: may be NULL; receives the reason for a rejection as a code.
+ * reason: may be NULL; receives it as text. Both are always set, unless node or path is invalid.
+ * Errors: MESH_EINVAL (node or path is NULL, or path is empty), MESH_EPLUGIN (see problem), and the errors of
+ * mesh_register_module, for which problem is MESH_PLUGIN_BAD_MODULE. */
 MESH_API int mesh_load_modules(mesh_node *node, const char *path, mesh_plugin_problem *problem, mesh_reason *reason);
 
 /* Reads every file of mesh_load_modules again, from the same path, and replaces the modules of those that have changed:

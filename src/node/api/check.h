@@ -63,7 +63,7 @@ struct term_fault {
     bool in_init_arg;
 };
 
-/* Validates a request without looking up its names, and sets *refused. Errors: MESH_ESTOPPED, MESH_EINVAL, MESH_EBADID,
+/* Validates a request without looking up its names, and sets *fault. Errors: MESH_ESTOPPED, MESH_EINVAL, MESH_EBADID,
  * MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM. */
 int check_request(const mesh_node *node, const char *function, const mesh_request *r, struct term_fault *fault);
 
