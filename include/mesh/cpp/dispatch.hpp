@@ -311,7 +311,7 @@ struct [[gnu::abi_tag("news")]] dispatcher
             throw unreadable("unknown method");
     }
 
-  private:
+    // Reads the name of the method, and the number of arguments.
     [[gnu::always_inline]] static bool read_method(invocation & in, std::string_view & name) noexcept
     {
         if (read_sequence(&in.r, in.count, in.is_list) != MESH_OK)

@@ -94,24 +94,22 @@ struct returned_post {
     // Returns the arguments of the post, if it was for a method of this name and they fit its parameters.
     template <class M> auto arguments_of(M method) const
     {
-        return read(detail::name_of_method<detail::owner_of<M>>(method), typename detail::shape<M>::arguments());
+        constexpr typename detail::shape<M>::arguments list{};
+        return read(detail::name_of_method<detail::owner_of<M>>(method), list, detail::indexes_of(list));
     }
 
   private:
-    template <class... P> auto read(std::string_view method, detail::parameters<P...>) const
+    template <class... P, std::size_t... I>
+    auto read(std::string_view method, detail::parameters<P...>, std::index_sequence<I...>) const
     {
         std::optional<std::tuple<std::decay_t<P>...>> found;
-        std::conditional_t<sizeof...(P) == 0, atom, std::tuple<atom, std::decay_t<P>...>> all;
-        if (message.read(all) != MESH_OK)
-            return found;
-        const auto take = [&](atom name, std::decay_t<P> &...each) {
-            if (name.name() == method)
-                found.emplace(std::move(each)...);
-        };
-        if constexpr (sizeof...(P) == 0)
-            take(all);
-        else
-            std::apply(take, all);
+        detail::arguments<std::index_sequence<I...>, std::decay_t<P>...> given;
+        process none(nullptr);
+        from nobody;
+        detail::invocation in(none, nobody, message);
+        std::string_view name;
+        if (detail::dispatcher::read_method(in, name) && name == method && detail::read_arguments(in, given) == MESH_OK)
+            found.emplace(std::move(static_cast<detail::argument<I, std::decay_t<P>> &>(given).value)...);
         return found;
     }
 };

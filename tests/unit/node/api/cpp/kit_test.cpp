@@ -333,6 +333,42 @@ void extreme_times_saturate()
     CHECK(mesh::schedule(duration<std::int64_t, std::ratio<1, 3>>(far / 400)).at_ms / (far / 2) == 1);
 }
 
+struct payer {
+    int refunded = 0;
+
+    void pay(mesh::process &self, int amount) // as a version did whose `take` had no note
+    {
+        self.post({"c", "Payer", "other"}, std::tuple(mesh::atom("take"), amount));
+    }
+    void take(int, const std::optional<std::string> &)
+    {
+        mesh::refuse("closed");
+    }
+    int refunds() const
+    {
+        return refunded;
+    }
+    void handle_returned(mesh::process &, const mesh::returned_post &post)
+    {
+        CHECK(!post.arguments_of(&payer::pay) && !post.arguments_of(&payer::refunds));
+        if (const auto sent = post.arguments_of(&payer::take))
+            refunded += std::get<0>(*sent);
+    }
+};
+MESH_FIELDS(payer, refunded);
+MESH_METHODS(payer, pay, take, refunds);
+
+void a_returned_post_may_lack_optional_arguments()
+{
+    mesh::test test({1, 1, quiet(1)});
+    test.add<payer>("Payer", mesh::durable, mesh::post_attempts(1));
+    test.add_capability("c");
+    const auto ada = test.get<payer>("c", "ada");
+    ada.call(&payer::pay, 7);
+    test.advance(10s);
+    CHECK(ada.call(&payer::refunds) == 7);
+}
+
 } // namespace
 
 int main()
@@ -347,6 +383,7 @@ int main()
     a_row_of_another_shape_is_refused_and_kept();
     a_log_keeps_its_newest_entries_and_never_reuses_a_number();
     typed_actors_switch_unless_they_throw();
+    a_returned_post_may_lack_optional_arguments();
     CHECK(pens == 0);
     return failures != 0;
 }
