@@ -11,7 +11,7 @@
 //     void conflict(mesh::process &self, const T &other);   // or with mesh::term
 //
 // So are those of module.hpp. Its handlers receive the messages that name no method, and its snapshot and restore
-// replace those of MESH_FIELDS.
+// replace those of MESH_FIELDS. Such a restore also reads the `other` of a conflict, so set timers in after_restore.
 #ifndef MESH_CPP_TYPED_HPP
 #define MESH_CPP_TYPED_HPP
 
@@ -240,12 +240,9 @@ template <class T> class host
             reject(self, none, message);
     }
 
-    void restore([[maybe_unused]] process &self, [[maybe_unused]] term saved)
+    void restore(process &self, term saved)
     {
-        if constexpr (is_detected<restore_of, T>)
-            object_.restore(self, saved);
-        else if constexpr (is_detected<fields_of, T>)
-            restore_fields(self, saved, source_of_state<T>, &get_fields, std::addressof(object_), &unknown_);
+        read_state(self, saved, source_of_state<T>);
         if constexpr (is_detected<after_restore_of, T>)
             object_.after_restore(self);
     }
@@ -272,8 +269,7 @@ template <class T> class host
                 own.object_.conflict(self, saved);
             } else {
                 const auto other = std::make_unique<host>();
-                restore_fields(self, saved, source::saved, &get_fields, std::addressof(other->object_),
-                               &other->unknown_);
+                other->read_state(self, saved, source::saved);
                 const rest unknown = *described<T>::rest_of(other->object_, &other->unknown_);
                 own.object_.conflict(self, std::move(other->object_));
                 struct_access::merge(*described<T>::rest_of(own.object_, &own.unknown_), unknown);
@@ -289,6 +285,13 @@ template <class T> class host
     }
 
   private:
+    void read_state([[maybe_unused]] process &self, [[maybe_unused]] term saved, [[maybe_unused]] source origin)
+    {
+        if constexpr (is_detected<restore_of, T>)
+            object_.restore(self, saved);
+        else if constexpr (is_detected<fields_of, T>)
+            restore_fields(self, saved, origin, &get_fields, std::addressof(object_), &unknown_);
+    }
     bool serve_public([[maybe_unused]] process &self, [[maybe_unused]] from &call,
                       [[maybe_unused]] const public_call &of)
     {

@@ -369,6 +369,56 @@ void a_returned_post_may_lack_optional_arguments()
     CHECK(ada.call(&payer::refunds) == 7);
 }
 
+// Its snapshot differs from its fields, which serve for replies.
+struct badge {
+    int flags = 0;
+
+    badge set(int more)
+    {
+        flags |= more;
+        return *this;
+    }
+    std::map<std::string, int> snapshot(mesh::process &) const
+    {
+        return {{"bits", flags}};
+    }
+    void restore(mesh::process &, mesh::term saved)
+    {
+        flags = saved.as<std::map<std::string, int>>().at("bits");
+    }
+    void conflict(mesh::process &, const badge &other)
+    {
+        flags |= other.flags;
+    }
+};
+MESH_FIELDS(badge, flags);
+MESH_METHODS(badge, set);
+
+void a_conflict_reads_a_snapshot_with_restore()
+{
+    const auto named = [](const char *name) {
+        mesh::node_options options = quiet(1);
+        options.name = name;
+        return options;
+    };
+    mesh_test_begin(1);
+    const mesh::node a(named("a@test")), b(named("b@test"));
+    for (const mesh::node *each : {&a, &b}) {
+        mesh_test_join(each->get());
+        each->add<badge>("Badge");
+        each->add_capability("c");
+    }
+    mesh_test_advance(5000);
+    mesh_test_cut(a.get(), b.get());
+    mesh_test_advance(5000);
+    CHECK(a.get<badge>("c", "x").call(&badge::set, 1).flags == 1);
+    CHECK(b.get<badge>("c", "x").call(&badge::set, 2).flags == 2);
+    mesh_test_heal();
+    mesh_test_advance(5000);
+    CHECK(a.get<badge>("c", "x").call(&badge::set, 0).flags == 3);
+    mesh_test_end();
+}
+
 } // namespace
 
 int main()
@@ -384,6 +434,7 @@ int main()
     a_log_keeps_its_newest_entries_and_never_reuses_a_number();
     typed_actors_switch_unless_they_throw();
     a_returned_post_may_lack_optional_arguments();
+    a_conflict_reads_a_snapshot_with_restore();
     CHECK(pens == 0);
     return failures != 0;
 }
