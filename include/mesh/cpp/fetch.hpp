@@ -107,19 +107,19 @@ class outgoing
     {
         return body(to_json(content, nulls), "application/json");
     }
-    outgoing &attempts(std::uint32_t count, std::chrono::milliseconds first_delay = {})
+    outgoing &attempts(std::uint32_t count, detail::saturating_ms first_delay = {})
     {
         check(count > 0 ? MESH_OK : MESH_EINVAL, "a fetch needs at least one attempt");
         settings_.attempts = count;
         settings_.retry_ms = detail::timeout_ms(first_delay);
         return *this;
     }
-    outgoing &timeout(std::chrono::milliseconds of_attempt) noexcept
+    outgoing &timeout(detail::saturating_ms of_attempt) noexcept
     {
         settings_.timeout_ms = detail::timeout_ms(of_attempt);
         return *this;
     }
-    outgoing &silence(std::chrono::milliseconds without_a_byte) noexcept
+    outgoing &silence(detail::saturating_ms without_a_byte) noexcept
     {
         settings_.silence_ms = detail::timeout_ms(without_a_byte);
         return *this;

@@ -104,7 +104,7 @@ class node_ref
     }
     template <class T, class... Settings> void replace(const char *name, Settings... settings) const;
     // Waits for the processes to switch, and reports on them. A timeout is no error: `waiting` is then not 0.
-    mesh_reload_report await_reload(std::chrono::milliseconds timeout = std::chrono::seconds(5)) const
+    mesh_reload_report await_reload(detail::saturating_ms timeout = std::chrono::seconds(5)) const
     {
         mesh_reload_report report = {};
         report.size = sizeof report;
@@ -128,7 +128,7 @@ class node_ref
               "unregistering a capability");
     }
     // Passivates the capability's processes that have been idle for at least `idle`, and returns their number.
-    std::uint64_t passivate(const char *capability, std::chrono::milliseconds idle = {}) const
+    std::uint64_t passivate(const char *capability, detail::saturating_ms idle = {}) const
     {
         std::uint64_t count = 0;
         check(detail::suspending(mesh_passivate, node_, capability, detail::timeout_ms(idle), &count), "passivating");

@@ -58,7 +58,7 @@ inline auto on_purpose(const char *hazards) noexcept
 {
     return [=](mesh_module &module) { module.on_purpose = hazards; };
 }
-inline auto idle_timeout(std::chrono::milliseconds idle) noexcept
+inline auto idle_timeout(detail::saturating_ms idle) noexcept
 {
     return [=](mesh_module &module) { module.idle_timeout_ms = detail::timeout_ms(idle); };
 }
@@ -66,18 +66,18 @@ inline auto max_mailbox(std::uint32_t messages) noexcept
 {
     return [=](mesh_module &module) { module.max_mailbox = messages; };
 }
-inline auto keep_keys(std::chrono::milliseconds at_least) noexcept
+inline auto keep_keys(detail::saturating_ms at_least) noexcept
 {
     return [=](mesh_module &module) { module.key_ms = detail::whole_ms(at_least); };
 }
-inline auto post_attempts(std::uint32_t attempts, std::chrono::milliseconds first_delay = {}) noexcept
+inline auto post_attempts(std::uint32_t attempts, detail::saturating_ms first_delay = {}) noexcept
 {
     return [=](mesh_module &module) {
         module.post_attempts = attempts;
         module.post_retry_ms = detail::timeout_ms(first_delay);
     };
 }
-inline auto reminder_attempts(std::uint32_t attempts, std::chrono::milliseconds first_delay = {}) noexcept
+inline auto reminder_attempts(std::uint32_t attempts, detail::saturating_ms first_delay = {}) noexcept
 {
     return [=](mesh_module &module) {
         module.reminder_attempts = attempts;

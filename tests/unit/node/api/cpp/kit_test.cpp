@@ -419,6 +419,24 @@ void a_conflict_reads_a_snapshot_with_restore()
     mesh_test_end();
 }
 
+void extreme_settings_saturate()
+{
+    const std::chrono::hours forever(std::int64_t{1} << 57); // it would wrap to 0 ms, which selects the default
+    const mesh_module module =
+        mesh::typed_module<notebook_v1>("Notebook", mesh::idle_timeout(forever), mesh::keep_keys(forever),
+                                        mesh::post_attempts(2, forever), mesh::reminder_attempts(2, forever));
+    CHECK(module.idle_timeout_ms == MESH_NEVER && module.key_ms > UINT32_MAX);
+    CHECK(module.post_retry_ms == MESH_NEVER && module.reminder_retry_ms == MESH_NEVER);
+
+    fixture test;
+    test.add<notebook_v1>("Notebook", mesh::durable, mesh::keep_keys(forever));
+    const auto once = test.get<notebook_v1>("tests", "a").with_key("k");
+    CHECK(once.call(&notebook_v1::write, "tea") == 1);
+    CHECK(test.server().passivate("tests", forever) == 0);
+    test.restart();
+    CHECK(once.call(&notebook_v1::write, "tea") == 1);
+}
+
 } // namespace
 
 int main()
@@ -435,6 +453,7 @@ int main()
     typed_actors_switch_unless_they_throw();
     a_returned_post_may_lack_optional_arguments();
     a_conflict_reads_a_snapshot_with_restore();
+    extreme_settings_saturate();
     CHECK(pens == 0);
     return failures != 0;
 }
