@@ -108,7 +108,7 @@ class node_ref
     {
         mesh_reload_report report = {};
         report.size = sizeof report;
-        const int error = mesh_await_reload(node_, detail::timeout_ms(timeout), &report);
+        const int error = detail::suspending(mesh_await_reload, node_, detail::timeout_ms(timeout), &report);
         check(error != MESH_ETIMEOUT ? error : MESH_OK, "waiting for a reload");
         return report;
     }

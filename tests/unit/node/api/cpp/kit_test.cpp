@@ -437,6 +437,33 @@ void extreme_settings_saturate()
     CHECK(once.call(&notebook_v1::write, "tea") == 1);
 }
 
+struct upgrader {
+    void upgrade(mesh::process &self)
+    {
+        self.node().replace<notebook_v1>("Notebook");
+        try {
+            throw std::runtime_error("in flight");
+        } catch (const std::runtime_error &) {
+            CHECK(self.node().await_reload(100ms).waiting == 1); // this process
+        }
+    }
+};
+MESH_FIELDS(upgrader);
+MESH_METHODS(upgrader, upgrade);
+
+void a_handler_awaits_a_reload_in_a_catch_block()
+{
+    mesh::test_options options{1, 1, quiet(1)};
+    options.node.reloadable = true;
+    mesh::test test(options);
+    test.add<upgrader>("Notebook");
+    test.add_capability("c");
+    test.get<upgrader>("c", "a").cast(&upgrader::upgrade);
+    while (mesh_test_step())
+        CHECK(std::current_exception() == nullptr); // the next handler on this thread would see it
+    CHECK(test.await_reload().switched == 1);
+}
+
 } // namespace
 
 int main()
@@ -454,6 +481,7 @@ int main()
     a_returned_post_may_lack_optional_arguments();
     a_conflict_reads_a_snapshot_with_restore();
     extreme_settings_saturate();
+    a_handler_awaits_a_reload_in_a_catch_block();
     CHECK(pens == 0);
     return failures != 0;
 }
