@@ -10,7 +10,8 @@ CAPABILITY ?= @NAME@
 OPTIMIZE = -O2
 @FLAGS@ ?= $(OPTIMIZE) -g -Wall -Wextra
 OUT = build
-OBJECTS := $(patsubst %.@EXTENSION@,$(OUT)/%.o,$(filter-out %_test.@EXTENSION@,$(wildcard *.@EXTENSION@)))
+TESTS := $(filter-out @NAME@.@EXTENSION@,$(wildcard *_test.@EXTENSION@))
+OBJECTS := $(patsubst %.@EXTENSION@,$(OUT)/%.o,$(filter-out $(TESTS),$(wildcard *.@EXTENSION@)))
 
 ifneq ($(MESH),)
     MESH_BUILD ?= $(abspath $(MESH))/build/release

@@ -102,7 +102,8 @@ run 0 likes/likes_test
 has '^Likes: all tests passed$'
 
 # The C projects build without a warning, and pass.
-for name in price_list2 pricer votes; do
+run 0 "$program" new load_test # its module is named like a test
+for name in price_list2 pricer votes load_test; do
     run 0 make -C "$name" test MESH="$tree" MESH_BUILD="$build" \
         CFLAGS="-Wall -Wextra -Wconversion -Wshadow $("$tree/scripts/check/tested.sh" --werror)"
     has ': all tests passed$'
