@@ -37,8 +37,8 @@ template <class T> class tagged : public actor<T>
     std::string value_;
 };
 
-// Selects the processes that have a tag, in order of its values. Each function returns a narrower query, and only
-// iterating asks the store.
+// Selects the processes that have a tag, in order of its values. Each function returns a changed query, and only
+// iterating asks the store. A second call of the same function replaces the argument of the first.
 template <class T> class tag_query
 {
   public:
