@@ -199,7 +199,7 @@ void capabilities_announce_store(struct capabilities *caps)
 {
     pthread_mutex_lock(&caps->lock);
     for (struct capability_entry *e = caps->entries; e != NULL && caps->membership != NULL; e = e->next)
-        if (e->ring != NULL) /* fails only while the node drains, when it serves nothing */
+        if (e->ring != NULL) /* fails only during a drain; membership_undrain repeats it */
             (void)membership_register(caps->membership, e->capability->name, &e->options);
     pthread_mutex_unlock(&caps->lock);
 }

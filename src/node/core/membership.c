@@ -305,6 +305,7 @@ int membership_undrain(struct membership *m)
         runner_wake_for_cluster(m);
     }
     pthread_mutex_unlock(&m->lock);
+    capabilities_announce_store(&m->node->capabilities); /* the modules may have changed during the drain */
     return is_ending ? MESH_ESTOPPING : MESH_OK;
 }
 

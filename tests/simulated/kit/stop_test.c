@@ -150,7 +150,7 @@ static void serve(mesh_node *node)
     mesh_test_advance(DRAIN_MS);
 }
 
-static mesh_node *start_caller(const char *name)
+static void register_room(mesh_node *node)
 {
     static const mesh_field fields[] = {MESH_FIELD(struct room, sum), {0}};
     const mesh_module module = {.size = sizeof module,
@@ -160,10 +160,15 @@ static mesh_node *start_caller(const char *name)
                                 .handle_call = room_call,
                                 .handle_cast = room_cast,
                                 .handle_info = room_cast};
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+}
+
+static mesh_node *start_caller(const char *name)
+{
     const mesh_node_options options = {.size = sizeof options, .name = name, .store = run.store, .log = logged_sink};
     mesh_node *node;
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    register_room(node);
     if (run.traits & MEMBER)
         mesh_test_join(node);
     return node;
@@ -483,6 +488,24 @@ static void undoing_a_drain_restores_no_removed_capability(void **state)
     mesh_names_free(nodes);
 }
 
+/* The second node lacks the store, so it must leave the rooms alone once it has a module with a state. */
+static void a_module_that_is_added_during_a_drain_needs_the_store(void **state)
+{
+    const mesh_node_options options = {.size = sizeof options, .name = "b@test", .log = logged_sink};
+    mesh_node *other;
+    (void)state;
+    assert_int_equal(stop_within(run.node, QUICK_MS), 0);
+    mesh_node *first = start("a@test");
+    assert_int_equal(mesh_node_start(&options, &other), MESH_OK);
+    mesh_test_join(other);
+    serve(other);
+    assert_int_equal(mesh_drain(other, DRAIN_MS), MESH_OK);
+    register_room(other);
+    membership_undrain(other->membership);
+    mesh_test_advance(DRAIN_MS);
+    assert_no_state_is_lost(first);
+}
+
 static void a_drain_fails_until_its_receiver_returns(void **state)
 {
     mesh_node *other = start("b@test");
@@ -607,6 +630,7 @@ int main(void)
         TEST(timers_continue_when_a_drain_is_undone, MEMBER),
         TEST(the_drain_of_a_stop_cannot_be_undone, MEMBER | IN_MEMORY),
         TEST(undoing_a_drain_restores_no_removed_capability, MEMBER),
+        TEST(a_module_that_is_added_during_a_drain_needs_the_store, MEMBER),
         TEST(a_drain_fails_until_its_receiver_returns, MEMBER),
         TEST(a_drain_fails_until_its_receiver_returns, MEMBER | IN_MEMORY),
         TEST(a_drain_names_the_peer_that_has_yet_to_confirm, MEMBER),
