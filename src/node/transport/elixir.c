@@ -71,11 +71,13 @@ static enum spawn_outcome join_elixir_update(void *context, const struct spawn_c
     return join_elixir_put_ok(result);
 }
 
-static int join_elixir_put_atoms(mesh_buf *out, const mesh_names *names)
+/* Frees names. */
+static int join_elixir_put_atoms(mesh_buf *out, mesh_names *names)
 {
     int rc = mesh_put_list(out, (uint32_t)names->count);
     for (size_t i = 0; i < names->count && rc == MESH_OK; i++)
         rc = mesh_put_atom(out, mesh_str(names->name[i]));
+    free(names);
     return rc == MESH_OK ? mesh_put_empty(out) : rc;
 }
 
@@ -89,11 +91,7 @@ static enum spawn_outcome join_elixir_nodes_for(void *context, const struct spaw
         return outcome_badarg(result);
     bytes_to_text(capability, name);
     int rc = membership_nodes_for(j->node->membership, capability, &names);
-    if (rc == MESH_OK) {
-        rc = join_elixir_put_atoms(result, names);
-        free(names);
-    }
-    return outcome_of(rc, result);
+    return outcome_of(rc ? rc : join_elixir_put_atoms(result, names), result);
 }
 
 static enum spawn_outcome join_elixir_all_capabilities(void *context, const struct spawn_call *call, mesh_buf *result)
@@ -102,11 +100,7 @@ static enum spawn_outcome join_elixir_all_capabilities(void *context, const stru
     mesh_names *names;
     (void)call;
     int rc = membership_names(j->node->membership, &names);
-    if (rc == MESH_OK) {
-        rc = join_elixir_put_atoms(result, names);
-        free(names);
-    }
-    return outcome_of(rc, result);
+    return outcome_of(rc ? rc : join_elixir_put_atoms(result, names), result);
 }
 
 static enum spawn_outcome join_elixir_owner_node(void *context, const struct spawn_call *call, mesh_buf *result)
@@ -281,7 +275,6 @@ enum { JOIN_ELIXIR_COUNT = sizeof join_elixir_all / sizeof join_elixir_all[0] };
 
 const struct spawn_function *elixir_functions(struct join *j, size_t *count)
 {
-    (void)j;
     *count = JOIN_ELIXIR_COUNT;
     return j->elixir_table;
 }

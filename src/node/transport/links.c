@@ -457,8 +457,7 @@ int join_connect(struct join *j, const char *name, uint32_t timeout_ms)
     struct waiter w = {.name = name};
     const uint64_t until_ns = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
     pthread_mutex_lock(&j->lock);
-    w.up = join_link_is_up(j, name);
-    if (w.up) {
+    if (join_link_is_up(j, name)) {
         pthread_mutex_unlock(&j->lock);
         return MESH_OK;
     }
@@ -467,13 +466,8 @@ int join_connect(struct join *j, const char *name, uint32_t timeout_ms)
     pthread_mutex_unlock(&j->lock);
     int rc = net_dial(j->net, name) == MESH_OK ? MESH_OK : MESH_ESTOPPING;
     pthread_mutex_lock(&j->lock);
-    while (rc == MESH_OK && timeout_ms > 0 && !w.up) {
-        /* net_dial reports nothing if the link came up before the waiter was added. */
-        w.up = join_link_is_up(j, name);
-        if (w.up)
-            break;
+    while (rc == MESH_OK && timeout_ms > 0 && !w.up)
         rc = w.failed && !j->stopping ? MESH_ELOST : join_wait(j, until_ns);
-    }
     struct waiter **at = &j->waiters;
     while (*at != &w)
         at = &(*at)->next;
