@@ -119,12 +119,12 @@ bool busy_forward(struct cluster *c, struct cluster_cap *cap, struct busy *b, co
 
 bool busy_ends_wait(struct busy *b, uint16_t slot, const struct cluster_state *state)
 {
-    const bool handle = bit_get(b->senders, slot);
+    const bool was_sender = bit_get(b->senders, slot);
     bit_clear(b->senders, slot);
     const uint16_t other = busy_next_slot(b->senders, 0);
     if (b->source == slot && state->epoch == 0 && other != NO_MEMBER)
         b->source = other;
-    return b->source == slot || (handle && state->epoch != 0);
+    return b->source == slot || (was_sender && state->epoch != 0);
 }
 
 /* Cancels the peer's wait for this process, if it waits. */

@@ -266,7 +266,7 @@ static void views_describe_store(const struct cluster *c, const struct cluster_c
                  (const char *)whose.data);
 }
 
-/* odd: one of the excluded nodes. */
+/* outlier: one of the excluded nodes. */
 static void views_log_agreement(struct cluster *c, struct cluster_cap *cap, bool disagree, bool excluded,
                                 uint16_t outlier)
 {
