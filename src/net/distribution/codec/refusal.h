@@ -20,7 +20,7 @@
     X(FLAGS, "the peer lacks mandatory distribution flags")                                                            \
     X(STATUS, "unknown handshake status")                                                                              \
     X(PEER_NOK, "superseded by the peer's connection attempt") /* not logged */                                        \
-    X(PEER_NOT_ALLOWED, "the peer does not allow this node")                                                           \
+    X(PEER_NOT_ALLOWED, "the peer does not allow this node; maybe it is this node, or has its name")                   \
     X(PEER_GAVE_UP, "the peer abandoned this attempt")                                                                 \
     X(SUPERSEDED, "superseded by another connection to this peer") /* not logged */                                    \
     X(REFLECTED, "the peer reflected this node's challenge")                                                           \
