@@ -11,12 +11,17 @@ static uint64_t system_number_of(const struct system *sys, unsigned which)
     return sys->config.first_pid + which;
 }
 
+static bool system_deliver(struct system *sys, mesh_bytes peer, const struct control *c)
+{
+    return sys->config.deliver(sys->config.context, peer, c);
+}
+
 /* ---- lifecycle --------------------------------------------------------------------------------------------------- */
 
 static void system_on_signal(void *context, const struct control *signal)
 {
     struct system *sys = context;
-    sys->config.deliver(sys->config.context, service_self(&sys->service), signal);
+    system_deliver(sys, service_self(&sys->service), signal);
 }
 
 static bool system_is_alive(void *context, uint64_t number)
@@ -89,6 +94,22 @@ static void system_to_net_kernel(struct system *sys, mesh_bytes peer, mesh_term 
     service_reply(&sys->service, peer, system_number_of(sys, SYSTEM_NET_KERNEL), &call, built, &yes);
 }
 
+/* rpc:sbcast, whose caller waits for every node without a timeout. Returns false for any other message. */
+static bool system_on_sbcast(struct system *sys, mesh_bytes peer, mesh_term message)
+{
+    const mesh_bytes self = service_self(&sys->service);
+    struct control c = {.kind = CONTROL_SEND_NAME};
+    if (mesh_match(message, "{~t, {:sbcast, ~t, ~t}}", &c.from, &c.to, &c.message) != MESH_OK ||
+        service_type(c.from) != MESH_TYPE_PID)
+        return false;
+    LOCAL_BUF(reply);
+    const bool delivered = service_type(c.to) == MESH_TYPE_ATOM && system_deliver(sys, peer, &c);
+    const int built = delivered ? mesh_build(&reply, "{:rex, ~a, ~a}", self, self)
+                                : mesh_build(&reply, "{:rex, ~a, {:nonexisting_name, ~t}}", self, c.to);
+    service_send(&sys->service, peer, system_number_of(sys, SYSTEM_REX), c.from, built, &reply);
+    return true;
+}
+
 static void system_to_rex(struct system *sys, mesh_bytes peer, mesh_term message)
 {
     const uint64_t rex = system_number_of(sys, SYSTEM_REX);
@@ -104,7 +125,7 @@ static void system_to_rex(struct system *sys, mesh_bytes peer, mesh_term message
         spawn_rex_call(&sys->spawn, peer, rex, &call);
     else if (mesh_match(message, "{:\"$gen_cast\", ~t}", &request) == MESH_OK)
         spawn_rex_cast(&sys->spawn, peer, request);
-    else
+    else if (!system_on_sbcast(sys, peer, message))
         spawn_rex_info(&sys->spawn, peer, rex, message);
 }
 
@@ -157,11 +178,6 @@ static unsigned system_find_service(const struct system *sys, mesh_term to)
     if (mesh_match(to, ":global_name_server") == MESH_OK)
         return SYSTEM_SERVER;
     return SYSTEM_PIDS;
-}
-
-static bool system_deliver(struct system *sys, mesh_bytes peer, const struct control *c)
-{
-    return sys->config.deliver(sys->config.context, peer, c);
 }
 
 /* Acknowledges immediately, so that the peer can link again. */

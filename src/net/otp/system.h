@@ -1,7 +1,7 @@
 /* Dispatcher for the control messages that a visible node receives, by pid and by registered name. It serves:
  *
  *    net_kernel          {is_auth, Node} with yes; a BEAM disconnects if its ping gets another reply
- *    rex                 features_request and function calls (spawn.h)
+ *    rex                 features_request, sbcast and function calls (spawn.h)
  *    global_name_server  cluster-wide names and locks (global.h)
  *    a group leader      for processes that this node spawns remotely; their output is discarded
  *    spawn requests      function calls (spawn.h)

@@ -333,12 +333,34 @@ static void recorded_beam_traffic_is_answered(void **state)
     system_fini(&b.system);
 }
 
+static void rex_confirms_a_broadcast(void **state)
+{
+    struct pair p;
+    mesh_buf m, pid;
+    (void)state;
+    pair_start(&p);
+    const mesh_term from = fabric_pid(p.peer, 3, &pid);
+    mesh_buf_init(&m);
+    fabric_say(&p.f, p.script, p.us, "rex", mesh_build(&m, "{~t, {:sbcast, :mesh, :hello}}", from), &m);
+    heard(p.own, "send_name :hello", "");
+    heard(p.peer, "send {:rex, :b@h, :b@h}", "");
+    mesh_buf_init(&m);
+    fabric_say(&p.f, p.script, p.us, "rex", mesh_build(&m, "{~t, {:sbcast, :nobody, :hello}}", from), &m);
+    heard(p.peer, "send {:rex, :b@h, {:nonexisting_name, :nobody}}", "");
+    mesh_buf_fini(&pid);
+    fabric_fini(&p.f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(net_kernel_accepts_is_auth),        cmocka_unit_test(rex_reports_its_features),
-        cmocka_unit_test(the_group_leader_accepts_output),   cmocka_unit_test(services_can_be_monitored_and_linked),
-        cmocka_unit_test(missing_processes_get_noproc),      cmocka_unit_test(other_messages_reach_user_processes),
+        cmocka_unit_test(net_kernel_accepts_is_auth),
+        cmocka_unit_test(rex_reports_its_features),
+        cmocka_unit_test(rex_confirms_a_broadcast),
+        cmocka_unit_test(the_group_leader_accepts_output),
+        cmocka_unit_test(services_can_be_monitored_and_linked),
+        cmocka_unit_test(missing_processes_get_noproc),
+        cmocka_unit_test(other_messages_reach_user_processes),
         cmocka_unit_test(recorded_beam_traffic_is_answered),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
