@@ -73,6 +73,12 @@ struct peer_state *peer_find(const struct global *g, mesh_bytes name)
     return NULL;
 }
 
+bool global_is_member(const struct global *g, mesh_bytes peer)
+{
+    const struct peer_state *p = peer_find(g, peer);
+    return p && p->up;
+}
+
 struct peer_state *peer_get(struct global *g, mesh_bytes name)
 {
     struct peer_state *p = peer_find(g, name);
@@ -257,18 +263,18 @@ static bool global_on_request(struct global *g, const struct service_call *call,
     } else if (mesh_match(call->request, ":get_names_ext") == MESH_OK) {
         *built = mesh_put_empty(value);
     } else {
-        return global_change_names(g, call, value, built);
+        return global_is_member(g, service_node(call->from)) && global_change_names(g, call, value, built);
     }
     return true;
 }
 
-static void global_on_call(struct global *g, struct peer_state *p, const struct service_call *call)
+static void global_on_call(struct global *g, mesh_bytes peer, const struct service_call *call)
 {
     int built = MESH_OK;
     LOCAL_BUF(value);
     /* Accept only the peer's own processes: a third node's lock would not be released when this connection closes. */
-    if (name_equals(p->name, service_node(call->from)) && global_on_request(g, call, &value, &built))
-        service_reply(g->service, mesh_str(p->name), g->config.server, call, built, &value);
+    if (bytes_equal(peer, service_node(call->from)) && global_on_request(g, call, &value, &built))
+        service_reply(g->service, peer, g->config.server, call, built, &value);
 }
 
 /* Handles {Ref, Value}, the reply to a global_send_call. */
@@ -292,10 +298,12 @@ void global_message(struct global *g, mesh_bytes peer, mesh_term message, uint64
     mesh_term request, name, from, tag;
     mesh_bytes node;
     global_begin(g, now_ms);
-    if (!p || !p->up || g->closing)
+    if (g->closing)
         return;
     if (service_is_call(message, &call))
-        global_on_call(g, p, &call);
+        global_on_call(g, peer, &call);
+    else if (!p || !p->up)
+        return;
     else if (mesh_match(message, "{:\"$gen_cast\", ~t}", &request) == MESH_OK)
         session_cast(g, p, request);
     else if (mesh_match(message, "{:whereis, ~t, {~t, ~t}}", &name, &from, &tag) == MESH_OK &&

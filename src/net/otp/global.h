@@ -102,6 +102,9 @@ bool global_whereis(const struct global *g, mesh_term name, mesh_term *pid);
  * Supports the methods of OTP's global; with any other method both lose the name. */
 int global_resolve(struct global *g, mesh_term method, mesh_term name, mesh_term a, mesh_term b, mesh_buf *winner);
 
+/* Returns whether a node is connected and visible. A hidden one may take locks, but has no part in the names. */
+bool global_is_member(const struct global *g, mesh_bytes peer);
+
 /* Returns whether there are peers, each has reported its known nodes, and all of those are connected. */
 bool global_is_fully_connected(const struct global *g);
 

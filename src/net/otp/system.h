@@ -66,7 +66,7 @@ void system_init(struct system *sys, const struct system_config *config);
 void system_fini(struct system *sys);
 
 enum system_peer {
-    SYSTEM_HIDDEN, /* takes no part in global */
+    SYSTEM_HIDDEN, /* does not share global names */
     SYSTEM_BEAM,
     SYSTEM_MESH, /* a C node */
 };

@@ -25,7 +25,8 @@ struct fabric_node {
     uint32_t creation;
     bool alive;
     bool scripted;
-    bool is_mesh; /* to the others it is a C node, not one of a BEAM; set before it is linked */
+    bool is_hidden; /* set before it is linked */
+    bool is_mesh;   /* to the others it is a C node, not one of a BEAM; set before it is linked */
     struct system system;
     bool linked[FABRIC_NODES_MAX];
     struct packet *queue[FABRIC_NODES_MAX]; /* for this node, by sender */

@@ -849,6 +849,28 @@ static void pids_sort_in_erlang_order(void **state)
         }
 }
 
+static void a_hidden_node_takes_locks(void **state)
+{
+    struct pair p;
+    mesh_buf request;
+    (void)state;
+    pair_make(&p);
+    give_name(&p.f, p.us, ":x");
+    p.peer->is_hidden = true;
+    fabric_link(&p.f, p.us, p.script);
+    parsed(&request, "{:set_lock, {:r, :me}}");
+    call(&p, MESH_OK, &request);
+    heard(&p, "monitor");
+    answered(&p, "true");
+    ask(&p, "{:set_lock, {:r, :you}}", "false");
+    parsed(&request, "{:unregister, :x}"); /* it does not share the names */
+    call(&p, MESH_OK, &request);
+    assert_int_equal(counts(&p.f, p.us).names, 1);
+    fabric_cut(&p.f, p.us, p.script);
+    assert_int_equal(counts(&p.f, p.us).locks, 0);
+    pair_stop(&p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -869,6 +891,7 @@ int main(void)
         cmocka_unit_test(stalled_steps_time_out),
         cmocka_unit_test(mismatched_sessions_restart),
         cmocka_unit_test(locks_end_with_their_process),
+        cmocka_unit_test(a_hidden_node_takes_locks),
         cmocka_unit_test(whereis_waits_for_the_lock),
         cmocka_unit_test(tables_are_bounded),
         cmocka_unit_test(dead_processes_lose_their_names),
