@@ -64,6 +64,9 @@ void global_destroy(struct global *g);
 void global_peer_up(struct global *g, mesh_bytes peer, bool is_mesh, uint64_t now_ms);
 void global_peer_down(struct global *g, mesh_bytes peer, uint64_t now_ms);
 
+/* Monitors the named processes of a newly connected node, visible or hidden. */
+void global_monitor_names(struct global *g, mesh_bytes peer);
+
 /* Handles a message to the name global_name_server or to one of the three pids. */
 void global_message(struct global *g, mesh_bytes peer, mesh_term message, uint64_t now_ms);
 

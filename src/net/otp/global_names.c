@@ -13,7 +13,7 @@
 
 struct global_name {
     mesh_term name, pid, method; /* owned */
-    uint64_t monitor;            /* 0 if the process is local or its node is not connected yet */
+    uint64_t monitor;            /* 0 if the process is local */
 };
 
 /* ---- the table --------------------------------------------------------------------------------------------------- */
@@ -67,14 +67,12 @@ static struct global_name *global_name_make(mesh_term name, mesh_term pid, mesh_
     return NULL;
 }
 
-/* Monitors the process, or first requests a connection to its node. */
+/* Monitors the process. Without a connection the monitor is lost, and global_monitor_names repeats it. */
 static void global_names_monitor(struct global *g, struct global_name *n)
 {
     const mesh_bytes node = service_node(n->pid);
-    const struct peer_state *p = peer_find(g, node);
-    if (p && p->up)
-        n->monitor = monitor_put(g, n->pid);
-    else if (!global_is_self(g, node) && !g->closing)
+    n->monitor = monitor_put(g, n->pid);
+    if (!global_is_self(g, node) && !global_is_member(g, node) && !g->closing)
         g->service->actions->connect(g->service->context, node);
 }
 
@@ -291,12 +289,16 @@ static void global_names_notify_process(struct global *g, enum control_kind kind
         global_names_send_signal(g, kind, pid, mesh_buf_term(message));
 }
 
-/* Monitors the named processes of a newly connected node and sends its queued signals. */
-void name_node_up(struct global *g, struct peer_state *p)
+void global_monitor_names(struct global *g, mesh_bytes peer)
 {
     for (size_t i = 0; i < g->name_count; i++)
-        if (g->names[i]->monitor == 0 && global_names_is_of_node(g->names[i], mesh_str(p->name)))
+        if (global_names_is_of_node(g->names[i], peer))
             g->names[i]->monitor = monitor_put(g, g->names[i]->pid);
+}
+
+/* Sends the queued signals of a newly connected node. */
+void name_node_up(struct global *g, struct peer_state *p)
+{
     for (const struct global_queued_signal *queued = p->queued; queued; queued = queued->next)
         global_names_send_signal(g, queued->kind, queued->pid, queued->message);
     names_clear_signals(p);

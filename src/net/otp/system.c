@@ -246,6 +246,7 @@ void system_message(struct system *sys, mesh_bytes peer, const struct control *c
 
 void system_peer_up(struct system *sys, mesh_bytes peer, enum system_peer kind, uint64_t now_ms)
 {
+    global_monitor_names(sys->global, peer);
     if (kind != SYSTEM_HIDDEN)
         global_peer_up(sys->global, peer, kind == SYSTEM_MESH, now_ms);
 }

@@ -871,6 +871,26 @@ static void a_hidden_node_takes_locks(void **state)
     pair_stop(&p);
 }
 
+static void a_named_process_of_a_hidden_node_is_monitored(void **state)
+{
+    (void)state;
+    for (int is_linked = 0; is_linked <= 1; is_linked++) {
+        struct pair p;
+        pair_make(&p);
+        p.peer->is_hidden = true;
+        if (is_linked)
+            fabric_link(&p.f, p.us, p.script);
+        assert_int_equal(
+            global_register(global_of(&p.f, p.us), mesh_constant(":x"), mesh_buf_term(&p.locker), 1, p.f.now_ms),
+            MESH_OK);
+        fabric_pass(&p.f, 200);
+        assert_string_equal(holder(&p.f, p.us, ":x"), "a@h");
+        heard(&p, "monitor");
+        assert_string_equal(fabric_heard(p.peer), "");
+        pair_stop(&p);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -895,6 +915,7 @@ int main(void)
         cmocka_unit_test(whereis_waits_for_the_lock),
         cmocka_unit_test(tables_are_bounded),
         cmocka_unit_test(dead_processes_lose_their_names),
+        cmocka_unit_test(a_named_process_of_a_hidden_node_is_monitored),
         cmocka_unit_test(otp_resolve_methods_are_supported),
         cmocka_unit_test(invalid_messages_are_dropped),
         cmocka_unit_test(pids_sort_in_erlang_order),
