@@ -84,7 +84,7 @@ void global_process_exited(struct global *g, uint64_t number);
 void global_shutdown(struct global *g);
 
 /* Local requests. On MESH_OK, `done` is called with the nonzero token, possibly before the function returns. Errors:
- * MESH_EBUSY (too many requests), MESH_ENOMEM. Terms are copied.
+ * MESH_EBUSY (too many requests or names), MESH_ENOMEM. Terms are copied.
  *
  * A name change waits until the names of all connected nodes are known, or for GLOBAL_STEP_MS.
  *

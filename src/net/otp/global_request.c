@@ -73,11 +73,12 @@ static int global_request_prepare(struct global *g, struct global_request *r)
     return error;
 }
 
-/* Enforces one process per name and one name per process. */
+/* Enforces one process per name and one name per process. A full table may lack names that are taken. */
 static bool global_request_allowed(const struct global *g, const struct global_request *r)
 {
     mesh_term pid;
-    return r->pid.len == 0 || (!global_whereis(g, r->name, &pid) && !name_of_pid(g, r->pid));
+    return r->pid.len == 0 ||
+           (g->name_count < GLOBAL_NAMES_MAX && !global_whereis(g, r->name, &pid) && !name_of_pid(g, r->pid));
 }
 
 static void global_request_end_change(struct global *g, struct global_request *r, bool yes)
@@ -157,7 +158,7 @@ static int global_request_add(struct global *g, mesh_term name, mesh_term pid, u
     global_begin(g, now_ms);
     if (g->closing)
         return MESH_EBUSY;
-    if (g->request_count >= GLOBAL_REQUESTS_MAX)
+    if (g->request_count >= GLOBAL_REQUESTS_MAX || (pid.len > 0 && g->name_count >= GLOBAL_NAMES_MAX))
         return limit_refuse(g->service->limits, LIMIT_GLOBAL, MESH_EBUSY);
     struct global_request *r = must_calloc(1, sizeof *r);
     r->token = token;

@@ -709,6 +709,9 @@ static void tables_are_bounded(void **state)
         mesh_buf_fini(&pid);
     }
     assert_int_equal(times_reached_in(p.f.limits, "global"), 7);
+    assert_int_equal(
+        global_register(global_of(&p.f, p.us), mesh_constant(":x"), mesh_buf_term(&p.locker), 1, p.f.now_ms),
+        MESH_EBUSY);
     mesh_buf_fini(&ref);
     pair_stop(&p);
 }
@@ -891,6 +894,29 @@ static void a_named_process_of_a_hidden_node_is_monitored(void **state)
     }
 }
 
+static void a_registration_fails_if_the_table_fills_meanwhile(void **state)
+{
+    struct pair p;
+    mesh_buf name;
+    (void)state;
+    pair_make(&p);
+    struct global *g = global_of(&p.f, p.us);
+    const mesh_term lock = mesh_constant("{:global, :other}"), other = mesh_buf_term(&p.locker);
+    assert_true(lock_set(g, lock, other));
+    give_name(&p.f, p.us, ":x");
+    mesh_buf_init(&name);
+    for (int i = 0; i < GLOBAL_NAMES_MAX; i++) {
+        assert_int_equal(mesh_build(&name, "~i", i), MESH_OK);
+        name_insert(g, mesh_buf_term(&name), other, names_default_method());
+    }
+    mesh_buf_fini(&name);
+    lock_del(g, lock, other);
+    global_tick(g, p.f.now_ms += 1000);
+    assert_int_equal(p.f.nodes[p.us].done, 1);
+    assert_int_equal(p.f.nodes[p.us].done_yes, 0);
+    pair_stop(&p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -914,6 +940,7 @@ int main(void)
         cmocka_unit_test(a_hidden_node_takes_locks),
         cmocka_unit_test(whereis_waits_for_the_lock),
         cmocka_unit_test(tables_are_bounded),
+        cmocka_unit_test(a_registration_fails_if_the_table_fills_meanwhile),
         cmocka_unit_test(dead_processes_lose_their_names),
         cmocka_unit_test(a_named_process_of_a_hidden_node_is_monitored),
         cmocka_unit_test(otp_resolve_methods_are_supported),
