@@ -37,16 +37,18 @@ static void system_on_done(void *context, uint64_t token, bool yes)
 }
 
 /* global:resolve_it(Method, Name, Pid, Pid2). The lower of two merging nodes calls it when a process of this node is
- * part of a name clash. */
+ * part of a name clash. That is Pid2; unless it holds the name, there is no clash and Pid wins. */
 static enum spawn_outcome system_resolve_it(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct system *sys = context;
-    mesh_term method, name, a, b;
+    mesh_term method, name, a, b, holder;
     if (mesh_match(call->args, "[~t, ~t, ~t, ~t]", &method, &name, &a, &b) != MESH_OK ||
         service_type(a) != MESH_TYPE_PID || service_type(b) != MESH_TYPE_PID ||
-        global_resolve(sys->global, method, name, a, b, result) != MESH_OK)
+        !global_is_member(sys->global, call->peer))
         return SPAWN_UNDEF;
-    return SPAWN_RETURN;
+    const bool clashes = global_whereis(sys->global, name, &holder) && mesh_term_equal(holder, b);
+    const int rc = clashes ? global_resolve(sys->global, method, name, a, b, result) : mesh_put_term(result, a);
+    return rc == MESH_OK ? SPAWN_RETURN : SPAWN_UNDEF;
 }
 
 void system_init(struct system *sys, const struct system_config *config)

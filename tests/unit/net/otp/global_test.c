@@ -917,6 +917,33 @@ static void a_registration_fails_if_the_table_fills_meanwhile(void **state)
     pair_stop(&p);
 }
 
+static void only_a_real_clash_ends_a_process(void **state)
+{
+    static const struct {
+        bool is_hidden, is_named;
+        uint64_t killed;
+    } rows[] = {{false, true, 1}, {false, false, 0}, {true, true, 0}};
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct pair p;
+        mesh_buf m, ours;
+        pair_make(&p);
+        if (rows[i].is_named)
+            give_name(&p.f, p.us, ":x");
+        p.peer->is_hidden = rows[i].is_hidden;
+        fabric_link(&p.f, p.us, p.script);
+        const mesh_term theirs = mesh_buf_term(&p.locker);
+        mesh_buf_init(&m);
+        const int built =
+            mesh_build(&m, "{~t, {:call, :global, :resolve_it, [~t, :x, ~t, ~t], :user}}", theirs,
+                       names_default_method(), theirs, fabric_pid(&p.f.nodes[p.us], FABRIC_USER_PID, &ours));
+        fabric_say(&p.f, p.script, p.us, "rex", built, &m);
+        assert_int_equal(p.f.nodes[p.us].killed, rows[i].killed);
+        mesh_buf_fini(&ours);
+        pair_stop(&p);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -944,6 +971,7 @@ int main(void)
         cmocka_unit_test(dead_processes_lose_their_names),
         cmocka_unit_test(a_named_process_of_a_hidden_node_is_monitored),
         cmocka_unit_test(otp_resolve_methods_are_supported),
+        cmocka_unit_test(only_a_real_clash_ends_a_process),
         cmocka_unit_test(invalid_messages_are_dropped),
         cmocka_unit_test(pids_sort_in_erlang_order),
     };
