@@ -326,8 +326,8 @@ static void pg_change(struct pg *pg, struct pg_peer *p, mesh_term group, mesh_te
         pg_remove(pg, p, group, member.number);
     else if (pg->remote_members >= PG_MEMBERS_MAX)
         limit_reached(pg->config.service->limits, LIMIT_GROUP_MEMBERS);
-    else
-        (void)pg_add(pg, p, group, member.number);
+    else if (pg_add(pg, p, group, member.number) == MESH_ENOMEM) /* the next link brings all members again */
+        pg->config.service->actions->disconnect(pg->config.service->context, mesh_str(p->name));
 }
 
 /* pids is a pid or a list of pids. */

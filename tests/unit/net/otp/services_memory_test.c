@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "fuzz/net/dist_system.h"
+#include "net/otp/pg.h"
 #include "support/check.h"
 #include "support/refuse.h"
 
@@ -46,8 +47,47 @@ static void every_allocation_fails_once(void **state)
     assert_true(allocations > 400);
 }
 
+static void ignore_send(void *context, mesh_bytes peer, const struct control *message)
+{
+    (void)context;
+    (void)peer;
+    (void)message;
+}
+
+static void note_disconnect(void *context, mesh_bytes peer)
+{
+    (void)peer;
+    *(bool *)context = true;
+}
+
+static void a_lost_group_member_ends_the_link(void **state)
+{
+    static const struct service_actions noting = {.send = ignore_send, .disconnect = note_disconnect};
+    const mesh_pid pid = {.number = 1, .creation = 1, .node = "a@h"};
+    mesh_buf message;
+    (void)state;
+    mesh_buf_init(&message);
+    assert_int_equal(mesh_build(&message, "{:\"$gen_cast\", {:sync, ~p, [{:g, [~p]}]}}", &pid, &pid), MESH_OK);
+    bool refused = true;
+    for (int n = 0; refused; n++) {
+        bool disconnected = false;
+        struct pg_shared shared = {0};
+        const struct service service = {.actions = &noting, .context = &disconnected, .creation = 1, .self = "b@h"};
+        struct pg *pg =
+            pg_create(&(struct pg_config){.service = &service, .name = "pg", .number = 32, .shared = &shared});
+        pg_peer_up(pg, mesh_str("a@h"), true);
+        refuse_after(n);
+        pg_message(pg, mesh_str("a@h"), mesh_buf_term(&message));
+        refused = !refuse_end();
+        assert_int_equal(pg_count_remote_members(pg), disconnected ? 0 : 1);
+        pg_destroy(pg);
+    }
+    mesh_buf_fini(&message);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_allocation_fails_once)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(every_allocation_fails_once),
+                                       cmocka_unit_test(a_lost_group_member_ends_the_link)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
