@@ -98,15 +98,6 @@ struct peer_state *peer_get(struct global *g, mesh_bytes name)
     return p;
 }
 
-static void global_peer_free(struct peer_state *p)
-{
-    session_clear(p);
-    names_clear_signals(p);
-    items_fini(&p->ops);
-    items_fini(&p->res);
-    free(p);
-}
-
 static void global_peer_remove(struct global *g, struct peer_state *p)
 {
     struct peer_state **at = &g->peers;
@@ -114,7 +105,11 @@ static void global_peer_remove(struct global *g, struct peer_state *p)
         at = &(*at)->next;
     *at = p->next;
     g->peer_count--;
-    global_peer_free(p);
+    session_clear(p);
+    names_clear_signals(p);
+    items_fini(&p->ops);
+    items_fini(&p->res);
+    free(p);
 }
 
 /* Sends in_sync, which confirms that this node has the peer's names. Connects first if necessary. */
@@ -377,11 +372,8 @@ void global_destroy(struct global *g)
     multilock_fini(&g->locker_lock);
     locks_fini(g);
     names_fini(g);
-    while (g->peers) {
-        struct peer_state *p = g->peers;
-        g->peers = p->next;
-        global_peer_free(p);
-    }
+    while (g->peers)
+        global_peer_remove(g, g->peers);
     lost_fini(g);
     free(g);
 }

@@ -87,6 +87,17 @@ bool lock_can_set(const struct global *g, mesh_term id)
     return !lock || mesh_term_equal(lock->requester, requester);
 }
 
+/* Removes a lock that has no holders. */
+static void global_lock_remove(struct global *g, struct global_lock **at)
+{
+    struct global_lock *lock = *at;
+    *at = lock->next;
+    g->lock_count--;
+    mesh_term_release(&lock->resource);
+    mesh_term_release(&lock->requester);
+    free(lock);
+}
+
 static struct global_lock *global_lock_make(struct global *g, mesh_term resource, mesh_term requester)
 {
     struct global_lock *lock = g->lock_count < GLOBAL_LOCKS_MAX ? must_calloc(1, sizeof *lock) : NULL;
@@ -126,11 +137,7 @@ static bool global_locks_remove_holder(struct global *g, struct global_lock **lo
     if (lock->holders)
         return true;
     bool global = global_locks_is_global(lock->resource);
-    *lock_at = lock->next;
-    mesh_term_release(&lock->resource);
-    mesh_term_release(&lock->requester);
-    free(lock);
-    g->lock_count--;
+    global_lock_remove(g, lock_at);
     if (global) {
         g->lock_down = down;
         global_locks_flush_whereis(g);
@@ -172,11 +179,7 @@ bool lock_set(struct global *g, mesh_term id, mesh_term pid)
     }
     if (global_locks_holder_add(g, lock, pid))
         return true;
-    g->locks = lock->next; /* the new lock is the list head */
-    g->lock_count--;
-    mesh_term_release(&lock->resource);
-    mesh_term_release(&lock->requester);
-    free(lock);
+    global_lock_remove(g, &g->locks); /* the new lock is the list head */
     return false;
 }
 
@@ -318,17 +321,6 @@ void locks_fini(struct global *g)
         g->whereis = w->next;
         global_locks_whereis_free(w);
     }
-    while (g->locks) {
-        struct global_lock *lock = g->locks;
-        g->locks = lock->next;
-        while (lock->holders) {
-            struct lock_holder *holder = lock->holders;
-            lock->holders = holder->next;
-            mesh_term_release(&holder->pid);
-            free(holder);
-        }
-        mesh_term_release(&lock->resource);
-        mesh_term_release(&lock->requester);
-        free(lock);
-    }
+    while (g->locks)
+        global_locks_remove_holder(g, &g->locks, &g->locks->holders, false);
 }

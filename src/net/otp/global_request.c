@@ -201,34 +201,34 @@ bool global_cancel(struct global *g, uint64_t token, uint64_t now_ms)
     return false;
 }
 
-/* Returns whether the reply belonged to a local request. */
-bool request_on_reply(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value)
+/* Returns the request that awaits replies, or NULL. Only the oldest can. */
+static struct global_request *global_request_running(const struct global *g)
 {
-    bool yes = false;
-    for (struct global_request *r = g->requests; r; r = r->next)
-        if (ref != 0 && r->multilock.ref == ref && r->multilock.step != MULTILOCK_IDLE) {
-            mesh_match(value, "~o", &yes);
-            global_request_advance(g, r, multilock_on_reply(g, &r->multilock, node, yes));
-            global_request_run(g);
-            return true;
-        }
-    return false;
+    return g->requests && g->requests->multilock.step != MULTILOCK_IDLE ? g->requests : NULL;
+}
+
+void request_on_reply(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value)
+{
+    struct global_request *r = global_request_running(g);
+    if (!r || r->multilock.ref != ref)
+        return;
+    global_request_advance(g, r, multilock_on_reply(g, &r->multilock, node, mesh_match(value, "true") == MESH_OK));
+    global_request_run(g);
 }
 
 void request_node_down(struct global *g, mesh_bytes node)
 {
-    for (struct global_request *r = g->requests; r; r = r->next)
+    struct global_request *r = global_request_running(g);
+    if (r)
         global_request_advance(g, r, multilock_node_down(g, &r->multilock, node));
     global_request_run(g);
 }
 
 void request_tick(struct global *g)
 {
-    for (struct global_request *r = g->requests; r; r = r->next) {
-        const enum multilock_step step = r->multilock.step;
-        if (step == MULTILOCK_IDLE || step == MULTILOCK_HELD || g->now_ms < r->multilock.since_ms + GLOBAL_STEP_MS)
-            continue;
-        if (step == MULTILOCK_BROADCAST) { /* applied on all responsive nodes */
+    struct global_request *r = global_request_running(g);
+    if (r && g->now_ms >= r->multilock.since_ms + GLOBAL_STEP_MS) {
+        if (r->multilock.step == MULTILOCK_BROADCAST) { /* applied on all responsive nodes */
             global_request_end_change(g, r, true);
         } else {
             multilock_release(g, &r->multilock);

@@ -65,7 +65,7 @@ void session_end(struct global *g, struct peer_state *p)
 static void session_restart(struct global *g, struct peer_state *p)
 {
     const bool had_one = p->my_tag != 0;
-    p->pending = p->pending && had_one;
+    p->pending = false; /* the peer has sent or received cancel_connect */
     session_end(g, p);
     if (had_one)
         session_start(g, p);
@@ -80,7 +80,6 @@ static void session_init_connect(struct global *g, struct peer_state *p, uint32_
     }
     if (p->pending) {
         session_send_cancel(g, p, tag);
-        p->pending = false;
         session_restart(g, p);
     }
     if (p->my_tag == 0)
@@ -105,7 +104,6 @@ static void session_init_connect_ack(struct global *g, struct peer_state *p, int
     if (p->my_tag != 0 && p->my_tag == my_tag && p->peer_tag == peer_tag)
         return;
     session_send_cancel(g, p, peer_tag);
-    p->pending = false; /* cancel_connect is already sent */
     session_restart(g, p);
 }
 
@@ -272,10 +270,8 @@ bool session_info(struct global *g, struct peer_state *p, mesh_term message)
     if (mesh_match(message, "{:init_connect_ack, ~a, ~i, ~i}", &node, &my_tag, &peer_tag) == MESH_OK) {
         session_init_connect_ack(g, p, my_tag, peer_tag);
     } else if (mesh_match(message, "{:cancel_connect, ~a, ~i}", &node, &my_tag) == MESH_OK) {
-        if (my_tag == p->my_tag && my_tag != 0) {
-            p->pending = false; /* no cancel_connect in return */
+        if (my_tag == p->my_tag && my_tag != 0)
             session_restart(g, p);
-        }
     } else {
         return false;
     }

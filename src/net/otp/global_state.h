@@ -233,7 +233,7 @@ void locker_node_down(struct global *g, mesh_bytes node);
 void locker_tick(struct global *g);
 
 /* global_request.c */
-bool request_on_reply(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value);
+void request_on_reply(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value);
 void request_node_down(struct global *g, mesh_bytes node);
 void request_tick(struct global *g);
 void requests_fini(struct global *g);

@@ -219,16 +219,11 @@ static void pg_members_drop_own(struct hash_node *b)
     free(b);
 }
 
-static void pg_members_drop_group(struct hash_node *b)
-{
-    free(b); /* not reached: a group is freed with its last member set */
-}
-
 void pg_members_fini(struct pg *pg)
 {
     for (struct list *at = pg->peers.next; at != &pg->peers; at = at->next)
         pg_clear(pg, container_of(at, struct pg_peer, in));
     pg_clear(pg, &pg->self);
     hash_table_fini(&pg->own, pg_members_drop_own);
-    hash_table_fini(&pg->groups, pg_members_drop_group);
+    hash_table_fini(&pg->groups, NULL); /* a group is freed with its last member set */
 }
