@@ -13,6 +13,7 @@
 #include "net/otp/global_state.h"
 
 #include "base/term/local_buf.h"
+#include "base/util/log/limits.h"
 
 /* Schedules the next attempt. The delay gives a turn to other lockers, which this node's lock may have blocked. */
 void locker_schedule(struct global *g, bool just_synced)
@@ -186,6 +187,7 @@ static void locker_check_timeout(struct global *g)
     struct peer_state *p = g->locking;
     if (!p || g->now_ms < g->locker_since_ms + GLOBAL_STEP_MS)
         return;
+    limit_reached(g->service->limits, LIMIT_GLOBAL);
     if (g->locker <= LOCKER_PASSIVE) {
         multilock_release(g, &g->locker_lock);
         locker_on_lock_result(g, MULTILOCK_FAILED);

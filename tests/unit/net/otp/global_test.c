@@ -563,6 +563,7 @@ static void stalled_steps_time_out(void **state)
     assert_false(p.f.nodes[p.us].linked[p.script]);
     assert_int_equal(counts(&p.f, p.us).locks, 0);
     assert_int_equal(p.f.nodes[p.us].timed_out, 1);
+    assert_int_equal(times_reached_in(p.f.limits, "global"), 1);
     pair_stop(&p);
 }
 
