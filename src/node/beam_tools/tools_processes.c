@@ -257,7 +257,7 @@ static enum spawn_outcome tool_list_processes(const struct tool_call *q, mesh_bu
 
 enum { TOOL_ITEMS_MAX = 100 }; /* OTP has fewer */
 
-/* Returns a single item as a pair, or [] for a missing registered name, as OTP does. */
+/* Returns a single item as a pair. */
 static enum spawn_outcome tool_put_info(const struct tool_call *q, const struct process_scan_entry *p, mesh_term item,
                                         mesh_buf *result)
 {
@@ -265,8 +265,6 @@ static enum spawn_outcome tool_put_info(const struct tool_call *q, const struct 
     LOCAL_BUF(value);
     int rc = tool_put_item(q, p, item, &relations, &value);
     rc = rc ? rc : mesh_build(result, "{~t, ~t}", item, mesh_buf_term(&value));
-    if (rc == MESH_OK && mesh_match(mesh_buf_term(result), "{:registered_name, []}") == MESH_OK)
-        rc = mesh_build(result, "[]");
     return tool_outcome(rc, result);
 }
 
@@ -292,7 +290,9 @@ static enum spawn_outcome tool_info(const struct tool_call *q, const char *missi
 
 static enum spawn_outcome tool_erlang_info(const struct tool_call *q, mesh_buf *result)
 {
-    return tool_info(q, "undefined", result);
+    const enum spawn_outcome outcome = tool_info(q, "undefined", result);
+    const bool is_unnamed = mesh_match(mesh_buf_term(result), "{:registered_name, []}") == MESH_OK;
+    return is_unnamed ? OUTCOME_BUILD(result, "[]") : outcome;
 }
 
 static enum spawn_outcome tool_elixir_info(const struct tool_call *q, mesh_buf *result)

@@ -344,6 +344,8 @@ static void standard_monitoring_calls_are_served(void **state)
     beam_expect(&s->beam,
                 ASK("erlang", "process_info", "[get(p), [message_queue_len, registered_name, status, links]]"),
                 "[{message_queue_len,0},{registered_name,[]},{status,waiting},{links,[]}]");
+    beam_expect(&s->beam, ASK("erlang", "process_info", "[get(p), registered_name]"), "[]");
+    beam_expect(&s->beam, ASK("'Elixir.Process'", "info", "[get(p), registered_name]"), "{registered_name,[]}");
     /* Those who are tied to it are seen from there, too. */
     beam_expect(&s->beam,
                 "R = monitor(process, get(p)), link(get(p)), Me = self(), I = " ASK(
