@@ -221,7 +221,6 @@ struct net_link {
     bool output_ended; /* nothing follows the batch on this connection */
     bool ended;
     bool out_of_memory; /* an allocation in link_create failed */
-    bool wrote;         /* since the last tick */
     uint64_t received_ms;
     uint64_t busy_ms;   /* when the connection last had owed bytes, or a backlog that moved */
     uint64_t ticked_ms; /* last check of whether a tick is due */

@@ -25,25 +25,20 @@ static uint32_t net_worker_interval_ms(const struct net_worker *part)
     return ms > 0 ? ms : 1;
 }
 
-/* Four times per silence limit, sends a tick if the link is idle. A resumable link gets an acknowledgement every time:
- * skipping one could leave it silent for half the limit, after which the peer treats a reset as the link's end. */
+/* Four times per silence limit, sends a tick, or an acknowledgement on a resumable link. A busy link skips none: a
+ * program built on ei only answers ticks, and a C node treats a reset after half the limit as the link's end. */
 static void net_worker_tick_link(struct net_link *link, uint64_t now_ms)
 {
     if (now_ms + net_worker_interval_ms(link->part) / 2 < link->ticked_ms + net_worker_silence_ms(link) / 4)
         return; /* the next timer run is closer to the due time */
-    bool idle = !link->wrote && link->batch.at == link->batch.count;
-    link->wrote = false;
     link->ticked_ms = now_ms;
-    if (!idle && !link->resumable)
-        return;
     spin_lock(&link->lock);
     if (link->resumable)
         link->ack_due = true;
-    else if (outbox_is_empty(&link->outbox))
+    else
         outbox_put_raw(&link->outbox, (mesh_bytes){FRAME_TICK_BYTES, 4});
     spin_unlock(&link->lock);
     link_flush(link);
-    link->wrote = false; /* the tick itself does not count as traffic */
 }
 
 /* Reads once before deciding: after this process was paused, the peer's data may still be in the socket. */

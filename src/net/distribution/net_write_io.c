@@ -76,7 +76,6 @@ void link_flush(struct net_link *link)
         }
         outbox_advance(batch, (size_t)n);
         written += (size_t)n;
-        link->wrote = true;
         net_count(&link->net->bytes_out, (uint64_t)n);
     }
     if (written > 0)

@@ -194,13 +194,6 @@ uint64_t outbox_count_owed(struct outbox *o, bool mark);
 void outbox_note_written(struct outbox *o, uint64_t offset);
 void outbox_note_taken(struct outbox *o, uint64_t offset);
 
-/* Ignores the current batch. */
-static inline bool outbox_is_empty(const struct outbox *o)
-{
-    return o->resend.first == NULL && o->urgent.first == NULL && o->ready.first == NULL && o->active.first == NULL &&
-           o->queued.first == NULL;
-}
-
 /* Returns whether the limits allow a message of this rank, which the caller may then enqueue as SEND_FORCED. bytes may
  * omit the envelope. A one-way message that is admitted beyond the limit moves the room for calls behind it. */
 bool outbox_admit(struct outbox *o, size_t bytes, enum send_rank rank);

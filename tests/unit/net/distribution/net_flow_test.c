@@ -12,6 +12,7 @@
 
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/clock.h"
+#include "base/util/load.h"
 #include "net/distribution/codec/flags.h"
 #include "net/distribution/peers.h"
 #include "node/core/node.h"
@@ -395,6 +396,47 @@ static void a_peer_silent_for_ticktime_is_down(void **state)
     stop_both();
 }
 
+/* Counts the ticks that a silent peer gets until its link ends, if it is sent a message in each interval. */
+static int count_ticks_among_messages(int downs)
+{
+    static struct link raw;
+    struct net_link *link = log_in(&raw, &a);
+    uint8_t packet[256];
+    int ticks = 0;
+    (void)party_send(&a, link, 0, 1, 0);
+    while (recv(raw.fd, packet, 4, MSG_WAITALL) == 4) {
+        const uint32_t len = load_be32(packet);
+        assert_true(len <= sizeof packet);
+        if (len > 0 && recv(raw.fd, packet, len, MSG_WAITALL) <= 0)
+            break;
+        if (len > 0)
+            continue;
+        ticks++;
+        const int failures = party_count(&a, &a.failures);
+        assert_int_equal(net_dial(a.net, a.name), MESH_OK);
+        party_await(&a, &a.failures, failures + 1); /* the only worker has finished writing the tick */
+        (void)party_send(&a, link, 0, 1, 0);        /* the link may have ended */
+    }
+    party_await(&a, &a.downs, downs);
+    net_link_release(link);
+    link_close(&raw);
+    return ticks;
+}
+
+/* A program built on ei only answers ticks. On a busy machine it may take several peers until one has had them all. */
+static void a_busy_link_ticks_at_every_interval(void **state)
+{
+    (void)state;
+    options.ticktime_ms = 1000;
+    party_workers = 1;
+    start_both();
+    party_workers = 0;
+    const uint64_t until_ms = party_now_ms() + PARTY_TIMEOUT_MS;
+    for (int peers = 1; count_ticks_among_messages(peers) < 3; peers++)
+        assert_true(party_now_ms() < until_ms);
+    stop_both();
+}
+
 /* The ticks that a peer is sent which says nothing itself, until it is given up. */
 static int count_ticks(int downs)
 {
@@ -761,6 +803,7 @@ int main(void)
         cmocka_unit_test(few_bytes_are_ahead_of_a_small_message),
         cmocka_unit_test(a_peer_that_does_not_read_fills_its_queue_only),
         cmocka_unit_test(a_peer_silent_for_ticktime_is_down),
+        cmocka_unit_test(a_busy_link_ticks_at_every_interval),
         cmocka_unit_test(an_idle_link_ticks_at_every_interval),
         cmocka_unit_test(a_local_pause_does_not_count_as_peer_silence),
         cmocka_unit_test(a_second_connection_replaces_the_first),

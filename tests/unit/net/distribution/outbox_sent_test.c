@@ -7,6 +7,7 @@
 
 #include "net/distribution/outbox.h"
 #include "support/check.h"
+#include "unit/net/distribution/outbox_empty.h"
 
 enum { SENDERS = 3, LARGE = 3 * FRAME_PIECE_BYTES + 7, ROUNDS = 2000 };
 

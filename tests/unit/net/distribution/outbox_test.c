@@ -7,6 +7,7 @@
 
 #include "net/distribution/outbox.h"
 #include "support/check.h"
+#include "unit/net/distribution/outbox_empty.h"
 
 enum { PIECE = FRAME_PIECE_BYTES, LARGE = 10 * PIECE + 7, MANY = 100 };
 enum { FENCE = 1000 };  /* the sender whose messages are fences */
