@@ -203,7 +203,7 @@ static enum frame_event frame_complete(struct frame_reader *reader, struct frame
     } else {
         event = frame_skip(reader, body, whole.size, whole.refs, whole.skipped, out);
         if (whole.refs == NULL && whole.block != NULL) { /* out->body points into the block */
-            reader->delivered = whole.block;
+            out->block = reader->delivered = whole.block;
             return event;
         }
     }

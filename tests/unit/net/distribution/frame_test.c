@@ -365,6 +365,21 @@ static void assert_skipped(const struct reading *r, enum refusal why, size_t siz
     assert_memory_equal(r->body.data, left, strlen(left));
 }
 
+/* The last fragment spans two reads, so it has a block of its own besides that of the prefix. */
+static void the_reader_owns_the_prefix_of_a_skipped_message(void **state)
+{
+    (void)state;
+    struct reading r;
+    struct frame f;
+    mesh_bytes rest = mesh_str("y");
+    setup(&r, &(struct frame_limits){.max_message = 10});
+    FEED(&r, FIRST("\x14", "\1", "\2", "x") NEXT("\x13", "\1", "\1", ""));
+    assert_int_equal(frame_read(&r.reader, &rest, &f, &r.why), FRAME_SKIPPED);
+    assert_ptr_equal(f.body.data, r.reader.delivered->bytes);
+    assert_ptr_equal(f.block, r.reader.delivered);
+    teardown(&r);
+}
+
 /* What is over a limit is skipped; what comes behind it is read. */
 static void limits_hold(void **state)
 {
@@ -574,6 +589,7 @@ int main(void)
         cmocka_unit_test(fragments_interleave_in_every_order),
         cmocka_unit_test(one_fragment_is_a_message),
         cmocka_unit_test(invalid_packets_are_refused_permanently),
+        cmocka_unit_test(the_reader_owns_the_prefix_of_a_skipped_message),
         cmocka_unit_test(limits_hold),
         cmocka_unit_test(limits_count_received_not_announced_bytes),
         cmocka_unit_test(an_oversized_packet_is_not_buffered),
