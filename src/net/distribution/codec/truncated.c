@@ -77,6 +77,7 @@ int truncated_repair(mesh_bytes prefix, const char *atom, mesh_buf *out)
     struct truncated_levels levels = {.count = 0};
     if (prefix.len == 0 || head_skip(&at, end) != MESH_OK)
         return MESH_EBADTERM;
+    at += at < end && *at == TAG_VERSION; /* sent by nodes without fragments: frame.h */
     while (truncated_descend(&levels, &at, end))
         ;
     const size_t before = out->len;

@@ -79,6 +79,21 @@ static void a_complete_message_that_is_too_deep_is_repaired(void **state)
     }
 }
 
+/* As a peer without fragments sends it. */
+static void a_message_with_a_version_byte_is_repaired(void **state)
+{
+    (void)state;
+    mesh_buf whole;
+    mesh_buf_init(&whole);
+    append(&whole, "{6, :from, :\"\", :name}");
+    assert_int_equal(mesh_buf_append(&whole, "\x83", 1), MESH_OK);
+    const size_t control = whole.len;
+    append(&whole, "{:caller, \"xxxxxxxx\"}");
+    assert_string_equal(mended(&whole, control, whole.len - 1), "{:caller, :toobig}");
+    assert_string_equal(mended(&whole, control, control), ":toobig");
+    mesh_buf_fini(&whole);
+}
+
 static void an_incomplete_control_term_is_an_error(void **state)
 {
     (void)state;
@@ -101,6 +116,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_truncated_message_is_repaired),
         cmocka_unit_test(a_complete_message_that_is_too_deep_is_repaired),
+        cmocka_unit_test(a_message_with_a_version_byte_is_repaired),
         cmocka_unit_test(an_incomplete_control_term_is_an_error),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
