@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct limits;
 struct logger;
 struct uv_loop_s;
 
@@ -20,6 +21,7 @@ enum { DISCOVERY_INTERVAL_MIN_MS = 10, DISCOVERY_INTERVAL_MAX_MS = 3600000 };
 struct discovery_env {
     struct uv_loop_s *loop; /* must stay valid until `stopped` */
     struct logger *logger;  /* NULL: nothing is logged */
+    struct limits *limits;  /* NULL: nothing is counted */
     const char *node;       /* this node's full name; copied; never reported */
     void *context;          /* first argument of the callbacks */
 

@@ -7,6 +7,7 @@
 
 #include "base/util/array.h"
 #include "base/util/bytes.h"
+#include "base/util/log/limits.h"
 #include "base/util/retry_policy.h"
 #include "base/util/siphash.h"
 #include "net/discovery/roster.h"
@@ -90,6 +91,7 @@ static enum roster_outcome roster_find_index(struct roster *r, size_t *index)
         *index = r->count;
         return ROSTER_LISTED;
     }
+    limit_reached(r->options.limits, LIMIT_DISCOVERED_NAMES);
     *index = roster_choose_victim(r);
     return *index == r->count ? ROSTER_FULL : ROSTER_EVICTED;
 }

@@ -23,6 +23,7 @@
 #define ROSTER_MAX 4096u
 #define ROSTER_FOREVER UINT64_MAX
 
+struct limits;
 struct roster_peer;
 
 /* The response of the peer to a failed dial. */
@@ -52,6 +53,7 @@ struct roster_options {
     bool (*connected)(void *context, const char *name);
     uint64_t (*random)(void *context);
     void *context;
+    struct limits *limits; /* counts evicted and dropped names; may be NULL */
 };
 
 struct roster {

@@ -25,7 +25,8 @@ int source_init(struct source *s, const struct source_ops *ops, const struct dis
                                                      .per_second = per_second != 0 ? per_second : DISCOVERY_PER_SECOND,
                                                      .connected = env->connected,
                                                      .random = env->random,
-                                                     .context = env->context});
+                                                     .context = env->context,
+                                                     .limits = env->limits});
     return MESH_OK;
 }
 

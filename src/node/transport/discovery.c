@@ -248,6 +248,7 @@ static int join_discovery_start_one(struct join *j, const mesh_discovery *d, mes
     const bool configured = join_discovery_is_configured(s->ops);
     const struct discovery_env env = {.loop = &w->loop,
                                       .logger = &j->node->runtime.log,
+                                      .limits = j->node->runtime.limits,
                                       .node = j->node->runtime.name,
                                       .context = j,
                                       .connected = join_discovery_on_connected,

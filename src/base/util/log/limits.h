@@ -85,6 +85,7 @@ struct logger;
     X(LIMIT_TRANSFERS, "max_transfers")                                                                                \
     X(LIMIT_TAG_FORMS, "tag_forms")                                                                                    \
     X(LIMIT_REPORTS, "reports")                                                                                        \
+    X(LIMIT_DISCOVERED_NAMES, "discovered_names")                                                                      \
     /* end of LIMITS */
 
 #define LIMITS_ENUMERATOR(limit, name) limit,

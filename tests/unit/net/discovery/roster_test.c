@@ -4,6 +4,7 @@
 
 #include "net/discovery/roster.h"
 #include "support/check.h"
+#include "support/limits.h"
 #include "unit/net/discovery/world.h"
 
 enum { FIRST_MS = 500, MOST_MS = 5000, PER_SECOND = 10 };
@@ -263,6 +264,28 @@ static void a_full_table_evicts_the_oldest_untrusted_name(void **state)
     roster_fini(&r);
 }
 
+static void a_full_table_counts_its_evictions(void **state)
+{
+    (void)state;
+    struct world w;
+    struct roster r;
+    char name[32];
+    struct limits *limits = limits_create(limits_ignore_wake, NULL);
+    start(&r, &w);
+    r.options.limits = limits;
+    for (unsigned i = 0; i <= ROSTER_MAX; i++) {
+        snprintf(name, sizeof name, "n%u@h", i);
+        list(&r, name, 0, i < ROSTER_MAX ? ROSTER_FOREVER : 1);
+    }
+    assert_int_equal(times_reached_in(limits, "discovered_names"), 1);
+    take(&r, &w, 1); /* removes the name that has expired */
+    assert_int_equal(list(&r, "more@h", 1, ROSTER_FOREVER), ROSTER_LISTED);
+    assert_int_equal(times_reached_in(limits, "discovered_names"), 1);
+    record_recovery("discovered_names");
+    roster_fini(&r);
+    free(limits);
+}
+
 static void a_table_of_fixed_names_takes_no_more(void **state)
 {
     (void)state;
@@ -317,6 +340,7 @@ int main(void)
         cmocka_unit_test(names_that_were_connected_come_first),
         cmocka_unit_test(a_packet_of_a_connected_node_is_enough_to_come_first),
         cmocka_unit_test(a_full_table_evicts_the_oldest_untrusted_name),
+        cmocka_unit_test(a_full_table_counts_its_evictions),
         cmocka_unit_test(a_table_of_fixed_names_takes_no_more),
         cmocka_unit_test(a_name_is_absent_since_its_first_failure_until_it_is_connected_or_unlisted),
     };
