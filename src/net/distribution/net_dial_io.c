@@ -225,6 +225,7 @@ static void dial_try(struct net *net, struct dial_request **at)
             dial_remove(net, at);
         return; /* otherwise the end of the old link triggers a retry */
     case PEERS_FULL:
+        limit_reached(net->runtime->limits, LIMIT_CONNECTING);
         dial_fail(net, at, NET_FULL);
         return;
     case PEERS_IS_SELF:

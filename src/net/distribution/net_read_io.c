@@ -5,6 +5,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/container_of.h"
 #include "base/util/hot_path.h"
+#include "base/util/log/limits.h"
 #include "net/distribution/codec/flags.h"
 #include "net/distribution/codec/truncated.h"
 #include "net/distribution/net_io.h"
@@ -111,6 +112,8 @@ size_t link_feed(struct net_link *link, mesh_bytes in)
         event = frame_read(&link->reader, &in, &frame, &why);
         if (event == FRAME_MORE)
             break;
+        if (why == REFUSAL_UNFINISHED)
+            limit_reached(link->net->runtime->limits, LIMIT_UNFINISHED_MESSAGES);
         if (event == FRAME_ACK)
             why = net_link_on_ack(link, frame.received);
         if (event != FRAME_MESSAGE && event != FRAME_SKIPPED)

@@ -86,6 +86,7 @@ struct logger;
     X(LIMIT_TAG_FORMS, "tag_forms")                                                                                    \
     X(LIMIT_REPORTS, "reports")                                                                                        \
     X(LIMIT_DISCOVERED_NAMES, "discovered_names")                                                                      \
+    X(LIMIT_UNFINISHED_MESSAGES, "unfinished_messages")                                                                \
     /* end of LIMITS */
 
 #define LIMITS_ENUMERATOR(limit, name) limit,

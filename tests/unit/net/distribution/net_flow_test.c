@@ -365,6 +365,43 @@ static void a_peer_that_does_not_read_fills_its_queue_only(void **state)
     stop_both();
 }
 
+static void a_message_without_room_for_its_fragments_is_counted(void **state)
+{
+    (void)state;
+    options.receive.unfinished_bytes = (size_t)2 * FRAME_PIECE_BYTES;
+    start_both();
+    struct net_link *link = party_link(&b, a.name);
+    for (size_t pieces = 2; pieces > 0; pieces--) { /* only the second message fits */
+        struct block *block = party_binary(pieces * FRAME_PIECE_BYTES);
+        assert_int_equal(party_send_bytes(&b, link, 0, block, WAIT_MS), MESH_OK);
+        block_release(block);
+    }
+    party_await_messages(&a, 1);
+    assert_int_equal(party_count(&a, &a.skipped), 1);
+    assert_int_equal(times_reached(a.node, "unfinished_messages"), 1);
+    record_recovery("unfinished_messages");
+    net_link_release(link);
+    stop_both();
+}
+
+static void a_dial_without_room_for_its_handshake_is_counted(void **state)
+{
+    (void)state;
+    static struct link first, second;
+    uint8_t byte;
+    party_start(&a, "a@127.0.0.1", &(struct net_options){.no_epmd = true, .listen = "127.0.0.1", .half_open_max = 1});
+    link_connect(&first, net_port(a.net));
+    link_connect(&second, net_port(a.net));
+    assert_int_equal(recv(second.fd, &byte, 1, 0), 0); /* the first has the only place */
+    assert_int_equal(net_dial(a.net, "b@127.0.0.1"), MESH_OK);
+    party_await(&a, &a.failures, 1);
+    assert_int_equal(party_reason(&a).why, NET_FULL);
+    assert_int_equal(times_reached(a.node, "connecting"), 2);
+    link_close(&first);
+    link_close(&second);
+    party_stop(&a);
+}
+
 /* ---- peers that are silent, or not to be understood ---- */
 
 static void a_peer_silent_for_ticktime_is_down(void **state)
@@ -802,6 +839,8 @@ int main(void)
         cmocka_unit_test(small_messages_pass_a_large_one),
         cmocka_unit_test(few_bytes_are_ahead_of_a_small_message),
         cmocka_unit_test(a_peer_that_does_not_read_fills_its_queue_only),
+        cmocka_unit_test(a_message_without_room_for_its_fragments_is_counted),
+        cmocka_unit_test(a_dial_without_room_for_its_handshake_is_counted),
         cmocka_unit_test(a_peer_silent_for_ticktime_is_down),
         cmocka_unit_test(a_busy_link_ticks_at_every_interval),
         cmocka_unit_test(an_idle_link_ticks_at_every_interval),
