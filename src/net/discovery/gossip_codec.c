@@ -14,12 +14,7 @@
 static const char gossip_codec_prefix[] = "heartbeat::";
 static const char gossip_codec_key[] = "node";
 
-enum {
-    PREFIX_BYTES = sizeof gossip_codec_prefix - 1,
-    KEY_BYTES = sizeof gossip_codec_key - 1,
-    CIPHER_KEY_BYTES = 32,
-    BLOCK_BYTES = 16
-};
+enum { PREFIX_BYTES = sizeof gossip_codec_prefix - 1, KEY_BYTES = sizeof gossip_codec_key - 1, BLOCK_BYTES = 16 };
 
 static int gossip_codec_make_contexts(struct gossip_codec *c, const char *secret)
 {
