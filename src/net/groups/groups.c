@@ -29,12 +29,6 @@ static void groups_on_send(void *context, mesh_bytes peer, const struct control 
         (void)g->transport.send(g->transport.context, peer, message, PIDS_GROUPS);
 }
 
-static void groups_on_connect(void *context, mesh_bytes peer)
-{
-    (void)context;
-    (void)peer;
-}
-
 static void groups_on_disconnect(void *context, mesh_bytes peer)
 {
     const struct groups *g = context;
@@ -42,7 +36,7 @@ static void groups_on_disconnect(void *context, mesh_bytes peer)
         g->transport.disconnect(g->transport.context, peer);
 }
 
-static const struct service_actions groups_actions = {groups_on_send, groups_on_connect, groups_on_disconnect};
+static const struct service_actions groups_actions = {.send = groups_on_send, .disconnect = groups_on_disconnect};
 
 static void groups_on_exit(void *context, struct worker *w, uint64_t number)
 {

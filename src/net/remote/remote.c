@@ -122,36 +122,20 @@ static void remote_push_down(struct remote *f, struct worker *w, const struct re
     signal_push_reliably(f->runtime, w, rel->local, signal);
 }
 
-static int remote_add_monitor(struct remote *f, struct worker *w, struct proxy *s, uint64_t local, mesh_term ref,
-                              mesh_term name)
+/* Adds a peer's monitor or link. A link may exist already: both sides linked at once, or this node's unlink is in
+ * flight. */
+static int remote_accept_relation(struct remote *f, struct worker *w, const struct remote_relation *key)
 {
-    const struct remote_relation key = {
-        .kind = RELATION_MONITOR_IN, .local = local, .remote_ref = ref, .name = name, .proxy = s};
-    if (remote_relation_find(f, &key) != NULL)
+    if (remote_relation_find(f, key) != NULL)
         return MESH_OK;
     struct remote_relation *rel;
-    int rc = remote_relation_add(f, &key, &rel);
+    int rc = remote_relation_add(f, key, &rel);
     if (rc != MESH_OK)
         return rc;
-    const struct signal signal = {.kind = MESSAGE_MONITOR, .from = s->number, .ref = rel->ref};
-    rc = signal_push(f->runtime, w, local, &signal);
-    if (rc != MESH_OK)
-        remote_relation_remove(f, rel);
-    return rc;
-}
-
-/* The link may exist already: both sides linked at once, or this node's unlink is in flight. */
-static int remote_add_link(struct remote *f, struct worker *w, struct proxy *s, uint64_t local)
-{
-    const struct remote_relation key = {.kind = RELATION_LINK, .active = true, .local = local, .proxy = s};
-    if (remote_relation_find(f, &key) != NULL)
-        return MESH_OK;
-    struct remote_relation *rel;
-    int rc = remote_relation_add(f, &key, &rel);
-    if (rc != MESH_OK)
-        return rc;
-    const struct signal signal = {.kind = MESSAGE_LINK, .from = s->number};
-    rc = signal_push(f->runtime, w, local, &signal);
+    const struct signal signal = {.kind = rel->kind == RELATION_LINK ? MESSAGE_LINK : MESSAGE_MONITOR,
+                                  .from = key->proxy->number,
+                                  .ref = rel->ref};
+    rc = signal_push(f->runtime, w, rel->local, &signal);
     if (rc != MESH_OK)
         remote_relation_remove(f, rel);
     return rc;
@@ -178,7 +162,10 @@ static bool remote_on_monitor_or_link(struct remote *f, struct worker *w, mesh_b
     pthread_mutex_lock(&f->lock);
     int rc = remote_proxy_get(f, &pid, &s);
     if (rc == MESH_OK) {
-        rc = monitor ? remote_add_monitor(f, w, s, local, c->ref, name) : remote_add_link(f, w, s, local);
+        const struct remote_relation as_monitor = {
+            .kind = RELATION_MONITOR_IN, .local = local, .remote_ref = c->ref, .name = name, .proxy = s};
+        const struct remote_relation as_link = {.kind = RELATION_LINK, .active = true, .local = local, .proxy = s};
+        rc = remote_accept_relation(f, w, monitor ? &as_monitor : &as_link);
         remote_proxy_release(f, s);
     }
     if (rc != MESH_OK && rc != MESH_ENOPROCESS)

@@ -68,14 +68,8 @@ static void remote_server_on_send(void *context, mesh_bytes peer, const struct c
         signal_push(f->runtime, NULL, to, &(struct signal){.kind = MESSAGE_INFO, .term = message->message});
 }
 
-static void remote_server_on_connect(void *context, mesh_bytes peer)
-{
-    (void)context;
-    (void)peer;
-}
-
-static const struct service_actions remote_server_actions = {
-    .send = remote_server_on_send, .connect = remote_server_on_connect, .disconnect = remote_server_on_disconnect};
+static const struct service_actions remote_server_actions = {.send = remote_server_on_send,
+                                                             .disconnect = remote_server_on_disconnect};
 
 void remote_server_init(struct remote *f)
 {
