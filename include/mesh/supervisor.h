@@ -125,7 +125,7 @@ MESH_API int mesh_whereis(mesh_node *node, const char *name, mesh_pid *pid);
 /* Registers a cluster-wide name for a process, and waits until all nodes have agreed.
  * timeout_ms: 0 for 5,000; MESH_NEVER for no timeout.
  * Errors: MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS (pid is local and has ended), MESH_EEXISTS (the
- * name is taken, or the process already has another), MESH_EBUSY (this node has 256 changes in progress),
+ * name is taken, or the process already has another), MESH_EBUSY (256 changes in progress, or 16,384 names),
  * MESH_ETIMEOUT, MESH_ENOMEM, MESH_ESTOPPING, and those of mesh_blocking.
  * In Elixir: :global.register_name/2. */
 MESH_API int mesh_register_global(mesh_node *node, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms);
