@@ -210,8 +210,24 @@ static int fields_read_value(const mesh_field *row, void *at, mesh_reader *r, en
 
 /* ---- Arrays ---- */
 
-/* The elements are zeroed. The count is stored first, so that they are freed after an error. */
-static int fields_read_array(const mesh_field *row, void *object, mesh_reader *r, enum fields_source source,
+/* Sets an array's count, and then its defaults, so that they are freed after an error. The first of the arrays that
+ * share a count sets the defaults of all, since the map may lack the others. */
+static int fields_set_count(const struct fields_map *map, const mesh_field *array, uint32_t count)
+{
+    const bool is_first = fields_count(array, map->object) == 0;
+    int error = MESH_OK;
+    fields_store((char *)map->object + array->count_offset, array->count_size, count);
+    for (const mesh_field *row = map->fields; row->kind != MESH_FIELD_END_; row++) {
+        const bool is_unread = row == array || (is_first && row->count_offset == array->count_offset);
+        if (!is_unread || row->kind != MESH_FIELD_STRUCT_ || count > row->capacity)
+            continue;
+        for (size_t i = 0; i < count && error == MESH_OK; i++)
+            error = fields_set_defaults(row->details, (char *)map->object + row->offset + i * row->size);
+    }
+    return error;
+}
+
+static int fields_read_array(const struct fields_map *map, const mesh_field *row, mesh_reader *r,
                              struct fields_fault *fault)
 {
     const mesh_reader start = *r;
@@ -221,14 +237,14 @@ static int fields_read_array(const mesh_field *row, void *object, mesh_reader *r
     if (count > row->capacity)
         return fields_fail(fault, MESH_ENOMATCH, "the list has %" PRIu32 " elements, and at most %" PRIu32 " fit",
                            count, row->capacity);
-    const uint64_t shared = fields_count(row, object);
+    const uint64_t shared = fields_count(row, map->object);
     if (shared != 0 && shared != count)
         return fields_fail(fault, MESH_ENOMATCH, "another list with the same count has another length");
-    fields_store((char *)object + row->count_offset, row->count_size, count);
+    if (fields_set_count(map, row, count) != MESH_OK)
+        return fields_no_memory(fault);
     for (size_t i = 0; i < count; i++) {
-        void *at = (char *)object + row->offset + i * row->size;
-        const bool ready = row->kind != MESH_FIELD_STRUCT_ || fields_set_defaults(row->details, at) == MESH_OK;
-        const int error = ready ? fields_read_value(row, at, r, source, fault) : fields_no_memory(fault);
+        void *at = (char *)map->object + row->offset + i * row->size;
+        const int error = fields_read_value(row, at, r, map->source, fault);
         if (error != MESH_OK)
             return fields_fail_at(fault, error, i);
     }
@@ -299,7 +315,7 @@ static int fields_read_pair(struct fields_map *map, mesh_reader *r, uint32_t lat
         return mesh_read_skip(r) == MESH_OK ? MESH_OK : fields_refuse(fault, "expected a value, got", *r);
     }
     const int error = row->count_size != 0
-                          ? fields_read_array(row, map->object, r, map->source, fault)
+                          ? fields_read_array(map, row, r, fault)
                           : fields_read_value(row, (char *)map->object + row->offset, r, map->source, fault);
     return error == MESH_OK ? MESH_OK : fields_fail_in(fault, error, row->name);
 }

@@ -350,9 +350,39 @@ static void wrong_tables_and_arguments_are_refused(void **state)
     assert_int_equal(mesh_match(mesh_constant("1"), "~i", mesh_struct(part_fields, &box.part)), MESH_EINVAL);
 }
 
+struct gauge {
+    int limit;
+};
+static const mesh_field gauge_fields[] = {MESH_FIELD(struct gauge, limit), MESH_DEFAULT(struct gauge, limit, 7), {0}};
+
+struct panel {
+    int ids[2];
+    struct gauge gauges[2];
+    int count;
+};
+static const mesh_field panel_fields[] = {
+    MESH_ARRAY(struct panel, ids, count), MESH_ARRAY(struct panel, gauges, count, gauge_fields), {0}};
+
+static void a_missing_array_that_shares_a_count_has_its_defaults(void **state)
+{
+    struct panel read = {0};
+    const mesh_arg value = mesh_struct(panel_fields, &read);
+    mesh_buf map;
+    (void)state;
+    mesh_buf_init(&map);
+    assert_int_equal(mesh_build(&map, "%{gauges: [%{limit: 1}, %{}], ids: [1, 2]}"), MESH_OK);
+    assert_int_equal(mesh_struct_read(mesh_buf_term(&map), value, NULL), MESH_OK);
+    assert_true(read.gauges[0].limit == 1 && read.gauges[1].limit == 7);
+    assert_int_equal(mesh_build(&map, "%{ids: [1, 2]}"), MESH_OK);
+    assert_int_equal(mesh_struct_read(mesh_buf_term(&map), value, NULL), MESH_OK);
+    assert_true(read.gauges[0].limit == 7 && read.gauges[1].limit == 7);
+    mesh_buf_fini(&map);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_missing_array_that_shares_a_count_has_its_defaults),
         cmocka_unit_test(random_values_survive_terms_and_json),
         cmocka_unit_test(missing_fields_get_their_defaults),
         cmocka_unit_test(other_forms_of_a_value_are_read),
