@@ -125,8 +125,8 @@ int convert_put_inspected(mesh_buf *out, mesh_bytes text)
     return rc ? rc : convert_put_raw(out, "}");
 }
 
-/* Consumes the next term and appends its mesh_inspect form: as $term, or verbatim if `bare` (numbers, which are valid
- * JSON). */
+/* Consumes the next term and appends its mesh_inspect form: as $term, or verbatim if `bare` (an integer), unless
+ * that form is hexadecimal. */
 static OFF_PATH int convert_write_other(mesh_buf *out, mesh_reader *r, bool bare)
 {
     mesh_term term;
@@ -135,6 +135,7 @@ static OFF_PATH int convert_write_other(mesh_buf *out, mesh_reader *r, bool bare
     rc = rc ? rc : mesh_inspect(term, &text);
     if (rc != MESH_OK)
         return rc;
+    bare = bare && memchr(text.data, 'x', text.len) == NULL;
     return bare ? mesh_buf_append(out, text.data, text.len) : convert_put_inspected(out, mesh_buf_bytes(&text));
 }
 

@@ -170,6 +170,23 @@ static void depth_is_bounded_in_both_directions(void **state)
     assert_non_null(strstr(why.text, "128 levels"));
 }
 
+static void an_integer_without_decimal_digits_is_valid_json(void **state)
+{
+    uint8_t magnitude[1025];
+    LOCAL_BUF(term);
+    LOCAL_BUF(json);
+    (void)state;
+    memset(magnitude, 0xff, sizeof magnitude);
+    assert_int_equal(mesh_put_bigint(&term, true, (mesh_bytes){magnitude, sizeof magnitude - 1}), MESH_OK);
+    assert_int_equal(mesh_term_to_json(&json, mesh_buf_term(&term), NULL), MESH_OK);
+    assert_int_equal(strspn((const char *)json.data, "-0123456789"), json.len);
+    mesh_buf_clear(&term);
+    assert_int_equal(mesh_put_bigint(&term, true, (mesh_bytes){magnitude, sizeof magnitude}), MESH_OK);
+    assert_int_equal(mesh_term_to_json(&json, mesh_buf_term(&term), NULL), MESH_OK);
+    assert_int_equal(mesh_term_from_json(mesh_buf_bytes(&json), &term, NULL), MESH_OK);
+    assert_non_null(strstr((const char *)json.data, "{\"$term\":\"-0xFF"));
+}
+
 static void size_is_bounded(void **state)
 {
     char *text = malloc(MESH_JSON_MAX_BYTES + 1);
@@ -203,6 +220,7 @@ int main(void)
         cmocka_unit_test(terms_are_matched_and_built),
         cmocka_unit_test(bad_arguments_are_refused),
         cmocka_unit_test(depth_is_bounded_in_both_directions),
+        cmocka_unit_test(an_integer_without_decimal_digits_is_valid_json),
         cmocka_unit_test(size_is_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
