@@ -123,20 +123,21 @@ static size_t capped_nearest(const struct capped_candidate *open, size_t count, 
     return best;
 }
 
-/* Fills open with all nodes, by descending weight and then by name, and returns their number. */
-static size_t capped_open_all(const struct placement_input *p, const uint32_t *caps, struct capped_candidate *open)
+/* Fills open with all nodes, by descending weight and then by name, and returns their number. total: their weight. */
+static size_t capped_open_all(const struct placement_input *p, uint32_t total, struct capped_candidate *open)
 {
     size_t count = 0;
     for (uint16_t weight = RING_WEIGHT_MAX; count < p->count; weight--) {
         for (size_t i = 0; i < p->count; i++) {
             if (p->weights[i] == weight)
-                open[count++] = (struct capped_candidate){capped_hash(p->names[i]), caps[i], (uint16_t)i, weight};
+                open[count++] = (struct capped_candidate){capped_hash(p->names[i]),
+                                                          capped_cap(p->shards, weight, total), (uint16_t)i, weight};
         }
     }
     return count;
 }
 
-static int capped_place(const struct placement_input *p, uint32_t *caps, uint16_t *owners)
+static int capped_place(const struct placement_input *p, uint16_t *owners)
 {
     struct capped_candidate *open = malloc(p->count * sizeof *open);
     if (open == NULL)
@@ -144,9 +145,7 @@ static int capped_place(const struct placement_input *p, uint32_t *caps, uint16_
     uint32_t total = 0;
     for (size_t i = 0; i < p->count; i++)
         total += p->weights[i];
-    for (size_t i = 0; i < p->count; i++)
-        caps[i] = capped_cap(p->shards, p->weights[i], total);
-    size_t count = capped_open_all(p, caps, open);
+    size_t count = capped_open_all(p, total, open);
     for (uint32_t shard = 0; shard < p->shards; shard++) {
         size_t best = capped_nearest(open, count, shard);
         owners[shard] = open[best].node;

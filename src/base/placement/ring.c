@@ -1,6 +1,6 @@
 /* Construction of placement rings: validates the arguments, sorts the nodes, and lets a strategy place the shards.
  *
- * One allocation contains struct ring, the names, the weights, caps and owned counts, the owners, and the names' bytes.
+ * One allocation contains struct ring, the names, the weights and owned counts, the owners, and the names' bytes.
  * It is at most about 1.2 MB, and may fail because peers choose its size. */
 #include <assert.h>
 #include <stdatomic.h>
@@ -18,7 +18,7 @@ struct ring {
     uint32_t shards;
     size_t count;
     mesh_bytes *names; /* this and the following point into the ring's allocation */
-    uint32_t *weights, *caps, *owned;
+    uint32_t *weights, *owned;
     uint16_t *owners;
     char *text;
 };
@@ -52,7 +52,7 @@ static struct ring *ring_allocate(const struct ring_entry *entries, size_t count
     size_t text_bytes = 0;
     for (size_t i = 0; i < count; i++)
         text_bytes += entries[i].name.len;
-    struct ring *ring = calloc(1, sizeof *ring + count * (sizeof *ring->names + 3 * sizeof *ring->owned) +
+    struct ring *ring = calloc(1, sizeof *ring + count * (sizeof *ring->names + 2 * sizeof *ring->owned) +
                                       shards * sizeof *ring->owners + text_bytes);
     if (ring == NULL)
         return NULL;
@@ -60,8 +60,7 @@ static struct ring *ring_allocate(const struct ring_entry *entries, size_t count
     ring->count = count;
     ring->names = (mesh_bytes *)(ring + 1);
     ring->weights = (uint32_t *)(ring->names + count);
-    ring->caps = ring->weights + count;
-    ring->owned = ring->caps + count;
+    ring->owned = ring->weights + count;
     ring->owners = (uint16_t *)(ring->owned + count);
     ring->text = (char *)(ring->owners + shards);
     return ring;
@@ -115,7 +114,7 @@ int ring_create(enum mesh_strategy which, const mesh_bytes *nodes, const uint32_
         return MESH_ENOMEM;
 
     const struct placement_input placement_input = {ring->names, ring->weights, count, shards, place, context};
-    error = strategy->place(&placement_input, ring->caps, ring->owners);
+    error = strategy->place(&placement_input, ring->owners);
     if (error) {
         free(ring);
         return error;
@@ -179,12 +178,6 @@ uint32_t ring_owned(const struct ring *ring, size_t node)
 {
     assert(node < ring->count);
     return ring->owned[node];
-}
-
-uint32_t ring_cap(const struct ring *ring, size_t node)
-{
-    assert(node < ring->count);
-    return ring->caps[node];
 }
 
 bool ring_find(const struct ring *ring, mesh_bytes name, size_t *node)

@@ -21,11 +21,11 @@ struct placement_input {
 struct strategy {
     const char *name; /* as written in the configuration and on the wire */
 
-    /* Writes each shard's owner and each node's cap. After MESH_EINVAL or MESH_ENOMEM, both arrays are undefined. */
-    int (*place)(const struct placement_input *p, uint32_t *caps, uint16_t *owners);
+    /* Writes each shard's owner. After MESH_EINVAL or MESH_ENOMEM, the array is undefined. */
+    int (*place)(const struct placement_input *p, uint16_t *owners);
 };
 
-extern const struct strategy strategy_capped, strategy_modulo, strategy_custom;
+extern const struct strategy strategy_capped;
 
 /* Returns NULL for an unknown value. */
 const struct strategy *strategy_of(enum mesh_strategy which);

@@ -16,6 +16,7 @@
 
 #include <mesh/error.h>
 
+#include "base/placement/capped.h"
 #include "base/placement/ring.h"
 #include "support/check.h"
 #include "support/random.h"
@@ -83,7 +84,7 @@ static double largest_share(const struct ring *ring)
         total += ring_weight(ring, i);
     double largest = 0;
     for (size_t i = 0; i < ring_nodes(ring); i++) {
-        assert_true(ring_owned(ring, i) <= ring_cap(ring, i));
+        assert_true(ring_owned(ring, i) <= capped_cap(SHARDS, ring_weight(ring, i), total));
         double share = (double)ring_owned(ring, i) * total / ((double)SHARDS * ring_weight(ring, i));
         largest = share > largest ? share : largest;
     }

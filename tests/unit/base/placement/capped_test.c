@@ -8,6 +8,7 @@
 #include "base/placement/ring.h"
 #include "base/util/siphash.h"
 #include "support/check.h"
+#include "support/ring_cap.h"
 #include "support/vectors.h"
 
 /* One `ring` of the file, as it is read. */

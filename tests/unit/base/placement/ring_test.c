@@ -7,6 +7,7 @@
 
 #include "base/placement/ring.h"
 #include "support/check.h"
+#include "support/ring_cap.h"
 
 #define COUNT_MAX RING_NODES_MAX
 
@@ -84,6 +85,8 @@ static void every_shard_has_an_owner_within_its_cap(void **state)
             struct ring *ring =
                 create(strategies[k], name_nodes(sizes[i].count), NULL, sizes[i].count, sizes[i].shards);
             check_ring(ring, sizes[i].count, sizes[i].shards);
+            for (uint32_t s = 0; strategies[k] == MESH_MODULO && s < sizes[i].shards; s++)
+                assert_int_equal(ring_owner(ring, s), s % sizes[i].count);
             ring_release(ring);
         }
     }
@@ -143,7 +146,6 @@ static void modulo_is_round_robin(void **state)
         assert_int_equal(ring_owner(ring, s), s % 5);
     assert_int_equal(ring_owned(ring, 0), 820);
     assert_int_equal(ring_owned(ring, 4), 819);
-    assert_int_equal(ring_cap(ring, 4), 819);
     ring_release(ring);
 }
 
