@@ -12,7 +12,7 @@
 #include "base/util/os/journal.h"
 #include "base/util/os/secret_file.h"
 #include "base/util/reason.h"
-#include "cli/commands/invocation.h"
+#include "cli/commands/start.h"
 #include "cli/config/certificate.h"
 #include "cli/config/env.h"
 #include "cli/config/items.h"
@@ -38,7 +38,7 @@ static const char check_config_description[] =
 /* ---- The files that the settings name ---- */
 
 /* Checks each path among the settings: modules, the store and TLS files by their contents, and all others for being
- * readable. Nothing is created, and only a strict check loads the modules. */
+ * readable. None is created, and only a strict check loads the modules. */
 
 struct check_files {
     const struct resolved *resolved;
@@ -88,27 +88,31 @@ static void check_files_path(struct check_files *c, enum setting which, const ch
     }
 }
 
-/* Loads the modules as `mesh run` does, but into a node without a name, capabilities or a store, so that no process
- * runs. The store stays closed, because a running node may have it open. */
+/* Loads the modules as `mesh run` does, but into a node without a name or capabilities, so that no process runs. An
+ * empty store replaces the configured one, which a running node may have open. A node needs no temporary folder, so
+ * without one the durable modules pass unregistered. */
 static void check_files_load_modules(struct check_files *c)
 {
-    const struct settings *s = &c->resolved->settings;
-    const struct setting_value *files = &s->values[SETTING_MODULES];
-    const mesh_node_options options = {.size = sizeof options, .workers = 1, .log_level = MESH_LOG_ERROR};
-    mesh_node *node;
+    const struct setting_value *files = &c->resolved->settings.values[SETTING_MODULES];
+    const bool has_store = settings_text(&c->resolved->settings, SETTING_STORE) != NULL;
+    struct start_scratch scratch = {.store = NULL};
+    mesh_node *node = NULL;
     mesh_reason why;
+    if (has_store && start_open_scratch(&scratch, &why) != MESH_OK)
+        check_files_report(c, SETTING_MODULES, "durable modules are only partly checked", true, why.text);
+    const mesh_node_options options = {
+        .size = sizeof options, .workers = 1, .log_level = MESH_LOG_ERROR, .store = scratch.store};
     int rc = mesh_node_start(&options, &node);
-    if (rc != MESH_OK) {
+    if (rc != MESH_OK)
         check_files_report(c, SETTING_MODULES, "cannot start a node to load them", false, mesh_strerror(rc));
-        return;
-    }
-    for (size_t i = 0; i < files->count; i++) {
+    for (size_t i = 0; node != NULL && i < files->count; i++) {
         rc = mesh_load_modules(node, files->list[i], NULL, &why);
-        if (rc != MESH_OK && (rc != MESH_ENOSTORE || settings_text(s, SETTING_STORE) == NULL))
+        if (rc != MESH_OK && (rc != MESH_ENOSTORE || !has_store))
             check_files_report(c, SETTING_MODULES, files->list[i], false, why.text);
     }
-    if ((rc = mesh_node_stop(node)) != MESH_OK)
+    if (node != NULL && (rc = mesh_node_stop(node)) != MESH_OK)
         check_files_report(c, SETTING_MODULES, "cannot stop the node that loaded them", false, mesh_strerror(rc));
+    start_close_scratch(&scratch);
 }
 
 /* Checks the TLS files together, unless one has been reported as unreadable. */

@@ -1,14 +1,10 @@
 /* mesh describe: lists the modules of a cluster or a plugin, with their fields and methods. A plugin is loaded into a
  * standalone node, which is then queried like a cluster. */
-#include <dirent.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <unistd.h>
 
 #include "base/term/local_buf.h"
-#include "cli/commands/invocation.h"
+#include "cli/commands/start.h"
 #include "gateway/routes/openapi.h"
 
 static const char cli_describe_description[] =
@@ -147,41 +143,22 @@ static int cli_describe_show(const struct client *c, mesh_node *node, const char
     return code;
 }
 
-static int cli_describe_load(const struct client *c, const char *path, const char *store_path)
+static int cli_describe_file(const struct client *c, const char *path)
 {
     mesh_node_options options = {.size = sizeof options, .workers = 1, .log_level = MESH_LOG_ERROR};
-    mesh_store *store = NULL;
+    struct start_scratch scratch;
     mesh_node *node = NULL;
     mesh_reason reason = {""};
     char text[2 * sizeof reason];
-    int rc = mesh_store_open(store_path, &store, &reason);
-    options.store = store;
+    int rc = start_open_scratch(&scratch, &reason);
+    options.store = scratch.store;
     rc = rc ? rc : mesh_node_start(&options, &node);
     rc = rc ? rc : mesh_load_modules(node, path, NULL, &reason);
     snprintf(text, sizeof text, "%.256s: %s", path, reason.text[0] != '\0' ? reason.text : mesh_strerror(rc));
     const int code = rc == MESH_OK ? cli_describe_show(c, node, mesh_node_name(node), true) : client_fail(c, text);
     if (node != NULL)
         (void)mesh_node_stop(node);
-    (void)mesh_store_close(store);
-    return code;
-}
-
-/* A durable module loads only into a node with a store, so this creates an empty one in a temporary folder. */
-static int cli_describe_file(const struct client *c, const char *path)
-{
-    const char *parent = getenv("TMPDIR");
-    char folder[PATH_MAX], store_path[PATH_MAX + 16];
-    snprintf(folder, sizeof folder, "%s/mesh-XXXXXX", parent != NULL && parent[0] == '/' ? parent : "/tmp");
-    if (mkdtemp(folder) == NULL)
-        return client_fail(c, "cannot create a temporary folder: set TMPDIR");
-    snprintf(store_path, sizeof store_path, "%s/empty.db", folder);
-    const int code = cli_describe_load(c, path, store_path);
-    DIR *files = opendir(folder);
-    for (const struct dirent *file; files != NULL && (file = readdir(files)) != NULL;)
-        (void)unlinkat(dirfd(files), file->d_name, 0);
-    if (files != NULL)
-        closedir(files);
-    (void)rmdir(folder);
+    start_close_scratch(&scratch);
     return code;
 }
 

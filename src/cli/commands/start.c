@@ -1,12 +1,14 @@
 /* Node startup: converts the command line to settings, and the settings to node and cluster options. */
 #include "cli/commands/start.h"
 
+#include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include <mesh/cluster.h>
 
+#include "base/util/reason.h"
 #include "base/web/web_client.h"
 #include "cli/config/env.h"
 #include "cli/config/items.h"
@@ -59,6 +61,32 @@ int start_close_store(mesh_store *store, const struct command *command, int code
 {
     const int rc = mesh_store_close(store);
     return rc == MESH_OK || code != EXIT_DONE ? code : start_fail(command, "cannot close the store", mesh_strerror(rc));
+}
+
+int start_open_scratch(struct start_scratch *s, mesh_reason *reason)
+{
+    const char *parent = getenv("TMPDIR");
+    char path[PATH_MAX + 16];
+    s->store = NULL;
+    snprintf(s->folder, sizeof s->folder, "%s/mesh-XXXXXX", parent != NULL && parent[0] == '/' ? parent : "/tmp");
+    if (mkdtemp(s->folder) == NULL) {
+        s->folder[0] = '\0';
+        return reason_set(reason, MESH_ESYSTEM, "cannot create a temporary folder: set TMPDIR");
+    }
+    snprintf(path, sizeof path, "%s/empty.db", s->folder);
+    return mesh_store_open(path, &s->store, reason);
+}
+
+void start_close_scratch(struct start_scratch *s)
+{
+    (void)mesh_store_close(s->store);
+    DIR *files = opendir(s->folder);
+    if (files == NULL)
+        return;
+    for (const struct dirent *file; (file = readdir(files)) != NULL;)
+        (void)unlinkat(dirfd(files), file->d_name, 0);
+    closedir(files);
+    (void)rmdir(s->folder);
 }
 
 mesh_node_options start_options(const struct resolved *r, const mesh_store *store)

@@ -1,8 +1,10 @@
-/* Node startup shared by `mesh run` and `mesh shell`: turns settings into library calls.
+/* Node startup shared by the commands that load modules: turns settings into library calls.
  *
- * Every function except start_options prints errors to stderr and returns an exit code. */
+ * Functions that return an exit code print their errors to stderr. */
 #ifndef CLI_COMMANDS_START_H
 #define CLI_COMMANDS_START_H
+
+#include <limits.h>
 
 #include <mesh.h>
 
@@ -22,6 +24,16 @@ int start_store(const struct resolved *r, const struct command *command, mesh_st
 
 /* Closes the store after the node has stopped. Returns `code`, or EXIT_FAILED if only the close failed. */
 int start_close_store(mesh_store *store, const struct command *command, int code);
+
+/* An empty store in a temporary folder, for inspecting modules: a durable one loads only into a node with a store. */
+struct start_scratch {
+    mesh_store *store; /* NULL if it is not open */
+    char folder[PATH_MAX];
+};
+
+/* Returns an error of mesh/error.h. Call start_close_scratch even on failure; it also accepts a zeroed struct. */
+int start_open_scratch(struct start_scratch *s, mesh_reason *reason);
+void start_close_scratch(struct start_scratch *s);
 
 /* Builds the node options. `r` must outlive mesh_node_start, and `store` must outlive the node. */
 mesh_node_options start_options(const struct resolved *r, const mesh_store *store);

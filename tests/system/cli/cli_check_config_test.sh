@@ -63,6 +63,12 @@ has_error 'error: durable\.so: module Account: .*store'
 cp good.so twin.so
 run 2 "$program" check-config --strict good.yml --module good.so --module twin.so
 has_error 'error: twin\.so: module Greeter: already registered'
+cp durable.so twin.so
+mkdir temporary
+run 2 env TMPDIR="$dir/temporary" "$program" check-config --strict good.yml --module durable.so --module twin.so
+has_error 'error: twin\.so: module Account: already registered'
+rmdir temporary || fail "the temporary store was left"
+run 0 env TMPDIR="$dir/temporary" "$program" check-config --strict good.yml --module durable.so
 
 # Root may read anything, except in a user namespace without its capabilities.
 as_user() {
