@@ -349,7 +349,7 @@ static bool cli_reload_report_pair(const struct cli_reload *r, const struct cli_
 }
 
 /* Each node reads its own files, so one that lacks the new build just stays unchanged. Reports each reloadable node
- * against the first one from which it differs. */
+ * against the first one from which it differs, and each node that has stopped responding. */
 static int cli_reload_compare(const struct cli_reload *r, const struct view *view)
 {
     struct view files, builds;
@@ -361,6 +361,8 @@ static int cli_reload_compare(const struct cli_reload *r, const struct view *vie
     view_query(&builds, r->client, "builds", client_no_args());
     for (size_t i = 0; i < files.count && i < builds.count; i++) {
         all[i].node = files.nodes[i].name;
+        if (view->nodes[i].answered && !files.nodes[i].answered)
+            code = client_fail(r->client, files.nodes[i].why.text);
         if (!cli_reload_read(mesh_buf_term(&files.nodes[i].value), &all[i].reply) || !all[i].reply.reloadable)
             all[i].reply.file_count = 0;
         (void)mesh_match(mesh_buf_term(&builds.nodes[i].value), "%{modules: ~t}", &all[i].modules);

@@ -182,6 +182,18 @@ stops_at waits C 1
 has '^waits@127.0.0.1 +waiting +0 +1 '
 run 0 "$program" reload --all --node waits@127.0.0.1 --timeout-ms 100000 --wait-ms 1
 
+# A node that has the new code ends while the next one is reloaded.
+start ends --reloadable
+ends="$!"
+start ends_next --reloadable --connect ends@127.0.0.1 --wait-for 1
+cp "$second" ends.so
+install w ends_next.so
+mkfifo gate
+(exec 3>gate && rm gate && kill -KILL "$ends") &
+run 1 "$program" reload --all --node ends_next@127.0.0.1 --timeout-ms 100000
+has '^ends_next@127.0.0.1 +reloaded '
+has_error 'ends@127.0.0.1'
+
 # A constructor that passes its trial and then hangs does not keep the node from exiting.
 start stuck --reloadable --drain-ms 100
 stuck="$!"

@@ -15,7 +15,7 @@ __attribute__((used)) static void *(*const opens)(const char *, int) = dlopen;
 
 /* c: crashes, x: exits, h: hangs, all while loading. r: refuses snapshots. d: makes Tally durable. a: adds a module.
  * l: locks stdin while loading. C: crashes in restore. H: hangs in restore. S: aborts in snapshot.
- * n: hangs while loading, but only in the node. */
+ * n: hangs while loading, but only in the node. w: waits while loading, until the FIFO `gate` is closed. */
 static bool behaves(char how)
 {
     return behaviour[sizeof behaviour - 2] == how;
@@ -156,6 +156,11 @@ __attribute__((constructor)) static void reloaded_start(void)
     if (behaves('l')) {
         flockfile(stdin);
         funlockfile(stdin);
+    }
+    FILE *gate = behaves('w') ? fopen("gate", "re") : NULL;
+    if (gate != NULL) {
+        (void)fgetc(gate);
+        fclose(gate);
     }
     ledger = extra = tally;
     ledger.name = "Ledger";
