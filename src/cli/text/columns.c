@@ -245,15 +245,18 @@ void columns_print_within(const struct columns *t, FILE *to, bool colour, size_t
 {
     assert(t->columns > 0);
     size_t *widths = must_calloc(t->columns, sizeof *widths);
-    for (size_t i = 0; i < t->columns; i++)
+    bool *is_numeric = must_calloc(t->columns, sizeof *is_numeric);
+    for (size_t i = 0; i < t->columns; i++) {
         widths[i] = columns_width_of(t, i);
+        is_numeric[i] = columns_is_numeric(t, i);
+    }
     columns_narrow(t, widths, max_width);
     columns_print_headings(t, to, widths, colour);
     for (size_t i = 0; i < t->count - t->count % t->columns; i++) {
         const struct columns_cell *cell = &t->cells[i];
         const size_t width = widths[i % t->columns];
         bool last = (i + 1) % t->columns == 0;
-        bool right = cell->number || (cell->none && columns_is_numeric(t, i % t->columns));
+        bool right = cell->number || (cell->none && is_numeric[i % t->columns]);
         size_t gap = cell->width < width ? width - cell->width : 0;
         if (right)
             columns_pad(to, gap);
@@ -263,6 +266,7 @@ void columns_print_within(const struct columns *t, FILE *to, bool colour, size_t
         else
             columns_pad(to, 2 + (right ? 0 : gap));
     }
+    free(is_numeric);
     free(widths);
 }
 

@@ -213,6 +213,25 @@ static void progress_is_not_written_to_files(void **state)
     free(text);
 }
 
+/* A scan of the column for each cell would take minutes. */
+static void unknown_values_take_linear_time(void **state)
+{
+    (void)state;
+    const size_t rows = 200000;
+    struct columns *t = columns_create(headings, 1);
+    char *text = NULL;
+    size_t len = 0;
+    FILE *to = open_memstream(&text, &len);
+    assert_non_null(to);
+    for (size_t i = 0; i < rows; i++)
+        columns_none(t);
+    columns_print(t, to, false);
+    fclose(to);
+    assert_int_equal(len, strlen("NODE\n") + rows * strlen("-\n"));
+    free(text);
+    columns_destroy(t);
+}
+
 int main(void)
 {
     text_use_utf8();
@@ -221,7 +240,7 @@ int main(void)
         cmocka_unit_test(a_table_without_rows_has_headings), cmocka_unit_test(a_wide_table_is_split),
         cmocka_unit_test(an_oversized_column_is_truncated),  cmocka_unit_test(decimals_and_nulls_are_right_aligned),
         cmocka_unit_test(string_lists_are_json_arrays),      cmocka_unit_test(invalid_bytes_are_escaped),
-        cmocka_unit_test(progress_is_not_written_to_files),
+        cmocka_unit_test(progress_is_not_written_to_files),  cmocka_unit_test(unknown_values_take_linear_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
