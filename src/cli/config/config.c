@@ -191,11 +191,16 @@ static bool config_copy_key(const struct config_reader *r, char *out, size_t siz
 
 /* ---- Values ---- */
 
+static bool config_has_variable(const struct config_reader *r)
+{
+    return strstr((const char *)r->event.data.scalar.value, "${") != NULL;
+}
+
 /* Records why the current scalar is invalid, if it depends on the environment and such errors are deferred. */
 static bool config_defer(struct config_reader *r, enum setting which, const mesh_reason *why)
 {
     struct setting_value *v = &r->s->values[which];
-    if (!r->s->defers_variables || strstr((const char *)r->event.data.scalar.value, "${") == NULL)
+    if (!r->s->defers_variables || !config_has_variable(r))
         return false;
     if (v->problem == NULL)
         v->problem = must_strdup(why->text);
@@ -518,7 +523,8 @@ static bool config_read_top(struct config_reader *r)
             if (!settings_put(r->s, which, "true", 4, r->reason) || !config_read_section(r, key))
                 return false;
         } else if (!config_is_scalar(r) ||
-                   !scalar_parse_bool((const char *)r->event.data.scalar.value, r->event.data.scalar.length, &on)) {
+                   (!config_has_variable(r) &&
+                    !scalar_parse_bool((const char *)r->event.data.scalar.value, r->event.data.scalar.length, &on))) {
             return config_unexpected(r, which, "true, false, or a mapping with its options");
         } else if (!config_put(r, which)) {
             return false;

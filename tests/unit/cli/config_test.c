@@ -360,6 +360,18 @@ static void unreadable_files_are_reported(void **state)
     settings_fini(&s);
 }
 
+static void a_variable_switches_a_strategy(void **state)
+{
+    (void)state;
+    static const char text[] = "gossip: ${MESH_NO_SUCH:-true}\nlocal-epmd: ${MESH_NO_SUCH:-false}\n";
+    struct settings s;
+    mesh_reason reason;
+    assert_true(parse(&s, text, strlen(text), &reason));
+    assert_true(settings_on(&s, SETTING_GOSSIP));
+    assert_false(settings_on(&s, SETTING_LOCAL_EPMD));
+    settings_fini(&s);
+}
+
 int main(void)
 {
     text_use_utf8();
@@ -373,6 +385,7 @@ int main(void)
         cmocka_unit_test(truncated_and_mutated_files_are_safe),
         cmocka_unit_test(size_and_depth_are_bounded),
         cmocka_unit_test(unreadable_files_are_reported),
+        cmocka_unit_test(a_variable_switches_a_strategy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
