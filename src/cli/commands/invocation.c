@@ -150,11 +150,11 @@ static int invocation_check_path(const struct invocation_parser *p, const struct
     return EXIT_DONE;
 }
 
-static int invocation_parse_setting(struct invocation_parser *p, const struct arg *arg)
+static int invocation_parse_setting(struct invocation_parser *p, enum setting which, const struct arg *arg)
 {
     const int first = p->args.at - 1;
     mesh_reason reason;
-    if (flags_parse(&p->in.client->resolved.settings, &p->args, arg, &reason) != FLAGS_OK)
+    if (!flags_parse(&p->in.client->resolved.settings, which, &p->args, arg, &reason))
         return command_usage_error(p->command, "%s", reason.text);
     for (int i = first; i < p->args.at; i++)
         p->in.setting_words[p->setting_word_count++] = p->args.words[i];
@@ -198,7 +198,7 @@ static int invocation_parse_flag(struct invocation_parser *p, const struct arg *
     if (invocation_check_path(p, arg, flag != NULL ? flag->value : setting_defs[which].value) != EXIT_DONE)
         return EXIT_USAGE;
     if (flag == NULL || flag->kind == FLAG_SETTING)
-        return invocation_parse_setting(p, arg);
+        return invocation_parse_setting(p, which, arg);
     return invocation_parse_field(p, flag, arg, p->given[i]++);
 }
 

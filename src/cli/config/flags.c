@@ -23,16 +23,10 @@ static bool flags_put(struct settings *s, enum setting which, struct args *args,
     return settings_put(s, which, value, strlen(value), reason);
 }
 
-enum flags_result flags_parse(struct settings *s, struct args *args, const struct arg *arg, mesh_reason *reason)
+bool flags_parse(struct settings *s, enum setting which, struct args *args, const struct arg *arg, mesh_reason *reason)
 {
     mesh_reason why;
-    enum setting which = setting_by_flag(arg->flag);
-    if (which == SETTING_COUNT)
-        return FLAGS_OTHER;
-    if (flags_put(s, which, args, arg, &why))
-        return FLAGS_OK;
-    reason_fail(reason, "--%s: %.400s", arg->flag, why.text);
-    return FLAGS_INVALID;
+    return flags_put(s, which, args, arg, &why) || reason_fail(reason, "--%s: %.400s", arg->flag, why.text);
 }
 
 bool flags_has_secret(const struct arg *arg)

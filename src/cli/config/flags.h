@@ -7,14 +7,9 @@
 #include "cli/config/settings.h"
 #include "cli/text/args.h"
 
-enum flags_result {
-    FLAGS_OTHER, /* not the flag of a setting */
-    FLAGS_OK,
-    FLAGS_INVALID, /* *reason is set: "--port: expected ..." */
-};
-
-/* Parses one flag, consuming the next argument if it is the value. Repeating a list's flag appends to the list. */
-enum flags_result flags_parse(struct settings *s, struct args *args, const struct arg *arg, mesh_reason *reason);
+/* Parses the flag of a setting, consuming the next argument if it is the value. Repeating a list's flag appends to the
+ * list. On failure, returns false with a reason such as "--port: expected ...". */
+bool flags_parse(struct settings *s, enum setting which, struct args *args, const struct arg *arg, mesh_reason *reason);
 
 /* Prints the common settings, then the others by subject. Omits those of the gateway unless `http` is true. */
 void flags_help(FILE *to, bool http);

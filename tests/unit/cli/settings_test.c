@@ -18,9 +18,9 @@ static const char *take(struct settings *s, int count, char **words)
     struct arg arg;
     args_init(&args, count, words);
     while (args_next(&args, &arg)) {
-        enum flags_result result = flags_parse(s, &args, &arg, &reason);
-        assert_int_not_equal(result, FLAGS_OTHER);
-        if (result == FLAGS_INVALID)
+        const enum setting which = setting_by_flag(arg.flag);
+        assert_int_not_equal(which, SETTING_COUNT);
+        if (!flags_parse(s, which, &args, &arg, &reason))
             return reason.text;
     }
     return NULL;
