@@ -18,8 +18,8 @@ enum {
 
 struct cli_certificates {
     char folder[CLI_CERTIFICATES_PATH - 512]; /* absolute, because the .conf files refer to it */
-    int days;
-    const char *given_folder, *given_days;
+    uint32_t days;
+    const char *given_folder;
 };
 
 static const char cli_certificates_description[] =
@@ -31,8 +31,8 @@ static const char cli_certificates_description[] =
 static const struct flag cli_certificates_flags[] = {
     {"folder", "FOLDER", "directory for the files (default: the current directory)",
      FLAG_FIELD(struct cli_certificates, given_folder), .last_wins = true},
-    {"days", "N", "validity period of the host certificates (default: 365)",
-     FLAG_FIELD(struct cli_certificates, given_days), .last_wins = true},
+    {"days", "N", "validity period of the host certificates", FLAG_FIELD(struct cli_certificates, days),
+     .max = CLI_CERTIFICATES_DAYS_MAX, .fallback = CLI_CERTIFICATES_DAYS, .last_wins = true},
     {0}};
 
 static const char *cli_certificates_path(const struct cli_certificates *c, const char *name, const char *suffix,
@@ -82,7 +82,7 @@ static int cli_certificates_make(const struct cli_certificates *c, const char *h
     char ca[CLI_CERTIFICATES_PATH], ca_key[CLI_CERTIFICATES_PATH], cert[CLI_CERTIFICATES_PATH],
         key[CLI_CERTIFICATES_PATH], conf[CLI_CERTIFICATES_PATH];
     const struct certificate_request request = {.names = host,
-                                                .days = c->days,
+                                                .days = (int)c->days,
                                                 .authority_cert = cli_certificates_path(c, "ca", ".pem", ca),
                                                 .authority_key = cli_certificates_path(c, "ca", ".key", ca_key)};
     mesh_reason reason;
@@ -108,17 +108,6 @@ static int cli_certificates_check_host(const char *host)
     return EXIT_DONE;
 }
 
-static int cli_certificates_parse_days(struct cli_certificates *c, const char *value)
-{
-    char *end = NULL;
-    const long days = value != NULL ? strtol(value, &end, 10) : CLI_CERTIFICATES_DAYS;
-    if (days < 1 || days > CLI_CERTIFICATES_DAYS_MAX || (value != NULL && *end != '\0'))
-        return command_usage_error(&command_certificates, "--days: expected a number from 1 to %d",
-                                   CLI_CERTIFICATES_DAYS_MAX);
-    c->days = (int)days;
-    return EXIT_DONE;
-}
-
 static int cli_certificates_parse_folder(struct cli_certificates *c, const char *value)
 {
     char path[CLI_CERTIFICATES_PATH];
@@ -133,7 +122,7 @@ static int cli_certificates_parse_folder(struct cli_certificates *c, const char 
 static int cli_certificates_run(struct invocation *in)
 {
     struct cli_certificates *c = in->options;
-    int code = cli_certificates_parse_days(c, c->given_days);
+    int code = EXIT_DONE;
     for (const char **host = in->words; *host != NULL && code == EXIT_DONE; host++)
         code = cli_certificates_check_host(*host);
     if (code == EXIT_DONE)
