@@ -51,7 +51,7 @@ static struct admin_request gather_request(const struct gather_job *w, const cha
                                   .explain = gather_explain};
 }
 
-/* Calls the target node. If it is unreachable, tries the other connected nodes and makes the first to reply the new
+/* Calls the target node. If that is a peer and unreachable, tries the other peers and makes the first to reply the new
  * target. Mutations are not retried, because they may have taken effect. */
 static int gather_call_target(struct gather_job *w, const struct admin_request *request, mesh_buf *value,
                               mesh_reason *why)
@@ -59,7 +59,8 @@ static int gather_call_target(struct gather_job *w, const struct admin_request *
     const bool mutates = w->route->mutates && strcmp(request->function, w->route->function) == 0;
     mesh_names *names = NULL;
     int rc = admin_client_call(request, w->target, value, why);
-    if (mutates || (rc != MESH_ELOST && rc != MESH_ETIMEOUT) || mesh_nodes(w->node, false, &names) != MESH_OK)
+    if (mutates || (rc != MESH_ELOST && rc != MESH_ETIMEOUT) || strcmp(w->target, mesh_node_name(w->node)) == 0 ||
+        mesh_nodes(w->node, false, &names) != MESH_OK)
         return rc;
     for (size_t i = 0; i < names->count && (rc == MESH_ELOST || rc == MESH_ETIMEOUT); i++) {
         if (strcmp(names->name[i], w->target) == 0)

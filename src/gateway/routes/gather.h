@@ -9,7 +9,7 @@
 
 struct gather_job {
     mesh_node *node;
-    char target[MESH_NAME_SIZE]; /* the node to query first; replaced if it is unreachable */
+    char target[MESH_NAME_SIZE]; /* the node to query first; replaced if it is an unreachable peer */
     const struct admin_route *route;
     mesh_term args;
 };

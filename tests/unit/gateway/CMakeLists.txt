@@ -15,7 +15,8 @@ mesh_test(unit gateway_oidc ports/oidc_test.c LIBRARIES mesh_http
     WRAP web_client_load web_client_create web_client_get web_client_destroy)
 mesh_test(unit gateway_public ports/public_test.c LIBRARIES mesh_http SLOW_IN tsan)
 
-mesh_test(unit http_admin_client routes/admin_client_test.c LIBRARIES mesh_http WRAP mesh_rpc DETERMINISTIC)
+mesh_test(unit http_admin_client routes/admin_client_test.c LIBRARIES mesh_http DETERMINISTIC
+    WRAP mesh_rpc mesh_nodes mesh_node_name)
 mesh_test(unit http_findings routes/findings_test.c DETERMINISTIC LIBRARIES mesh_http)
 mesh_test(unit http_gateway routes/gateway_test.c LIBRARIES mesh_http SLOW_IN tsan)
 mesh_test(unit http_server routes/server_test.c LIBRARIES mesh_http)

@@ -11,6 +11,8 @@
 
 #include "base/term/local_buf.h"
 #include "gateway/routes/admin_client.h"
+#include "gateway/routes/gather.h"
+#include "node/core/services/name_list.h"
 
 static const char *const *replies;
 static int rpc_error;
@@ -31,6 +33,21 @@ int __wrap_mesh_rpc(mesh_node *node, const char *target, const char *module, con
     const int error = rpc_error;
     rpc_error = MESH_OK;
     return error;
+}
+
+/* The caller is own@h, and has the peer b@h. */
+const char *__wrap_mesh_node_name(const mesh_node *node);
+const char *__wrap_mesh_node_name(const mesh_node *node)
+{
+    (void)node;
+    return "own@h";
+}
+
+int __wrap_mesh_nodes(mesh_node *node, bool hidden, mesh_names **names);
+int __wrap_mesh_nodes(mesh_node *node, bool hidden, mesh_names **names)
+{
+    (void)node, (void)hidden;
+    return name_list_create((const char *[]){"b@h"}, 1, names);
 }
 
 static bool record_cause(const struct admin_request *request, const struct admin_failure *failure, mesh_reason *why)
@@ -125,12 +142,33 @@ static void calls_directly_only_if_the_relay_cannot_serve(void **state)
     assert_string_equal(calls, "a@h ask;b@h show;");
 }
 
+static void expect_target_after_timeout(const char *target, int error, const char *next_target)
+{
+    static const char *const script[] = {"nil", "[]"};
+    struct gather_job job = {.route = admin_route_find("/admin/capabilities"), .args = mesh_constant("[]")};
+    mesh_reason why;
+    LOCAL_BUF(json);
+    snprintf(job.target, sizeof job.target, "%s", target);
+    replies = script;
+    rpc_error = MESH_ETIMEOUT;
+    assert_int_equal(gather_run(&job, &json, &why), error);
+    assert_string_equal(job.target, next_target);
+}
+
+static void a_dashboard_replaces_only_a_remote_target(void **state)
+{
+    (void)state;
+    expect_target_after_timeout("a@h", MESH_OK, "b@h");
+    expect_target_after_timeout("own@h", MESH_ETIMEOUT, "own@h");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(decodes_each_failure),
         cmocka_unit_test(follows_at_most_four_redirects),
         cmocka_unit_test(calls_directly_only_if_the_relay_cannot_serve),
+        cmocka_unit_test(a_dashboard_replaces_only_a_remote_target),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
