@@ -125,20 +125,6 @@ static void rules_quarantined(struct findings *f, const char *node, mesh_term it
 
 /* ---- Stores ---- */
 
-/* Whether an earlier node has described the same store. */
-static bool rules_store_is_known(const struct view *view, size_t i, const char *key)
-{
-    mesh_bytes label, other;
-    mesh_term content;
-    if (mesh_match(survey_reply(view, i), "%{store: ~b}", &label) != MESH_OK)
-        return true;
-    while (i-- > 0)
-        if (mesh_match(survey_reply(view, i), "%{store: ~b}", &other) == MESH_OK && bytes_equal(label, other) &&
-            items_find(survey_reply(view, i), key, &content) && mesh_match(content, "nil") != MESH_OK)
-            return true;
-    return false;
-}
-
 static void rules_describe_letter(mesh_term letter, uint64_t age_ms, char *text, size_t size)
 {
     mesh_bytes kind = {NULL, 0}, name = kind, reason = kind, capability, module, id;
@@ -158,7 +144,7 @@ static void rules_describe_letter(mesh_term letter, uint64_t age_ms, char *text,
 }
 
 /* Names the process of the oldest listed letter of a kind. */
-static void rules_letters(struct findings *f, const char *node, mesh_term census, const char *key,
+static void rules_letters(struct findings *f, const char *node, mesh_bytes store, mesh_term census, const char *key,
                           enum finding_kind kind, const char *noun)
 {
     mesh_term counted, oldest = {0};
@@ -179,16 +165,17 @@ static void rules_letters(struct findings *f, const char *node, mesh_term census
     }
     if (oldest.len > 0)
         rules_describe_letter(oldest, oldest_ms, text, sizeof text);
-    findings_add(f, kind, oldest.len > 0 ? rules_process(node, oldest) : (struct culprit){.node = node},
-                 "%sThe store has %s%s.", text, more ? "over " : "", findings_count(count, noun).text);
+    const struct culprit c = oldest.len > 0 ? rules_process(node, oldest) : (struct culprit){.node = node};
+    findings_add(f, kind, FINDINGS_CAUSE(c, store), "%sThe store has %s%s.", text, more ? "over " : "",
+                 findings_count(count, noun).text);
 }
 
-static void rules_clock_mark(struct findings *f, const char *node, mesh_term census)
+static void rules_clock_mark(struct findings *f, const char *node, mesh_bytes store, mesh_term census)
 {
     uint64_t now_ms, set_ms;
     if (mesh_match(census, "%{counted_ms: ~u, last_set_ms: ~u}", &now_ms, &set_ms) == MESH_OK && set_ms > now_ms &&
         set_ms - now_ms >= RULES_CLOCK_MS)
-        findings_add(f, FINDING_REMINDERS_AHEAD, (struct culprit){.node = node},
+        findings_add(f, FINDING_REMINDERS_AHEAD, FINDINGS_CAUSE((struct culprit){.node = node}, store),
                      "Reminders in its store were set at a time still %s ahead of its clock, so a clock is wrong "
                      "or has jumped back. They fire that much later than intended.",
                      findings_time(set_ms - now_ms).text);
@@ -198,9 +185,10 @@ static void rules_table(struct findings *f, const char *node, mesh_term item)
 {
     mesh_bytes table;
     uint64_t rows, bytes;
+    const struct culprit c = rules_process(node, item);
     if (mesh_match(item, "%{table: ~b, rows: ~u, bytes: ~u, growing: true}", &table, &rows, &bytes) == MESH_OK &&
         bytes >= RULES_TABLE_BYTES)
-        findings_add(f, FINDING_GROWING_TABLE, rules_process(node, item),
+        findings_add(f, FINDING_GROWING_TABLE, FINDINGS_CAUSE(c, c.capability, c.module, c.id, table),
                      "Its table \"%.*s\" has %s in %s, and is growing.", FINDINGS_TEXT(table),
                      findings_size(bytes).text, findings_count(rows, "row").text);
 }
@@ -215,6 +203,7 @@ static void rules_each(struct findings *f, const char *node, struct item_cursor 
 void rules_of_processes(struct findings *f, const struct survey *s, size_t i)
 {
     const char *node = s->info.nodes[i].name;
+    mesh_bytes store;
     mesh_term census;
     rules_each(f, node, items_of(survey_reply(&s->busy, i)), rules_busy);
     rules_each(f, node, items_of(survey_reply(&s->crashes, i)), rules_crash);
@@ -222,13 +211,12 @@ void rules_of_processes(struct findings *f, const struct survey *s, size_t i)
     rules_each(f, node, findings_list(survey_reply(&s->vitals, i), "fetches"), rules_fetches);
     rules_errors(f, node, survey_reply(&s->vitals, i));
     rules_reload(f, node, survey_reply(&s->reload_status, i));
-    if (!rules_store_is_known(&s->largest_tables, i, "tables"))
-        rules_each(f, node, findings_list(survey_reply(&s->largest_tables, i), "tables"), rules_table);
-    if (rules_store_is_known(&s->letter_counts, i, "census") ||
-        !items_find(survey_reply(&s->letter_counts, i), "census", &census))
+    rules_each(f, node, findings_list(survey_reply(&s->largest_tables, i), "tables"), rules_table);
+    /* The counts of a shared store differ, since a node knows only whether its own capabilities lack a module. */
+    if (mesh_match(survey_reply(&s->letter_counts, i), "%{store: ~b, census: ~t}", &store, &census) != MESH_OK)
         return;
-    rules_clock_mark(f, node, census);
-    rules_letters(f, node, census, "post", FINDING_POSTS_WAITING, "undelivered post");
-    rules_letters(f, node, census, "reminder", FINDING_REMINDERS_LATE, "overdue reminder");
-    rules_letters(f, node, census, "dead", FINDING_DEAD_LETTERS, "dead letter");
+    rules_clock_mark(f, node, store, census);
+    rules_letters(f, node, store, census, "post", FINDING_POSTS_WAITING, "undelivered post");
+    rules_letters(f, node, store, census, "reminder", FINDING_REMINDERS_LATE, "overdue reminder");
+    rules_letters(f, node, store, census, "dead", FINDING_DEAD_LETTERS, "dead letter");
 }

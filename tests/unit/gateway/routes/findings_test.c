@@ -82,7 +82,7 @@ static const struct example {
     {"letter_counts", MARK(1014999), NULL, ""},
     {"letter_counts", MARK(8200000), MARK(8200000),
      "reminders ahead|a@h|Reminders in its store were set at a time still 2 h ahead of its clock, so a clock is "
-     "wrong or has jumped back. They fire that much later than intended.\n"},
+     "wrong or has jumped back. They fire that much later than intended. The same holds for b@h.\n"},
     {"vitals", "%{" MISSING("c@h") "}", "%{" MISSING("c@h") "}",
      "missing node|c@h|Is listed by discovery, but a@h has failed to connect to it for 25 s: the cookies differ. Also "
      "reported by b@h.\n"},
@@ -164,13 +164,19 @@ static const struct example {
      CENSUS("post", LETTER("post", "new", 5, "nil") ", " LETTER("post", "old", 9000, "%{" LOBBY "n: 1}")),
      "posts waiting|Room old|Its post to Room lobby in chat has waited 9 s: why. The store has 2 undelivered posts.\n"},
     {"letter_counts", CENSUS("reminder", LETTER("reminder", "x", 9000, "nil")), CENSUS("reminder", ""),
+     "reminders late|Room x|Its reminder \"tidy\" is 9 s late: why. The store has 2 overdue reminders. Also reported "
+     "by b@h.\n"},
+    {"letter_counts", "%{store: \"s\", census: %{reminder: %{count: 0, more: false}, letters: []}}",
+     CENSUS("reminder", LETTER("reminder", "x", 9000, "nil")),
      "reminders late|Room x|Its reminder \"tidy\" is 9 s late: why. The store has 2 overdue reminders.\n"},
     {"letter_counts", CENSUS("dead", LETTER("dead", "x", nil, "nil")), NULL,
      "dead letters|Room x|Its message \"tidy\" was given up: why. The store has 2 dead letters.\n"},
     {"largest_tables", TABLE(67108863, true), NULL, ""},
     {"largest_tables", TABLE(67108864, false), NULL, ""},
-    {"largest_tables", TABLE(67108864, true), TABLE(67108864, true),
+    {"largest_tables", TABLE(67108864, false), TABLE(67108864, true),
      "growing table|Room lobby|Its table \"log\" has 64 MiB in 9 rows, and is growing.\n"},
+    {"largest_tables", TABLE(67108864, true), TABLE(67108864, true),
+     "growing table|Room lobby|Its table \"log\" has 64 MiB in 9 rows, and is growing. Also reported by b@h.\n"},
 
     {"hot_ids", HOT_IDS(50000, "most_called", HOT("lobby", 50000, 49000)),
      HOT_IDS(50000, "most_called", HOT("lobby", 50000, 50000)),
