@@ -58,11 +58,9 @@ int live_send_query(struct runtime *rt, uint64_t number, mesh_term request, uint
 
 static void live_query_state(struct runtime *rt, uint64_t number, struct live_process *live)
 {
-    static const uint8_t look[] = {119, 9, 'm', 'e', 's', 'h', '_', 'l', 'o', 'o', 'k'};
     mesh_term state;
     LOCAL_BUF(answer);
-    const int error =
-        live_send_query(rt, number, (mesh_term){look, sizeof look, MESH_TERM_SOUND}, LIVE_TIMEOUT_MS, &answer);
+    const int error = live_send_query(rt, number, mesh_constant(":mesh_look"), LIVE_TIMEOUT_MS, &answer);
     live->busy = error == MESH_ETIMEOUT;
     live->alive = live->busy || error == MESH_OK;
     if (error == MESH_OK && mesh_match(mesh_buf_term(&answer), "{:ok, ~t, ~u}", &state, &live->since_ms) == MESH_OK &&
@@ -105,8 +103,7 @@ static void live_on_size(void *context, int error, const mesh_result *result)
 
 void live_measure(struct runtime *rt, const uint64_t *numbers, size_t count, uint64_t *bytes)
 {
-    static const uint8_t get_state[] = {119, 9, 'g', 'e', 't', '_', 's', 't', 'a', 't', 'e'};
-    struct signal signal = {.kind = MESSAGE_SYSTEM, .term = {get_state, sizeof get_state, MESH_TERM_SOUND}};
+    struct signal signal = {.kind = MESSAGE_SYSTEM, .term = mesh_constant(":get_state")};
     struct live_sizes *sizes = must_calloc(1, sizeof *sizes);
     completion_init(&sizes->done, count, free, sizes);
     for (size_t i = 0; i < count; i++) {

@@ -58,13 +58,12 @@ enum spawn_outcome admin_look(struct functions *f, mesh_term args, mesh_buf *res
 static enum spawn_outcome process_control_stop(struct runtime *rt, const struct process_argument *p,
                                                const struct process_scan_entry *seen, mesh_buf *result)
 {
-    static const uint8_t kill[] = {119, 4, 'k', 'i', 'l', 'l'};
     const uint64_t until_ns = clock_now_ns() + PROCESS_EXIT_TIMEOUT_NS;
     mesh_pid pid;
     if (seen == NULL)
         return outcome_failed(MESH_ENOPROCESS, "the process is not running", result);
     runtime_pid(rt, seen->number, &pid);
-    const int rc = signal_exit(rt, &pid, (mesh_term){.data = kill, .len = sizeof kill});
+    const int rc = signal_exit(rt, &pid, mesh_constant(":kill"));
     if (rc != MESH_OK)
         return outcome_failed(rc, NULL, result);
     live_log_end(rt, p, "stop");
