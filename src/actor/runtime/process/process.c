@@ -101,8 +101,20 @@ static ON_PATH int process_result_of(struct coroutine *c, const struct message *
     return __builtin_expect(rc == MESH_OK, 1) ? rc : process_note_failure(c, m, term, rc);
 }
 
+/* Whether the process has not run since a partition began: see state_ops.mark. */
+static ON_PATH bool process_needs_baseline(struct runtime *rt, struct actor *a)
+{
+    return atomic_load_explicit(&a->last_use, memory_order_relaxed) <
+           atomic_load_explicit(&rt->partition_tick, memory_order_relaxed);
+}
+
 int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
 {
+    if (__builtin_expect(process_needs_baseline(w->runtime, a), 0) && !m->conflict &&
+        a->class->state_ops->mark != NULL) {
+        a->class->state_ops->mark(c, a);
+        w = c->worker;
+    }
     const bool only_read = c->self.requests.access == ACCESS_NONE || c->self.requests.access == ACCESS_READS;
     c->self.requests.access =
         only_read && !m->conflict ? ACCESS_UNDECLARED : ACCESS_WRITES; /* a merge may replace the state */
@@ -332,13 +344,6 @@ static ON_PATH bool process_call_has_expired(const struct worker *w, const struc
     return w->now_ns > call->deadline_ns && call->deadline_ns != 0;
 }
 
-/* Whether the process has not run since a partition began: see state_ops.mark. */
-static ON_PATH bool process_needs_baseline(struct runtime *rt, struct actor *a)
-{
-    return atomic_load_explicit(&a->last_use, memory_order_relaxed) <
-           atomic_load_explicit(&rt->partition_tick, memory_order_relaxed);
-}
-
 static ON_PATH void process_accept_call(struct worker *w, struct actor *a, struct message *m)
 {
     m->pid = actor_number(a);
@@ -367,10 +372,6 @@ ON_PATH enum fate process_dispatch(struct coroutine *c, struct actor *a, struct 
         process_accept_call(w, a, m);
     else if (__builtin_expect(m->conflict, 0))
         return a->class->state_ops->merge(c, a, m);
-    if (__builtin_expect(process_needs_baseline(rt, a), 0) && a->class->state_ops->mark != NULL) {
-        a->class->state_ops->mark(c, a);
-        w = c->worker;
-    }
     return process_after_handler(rt, c, a, m, process_run_handler(w, c, a, m, payload_term(&m->body)));
 }
 

@@ -22,12 +22,16 @@ enum { IDS = 8, SETTLE_MS = 6000, HOUR_MS = 3600000, UNSAVABLE_SUM = -1 };
 /* ---- A counter ---- */
 
 static bool snapshots_fail;
+static mesh_pid monitored;
 
 static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     int64_t *sum = state, n = 0;
+    mesh_ref ref;
     if (mesh_match(message, ":stop") == MESH_OK)
         mesh_stop(self, (mesh_term){0});
+    else if (mesh_match(message, ":monitor") == MESH_OK)
+        assert_int_equal(mesh_monitor(self, &monitored, &ref), MESH_OK);
     else
         assert_int_equal(mesh_match(message, "~i", &n), MESH_OK);
     return mesh_replyf(from, "~i", *sum += n);
@@ -350,6 +354,30 @@ static void a_state_without_a_snapshot_loses_to_a_stored_one(void **state)
     expect_the_valid_states_to_win(&own);
 }
 
+static void a_down_that_changes_nothing_is_not_the_later_change(void **state)
+{
+    mesh_node *a = start_with("a@test", NULL, false), *b = start_with("b@test", NULL, false);
+    int on_a[IDS] = {0}, count = 0;
+    (void)state;
+    for (int id = 0; id < IDS; id++) {
+        const mesh_pid pid = pid_of(a, id);
+        if (strcmp(pid.node, "a@test") == 0)
+            on_a[count++] = id;
+    }
+    assert_true(count >= 2);
+    monitored = pid_of(a, on_a[1]);
+    assert_string_equal(ask(a, on_a[0], ":monitor"), "0");
+    mesh_test_cut(a, b);
+    mesh_test_advance(SETTLE_MS);
+    assert_string_equal(ask(b, on_a[0], "5"), "5");
+    mesh_test_advance(SETTLE_MS);
+    assert_string_equal(ask(a, on_a[1], ":stop"), "0");
+    mesh_test_advance(SETTLE_MS);
+    mesh_test_heal();
+    mesh_test_advance(SETTLE_MS);
+    assert_string_equal(ask(a, on_a[0], "0"), "5");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -365,6 +393,7 @@ int main(void)
         TEST(a_signal_does_not_cancel_the_comparison_with_the_store),
         TEST(a_state_without_a_snapshot_loses_to_that_of_a_peer),
         TEST(a_state_without_a_snapshot_loses_to_a_stored_one),
+        TEST(a_down_that_changes_nothing_is_not_the_later_change),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
