@@ -163,7 +163,9 @@ static void merge_postpone(struct coroutine *c, struct actor *a, const struct me
     (void)process_after_user(c);
     if (rc != MESH_OK)
         state_report_failure(c, a, "cannot save snapshot", rc);
-    merge_defer(c->self.runtime, a->class, key.id, &merge->incoming, &merge->own);
+    struct saved_state loser = merge->own;
+    loser.version.epoch = STATE_LOWEST_EPOCH; /* merge_decide has copied the winner's, which a store would accept */
+    merge_defer(c->self.runtime, a->class, key.id, &merge->incoming, &loser);
 }
 
 /* A failure has left no state, so it must be a crash, whatever restore has returned. */

@@ -21,7 +21,7 @@ enum { IDS = 8, SETTLE_MS = 6000, HOUR_MS = 3600000, UNSAVABLE_SUM = -1 };
 
 /* ---- A counter ---- */
 
-static bool snapshots_fail;
+static bool snapshots_fail, restores_fail;
 static mesh_pid monitored;
 
 static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -45,8 +45,7 @@ static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
 
 static int restore(mesh_process *self, void *state, mesh_term saved)
 {
-    (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
+    return self != NULL && restores_fail ? MESH_EINVAL : mesh_match(saved, "~i", (int64_t *)state);
 }
 
 /* ---- A store of the program's own ---- */
@@ -107,7 +106,7 @@ static int begin(void **state)
 {
     (void)state;
     memset(shelves, 0, sizeof shelves);
-    snapshots_fail = loads_fail = writes_fail = false;
+    snapshots_fail = restores_fail = loads_fail = writes_fail = false;
     logged_clear();
     mesh_test_begin(0);
     return 0;
@@ -378,6 +377,31 @@ static void a_down_that_changes_nothing_is_not_the_later_change(void **state)
     assert_string_equal(ask(a, on_a[0], "0"), "5");
 }
 
+/* Cuts the nodes, and sets every process to 1 on a, and later to 5 on b. */
+static void change_on_both_sides(mesh_node *a, mesh_node *b)
+{
+    mesh_test_cut(a, b);
+    mesh_test_advance(SETTLE_MS);
+    for (int id = 0; id < IDS; id++)
+        assert_string_equal(ask(a, id, "1"), "1");
+    mesh_test_advance(SETTLE_MS);
+    for (int id = 0; id < IDS; id++)
+        assert_string_equal(ask(b, id, "5"), "5");
+}
+
+static void the_later_state_stays_in_the_store_while_it_cannot_be_restored(void **state)
+{
+    mesh_node *a = start_with("a@test", &own, false), *b = start_with("b@test", &own, false);
+    (void)state;
+    change_on_both_sides(a, b);
+    restores_fail = true;
+    mesh_test_heal();
+    mesh_test_advance(SETTLE_MS);
+    restores_fail = false;
+    for (int id = 0; id < IDS; id++)
+        assert_string_equal(ask(a, id, "0"), "5");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -394,6 +418,7 @@ int main(void)
         TEST(a_state_without_a_snapshot_loses_to_that_of_a_peer),
         TEST(a_state_without_a_snapshot_loses_to_a_stored_one),
         TEST(a_down_that_changes_nothing_is_not_the_later_change),
+        TEST(the_later_state_stays_in_the_store_while_it_cannot_be_restored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
