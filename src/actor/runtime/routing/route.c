@@ -167,7 +167,7 @@ int route_admit(struct runtime *rt, struct actor *a, struct message *m)
         return backlog_admit_signal(rt, a, m);
     const uint32_t queued = atomic_load_explicit(&a->queued, memory_order_relaxed);
     const uint32_t max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
-    if (queued >= max)
+    if (queued >= max && !(m->kind == MESSAGE_CAST && m->conflict)) /* a state from another node would be lost */
         return limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
     if (queued < BACKLOG_SHORT)
         return MESH_OK;

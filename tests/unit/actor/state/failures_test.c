@@ -14,14 +14,15 @@
 #include "actor/state/store_adapter.h"
 #include "base/util/clock.h"
 #include "node/core/node.h"
+#include "simulated/property/slow_store.h"
 #include "support/logged.h"
 #include "support/store/fake.h"
 
-enum { IDS = 8, SETTLE_MS = 6000, HOUR_MS = 3600000, UNSAVABLE_SUM = -1 };
+enum { IDS = 8, SETTLE_MS = 6000, HOUR_MS = 3600000, UNSAVABLE_SUM = -1, MAILBOX = 4 };
 
 /* ---- A counter ---- */
 
-static bool snapshots_fail, restores_fail;
+static bool snapshots_fail, restores_fail, merges;
 static mesh_pid monitored;
 
 static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -35,6 +36,22 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     else
         assert_int_equal(mesh_match(message, "~i", &n), MESH_OK);
     return mesh_replyf(from, "~i", *sum += n);
+}
+
+static int wait_a_second(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self, (void)state, (void)message;
+    slow_store_wait(1000);
+    return MESH_OK;
+}
+
+static int add_other(mesh_process *self, void *state, mesh_term other)
+{
+    int64_t n = 0;
+    (void)self;
+    assert_int_equal(mesh_match(other, "~i", &n), MESH_OK);
+    *(int64_t *)state += n;
+    return MESH_OK;
 }
 
 static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
@@ -106,7 +123,7 @@ static int begin(void **state)
 {
     (void)state;
     memset(shelves, 0, sizeof shelves);
-    snapshots_fail = restores_fail = loads_fail = writes_fail = false;
+    snapshots_fail = restores_fail = merges = loads_fail = writes_fail = false;
     logged_clear();
     mesh_test_begin(0);
     return 0;
@@ -126,6 +143,9 @@ static mesh_node *start_with(const char *name, const mesh_store *store, bool awa
                                  .name = "Counter",
                                  .state_size = sizeof(int64_t),
                                  .handle_call = handle_call,
+                                 .handle_cast = wait_a_second,
+                                 .conflict = merges ? add_other : NULL,
+                                 .max_mailbox = MAILBOX,
                                  .snapshot = snapshot,
                                  .restore = restore,
                                  .awake = awake};
@@ -402,6 +422,26 @@ static void the_later_state_stays_in_the_store_while_it_cannot_be_restored(void 
         assert_string_equal(ask(a, id, "0"), "5");
 }
 
+static void a_full_mailbox_admits_a_conflicting_state(void **state)
+{
+    (void)state;
+    merges = true;
+    mesh_node *a = start_with("a@test", NULL, false), *b = start_with("b@test", NULL, false);
+    change_on_both_sides(a, b);
+    for (char id[] = "0"; id[0] < '0' + IDS; id[0]++) {
+        const mesh_request request = {.capability = "math", .module = "Counter", .id = mesh_str(id)};
+        for (int i = 0; i <= MAILBOX; i++) {
+            assert_int_equal(mesh_cast(b, &request), MESH_OK);
+            mesh_test_advance(1);
+        }
+        assert_int_equal(mesh_cast(b, &request), MESH_EBUSY);
+    }
+    mesh_test_heal();
+    mesh_test_advance(SETTLE_MS);
+    for (int id = 0; id < IDS; id++)
+        assert_string_equal(ask(a, id, "0"), "6");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -419,6 +459,7 @@ int main(void)
         TEST(a_state_without_a_snapshot_loses_to_a_stored_one),
         TEST(a_down_that_changes_nothing_is_not_the_later_change),
         TEST(the_later_state_stays_in_the_store_while_it_cannot_be_restored),
+        TEST(a_full_mailbox_admits_a_conflicting_state),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
