@@ -466,6 +466,19 @@ bool unsaved_has(struct runtime *rt, const mesh_store_key *key)
     return has;
 }
 
+bool unsaved_has_any(struct runtime *rt)
+{
+    struct unsaved *u = &rt->state->unsaved;
+    bool has = false;
+    pthread_mutex_lock(&u->lock);
+    for (struct list *link = u->by_age.next; link != &u->by_age && !has; link = link->next) {
+        const struct unsaved_entry *e = container_of(link, struct unsaved_entry, aged);
+        has = !e->moved && !e->sent;
+    }
+    pthread_mutex_unlock(&u->lock);
+    return has;
+}
+
 bool unsaved_has_module(struct runtime *rt, const char *capability, const char *module)
 {
     struct unsaved *u = &rt->state->unsaved;

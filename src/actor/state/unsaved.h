@@ -72,6 +72,9 @@ int unsaved_replace(struct runtime *rt, const mesh_store_key *key, const struct 
 
 bool unsaved_has(struct runtime *rt, const mesh_store_key *key);
 
+/* Whether any entry has not moved to another node. */
+bool unsaved_has_any(struct runtime *rt);
+
 /* Whether a process of the module has a snapshot here. Deletions do not count. */
 bool unsaved_has_module(struct runtime *rt, const char *capability, const char *module);
 

@@ -28,7 +28,16 @@ enum {
 /* ---- The account ---- */
 
 /* In the order in which they are settled: each can cause entries of the later kinds. */
-enum owed_kind { OWED_STATES, OWED_REPLIES, OWED_CASTS, OWED_BYTES, OWED_CONFIRMATION, OWED_ELIXIR, OWED_KINDS };
+enum owed_kind {
+    OWED_STATES,
+    OWED_SAVES,
+    OWED_REPLIES,
+    OWED_CASTS,
+    OWED_BYTES,
+    OWED_CONFIRMATION,
+    OWED_ELIXIR,
+    OWED_KINDS
+};
 
 struct owed {
     enum owed_kind kind;
@@ -37,6 +46,7 @@ struct owed {
 };
 
 static const char *const leaving_kind_names[OWED_KINDS] = {[OWED_STATES] = "states",
+                                                           [OWED_SAVES] = "saves",
                                                            [OWED_REPLIES] = "replies",
                                                            [OWED_CASTS] = "casts",
                                                            [OWED_BYTES] = "bytes",
@@ -46,6 +56,16 @@ static const char *const leaving_kind_names[OWED_KINDS] = {[OWED_STATES] = "stat
 static uint64_t leaving_drain_ns(const struct mesh_node *node)
 {
     return node->runtime.options.drain_ms * NS_PER_MS;
+}
+
+/* The states that no peer has taken go to the store. A stop has its own deadline for those. An arrival whose save fails
+ * becomes a kept snapshot, so the arrivals are read first. */
+static uint64_t leaving_count_saves(struct runtime *rt)
+{
+    if (state_stop_began_ns(rt) != 0)
+        return 0;
+    const uint64_t arrivals = atomic_load(&rt->state->arrivals.count);
+    return arrivals + (unsaved_has_any(rt) ? atomic_load(&rt->state->unsaved.count) : 0);
 }
 
 /* A drained node still serves remote clients, so their calls count only once it refuses new ones. A forwarded call gets
@@ -80,6 +100,8 @@ static uint64_t leaving_count(struct membership *m, enum owed_kind kind, char pe
 {
     const struct transport *transport = &m->transport;
     uint64_t count;
+    if (kind == OWED_SAVES)
+        return leaving_count_saves(m->runtime);
     if (kind == OWED_ELIXIR)
         return leaving_awaits_elixir(m, peer);
     if (kind == OWED_BYTES)

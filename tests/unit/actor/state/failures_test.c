@@ -442,6 +442,31 @@ static void a_full_mailbox_admits_a_conflicting_state(void **state)
         assert_string_equal(ask(a, id, "0"), "6");
 }
 
+/* ---- Drains ---- */
+
+static void the_drain_of_the_last_node_waits_for_the_store(void **state)
+{
+    mesh_node *node = start_with("a@test", &own, false);
+    (void)state;
+    assert_string_equal(ask(node, 0, "1"), "1");
+    writes_fail = true;
+    assert_int_equal(mesh_drain(node, SETTLE_MS), MESH_ETIMEOUT);
+    writes_fail = false;
+    assert_int_equal(mesh_drain(node, SETTLE_MS), MESH_OK);
+    assert_int_equal(shelves[0].sum, 1);
+}
+
+static void a_drain_does_not_wait_for_deletions_that_a_peer_has_taken(void **state)
+{
+    mesh_node *a = start_with("a@test", &own, false), *b = start_with("b@test", &own, false);
+    (void)state;
+    writes_fail = true;
+    for (int id = 0; id < IDS; id++)
+        assert_string_equal(ask(b, id, ":stop"), "0");
+    assert_int_equal(mesh_drain(a, SETTLE_MS), MESH_OK);
+    writes_fail = false;
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -460,6 +485,8 @@ int main(void)
         TEST(a_down_that_changes_nothing_is_not_the_later_change),
         TEST(the_later_state_stays_in_the_store_while_it_cannot_be_restored),
         TEST(a_full_mailbox_admits_a_conflicting_state),
+        TEST(the_drain_of_the_last_node_waits_for_the_store),
+        TEST(a_drain_does_not_wait_for_deletions_that_a_peer_has_taken),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
