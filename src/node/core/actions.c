@@ -243,9 +243,8 @@ bool action_store_key(const struct cluster_key *key, struct action_names *names,
 {
     if (key->capability.len >= MESH_NAME_SIZE || key->module.len >= MESH_NAME_SIZE)
         return false;
-    memset(names, 0, sizeof *names);
-    memcpy(names->capability, key->capability.data, key->capability.len);
-    memcpy(names->module, key->module.data, key->module.len);
+    bytes_to_text(names->capability, key->capability);
+    bytes_to_text(names->module, key->module);
     *out = (mesh_store_key){.capability = names->capability, .module = names->module, .id = key->id};
     return true;
 }

@@ -35,9 +35,9 @@ static void quarantine_spread_send(struct node_link *const *links, size_t count,
         if (!rights_may_serve(m->node->rights, peer, r->key.capability) &&
             !rights_may_call(m->node->rights, peer, r->key.capability))
             continue;
-        if (block == NULL ||
-            m->transport.ops->send(links[i]->peer, (mesh_bytes){block->bytes, block->len}, block,
-                                   (struct send_options){.rank = SEND_FORCED, .urgent = true}) != MESH_OK)
+        if (block != NULL)
+            action_send_message(links[i], block);
+        else
             m->transport.ops->close(links[i]->peer);
     }
     block_release(block);
