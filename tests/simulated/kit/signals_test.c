@@ -77,8 +77,9 @@ static int tally_call(mesh_process *self, void *state, mesh_from from, mesh_term
 
 static int tally_info(mesh_process *self, void *state, mesh_term message)
 {
-    (void)self, (void)state;
-    return mesh_match(message, "{:EXIT, ~p, :boom}", &exit_sender);
+    mesh_term reason;
+    const int rc = mesh_match(message, "{:EXIT, ~p, ~t}", &exit_sender, &reason);
+    return rc == MESH_OK ? tally_run(self, state, reason) : rc;
 }
 
 static void tally_terminate(mesh_process *self, void *state, mesh_term reason)
@@ -208,6 +209,31 @@ static void terminate_can_call_after_an_exit_signal(void **state)
     assert_int_equal(outcome, MESH_OK);
 }
 
+/* The call that the first exit signal causes must fail, since it might never be answered. */
+static void expect_kill_to_interrupt(const char *script)
+{
+    cast("c", "a", script);
+    const mesh_pid ending = partner;
+    assert_call("partner", "p", "0");
+    outcome = MESH_EINVAL;
+    assert_int_equal(mesh_exit(node, &ending, mesh_constant("\"g\"")), MESH_OK);
+    assert_int_equal(mesh_exit(node, &ending, mesh_constant(":kill")), MESH_OK);
+    mesh_test_advance(WAIT_MS);
+    assert_int_equal(outcome, MESH_ESTOPPING);
+}
+
+static void a_queued_kill_interrupts_terminate(void **state)
+{
+    (void)state;
+    expect_kill_to_interrupt("p");
+}
+
+static void a_queued_kill_interrupts_the_handler_of_a_trapped_exit(void **state)
+{
+    (void)state;
+    expect_kill_to_interrupt("pt");
+}
+
 /* Adds a node that could take "c" over. */
 static void start_successor(void)
 {
@@ -269,6 +295,8 @@ int main(void)
         TEST(a_crash_after_an_unlink_interrupts_no_handler),
         TEST(a_trapped_exit_names_its_sender),
         TEST(terminate_can_call_after_an_exit_signal),
+        TEST(a_queued_kill_interrupts_terminate),
+        TEST(a_queued_kill_interrupts_the_handler_of_a_trapped_exit),
         TEST(a_call_by_pid_behind_a_move_finds_no_process),
         TEST(a_request_to_end_runs_no_init),
     };

@@ -209,9 +209,12 @@ struct message {
     struct message *reply_prev, *reply_next;
 
     uint32_t charged_bytes; /* of the body, against the bound of backlog.h */
-    bool finished;          /* if expired: the callback has run, and the reply is outstanding */
-    bool is_far;            /* a timer: it is in its worker's far_timers */
-    bool is_chained;        /* a timer whose handler may have to set the next one: see timers_note_chain */
+    union {
+        bool finished;   /* if expired: the callback has run, and the reply is outstanding */
+        bool interrupts; /* MESSAGE_EXIT: it has set ACTOR_ENDING */
+    };
+    bool is_far;     /* a timer: it is in its worker's far_timers */
+    bool is_chained; /* a timer whose handler may have to set the next one: see timers_note_chain */
 
     /* Valid if traced: see tracing.h. */
     mesh_trace trace;

@@ -183,8 +183,8 @@ static enum fate process_exit_signal(struct runtime *rt, struct worker *w, struc
     bool traps = linked && (flags & ACTOR_TRAPS) != 0, obeys = traps && process_is_of_parent(a, m);
     bool is_info = traps && !obeys && m->ref != EXIT_KILL && m->ref != EXIT_PARENT;
     bool ends = linked && !is_info && (obeys || m->ref != EXIT_NORMAL);
-    if (m->ref != EXIT_KILL) /* the process continues, or its terminate may make calls */
-        atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_ENDING, memory_order_relaxed);
+    if (m->interrupts && m->ref != EXIT_KILL) /* the process continues, or its terminate may make calls */
+        route_end_interruption(rt, a);
     if (is_info)
         return process_after_handler(rt, c, a, m, process_run_info(w, c, a, m));
     if (!ends) {

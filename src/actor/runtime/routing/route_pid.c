@@ -66,25 +66,48 @@ bool route_inspect(struct runtime *rt, uint64_t number, struct process_info *inf
     return true;
 }
 
-static bool route_is_interrupting(const struct actor *a, const struct message *m)
+static bool route_is_interrupting(const struct message *m)
 {
-    if (m->kind != MESSAGE_EXIT)
-        return m->kind == MESSAGE_SHUTDOWN;
+    return m->kind == MESSAGE_SHUTDOWN || (m->kind == MESSAGE_EXIT && m->interrupts);
+}
+
+static bool route_exit_interrupts(const struct actor *a, const struct message *m)
+{
     const bool traps = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_TRAPS) != 0;
     return m->ref == EXIT_PLAIN ? !traps && !process_exit_keeps_state(a, m) : m->ref != EXIT_NORMAL;
 }
 
 /* Interrupts the suspended handler of a process that must end. Under the stripe lock. This sets the flag and then reads
  * `waiting`; a suspending handler does the reverse. Both are sequentially consistent, so one sees the other. */
-static void route_interrupt_if_ending(struct runtime *rt, struct actor *a, const struct message *m)
+static void route_interrupt_if_ending(struct runtime *rt, struct actor *a, struct message *m)
 {
-    if (!route_is_interrupting(a, m))
+    if (m->kind == MESSAGE_EXIT)
+        m->interrupts = route_exit_interrupts(a, m);
+    if (!route_is_interrupting(m))
         return;
     atomic_fetch_or_explicit(&a->flags, ACTOR_ENDING, memory_order_seq_cst);
     perturb();
     uint32_t waiting = atomic_load_explicit(&a->waiting, memory_order_seq_cst);
     if (waiting != 0)
         coroutine_interrupt(rt, waiting, actor_number(a));
+}
+
+static bool route_any_is_interrupting(const struct message *list)
+{
+    while (!inbox_is_empty(list) && !route_is_interrupting(list))
+        list = (const struct message *)list->item.next;
+    return !inbox_is_empty(list);
+}
+
+/* Relaxed: a sender sets the flag and pushes its signal under the same lock. */
+void route_end_interruption(struct runtime *rt, struct actor *a)
+{
+    struct id_table_stripe *stripe;
+    if (route_any_is_interrupting(a->pending) || route_lock_actor(rt, actor_number(a), &stripe) == NULL)
+        return;
+    if (!actor_is_overdue(a) && !route_any_is_interrupting(atomic_load_explicit(&a->inbox, memory_order_relaxed)))
+        atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_ENDING, memory_order_relaxed);
+    id_table_unlock(stripe);
 }
 
 bool route_mark_overdue(struct runtime *rt, uint64_t number)
