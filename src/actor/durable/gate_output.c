@@ -153,6 +153,8 @@ void gate_reply(struct runtime *rt, struct worker *w, struct message *m)
     m->gated = false;
     m->item.deliver = gate_emit_reply;
     spin_lock(&g->lock);
+    if (g->is_aborted && m->gate_step == g->step && !own && (m->error == MESH_OK || m->error == MESH_ENOREPLY))
+        gate_set_error(m, MESH_ECRASHED); /* either would say that the call was handled */
     if (m->once == MESSAGE_ONCE_DEFERRED && m->error != MESH_OK) {
         spin_unlock(&g->lock);
         keys_forward_failure(g, w, m);
@@ -244,6 +246,7 @@ void gate_abort(struct gate *g, int error, mesh_term reason, struct gate_list *o
         }
     gate_move(output, &g->current);
     g->running = false;
+    g->is_aborted = true;
     spin_unlock(&g->lock);
 }
 

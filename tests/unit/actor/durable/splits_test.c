@@ -1,6 +1,7 @@
 /* Where a durable step ends: only its handler's own code may split it, and an unfinished start is never saved. */
 #include "support/check.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -10,16 +11,29 @@
 static const mesh_request office = {.capability = "c", .module = "Office", .id = {"o", 1}};
 static const mesh_request other_office = {.capability = "c", .module = "Office", .id = {"p", 1}};
 
+struct counter {
+    int64_t count;
+    double ratio;
+};
+
 static struct {
     mesh_node *node;
     const char *start; /* the script of init and restore */
     mesh_pid ended, office;
+    mesh_from from;
+    mesh_task *task;
     int casts, casts_at_call;
 } t;
 
 static void do_nothing(void *arg)
 {
     (void)arg;
+}
+
+static int reply_later(mesh_node *node, void *arg)
+{
+    (void)node, (void)arg;
+    return mesh_replyf(t.from, ":done");
 }
 
 /* Nobody receives these messages. */
@@ -45,8 +59,8 @@ static int send_to_nobody(mesh_process *self, char how)
 }
 
 /* '+' counts, 'c' casts, '?' calls, 'b' blocks and '!' fails. By pid, 'g' casts, 's' sends and 'q' calls. 'o' casts to
- * another id. Capitals are those of send_to_nobody. */
-static int run_script(mesh_process *self, int64_t *count, mesh_bytes script)
+ * another id, 't' leaves the reply to a task, and 'n' makes the snapshot fail. Capitals are those of send_to_nobody. */
+static int run_script(mesh_process *self, struct counter *counter, mesh_bytes script)
 {
     const mesh_server server = mesh_server_pid(&t.office);
     const mesh_term nil = mesh_constant("nil");
@@ -56,7 +70,11 @@ static int run_script(mesh_process *self, int64_t *count, mesh_bytes script)
         if (operation == '!')
             return MESH_EINVAL;
         if (operation == '+')
-            ++*count;
+            counter->count++;
+        else if (operation == 'n')
+            counter->ratio = NAN;
+        else if (operation == 't')
+            assert_int_equal(mesh_spawn(t.node, reply_later, NULL, &t.task), MESH_OK);
         else if (operation == 'c')
             assert_int_equal(mesh_cast(t.node, &office), MESH_OK);
         else if (operation == '?')
@@ -89,8 +107,18 @@ static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_te
     assert_int_equal(mesh_match(message, "~b", &script), MESH_OK);
     if (t.ended.number == 0)
         mesh_self(self, &t.ended);
+    t.from = from;
     const int rc = run_script(self, state, script);
-    return rc == MESH_OK ? mesh_replyf(from, "~i", *(int64_t *)state) : rc;
+    const bool defers = memchr(script.data, 't', script.len) != NULL;
+    return rc == MESH_OK && !defers ? mesh_replyf(from, "~i", *(int64_t *)state) : rc;
+}
+
+static void counter_terminate(mesh_process *self, void *state, mesh_term reason)
+{
+    (void)self, (void)state, (void)reason;
+    if (t.task != NULL)
+        assert_int_equal(mesh_await(t.task, 1000, NULL), MESH_OK);
+    t.task = NULL;
 }
 
 static int office_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -108,17 +136,14 @@ static int office_cast(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-struct counter {
-    int64_t count;
-};
-
-static const mesh_field counter_fields[] = {MESH_FIELD(struct counter, count), {0}};
+static const mesh_field counter_fields[] = {MESH_FIELD(struct counter, count), MESH_FIELD(struct counter, ratio), {0}};
 static const mesh_module counter_module = {.size = sizeof(mesh_module),
                                            .name = "Counter",
                                            .fields = counter_fields,
                                            .init = counter_start,
                                            .restore = counter_start,
                                            .handle_call = counter_call,
+                                           .terminate = counter_terminate,
                                            .durable = true,
                                            .idle_timeout_ms = 1000};
 static const mesh_module office_module = {.size = sizeof(mesh_module),
@@ -241,6 +266,15 @@ static void a_call_follows_what_earlier_steps_have_sent_to_its_receiver(void **s
     assert_int_equal(count_casts_before("+s", "q"), 1);
 }
 
+static void a_task_cannot_confirm_a_failed_step(void **state)
+{
+    (void)state;
+    assert_string_equal(activate("", "+t"), ":done");
+    assert_string_equal(activate("", "+tn"), "MESH_ECRASHED");
+    assert_string_equal(activate("", "+t!"), "MESH_ECRASHED");
+    assert_string_equal(activate("", ""), "1");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -249,6 +283,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_message_to_nobody_splits_a_step_like_any_other, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_first_use_of_a_scope_does_not_split_a_step, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_call_follows_what_earlier_steps_have_sent_to_its_receiver, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_task_cannot_confirm_a_failed_step, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
