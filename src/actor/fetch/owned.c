@@ -226,8 +226,10 @@ static uint64_t owned_move_end_ns(const struct runtime *rt, const struct actor *
  * call. A drain may yet be undone. */
 static void owned_notice_stop(struct runtime *rt, struct actor *a)
 {
-    if (!owned_is_leaving(a) && capability_is_closing(a->class->capability) && state_stop_began_ns(rt) != 0)
-        owned_create(a)->leave_ns = state_stop_began_ns(rt) + owned_wait_ns(rt, a);
+    if (owned_is_leaving(a) || !capability_is_closing(a->class->capability) || state_stop_began_ns(rt) == 0)
+        return;
+    owned_create(a)->leave_ns = state_stop_began_ns(rt) + owned_wait_ns(rt, a);
+    (void)owned_tick_next(rt, a); /* without memory, a withheld fetch waits for the next start */
 }
 
 bool owned_may_send(struct runtime *rt, struct actor *a)
@@ -256,19 +258,20 @@ static bool owned_interrupt_late(struct worker *w, struct actor *a, uint64_t now
     return is_held;
 }
 
-/* Returns the time of the next tick. A move has regular ones, since a reply or a stop may change its deadlines. */
+/* Returns the time of the next tick. Ticks are regular, since a new call or a stop changes what may be sent. */
 static uint64_t owned_continue_leaving(struct worker *w, struct actor *a, uint64_t now_ns)
 {
     struct runtime *rt = w->runtime;
     const struct owned_transfers *owned = owned_of(a);
     const bool is_held = owned_interrupt_late(w, a, now_ns);
+    const uint64_t next_ns = now_ns + max_u64(rt->options.drain_ms / OWNED_TICKS_PER_DRAIN, 1) * NS_PER_MS;
     if (!owned->is_moving)
-        return now_ns < owned->leave_ns ? owned->leave_ns : UINT64_MAX;
+        return now_ns < owned->leave_ns ? min_u64(next_ns, owned->leave_ns) : UINT64_MAX;
     if (!is_held)
         owned_resend_requests(rt, a);
     else if (owned->requests != NULL && now_ns >= owned->closed_ns && rt->routing.reopened != NULL)
         route_reopen(rt, a);
-    return now_ns + max_u64(rt->options.drain_ms / OWNED_TICKS_PER_DRAIN, 1) * NS_PER_MS;
+    return next_ns;
 }
 
 void owned_on_tick(struct worker *w, struct actor *a)

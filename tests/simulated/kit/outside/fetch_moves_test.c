@@ -289,6 +289,29 @@ static void the_last_node_sends_the_fetch_of_a_queued_call(void **state)
     scene_end();
 }
 
+static void await_charge_later(mesh_process *self)
+{
+    (void)self;
+    slow_store_wait(1000);
+    await("charge");
+}
+
+static void the_last_node_sends_a_withheld_fetch_once_a_reply_needs_it(void **state)
+{
+    const mesh_request ada = {.capability = "shop", .module = "Saved", .id = mesh_str("ada")};
+    const mesh_request bob = {.capability = "shop", .module = "Saved", .id = mesh_str("bob")};
+    (void)state;
+    begin_alone(2, 300);
+    assert_string_equal(mesh_test_call(scene.node, "shop", "Saved", "bob", ":stop"), ":ok");
+    scene.on_restore = await_charge_later;
+    assert_int_equal(mesh_castf(scene.node, &ada, "{:block, 100}"), MESH_OK);
+    assert_int_equal(mesh_castf(scene.node, &ada, "{:fetch, \"charge\"}"), MESH_OK);
+    assert_int_equal(mesh_castf(scene.node, &bob, "{:block, 1}"), MESH_OK);
+    assert_int_equal(mesh_node_stop(scene.node), MESH_OK);
+    assert_int_equal(answered, 1);
+    scene_end();
+}
+
 static void a_plain_process_fetches_while_its_move_waits_for_a_reply(void **state)
 {
     const mesh_request ada = {.capability = "shop", .module = "Plain", .id = mesh_str("ada"), .timeout_ms = 60000};
@@ -323,6 +346,7 @@ int main(void)
         cmocka_unit_test(the_last_node_retries_a_fetch_that_a_reply_needs),
         cmocka_unit_test(the_last_node_leaves_the_first_fetch_of_a_process_to_the_next_start),
         cmocka_unit_test(the_last_node_sends_the_fetch_of_a_queued_call),
+        cmocka_unit_test(the_last_node_sends_a_withheld_fetch_once_a_reply_needs_it),
         cmocka_unit_test(a_plain_process_fetches_while_its_move_waits_for_a_reply),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
