@@ -295,7 +295,7 @@ static void transfer_start(struct transfer *t, struct list *ready, struct worker
         f->engine.start(f->engine.context, &t->web);
     } else {
         if (!t->has_result)
-            t->detail = must_copy(why.text, strlen(why.text) + 1);
+            t->detail = must_strdup(why.text);
         transfer_set_result(t, FETCH_UNAVAILABLE, t->detail);
         transfer_close(t, ready);
     }

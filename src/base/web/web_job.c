@@ -120,7 +120,7 @@ static void web_job_report_head(struct web_job *job, unsigned status)
         next = memchr(line, '\n', (size_t)(end - line));
         char *colon = line;
         for (; colon < next && *colon != ':'; colon++)
-            *colon = (char)(*colon >= 'A' && *colon <= 'Z' ? *colon - 'A' + 'a' : *colon);
+            *colon = (char)web_text_lower((uint8_t)*colon);
         if (line == (char *)job->head.data || colon == next) /* the status line, or no header */
             continue;
         const mesh_bytes name = web_job_trim(line, colon), value = web_job_trim(colon + 1, next);

@@ -8,7 +8,8 @@
  *     :delete    like :drop, but also deletes a post, which is then neither delivered nor returned
  *
  * Its result is a list with an atom for each letter: :done; :gone if it no longer exists; :returning for a post that
- * cannot be taken back, because it is already being returned; :unreadable if only :delete applies to it.
+ * cannot be taken back, because it is already being returned; :sending for a fetch that is not retried, because its
+ * attempt may be in progress; :unreadable if only :delete applies to it.
  *
  * A node that runs the process applies an edit in a step of it. Otherwise stored_edits.h does. */
 #ifndef ACTOR_DURABLE_DELIVERY_LETTER_EDITS_H

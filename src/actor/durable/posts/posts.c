@@ -132,8 +132,8 @@ static void posts_report_waiting(struct coroutine *c, uint64_t number, const str
         return;
     attempt.history.since_ms = attempt.history.since_ms != 0 ? attempt.history.since_ms : clock_wall_ms();
     snprintf(attempt.reason, sizeof attempt.reason, "%s", reason);
-    (void)delivery_put_row(c->step->gate->rows, LETTER_OUTGOING, name,
-                           &attempt); /* without memory: after the next failure */
+    /* Without memory, the next failure saves the row. */
+    (void)delivery_put_row(c->step->gate->rows, LETTER_OUTGOING, name, &attempt);
     log_limited(&rt->log, &rt->durable->log_posts, clock_now_ns(), MESH_LOG_WARN, "a post waits for its receiver",
                 log_name("capability", v->capability), log_name("module", v->module), log_bytes("id", v->id),
                 log_bytes("error", mesh_str(reason)), log_name("from_module", c->step->gate->class->module_name),
@@ -309,7 +309,7 @@ static void posts_on_step_done(struct worker *w, struct pending_output *out, int
 void posts_end_step(struct coroutine *c)
 {
     struct posts *p = c->step->gate->posts;
-    if (p == NULL || !p->fresh)
+    if (!posts_are_fresh(p))
         return;
     struct posts_step *step = must_calloc(1, sizeof *step);
     *step = (struct posts_step){{.emit = posts_on_step_done}, actor_number(c->self.actor), p->step++};
@@ -344,8 +344,7 @@ static int posts_assign_number(struct coroutine *c, struct posts_view *v, uint64
         *number = posts_mark_of(g->rows, (mesh_bytes){0}).number + 1;
         return posts_put_mark(g->rows, (mesh_bytes){0}, (struct posts_mark){*number, false});
     }
-    const uint64_t now = posts_reserved_number_at(clock_wall_ms());
-    *number = p->reserved = (p->reserved > now ? p->reserved : now) + 1;
+    *number = p->reserved = max_u64(p->reserved, posts_reserved_number_at(clock_wall_ms())) + 1;
     v->tag = posts_random_id(g->version.activation + *number);
     return MESH_OK;
 }
@@ -529,8 +528,7 @@ static void posts_fail(struct coroutine *c, const struct message *m, struct post
     mesh_bytes text;
     if (mesh_match(payload_term(&m->body), "{:retry_in, ~u, ~b}", &delay_ms, &text) != MESH_OK || text.len == 0)
         text = mesh_str(mesh_error_name(error));
-    snprintf(reason, sizeof reason, "%.*s", (int)(text.len < sizeof reason ? text.len : sizeof reason),
-             (const char *)text.data);
+    snprintf(reason, sizeof reason, "%.*s", (int)min_u64(text.len, sizeof reason), (const char *)text.data);
     posts_count_retry(c);
     if (queue->failures == POSTS_DOUBLINGS || delay_ms >= POSTS_WAITING_MS)
         posts_report_waiting(c, number, v, error, reason);

@@ -50,8 +50,9 @@ static void crash_blame(void *arg)
 {
     const struct crash_victim *v = arg;
     const uint64_t now_ns = clock_now_ns();
-    quarantine_report(v->runtime, v->coroutine, v->crash->signal,
-                      now_ns < v->report_ns ? (uint32_t)((v->report_ns - now_ns) / 1000000) : 0);
+    struct actor *a = v->coroutine->self.actor;
+    quarantine_blame(v->runtime, a->class, (mesh_bytes){actor_id(a), a->id_len}, v->coroutine->saved_message,
+                     v->crash->signal, now_ns < v->report_ns ? (uint32_t)((v->report_ns - now_ns) / 1000000) : 0);
 }
 
 /* Removes a crashed task or completion from the counts that a stop waits for. Returns the coroutine that awaits the

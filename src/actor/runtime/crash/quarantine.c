@@ -12,7 +12,6 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/reload/versions.h"
 #include "actor/runtime/runtime.h"
-#include "actor/runtime/scheduler/coroutine.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
@@ -254,13 +253,6 @@ void quarantine_blame(struct runtime *rt, const struct class *class, mesh_bytes 
     if (wait_ms > 0 && !quarantine_await(rt, wait_ms))
         log_write(&rt->log, MESH_LOG_WARN, "quarantine is not yet confirmed by all peers and the store",
                   log_number("waited_ms", wait_ms));
-}
-
-void quarantine_report(struct runtime *rt, const struct coroutine *c, const char *signal, uint32_t wait_ms)
-{
-    struct actor *a = c->self.actor;
-    if (a != NULL)
-        quarantine_blame(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, c->saved_message, signal, wait_ms);
 }
 
 /* ---- Unclean ends, and statistics ---- */

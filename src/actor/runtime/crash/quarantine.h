@@ -18,7 +18,6 @@
 #include "actor/runtime/crash/quarantine_table.h"
 
 struct class;
-struct coroutine;
 struct message;
 struct runtime;
 
@@ -41,13 +40,10 @@ struct quarantine_status quarantine_look_up(struct runtime *rt, const struct cla
  * message. */
 const char *quarantine_refusal(struct runtime *rt, const struct class *class, mesh_bytes id, const struct message *m);
 
-/* Blames the process on c, and the saved message that it was handling, for a fatal signal. Tells the peers and the
- * store, and returns when they have it, or after wait_ms while that continues. Peers get it before any shard that is
- * handed over afterwards. Does nothing for a task or a supervised process. Call it on a plain or pool thread.
+/* Blames an id, and the saved message that it was handling, for a fatal signal. Tells the peers and the store, and
+ * returns when they have it, or after wait_ms while that continues. Peers get it before any shard that is handed over
+ * afterwards. Does nothing for a supervised process. On a worker, wait_ms must be 0.
  * signal: a name of at most 23 letters, digits and underscores, such as "SIGSEGV". */
-void quarantine_report(struct runtime *rt, const struct coroutine *c, const char *signal, uint32_t wait_ms);
-
-/* Like quarantine_report, for any id. With a wait_ms of 0 it does not block, and may be called on a worker. */
 void quarantine_blame(struct runtime *rt, const struct class *class, mesh_bytes id, uint64_t saved_message,
                       const char *signal, uint32_t wait_ms);
 
@@ -88,7 +84,7 @@ struct quarantine_time quarantine_now(void);
 /* Merges a record from the named peer, or from the store if that is NULL. */
 void quarantine_learn(struct runtime *rt, const struct quarantine_record *r, const char *peer);
 
-/* Lifts an id's quarantine in all builds, and waits like quarantine_report. MESH_ENOPROCESS: the id has no signals.
+/* Lifts an id's quarantine in all builds, and waits like quarantine_blame. MESH_ENOPROCESS: the id has no signals.
  * MESH_ETIMEOUT. */
 int quarantine_lift(struct runtime *rt, const struct quarantine_key *key, uint32_t wait_ms);
 
