@@ -241,7 +241,9 @@ void gate_abort(struct gate *g, int error, mesh_term reason, struct gate_list *o
     for (struct deferred *p = g->current.first; p != NULL; p = p->next)
         if (p->deliver == gate_emit_reply) {
             struct message *m = message_of_item(p);
-            gate_set_error(m, error == MESH_ENOTSAVED ? gate_error_for(m, error, g->effect_step) : error);
+            /* For MESH_ECRASHED, the sender of a post would count the attempts too, against a limit of its own. */
+            const bool is_repeatable = error == MESH_ENOTSAVED || message_is_post(m);
+            gate_set_error(m, is_repeatable ? gate_error_for(m, error, g->effect_step) : error);
             (void)payload_set(&m->reply, m->inline_reply, reason); /* nil if out of memory */
         }
     gate_move(output, &g->current);

@@ -1,4 +1,4 @@
-/* Tests that saved work neither spins nor stalls while its process ends at each start. */
+/* Tests that saved work neither spins nor stalls while its process ends at each start or attempt. */
 #include "support/check.h"
 
 #include <mesh.h>
@@ -98,12 +98,45 @@ static void an_awake_process_restarts_although_the_scheduler_was_full(void **sta
     scripted_end();
 }
 
+static uint32_t handler_runs;
+
+static int count_attempts(const struct scripted_frame *frame)
+{
+    handler_runs += frame->callback == SCRIPTED_HANDLER && mesh_match(frame->argument, "[:attempt, _]") == MESH_OK;
+    return MESH_OK;
+}
+
+static void a_post_gets_all_its_attempts_if_its_snapshot_fails(void **state)
+{
+    static const char *const posts[] = {"{:post, {\"M\", \"b\"}, [:attempt, :crash]}",
+                                        "{:post, {\"M\", \"b\"}, [:attempt, :grow]}"};
+    mesh_module module = scripted_module("M");
+    (void)state;
+    module.durable = true;
+    module.post_attempts = 12;
+    module.post_retry_ms = 1;
+    scripted_begin(1, false);
+    scripted.hook = count_attempts;
+    mesh_node *node = scripted_node((mesh_node_options){.log = logged_sink});
+    scripted_serve(node, &module);
+    for (size_t i = 0; i < sizeof posts / sizeof *posts; i++) {
+        handler_runs = 0;
+        assert_string_equal(scripted_call(node, "M", "a", posts[i]), "0");
+        mesh_test_advance(3 * TROUBLE_MS);
+        assert_int_equal(handler_runs, module.post_attempts);
+        assert_int_equal(fake_count_due(&scripted.fake, STORE_POST, UINT64_MAX), 0);
+    }
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    scripted_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_due_reminder_waits_between_starts),
         cmocka_unit_test(an_unsent_fetch_waits_and_uses_no_attempt),
         cmocka_unit_test(an_awake_process_restarts_although_the_scheduler_was_full),
+        cmocka_unit_test(a_post_gets_all_its_attempts_if_its_snapshot_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
