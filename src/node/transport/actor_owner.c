@@ -232,6 +232,13 @@ static enum spawn_outcome owner_run_cast(void *context, const struct spawn_call 
     return rc == MESH_OK ? SPAWN_RETURN : SPAWN_EXIT;
 }
 
+bool owner_denies(struct mesh_node *node, const struct spawn_function *function, const struct spawn_call *call)
+{
+    struct owner_arguments a;
+    return (function->run == owner_run_call || function->run == owner_run_cast) && arguments_owner(call->args, &a) &&
+           !rights_may_call(node->rights, call->peer, mesh_str(a.capability.text));
+}
+
 void owner_begin(struct mesh_node *node)
 {
     static const char module[] = "Elixir.Mesh.Actors.ActorOwner";

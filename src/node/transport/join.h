@@ -211,6 +211,8 @@ void children_functions(struct functions *f, struct spawn_function table[CHILDRE
 
 /* actor_owner.c: exports the ActorOwner functions of Mesh 0.1.4. Call once, when the node becomes a member. */
 void owner_begin(struct mesh_node *node);
+/* Returns whether this is one of those functions, and would do nothing but deny the call. */
+bool owner_denies(struct mesh_node *node, const struct spawn_function *function, const struct spawn_call *call);
 
 /* processes.c */
 void processes_begin(struct join *j);

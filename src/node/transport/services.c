@@ -89,10 +89,13 @@ static void services_on_outcome(void *context, uint64_t token, enum spawn_outcom
     pthread_mutex_unlock(&j->services_lock);
 }
 
+/* A job cannot check the peer's rights, because its restrictions are forgotten when its link ends. */
 static enum spawn_outcome services_on_defer(void *context, const struct spawn_function *function,
                                             const struct spawn_call *call, mesh_buf *result)
 {
     struct join *j = context;
+    if (owner_denies(j->node, function, call))
+        return function->run(function->context, call, result);
     return job_defer(j->functions, function, call, result);
 }
 

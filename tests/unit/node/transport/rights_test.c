@@ -88,6 +88,39 @@ static void unauthorized_peers_cannot_call(void **state)
     assert_int_equal(act_number(nodes[FRIEND], "a", act_add, NULL), 2);
 }
 
+/* Returns whether an rpc to the server succeeds with {:ok, …}. Otherwise it must be denied. */
+static bool server_grants(mesh_node *from, const char *module, const char *function, mesh_term args)
+{
+    mesh_buf value;
+    assert_int_equal(mesh_rpc(from, "server@127.0.0.1", module, function, args, PATIENCE_MS, &value), MESH_OK);
+    const mesh_term reply = mesh_buf_term(&value);
+    const bool granted = mesh_match(reply, "{:ok, _}") == MESH_OK || mesh_match(reply, "{:ok, _, _}") == MESH_OK;
+    assert_true(granted || mesh_match(reply, "{:error, :denied}") == MESH_OK);
+    mesh_buf_fini(&value);
+    return granted;
+}
+
+/* mesh_rpc and rpc:block_call use the server rex instead of erpc. */
+static void unauthorized_peers_cannot_call_through_rex(void **state)
+{
+    static const char owner[] = "Elixir.Mesh.Actors.ActorOwner";
+    mesh_buf add, args, value;
+    (void)state;
+    act_message(&add, act_add, NULL);
+    mesh_buf_init(&args);
+    assert_int_equal(mesh_build(&args, "[\"c\", ~t, Agent, :test]", mesh_buf_term(&add)), MESH_OK);
+    assert_true(server_grants(nodes[FRIEND], owner, "call", mesh_buf_term(&args)));
+    assert_false(server_grants(nodes[STRANGER], owner, "call", mesh_buf_term(&args)));
+    assert_int_equal(
+        mesh_rpc(nodes[STRANGER], "server@127.0.0.1", owner, "cast", mesh_buf_term(&args), PATIENCE_MS, &value),
+        MESH_ECRASHED);
+    assert_int_equal(mesh_match(mesh_buf_term(&value), "{:EXIT, :denied}"), MESH_OK);
+    assert_int_equal(act_number(nodes[SERVER], "c", act_add, NULL), 2);
+    mesh_buf_fini(&value);
+    mesh_buf_fini(&args);
+    mesh_buf_fini(&add);
+}
+
 /* Elixir Mesh asks for this before it takes over shards. The right to call is not enough. */
 static void unauthorized_peers_cannot_stop_processes(void **state)
 {
@@ -150,10 +183,12 @@ static void first_version_options_are_accepted(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(unauthorized_peers_cannot_call), cmocka_unit_test(unauthorized_peers_cannot_stop_processes),
-        cmocka_unit_test(unauthorized_servers_are_ignored), cmocka_unit_test(rules_need_valid_syntax_and_tls),
-        cmocka_unit_test(first_version_options_are_accepted)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(unauthorized_peers_cannot_call),
+                                       cmocka_unit_test(unauthorized_peers_cannot_call_through_rex),
+                                       cmocka_unit_test(unauthorized_peers_cannot_stop_processes),
+                                       cmocka_unit_test(unauthorized_servers_are_ignored),
+                                       cmocka_unit_test(rules_need_valid_syntax_and_tls),
+                                       cmocka_unit_test(first_version_options_are_accepted)};
     certificates_begin();
     certificates_authority("ca");
     certificates_named("bank", "127.0.0.1", "bank", "ca", -1, 1);
