@@ -6,12 +6,15 @@
  * A BEAM supervisor calls them by rpc as the `start` of a child specification. The calling process becomes the parent,
  * and the link is sent before the reply. Reason is init's error, {already_started, Pid}, or an error name such as
  * nomodule. Malformed arguments raise badarg. */
+#include <stdlib.h>
+
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/supervisor/supervisor.h"
 #include "base/term/local_buf.h"
 #include "node/admin/arguments.h"
 #include "node/admin/jobs.h"
+#include "node/core/services/rights.h"
 #include "node/transport/join.h"
 
 /* Returns whether the requested name is taken, and stores the holder's pid. */
@@ -76,13 +79,31 @@ static enum spawn_outcome children_start_child(struct functions *f, mesh_term ar
     return outcome_of(built, result);
 }
 
+/* A peer that may call any capability of this node can already run all its modules. MESH_EDENIED, MESH_ENOMEM. */
+static int children_check_rights(struct mesh_node *node, mesh_bytes peer)
+{
+    mesh_names *names;
+    const int rc = capabilities_names(&node->capabilities, &names);
+    if (rc != MESH_OK)
+        return rc;
+    bool allowed = rights_may_call(node->rights, peer, (mesh_bytes){NULL, 0});
+    for (size_t i = 0; i < names->count && !allowed; i++)
+        allowed = rights_may_call(node->rights, peer, mesh_str(names->name[i]));
+    free(names);
+    return allowed ? MESH_OK : MESH_EDENIED;
+}
+
 static enum spawn_outcome children_start_link(void *context, const struct spawn_call *call, mesh_buf *result)
 {
+    struct functions *f = context;
     struct spawn_call with_caller = *call;
     LOCAL_BUF(args);
-    int rc = mesh_build(&args, "{~t, ~t}", call->from, call->args);
+    int rc = children_check_rights(f->node, call->peer);
+    if (rc == MESH_EDENIED)
+        return OUTCOME_BUILD(result, "{:error, :denied}");
+    rc = rc ? rc : mesh_build(&args, "{~t, ~t}", call->from, call->args);
     with_caller.args = mesh_buf_term(&args);
-    return rc == MESH_OK ? job_start(context, &with_caller, ADMIN_IN_TASK, children_start_child, result)
+    return rc == MESH_OK ? job_start(f, &with_caller, ADMIN_IN_TASK, children_start_child, result)
                          : outcome_of(rc, result);
 }
 

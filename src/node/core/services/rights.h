@@ -4,6 +4,7 @@
  *      request_routing.c              rejects calls and casts from C nodes
  *      links.c                        closes the link of a node that announces a capability that it may not serve
  *      node/transport/actor_owner.c   rejects calls from Elixir Mesh
+ *      node/transport/children.c      starts children only for nodes that may call a capability of this one, or all
  *      node/transport/elixir.c        lets only a node that may serve a capability stop its processes
  *      net/remote/                    rejects calls to the name `mesh`, and hides the capability's pids
  *      node/transport/services.c      limits mesh_admin to nodes that may call everything

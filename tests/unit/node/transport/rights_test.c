@@ -121,6 +121,30 @@ static void unauthorized_peers_cannot_call_through_rex(void **state)
     mesh_buf_fini(&add);
 }
 
+static void a_child_needs_the_right_to_call_its_node(void **state)
+{
+    const mesh_term args = mesh_constant("[Agent, nil]");
+    mesh_buf value;
+    (void)state;
+    assert_false(server_grants(nodes[STRANGER], "mesh", "start_link", args));
+    assert_true(server_grants(nodes[FRIEND], "mesh", "start_link", args));
+
+    assert_int_equal(mesh_register_capability(nodes[SERVER], "unruled", NULL), MESH_OK);
+    assert_true(server_grants(nodes[STRANGER], "mesh", "start_link", args));
+    assert_int_equal(mesh_unregister_capabilities(nodes[SERVER], (const char *[]){"unruled"}, 1), MESH_OK);
+    assert_false(server_grants(nodes[STRANGER], "mesh", "start_link", args));
+
+    /* A node without capabilities starts children for peers that may call everything. */
+    assert_int_equal(mesh_rpc(nodes[SERVER], "friend@127.0.0.1", "mesh", "start_link", args, PATIENCE_MS, &value),
+                     MESH_OK);
+    assert_int_equal(mesh_match(mesh_buf_term(&value), "{:ok, _}"), MESH_OK);
+    mesh_buf_fini(&value);
+    assert_int_equal(mesh_rpc(nodes[STRANGER], "friend@127.0.0.1", "mesh", "start_link", args, PATIENCE_MS, &value),
+                     MESH_OK);
+    assert_int_equal(mesh_match(mesh_buf_term(&value), "{:error, :denied}"), MESH_OK);
+    mesh_buf_fini(&value);
+}
+
 /* Elixir Mesh asks for this before it takes over shards. The right to call is not enough. */
 static void unauthorized_peers_cannot_stop_processes(void **state)
 {
@@ -185,6 +209,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(unauthorized_peers_cannot_call),
                                        cmocka_unit_test(unauthorized_peers_cannot_call_through_rex),
+                                       cmocka_unit_test(a_child_needs_the_right_to_call_its_node),
                                        cmocka_unit_test(unauthorized_peers_cannot_stop_processes),
                                        cmocka_unit_test(unauthorized_servers_are_ignored),
                                        cmocka_unit_test(rules_need_valid_syntax_and_tls),
