@@ -249,7 +249,7 @@ void rotation_read_stats(struct join *j, mesh_cluster_stats *stats);
 int rotation_list_peers(void *context, enum transport_trait trait, mesh_names **names); /* for transport_ops */
 
 /* rpc.c. Handle a message to a PIDS_CALLERS pid; fail the pending calls to a peer (NULL: to all peers). */
-void rpc_on_reply(struct join *j, uint64_t number, mesh_term message);
+void rpc_on_reply(struct join *j, mesh_bytes peer, uint64_t number, mesh_term message);
 void rpc_fail(struct join *j, const char *name, int error);
 
 /* Encode a request to rex from a pid whose high half is the tag, and parse its reply. *value is a view of the result if

@@ -95,7 +95,7 @@ bool processes_deliver(struct join *j, mesh_bytes peer, const struct control *me
         return true;
     if (message->kind == CONTROL_SEND && is_own) {
         if ((uint32_t)number == PIDS_CALLERS)
-            rpc_on_reply(j, number, message->message);
+            rpc_on_reply(j, peer, number, message->message);
         else if ((uint32_t)number == PIDS_ELIXIR)
             elixir_message(j, number, message->message);
         if ((uint32_t)number == PIDS_CALLERS || (uint32_t)number == PIDS_ELIXIR)

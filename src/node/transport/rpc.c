@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/term/local_buf.h"
+#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "node/transport/join.h"
 
@@ -22,10 +23,10 @@ struct rpc_call {
     mesh_buf *value;
 };
 
-static struct rpc_call *rpc_remove(struct join *j, uint32_t number)
+static struct rpc_call *rpc_remove(struct join *j, mesh_bytes target, uint32_t number)
 {
     struct rpc_call **at = &j->calls;
-    while (*at != NULL && (*at)->number != number)
+    while (*at != NULL && ((*at)->number != number || !bytes_equal_text(target, (*at)->target)))
         at = &(*at)->next;
     struct rpc_call *call = *at;
     if (call != NULL)
@@ -52,14 +53,14 @@ bool rpc_read(uint64_t pid, mesh_term message, bool *ok, mesh_term *value)
     return true;
 }
 
-void rpc_on_reply(struct join *j, uint64_t number, mesh_term message)
+void rpc_on_reply(struct join *j, mesh_bytes peer, uint64_t number, mesh_term message)
 {
     mesh_term value;
     bool ok;
     if (!rpc_read(number, message, &ok, &value))
         return;
     pthread_mutex_lock(&j->lock);
-    struct rpc_call *call = rpc_remove(j, (uint32_t)(number >> 32));
+    struct rpc_call *call = rpc_remove(j, peer, (uint32_t)(number >> 32));
     if (call != NULL) {
         int rc = mesh_put_term(call->value, value);
         rpc_end(j, call, rc != MESH_OK ? rc : ok ? MESH_OK : MESH_ECRASHED);
@@ -116,7 +117,7 @@ static int rpc_await(struct join *j, struct rpc_call *call, uint64_t until_ns)
     while (!call->ended && rc == MESH_OK)
         rc = join_wait(j, until_ns);
     if (!call->ended) {
-        rpc_remove(j, call->number);
+        rpc_remove(j, mesh_str(call->target), call->number);
         rpc_end(j, call, rc);
     }
     pthread_mutex_unlock(&j->lock);
@@ -168,7 +169,7 @@ int join_rpc(struct join *j, const char *target, const char *module, const char 
     if (rc == MESH_OK)
         return rpc_await(j, &call, until_ns);
     pthread_mutex_lock(&j->lock);
-    rpc_remove(j, call.number);
+    rpc_remove(j, mesh_str(target), call.number);
     pthread_mutex_unlock(&j->lock);
     return rc;
 }

@@ -27,7 +27,7 @@ static void services_on_send(void *context, mesh_bytes peer, const struct contro
     if (!bytes_equal(peer, mesh_str(j->node->runtime.name)))
         (void)link_send_or_close(j, peer, message, housekeeping ? SENDER_HOUSEKEEPING : SENDER_SERVICES, housekeeping);
     else if (service_is_own(&j->system.service, message->to, &number))
-        rpc_on_reply(j, number, message->message);
+        rpc_on_reply(j, peer, number, message->message);
 }
 
 static void services_on_connect(void *context, mesh_bytes peer)

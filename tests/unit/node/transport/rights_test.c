@@ -1,4 +1,5 @@
 /* Tests of certificate-based rights to call and to serve a capability, on every route to a process. */
+#include "base/containers/pids.h"
 #include "support/logged.h"
 #include "support/net/certificates.h"
 #include "support/net/nodes.h"
@@ -145,6 +146,49 @@ static void a_child_needs_the_right_to_call_its_node(void **state)
     mesh_buf_fini(&value);
 }
 
+static int park_rpc(void *context, mesh_node *node, mesh_from from, mesh_term args)
+{
+    struct parked *parked = context;
+    (void)node;
+    (void)args;
+    parked->from[0] = from;
+    gate_add(&parked->gate);
+    return MESH_OK;
+}
+
+static void *ask_friend(void *answer)
+{
+    mesh_buf value;
+    if (mesh_rpcf(nodes[SERVER], "friend@127.0.0.1", "m", "park", PATIENCE_MS, &value, "[]") == MESH_OK)
+        (void)mesh_match(mesh_buf_term(&value), "~i", (int64_t *)answer);
+    mesh_buf_fini(&value);
+    return NULL;
+}
+
+static void only_the_called_node_answers_an_rpc(void **state)
+{
+    static struct parked parked = PARKED_INIT;
+    pthread_t thread;
+    mesh_pid caller;
+    mesh_buf value;
+    int64_t answer = 0;
+    (void)state;
+    assert_int_equal(act_call(nodes[SERVER], "a", act_self, &caller, NULL), MESH_OK);
+    assert_int_equal(mesh_export(nodes[FRIEND], "m", "park", 0, park_rpc, &parked), MESH_OK);
+    assert_int_equal(pthread_create(&thread, NULL, ask_friend, &answer), 0);
+    gate_await(&parked.gate, 1);
+    for (uint64_t tag = 1; tag <= 64; tag++) {
+        caller.number = tag << 32 | PIDS_CALLERS;
+        assert_int_equal(mesh_sendf(nodes[STRANGER], &caller, "{~u, 2}", tag), MESH_OK);
+    }
+    /* This call follows those messages. */
+    assert_int_equal(mesh_rpcf(nodes[STRANGER], caller.node, "erlang", "node", PATIENCE_MS, &value, "[]"), MESH_OK);
+    mesh_buf_fini(&value);
+    assert_int_equal(reply_number(parked.from[0], 1), MESH_OK);
+    pthread_join(thread, NULL);
+    assert_int_equal(answer, 1);
+}
+
 /* Elixir Mesh asks for this before it takes over shards. The right to call is not enough. */
 static void unauthorized_peers_cannot_stop_processes(void **state)
 {
@@ -210,6 +254,7 @@ int main(void)
     const struct CMUnitTest tests[] = {cmocka_unit_test(unauthorized_peers_cannot_call),
                                        cmocka_unit_test(unauthorized_peers_cannot_call_through_rex),
                                        cmocka_unit_test(a_child_needs_the_right_to_call_its_node),
+                                       cmocka_unit_test(only_the_called_node_answers_an_rpc),
                                        cmocka_unit_test(unauthorized_peers_cannot_stop_processes),
                                        cmocka_unit_test(unauthorized_servers_are_ignored),
                                        cmocka_unit_test(rules_need_valid_syntax_and_tls),
