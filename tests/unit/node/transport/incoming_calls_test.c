@@ -431,12 +431,41 @@ static void calls_in_flight_are_bounded(void **state)
     finish(&s);
 }
 
+static void a_crash_with_a_large_payload_keeps_the_link(void **state)
+{
+    static struct stage s;
+    static uint8_t payload[30000];
+    struct control c;
+    mesh_buf act, message;
+    mesh_bytes head;
+    (void)state;
+    nodes_limit(32768);
+    begin(&s);
+    nodes_limit(64 << 20);
+    nodes_give(&s.node, 1);
+    act_message(&act, act_crash, NULL);
+    assert_int_equal(mesh_match(mesh_buf_term(&act), "~b", &head), MESH_OK);
+    memcpy(payload, head.data, head.len);
+    const mesh_bytes bytes = {payload, sizeof payload};
+    mesh_buf_init(&message);
+    assert_int_equal(mesh_build(&message, "[:r, Mesh.Actors.ActorOwner, :call, [\"a\", ~b, Agent, :test]]", bytes),
+                     MESH_OK);
+    begun(&s, spawn_term(&s, false, mesh_buf_term(&message)));
+    next(&s, &c);
+    assert_int_equal(mesh_match(c.message, "{:r, :exit, {{_, {GenServer, :call, [_, :toobig, 5000]}}, _}}"), MESH_OK);
+    silence(&s);
+    mesh_buf_fini(&message);
+    mesh_buf_fini(&act);
+    finish(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_call_begins_and_ends),
                                        cmocka_unit_test(concurrent_calls_are_distinguished),
                                        cmocka_unit_test(an_abandoned_call_gets_no_reply),
                                        cmocka_unit_test(an_unanswered_call_times_out),
+                                       cmocka_unit_test(a_crash_with_a_large_payload_keeps_the_link),
                                        cmocka_unit_test(a_closed_link_frees_its_calls),
                                        cmocka_unit_test(calls_in_flight_are_bounded),
                                        cmocka_unit_test(durable_calls_leave_room_for_other_calls)};
