@@ -2,6 +2,7 @@
 #include <mesh/groups.h>
 
 #include <stdlib.h>
+#include <string.h>
 
 #include <mesh/process.h>
 
@@ -48,11 +49,13 @@ int mesh_publish(mesh_node *node, mesh_bytes topic, mesh_term message)
     return rc == MESH_OK ? groups_publish(node->groups, topic, term_or_nil(message)) : rc;
 }
 
-/* Validates a scope and a group, and replaces a NULL *scope by the default. */
+/* Validates a scope and a group, and replaces *scope by the name that peers see. */
 static int api_groups_check(struct runtime *rt, const char *function, const char **scope, mesh_term group)
 {
     if (*scope == NULL)
         *scope = "pg";
+    else if (strcmp(*scope, "mesh") == 0) /* the membership has this name, and ends the link at any other message */
+        *scope = "mesh_pg";
     if (group.data == NULL)
         return MESH_EINVAL;
     const int rc = check_name(*scope);
