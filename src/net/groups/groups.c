@@ -232,6 +232,13 @@ static struct scope *groups_find_target(const struct groups *g, uint64_t number,
     return (uint32_t)number == PIDS_GROUPS ? groups_find_index(g, (uint32_t)(number >> 32)) : NULL;
 }
 
+/* The only message that pg sends to a name. A process that shares a scope's name gets all others. */
+static bool groups_is_discovery(const struct control *c)
+{
+    return groups_is_message(c) && (mesh_match(c->message, "{:discover, _}") == MESH_OK ||
+                                    mesh_match(c->message, "{:discover, _, _}") == MESH_OK);
+}
+
 /* Links and monitors are accepted without a record, except for the monitors that the pg protocol needs. */
 bool groups_deliver(struct groups *g, struct worker *w, mesh_bytes peer, uint64_t number, const struct control *c)
 {
@@ -244,6 +251,8 @@ bool groups_deliver(struct groups *g, struct worker *w, mesh_bytes peer, uint64_
             publish_deliver(g, w, c->message);
         return true;
     }
+    if (number == 0 && !groups_is_discovery(c) && registered_find(g->rt, name) != 0)
+        return false;
     pthread_mutex_lock(&g->lock);
     const struct scope *s = groups_find_target(g, number, name);
     if (s != NULL && groups_is_message(c))

@@ -287,6 +287,12 @@ static void a_scope_may_be_named_mesh(void **state)
     assert_scope_and_name_work("mesh", "chat");
 }
 
+static void a_scope_does_not_hide_a_process_of_its_name(void **state)
+{
+    (void)state;
+    assert_scope_and_name_work("chat", "chat");
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, start, stop)
 
 int main(void)
@@ -295,6 +301,7 @@ int main(void)
                                        TEST(supervised_processes_have_names),
                                        TEST(a_blocked_registration_times_out),
                                        TEST(a_scope_may_be_named_mesh),
+                                       TEST(a_scope_does_not_hide_a_process_of_its_name),
                                        TEST(some_nodes_have_no_global_names),
                                        TEST(the_restore_of_a_reload_can_register_its_name_again),
                                        TEST(a_name_that_only_init_registers_is_a_hazard)};
