@@ -177,8 +177,9 @@ int link_send_or_close(struct join *j, mesh_bytes peer, const struct control *me
 /* Returns a counted reference to the membership's link to a peer, or NULL. */
 struct node_link *link_member(struct join *j, mesh_bytes peer);
 
-/* Starts a connection attempt. */
-void link_dial(struct join *j, mesh_bytes peer);
+/* Callbacks that start a connection attempt, and end a link if there is one. context is the struct join. */
+void link_dial(void *context, mesh_bytes peer);
+void link_disconnect(void *context, mesh_bytes peer);
 
 /* join.c. The net_ops callback for when the creation is known. Runs on worker 0. */
 int join_created(void *context, struct net *net, uint32_t creation);

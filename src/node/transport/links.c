@@ -327,11 +327,19 @@ struct node_link *link_member(struct join *j, mesh_bytes peer)
     return member;
 }
 
-void link_dial(struct join *j, mesh_bytes peer)
+void link_dial(void *context, mesh_bytes peer)
 {
+    const struct join *j = context;
     char name[NAME_MAX_BYTES + 1] = "";
     memcpy(name, peer.data, peer.len);
     (void)net_dial(j->net, name); /* fails only while the node stops */
+}
+
+void link_disconnect(void *context, mesh_bytes peer)
+{
+    char name[NAME_MAX_BYTES + 1];
+    bytes_to_text(name, peer);
+    (void)join_disconnect(context, name);
 }
 
 static int join_link_transport_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)

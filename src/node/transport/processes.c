@@ -2,8 +2,6 @@
  *
  * A plain message to a pid bypasses the services and their lock. Messages to names, and signals that may need a noproc
  * reply, go through the services. */
-#include <string.h>
-
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "net/groups/groups.h"
@@ -26,11 +24,6 @@ static bool processes_on_admit(void *context, mesh_bytes peer, size_t bytes, enu
     const bool is_admitted = net_admit(link, bytes, rank);
     net_link_release(link);
     return is_admitted;
-}
-
-static void processes_on_connect(void *context, mesh_bytes peer)
-{
-    link_dial(context, peer);
 }
 
 /* Called when a process with a global name exits. */
@@ -59,7 +52,7 @@ void processes_begin(struct join *j)
 {
     const struct remote_ops ops = {.send = processes_on_send,
                                    .admit = processes_on_admit,
-                                   .connect = processes_on_connect,
+                                   .connect = link_dial,
                                    .on_exit = processes_on_gone,
                                    .may_call = processes_on_may_call,
                                    .find = find_serve,
@@ -73,16 +66,9 @@ static struct worker *processes_running_worker(void)
     return thread_slot_current()->worker;
 }
 
-static void processes_on_disconnect(void *context, mesh_bytes peer)
-{
-    char name[NAME_MAX_BYTES + 1] = "";
-    memcpy(name, peer.data, peer.len);
-    (void)join_disconnect(context, name);
-}
-
 void processes_become_visible(struct join *j, const char *pubsub)
 {
-    const struct groups_transport transport = {processes_on_send, processes_on_disconnect, j};
+    const struct groups_transport transport = {processes_on_send, link_disconnect, j};
     groups_connect(j->node->groups, &transport, pubsub);
 }
 

@@ -30,22 +30,7 @@ static void services_on_send(void *context, mesh_bytes peer, const struct contro
         rpc_on_reply(j, peer, number, message->message);
 }
 
-static void services_on_connect(void *context, mesh_bytes peer)
-{
-    link_dial(context, peer);
-}
-
-static void services_on_disconnect(void *context, mesh_bytes peer)
-{
-    struct join *j = context;
-    struct net_link *link = net_find(j->net, peer);
-    if (link == NULL)
-        return;
-    net_disconnect(link);
-    net_link_release(link);
-}
-
-static const struct service_actions services_actions = {services_on_send, services_on_connect, services_on_disconnect};
+static const struct service_actions services_actions = {services_on_send, link_dial, link_disconnect};
 
 /* ---- service callbacks ------------------------------------------------------------------------------------------- */
 
