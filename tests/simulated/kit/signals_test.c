@@ -4,6 +4,9 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "base/term/local_buf.h"
+#include "node/admin/live_process.h"
+#include "node/core/node.h"
 #include "node/testkit/world.h"
 #include "support/logged.h"
 
@@ -260,12 +263,11 @@ static void expect_timeout(void *context, int error, const mesh_result *result)
     assert_int_equal(error, MESH_ETIMEOUT);
 }
 
-/* The call that would start the process expires in its mailbox. */
-static void a_request_to_end_runs_no_init(void **state)
+/* The call that would start the process expires in its mailbox, and send_signal queues a signal behind it. */
+static void expect_no_init(void (*send_signal)(void))
 {
     mesh_request to = request_to("c", "a");
     mesh_result result;
-    (void)state;
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     node = start_node("alone@test", false);
     assert_int_equal(mesh_register_capability(node, "c", &one_shard), MESH_OK);
@@ -275,14 +277,41 @@ static void a_request_to_end_runs_no_init(void **state)
     assert_int_equal(mesh_call_async(node, &to, expect_timeout, NULL), MESH_OK);
     mesh_test_advance(5);
     world_pause(world_here(__func__), node, false);
-    assert_int_equal(mesh_unregister_capabilities(node, (const char *const[]){"c"}, 1), MESH_OK);
-    mesh_test_advance(SETTLE_MS);
-    assert_int_equal(mesh_register_capability(node, "c", &one_shard), MESH_OK);
+    send_signal();
     to.timeout_ms = 0;
     assert_int_equal(mesh_call(node, &to, &result), MESH_OK);
     const int rc = mesh_match(result.value, "3");
     mesh_result_release(&result);
     assert_int_equal(rc, MESH_OK);
+}
+
+static void remove_and_add_capability(void)
+{
+    assert_int_equal(mesh_unregister_capabilities(node, (const char *const[]){"c"}, 1), MESH_OK);
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(mesh_register_capability(node, "c", &one_shard), MESH_OK);
+}
+
+static void a_request_to_end_runs_no_init(void **state)
+{
+    (void)state;
+    expect_no_init(remove_and_add_capability);
+}
+
+/* As `mesh show` does. */
+static void inspect(void)
+{
+    const uint64_t number = live_number(&node->runtime, &(mesh_store_key){"c", "Tally", mesh_str("a")});
+    LOCAL_BUF(answer);
+    assert_int_not_equal(number, 0);
+    outcome = live_send_query(&node->runtime, number, mesh_constant(":mesh_look"), SETTLE_MS, &answer);
+}
+
+static void an_inspection_runs_no_init(void **state)
+{
+    (void)state;
+    expect_no_init(inspect);
+    assert_int_equal(outcome, MESH_ENOPROCESS);
 }
 
 #define TEST(name)                                                                                                     \
@@ -299,6 +328,7 @@ int main(void)
         TEST(a_queued_kill_interrupts_the_handler_of_a_trapped_exit),
         TEST(a_call_by_pid_behind_a_move_finds_no_process),
         TEST(a_request_to_end_runs_no_init),
+        TEST(an_inspection_runs_no_init),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -202,7 +202,7 @@ __attribute__((noinline)) enum fate process_keep_or_remove(struct runtime *rt, s
     return actor_is_fresh(a) && !process_has_messages(a) && route_remove(rt, w, a) ? ACTOR_GONE : ACTOR_KEPT;
 }
 
-/* Rejects a message to an activation that has ended. */
+/* Rejects a message to an activation that has ended, or an inspection of one that has not begun. */
 __attribute__((noinline)) static enum fate process_reject_stale_pid(struct runtime *rt, struct worker *w,
                                                                     struct actor *a, struct message *m)
 {
@@ -379,7 +379,7 @@ enum fate process_admit(struct worker *w, struct coroutine *c, struct actor *a, 
 {
     struct runtime *rt = w->runtime;
     if (__builtin_expect(m->by_pid, 0)) {
-        if (m->pid != actor_number(a))
+        if (m->pid != actor_number(a) || (m->kind == MESSAGE_SYSTEM && actor_is_fresh(a)))
             return process_reject_stale_pid(rt, w, a, m);
         if (m->kind == MESSAGE_INFO && m->expired && !reload_timers_admit(c, m))
             return process_skip_tick(rt, w, a, m);
