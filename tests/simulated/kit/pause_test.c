@@ -155,6 +155,59 @@ static void a_direct_call_waits_for_the_peers(void **state)
     }
 }
 
+/* It has no snapshots, and starts with the sum in its init_arg. */
+static const mesh_module seeded_module = {.size = sizeof seeded_module,
+                                          .name = "Seeded",
+                                          .state_size = sizeof(int64_t),
+                                          .init = on_info,
+                                          .handle_call = on_call};
+
+static int call_seeded(mesh_node *node, void *id)
+{
+    const mesh_request to = {
+        .capability = "math", .module = "Seeded", .id = mesh_str(id_of(*(int *)id)), .init_arg = mesh_constant("7")};
+    mesh_result result;
+    const int rc = mesh_callf(node, &to, &result, "0");
+    return rc == MESH_OK ? mesh_match(result.value, "7") : rc;
+}
+
+/* A task's call to an idle process bypasses the mailbox. */
+static void spawn_callers(mesh_task *tasks[IDS])
+{
+    static int ids[IDS];
+    for (int id = 0; id < IDS; id++) {
+        ids[id] = id;
+        assert_int_equal(mesh_spawn(nodes[0], call_seeded, &ids[id], &tasks[id]), MESH_OK);
+    }
+    mesh_test_advance(10);
+}
+
+static void await_callers(mesh_task *tasks[IDS])
+{
+    for (int id = 0, rc; id < IDS; id++) {
+        assert_int_equal(mesh_await(tasks[id], SETTLE_MS, &rc), MESH_OK);
+        assert_string_equal(mesh_error_name(rc), "MESH_OK");
+    }
+}
+
+static void a_call_that_a_stale_process_passes_on_keeps_its_init_arg(void **state)
+{
+    (void)state;
+    int64_t sums[IDS];
+    mesh_task *tasks[IDS];
+    begin(1, "0");
+    for (int i = 0; i < NODES; i++)
+        assert_int_equal(mesh_register_module(nodes[i], &seeded_module), MESH_OK);
+    spawn_callers(tasks);
+    await_callers(tasks);
+    assert_true(take_over(sums) > 0);
+    resume();
+    spawn_callers(tasks);
+    assert_int_equal(mesh_unregister_capabilities(nodes[0], (const char *const[]){"math"}, 1), MESH_OK);
+    await_callers(tasks);
+    mesh_test_end();
+}
+
 /* The old process adds 1 when it resumes. It may do so on top of the peers' state, but not instead of it. */
 static void expect_no_replacement(const char *message)
 {
@@ -256,6 +309,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_direct_call_waits_for_the_peers),
+        cmocka_unit_test(a_call_that_a_stale_process_passes_on_keeps_its_init_arg),
         cmocka_unit_test(an_overdue_timer_does_not_replace_the_later_state),
         cmocka_unit_test(an_interrupted_handler_does_not_replace_the_later_state),
         cmocka_unit_test(a_stale_process_does_not_replace_the_later_state),

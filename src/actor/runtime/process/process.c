@@ -375,9 +375,22 @@ ON_PATH enum fate process_dispatch(struct coroutine *c, struct actor *a, struct 
     return process_after_handler(rt, c, a, m, process_run_handler(w, c, a, m, payload_term(&m->body)));
 }
 
+/* A call that bypasses the mailbox comes without its init_arg. Off the fast path, it may yet start an activation. */
+static int process_copy_init_arg(const struct worker *w, struct message *m)
+{
+    if (m->home != w || m->coroutine == NULL || m->init_arg.data != NULL)
+        return MESH_OK; /* an earlier pass has copied it, if there is one */
+    const mesh_term init_arg = m->coroutine->on_route->init_arg;
+    return init_arg.data != NULL ? payload_set_slow(&m->init_arg, init_arg) : MESH_OK;
+}
+
 enum fate process_admit(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = w->runtime;
+    if (m->handed && process_copy_init_arg(w, m) != MESH_OK) {
+        process_refuse(rt, w, a->class, m, MESH_ENOMEM, (mesh_term){0});
+        return process_keep_or_remove(rt, w, a);
+    }
     if (__builtin_expect(m->by_pid, 0)) {
         if (m->pid != actor_number(a) || (m->kind == MESSAGE_SYSTEM && actor_is_fresh(a)))
             return process_reject_stale_pid(rt, w, a, m);

@@ -179,15 +179,15 @@ int route_admit(struct runtime *rt, struct actor *a, struct message *m)
 }
 
 /* Whether the message must carry the request's init_arg to a process that exists. A queued message may start the next
- * activation, and an idle durable process may be dormant or stale. */
+ * activation. For a direct one, see process_copy_init_arg. */
 static ON_PATH bool route_needs_init_arg(const struct route *r)
 {
-    return r->init_arg.data != NULL && (!r->direct || r->class->durable);
+    return r->init_arg.data != NULL && !r->direct;
 }
 
 int route_deliver(struct runtime *rt, struct actor *a, struct route *r, bool *queue)
 {
-    if (r->direct && !route_needs_init_arg(r) && actor_acquire(a)) {
+    if (r->direct && actor_acquire(a)) {
         r->actor = a;
         return MESH_OK;
     }
