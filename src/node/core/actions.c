@@ -154,11 +154,15 @@ static void action_hold(struct membership *m, const struct cluster_action *a)
     action_add_guarded(m, cap, a->shard);
 }
 
+/* A node that was cut off may have saved states of these shards. If it has restarted since, no heal reports them. */
 static void action_renew(struct membership *m, const struct cluster_action *a)
 {
     struct capability *cap = action_capability(m, a->capability);
-    if (cap != NULL)
-        epochs_renew_tokens(cap, a->epoch);
+    if (cap == NULL)
+        return;
+    epochs_renew_tokens(cap, a->epoch);
+    for (uint32_t shard = 0; m->actions.partitioned_ms != 0 && shard < cap->shards; shard++)
+        shard_compare_with_store(cap, shard);
 }
 
 /* Passes the start of a partition to the runtime, which then records each process's state before its next use. The time

@@ -10,6 +10,8 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "actor/runtime/routing/epochs.h"
+#include "base/util/clock.h"
 #include "node/testkit/world.h"
 
 enum { IDS = 8, SHARDS = 16, SETTLE_MS = 6000, HOUR_MS = 3600000 };
@@ -289,13 +291,13 @@ static void a_moved_state_that_loses_is_logged_and_counted(void **state)
 {
     (void)state;
     begin(&own_stores[0]);
-    mesh_node *a = start("a@test", 0), *b = start("b@test", 0);
-    cut(a, b);
+    mesh_node *a = start("a@test", 0);
     expect_all(a, "5", 5);
     mesh_test_advance(2000);
-    expect_all(b, "7", 7);
-    stop(b);
-    b = start("b@test", 0);
+    for (int id = 0; id < IDS; id++) /* the saves of a node that a has never met */
+        shelves[id] = (struct shelf){clock_wall_ms() << EPOCH_COUNTER_BITS, 7};
+    mesh_test_advance(2000);
+    mesh_node *b = start("b@test", 0);
     stop(a);
     expect_all(b, "0", 7);
     assert_int_equal(refusals, IDS);

@@ -59,14 +59,29 @@ static uint32_t shard_read_members(struct capability *cap, uint32_t shard, uint3
     return n;
 }
 
+/* The caller holds the shard's lock. */
+static void shard_mark_for_comparison(struct local_shard *local)
+{
+    for (uint32_t i = 0; i < local->count; i++)
+        if (local->actors[i]->class->state_ops->compare != NULL)
+            atomic_fetch_or_explicit(&local->actors[i]->flags, ACTOR_COMPARES, memory_order_relaxed);
+}
+
+void shard_compare_with_store(struct capability *cap, uint32_t shard)
+{
+    struct local_shard *local = shard_lock(cap, shard);
+    if (local->held && !local->paused) /* a pause ends with shard_hold */
+        shard_mark_for_comparison(local);
+    spin_unlock(&local->lock);
+}
+
 void shard_hold(struct capability *cap, uint32_t shard, uint64_t epoch)
 {
     struct local_shard *local = shard_lock(cap, shard);
     local->held = local != &cap->vacant; /* a hold may come late, for a capability that was removed */
     local->epoch = epoch;
-    for (uint32_t i = 0; local->paused && i < local->count; i++) /* another node has held it, too */
-        if (local->actors[i]->class->state_ops->compare != NULL)
-            atomic_fetch_or_explicit(&local->actors[i]->flags, ACTOR_COMPARES, memory_order_relaxed);
+    if (local->paused) /* another node has held it, too */
+        shard_mark_for_comparison(local);
     spin_unlock(&local->lock);
 }
 

@@ -17,6 +17,9 @@
 /* Allows processes to start in a shard. */
 void shard_hold(struct capability *cap, uint32_t shard, uint64_t epoch);
 
+/* Makes the processes of a held shard merge what another node has saved, before their next message. */
+void shard_compare_with_store(struct capability *cap, uint32_t shard);
+
 /* Forbids starts: they fail with MESH_EMOVED. Returns the epoch of the hold that ends. */
 uint64_t shard_end_hold(struct runtime *rt, struct capability *cap, uint32_t shard);
 

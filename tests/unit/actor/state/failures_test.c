@@ -442,6 +442,18 @@ static void a_full_mailbox_admits_a_conflicting_state(void **state)
         assert_string_equal(ask(a, id, "0"), "6");
 }
 
+static void the_saves_of_a_node_that_restarts_in_a_partition_are_merged(void **state)
+{
+    mesh_node *a = start_with("a@test", &own, false), *b = start_with("b@test", &own, false);
+    (void)state;
+    change_on_both_sides(a, b);
+    assert_int_equal(mesh_node_stop(b), MESH_OK);
+    mesh_test_heal();
+    b = start_with("b@test", &own, false);
+    for (int id = 0; id < IDS; id++)
+        assert_string_equal(ask(b, id, "0"), "5");
+}
+
 /* ---- Drains ---- */
 
 static void the_drain_of_the_last_node_waits_for_the_store(void **state)
@@ -485,6 +497,7 @@ int main(void)
         TEST(a_down_that_changes_nothing_is_not_the_later_change),
         TEST(the_later_state_stays_in_the_store_while_it_cannot_be_restored),
         TEST(a_full_mailbox_admits_a_conflicting_state),
+        TEST(the_saves_of_a_node_that_restarts_in_a_partition_are_merged),
         TEST(the_drain_of_the_last_node_waits_for_the_store),
         TEST(a_drain_does_not_wait_for_deletions_that_a_peer_has_taken),
     };
