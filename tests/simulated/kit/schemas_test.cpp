@@ -277,6 +277,26 @@ void only_one_of_two_racing_builds_writes_until_an_accept()
     CHECK(l.call(":get", "c") == "MESH_EINIT");
 }
 
+void an_accept_ends_a_refusal_without_a_restart()
+{
+    for (const bool is_database : {false, true}) {
+        lab l(is_database);
+        l.start<first>();
+        CHECK(l.call("{:put, \"rows\"}") == "1");
+        l.restart<other_parts>();
+        CHECK(l.call("{:put, \"rows\"}", "b") == "MESH_ECRASHED");
+        lab_retire_table("rows");
+        mesh_test_advance(1000);
+        CHECK(l.call("{:put, \"rows\"}", "b") == "1");
+        l.restart<other_state>();
+        CHECK(l.call(":get", "c") == "MESH_EINIT");
+        const mesh_module next = mesh::typed_module<other_state>("Till");
+        lab_accept_state(&next);
+        mesh_test_advance(1000);
+        CHECK(l.call(":get", "c") == "0");
+    }
+}
+
 // lab_open_store checks at every save that the record is there.
 void a_failing_store_only_delays_the_record()
 {
@@ -460,6 +480,7 @@ int main()
     a_method_without_saved_messages_may_change();
     a_refused_table_uses_up_no_attempts();
     only_one_of_two_racing_builds_writes_until_an_accept();
+    an_accept_ends_a_refusal_without_a_restart();
     a_failing_store_only_delays_the_record();
     a_damaged_record_is_skipped();
     a_module_that_saves_nothing_leaves_the_store_alone();

@@ -486,10 +486,12 @@ int schema_cache_admit(struct schema_build *b, const struct schema_access *acces
     spin_lock(&cache->lock);
     cache->idle_renewals = 0;
     const struct schema_use *use = schema_cache_find(b, access);
-    const bool is_fresh = !store_is_shared(store) || schema_cache_is_fresh(cache);
-    const bool is_known = use != NULL ? (is_fresh && schema_cache_is_judged(cache, use, access)) ||
-                                            (access->is_repeat && use->judged.refusal != NULL)
-                                      : b->has_all_methods && access->id.kind != SCHEMA_TABLE;
+    const bool is_refused = use != NULL && use->judged.refusal != NULL;
+    /* A refusal expires in any store, because `mesh check --accept` may have retired its record. */
+    const bool is_fresh = (!is_refused && !store_is_shared(store)) || schema_cache_is_fresh(cache);
+    const bool is_known =
+        use != NULL ? (is_fresh && schema_cache_is_judged(cache, use, access)) || (access->is_repeat && is_refused)
+                    : b->has_all_methods && access->id.kind != SCHEMA_TABLE;
     int rc = is_known ? schema_cache_answer(use, why) : MESH_OK;
     spin_unlock(&cache->lock);
     if (is_known || access->never_waits)
