@@ -291,7 +291,8 @@ static const char postgres_read_function[] =
 #define POSTGRES_ROWS_OF_R "(SELECT FROM mesh_table_rows WHERE id=t.id AND row>=r.low AND row<r.high OFFSET 0)"
 
 /* Counts the rows of a table outside its gaps and the given ranges. v has the ranges between the gaps. Their rows are
- * counted if they are few, and otherwise those in the gaps are subtracted, which is slow until the sweeper is done. */
+ * counted if they are few, and otherwise those in the gaps are subtracted, which is slow until the sweeper is done.
+ * x merges the bounds of v and of the given ranges, which overlap where the depth is 2. A join would be quadratic. */
 static const char postgres_count_function[] =
     "CREATE OR REPLACE FUNCTION mesh_count_table(process bytea, in_generation int8, table_name bytea, lows bytea[],"
     " highs bytea[], OUT version_count int8, OUT version_life int8, OUT total int8) STABLE" POSTGRES_INDEXED " AS $$\n"
@@ -307,12 +308,14 @@ static const char postgres_count_function[] =
     "    coalesce(" POSTGRES_NUL " || high, " POSTGRES_TABLE_END ") AS high FROM unnest(lows, highs) b(low, high)),"
     "   g AS (SELECT low, high FROM mesh_gaps WHERE t.has_gaps AND id=t.id),"
     "   v AS (SELECT greatest(lag(high) OVER (ORDER BY high), t.lowest) AS low, low AS high"
-    "    FROM (TABLE g UNION ALL SELECT " POSTGRES_TABLE_END ", NULL) g)"
+    "    FROM (TABLE g UNION ALL SELECT " POSTGRES_TABLE_END ", NULL) g),"
+    "   x AS (SELECT bound AS low, lead(bound) OVER w AS high, sum(step) OVER w AS depth"
+    "    FROM (TABLE v UNION ALL TABLE e) b, LATERAL (VALUES(low, 1), (high, -1)) s(bound, step)"
+    "    WHERE low<high AND cardinality(lows)>0 WINDOW w AS (ORDER BY bound))"
     "  SELECT CASE WHEN NOT t.has_gaps THEN t.count ELSE coalesce("
     "    (SELECT nullif(count(*), few) FROM (SELECT FROM v r, LATERAL " POSTGRES_ROWS_OF_R " w LIMIT few) l),"
     "    t.count-(SELECT count(*) FROM g r, LATERAL " POSTGRES_ROWS_OF_R " w)) END"
-    "   -(SELECT count(*) FROM (SELECT greatest(e.low, v.low) AS low, least(e.high, v.high) AS high FROM v, e"
-    "    WHERE e.low<v.high AND v.low<e.high) r, LATERAL " POSTGRES_ROWS_OF_R " w) INTO total;\n"
+    "   -(SELECT count(*) FROM x r, LATERAL " POSTGRES_ROWS_OF_R " w WHERE depth=2) INTO total;\n"
     "END $$;";
 
 /* Continues after the value and the process key of the last result. A NULL bound is the end of the values. */

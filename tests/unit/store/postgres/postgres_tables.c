@@ -462,6 +462,45 @@ static void deleting_a_row_reads_no_other(void **state)
     assert_in_range(entries_read("mesh_table_rows_pkey") - before, DELETED, 2 * DELETED);
 }
 
+static void note_filtered_pairs(void *context, const char *plan)
+{
+    static const char label[] = "Rows Removed by Join Filter: ";
+    long *pairs = context;
+    *pairs = *pairs < 0 ? 0 : *pairs;
+    for (const char *at = plan; (at = strstr(at, label)) != NULL; at++)
+        *pairs += atol(at + strlen(label));
+}
+
+static void a_count_does_not_compare_each_gap_with_each_change(void **state)
+{
+    enum { ROWS = 4400, REWRITTEN = 200 };
+    (void)state;
+    struct store *store = open_as("app");
+    fill(store, "a", ROWS);
+    delete_range(1, ROWS);
+    for (int key = ROWS - REWRITTEN; key < ROWS; key++)
+        put(key, "row");
+    save(store, "a");
+    close_store(store);
+    assert_true(atol(server_ask("SELECT count(*) FROM mesh_gaps")) >= REWRITTEN);
+
+    long pairs = -1; /* until a plan arrives */
+    PGconn *conn =
+        pq.connectdbParams((const char *[]){"dbname", NULL}, (const char *[]){address_of("postgres"), NULL}, 1);
+    pq.setNoticeProcessor(conn, note_filtered_pairs, &pairs);
+    PGresult *result =
+        pq.exec(conn, "LOAD 'auto_explain'; SET auto_explain.log_min_duration=0; SET auto_explain.log_analyze=on;"
+                      "SET auto_explain.log_nested_statements=on; SET auto_explain.log_level=notice;"
+                      "SELECT total FROM mesh_tables, (SELECT array_agg(int4send(i)) AS lows,"
+                      " array_agg(int4send(i+1)) AS highs FROM generate_series(4100, 4299) i) e,"
+                      " mesh_count_table(key, generation, name, lows, highs) WHERE name='t'");
+    assert_string_equal(pq.resultErrorMessage(result), "");
+    assert_int_equal(atol(pq.getvalue(result, 0, 0)), 1 + REWRITTEN / 2);
+    pq.clear(result);
+    pq.finish(conn);
+    assert_in_range(pairs, 0, REWRITTEN);
+}
+
 /* ---- The pool ---- */
 
 static uint64_t draw_number(struct postgres *p)
@@ -944,6 +983,7 @@ int postgres_tables_run_tests(void)
         cmocka_unit_test_setup(the_longest_names_fit_even_if_incompressible, reset),
         cmocka_unit_test(plans_use_indexes_whatever_the_statistics),
         cmocka_unit_test_setup(deleting_a_row_reads_no_other, reset),
+        cmocka_unit_test_setup(a_count_does_not_compare_each_gap_with_each_change, reset),
         cmocka_unit_test_setup(no_query_overtakes_one_that_waits_for_a_connection, reset),
         cmocka_unit_test_setup(combined_reads_and_counts_get_their_own_results, reset),
         cmocka_unit_test_setup(a_batch_of_loads_ends_at_its_bytes, reset),
