@@ -105,7 +105,7 @@ static int postgres_renew_functions(struct postgres *p, store_reason *why)
     PGresult *result = postgres_run_script(p, p->conn, postgres_has_old_function, state, &failure);
     const bool failed = result == NULL && postgres_is_transient(p, state);
     const bool is_old = result != NULL && postgres_is_true(result, 0, 0);
-    const bool may_renew = result != NULL && postgres_is_true(result, 0, 1);
+    const bool may_renew = result == NULL || postgres_is_true(result, 0, 1); /* with pg_proc hidden, it tries */
     pq.clear(result);
     if (failed)
         return store_explain_as(why, failure.cause, "%s", failure.text);

@@ -358,6 +358,9 @@ static void the_sources_of_functions_may_be_hidden(void **state)
     server_ask("REVOKE SELECT ON pg_proc FROM PUBLIC");
     assert_works(0);
     assert_works(1);
+    server_ask("DROP FUNCTION mesh_load_parts"); /* as in a store of release 0.4 */
+    assert_works(2);
+    assert_string_equal(server_ask("SELECT count(to_regproc('mesh_load_parts'))"), "1");
 }
 
 static void a_ready_store_needs_no_ddl(void **state)
