@@ -166,7 +166,7 @@ static struct plugin_image *plugin_image_add(void *handle, const char *path, con
     image->handle = handle;
     image->path = must_strdup(path);
     image->name = must_strdup(name);
-    image->alias = file->elf.soname != NULL ? must_strdup(file->elf.soname) : NULL;
+    image->alias = must_strdup(file->elf.soname);
     image->id = file->id;
     image->fd = -1;
     image->shared_symbol = must_strdup(file->elf.unique != NULL ? file->elf.unique : "");
@@ -201,11 +201,10 @@ static struct plugin_image *plugin_image_load(const char *path, const char *name
     plugin_image_export_library();
     void *handle = plugin_image_dlopen(copied ? copy.path : name, &file->elf, fault);
     struct plugin_image *image = handle != NULL ? plugin_image_add(handle, path, name, file) : NULL;
-    if (image != NULL && copied) {
+    if (image != NULL && copied)
         plugin_image_keep_copy(image, file, &copy);
-    } else if (image != NULL) {
+    else if (image != NULL)
         image->pinned = must_strdup(why.text);
-    }
     if (copied)
         private_copy_close(&copy);
     return image;
