@@ -21,6 +21,7 @@
 #include "actor/supervisor/supervisor_start.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
+#include "base/util/array.h"
 #include "base/util/clock.h"
 
 enum { SUPERVISED_SHARDS = 64 };
@@ -34,7 +35,6 @@ static void supervisor_reply(mesh_from *from, mesh_term value)
 
 static int supervisor_finish(struct mesh_process *self, struct supervisor *s)
 {
-    static const uint8_t ok[] = {119, 2, 'o', 'k'};
     if (s->core.why == SUPERVISE_RESTART_LIMIT) {
         mesh_buf_clear(&s->reason);
         log_write(&self->runtime->log, MESH_LOG_ERROR, "supervisor shutting down: too many restarts",
@@ -46,7 +46,8 @@ static int supervisor_finish(struct mesh_process *self, struct supervisor *s)
     if (rc != MESH_OK)
         return rc;
     supervisor_reply(&s->start_caller, mesh_buf_term(&s->reason)); /* any reply but :ok means failure */
-    supervisor_reply(&s->stop_caller, (mesh_term){.data = ok, .len = sizeof ok});
+    for (size_t i = 0; i < s->stop_count; i++)
+        supervisor_reply(&s->stop_callers[i], mesh_constant(":ok"));
     self->requests.stop = true;
     return MESH_OK;
 }
@@ -54,7 +55,6 @@ static int supervisor_finish(struct mesh_process *self, struct supervisor *s)
 /* Executes steps until the state machine waits or ends. */
 static int supervisor_run_steps(struct mesh_process *self, struct supervisor *s)
 {
-    static const uint8_t ok[] = {119, 2, 'o', 'k'};
     uint32_t child = 0;
     int rc = MESH_OK;
     while (rc == MESH_OK && !s->halted) {
@@ -71,13 +71,21 @@ static int supervisor_run_steps(struct mesh_process *self, struct supervisor *s)
             rc = supervisor_send_self(self, 0, "again", child, 0, NULL);
             break;
         case SUPERVISE_READY:
-            supervisor_reply(&s->start_caller, (mesh_term){.data = ok, .len = sizeof ok});
+            supervisor_reply(&s->start_caller, mesh_constant(":ok"));
             break;
         case SUPERVISE_END:
             return supervisor_finish(self, s);
         }
     }
     return rc;
+}
+
+/* Begins to stop the children. A supervisor that is already ending keeps its reason. */
+static int supervisor_end_with(struct mesh_process *self, struct supervisor *s, mesh_term reason)
+{
+    const int rc = s->core.ending ? MESH_OK : mesh_build(&s->reason, "~t", reason);
+    supervise_stop(&s->core);
+    return rc ? rc : supervisor_run_steps(self, s);
 }
 
 /* ---- The process ---- */
@@ -111,19 +119,13 @@ static int supervisor_handle_call(mesh_process *self, void *state, mesh_from fro
         s->start_caller = from;
         return supervisor_run_steps(self, s);
     }
-    if (mesh_match(message, ":stop") != MESH_OK || s->stop_caller.call != NULL) {
+    if (mesh_match(message, ":stop") != MESH_OK) {
         ticket_drop(from);
         return MESH_OK;
     }
-    s->stop_caller = from;
-    if (!s->core.ending) {
-        mesh_buf_clear(&s->reason);
-        int rc = mesh_put_atom(&s->reason, mesh_str("normal"));
-        if (rc != MESH_OK)
-            return rc;
-    }
-    supervise_stop(&s->core);
-    return supervisor_run_steps(self, s);
+    s->stop_callers = array_must_resize(s->stop_callers, s->stop_count, s->stop_count + 1, sizeof from);
+    s->stop_callers[s->stop_count++] = from;
+    return supervisor_end_with(self, s, mesh_constant(":normal"));
 }
 
 static bool supervisor_is_normal(mesh_term reason)
@@ -149,16 +151,7 @@ static int supervisor_on_exit(mesh_process *self, struct supervisor *s, const me
         supervise_exited(&s->core, i, supervisor_is_normal(reason));
         return supervisor_run_steps(self, s);
     }
-    if (number == 0 || number != s->parent)
-        return MESH_OK;
-    if (!s->core.ending) {
-        mesh_buf_clear(&s->reason);
-        int rc = mesh_put_term(&s->reason, reason);
-        if (rc != MESH_OK)
-            return rc;
-    }
-    supervise_stop(&s->core);
-    return supervisor_run_steps(self, s);
+    return number != 0 && number == s->parent ? supervisor_end_with(self, s, reason) : MESH_OK;
 }
 
 static int supervisor_handle_info(mesh_process *self, void *state, mesh_term message)
@@ -171,6 +164,8 @@ static int supervisor_handle_info(mesh_process *self, void *state, mesh_term mes
     if (mesh_match(message, "{:EXIT, ~p, ~t}", &pid, &reason) == MESH_OK ||
         mesh_match(message, "{:DOWN, ~r, :process, ~p, ~t}", &ref, &pid, &reason) == MESH_OK)
         return supervisor_on_exit(self, s, &pid, reason);
+    if (mesh_match(message, ":mesh_stop") == MESH_OK)
+        return supervisor_end_with(self, s, mesh_constant(":normal"));
     if (mesh_match(message, "{:late, ~u, ~u}", &child, &number) == MESH_OK && child < s->spec->count &&
         number == s->running[child].number)
         supervisor_kill_child(self->runtime, s, (uint32_t)child);
@@ -194,6 +189,7 @@ static void supervisor_terminate(mesh_process *self, void *state, mesh_term reas
     free(s->children);
     free(s->running);
     free(s->times);
+    free(s->stop_callers);
     spec_release(s->spec);
 }
 
@@ -262,13 +258,13 @@ int supervisor_start_for_remote_parent(struct runtime *rt, const mesh_pid *paren
 
 int supervisor_stop(struct runtime *rt, const mesh_pid *pid, uint32_t timeout_ms)
 {
-    static const uint8_t message[] = {119, 4, 's', 't', 'o', 'p'};
-    const struct call_server to = {
-        .number = runtime_number(rt, pid), .pid = pid, .message = {.data = message, .len = sizeof message}};
+    const struct call_server to = {.number = runtime_number(rt, pid), .pid = pid, .message = mesh_constant(":stop")};
     mesh_result result = {.held = NULL};
     if (to.number == 0)
         return MESH_ENOPROCESS;
     int rc = call_server_run(rt, &to, timeout_ms != 0 ? timeout_ms : MESH_NEVER, &result);
+    if (rc == MESH_ETIMEOUT) /* a call that has expired in the mailbox is skipped */
+        signal_send(rt, to.number, &(struct signal){.kind = MESSAGE_INFO, .term = mesh_constant(":mesh_stop")});
     mesh_result_release(&result);
     return rc;
 }

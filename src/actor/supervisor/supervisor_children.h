@@ -26,10 +26,12 @@ struct supervisor {
     struct supervise_child *children;
     uint64_t *times;
     struct supervisor_running *running;
-    uint64_t parent;                     /* the process whose exit signal stops the supervisor, or 0 */
-    mesh_from start_caller, stop_caller; /* the callers that wait for the start and the stop; call NULL: none */
-    mesh_buf reason;                     /* the exit reason */
-    bool halted;                         /* the node is stopping, or an untrappable exit signal is pending */
+    uint64_t parent;         /* the process whose exit signal stops the supervisor, or 0 */
+    mesh_from start_caller;  /* waits for the start; call NULL: none */
+    mesh_from *stop_callers; /* wait for the end */
+    size_t stop_count;
+    mesh_buf reason; /* the exit reason */
+    bool halted;     /* the node is stopping, or an untrappable exit signal is pending */
 };
 
 /* Starts the child and reports the outcome to s->core. */
