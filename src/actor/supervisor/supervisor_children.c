@@ -124,7 +124,8 @@ static void supervisor_record_child(struct runtime *rt, struct supervisor_runnin
     *r->remote = *pid;
 }
 
-/* Registers the child's local and global names. Another process may have taken one since the check. */
+/* Registers the child's local and global names. If another process has taken one since the check, the child is
+ * killed. A child that has already ended is no error, because its exit signal follows. */
 static int supervisor_register_names(struct runtime *rt, const struct supervisor *s, const struct child_spec *entry,
                                      const mesh_pid *pid)
 {
@@ -133,6 +134,9 @@ static int supervisor_register_names(struct runtime *rt, const struct supervisor
         rc = registered_add(rt, mesh_str(entry->name), runtime_number(rt, pid));
     if (rc == MESH_OK && entry->global.len > 0)
         rc = s->spec->names->add(rt->owner, mesh_buf_term(&entry->global), pid, MESH_NEVER);
+    if (rc == MESH_OK || rc == MESH_ENOPROCESS)
+        return MESH_OK;
+    signal_exit(rt, pid, supervisor_kill_reason);
     return rc;
 }
 
@@ -152,13 +156,12 @@ void supervisor_start_child(struct mesh_process *self, struct supervisor *s, uin
     mesh_result result = {.held = NULL};
     const enum helper_kind before = task_set_helper_kind(HELPER_SERVICE); /* an overload must not fail the start */
     int rc = supervisor_launch_child(self, s, entry, &result);
+    if (rc == MESH_OK)
+        rc = supervisor_register_names(rt, s, entry, &result.pid);
     s->halted = rc == MESH_ESTOPPING;
     if (rc == MESH_OK) {
         supervisor_record_child(rt, &s->running[child], &result.pid);
         supervise_started(&s->core, child);
-        rc = supervisor_register_names(rt, s, entry, &result.pid);
-        if (rc != MESH_OK && rc != MESH_ENOPROCESS) /* the kill counts as a crash of the child */
-            supervisor_kill_child(rt, s, child);
     } else if (!s->halted) {
         supervisor_log_failure(rt, entry, rc, result.value);
         supervisor_set_failure_reason(s, entry->id, rc, result.value);

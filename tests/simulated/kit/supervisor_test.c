@@ -98,6 +98,15 @@ static void a_second_stop_waits_too(void **state)
     assert_int_equal(running, 0);
 }
 
+static void a_name_that_is_taken_during_init_fails_the_start(void **state)
+{
+    (void)state;
+    assert_int_equal(start_tree(mesh_constant(":take_name")), MESH_EINIT);
+    assert_logged("WARN supervised child failed to start *MESH_EEXISTS*");
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(running, 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -105,6 +114,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_stop_that_times_out_during_a_restart_continues),
         TEST(a_second_stop_waits_too),
+        TEST(a_name_that_is_taken_during_init_fails_the_start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
