@@ -119,8 +119,9 @@ static bool outlet_revoke(struct coroutine *c, const struct outlet_output *o)
         return false;
     struct audience_client *accepted =
         mesh_match(body, "{:joined, ~u, _, _, _}", &id) == MESH_OK ? audience_find(c->self.actor, id) : NULL;
-    if (accepted != NULL)
-        audience_remove(c, c->worker, accepted, AUDIENCE_REFUSED);
+    if (accepted != NULL) /* the handler of a deferred join has run in an earlier step, which stays */
+        audience_remove(c, c->worker, accepted,
+                        accepted->first_missed != UINT64_MAX ? AUDIENCE_DEPARTED : AUDIENCE_REFUSED);
     const int rc = mesh_match(body, "{:ended, ~u, _}", &id) == MESH_OK
                        ? mesh_build(&message, "{~u, ~u, {:ended, ~u, ~i}}", o->route.stream, number, id, MESH_ELOST)
                        : mesh_build(&message, "{~u, ~u, nil}", o->route.stream, number);

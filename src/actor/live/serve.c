@@ -196,7 +196,7 @@ int serve_run(struct coroutine *c, struct actor *a, struct message *m, mesh_term
     else
         rc = process_run_client_call(c, a, m, message.len > 0 ? mesh_buf_term(&message) : term);
     struct audience_client *deferred = error == MESH_OK && id != 0 ? audience_find(a, id) : NULL;
-    if (deferred != NULL)
+    if (deferred != NULL && deferred->state == AUDIENCE_PENDING)
         deferred->first_missed = audience_of(a)->next_held;
     return rc;
 }

@@ -301,6 +301,53 @@ void an_untyped_room_survives_a_bad_value_in_a_leave(void **)
     }
 }
 
+// ---- A deferred join that a later step accepts ----
+
+struct lobby {
+    int seats = 0;
+    mesh::deferred<int> waiting;
+
+    void join(mesh::process &self, mesh::deferred<int> &reply, const mesh::client &who)
+    {
+        seats++;
+        waiting = std::move(reply);
+        if (who.subject == "early")
+            admit(self, "");
+        else
+            self.send_after(1ms, &lobby::admit, std::string(who.subject == "late" ? "" : "other"));
+    }
+    void admit(mesh::process &self, text id)
+    {
+        waiting.reply(seats);
+        self.get<lobby>("c", id).cast(&lobby::look);
+    }
+    void left(const mesh::client &)
+    {
+        seats--;
+    }
+    int look() const
+    {
+        return seats;
+    }
+};
+MESH_FIELDS(lobby, seats);
+MESH_METHODS(lobby, join, admit, left, look);
+
+void an_undone_acceptance_is_followed_by_left_if_the_join_is_saved(void **)
+{
+    mesh::test test(options());
+    test.add<lobby>("Lobby", mesh::durable);
+    prepare(test);
+    const auto room = test.get<lobby>("c", "a");
+    mesh::test_client player = test.connect("player");
+    assert_false(!player.join(room));
+    for (const char *subject : {"early", "late"}) {
+        assert_true(!test.connect(subject).join(room));
+        test.advance(1s);
+        assert_int_equal(room.call(&lobby::look), 1);
+    }
+}
+
 // ---- A timer whose handler sets the next one ----
 
 int ticks, failing_tick;
@@ -375,6 +422,7 @@ int main()
         cmocka_unit_test(a_bad_value_fails_only_its_message),
         cmocka_unit_test(a_value_that_makes_the_state_too_large_fails_only_its_message),
         cmocka_unit_test(an_untyped_room_survives_a_bad_value_in_a_leave),
+        cmocka_unit_test(an_undone_acceptance_is_followed_by_left_if_the_join_is_saved),
         cmocka_unit_test(a_bad_value_does_not_end_a_chain_of_timers<false>),
         cmocka_unit_test(a_bad_value_does_not_end_a_chain_of_timers<true>),
     };
