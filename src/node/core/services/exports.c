@@ -273,7 +273,7 @@ int exports_remove(struct exports *e, const char *module, const char *function, 
     uint64_t until_ns = timeout_ms == MESH_NEVER ? UINT64_MAX : clock_now_ns() + (uint64_t)timeout_ms * 1000000;
     pthread_mutex_lock(&e->lock);
     struct exports_entry *x = exports_find(e, module, function, arity);
-    int rc = x != NULL && x->fn != NULL ? MESH_OK : MESH_ENOMODULE;
+    int rc = x != NULL && (x->fn != NULL || x->running > 0) ? MESH_OK : MESH_ENOMODULE;
     if (rc == MESH_OK)
         x->fn = NULL;
     /* Stop waiting if the name is exported again meanwhile. */

@@ -248,6 +248,7 @@ static void test_unexport_waits_for_running_calls(void **state)
     gate_await(&p.entered, 1);
     assert_int_equal(mesh_unexport(node, "m", "linger", 1, 0), MESH_ETIMEOUT);
     assert_int_equal(ask(node, &a, "linger", 2, "[1]"), SPAWN_UNDEF);
+    assert_int_equal(mesh_unexport(node, "m", "linger", 1, 1), MESH_ETIMEOUT);
     assert_int_equal(mesh_export(node, "m", "linger", 1, linger, &p), MESH_OK);
     assert_int_equal(mesh_unexport(node, "m", "linger", 1, 1), MESH_ETIMEOUT);
     gate_add(&p.leave);
