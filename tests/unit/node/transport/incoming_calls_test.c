@@ -459,6 +459,74 @@ static void a_crash_with_a_large_payload_keeps_the_link(void **state)
     finish(&s);
 }
 
+static int put_large_snapshot(mesh_process *self, const void *state, mesh_buf *out)
+{
+    static const uint8_t zeros[65536];
+    (void)self;
+    (void)state;
+    return mesh_put_binary(out, (mesh_bytes){zeros, sizeof zeros});
+}
+
+/* Starts the node, and a process whose snapshot exceeds max_message. */
+static mesh_pid begin_with_large_state(struct stage *s)
+{
+    mesh_module module = agent_module(true);
+    struct control c;
+    mesh_pid pid;
+    nodes_limit(32768);
+    begin(s);
+    nodes_limit(64 << 20);
+    module.name = "Large";
+    module.snapshot = put_large_snapshot;
+    assert_int_equal(mesh_register_module(s->node, &module), MESH_OK);
+    nodes_give(&s->node, 1);
+    begun(s, call_process(s, "Large", act_ok, NULL));
+    next(s, &c);
+    assert_int_equal(mesh_match(c.message, "{:r, :return, {:ok, ~p, _}}", &pid), MESH_OK);
+    return pid;
+}
+
+static void an_oversized_outcome_keeps_the_link(void **state)
+{
+    static struct stage s;
+    mesh_buf message;
+    (void)state;
+    const mesh_pid pid = begin_with_large_state(&s);
+    mesh_buf_init(&message);
+    assert_int_equal(mesh_build(&message, "[:r, :sys, :get_state, [~p]]", &pid), MESH_OK);
+    const uint32_t ref = spawn_term(&s, false, mesh_buf_term(&message));
+    const mesh_pid call = begun(&s, ref);
+    ended(&s, ref, &call, ":toobig");
+    mesh_buf_fini(&message);
+    finish(&s);
+}
+
+static void an_oversized_sys_reply_keeps_the_link(void **state)
+{
+    static struct stage s;
+    mesh_buf from, to, ref, message;
+    (void)state;
+    const mesh_pid pid = begin_with_large_state(&s);
+    put_from(&from);
+    put_ref(&ref, ++s.last_ref);
+    mesh_buf_init(&to);
+    mesh_buf_init(&message);
+    assert_int_equal(mesh_put_pid(&to, &pid), MESH_OK);
+    const struct control monitor = {
+        .kind = CONTROL_MONITOR, .from = mesh_buf_term(&from), .to = mesh_buf_term(&to), .ref = mesh_buf_term(&ref)};
+    assert_int_equal(mesh_build(&message, "{:system, {~t, ~t}, :get_state}", monitor.from, monitor.ref), MESH_OK);
+    link_send(&s.link, &monitor);
+    link_send(&s.link,
+              &(struct control){
+                  .kind = CONTROL_SEND, .from = monitor.from, .to = monitor.to, .message = mesh_buf_term(&message)});
+    ended(&s, s.last_ref, &pid, ":noreply");
+    mesh_buf_fini(&message);
+    mesh_buf_fini(&ref);
+    mesh_buf_fini(&to);
+    mesh_buf_fini(&from);
+    finish(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_call_begins_and_ends),
@@ -466,6 +534,8 @@ int main(void)
                                        cmocka_unit_test(an_abandoned_call_gets_no_reply),
                                        cmocka_unit_test(an_unanswered_call_times_out),
                                        cmocka_unit_test(a_crash_with_a_large_payload_keeps_the_link),
+                                       cmocka_unit_test(an_oversized_outcome_keeps_the_link),
+                                       cmocka_unit_test(an_oversized_sys_reply_keeps_the_link),
                                        cmocka_unit_test(a_closed_link_frees_its_calls),
                                        cmocka_unit_test(calls_in_flight_are_bounded),
                                        cmocka_unit_test(durable_calls_leave_room_for_other_calls)};
