@@ -224,15 +224,12 @@ int supervisor_stop_child(struct mesh_process *self, struct supervisor *s, uint3
     supervisor_shut_down(self, s, child);
     if (shutdown_ms == MESH_NEVER)
         return MESH_OK;
-    rc = supervisor_send_self(self, shutdown_ms, "late", child, r->number, &r->timer);
-    r->has_timer = rc == MESH_OK;
-    return rc;
+    return supervisor_send_self(self, shutdown_ms, "late", child, r->number, &r->timer);
 }
 
 void supervisor_clear_child(struct runtime *rt, struct supervisor_running *r)
 {
-    if (r->has_timer)
-        timers_cancel(rt, r->timer);
+    timers_cancel(rt, r->timer);
     free(r->remote);
     *r = (struct supervisor_running){.number = 0};
 }

@@ -16,8 +16,7 @@ struct runtime;
 struct supervisor_running {
     uint64_t number;  /* the process number, or a unique number for a remote child; 0: not running */
     mesh_pid *remote; /* the pid of a remote child; else NULL */
-    mesh_timer timer;
-    bool has_timer; /* the shutdown timer is set */
+    mesh_timer timer; /* ends its time to shut down; zero unless it is stopping */
 };
 
 struct supervisor {
