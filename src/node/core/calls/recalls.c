@@ -10,6 +10,7 @@
 #include "base/placement/phash2.h"
 #include "base/util/alloc.h"
 #include "base/util/array.h"
+#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "base/util/minmax.h"
@@ -71,7 +72,7 @@ void recalls_init(struct recalls *recalls)
 static struct recall_capability **recall_find_capability(struct membership *m, mesh_bytes name)
 {
     struct recall_capability **at = &m->recalls.capabilities[phash2_binary(name) % RECALL_BUCKETS];
-    while (*at != NULL && ((*at)->name.len != name.len || memcmp((*at)->name.data, name.data, name.len) != 0))
+    while (*at != NULL && !bytes_equal((*at)->name, name))
         at = &(*at)->next;
     return at;
 }
@@ -100,7 +101,7 @@ static void recall_schedule_pruning(struct membership *m)
     if (recalls->prune_ns != UINT64_MAX)
         return;
     recalls->prune_ns = clock_now_ns() + RECALL_WAIT_MS * UINT64_C(1000000);
-    recalls->due_ns = recalls->prune_ns < recalls->due_ns ? recalls->prune_ns : recalls->due_ns;
+    recalls->due_ns = min_u64(recalls->due_ns, recalls->prune_ns);
     runner_wake_at(m, recalls->prune_ns);
 }
 
@@ -147,8 +148,7 @@ static struct recall_capability *recall_get_capability(struct membership *m, mes
 static void recall_set_due(struct membership *m, struct recall_shard *s, uint32_t after_ms)
 {
     s->due_ns = clock_now_ns() + (uint64_t)after_ms * 1000000;
-    if (s->due_ns < m->recalls.due_ns)
-        m->recalls.due_ns = s->due_ns;
+    m->recalls.due_ns = min_u64(m->recalls.due_ns, s->due_ns);
     runner_wake_at(m, s->due_ns);
 }
 
@@ -470,12 +470,12 @@ uint32_t recalls_run(struct membership *m, uint64_t now_ns)
         const bool ends_overrides = s->due_ns <= now_ns && !recalls->leaving;
         while (ends_overrides && s->overrides != NULL)
             recall_begin(m, s, s->overrides->peer);
-        due_ns = s->due_ns < due_ns ? s->due_ns : due_ns;
+        due_ns = min_u64(due_ns, s->due_ns);
     }
     if (now_ns >= recalls->prune_ns)
         recall_prune(m);
-    due_ns = recalls->prune_ns < due_ns ? recalls->prune_ns : due_ns;
-    recalls->due_ns = due_ns > soonest_ns ? due_ns : soonest_ns;
+    due_ns = min_u64(due_ns, recalls->prune_ns);
+    recalls->due_ns = max_u64(due_ns, soonest_ns);
     return missing;
 }
 

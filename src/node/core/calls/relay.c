@@ -138,30 +138,17 @@ static int relay_write_message(struct membership *m, struct worker *w, const str
     return envelope_write(&e, encoded);
 }
 
-static int relay_begin_call(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
-                            const struct reservation *res, const struct encoded_message *encoded)
+/* Sends a message that has a table entry: a call, or any request to a BEAM node, for which `encoded` is NULL. */
+static int relay_begin_request(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
+                               const struct reservation *res, const struct encoded_message *encoded)
 {
     struct request *q = request_from_message(r, hash);
     if (q == NULL) {
         pending_cancel(res);
         return MESH_ENOMEM;
     }
-    int rc = relay_send_call(m, q, res, encoded, relay_batch_worker(r->message, w));
-    if (rc != MESH_OK)
-        request_free(q); /* the caller keeps the message */
-    return rc;
-}
-
-/* Casts to a BEAM node also get a table entry, because they may have to wait. */
-static OFF_PATH int relay_begin_beam(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
-                                     const struct reservation *res)
-{
-    struct request *q = request_from_message(r, hash);
-    if (q == NULL) {
-        pending_cancel(res);
-        return MESH_ENOMEM;
-    }
-    int rc = beam_send(m, w, q, res);
+    const int rc = encoded != NULL ? relay_send_call(m, q, res, encoded, relay_batch_worker(r->message, w))
+                                   : beam_send(m, w, q, res);
     if (rc != MESH_OK)
         request_free(q); /* the caller keeps the message */
     return rc;
@@ -182,7 +169,7 @@ static OFF_PATH int relay_send_as_term(struct membership *m, struct worker *w, c
         return rc;
     }
     if (res.link->kind == CLUSTER_BEAM) {
-        rc = relay_begin_beam(m, w, r, hash, &res);
+        rc = relay_begin_request(m, w, r, hash, &res, NULL);
         pending_release(&res);
         return rc;
     }
@@ -191,7 +178,7 @@ static OFF_PATH int relay_send_as_term(struct membership *m, struct worker *w, c
         relay_cancel(&res);
         return rc;
     }
-    rc = res.call ? relay_begin_call(m, w, r, hash, &res, &encoded)
+    rc = res.call ? relay_begin_request(m, w, r, hash, &res, &encoded)
                   : relay_send_cast(m, &res, hash, &encoded, SEND_ONE_WAY);
     if (rc == MESH_OK && !res.call)
         message_unref(m->runtime, w, r->message);
