@@ -327,8 +327,6 @@ void gate_wait(struct gate *g, struct worker *w, struct coroutine *c)
     struct gate_waiter waiter = {.coroutine = c, .home = w};
     waiter.output.emit = gate_wake_waiter;
     waiter.output.item.deliver = gate_emit_output;
-    if (!gate_is_busy(g))
-        return;
     spin_lock(&g->lock);
     struct gate_list *list = gate_tail_list(g);
     if (list != NULL)

@@ -20,6 +20,7 @@
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
+#include "base/util/durations.h"
 #include "base/util/log/limits.h"
 #include "base/util/retry_policy.h"
 
@@ -284,15 +285,10 @@ static void deadlock_arrive(struct worker *w, struct deferred *p)
 
 /* ---- Starting probes ---- */
 
-static uint64_t deadlock_ms(uint64_t ms)
-{
-    return ms * 1000000;
-}
-
 uint64_t deadlock_first_ns(const struct coroutine *c)
 {
     const bool probes = (c->wait == WAIT_CALL || c->wait == WAIT_TASK) && (c->self.actor != NULL || c->task != NULL);
-    return probes ? c->since_ns + deadlock_ms(DEADLOCK_PROBE_MS) : UINT64_MAX;
+    return probes ? c->since_ns + DEADLOCK_PROBE_MS * NS_PER_MS : UINT64_MAX;
 }
 
 uint64_t deadlock_start_probe(struct worker *w, struct coroutine *c)
@@ -300,7 +296,7 @@ uint64_t deadlock_start_probe(struct worker *w, struct coroutine *c)
     struct runtime *rt = w->runtime;
     if (atomic_load_explicit(&rt->probes, memory_order_relaxed) >= DEADLOCK_PROBES_MAX) {
         limit_reached(rt->limits, LIMIT_DEADLOCK_PROBES);
-        return w->now_ns + deadlock_ms(DEADLOCK_BUSY_MS);
+        return w->now_ns + DEADLOCK_BUSY_MS * NS_PER_MS;
     }
     struct deadlock_probe *q = must_calloc(1, sizeof *q);
     const struct probe_wait wait = deadlock_wait_of(rt, c);
@@ -309,5 +305,5 @@ uint64_t deadlock_start_probe(struct worker *w, struct coroutine *c)
     static const struct retry_policy interval = {.first_ms = DEADLOCK_PROBE_MS, .max_ms = UINT32_MAX};
     if (c->probes_sent < UINT8_MAX)
         c->probes_sent++;
-    return w->now_ns + deadlock_ms(retry_delay_ms(&interval, c->probes_sent + 1U, 0));
+    return w->now_ns + retry_delay_ms(&interval, c->probes_sent + 1U, 0) * NS_PER_MS;
 }

@@ -68,12 +68,9 @@ static void lru_splice(struct lru *lru, uint32_t to, uint32_t from)
  * has read the clock later and taken the lock first. */
 static uint32_t lru_advance(struct lru *lru, uint32_t now)
 {
-    if ((int32_t)(now - lru->first_tick) >= 2 * LRU_TICKS) /* after a long gap, splice each list once */
-        for (; lru->first_tick % LRU_TICKS != 0; lru->first_tick++)
-            lru_splice(lru, lru_old(lru), lru_head(lru, lru->first_tick));
     for (int n = 0; n < LRU_TICKS && (int32_t)(now - lru->first_tick) >= LRU_TICKS; n++)
         lru_splice(lru, lru_old(lru), lru_head(lru, lru->first_tick++));
-    if ((int32_t)(now - lru->first_tick) >= LRU_TICKS)
+    if ((int32_t)(now - lru->first_tick) >= LRU_TICKS) /* a long gap has emptied all lists */
         lru->first_tick = now - LRU_TICKS + 1;
     return lru->first_tick + LRU_TICKS - 1;
 }

@@ -345,9 +345,7 @@ __attribute__((noinline, cold)) enum fate process_end_forgotten(struct runtime *
     e.reason = process_atom_term("normal", space);
     if (a->class->state_ops->forget != NULL)
         a->class->state_ops->forget(c, a, m);
-    user_begin(c->worker);
-    (void)ticket_answer(from, (mesh_term){0});
-    process_after_user(c);
+    ticket_answer_on(rt, c->worker, from, term_nil());
     message_unref(rt, c->worker, m);
     return process_end(c, &e);
 }

@@ -117,10 +117,8 @@ void sys_handle(struct mesh_process *self, mesh_from from, mesh_term request)
     } else {
         rc = mesh_build(&reply, "{:error, {:unknown_system_msg, ~t}}", request);
     }
-    user_begin(self->coroutine->worker);
     if (rc == MESH_OK)
-        rc = ticket_answer(from, mesh_buf_term(&reply));
-    if (rc != MESH_OK) /* no memory */
-        ticket_drop(from);
-    (void)user_end(self->coroutine);
+        ticket_answer_on(self->runtime, self->coroutine->worker, from, mesh_buf_term(&reply));
+    else /* no memory */
+        ticket_fail(self->runtime, self->coroutine->worker, from.call, MESH_ENOREPLY, (mesh_term){0});
 }
