@@ -93,6 +93,7 @@ struct lab {
     void start(const mesh_module &module)
     {
         mesh::node_options options{};
+        options.reloadable = reloadable;
         options.log = logged_sink;
         options.log_level = MESH_LOG_INFO;
         options.store = lab_open_store(is_database);
@@ -117,7 +118,7 @@ struct lab {
         return mesh_test_call(node, capability, "Till", id, message.c_str());
     }
 
-    bool is_database, durable = true;
+    bool is_database, durable = true, reloadable = false;
     std::uint32_t failing_loads = 0;
     mesh_node *node = nullptr;
 };
@@ -317,6 +318,30 @@ void a_failing_store_only_delays_the_record()
     }
 }
 
+void a_refused_record_blocks_saves_only_while_its_build_serves()
+{
+    for (const bool reloads : {false, true}) {
+        lab l(true);
+        l.durable = false;
+        l.reloadable = true;
+        l.start<other_state>();
+        lab_delay_commits();
+        CHECK(l.call(":get") == "0");
+        mesh_test_advance(15000);
+        CHECK(l.call(":get", "b") == "0" && lab_count_records() == 1);
+        const mesh_module next = mesh::typed_module<first>("Till"), *const modules = &next;
+        lab_accept_state(&next);
+        mesh_test_advance(2000);
+        if (reloads) {
+            mesh::check(mesh_replace_modules(l.node, &modules, 1, nullptr));
+            mesh_test_settle();
+        }
+        CHECK(l.call("{:pay, {:integer, 1}}") == ":ok");
+        (void)mesh_node_stop(l.node);
+        CHECK(lab_has_state("a") == reloads);
+    }
+}
+
 void a_damaged_record_is_skipped()
 {
     lab l(false);
@@ -482,6 +507,7 @@ int main()
     only_one_of_two_racing_builds_writes_until_an_accept();
     an_accept_ends_a_refusal_without_a_restart();
     a_failing_store_only_delays_the_record();
+    a_refused_record_blocks_saves_only_while_its_build_serves();
     a_damaged_record_is_skipped();
     a_module_that_saves_nothing_leaves_the_store_alone();
     the_names_of_unlisted_tables_are_bounded();

@@ -298,17 +298,22 @@ static int schemas_run_restore(mesh_process *self, void *state, mesh_term snapsh
     return schemas_start(self, state, snapshot, true);
 }
 
-/* Implements state_kinds.before_save. */
+/* Implements state_kinds.before_save. The refusal of a replaced version must not block the saves of its successor. */
 static int schemas_before_save(struct runtime *rt, const char *module)
 {
     struct schemas_refusal why;
     const struct schema_cache *cache = schemas_find(rt, mesh_str(module));
     const struct schema_access state = {.id.name = mesh_str(""), .writes = true};
-    int rc = MESH_OK;
-    for (struct schema_build *b = cache != NULL ? cache->builds : NULL; b != NULL && rc == MESH_OK; b = b->next)
-        if (b->owes_record && (rc = schema_cache_admit(b, &state, &why)) == MESH_OK)
+    for (struct schema_build *b = cache != NULL ? cache->builds : NULL; b != NULL; b = b->next) {
+        if (!b->owes_record)
+            continue;
+        const int rc = schema_cache_admit(b, &state, &why);
+        if (rc == MESH_OK)
             b->owes_record = false;
-    return rc;
+        else if (rc != MESH_ENOMATCH || b == versions_serving(runtime_module(rt, module))->schemas)
+            return rc;
+    }
+    return MESH_OK;
 }
 
 /* ---- The node ---- */
