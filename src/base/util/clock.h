@@ -44,7 +44,7 @@ struct cycles {
 
 void cycles_init(struct cycles *c);
 
-/* Recalibrates and returns the exact time. Call it at least every few seconds. */
+/* Recalibrates and returns the exact time. cycles_now is fast for about a millisecond after it. */
 uint64_t cycles_sync(struct cycles *c);
 
 #if defined(__x86_64__)
@@ -59,13 +59,16 @@ static inline uint64_t cycles_count(void)
 }
 #endif
 
-/* Returns the time in ns, which may be a few ns behind another thread's last reading. */
+enum { CYCLES_MAX_COUNTS = 1 << 22, CYCLES_MAX_NS = 1000000 };
+
+/* Returns the time in ns, which may be a few ns behind another thread's last reading. It extrapolates only briefly: a
+ * suspended machine's counter may run on or restart, and a preemption within cycles_sync falsifies the rate. */
 static ON_PATH uint64_t cycles_now(const struct cycles *c)
 {
     if (__builtin_expect(c->rate == 0, 0))
         return clock_now_ns();
-    __extension__ const unsigned __int128 passed = cycles_count() - c->count;
-    return c->ns + (uint64_t)(passed * c->rate >> 32);
+    const uint64_t counts = cycles_count() - c->count, ns = counts * c->rate >> 32;
+    return __builtin_expect(counts < CYCLES_MAX_COUNTS && ns < CYCLES_MAX_NS, 1) ? c->ns + ns : clock_now_ns();
 }
 
 #endif
