@@ -524,6 +524,55 @@ static void casts_and_posts_are_handled_in_an_overload(void **state)
     assert_int_equal(times_reached(s.node, "overload"), s.refused);
 }
 
+/* ---- A handler that retries at once ---- */
+
+static void return_at_once(void *arg)
+{
+    (void)arg;
+}
+
+static int narrow_cast(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self;
+    (void)state;
+    (void)message;
+    return mesh_blocking(s.node, return_at_once, NULL);
+}
+
+static int narrow_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self;
+    (void)state;
+    const mesh_request to = {.capability = "shop", .module = "Narrow", .id = mesh_str("callee")};
+    mesh_result result;
+    int rc = MESH_EBUSY;
+    if (mesh_match(message, ":retry") != MESH_OK)
+        return mesh_replyf(from, ":ok");
+    for (int i = 0; i < 1000 && rc == MESH_EBUSY; i++) {
+        if (i < 100) /* refills the mailbox while the callee is suspended */
+            (void)mesh_cast(s.node, &to);
+        rc = mesh_call(s.node, &to, &result);
+    }
+    return mesh_replyf(from, "~i", rc);
+}
+
+static void a_retrying_handler_lets_a_full_mailbox_drain(void **state)
+{
+    (void)state;
+    const mesh_module narrow = {.size = sizeof narrow,
+                                .name = "Narrow",
+                                .max_mailbox = 1,
+                                .handle_call = narrow_call,
+                                .handle_cast = narrow_cast};
+    mesh_test_begin(0);
+    assert_int_equal(mesh_node_start(NULL, &s.node), MESH_OK);
+    assert_int_equal(mesh_register_module(s.node, &narrow), MESH_OK);
+    assert_int_equal(mesh_register_capability(s.node, "shop", NULL), MESH_OK);
+    assert_string_equal(mesh_test_call(s.node, "shop", "Narrow", "caller", ":retry"), "0");
+    assert_int_equal(mesh_node_stop(s.node), MESH_OK);
+    mesh_test_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -545,6 +594,7 @@ int main(void)
         cmocka_unit_test_teardown(patient_callers_are_shed_beside_an_impatient_one, end),
         cmocka_unit_test_teardown(a_process_catches_up_after_a_stall, end),
         cmocka_unit_test_teardown(casts_and_posts_are_handled_in_an_overload, end),
+        cmocka_unit_test(a_retrying_handler_lets_a_full_mailbox_drain),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

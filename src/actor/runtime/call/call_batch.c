@@ -140,12 +140,14 @@ ON_PATH void call_batch_send_next(struct worker *w, struct coroutine *self)
         return;
     r->direct = call_batch_is_direct(w, r);
     const int rc = dispatch_send(w->runtime, w, c->self.actor, r);
+    w->streak++;
     if (__builtin_expect(rc != MESH_OK, 0)) {
+        /* The caller may retry at once. It must yield to the run queue or, if that is empty, to a poll. */
+        w->turns += runq_count(&w->queue) == 0;
         coroutine_resume(w, c, rc);
         return;
     }
     c->route = NULL;
-    w->streak++;
     if (r->actor == NULL)
         return;
     r->message->handed = true;
