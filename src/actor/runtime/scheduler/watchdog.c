@@ -148,6 +148,13 @@ static bool watchdog_watch_all(struct runtime *rt)
     return busy;
 }
 
+/* Sequentially consistent: a worker stops counting as a sleeper before it reads `parked`. */
+static bool watchdog_may_park(const struct runtime *rt)
+{
+    return atomic_load(&rt->sleepers) == rt->worker_count && !limits_are_unreported(rt->limits) &&
+           !log_has_unreported(&rt->log);
+}
+
 static void *watchdog_run(void *arg)
 {
     struct watchdog *dog = arg;
@@ -158,7 +165,7 @@ static void *watchdog_run(void *arg)
         if (idle >= WATCHDOG_IDLE_TURNS && !crash_has_happened(dog->runtime)) {
             atomic_store_explicit(&dog->parked, true, memory_order_seq_cst);
             while (!dog->stop && atomic_load_explicit(&dog->parked, memory_order_relaxed) &&
-                   !limits_are_unreported(dog->runtime->limits) && !log_has_unreported(&dog->runtime->log))
+                   watchdog_may_park(dog->runtime))
                 pthread_cond_wait(&dog->wake, &dog->lock);
             atomic_store_explicit(&dog->parked, false, memory_order_relaxed);
             idle = 0;

@@ -49,10 +49,10 @@ void watchdog_wake(struct watchdog *dog);
 /* The `wake` of limits_create and of the logger. arg is a struct watchdog, which need not be started. */
 void watchdog_on_limit(void *arg);
 
-/* Called by a worker before it runs handlers. */
+/* Called by a worker before it runs handlers. Sequentially consistent: pairs with watchdog_may_park. */
 static inline void watchdog_notice(struct watchdog *dog)
 {
-    if (__builtin_expect(atomic_load_explicit(&dog->parked, memory_order_relaxed), 0))
+    if (__builtin_expect(atomic_load_explicit(&dog->parked, memory_order_seq_cst), 0))
         watchdog_wake(dog);
 }
 

@@ -63,11 +63,49 @@ static void test_suppressed_messages_are_reported_when_idle_and_at_a_stop(void *
     assert_int_equal(atomic_load(&reports), 2);
 }
 
+static void request_report(struct runtime *rt)
+{
+    (void)log_admit(&rt->log, &(struct log_limit)LOG_LIMIT(0), 0, MESH_LOG_WARN, "flood");
+}
+
+/* Runs at the end of each turn. After the last idle one, it acts like a worker that wakes up. */
+static void wake_before_parking(void *context, const mesh_log_event *event)
+{
+    static int turns;
+    struct runtime *rt = context;
+    if (event->count == 0) /* the warning about membarrier */
+        return;
+    if (++turns < WATCHDOG_IDLE_TURNS) {
+        request_report(rt);
+        return;
+    }
+    atomic_store(&rt->watchdog.stuck, 1); /* the next turn resets it */
+    atomic_store(&rt->sleepers, 0);
+    watchdog_notice(&rt->watchdog);
+}
+
+static void test_a_worker_that_wakes_just_before_the_watchdog_parks_is_watched(void **state)
+{
+    (void)state;
+    struct runtime *rt = must_align(_Alignof(struct runtime), sizeof *rt);
+    rt->limits = limits_create(watchdog_on_limit, &rt->watchdog);
+    rt->sleepers = rt->worker_count = 1;
+    log_init(&rt->log, MESH_LOG_WARN, wake_before_parking, rt);
+    request_report(rt);
+    assert_int_equal(watchdog_start(&rt->watchdog, rt), MESH_OK);
+    AWAIT(atomic_load(&rt->sleepers) == 0 && atomic_load(&rt->watchdog.stuck) == 0);
+    watchdog_stop(&rt->watchdog);
+    watchdog_fini(&rt->watchdog);
+    free(rt->limits);
+    free(rt);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_worker_may_wake_a_stopped_watchdog),
         cmocka_unit_test(test_suppressed_messages_are_reported_when_idle_and_at_a_stop),
+        cmocka_unit_test(test_a_worker_that_wakes_just_before_the_watchdog_parks_is_watched),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
