@@ -154,7 +154,7 @@ int tables_write_tag(struct coroutine *c, mesh_bytes tag, mesh_bytes value)
 static int tables_make_result(struct coroutine *c, mesh_bytes value, mesh_result *result)
 {
     struct runtime *rt = c->self.runtime;
-    struct worker *w = user_end(c);
+    struct worker *w = worker_enter();
     struct message *m = message_get(&rt->messages, worker_messages(w));
     const mesh_term term = {.data = value.data, .len = value.len};
     const int rc = m != NULL ? payload_set(&m->reply, m->inline_reply, term) : MESH_ENOMEM;
@@ -167,7 +167,7 @@ static int tables_make_result(struct coroutine *c, mesh_bytes value, mesh_result
     } else if (m != NULL) {
         message_unref(rt, w, m);
     }
-    user_begin(w);
+    worker_leave(w);
     return rc;
 }
 

@@ -111,6 +111,16 @@ static OFF_PATH void result_release_slow(struct message *m)
         user_begin(w);
 }
 
+/* Unlike a reply, a table's value is not shared with the worker. So an overrunning handler need not return to it, and
+ * the watchdog goes on timing a handler that reads rows. */
+static OFF_PATH void result_release_row(struct coroutine *c, struct message *m)
+{
+    struct worker *w = worker_enter();
+    if (c != NULL && result_untrack(c, m))
+        message_unref(m->runtime, w, m);
+    worker_leave(w);
+}
+
 /* Fast path: the result is the latest one of the running handler or task. */
 ON_PATH void result_release(mesh_result *result)
 {
@@ -121,6 +131,10 @@ ON_PATH void result_release(mesh_result *result)
         return;
     struct thread_slot *thread = thread_slot_current();
     struct coroutine *c = thread != NULL ? thread->running : NULL;
+    if (__builtin_expect(m->kind == MESSAGE_INFO, 0)) {
+        result_release_row(c, m);
+        return;
+    }
     if (__builtin_expect(c == NULL || c->results != m || m->runtime != c->self.runtime, 0)) {
         result_release_slow(m);
         return;

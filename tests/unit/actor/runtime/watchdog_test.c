@@ -1,10 +1,12 @@
-/* Tests of waking the watchdog: while it is parked, and after its thread has stopped. */
+/* Tests of when the watchdog parks and wakes, and of the handlers that it times. */
 #include <stdlib.h>
 #include <string.h>
 
 #include <mesh.h>
+#include <mesh_test.h>
 
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/thread_slot.h"
 #include "actor/runtime/scheduler/watchdog.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
@@ -100,12 +102,47 @@ static void test_a_worker_that_wakes_just_before_the_watchdog_parks_is_watched(v
     free(rt);
 }
 
+struct reader {
+    int reads;
+};
+
+/* Replies with the number of times that the watchdog would have started to time it anew. */
+static int read_a_row(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    assert_int_equal(mesh_table_put(self, "rows", mesh_str("key"), message), MESH_OK);
+    const uint32_t turn = thread_slot_current()->turn;
+    for (struct reader *reader = state; reader->reads < 3; reader->reads++) {
+        mesh_result row;
+        assert_int_equal(mesh_table_get(self, "rows", mesh_str("key"), &row), MESH_OK);
+        mesh_result_release(&row);
+    }
+    return mesh_replyf(from, "~i", (int)(thread_slot_current()->turn - turn));
+}
+
+static void test_reading_rows_does_not_hide_a_handler(void **state)
+{
+    (void)state;
+    static const mesh_field fields[] = {MESH_FIELD(struct reader, reads), {0}};
+    const mesh_module module = {
+        .size = sizeof module, .name = "Reader", .fields = fields, .durable = true, .handle_call = read_a_row};
+    mesh_node *node;
+    mesh_test_begin(0);
+    const mesh_node_options options = {.size = sizeof options, .store = mesh_test_store()};
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, "shop", NULL), MESH_OK);
+    assert_string_equal(mesh_test_call(node, "shop", "Reader", "r", "1"), "0");
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    mesh_test_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_worker_may_wake_a_stopped_watchdog),
         cmocka_unit_test(test_suppressed_messages_are_reported_when_idle_and_at_a_stop),
         cmocka_unit_test(test_a_worker_that_wakes_just_before_the_watchdog_parks_is_watched),
+        cmocka_unit_test(test_reading_rows_does_not_hide_a_handler),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
