@@ -80,7 +80,7 @@ static OFF_PATH struct coroutine *coroutine_create(struct worker *w, bool uses_r
         coroutine_release_struct(rt, c);
         return NULL;
     }
-    c->worker = w;
+    __atomic_store_n(&c->worker, w, __ATOMIC_RELAXED); /* for coroutine_interrupt_delivered */
     c->self.runtime = rt;
     c->self.coroutine = c;
     c->deadline.expired = coroutine_wait_expired;
@@ -93,6 +93,7 @@ static void coroutine_destroy(struct worker *w, struct coroutine *c)
     context_fini(&c->context);
     stack_pool_put(&w->runtime->stacks, c->stack);
     c->stack = NULL;
+    __atomic_store_n(&c->worker, NULL, __ATOMIC_RELAXED);
     coroutine_release_struct(w->runtime, c);
 }
 
@@ -460,10 +461,9 @@ static void coroutine_interrupt_delivered(struct worker *w, struct deferred *p)
 {
     struct message *m = message_of_item(p);
     coroutine_arm_waits(w);
-    struct coroutine *c = w->waiting;
-    while (c != NULL && c != m->coroutine) /* not found if another worker has reused it */
-        c = c->wait_next;
-    struct actor *a = c != NULL ? c->self.actor : NULL;
+    struct coroutine *c = m->coroutine;
+    /* Another worker may have reused it. Relaxed: only w itself changes that field to or from w. */
+    struct actor *a = __atomic_load_n(&c->worker, __ATOMIC_RELAXED) == w && c->armed ? c->self.actor : NULL;
     /* Check again: the coroutine may be in another wait by now, or the process may trap exits. */
     if (a != NULL && actor_number(a) == m->pid &&
         (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0)
