@@ -45,7 +45,7 @@ struct mesh_task {
     struct state_pin *pin;     /* a reference until the task ends, or NULL */
 };
 
-static void task_unref(struct mesh_task *task)
+void task_drop(struct mesh_task *task)
 {
     if (atomic_fetch_sub_explicit(&task->refs, 1, memory_order_acq_rel) == 1)
         free(task);
@@ -203,7 +203,7 @@ void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task)
     } else if (before == TASK_HAS_SLEEPER) {
         syscall(SYS_futex, &task->state, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
     }
-    task_unref(task);
+    task_drop(task);
     atomic_fetch_sub_explicit(&rt->tasks, 1, memory_order_release);
 }
 
@@ -212,11 +212,6 @@ void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task)
 void task_hold(struct mesh_task *task)
 {
     atomic_fetch_add_explicit(&task->refs, 1, memory_order_relaxed);
-}
-
-void task_drop(struct mesh_task *task)
-{
-    task_unref(task);
 }
 
 uint32_t task_where(struct mesh_task *task)
@@ -250,7 +245,7 @@ bool task_is_overdue(struct mesh_task *task)
         if (outer != NULL)
             task_hold(outer);
         spin_unlock(&task->lock);
-        task_unref(task);
+        task_drop(task);
         task = outer;
     }
     return overdue;
@@ -345,7 +340,7 @@ int task_await(struct mesh_task *task, uint32_t timeout_ms, int *value)
         return rc;
     if (value != NULL)
         *value = task->value;
-    task_unref(task);
+    task_drop(task);
     return MESH_OK;
 }
 

@@ -7,12 +7,8 @@
  * it only naps. */
 #include "actor/runtime/scheduler/worker.h"
 
-#include <linux/futex.h>
 #include <sched.h>
 #include <stdlib.h>
-#include <sys/syscall.h>
-#include <time.h>
-#include <unistd.h>
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/classes.h"
@@ -241,10 +237,8 @@ static uint64_t worker_wake_ns(struct worker *w)
 static void worker_sleep_on_futex(struct worker *w)
 {
     const uint64_t until_ns = worker_wake_ns(w);
-    struct timespec until = {.tv_sec = (time_t)(until_ns / 1000000000), .tv_nsec = (long)(until_ns % 1000000000)};
     if (until_ns != 0)
-        syscall(SYS_futex, &w->sleeping, FUTEX_WAIT_BITSET_PRIVATE, WORKER_ON_FUTEX,
-                until_ns != UINT64_MAX ? &until : NULL, NULL, FUTEX_BITSET_MATCH_ANY);
+        wait_on_word(&w->sleeping, WORKER_ON_FUTEX, until_ns);
 }
 
 static void worker_on_alarm(uv_timer_t *alarm)
