@@ -88,7 +88,11 @@ static OFF_PATH int process_note_failure(struct coroutine *c, const struct messa
     const char *handler = m->kind == MESSAGE_CALL   ? "handle_call"
                           : m->kind == MESSAGE_CAST ? "handle_cast"
                                                     : "handle_info";
-    if (rc != MESH_EREPLIED && (c->self.requests.notes & NOTED_FAILURE) == 0)
+    if (rc == MESH_EREPLIED)
+        return rc;
+    if (c->self.requests.stop && (c->self.requests.notes & NOTED_CRASH) == 0)
+        payload_drop(&c->self.reason); /* that of mesh_stop may be :normal, which would hide the crash */
+    if ((c->self.requests.notes & NOTED_FAILURE) == 0)
         diagnosis_note_failure(c, m->conflict ? "conflict" : handler, m->conflict ? (mesh_term){0} : *term, rc);
     return rc;
 }
