@@ -6,7 +6,9 @@
 
 #include "actor/runtime/hazards/losses.h"
 #include "actor/runtime/process/callback.h"
+#include "actor/runtime/routing/route_pid.h"
 #include "actor/supervisor/supervisor.h"
+#include "base/util/bytes.h"
 #include "node/api/check.h"
 #include "node/transport/join.h"
 
@@ -90,7 +92,14 @@ int mesh_supervisor_start(mesh_node *node, const mesh_supervisor *supervisor, me
 
 int mesh_supervisor_stop(mesh_node *node, const mesh_pid *pid, uint32_t timeout_ms)
 {
-    return !is_live(node) || pid == NULL ? check_error(node) : supervisor_stop(&node->runtime, pid, timeout_ms);
+    struct process_info info;
+    if (!is_live(node) || pid == NULL)
+        return check_error(node);
+    struct runtime *rt = &node->runtime;
+    if (!route_inspect(rt, runtime_number(rt, pid), &info, NULL))
+        return MESH_ENOPROCESS;
+    return bytes_equal_text(info.class->module_name, SUPERVISOR_MODULE) ? supervisor_stop(rt, pid, timeout_ms)
+                                                                        : MESH_EINVAL;
 }
 
 /* Precedes the registration of a local or global name, and reports one that only init registers. Returns false if the

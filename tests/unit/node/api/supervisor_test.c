@@ -464,6 +464,17 @@ static void test_reserved_names(void **state)
     stop(&pid);
 }
 
+static void test_stops_only_supervisors(void **state)
+{
+    (void)state;
+    mesh_pid pid = start(), worker;
+    assert_int_equal(mesh_whereis(node, "a", &worker), MESH_OK);
+    assert_int_equal(mesh_supervisor_stop(node, &worker, PATIENCE_MS), MESH_EINVAL);
+    stop(&pid);
+    journal_await("+a+b+c-c-b-a");
+    assert_int_equal(mesh_supervisor_stop(node, &(mesh_pid){.number = 0}, PATIENCE_MS), MESH_ENOPROCESS);
+}
+
 static void test_rejects_invalid_arguments(void **state)
 {
     (void)state;
@@ -517,6 +528,7 @@ int main(void)
         TEST(test_node_stops_with_supervisors),
         TEST(test_names),
         TEST(test_reserved_names),
+        TEST(test_stops_only_supervisors),
         TEST(test_rejects_invalid_arguments),
     };
     const struct CMUnitTest threaded[] = {
