@@ -213,11 +213,17 @@ static bool exchange_wants_body(void *exchange)
     return x->refusal.status == 0;
 }
 
+static bool exchange_has_message(const struct exchange *x)
+{
+    return x->target.kind == TARGET_CALL || x->target.kind == TARGET_CAST;
+}
+
+/* Keeps only the bodies of calls and casts, so that a client without a token cannot use up the total. */
 static void exchange_receive(void *exchange, mesh_bytes piece)
 {
     struct exchange *x = exchange;
     atomic_size_t *total = &x->server->bodies_bytes;
-    if (x->refusal.status != 0)
+    if (x->refusal.status != 0 || !exchange_has_message(x))
         return;
     const size_t others = atomic_fetch_add_explicit(total, piece.len, memory_order_relaxed);
     if (x->body.len + piece.len > CONVERT_MAX_BYTES)
@@ -239,7 +245,7 @@ static void exchange_run(void *exchange, const struct http_request_fault *fault)
         exchange_reject(x, fault->status, fault->name, fault->message);
     if (x->refusal.status != 0)
         exchange_respond_refusal(x);
-    else if (x->target.kind == TARGET_CALL || x->target.kind == TARGET_CAST)
+    else if (exchange_has_message(x))
         call_route_run(x);
     else if (x->target.kind == TARGET_OPENAPI)
         method_route_run_openapi(x);

@@ -550,6 +550,17 @@ static void bodies_share_a_limit(void **state)
     end(w);
 }
 
+static void routes_without_a_token_take_no_memory_for_bodies(void **state)
+{
+    (void)state;
+    struct world *w = begin("secret", 0);
+    w->http->bodies_bytes += HTTP_MAX_BODIES_BYTES;
+    assert_int_equal(ask(w, "POST /cast/lab/Probe/1", JSON "Authorization: Bearer secret\r\n", "{}"), 503);
+    assert_int_equal(ask(w, "GET /live", LOCAL, "{}"), 200);
+    assert_int_equal(ask(w, "GET /", LOCAL, "{}"), 200);
+    end(w);
+}
+
 /* A client that trickles bytes is disconnected, but a client with a pending call is not. */
 static void slow_clients_are_disconnected(void **state)
 {
@@ -769,6 +780,7 @@ int main(void)
         cmocka_unit_test(waiting_calls_hold_no_thread),
         cmocka_unit_test(large_bodies_are_413),
         cmocka_unit_test(bodies_share_a_limit),
+        cmocka_unit_test(routes_without_a_token_take_no_memory_for_bodies),
         cmocka_unit_test(slow_clients_are_disconnected),
         cmocka_unit_test(clients_may_disconnect_during_a_call),
         cmocka_unit_test(connections_are_kept_alive),
