@@ -8,7 +8,7 @@
 
 #include <mesh/term.h>
 
-enum { SUBJECTS_TRACKED = 32, SUBJECTS_REPORTED = 5, SUBJECTS_NAME_MAX = 96 };
+enum { SUBJECTS_TRACKED = 32, SUBJECTS_REPORTED = 5, SUBJECTS_NAME_MAX = 255 /* as in a token */ };
 
 /* Initialize the lock, and zero the rest. */
 struct subjects {
@@ -16,7 +16,7 @@ struct subjects {
     struct subject {
         double count; /* 0: unused */
         size_t len;
-        char name[SUBJECTS_NAME_MAX]; /* truncated; empty for the anonymous clients */
+        char name[SUBJECTS_NAME_MAX]; /* empty for the anonymous clients */
     } at[SUBJECTS_TRACKED];
 };
 

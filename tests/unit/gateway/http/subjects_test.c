@@ -39,8 +39,26 @@ static void a_heavy_subject_is_found_among_many_and_then_fades(void **state)
     assert_int_equal(mesh_match(mesh_buf_term(&report), "[%{subject: \"\", per_s: 5}]"), MESH_OK);
 }
 
+static void the_longest_subjects_are_reported_whole_and_apart(void **state)
+{
+    static struct subjects two = {.lock = PTHREAD_MUTEX_INITIALIZER};
+    char name[255];
+    mesh_bytes top;
+    (void)state;
+    LOCAL_BUF(report);
+    memset(name, 'a', sizeof name);
+    subjects_count(&two, (mesh_bytes){name, sizeof name}, 4);
+    name[sizeof name - 1] = 'b';
+    subjects_count(&two, (mesh_bytes){name, sizeof name}, 8);
+    assert_int_equal(subjects_report(&two, &report), MESH_OK);
+    assert_int_equal(mesh_match(mesh_buf_term(&report), "[%{subject: ~b, per_s: 2}, %{per_s: 1}]", &top), MESH_OK);
+    assert_int_equal(top.len, sizeof name);
+    assert_memory_equal(top.data, name, sizeof name);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_heavy_subject_is_found_among_many_and_then_fades)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_heavy_subject_is_found_among_many_and_then_fades),
+                                       cmocka_unit_test(the_longest_subjects_are_reported_whole_and_apart)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
