@@ -196,14 +196,12 @@ void public_port_write_metrics(struct public_port *port, const struct http_serve
         metrics_put_sample(to, "public_refused_total", METRICS_LABELS("reason", reasons[i]), counts[i]);
     metrics_put_number(to, "public_identified_total", "Requests and sockets whose token, or lack of one, was accepted.",
                        atomic_load_explicit(&port->identified, memory_order_relaxed));
-    metrics_put_head(to, "public_keys", "Keys that verify the tokens of the public port.", "gauge");
-    fprintf(to, "mesh_public_keys %zu\n", jwt_keyring_count(&port->keys));
+    metrics_put_number(to, "public_keys", "Keys that verify the tokens of the public port.",
+                       jwt_keyring_count(&port->keys));
     metrics_put_number(to, "public_keys_failing", "1 while these keys cannot be read or fetched, else 0.",
                        atomic_load_explicit(&port->keys_failing, memory_order_relaxed));
-    metrics_put_head(to, "public_key_failures_total", "Failed attempts to fetch the identity provider's keys.",
-                     "counter");
-    fprintf(to, "mesh_public_key_failures_total %" PRIu64 "\n",
-            port->provider != NULL ? oidc_provider_failures(port->provider) : 0);
+    metrics_put_number(to, "public_key_failures_total", "Failed attempts to fetch the identity provider's keys.",
+                       port->provider != NULL ? oidc_provider_failures(port->provider) : 0);
 }
 
 /* ---- Lifecycle ---- */

@@ -1,9 +1,9 @@
 /* Request handler of the dashboard. It serves static files (embedded.h) and /admin/ queries (admin_route.h); a query
  * suspends its connection until the result is ready. Runs on a loop thread, except for dashboard_on_result. */
-#include <stddef.h>
 #include <string.h>
 
 #include "base/term/local_buf.h"
+#include "base/util/container_of.h"
 #include "gateway/routes/exchange.h"
 #include "gateway/routes/find_text.h"
 
@@ -46,7 +46,7 @@ static void dashboard_respond(struct exchange *x, unsigned status, mesh_bytes co
 /* Runs on any thread. */
 static void dashboard_on_result(struct query_waiter *waiter)
 {
-    exchange_resume((struct exchange *)((char *)waiter - offsetof(struct exchange, waiter)));
+    exchange_resume(container_of(waiter, struct exchange, waiter));
 }
 
 /* Submits the query. Returns false and sets x->refusal if the node is starting or stopping. */
