@@ -72,7 +72,7 @@ static bool api_durable_may_remind(mesh_process *self, const char *name, mesh_te
 int mesh_remind(mesh_process *self, const char *name, uint64_t at_ms, uint64_t every_ms, mesh_term message)
 {
     int rc = api_durable_check(self);
-    if (rc == MESH_OK && (name == NULL || at_ms >= API_DURABLE_LAST_MS || every_ms >= API_DURABLE_LAST_MS))
+    if (rc == MESH_OK && (at_ms >= API_DURABLE_LAST_MS || every_ms >= API_DURABLE_LAST_MS))
         rc = MESH_EINVAL;
     if (rc == MESH_OK)
         rc = check_name(name);
@@ -88,7 +88,7 @@ int mesh_remind(mesh_process *self, const char *name, uint64_t at_ms, uint64_t e
 int mesh_remind_every(mesh_process *self, const char *name, uint64_t every_ms, mesh_term message)
 {
     int rc = api_durable_check(self);
-    if (rc == MESH_OK && (name == NULL || every_ms == 0 || every_ms >= API_DURABLE_LAST_MS - mesh_now_ms()))
+    if (rc == MESH_OK && (every_ms == 0 || every_ms >= API_DURABLE_LAST_MS - mesh_now_ms()))
         rc = MESH_EINVAL;
     if (rc == MESH_OK)
         rc = check_name(name);
@@ -103,7 +103,7 @@ int mesh_remind_cron(mesh_process *self, const char *name, const char *expressio
 {
     int rc = api_durable_check(self);
     if (rc == MESH_OK)
-        rc = name != NULL && expression != NULL && zone != NULL ? check_name(name) : MESH_EINVAL;
+        rc = expression != NULL && zone != NULL ? check_name(name) : MESH_EINVAL;
     if (rc == MESH_OK)
         rc = check_term_argument(self->runtime, "mesh_remind_cron", "message", message);
     if (rc == MESH_OK && api_durable_may_remind(self, name, message, &rc))
@@ -127,7 +127,7 @@ int mesh_cancel_reminder(mesh_process *self, const char *name)
 {
     int rc = api_durable_check(self);
     if (rc == MESH_OK)
-        rc = name != NULL ? check_name(name) : MESH_EINVAL;
+        rc = check_name(name);
     if (rc == MESH_OK && callback_may(self, OPERATION_SAVE_MESSAGE))
         rc = reminders_cancel(self->coroutine, mesh_str(name));
     return diagnosis_durable_result(__func__, rc);

@@ -251,8 +251,8 @@ int mesh_reload_files_with(mesh_node *node, uint32_t timeout_ms, const mesh_relo
 {
     mesh_reason why = {""};
     size_t count = 0;
-    int rc = is_stopped(node) ? MESH_ESTOPPED : MESH_EINVAL;
-    if (node != NULL && rc != MESH_ESTOPPED && (options == NULL || options->size == sizeof *options)) {
+    int rc = check_error(node);
+    if (is_live(node) && (options == NULL || options->size == sizeof *options)) {
         rc = plugin_reload_begin(node, timeout_ms != 0 ? timeout_ms : PLUGIN_RELOAD_TRIAL_MS, options, &count, &why);
         if (rc != MESH_OK && (options == NULL || !options->quiet))
             log_write(&node->runtime.log, MESH_LOG_WARN, "reload failed", log_bytes("reason", mesh_str(why.text)));

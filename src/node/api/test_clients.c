@@ -192,11 +192,6 @@ static mesh_identity test_identity_of(const mesh_test_client *c)
     return (mesh_identity){mesh_str(c->subject), mesh_buf_term(&c->claims)};
 }
 
-static mesh_bytes test_bytes_of(const char *text)
-{
-    return mesh_str(text != NULL ? text : "");
-}
-
 static void test_free_client(struct world_cleanup *cleanup)
 {
     mesh_test_client *c = (mesh_test_client *)cleanup;
@@ -216,7 +211,7 @@ mesh_test_client *mesh_test_connect(mesh_node *node, const char *subject, const 
         sizeof options, c, test_on_joined, test_on_event, test_on_event, test_on_ended, test_on_emptied};
     c->world = world_here(__func__);
     c->node = node;
-    if (node == NULL || is_stopped(node) || node->runtime.simulation == NULL)
+    if (!is_live(node) || node->runtime.simulation == NULL)
         world_fail(c->world, __func__, "expected a node of this test");
     c->subject = must_strdup(subject != NULL ? subject : "");
     mesh_buf_init(&c->claims);
@@ -250,7 +245,7 @@ const char *mesh_test_client_join(mesh_test_client *client, const char *capabili
     test_parse(__func__, params, &term);
     const mesh_identity who = test_identity_of(client);
     const mesh_request to = {
-        .capability = capability, .module = module, .id = test_bytes_of(id), .payload = mesh_buf_term(&term)};
+        .capability = capability, .module = module, .id = mesh_str(id), .payload = mesh_buf_term(&term)};
     const int rc = mesh_endpoint_join(client->endpoint, &to, &who, client, &client->join);
     client->is_open = rc == MESH_OK;
     return test_await(client, rc);
@@ -262,7 +257,7 @@ const char *mesh_test_client_push(mesh_test_client *client, const char *name, co
     test_check_client(__func__, client);
     test_parse(__func__, payload, &term);
     const int rc = client->join == NULL ? MESH_ENOPROCESS
-                                        : mesh_endpoint_push(client->join, test_bytes_of(name), mesh_buf_term(&term), 0,
+                                        : mesh_endpoint_push(client->join, mesh_str(name), mesh_buf_term(&term), 0,
                                                              test_on_done, client);
     return test_await(client, rc);
 }
@@ -275,9 +270,8 @@ const char *mesh_test_client_request(mesh_test_client *client, const char *capab
     test_parse(__func__, payload, &term);
     const mesh_identity who = test_identity_of(client);
     const mesh_request to = {
-        .capability = capability, .module = module, .id = test_bytes_of(id), .payload = mesh_buf_term(&term)};
-    const int rc =
-        mesh_public_request(client->node, &to, &who, test_bytes_of(name), test_bytes_of(key), test_on_done, client);
+        .capability = capability, .module = module, .id = mesh_str(id), .payload = mesh_buf_term(&term)};
+    const int rc = mesh_public_request(client->node, &to, &who, mesh_str(name), mesh_str(key), test_on_done, client);
     return test_await(client, rc);
 }
 
@@ -343,8 +337,7 @@ mesh_hook_outcome mesh_test_hook(mesh_node *node, const char *capability, const 
                                  const mesh_hook_request *request)
 {
     struct world *world = world_here(__func__);
-    if (node == NULL || is_stopped(node) || node->runtime.simulation == NULL || world_has_killed(node) ||
-        request == NULL)
+    if (!is_live(node) || node->runtime.simulation == NULL || world_has_killed(node) || request == NULL)
         world_fail(world, __func__, "expected a running node of this test, and a request");
     const mesh_request to = {
         .capability = capability, .module = module, .id = mesh_str(id), .timeout_ms = DEFAULT_PUBLIC_TIMEOUT_MS};
