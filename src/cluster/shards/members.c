@@ -309,7 +309,8 @@ static void members_add_unlinked(struct cluster *c, uint64_t identity, mesh_byte
         (struct unlinked_node){identity, must_copy(name.data, name.len), c->now_ms, false};
 }
 
-/* Removes the nodes that are linked by now, or that no peer lists any more. */
+/* Removes the nodes that are linked by now, or that no peer lists any more. An outdated list counts until the next
+ * one arrives, or every change of a peer's links would restart the waits for these nodes. */
 static void members_prune_unlinked(struct cluster *c)
 {
     uint32_t kept = 0;
@@ -317,7 +318,7 @@ static void members_prune_unlinked(struct cluster *c)
         bool named = false;
         for (uint16_t slot = 1; slot < c->member_count && !named; slot++) {
             const struct member *m = &c->members[slot];
-            for (uint32_t j = 0; is_ready(c, slot) && m->listed == m->digest && j < m->missing_count; j++)
+            for (uint32_t j = 0; is_ready(c, slot) && m->digest != c->digest && j < m->missing_count; j++)
                 named = named || m->missing[j] == c->unlinked[i].identity;
         }
         if (named && !members_identity_linked(c, c->unlinked[i].identity))

@@ -4,6 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/testkit/wires.h"
+#include "node/testkit/world.h"
+
 enum { NODES = 3, MOVED_MS = 6000 /* by then each node has its share of the shards */ };
 
 static mesh_node *nodes[NODES];
@@ -229,6 +232,57 @@ static void peers_take_over_from_a_crashed_node(void **state)
     assert_string_equal(who_answers(nodes[0], id), "c@test");
 }
 
+/* ---- Partial partitions ---- */
+
+static mesh_node *start_client(int number)
+{
+    char name[32];
+    mesh_node *node = NULL;
+    snprintf(name, sizeof name, "client%d@test", number);
+    const mesh_node_options options = {.size = sizeof options, .name = name, .log_level = MESH_LOG_ERROR};
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    return node;
+}
+
+static void assert_all_answer(mesh_node *node)
+{
+    for (char id[] = "a"; id[0] <= 'z'; id[0]++)
+        assert_string_equal(ask(node, id, ":hello", 100), ":hello");
+    read_diary();
+}
+
+/* Only the bridge gets a link to the client, which leaves before the others have asked for the bridge's list. */
+static void a_bridge_still_forwards_after_a_short_visit(void **state)
+{
+    mesh_node *client = start_client(0);
+    (void)state;
+    mesh_test_cut(nodes[0], nodes[1]);
+    mesh_test_advance(2 * (uint64_t)MOVED_MS);
+    assert_all_answer(nodes[0]);
+    assert_true(wires_join(world_wires(world_here(__func__)), client)); /* without the steps that link it */
+    mesh_test_cut(client, nodes[0]);
+    mesh_test_cut(client, nodes[1]);
+    mesh_test_advance(80);
+    mesh_test_crash(client);
+    mesh_test_advance(MOVED_MS);
+    assert_all_answer(nodes[0]);
+}
+
+static void new_links_do_not_prolong_the_wait_for_an_unreachable_node(void **state)
+{
+    mesh_node *client = start_client(0);
+    (void)state;
+    mesh_test_join(client);
+    mesh_test_cut(nodes[0], client);
+    mesh_test_advance(2 * (uint64_t)MOVED_MS);
+    mesh_test_crash(nodes[2]);
+    for (int i = 1; i <= 3; i++) {
+        mesh_test_join(start_client(i));
+        mesh_test_advance(2000);
+    }
+    assert_all_answer(nodes[1]);
+}
+
 /* ---- Chance ---- */
 
 /* Faults and messages in an order that the seed gives; what happened in the end. */
@@ -300,6 +354,8 @@ int main(void)
         WITH_NODES(a_cut_that_is_healed_in_time_only_delays),
         WITH_NODES(a_pid_is_reached_wherever_it_is),
         WITH_NODES(peers_take_over_from_a_crashed_node),
+        WITH_NODES(a_bridge_still_forwards_after_a_short_visit),
+        WITH_NODES(new_links_do_not_prolong_the_wait_for_an_unreachable_node),
         cmocka_unit_test(a_seed_always_gives_the_same_events),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
