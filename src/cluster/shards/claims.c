@@ -342,6 +342,9 @@ int claims_receive_grant(struct cluster *c, uint16_t slot, const struct cluster_
         return error;
     if (message_has(m, F_DIGEST))
         members_set_digest(c, slot, message_number(m, F_DIGEST));
+    if (request->stuck)
+        claim->due_ms = 0; /* schedules the next timeout */
+    request->stuck = false;
     request->waited_ms = c->now_ms;
     error = claims_read_answer(cap, claim, request, m, F_SET, ANSWER_GRANTED);
     if (!error)
@@ -560,7 +563,7 @@ static void claims_time_out(struct cluster *c, struct cluster_cap *cap, struct c
     uint32_t forced = 0;
     struct shards taken = {NULL, 0, 0};
     if (c->config.majority_of != 0) {
-        claim->stuck = true;
+        request->stuck = true;
         action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
         request->waited_ms = c->now_ms;
         return;
@@ -688,7 +691,8 @@ uint16_t claims_find_relay(const struct cluster *c, const struct cluster_cap *ca
 bool claims_is_stuck(const struct cluster_cap *cap, uint32_t shard)
 {
     for (const struct claim *claim = cap->claims; claim != NULL; claim = claim->next)
-        if (claim->stuck && shards_find(&claim->set, shard) >= 0)
-            return true;
+        for (uint32_t j = 0; j < claim->count; j++)
+            if (claim->requests[j].stuck && shards_find(&claim->set, shard) >= 0)
+                return true;
     return false;
 }

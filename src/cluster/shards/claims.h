@@ -25,6 +25,7 @@ struct claim_request {
     uint16_t peer;
     bool sent, again;
     bool named;           /* other peers have promised shards to this peer */
+    bool stuck;           /* policy `majority`: it has timed out, and has not answered since */
     uint64_t sent_ms;     /* the last transmission */
     uint64_t waited_ms;   /* start of the timeout: the last request or answer */
     uint8_t *answers;     /* enum claim_answer */
@@ -41,7 +42,6 @@ struct claim {
     uint32_t remaining; /* shards that have not ended */
     bool changed;       /* some shard may be complete */
     uint64_t due_ms;    /* the next transmission or timeout */
-    bool stuck;         /* policy `majority`: a peer has timed out */
     struct claim_request *requests;
     uint32_t count, capacity;
 };

@@ -351,6 +351,40 @@ static void a_paused_node_probes_before_serving(void **state)
     pair_fini(&p);
 }
 
+static uint32_t count_refused(const struct pair *p, uint32_t i)
+{
+    uint32_t count = 0;
+    for (uint32_t s = 0; s < PAIR_SHARDS; s++) {
+        const struct cluster_request r = {.key = {mesh_str("game"), mesh_str("M"), mesh_str("id"), s}};
+        uint16_t peer;
+        int error;
+        count += cluster_route(p->node[i].cluster, &r, &peer, &error) == CLUSTER_REFUSED;
+    }
+    return count;
+}
+
+static void a_late_answer_ends_the_refusals_of_a_claim(void **state)
+{
+    (void)state;
+    struct pair p;
+    pair_init(&p, 2);
+    p.node[0].cluster->config.majority_of = p.node[1].cluster->config.majority_of = 2;
+    pair_link(&p, 0, 1);
+    pair_register(&p, 0);
+    pair_register(&p, 1);
+    p.node[0].slow = true;
+    pair_hold_back(&p, 0, 1);
+    pair_wait(&p, CLUSTER_QUIET_MS + CLUSTER_CLAIM_MS + 100);
+    const uint32_t claiming = pair_stats(&p, 1).claiming;
+    assert_true(claiming > 0);
+    assert_int_equal(count_refused(&p, 1), claiming);
+    pair_let_go(&p, 0, 1);
+    assert_int_equal(count_refused(&p, 1), 0);
+    pair_wait(&p, CLUSTER_CLAIM_MS); /* the release stands still */
+    assert_int_equal(count_refused(&p, 1), claiming);
+    pair_fini(&p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -368,6 +402,7 @@ int main(void)
         cmocka_unit_test(beam_nodes_have_settings),
         cmocka_unit_test(nothing_is_claimed_before_boot),
         cmocka_unit_test(a_paused_node_probes_before_serving),
+        cmocka_unit_test(a_late_answer_ends_the_refusals_of_a_claim),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
