@@ -152,7 +152,8 @@ void mesh_test_join(mesh_node *node)
 {
     struct world *world = world_here("mesh_test_join");
     if (node == NULL || node->runtime.simulation == NULL || !wires_join(world_wires(world), node))
-        world_fail(world, "mesh_test_join", "expected a node of this test that has had no capability yet");
+        world_fail(world, "mesh_test_join",
+                   "expected a node of this test with a name of its own and no capability yet");
     world_settle(world); /* bring the links up before the node claims any shard */
 }
 

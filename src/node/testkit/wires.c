@@ -402,14 +402,20 @@ static void wires_link_all(struct wires *wires)
         }
 }
 
+/* Returns the running member with this name, or NULL. */
+static const struct wires_node *wires_member_named(const struct wires *wires, mesh_bytes name)
+{
+    const struct wires_node *m = wires->members;
+    while (m != NULL && (wires_is_gone(m) || !bytes_equal(service_self(&m->service), name)))
+        m = m->next;
+    return m;
+}
+
 /* Returns whether a link to peer exists or will be created. */
 static bool wires_will_link(const struct wires_node *at, mesh_bytes peer)
 {
-    const struct wire_end *e = wires_find_end(at, peer);
-    for (const struct wires_node *m = at->wires->members; e == NULL && m != NULL; m = m->next)
-        if (m != at && bytes_equal(service_self(&m->service), peer) && wires_may_link(at, m))
-            return true;
-    return e != NULL;
+    const struct wires_node *m = wires_member_named(at->wires, peer);
+    return wires_find_end(at, peer) != NULL || (m != NULL && m != at && wires_may_link(at, m));
 }
 
 static void wires_resolve_dial(struct wires *wires)
@@ -565,7 +571,7 @@ static const struct service_actions wires_service_actions = {.send = wires_on_re
 
 bool wires_join(struct wires *wires, struct mesh_node *node)
 {
-    if (!node_can_join(node))
+    if (!node_can_join(node) || wires_member_named(wires, mesh_str(node->runtime.name)) != NULL)
         return false;
     const struct runtime *rt = &node->runtime;
     struct wires_node *m = must_calloc(1, sizeof *m);

@@ -27,7 +27,7 @@ void wires_destroy(struct wires *wires);
  * large ones; 0: as on a real link. */
 void wires_set_bandwidth(struct wires *wires, uint64_t bytes_per_s, size_t backlog_bytes);
 
-/* Adds a node to the cluster. Returns false if it has already joined one or has had a capability. */
+/* Adds a node to the cluster. Returns false if it has joined one, has had a capability, or its name is taken. */
 bool wires_join(struct wires *wires, struct mesh_node *node);
 
 /* Returns whether the node has joined and is still running. */

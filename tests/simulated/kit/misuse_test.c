@@ -57,6 +57,17 @@ static void advance_without_beginning(const char *arg)
     mesh_test_advance(1);
 }
 
+static void join_with_one_name(const char *arg)
+{
+    (void)arg;
+    mesh_test_begin(7);
+    for (int i = 0; i < 2; i++) {
+        mesh_node *node = NULL;
+        mesh_node_start(NULL, &node);
+        mesh_test_join(node);
+    }
+}
+
 static void expect_end(void (*fn)(const char *arg), const char *said)
 {
     static struct end end;
@@ -74,6 +85,7 @@ static void each_misuse_is_reported(void **state)
     expect_end(step_in_a_handler, "mesh_test_step: called in a handler");
     expect_end(begin_twice, "mesh_test_begin: called before mesh_test_end");
     expect_end(call_with_nonsense, "mesh_test_call: expected a term in Elixir syntax");
+    expect_end(join_with_one_name, "a name of its own");
     expect_end(advance_without_beginning, "mesh_test_advance: this thread has not called mesh_test_begin");
 }
 
