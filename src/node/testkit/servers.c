@@ -118,7 +118,6 @@ static void servers_resume(void *context, struct web_transfer *t)
     servers_note_progress(servers_exchange_of(t));
 }
 
-/* Only the form of Retry-After in seconds is understood. */
 static void servers_end(struct servers_exchange *e, enum web_error error)
 {
     static const char *const details[] = {[WEB_OK] = "",
@@ -165,6 +164,7 @@ static uint64_t servers_deadline_ns(const struct servers_exchange *e)
     return e->is_paused ? e->until_ns : min_u64(e->until_ns, e->silent_ns);
 }
 
+/* Only the form of Retry-After in seconds is understood. */
 static uint64_t servers_retry_after_ms(mesh_term headers)
 {
     const mesh_bytes wait = web_find_header(headers, "retry-after");
