@@ -147,10 +147,7 @@ static bool views_is_durable(const struct cluster *c, const struct cluster_cap *
 /* Every C node grants by its own view, so one that keeps the BEAM node in the ring would block the others' claims. */
 bool views_excludes_beam(const struct cluster *c, const struct cluster_cap *cap)
 {
-    for (uint16_t slot = 1; slot < c->member_count; slot++)
-        if (is_ready(c, slot) && !cluster_supports(c, slot, CLUSTER_DURABLE))
-            return false;
-    return views_is_durable(c, cap);
+    return cluster_all_support(c, CLUSTER_DURABLE) && views_is_durable(c, cap);
 }
 
 void views_peers_changed(struct cluster *c)

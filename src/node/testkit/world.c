@@ -229,10 +229,9 @@ static uint64_t world_next_ns(const struct world *world)
 {
     uint64_t next = min_u64(wires_next_ns(world->wires), fibers_next_ns(world->fibers));
     next = min_u64(next, servers_next_ns(world->servers));
-    for (struct world_member *m = world->members; m != NULL; m = m->next) {
-        const uint64_t at = m->frozen ? UINT64_MAX : worker_next_ns(m->runtime->workers);
-        next = at < next ? at : next;
-    }
+    for (struct world_member *m = world->members; m != NULL; m = m->next)
+        if (!m->frozen)
+            next = min_u64(next, worker_next_ns(m->runtime->workers));
     return next;
 }
 
