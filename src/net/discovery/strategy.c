@@ -3,7 +3,7 @@
 
 #include "net/discovery/strategy.h"
 
-const struct discovery_strategy *const discovery_strategies[] = {
+static const struct discovery_strategy *const discovery_strategies[] = {
     &discovery_gossip,         &discovery_epmd,
     &discovery_local_epmd,     &discovery_erlang_hosts,
     &discovery_kubernetes_dns, &discovery_kubernetes_dns_srv,

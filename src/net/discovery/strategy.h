@@ -47,9 +47,6 @@ const char *discovery_dns_without_own(const struct discovery *d);
 extern const struct discovery_strategy discovery_gossip, discovery_epmd, discovery_local_epmd, discovery_erlang_hosts,
     discovery_kubernetes_dns, discovery_kubernetes_dns_srv, discovery_dns_poll;
 
-/* All strategies, in the order of the documentation, ending in NULL. */
-extern const struct discovery_strategy *const discovery_strategies[];
-
 /* Returns NULL for an unknown name. */
 const struct discovery_strategy *discovery_strategy_of(const char *name);
 
