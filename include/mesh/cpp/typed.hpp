@@ -11,7 +11,7 @@
 //     void conflict(mesh::process &self, const T &other);   // or with mesh::term
 //
 // So are those of module.hpp. Its handlers receive the messages that name no method, and its snapshot and restore
-// replace those of MESH_FIELDS. Such a restore also reads the `other` of a conflict, so set timers in after_restore.
+// replace those of MESH_FIELDS, except for the `other` of a conflict (docs/reference/types.md#saved-fields).
 #ifndef MESH_CPP_TYPED_HPP
 #define MESH_CPP_TYPED_HPP
 
@@ -240,9 +240,12 @@ template <class T> class host
             reject(self, none, message);
     }
 
-    void restore(process &self, term saved)
+    void restore([[maybe_unused]] process &self, [[maybe_unused]] term saved)
     {
-        read_state(self, saved, source_of_state<T>);
+        if constexpr (is_detected<restore_of, T>)
+            object_.restore(self, saved);
+        else if constexpr (is_detected<fields_of, T>)
+            restore_fields(self, saved, source_of_state<T>, &get_fields, std::addressof(object_), &unknown_);
         if constexpr (is_detected<after_restore_of, T>)
             object_.after_restore(self);
     }
@@ -268,8 +271,7 @@ template <class T> class host
             if constexpr (is_detected<conflict_of, T>) {
                 own.object_.conflict(self, saved);
             } else {
-                const auto other = std::make_unique<host>();
-                other->read_state(self, saved, source::saved);
+                const std::unique_ptr<host> other = read_other(self, saved);
                 const rest unknown = *described<T>::rest_of(other->object_, &other->unknown_);
                 own.object_.conflict(self, std::move(other->object_));
                 struct_access::merge(*described<T>::rest_of(own.object_, &own.unknown_), unknown);
@@ -285,12 +287,23 @@ template <class T> class host
     }
 
   private:
-    void read_state([[maybe_unused]] process &self, [[maybe_unused]] term saved, [[maybe_unused]] source origin)
+    // Reads the other side of a conflict. A hand-written restore may act on the process, such as by setting a timer, so
+    // it runs only for a snapshot that does not fit the fields, or has none of them.
+    static std::unique_ptr<host> read_other(process &self, term saved)
     {
-        if constexpr (is_detected<restore_of, T>)
-            object_.restore(self, saved);
-        else if constexpr (is_detected<fields_of, T>)
-            restore_fields(self, saved, origin, &get_fields, std::addressof(object_), &unknown_);
+        auto other = std::make_unique<host>();
+        if constexpr (is_detected<restore_of, T>) {
+            reading how(source::saved);
+            mesh_reader r = mesh_reader_of(saved);
+            const int error = get_fields(&r, std::addressof(other->object_), &other->unknown_, &how);
+            if (error != MESH_OK || other->unknown_.view() == saved) {
+                other = std::make_unique<host>();
+                other->object_.restore(self, saved);
+            }
+        } else {
+            restore_fields(self, saved, source::saved, &get_fields, std::addressof(other->object_), &other->unknown_);
+        }
+        return other;
     }
     bool serve_public([[maybe_unused]] process &self, [[maybe_unused]] from &call,
                       [[maybe_unused]] const public_call &of)

@@ -369,44 +369,60 @@ void a_returned_post_may_lack_optional_arguments()
     CHECK(ada.call(&payer::refunds) == 7);
 }
 
-// Its snapshot differs from its fields, which serve for replies.
+// Its snapshot is a number, or a map that has the flags under this key. Its restore sets a timer.
 struct badge {
-    int flags = 0;
+    static inline const char *key;
+    int flags = 0, ticks = 0;
 
     badge set(int more)
     {
         flags |= more;
         return *this;
     }
-    std::map<std::string, int> snapshot(mesh::process &) const
+    void tick()
     {
-        return {{"bits", flags}};
+        ticks++;
     }
-    void restore(mesh::process &, mesh::term saved)
+    mesh::value snapshot(mesh::process &) const
     {
-        flags = saved.as<std::map<std::string, int>>().at("bits");
+        if (key == nullptr)
+            return flags;
+        return std::map<std::string, int>{{key, flags}, {"version", 1}};
+    }
+    void restore(mesh::process &self, mesh::term saved)
+    {
+        flags = key == nullptr ? saved.as<int>() : saved.as<std::map<std::string, int>>().at(key);
+        self.every(1s, &badge::tick);
+    }
+    void init(mesh::process &self)
+    {
+        self.every(1s, &badge::tick);
     }
     void conflict(mesh::process &, const badge &other)
     {
         flags |= other.flags;
     }
 };
-MESH_FIELDS(badge, flags);
-MESH_METHODS(badge, set);
+MESH_FIELDS(badge, flags, ticks);
+MESH_METHODS(badge, set, tick);
 
-void a_conflict_reads_a_snapshot_with_restore()
+// Merges two badges, and returns the number of timers that the remaining process has.
+int merge_badges(const char *key)
 {
     const auto named = [](const char *name) {
         mesh::node_options options = quiet(1);
         options.name = name;
         return options;
     };
+    mesh_capability_options small{};
+    small.shards = 8;
+    badge::key = key;
     mesh_test_begin(1);
     const mesh::node a(named("a@test")), b(named("b@test"));
     for (const mesh::node *each : {&a, &b}) {
         mesh_test_join(each->get());
         each->add<badge>("Badge");
-        each->add_capability("c");
+        each->add_capability("c", small);
     }
     mesh_test_advance(5000);
     mesh_test_cut(a.get(), b.get());
@@ -415,8 +431,23 @@ void a_conflict_reads_a_snapshot_with_restore()
     CHECK(b.get<badge>("c", "x").call(&badge::set, 2).flags == 2);
     mesh_test_heal();
     mesh_test_advance(5000);
-    CHECK(a.get<badge>("c", "x").call(&badge::set, 0).flags == 3);
+    const badge merged = a.get<badge>("c", "x").call(&badge::set, 0);
+    CHECK(merged.flags == 3);
+    mesh_test_advance(1000);
+    const int timers = a.get<badge>("c", "x").call(&badge::set, 0).ticks - merged.ticks;
     mesh_test_end();
+    return timers;
+}
+
+void a_conflict_reads_a_snapshot_with_restore()
+{
+    merge_badges("bits");
+    merge_badges(nullptr);
+}
+
+void a_conflict_runs_no_restore_if_the_fields_fit()
+{
+    CHECK(merge_badges("flags") == 1);
 }
 
 void extreme_settings_saturate()
@@ -480,6 +511,7 @@ int main()
     typed_actors_switch_unless_they_throw();
     a_returned_post_may_lack_optional_arguments();
     a_conflict_reads_a_snapshot_with_restore();
+    a_conflict_runs_no_restore_if_the_fields_fit();
     extreme_settings_saturate();
     a_handler_awaits_a_reload_in_a_catch_block();
     CHECK(pens == 0);
