@@ -26,8 +26,7 @@ struct shell_candidates {
 };
 
 /* Collects the completions of the last word of `text`, an expression up to the cursor of at most SHELL_MAX_TEXT bytes.
- * `tree` is scratch space. Initializes `out`; free it with shell_candidates_fini. Omits candidates if allocation
- * fails. */
+ * `tree` is scratch space. Initializes `out`; free it with shell_candidates_fini. */
 void shell_complete(const struct shell_session *session, const struct shell_names *names, struct shell_tree *tree,
                     const char *text, size_t len, struct shell_candidates *out);
 
