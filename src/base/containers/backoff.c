@@ -121,7 +121,7 @@ bool backoff_refuses(struct backoff *b, uint32_t class_index, mesh_bytes id, uin
     spin_lock(&b->lock);
     struct backoff_entry *set = backoff_set_of(b, hash);
     for (int i = 0; i < BACKOFF_WAYS; i++)
-        if (set[i].hash == hash)
+        if (set[i].hash == hash && set[i].crashes > BACKOFF_FREE) /* now_ns may be earlier than a free crash */
             refuses = now_ns < set[i].last_ns + backoff_delay_of(&set[i]);
     spin_unlock(&b->lock);
     return refuses;

@@ -143,6 +143,16 @@ static void time_does_not_go_back(void **state)
     check_delay("a", 10 * SECOND, BACKOFF_FIRST_NS);
 }
 
+/* A worker's clock stands still during a handler, while the id may crash on another worker. */
+static void a_free_crash_refuses_no_worker_whose_clock_is_behind(void **state)
+{
+    (void)state;
+    crash("a", BACKOFF_FREE, 10 * SECOND);
+    assert_false(refuses("a", 10 * SECOND - 1));
+    crash("a", 1, 10 * SECOND);
+    assert_true(refuses("a", 10 * SECOND - 1));
+}
+
 /* Any number of ids may crash: those that crashed longest ago are forgotten, and no memory is added. */
 static void old_entries_are_evicted(void **state)
 {
@@ -197,6 +207,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_crash_count_resets, set_up, tear_down),
         cmocka_unit_test_setup_teardown(only_that_id_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(time_does_not_go_back, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_free_crash_refuses_no_worker_whose_clock_is_behind, set_up, tear_down),
         cmocka_unit_test_setup_teardown(old_entries_are_evicted, set_up, tear_down),
         cmocka_unit_test_setup_teardown(crashes_are_recorded_concurrently, set_up, tear_down),
     };
