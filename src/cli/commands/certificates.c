@@ -53,6 +53,7 @@ static bool cli_certificates_write_conf(const char *path, const char *cert, cons
                 "%s{%s, [{certfile, \"%s\"},\n"
                 "          {keyfile, \"%s\"},\n"
                 "          {cacertfile, \"%s\"},\n"
+                "          {versions, ['tlsv1.3', 'tlsv1.2']},\n" /* OTP may default to 1.2, and renegotiate */
                 "          {verify, verify_peer}%s]}%s\n",
                 server ? "[" : " ", server ? "server" : "client", cert, key, ca,
                 server ? ",\n          {fail_if_no_peer_cert, true}" : "", server ? "," : "].");

@@ -19,6 +19,9 @@ for name in host relay web; do
     run 0 "$program" certificates "127.0.0.1,$name" --folder "$dir/$name"
 done
 
+# With TLS 1.2, a BEAM renegotiates after so many records, by default 2^28, which would end its links.
+sed -i 's/{verify, verify_peer}/&, {renegotiate_at, 8}/' "$dir/web/127.0.0.1.conf"
+
 # start NAME FLAG…
 start() {
     name="$1"
