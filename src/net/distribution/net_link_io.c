@@ -215,7 +215,7 @@ void link_end(struct net_link *link, enum net_end_reason why, enum refusal refus
     const bool declined = why == NET_CLOSED && link->poll != NULL && !link->awaits_ack && !link_is_congested(link);
     const struct net_reason reason = {.why = link->closing && declined ? NET_STOPPING : why,
                                       .refusal = refusal,
-                                      .announced = why == NET_CLOSED && link->resumable && !link->broken,
+                                      .announced = why == NET_CLOSED && link->resumable && link->poll != NULL,
                                       .untaken = declined ? 0 : link_count_owed(link)};
     link->ended = true;
     atomic_store_explicit(&link->end_requested, true, memory_order_relaxed); /* suppresses later requests */
