@@ -130,7 +130,6 @@ struct net_options {
     bool allow_plain;            /* with TLS: also link to peers that have none */
     struct frame_limits receive; /* per peer */
     struct outbox_limits send;   /* per peer */
-    const mesh_limits *terms;    /* for received terms; NULL: the defaults, with receive.max_message as size */
 
     /* Whether a peer may connect or be dialled; NULL allows all. Called on worker 0, with the context of net_ops. */
     bool (*allowed)(void *context, mesh_bytes peer);

@@ -336,13 +336,9 @@ static struct net *net_make(struct runtime *rt, const struct net_options *o, con
     net->options.old_cookie.data = o->old_cookie.len > 0 ? must_copy(o->old_cookie.data, o->old_cookie.len) : NULL;
     net->options.listen = NULL; /* not needed after the start */
     net->options.epmd_address = must_strdup(o->epmd_address);
-    net->options.terms = NULL; /* copied to net->terms */
     net->options.tls_cert = net->options.tls_key = net->options.tls_ca = NULL;
     net->credentials = credentials;
-    if (o->terms != NULL)
-        net->terms = *o->terms;
-    if (net->terms.bytes == 0)
-        net->terms.bytes = o->receive.max_message != 0 ? o->receive.max_message : FRAME_MAX_MESSAGE;
+    net->terms.bytes = o->receive.max_message != 0 ? o->receive.max_message : FRAME_MAX_MESSAGE;
     net->ops = ops;
     net->context = context;
     net->listener = listener;

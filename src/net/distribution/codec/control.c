@@ -76,8 +76,8 @@ static const struct control_shape control_shapes[OPERATION_MAX + 1] = {
     [36] = CONTROL_SHAPE(CONTROL_UNLINK_ACK, false, CONTROL_ID, FROM_PEER, CONTROL_TO),
 };
 
-/* Flags of operation 37, which determine its shape. */
-enum { ALTACT_PRIORITY = 1, ALTACT_TOKEN = 2, ALTACT_ALIAS = 4, ALTACT_NAME = 8, ALTACT_EXIT = 16, ALTACT_KNOWN = 31 };
+/* Flags of operation 37, which determine its shape. 1 requests priority, and is ignored. */
+enum { ALTACT_TOKEN = 2, ALTACT_ALIAS = 4, ALTACT_NAME = 8, ALTACT_EXIT = 16, ALTACT_KNOWN = 31 };
 
 /* Whether every term that quick_check accepts is within the limits. */
 static bool control_quick_suffices(size_t len, const mesh_limits *limits)
@@ -290,7 +290,6 @@ static enum refusal control_read_altact(struct control_parser *in, uint32_t arit
                                                    : CONTROL_TO,
                                             flags & ALTACT_TOKEN ? CONTROL_ANY : CONTROL_END};
     c->kind = exit ? CONTROL_EXIT2 : alias ? CONTROL_SEND_ALIAS : name ? CONTROL_SEND_NAME : CONTROL_SEND;
-    c->priority = flags & ALTACT_PRIORITY;
     return control_read_elements(in, elements, arity - 1, c);
 }
 

@@ -55,7 +55,6 @@ static inline bool control_is_relation(enum control_kind kind)
 
 struct control {
     enum control_kind kind;
-    bool priority;     /* requested by operation 37; may be ignored */
     mesh_term from;    /* a pid; empty if unknown */
     mesh_term to;      /* a pid, an atom or a reference */
     mesh_term ref;     /* a reference */

@@ -329,7 +329,6 @@ static void altact_send_takes_its_kind_from_its_flags(void **state)
         assert_int_equal(why, cases[i].fits ? REFUSAL_NONE : REFUSAL_SHAPE);
         if (cases[i].fits) {
             assert_int_equal(c.kind, cases[i].kind);
-            assert_int_equal(c.priority, cases[i].flags & 1);
             assert_int_equal(mesh_match(c.message, "{:reason, 1}"), MESH_OK);
         }
         mesh_buf_fini(&b);
