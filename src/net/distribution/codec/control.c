@@ -184,7 +184,7 @@ static enum refusal control_read_mfa(mesh_reader *r, struct control *c)
     enum refusal refusal = control_read_name(r, &c->module);
     if (!refusal)
         refusal = control_read_name(r, &c->function);
-    return refusal ? refusal : control_read_small(r, 255, &c->arity);
+    return refusal ? refusal : control_read_small(r, UINT32_MAX, &c->arity);
 }
 
 static enum refusal control_read_token(mesh_reader *r, const mesh_limits *limits, struct control *c)

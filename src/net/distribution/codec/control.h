@@ -67,7 +67,7 @@ struct control {
     mesh_term leader;  /* a pid */
     mesh_bytes module; /* atom text, as is function */
     mesh_bytes function;
-    uint32_t arity;    /* at most 255 */
+    uint32_t arity;    /* the number of arguments, even if no function can have so many */
     mesh_term options; /* any term: a BEAM answers unknown options with badopt */
     uint32_t flags;
     mesh_term result;

@@ -107,7 +107,7 @@ static void any_change_is_refused_or_harmless(void **state)
 
 /* Appends what each letter stands for:
  *   P a pid of the peer   p a pid of ours   a an atom   e the atom without a name   r a reference   0 7 integers
- *   b a big integer   t a tuple   l a list   m {m, f, 2}   M {m, f, 256}   N {m, f}   x a byte that is no term */
+ *   b a big integer   t a tuple   l a list   m {m, f, 256}   M {m, f, -1}   N {m, f}   x a byte that is no term */
 static void put_letters(mesh_buf *b, const char *letters)
 {
     const mesh_pid peer = {5, 9, PEER}, self = {6, 8, SELF};
@@ -145,7 +145,7 @@ static void put_letters(mesh_buf *b, const char *letters)
         case 'M':
         case 'N':
             error = mesh_put_tuple(b, *letters == 'N' ? 2 : 3) || mesh_put_atom(b, mesh_str("m")) ||
-                    mesh_put_atom(b, mesh_str("f")) || (*letters != 'N' && mesh_put_int(b, *letters == 'm' ? 2 : 256));
+                    mesh_put_atom(b, mesh_str("f")) || (*letters != 'N' && mesh_put_int(b, *letters == 'm' ? 256 : -1));
             break;
         default:
             error = mesh_buf_append(b, "\1", 1);
