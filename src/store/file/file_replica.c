@@ -4,20 +4,44 @@
  * Between checkpoints, only the journal's -wal file changes, and only at its end. If the other files are unchanged
  * while that one is copied, the copies are what a crash would have left, and the usual recovery verifies them. */
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
-#include <sys/sendfile.h>
 #include <unistd.h>
 
+#include "base/util/alloc.h"
+#include "base/util/minmax.h"
 #include "store/file/directory.h"
 #include "store/file/file.h"
+#include "store/file/sqlite/sqlite.h"
 
-enum { FILE_REPLICA_PASSES = 16, FILE_REPLICA_ATTEMPTS = 3, FILE_REPLICA_CHUNK_BYTES = 1 << 30 };
+enum { FILE_REPLICA_PASSES = 16, FILE_REPLICA_ATTEMPTS = 3, FILE_REPLICA_CHUNK_BYTES = 1 << 18 };
 
 static const char *const file_replica_suffixes[] = {
     "", "-journal", "-wal", JOURNAL_SUFFIX, JOURNAL_SUFFIX "-journal", JOURNAL_SUFFIX "-wal"};
 enum { FILE_REPLICA_LAST = sizeof file_replica_suffixes / sizeof *file_replica_suffixes - 1 };
+
+/* Reads through SQLite's VFS, because closing a descriptor of our own would drop the locks of a store that this program
+ * has open. A file that shrinks or vanishes meanwhile is no error. Sets errno on failure. */
+static bool file_replica_read(const char *path, off_t size, FILE *out)
+{
+    sqlite3_vfs *plain = sql.vfs_find(NULL);
+    sqlite3_file *in = must_calloc(1, (size_t)plain->szOsFile);
+    uint8_t *chunk = must_calloc(1, FILE_REPLICA_CHUNK_BYTES);
+    int rc = plain->xOpen(plain, path, in, SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_READONLY, &(int){0});
+    for (off_t at = 0; rc == SQLITE_OK && at < size; at += FILE_REPLICA_CHUNK_BYTES) {
+        const size_t len = min_u64((uint64_t)(size - at), FILE_REPLICA_CHUNK_BYTES);
+        rc = in->pMethods->xRead(in, chunk, (int)len, at);
+        if (rc == SQLITE_OK && fwrite(chunk, len, 1, out) != 1)
+            rc = SQLITE_IOERR_WRITE;
+    }
+    const bool ok = rc == SQLITE_OK || rc == SQLITE_IOERR_SHORT_READ || (rc == SQLITE_CANTOPEN && errno == ENOENT);
+    if (in->pMethods != NULL)
+        in->pMethods->xClose(in);
+    free(chunk);
+    free(in);
+    return ok;
+}
 
 /* Copies one file unless it is still as in *copied. Returns 1 if it has changed, 0 if not, or -1 with errno. */
 static int file_replica_update(const char *path, const char *copy, size_t which, struct stat *copied)
@@ -33,15 +57,12 @@ static int file_replica_update(const char *path, const char *copy, size_t which,
         return 0;
     *copied = now;
     unlink(to);
-    const int in = open(from, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    if (in < 0)
+    char real[PATH_MAX + 1] = ""; /* SQLite follows no link, and needs two NULs */
+    if (realpath(from, real) == NULL)
         return errno == ENOENT ? 1 : -1;
-    const int out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    ssize_t sent = out < 0 ? -1 : 1;
-    while (sent > 0)
-        sent = sendfile(out, in, NULL, FILE_REPLICA_CHUNK_BYTES);
-    close(in);
-    return out < 0 || close(out) != 0 || sent < 0 ? -1 : 1;
+    FILE *out = fopen(to, "wxe");
+    const bool ok = out != NULL && (now.st_size == 0 || file_replica_read(real, now.st_size, out));
+    return out != NULL && fclose(out) == 0 && ok ? 1 : -1;
 }
 
 static int file_replica_copy(const char *path, const char *copy, store_reason *why)
@@ -63,6 +84,8 @@ static int file_replica_copy(const char *path, const char *copy, store_reason *w
 
 int file_replicate(const char *path, const char *copy, store_reason *why)
 {
+    if (sqlite_load(why) != MESH_OK)
+        return MESH_ESYSTEM;
     char journal[PATH_MAX + 32];
     snprintf(journal, sizeof journal, "%s" JOURNAL_SUFFIX, copy);
     for (int attempt = 1;; attempt++) { /* a commit that overtakes the copying looks like damage */

@@ -1,4 +1,5 @@
 /* Tests of the file store: recovery after kills, backups, invalid paths, deleted files and locking. */
+#include <fcntl.h>
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
@@ -664,6 +665,25 @@ static void a_store_cannot_be_opened_twice(void **state)
     store_close(store, LONG_MS);
 }
 
+/* Closing any descriptor of a file drops the program's POSIX locks on it. */
+static void reading_an_open_store_keeps_its_locks(void **state)
+{
+    (void)state;
+    struct store *store = open_file(), *copy = NULL;
+    assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
+    assert_int_equal(store_open_unchanged(folder_path("a.db"), &copy, &(mesh_reason){""}), MESH_OK);
+    store_close(copy, LONG_MS);
+    static const char *const names[] = {"a.db", "a.db.journal"};
+    for (int i = 0; i < 2; i++) {
+        struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+        const int fd = open(folder_path(names[i]), O_RDWR | O_CLOEXEC);
+        assert_int_equal(fcntl(fd, F_OFD_GETLK, &lock), 0);
+        assert_int_not_equal(lock.l_type, F_UNLCK);
+        close(fd);
+    }
+    store_close(store, LONG_MS);
+}
+
 static uint64_t usual_sweep_bytes;
 
 /* Each deleted range and generation stays in the table as a hole. */
@@ -828,6 +848,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_shortage_of_descriptors_loses_nothing, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_shortage_of_threads_loses_nothing, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_store_cannot_be_opened_twice, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(reading_an_open_store_keeps_its_locks, folder_make, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
