@@ -148,6 +148,9 @@ struct unmerged *file_new_unmerged(const struct file *f);
 /* Starts the merge thread if enough commits have accumulated. */
 void file_begin_merge(struct file *f);
 
+/* Like store_is_ending. The limits on memory and disk space then refuse no commit. */
+bool file_is_ending(const struct file *f);
+
 /* Back-pressure before a commit: waits while the merge is behind. MESH_ESYSTEM: the commit does not fit in time. */
 int file_throttle(struct file *f, store_reason *why);
 

@@ -250,6 +250,12 @@ int file_end_merge(struct file *f, store_reason *why)
 
 /* ---- Back-pressure ---- */
 
+bool file_is_ending(const struct file *f)
+{
+    const struct store *front = atomic_load_explicit(&f->database.front, memory_order_acquire);
+    return front != NULL && store_is_ending(front);
+}
+
 /* Returns the memory that commits may add before the running merge ends. Overwritten states add none, so the journal
  * has a limit of its own. file->lock must be held. */
 static size_t file_room(const struct file *f)
@@ -263,14 +269,16 @@ static size_t file_room(const struct file *f)
 }
 
 /* In the last sixteenth of the limit, a commit waits for the share of FILE_WAIT_MS that it takes of the remaining room.
- * The room then shrinks exponentially, and lasts for seconds. file->lock must be held. */
+ * The room then shrinks exponentially, and lasts for seconds. A stop cannot wait for the merge, so it may add a third
+ * of the limit in each FILE_WAIT_MS. file->lock must be held. */
 static uint64_t file_delay_ns(const struct file *f)
 {
     const size_t room = file_room(f);
     const uint64_t longest_ns = FILE_WAIT_MS * NS_PER_MS;
     if (room >= f->max_memory / 16)
         return 0;
-    return f->growth < room ? (uint64_t)((double)longest_ns * (double)f->growth / (double)room) : longest_ns;
+    const size_t allowed = file_is_ending(f) ? f->max_memory / 3 : room;
+    return f->growth < allowed ? (uint64_t)((double)longest_ns * (double)f->growth / (double)allowed) : longest_ns;
 }
 
 int file_throttle(struct file *f, store_reason *why)
@@ -279,7 +287,7 @@ int file_throttle(struct file *f, store_reason *why)
     const uint64_t began_ns = file_delay_ns(f) > 0 ? clock_now_ns() : 0;
     for (uint64_t delay_ns; (delay_ns = file_delay_ns(f)) > 0 && clock_now_ns() < began_ns + delay_ns;)
         wait_for_change(&f->changed, &f->lock, began_ns + delay_ns);
-    const bool full = file_room(f) == 0;
+    const bool full = file_room(f) == 0 && !file_is_ending(f);
     if (full && f->why.text[0] != '\0')
         *why = f->why;
     else if (full)

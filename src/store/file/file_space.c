@@ -3,7 +3,6 @@
  * A deletion needs space before it frees any: for its commit, and for the merge of all earlier commits. So a commit is
  * refused unless the disk has room for that merge and for a *reserve*. The reserve is only left free, and not
  * allocated: if other files take it, they are what the operator can delete. */
-#include <stdatomic.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -66,10 +65,9 @@ static bool file_adds_data(const struct store_save *save)
 /* The reserve is for deletions, and for a stop, which would otherwise lose its saves. */
 static bool file_may_use_reserve(const struct file *f, const struct store_save *batch)
 {
-    const struct store *front = atomic_load_explicit(&f->database.front, memory_order_acquire);
     while (batch != NULL && !file_adds_data(batch))
         batch = batch->next;
-    return batch == NULL || (front != NULL && store_is_ending(front));
+    return batch == NULL || file_is_ending(f);
 }
 
 int file_check_space(struct file *f, const struct store_save *batch, size_t len, store_reason *why)

@@ -287,6 +287,28 @@ static void the_journal_is_bounded_while_a_merge_hangs(void **state)
     store_close(store, LONG_MS);
 }
 
+static void a_stop_saves_while_a_merge_hangs(void **state)
+{
+    (void)state;
+    sqlite3 *other;
+    store_reason why;
+    file_idle_ms = LONG_MS;
+    struct store *store = open_store("a.db");
+    assert_int_equal(sqlite_open(folder_path("a.db"), SQLITE_OPEN_READWRITE, &other, &why), MESH_OK);
+    assert_int_equal(sqlite_run(other, "BEGIN IMMEDIATE"), SQLITE_OK);
+    assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
+    start_merge(store->context);
+    assert_int_equal(step_do(store, "a", 1, "two"), MESH_OK);
+    assert_int_equal(step_do(store, "a", 2, "three"), MESH_OK);
+    store_limit_memory(store, unmerged_bytes(store) / 2);
+    store_begin_stop(store, LONG_MS);
+    assert_int_equal(file_throttle(store->context, &why), MESH_OK);
+    assert_int_equal(step_do(store, "a", 3, "four"), MESH_OK);
+    store_end_stop(store);
+    sql.close(other);
+    store_close(store, LONG_MS);
+}
+
 /* ---- Listings. Their work is counted in comparisons of names. ---- */
 
 enum { FEW = 500, MANY = 10 * FEW, PAGE = 50, GROWTH_MAX = 20 /* n log n grows about 13 times, and n² 100 times */ };
@@ -510,6 +532,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_merge_begins_early_only_if_that_spares_commits_a_delay, set_up,
                                         folder_remove),
         cmocka_unit_test_setup_teardown(the_journal_is_bounded_while_a_merge_hangs, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_stop_saves_while_a_merge_hangs, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(listing_unmerged_ids_is_linear, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(listing_unmerged_reminders_is_linear, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(passivated_processes_use_no_memory, set_up, folder_remove),
