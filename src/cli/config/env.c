@@ -88,6 +88,10 @@ static const char *env_value_of(char *inside, mesh_reason *reason)
 {
     char *fallback = strstr(inside, ":-"), quote[QUOTE_SIZE];
     size_t n = 0;
+    if (strstr(inside, "${") != NULL) {
+        reason_fail(reason, "expected } before the next ${; variables cannot be nested");
+        return NULL;
+    }
     if (fallback != NULL)
         *fallback = '\0';
     while (isalnum((unsigned char)inside[n]) || inside[n] == '_')

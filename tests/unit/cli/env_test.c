@@ -112,6 +112,7 @@ static void expansion_errors_are_reported(void **state)
     static const char *const all[][2] = {
         {"a${MESH_COOKIE}", "${MESH_COOKIE} is not set in the environment"},
         {"${", "expected } after ${; write $${ for a literal ${"},
+        {"${MESH_COOKIE:-${MESH_NAME}}", "expected } before the next ${; variables cannot be nested"},
         {"${}", "expected a variable name in ${...}, got \"\"; write $${ for a literal ${"},
         {"${a b}", "expected a variable name in ${...}, got \"a b\"; write $${ for a literal ${"}};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
