@@ -222,7 +222,7 @@ static bool config_put_by(struct config_reader *r, enum setting which,
 
 static bool config_put(struct config_reader *r, enum setting which)
 {
-    return config_put_by(r, which, settings_put);
+    return config_put_by(r, which, items_put_one);
 }
 
 static bool config_read_list(struct config_reader *r, enum setting which)
@@ -329,27 +329,24 @@ static bool config_read_all_named(struct config_reader *r)
     return !r->failed;
 }
 
-/* Parses a list item: NAME, {name: NAME, OPTION: VALUE} or {NAME: {OPTION: VALUE}}. */
+/* Parses a list item: NAME,OPTION=VALUE as in the flag, {name: NAME, OPTION: VALUE} or {NAME: {OPTION: VALUE}}. */
 static bool config_read_capability(struct config_reader *r)
 {
     struct capability_setting c = {.name = NULL};
     const size_t line = config_line_of(r);
     char got[QUOTE_SIZE];
-    bool ok;
-    if (r->event.type == YAML_MAPPING_START_EVENT) {
-        ok = config_next(r);
-        if (ok && config_is_scalar(r) && config_option(r) == CONFIG_OPTIONS)
-            return config_read_named(r) && config_next(r) &&
-                   (r->event.type == YAML_MAPPING_END_EVENT ||
-                    config_fail_in(r, config_line_of(r),
-                                   "capabilities: expected a - before the next capability, got %s",
-                                   config_describe(r, got, sizeof got)));
-        ok = ok && config_read_options(r, &c);
-    } else if (config_is_scalar(r) && !config_is_null(r))
-        ok = config_put_option(r, &c, "name");
-    else
-        ok = config_unexpected(r, SETTING_CAPABILITIES, "a name, or a mapping with name, strategy, shards, weight");
-    return config_add_capability(r, &c, line, ok);
+    if (config_is_scalar(r) && !config_is_null(r))
+        return config_put(r, SETTING_CAPABILITIES);
+    if (r->event.type != YAML_MAPPING_START_EVENT)
+        return config_unexpected(r, SETTING_CAPABILITIES, "a name, or a mapping with name, strategy, shards, weight");
+    if (!config_next(r))
+        return false;
+    if (config_is_scalar(r) && config_option(r) == CONFIG_OPTIONS)
+        return config_read_named(r) && config_next(r) &&
+               (r->event.type == YAML_MAPPING_END_EVENT ||
+                config_fail_in(r, config_line_of(r), "capabilities: expected a - before the next capability, got %s",
+                               config_describe(r, got, sizeof got)));
+    return config_add_capability(r, &c, line, config_read_options(r, &c));
 }
 
 static bool config_read_capabilities(struct config_reader *r)

@@ -18,9 +18,7 @@ static bool flags_put(struct settings *s, enum setting which, struct args *args,
         return reason_fail(reason, "expected a value, %s", def->value);
     if (!more && !settings_begin(s, which, FROM_FLAG, 0, reason))
         return false;
-    if (def->kind == SETTING_KIND_CAPABILITIES)
-        return items_put_capability(s, value, strlen(value), reason);
-    return settings_put(s, which, value, strlen(value), reason);
+    return items_put_one(s, which, value, strlen(value), reason);
 }
 
 bool flags_parse(struct settings *s, enum setting which, struct args *args, const struct arg *arg, mesh_reason *reason)

@@ -35,7 +35,7 @@ static bool items_put_option(struct capability_setting *c, const char *text, siz
     return capability_put(c, key, text + value_at, len - value_at, reason);
 }
 
-bool items_put_capability(struct settings *s, const char *text, size_t len, mesh_reason *reason)
+static bool items_put_capability(struct settings *s, const char *text, size_t len, mesh_reason *reason)
 {
     struct capability_setting c = {.name = NULL};
     bool given[3] = {false};
@@ -50,6 +50,12 @@ bool items_put_capability(struct settings *s, const char *text, size_t len, mesh
         return settings_add_capability(s, &c, reason);
     free(c.name);
     return false;
+}
+
+bool items_put_one(struct settings *s, enum setting which, const char *text, size_t len, mesh_reason *reason)
+{
+    return which == SETTING_CAPABILITIES ? items_put_capability(s, text, len, reason)
+                                         : settings_put(s, which, text, len, reason);
 }
 
 /* Returns the length of the first item, including a capability's options. */
@@ -77,9 +83,7 @@ bool items_put_all(struct settings *s, enum setting which, const char *text, siz
         end = at + items_length(which, text + at, len - at);
         if (end == at)
             continue; /* consecutive separators */
-        if (!(setting_defs[which].kind == SETTING_KIND_CAPABILITIES
-                  ? items_put_capability(s, text + at, end - at, reason)
-                  : settings_put(s, which, text + at, end - at, reason)))
+        if (!items_put_one(s, which, text + at, end - at, reason))
             return false;
     }
     return true;

@@ -6,8 +6,8 @@
 
 #include "cli/config/settings.h"
 
-/* Parses and adds NAME[,OPTION=VALUE]... Requires settings_begin. On failure, returns false and sets `reason`. */
-bool items_put_capability(struct settings *s, const char *text, size_t len, mesh_reason *reason);
+/* Like settings_put, for a setting of any kind. A capability is NAME[,OPTION=VALUE]... */
+bool items_put_one(struct settings *s, enum setting which, const char *text, size_t len, mesh_reason *reason);
 
 /* Adds all items to a list setting of any kind. Requires settings_begin. Accepts the output of check-config: items
  * separated by spaces or commas, options after their capability ("game,weight=2 chat"), and "none" for no items.

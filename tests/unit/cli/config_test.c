@@ -372,6 +372,20 @@ static void a_variable_switches_a_strategy(void **state)
     settings_fini(&s);
 }
 
+static void a_listed_capability_has_the_options_of_the_flag(void **state)
+{
+    (void)state;
+    static const char text[] = "capabilities:\n - game,weight=2\n - name: a,b\n";
+    struct settings s;
+    mesh_reason reason;
+    assert_true(parse(&s, text, strlen(text), &reason));
+    assert_int_equal(s.capability_count, 2);
+    assert_string_equal(s.capabilities[0].name, "game");
+    assert_int_equal(s.capabilities[0].weight, 2);
+    assert_string_equal(s.capabilities[1].name, "a,b");
+    settings_fini(&s);
+}
+
 int main(void)
 {
     text_use_utf8();
@@ -386,6 +400,7 @@ int main(void)
         cmocka_unit_test(size_and_depth_are_bounded),
         cmocka_unit_test(unreadable_files_are_reported),
         cmocka_unit_test(a_variable_switches_a_strategy),
+        cmocka_unit_test(a_listed_capability_has_the_options_of_the_flag),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
