@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
@@ -21,16 +22,18 @@
 #include "cli/text/history.h"
 #include "cli/text/notice.h"
 #include "cli/text/screen.h"
+#include "cli/text/shutdown.h"
+#include "cli/text/signals.h"
 #include "cli/text/terminal.h"
 #include "cli/text/text.h"
 
-enum { SHOWN_BYTES = 4096 };
+enum { SHOWN_BYTES = 4096, CLI_SHELL_EXIT_SIGNAL = 128 /* plus its number, as in sh */ };
 
 static const char cli_shell_description[] =
     "Starts a node, reads Elixir expressions from stdin and prints their values. Supports literals,\n"
     "variables, one match per line, and the functions listed by \"help\". The demo modules Counter, Game and\n"
     "Chat are built in. A node with a name can join a cluster. With piped input, the exit code is 1 if any\n"
-    "expression failed.\n\n"
+    "expression failed. SIGTERM ends the input, and the node hands its processes over.\n\n"
     "On a terminal, Tab completes functions, modules, capabilities, nodes and variables. Ctrl-R searches the\n"
     "history, which is saved in $XDG_STATE_HOME/mesh/shell_history (default: ~/.local/state). Ctrl-C discards\n"
     "the line or interrupts a call, and Ctrl-D exits. Key bindings can be changed in ~/.editrc; see\n"
@@ -51,6 +54,7 @@ struct cli_shell {
     char text[SHELL_MAX_TEXT + 1];    /* the expression so far */
     size_t len;
     size_t prompt; /* width of the prompt */
+    FILE *input;   /* stdin without line editing; a shutdown signal ends it */
     char *read;    /* getline's buffer */
     size_t capacity;
 };
@@ -320,6 +324,12 @@ static void cli_shell_complete(void *context, const char *text, size_t len, stru
     out->at -= s->len;
 }
 
+static ssize_t cli_shell_read_input(void *context, char *bytes, size_t size)
+{
+    (void)context;
+    return signals_await_readable(STDIN_FILENO) ? read(STDIN_FILENO, bytes, size) : 0;
+}
+
 /* Reads a line with its newline. Returns its length, 0 if Ctrl-C discarded it, or -1 at the end of input. */
 static ssize_t cli_shell_next_line(struct cli_shell *s, const char **line)
 {
@@ -338,18 +348,18 @@ static ssize_t cli_shell_next_line(struct cli_shell *s, const char **line)
         fputs(prompt, stdout);
         fflush(stdout);
     }
-    const ssize_t n = getline(&s->read, &s->capacity, stdin);
+    const ssize_t n = getline(&s->read, &s->capacity, s->input);
     *line = s->read;
     return n;
 }
 
-/* Runs until `exit` or the end of input. */
+/* Runs until `exit`, the end of input or a shutdown signal. */
 static int cli_shell_loop(struct cli_shell *s)
 {
     const char *line;
     ssize_t n;
     bool end = false;
-    while (!end && (n = cli_shell_next_line(s, &line)) >= 0) {
+    while (!end && (n = cli_shell_next_line(s, &line)) >= 0 && shutdown_signal() == 0) {
         s->line++;
         if (n == 0) {
             s->len = 0;
@@ -359,9 +369,11 @@ static int cli_shell_loop(struct cli_shell *s)
             s->len = 0;
         }
     }
-    const int error = ferror(stdin) ? errno : 0;
+    const int error = ferror(s->input) ? errno : 0;
     if (s->interactive && !end)
         putchar('\n');
+    if (shutdown_signal() != 0 && !s->interactive)
+        return CLI_SHELL_EXIT_SIGNAL + shutdown_signal();
     if (s->len > 0 && !s->interactive) /* report an unfinished expression to scripts only */
         cli_shell_evaluate(s, true);
     if (error)
@@ -376,8 +388,6 @@ static void cli_shell_begin_editing(struct cli_shell *s)
 {
     mesh_reason reason;
     s->editor = editor_create(cli_shell_complete, s);
-    if (s->editor != NULL) /* the editor has set up the signal pipe */
-        s->session.run = interrupt_run;
     if (s->editor == NULL || !history_path(s->history, sizeof s->history)) {
         s->history[0] = '\0';
     } else if (!history_load(s->history, cli_shell_on_history_line, s->editor, &reason)) {
@@ -391,6 +401,8 @@ static int cli_shell_run_session(mesh_node *node, const struct resolved *r)
     struct cli_shell *s = must_calloc(1, sizeof *s);
     s->tree = must_calloc(1, sizeof *s->tree);
     shell_session_init(&s->session, node);
+    s->session.run = interrupt_run;
+    s->input = text_check_alloc(fopencookie(NULL, "r", (cookie_io_functions_t){.read = cli_shell_read_input}));
     s->cookie = r->cookie;
     s->old_cookie = r->old_cookie;
     s->named = r->node[0] != '\0';
@@ -404,6 +416,7 @@ static int cli_shell_run_session(mesh_node *node, const struct resolved *r)
     editor_destroy(s->editor);
     shell_session_fini(&s->session);
     completer_fini(&s->completer);
+    fclose(s->input);
     free(s->read);
     free(s->tree);
     free(s);
@@ -444,6 +457,8 @@ static int cli_shell_serve(mesh_node *node, const struct resolved *r)
         if (others > 0)
             mesh_wait_for(node, others + 1, MESH_NEVER);
     }
+    if (code == EXIT_DONE && !signals_begin()) /* before the node can hold shards */
+        code = cli_shell_fail("cannot handle signals", strerror(errno));
     if (code == EXIT_DONE && serves)
         code = start_capabilities(node, s, &command_shell);
     return code == EXIT_DONE ? cli_shell_run_session(node, r) : code;

@@ -2,8 +2,6 @@
  * for the result or a signal. The last of the two frees the shared state. Stopping the node ends abandoned tasks. */
 #include "cli/commands/shell_interrupt.h"
 
-#include <poll.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -52,30 +50,10 @@ static int interrupt_run_task(mesh_node *node, void *arg)
     const int error = mesh_blocking(node, interrupt_work, a);
     if (error)
         a->error = error;
-    atomic_store_explicit(&a->complete, true, memory_order_release); /* pairs with the load in interrupt_await_done */
+    atomic_store_explicit(&a->complete, true, memory_order_release); /* pairs with the load in interrupt_run */
     eventfd_write(a->done, 1);
     interrupt_release(a);
     return MESH_OK;
-}
-
-/* Returns false if a signal interrupted the wait. */
-static bool interrupt_await_done(const struct interrupt_call *a)
-{
-    struct pollfd fds[2] = {{.fd = a->done, .events = POLLIN}, {.fd = signals_fd(), .events = POLLIN}};
-    bool resized = false;
-    int number = 0;
-    while (fds[0].revents == 0 && number == 0) {
-        if (poll(fds, 2, -1) < 0)
-            continue; /* EINTR */
-        number = signals_next();
-        resized |= number == SIGWINCH;
-        number = number == SIGWINCH ? 0 : number;
-    }
-    if (resized) /* raise them again for the editor */
-        raise(SIGWINCH);
-    if (number != 0 && number != SIGINT)
-        raise(number);
-    return atomic_load_explicit(&a->complete, memory_order_acquire);
 }
 
 static struct interrupt_call *interrupt_create(const struct shell_function *f, mesh_node *node, const mesh_buf *given)
@@ -107,7 +85,8 @@ int interrupt_run(const struct shell_function *f, mesh_node *node, const mesh_bu
         interrupt_destroy(a);
         return error;
     }
-    if (interrupt_await_done(a)) {
+    (void)signals_await_readable(a->done);
+    if (atomic_load_explicit(&a->complete, memory_order_acquire)) {
         mesh_buf_clear(out);
         *call_error = a->call_error;
         error = a->error ? a->error : mesh_buf_append(out, a->value.data, a->value.len);

@@ -5,7 +5,7 @@
 #include "cli/shell/functions.h"
 
 /* Like shell_function_run, but returns MESH_ETIMEOUT immediately on Ctrl-C or a termination signal. The function keeps
- * running and its result is discarded. Requires signals_begin; signals other than SIGINT remain readable. */
+ * running and its result is discarded. Requires signals_begin. */
 int interrupt_run(const struct shell_function *f, mesh_node *node, const mesh_buf *given, mesh_buf *out,
                   struct shell_call_error *call_error);
 

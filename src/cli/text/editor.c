@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "cli/text/screen.h"
+#include "cli/text/shutdown.h"
 #include "cli/text/signals.h"
 #include "cli/text/terminal.h"
 #include "cli/text/text.h"
@@ -79,7 +80,7 @@ static void editor_redraw(EditLine *line)
 static int editor_handle_signals(EditLine *line)
 {
     for (int number; (number = signals_next()) != 0;) {
-        if (number == SIGINT)
+        if (number == SIGINT && shutdown_signal() == 0)
             return EDITOR_CTRL_C;
         if (number != SIGWINCH)
             return 0;
@@ -247,10 +248,9 @@ struct editor *editor_create(editor_complete_fn complete_fn, void *context)
         return NULL;
     struct editor *e = calloc(1, sizeof *e);
     HistEvent event;
-    if (e == NULL || !signals_begin()) {
-        free(e);
+    if (e == NULL)
         return NULL;
-    }
+    signals_set_interactive(true);
     e->complete = complete_fn;
     e->context = context;
     e->line = el_init("mesh", stdin, stdout, stderr);
@@ -280,7 +280,7 @@ void editor_destroy(struct editor *e)
         el_end(e->line);
     if (e->history != NULL)
         history_end(e->history);
-    signals_end();
+    signals_set_interactive(false);
     free(e);
 }
 

@@ -1,6 +1,6 @@
 /* Line editor for the shell, based on libedit: Emacs keys or ~/.editrc, history, Ctrl-R search and Tab completion.
  *
- * Only one editor may exist at a time, used by one thread. It owns the signal pipe of signals.h. */
+ * Only one editor may exist at a time, used by one thread. It requires signals_begin. */
 #ifndef CLI_TEXT_EDITOR_H
 #define CLI_TEXT_EDITOR_H
 

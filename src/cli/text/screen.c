@@ -41,7 +41,6 @@ void screen_end(void)
     fputs(SCREEN_TEXT_LEAVE, stdout);
     fflush(stdout);
     (void)tcsetattr(STDIN_FILENO, TCSANOW, &screen_saved_termios);
-    signals_end();
 }
 
 void screen_size(size_t *width, size_t *height)

@@ -1,7 +1,8 @@
-/* Shutdown signals, received synchronously with sigtimedwait. */
+/* Shutdown signals, received with sigtimedwait or by a handler. */
 #include "cli/text/shutdown.h"
 
 #include <signal.h>
+#include <stdatomic.h>
 #include <stddef.h>
 #include <time.h>
 
@@ -12,9 +13,26 @@ enum { SHUTDOWN_DUPLICATE_MS = 1000 };
 
 static const int shutdown_signals[] = {SIGTERM, SIGINT, SIGHUP};
 
-/* The first signal and its time; written before the handler is installed. */
-static int shutdown_first;
-static uint64_t shutdown_first_ms;
+/* The first signal and its time. Handlers on any thread write them, the time first; sequentially consistent, so that
+ * whoever sees the signal also sees its time. */
+static _Atomic int shutdown_first;
+static _Atomic uint64_t shutdown_first_ms;
+
+void shutdown_request(int number)
+{
+    if (shutdown_first == 0) {
+        shutdown_first_ms = os_now_ms();
+        shutdown_first = number;
+    } else if (os_now_ms() >= shutdown_first_ms + SHUTDOWN_DUPLICATE_MS) {
+        signal(number, SIG_DFL);
+        raise(number); /* delivered when the handler returns */
+    }
+}
+
+int shutdown_signal(void)
+{
+    return shutdown_first;
+}
 
 static void shutdown_signal_set(sigset_t *set)
 {
@@ -39,11 +57,9 @@ bool shutdown_await(uint32_t timeout_ms)
     sigset_t set;
     shutdown_signal_set(&set);
     const int number = sigtimedwait(&set, NULL, &timeout);
-    if (number <= 0)
-        return false;
-    shutdown_first = number;
-    shutdown_first_ms = os_now_ms();
-    return true;
+    if (number > 0)
+        shutdown_request(number);
+    return number > 0;
 }
 
 void shutdown_log_begin(void)
@@ -61,21 +77,18 @@ void shutdown_log_end(int exit_code)
                   log_number("exit_code", exit_code));
 }
 
-static void shutdown_on_repeat(int number)
+void shutdown_handle_signals(void (*handler)(int))
 {
-    if (os_now_ms() - shutdown_first_ms < SHUTDOWN_DUPLICATE_MS)
-        return;
-    signal(number, SIG_DFL);
-    raise(number); /* delivered when this handler returns */
-}
-
-void shutdown_unblock_signals(void)
-{
-    const struct sigaction again = {.sa_handler = shutdown_on_repeat, .sa_flags = SA_RESTART};
+    const struct sigaction action = {.sa_handler = handler, .sa_flags = SA_RESTART};
     sigset_t set;
     shutdown_signal_set(&set);
     for (size_t i = 0; i < sizeof shutdown_signals / sizeof *shutdown_signals; i++)
         if (sigismember(&set, shutdown_signals[i]))
-            sigaction(shutdown_signals[i], &again, NULL);
+            sigaction(shutdown_signals[i], &action, NULL);
     pthread_sigmask(SIG_UNBLOCK, &set, NULL);
+}
+
+void shutdown_unblock_signals(void)
+{
+    shutdown_handle_signals(shutdown_request);
 }

@@ -18,7 +18,14 @@ bool shutdown_await(uint32_t timeout_ms);
 void shutdown_log_begin(void);
 void shutdown_log_end(int exit_code);
 
-/* Unblocks the signals. The next one kills the program, unless it duplicates the one that shutdown_await received. */
+/* Records the first signal, or kills the program at a later one. For signal handlers. */
+void shutdown_request(int number);
+
+/* Returns the first signal, or 0. */
+int shutdown_signal(void);
+
+/* Unblock the signals and install a handler: the given one, or shutdown_request. */
+void shutdown_handle_signals(void (*handler)(int));
 void shutdown_unblock_signals(void);
 
 #endif

@@ -3,57 +3,71 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <unistd.h>
 
-enum { CLI_SIGNALS_COUNT = 4 };
+#include "cli/text/shutdown.h"
 
-static const int cli_signals_handled[CLI_SIGNALS_COUNT] = {SIGINT, SIGTERM, SIGHUP, SIGWINCH};
+static int cli_signals_pipe[2];
 
-static struct {
-    struct sigaction before[CLI_SIGNALS_COUNT];
-    int pipe[2];
-} signals_state;
-
-static void cli_signals_handler(int number)
+static void cli_signals_write(int number)
 {
     int saved_errno = errno;
     const unsigned char byte = (unsigned char)number;
-    ssize_t written = write(signals_state.pipe[1], &byte, 1); /* if the pipe is full, the reader wakes anyway */
+    ssize_t written = write(cli_signals_pipe[1], &byte, 1); /* if the pipe is full, the reader wakes anyway */
     (void)written;
     errno = saved_errno;
 }
 
+static void cli_signals_on_shutdown(int number)
+{
+    shutdown_request(number);
+    cli_signals_write(number);
+}
+
+static void cli_signals_install(int number, void (*handler)(int))
+{
+    const struct sigaction action = {.sa_handler = handler, .sa_flags = SA_RESTART};
+    (void)sigaction(number, &action, NULL);
+}
+
 bool signals_begin(void)
 {
-    struct sigaction action = {.sa_handler = cli_signals_handler, .sa_flags = SA_RESTART};
-    if (pipe(signals_state.pipe) != 0)
+    if (pipe2(cli_signals_pipe, O_NONBLOCK | O_CLOEXEC) != 0)
         return false;
-    for (int i = 0; i < 2; i++) {
-        (void)fcntl(signals_state.pipe[i], F_SETFL, O_NONBLOCK);
-        (void)fcntl(signals_state.pipe[i], F_SETFD, FD_CLOEXEC);
-    }
-    sigemptyset(&action.sa_mask);
-    for (size_t i = 0; i < CLI_SIGNALS_COUNT; i++)
-        (void)sigaction(cli_signals_handled[i], &action, &signals_state.before[i]);
+    shutdown_handle_signals(cli_signals_on_shutdown);
+    cli_signals_install(SIGWINCH, cli_signals_write);
     return true;
 }
 
-void signals_end(void)
+void signals_set_interactive(bool interactive)
 {
-    for (size_t i = 0; i < CLI_SIGNALS_COUNT; i++)
-        (void)sigaction(cli_signals_handled[i], &signals_state.before[i], NULL);
-    close(signals_state.pipe[0]);
-    close(signals_state.pipe[1]);
+    cli_signals_install(SIGINT, interactive ? cli_signals_write : cli_signals_on_shutdown);
 }
 
 int signals_fd(void)
 {
-    return signals_state.pipe[0];
+    return cli_signals_pipe[0];
 }
 
 int signals_next(void)
 {
     unsigned char byte;
-    return read(signals_state.pipe[0], &byte, 1) == 1 ? byte : 0;
+    return read(cli_signals_pipe[0], &byte, 1) == 1 ? byte : shutdown_signal();
+}
+
+bool signals_await_readable(int fd)
+{
+    struct pollfd fds[2] = {{.fd = fd, .events = POLLIN}, {.fd = signals_fd(), .events = POLLIN}};
+    bool resized = false;
+    int number;
+    while ((number = signals_next()) == SIGWINCH || (number == 0 && fds[0].revents == 0)) {
+        resized |= number == SIGWINCH;
+        if (number == 0)
+            (void)poll(fds, 2, -1); /* repeated after EINTR */
+    }
+    if (resized)
+        cli_signals_write(SIGWINCH);
+    return number == 0;
 }

@@ -152,4 +152,26 @@ run 0 "$program" shell --config "$dir/bank.yml" --store "$dir/own.db" <"$dir/in"
 has bank
 run 1 "$program" shell --config "$dir/bank.yml" --capability bank <"$dir/in"
 run 1 "$program" shell --module "$dir/account.so" <"$dir/in"
+
+# A shutdown signal stops the node like the end of input, so its snapshots are saved. The unfinished line is dropped.
+increment='Mesh.call(%Mesh.Request{module: Counter, id: "x", payload: %{action: :increment}, capability: :c})'
+mkfifo "$dir/pipe"
+count=0
+for signal in 15 2; do
+    count=$((count + 1))
+    : >"$dir/session"
+    nohup "$program" shell --capability c --store "$dir/counter.db" <"$dir/pipe" >"$dir/session" 2>&1 &
+    shell=$!
+    exec 3>"$dir/pipe"
+    echo "$increment" >&3
+    await grep -q PID "$dir/session"
+    kill -HUP "$shell"
+    printf ':alive\n%s' "$increment" >&3
+    await grep -q alive "$dir/session"
+    kill "-$signal" "$shell"
+    run $((128 + signal)) wait "$shell"
+    exec 3>&-
+    echo "$increment" | sed s/increment/get/ | run 0 "$program" shell --capability c --store "$dir/counter.db"
+    has "\{:ok, $count\}"
+done
 echo "shell: passed"
