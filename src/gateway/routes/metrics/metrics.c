@@ -11,6 +11,7 @@
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/util/defs/stat_defs.h"
+#include "base/util/utf8.h"
 
 #define METRICS_COUNT(array) (sizeof(array) / sizeof(array)[0])
 
@@ -138,15 +139,21 @@ static size_t metrics_capability_count(const struct metrics *n)
 
 /* ---- Prometheus ---- */
 
+/* An invalid byte becomes the text \xHH, because Prometheus would reject the whole response. */
 static void metrics_put_label(FILE *to, const char *text)
 {
-    for (; *text != '\0'; text++)
-        if (*text == '\n')
+    for (const char *end = text + strlen(text); text < end;) {
+        const size_t len = utf8_read((const uint8_t *)text, (size_t)(end - text), &(uint32_t){0});
+        if (len == 0)
+            fprintf(to, "\\\\x%02X", (unsigned)(uint8_t)*text);
+        else if (*text == '\n')
             fputs("\\n", to);
         else if (*text == '"' || *text == '\\')
             fprintf(to, "\\%c", *text);
         else
-            fputc(*text, to);
+            fwrite(text, 1, len, to);
+        text += len > 0 ? len : 1;
+    }
 }
 
 void metrics_put_head(FILE *to, const char *metric, const char *help, const char *type)

@@ -760,6 +760,17 @@ static void metrics_are_prometheus(void **state)
     end(w);
 }
 
+/* Prometheus rejects a whole scrape for one invalid label, and the path of a module file may have any bytes. */
+static void labels_of_metrics_are_utf8(void **state)
+{
+    (void)state;
+    char text[64] = "";
+    FILE *to = fmemopen(text, sizeof text, "w");
+    metrics_put_sample(to, "m", METRICS_LABELS("file", "\xe9/\u00e9\""), 1);
+    fclose(to);
+    assert_string_equal(text, "mesh_m{file=\"\\\\xE9/\u00e9\\\"\"} 1\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -788,6 +799,7 @@ int main(void)
         cmocka_unit_test(a_port_is_reusable_at_once),
         cmocka_unit_test(metrics_are_prometheus),
         cmocka_unit_test(metrics_by_module_are_bounded),
+        cmocka_unit_test(labels_of_metrics_are_utf8),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
