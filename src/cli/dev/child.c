@@ -155,14 +155,14 @@ int dev_child_await(pid_t child, uint32_t timeout_ms)
     int status;
     while (!dev_child_has_ended(child, &status)) {
         if (!dev_pause(DEV_CHILD_POLL_MS) || os_now_ms() >= end_ms) {
-            dev_child_stop(child, DEV_CHILD_GRACE_MS);
+            (void)dev_child_stop(child, DEV_CHILD_GRACE_MS);
             return -1;
         }
     }
     return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
-void dev_child_stop(pid_t child, uint32_t grace_ms)
+bool dev_child_stop(pid_t child, uint32_t grace_ms)
 {
     const uint64_t end_ms = os_now_ms() + grace_ms;
     int status;
@@ -170,8 +170,9 @@ void dev_child_stop(pid_t child, uint32_t grace_ms)
     while (!dev_child_has_ended(child, &status)) {
         if (os_now_ms() >= end_ms) {
             (void)dev_child_collect(child);
-            return;
+            return false;
         }
         (void)dev_pause(DEV_CHILD_POLL_MS);
     }
+    return true;
 }

@@ -44,7 +44,7 @@ bool dev_child_has_ended(pid_t child, int *status);
  * or `mesh dev` was told to stop. */
 int dev_child_await(pid_t child, uint32_t timeout_ms);
 
-/* Sends SIGTERM to the child's group, and SIGKILL after grace_ms. Returns when the child has ended. */
-void dev_child_stop(pid_t child, uint32_t grace_ms);
+/* Sends SIGTERM to the child's group, and SIGKILL after grace_ms. Waits for its end; returns false after SIGKILL. */
+bool dev_child_stop(pid_t child, uint32_t grace_ms);
 
 #endif

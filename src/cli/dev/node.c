@@ -331,7 +331,7 @@ bool dev_node_can_load(const struct dev_node *n, const struct dev_words *modules
         dev_node_exec_trial(n, modules);
     const bool ready = child > 0 && dev_node_await_ready(&child, "the trial of the build", notify, DEV_NODE_TRIAL_MS);
     if (child > 0)
-        dev_child_stop(child, 0);
+        (void)dev_child_stop(child, 0);
     return ready;
 }
 
@@ -365,7 +365,9 @@ bool dev_node_check(struct dev_node *n)
 
 void dev_node_stop(struct dev_node *n)
 {
-    if (n->pid != 0)
-        dev_child_stop(n->pid, settings_u32(&n->resolved->settings, SETTING_DRAIN_MS) + DEV_NODE_STOP_MS);
+    const uint32_t grace_ms = settings_u32(&n->resolved->settings, SETTING_DRAIN_MS) + DEV_NODE_STOP_MS;
+    if (n->pid != 0 && !dev_child_stop(n->pid, grace_ms))
+        dev_say("killed the node after %u s, so its queued messages and unsaved states are lost; raise --drain-ms",
+                (unsigned)(grace_ms / 1000));
     n->pid = 0;
 }

@@ -449,6 +449,15 @@ def shows_differences_at_its_start() -> None:
     dev.stop(signal.SIGTERM)
 
 
+def reports_a_node_that_it_kills() -> None:
+    dev = Dev()
+    dev.expect("^mesh dev: ready")
+    for child in set(map(int, other_processes_here())) - {dev.process.pid}:
+        os.kill(child, signal.SIGSTOP)
+    dev.stop(signal.SIGTERM)
+    dev.expect("^mesh dev: killed the node")
+
+
 def runs_a_cmake_project() -> None:
     Path("Makefile").unlink()
     Path("CMakeLists.txt").write_text(CMAKE_PROJECT)
@@ -483,6 +492,7 @@ with tempfile.TemporaryDirectory(suffix=" with spaces") as folder, tempfile.Temp
         if sys.argv[3:] == ["cmake"]:
             runs_a_cmake_project()
             shows_differences_at_its_start()
+            reports_a_node_that_it_kills()
         else:
             refuses_bad_input()
             runs_the_loop()
