@@ -1,9 +1,11 @@
 /* Entry point of the `mesh` program: looks up the subcommand and passes it the remaining arguments. */
+#include <fcntl.h>
 #include <mesh/version.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/commands/invocation.h"
 #include "cli/text/init.h"
@@ -86,8 +88,17 @@ static const struct command *main_find(const char *word)
     return NULL;
 }
 
+/* Occupies closed standard descriptors, which sockets and files would otherwise get. Writes to them still fail. */
+static void main_reserve_descriptors(void)
+{
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+        if (fcntl(fd, F_GETFD) < 0)
+            (void)open("/dev/null", O_RDONLY);
+}
+
 int main(int argc, char **argv)
 {
+    main_reserve_descriptors();
     if (!init_leave_pid_1()) {
         perror("mesh: cannot start the command as a child of PID 1");
         return EXIT_FAILED;

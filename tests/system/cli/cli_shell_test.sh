@@ -153,6 +153,11 @@ has bank
 run 1 "$program" shell --config "$dir/bank.yml" --capability bank <"$dir/in"
 run 1 "$program" shell --module "$dir/account.so" <"$dir/in"
 
+# The node does not take the number of a closed standard descriptor.
+echo :ok | "$program" shell >"$dir/out" 2>&- || fail "exit code $? without standard error"
+has_line :ok
+run 0 "$program" shell <&-
+
 # A shutdown signal stops the node like the end of input, so its snapshots are saved. The unfinished line is dropped.
 increment='Mesh.call(%Mesh.Request{module: Counter, id: "x", payload: %{action: :increment}, capability: :c})'
 mkfifo "$dir/pipe"
