@@ -92,8 +92,7 @@ enum { TOOL_RELATIONS_MS = 200 };
  * that does not reply in time shows no relations. */
 static void tool_read_relations(const struct tool_call *q, const struct process_scan_entry *p, mesh_buf *relations)
 {
-    static const uint8_t name[] = {119, 10, 'm', 'e', 's', 'h', '_', 'b', 'o', 'n', 'd', 's'};
-    const mesh_term request = {name, sizeof name, MESH_TERM_SOUND};
+    const mesh_term request = mesh_constant(":mesh_bonds");
     if (relations->len == 0 &&
         live_send_query(&q->node->runtime, p->number, request, TOOL_RELATIONS_MS, relations) != MESH_OK)
         (void)mesh_put_nil(relations); /* fits the buffer's inline storage */
