@@ -231,17 +231,8 @@ static int cli_run_stop(mesh_node *node, const struct resolved *r, mesh_gateway 
     int rc = mesh_node_finish_stop(node, &unsaved);
     if (mesh_gateway_stop(gateway) != MESH_OK && rc == MESH_OK)
         rc = MESH_ESTUCK;
-    if (rc != MESH_OK) {
-        /* exit would run the destructors of libraries under the code that is stuck, and might wait for it. */
-        code = start_fail(&command_run, "cannot stop the node", mesh_strerror(rc));
-        shutdown_log_end(code);
-        fflush(stdout);
-        _exit(code);
-    }
-    char text[96];
-    snprintf(text, sizeof text, "changes and messages that are lost: %" PRIu64 "; the log names them", unsaved);
-    if (unsaved > 0)
-        return start_fail(&command_run, "stopped without saving", text);
+    if (start_report_stop(&command_run, rc, unsaved) != EXIT_DONE)
+        return EXIT_FAILED;
     if (unanswered > 0)
         return start_fail(&command_run, "stopped without replying", "HTTP calls were pending at the deadline");
     return code;

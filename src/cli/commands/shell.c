@@ -504,10 +504,8 @@ static int cli_shell_run(struct invocation *in)
     code = cli_shell_serve(node, r);
     uint64_t lost = 0;
     rc = mesh_node_finish_stop(node, &lost);
-    if (rc != MESH_OK)
-        code = cli_shell_fail("cannot stop the node", mesh_strerror(rc));
-    else if (lost > 0)
-        code = cli_shell_fail("stopped without saving", "changes or messages are lost; the log names them");
+    if (start_report_stop(&command_shell, rc, lost) != EXIT_DONE)
+        code = EXIT_FAILED;
     return start_close_store(store, &command_shell, code);
 }
 

@@ -2,6 +2,7 @@
 #include "cli/commands/start.h"
 
 #include <dirent.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -16,6 +17,7 @@
 #include "cli/config/outside.h"
 #include "cli/shell/functions.h"
 #include "cli/text/notice.h"
+#include "cli/text/shutdown.h"
 #include "node/api/epmd_daemon.h"
 
 int start_fail(const struct command *command, const char *what, const char *why)
@@ -55,6 +57,19 @@ int start_store(const struct resolved *r, const struct command *command, mesh_st
     return where == NULL || mesh_store_open(where, store, &reason) == MESH_OK
                ? EXIT_DONE
                : start_fail(command, "--store", reason.text);
+}
+
+int start_report_stop(const struct command *command, int rc, uint64_t unsaved)
+{
+    char text[96];
+    if (rc != MESH_OK) {
+        /* exit would run the destructors of libraries under the code that is stuck, and might wait for it. */
+        shutdown_log_end(start_fail(command, "cannot stop the node", mesh_strerror(rc)));
+        fflush(stdout);
+        _exit(EXIT_FAILED);
+    }
+    snprintf(text, sizeof text, "changes and messages that are lost: %" PRIu64 "; the log names them", unsaved);
+    return unsaved > 0 ? start_fail(command, "stopped without saving", text) : EXIT_DONE;
 }
 
 int start_close_store(mesh_store *store, const struct command *command, int code)

@@ -22,6 +22,9 @@ int start_fail(const struct command *command, const char *what, const char *why)
 /* Opens the configured store. *store is NULL if none is configured. */
 int start_store(const struct resolved *r, const struct command *command, mesh_store **store);
 
+/* Turns the results of mesh_node_finish_stop into an exit code. Ends the program if rc is an error. */
+int start_report_stop(const struct command *command, int rc, uint64_t unsaved);
+
 /* Closes the store after the node has stopped. Returns `code`, or EXIT_FAILED if only the close failed. */
 int start_close_store(mesh_store *store, const struct command *command, int code);
 

@@ -147,3 +147,14 @@ has_line '{"status":"alive"}'
 touch "$dir/short"
 kill -TERM "$node"
 end_call short '^":done"$'
+
+# A shell runs no destructors under a handler that is stuck.
+mkfifo "$dir/stuck.x" "$dir/script"
+"$program" shell --module "$module" --capability hall --drain-ms 100 --log-level warn <"$dir/script" 2>"$dir/stuck.err" &
+shell=$!
+exec 3>"$dir/script"
+echo "Mesh.call(%Mesh.Request{module: Slow, id: \"x\", payload: \"$dir/stuck\", capability: :hall})" >&3
+await grep -q 'handler is stuck' "$dir/stuck.err"
+kill -TERM "$shell"
+run 1 wait "$shell"
+grep -q 'cannot stop the node' "$dir/stuck.err" || fail "$(cat "$dir/stuck.err")"

@@ -1,7 +1,9 @@
 /* A shared object with a module whose replies are deferred until a file exists, so that a test decides when.
  *
- * The message is the path of that file. The process creates PATH.ID when the call has arrived. */
+ * The message is the path of that file. The process creates PATH.ID when the call has arrived. If that is a
+ * FIFO, the handler is stuck. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include <mesh.h>
@@ -10,6 +12,14 @@ struct slow {
     mesh_from caller;
     char path[512];
 };
+
+static _Atomic int slow_opening;
+
+__attribute__((destructor)) static void slow_unload(void)
+{
+    if (slow_opening > 0)
+        abort();
+}
 
 static int slow_look(mesh_process *self, void *state, mesh_term message)
 {
@@ -32,7 +42,9 @@ static int slow_call(mesh_process *self, void *state, mesh_from from, mesh_term 
     slow->caller = from;
     snprintf(slow->path, sizeof slow->path, "%.*s", (int)path.len, (const char *)path.data);
     snprintf(arrived, sizeof arrived, "%s.%.*s", slow->path, (int)id.len, (const char *)id.data);
+    slow_opening++;
     FILE *file = fopen(arrived, "we");
+    slow_opening--;
     return file != NULL && fclose(file) == 0 ? slow_look(self, state, message) : MESH_ESYSTEM;
 }
 
