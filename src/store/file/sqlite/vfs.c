@@ -11,9 +11,11 @@
 #include "base/util/load.h"
 #include "base/util/minmax.h"
 #include "base/util/siphash.h"
+#include "store/file/rescue/btree.h"
 #include "store/file/sqlite/sqlite.h"
 
 enum { VFS_HEADER_BYTES = 100 }; /* of a database, at the start of its first page */
+enum { VFS_SECTOR_BYTES = 512 };
 
 struct vfs_file {
     sqlite3_file base;  /* must be first */
@@ -47,11 +49,28 @@ static uint64_t vfs_sum(const uint8_t *page, sqlite3_int64 offset)
     return sum != 0 ? sum : 1;
 }
 
+/* Whether the last sector of a page was zeroed, which erases records together with the checksum. SQLite would skip
+ * them without an error. No intact record begins in a sector of zeros, and only one with a rowid can end there. */
+static bool vfs_has_erased_records(const uint8_t *bytes)
+{
+    static const uint8_t zeros[VFS_SECTOR_BYTES] = {0};
+    const uint8_t *sector = bytes + VFS_PAGE_BYTES - sizeof zeros;
+    struct btree_page page;
+    struct btree_cell cell;
+    if (memcmp(sector, zeros, sizeof zeros) != 0 || !btree_read_page(bytes, &page) || (!page.is_leaf && !page.is_index))
+        return false; /* a pointer map can look like the interior page of a table */
+    for (uint32_t i = 0; i < page.cell_count; i++)
+        if (btree_read_cell(&page, i, &cell) &&
+            (const uint8_t *)cell.local.data + (page.is_index ? cell.local.len : 0) > sector)
+            return true;
+    return false;
+}
+
 enum vfs_page vfs_verify_page(const uint8_t page[VFS_PAGE_BYTES], int64_t offset)
 {
     const uint64_t stored = load_le64(page + VFS_PAGE_BYTES - VFS_SUM_BYTES);
     if (stored == 0)
-        return VFS_PAGE_UNCHECKED;
+        return vfs_has_erased_records(page) ? VFS_PAGE_DAMAGED : VFS_PAGE_UNCHECKED;
     const uint64_t sum = vfs_sum(page, offset);
     return stored == sum ? VFS_PAGE_INTACT : stored == ~sum ? VFS_PAGE_UNFINISHED : VFS_PAGE_DAMAGED;
 }

@@ -16,7 +16,7 @@
 #include "support/store/folder.h"
 #include "support/store/steps.h"
 
-enum { LONG_MS = 60000, IDS = 60, SAVES = 300 };
+enum { LONG_MS = 60000, IDS = 60, SAVES = 300, SECTOR = 512 };
 
 static const char *const files[] = {"a.db", "a.db-wal", "a.db.journal", "a.db.journal-wal"};
 
@@ -493,6 +493,49 @@ static void a_backup_names_the_damaged_store(void **state)
     assert_non_null(strstr(why.text, "/a.db: the file is damaged"));
 }
 
+static void zero_sector(const char *name, long offset)
+{
+    FILE *file = fopen(folder_path(name), "r+b");
+    assert_non_null(file);
+    assert_int_equal(fseek(file, offset, SEEK_SET), 0);
+    assert_int_equal(fwrite((char[SECTOR]){0}, SECTOR, 1, file), 1);
+    assert_int_equal(fclose(file), 0);
+}
+
+/* The last sector of a page has its checksum, so the page looks as if another program had written it. */
+static void a_zeroed_sector_hides_no_state(void **state)
+{
+    (void)state;
+    int unread = 0;
+    make_store(SAVES);
+    for (long end = (long)size_of(folder_path("a.db")); end > 0; end -= VFS_PAGE_BYTES) {
+        struct store *store;
+        bring_back();
+        zero_sector("a.db", end - SECTOR);
+        if (try_open(&store) != MESH_OK)
+            continue;
+        unread += look_at_all(store);
+        store_close(store, 0);
+    }
+    assert_true(unread > 0);
+}
+
+static void intact_pages_may_lack_checksums_and_end_in_zeros(void **state)
+{
+    (void)state;
+    uint8_t page[VFS_PAGE_BYTES];
+    make_store(SAVES);
+    edit_database("a.db", "PRAGMA secure_delete=FAST; DELETE FROM states WHERE id<CAST('3' AS BLOB);"
+                          "CREATE TABLE zeros(value); INSERT INTO zeros VALUES(zeroblob(900)), (zeroblob(9000))");
+    FILE *file = fopen(folder_path("a.db"), "rb");
+    assert_non_null(file);
+    while (fread(page, sizeof page, 1, file) == 1) {
+        memset(page + VFS_PAGE_BYTES - VFS_SUM_BYTES, 0, VFS_SUM_BYTES);
+        assert_int_equal(vfs_verify_page(page, 0), VFS_PAGE_UNCHECKED);
+    }
+    fclose(file);
+}
+
 int main(void)
 {
     journal_preallocate_bytes = 0; /* a bit there says nothing */
@@ -514,6 +557,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_newer_format_is_refused, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_read_of_any_size_verifies_its_pages, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_backup_names_the_damaged_store, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_zeroed_sector_hides_no_state, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(intact_pages_may_lack_checksums_and_end_in_zeros, folder_make, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
