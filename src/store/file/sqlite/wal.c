@@ -103,26 +103,24 @@ static bool wal_find_damage(struct wal_walk *w, uint64_t *offset, bool *ends)
     return false;
 }
 
-/* After wal_begin failed: whether the file ever had a header. The header is synced before the first frame and rewritten
- * atomically, so an unused file is empty or all zeros. */
-static bool wal_has_lost_head(struct wal_walk *w)
+/* After wal_begin failed: returns whether the file ever had a header, and replaces it. The header is synced before the
+ * first frame and rewritten atomically, so an unused file is empty or all zeros. The damage may extend over frames, so
+ * the salts are those of the first frame with a valid checksum, if there is one. */
+static bool wal_recover_head(struct wal_walk *w)
 {
-    bool any = false;
-    if (fread(w->frame, WAL_FRAME_BYTES, 1, w->file) != 1)
+    static const uint8_t zeros[WAL_HEAD_BYTES] = {0};
+    if (fread(w->frame, WAL_FRAME_BYTES, 1, w->file) != 1 || fseek(w->file, WAL_HEAD_BYTES, SEEK_SET) != 0)
         return false;
-    for (int i = 0; i < WAL_HEAD_BYTES; i++)
-        any = any || w->head[i] != 0;
-    for (int i = 0; i < WAL_FRAME_BYTES; i++)
-        any = any || w->frame[i] != 0;
-    return any;
-}
-
-/* Replaces a lost header, given the salts of the first frame, which has just been read. */
-static void wal_assume_head(struct wal_walk *w)
-{
+    const bool is_used = memcmp(w->head, zeros, WAL_HEAD_BYTES) != 0 || memcmp(w->frame, zeros, WAL_FRAME_BYTES) != 0;
     w->page_bytes = VFS_PAGE_BYTES;
     w->big_endian = false;
     memcpy(w->salts, w->frame + 8, sizeof w->salts);
+    for (bool ours; wal_next(w, &ours) != WAL_END;)
+        if (load_be32(w->frame) != 0 && wal_same(w->computed, w->sum)) {
+            memcpy(w->salts, w->frame + 8, sizeof w->salts);
+            return true;
+        }
+    return is_used;
 }
 
 /* Whether flipping one bit of a word with this weight in the checksum produces the difference. */
@@ -167,7 +165,7 @@ static void wal_check(FILE *file, struct wal_index *index)
     w->file = file;
     bool ends, ours, in_mark;
     if (!wal_begin(w)) {
-        index->is_damaged = wal_has_lost_head(w);
+        index->is_damaged = wal_recover_head(w);
     } else if (wal_find_damage(w, &index->damage_offset, &ends)) {
         const bool has_wrong_bit = wal_has_one_wrong_bit(w, &in_mark);
         unsigned commits = ends;
@@ -217,8 +215,8 @@ static bool wal_fill_index(FILE *file, struct wal_index *index)
     w->file = file;
     rewind(file);
     bool has_head = wal_begin(w);
-    if (!has_head && wal_has_lost_head(w)) {
-        wal_assume_head(w);
+    if (!has_head && wal_recover_head(w)) {
+        w->sum = wal_read_sum(w->head + 24);
         has_head = fseek(file, WAL_HEAD_BYTES, SEEK_SET) == 0;
     }
     index->has_head = has_head;

@@ -536,6 +536,16 @@ static void intact_pages_may_lack_checksums_and_end_in_zeros(void **state)
     fclose(file);
 }
 
+/* The first sector has the salts of both the header and the first frame. */
+static void rescue_recovers_the_commits_after_a_zeroed_header(void **state)
+{
+    (void)state;
+    make_store(0);
+    zero_sector("a.db.journal-wal", 0);
+    assert_refused("a.db.journal-wal");
+    assert_int_equal(rescue(), 0);
+}
+
 int main(void)
 {
     journal_preallocate_bytes = 0; /* a bit there says nothing */
@@ -559,6 +569,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_backup_names_the_damaged_store, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_zeroed_sector_hides_no_state, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(intact_pages_may_lack_checksums_and_end_in_zeros, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(rescue_recovers_the_commits_after_a_zeroed_header, folder_make, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
