@@ -156,13 +156,21 @@ static const char postgres_commit_tables_head[] =
     "  gaps := gaps OR EXISTS(SELECT FROM mesh_tables WHERE id=ANY(ids) AND has_gaps);\n"
     " END IF;\n";
 
+/* First the puts split their gaps. Each looks for the end of a gap only up to the next put, and otherwise takes the gap
+ * of that put. Without this bound, each would pass the index entries of all gaps that the ranges have just deleted. */
 static const char postgres_commit_tables_tail[] =
     " IF gaps THEN\n"
-    "  WITH p AS (SELECT g.id, g.high, b.row, lead(b.row) OVER w IS NULL AS is_last,"
-    "     coalesce(lag(b.row) OVER w || " POSTGRES_NUL ", g.low) AS low"
-    "    FROM unnest(row_tables, row_names, row_values) b(n, row, value)"
-    "    CROSS JOIN LATERAL (SELECT * FROM mesh_gaps WHERE id=ids[b.n] AND high>b.row ORDER BY high LIMIT 1) g"
-    "    WHERE b.value IS NOT NULL AND g.low<=b.row WINDOW w AS (PARTITION BY g.id, g.high ORDER BY b.row))"
+    "  WITH b AS (SELECT ids[n] AS id, row,"
+    "     lead(row, 1, " POSTGRES_TABLE_END ") OVER (PARTITION BY ids[n] ORDER BY row) AS next_row"
+    "    FROM unnest(row_tables, row_names, row_values) b(n, row, value) WHERE value IS NOT NULL),"
+    "   f AS (SELECT id, row, low, high, count(high) OVER (PARTITION BY id ORDER BY row DESC) AS run"
+    "    FROM b LEFT JOIN LATERAL (SELECT low, high FROM mesh_gaps"
+    "     WHERE id=b.id AND high>b.row AND high<=b.next_row ORDER BY high LIMIT 1) g ON true),"
+    "   g AS (SELECT id, row, first_value(low) OVER w AS low, first_value(high) OVER w AS high"
+    "    FROM f WINDOW w AS (PARTITION BY id, run ORDER BY row DESC)),"
+    "   p AS (SELECT id, high, row, lead(row) OVER w IS NULL AS is_last,"
+    "     coalesce(lag(row) OVER w || " POSTGRES_NUL ", low) AS low"
+    "    FROM g WHERE low<=row WINDOW w AS (PARTITION BY id, high ORDER BY row))"
     "   INSERT INTO mesh_gaps SELECT id, low, row FROM p WHERE low<row"
     "   UNION ALL SELECT id, row || " POSTGRES_NUL ", high FROM p WHERE is_last"
     "   ON CONFLICT(id, high) DO UPDATE SET low=excluded.low;\n"

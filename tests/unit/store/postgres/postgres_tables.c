@@ -501,6 +501,25 @@ static void a_count_does_not_compare_each_gap_with_each_change(void **state)
     assert_in_range(pairs, 0, REWRITTEN);
 }
 
+/* The second save deletes the gaps of the first, whose index entries stay until it has committed. */
+static void puts_do_not_each_pass_the_deleted_gaps(void **state)
+{
+    enum { ROWS = 8400, REWRITTEN = 200 };
+    (void)state;
+    struct store *store = open_as("app");
+    fill(store, "a", ROWS);
+    for (int round = 0; round < 2; round++) {
+        delete_range(1, ROWS);
+        for (int key = ROWS - REWRITTEN; key < ROWS; key++)
+            put(key, "row");
+        save(store, "a");
+    }
+    assert_int_equal(list_rows(store, "a"), 1 + REWRITTEN);
+    close_store(store);
+    await_answer("SELECT n_tup_del>=200 FROM pg_stat_user_tables WHERE relname='mesh_gaps'", "true");
+    assert_in_range(entries_read("mesh_gaps_pkey"), REWRITTEN, 20 * REWRITTEN);
+}
+
 /* ---- The pool ---- */
 
 static uint64_t draw_number(struct postgres *p)
@@ -984,6 +1003,7 @@ int postgres_tables_run_tests(void)
         cmocka_unit_test(plans_use_indexes_whatever_the_statistics),
         cmocka_unit_test_setup(deleting_a_row_reads_no_other, reset),
         cmocka_unit_test_setup(a_count_does_not_compare_each_gap_with_each_change, reset),
+        cmocka_unit_test_setup(puts_do_not_each_pass_the_deleted_gaps, reset),
         cmocka_unit_test_setup(no_query_overtakes_one_that_waits_for_a_connection, reset),
         cmocka_unit_test_setup(combined_reads_and_counts_get_their_own_results, reset),
         cmocka_unit_test_setup(a_batch_of_loads_ends_at_its_bytes, reset),
