@@ -16,11 +16,6 @@ enum {
     PARAMS_BYTES_ARRAY = 1001
 };
 
-uint64_t params_read_number(const char *value)
-{
-    return load_be64((const uint8_t *)value);
-}
-
 void params_init(struct params *p)
 {
     *p = (struct params){.count = 0};
@@ -50,7 +45,7 @@ static uint8_t *params_extend(struct params *p, size_t len)
         p->bytes[i] = bytes;
         p->capacity = capacity;
     }
-    uint8_t *found = (uint8_t *)p->bytes[i] + p->used;
+    uint8_t *found = p->bytes[i] + p->used;
     p->used += len;
     return found;
 }
@@ -71,7 +66,7 @@ void params_end(struct params *p)
         return;
     const int i = p->count - 1;
     if (p->types[i] != PARAMS_INT8)
-        store_be32((uint8_t *)p->bytes[i] + PARAMS_COUNT_AT, p->elements);
+        store_be32(p->bytes[i] + PARAMS_COUNT_AT, p->elements);
     p->values[i] = (const char *)p->bytes[i];
     p->lengths[i] = (int)p->used;
 }

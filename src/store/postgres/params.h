@@ -37,6 +37,4 @@ void params_add_not_null(struct params *p, mesh_bytes bytes); /* data NULL: empt
 /* Completes the last parameter. Required before the statement is sent. */
 void params_end(struct params *p);
 
-uint64_t params_read_number(const char *value);
-
 #endif

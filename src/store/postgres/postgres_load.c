@@ -12,7 +12,7 @@ mesh_bytes postgres_bytes(const PGresult *result, int row, int column)
 
 uint64_t postgres_number(const PGresult *result, int row, int column)
 {
-    return params_read_number(pq.getvalue(result, row, column));
+    return load_be64((const uint8_t *)pq.getvalue(result, row, column));
 }
 
 /* ---- Loads ----
