@@ -316,7 +316,7 @@ static OFF_PATH int outbox_put_plain(struct outbox *o, const struct outbox_messa
 ON_PATH int outbox_put(struct outbox *o, const struct outbox_message *m)
 {
     size_t body = m->control.len + m->message.len;
-    if (body > o->limits.max_message || body > MESH_BUF_MAX_BYTES)
+    if ((body > o->limits.max_message && m->rank != SEND_FORCED) || body > MESH_BUF_MAX_BYTES)
         return MESH_ETOOBIG;
     if (!outbox_admit(o, body, m->rank))
         return MESH_EBUSY;

@@ -47,7 +47,7 @@
 struct outbox_limits {
     size_t bytes;       /* of queued small messages; 0: OUTBOX_BYTES */
     size_t large_bytes; /* of queued large messages; 0: OUTBOX_LARGE_BYTES */
-    size_t max_message; /* control plus message; 0: FRAME_MAX_MESSAGE */
+    size_t max_message; /* control plus message, unless SEND_FORCED; 0: FRAME_MAX_MESSAGE */
 };
 
 struct outbox_item; /* a chunk of packets, or a large message: outbox_item.h */

@@ -164,8 +164,6 @@ static void remote_on_process_reply(void *context, int error, const mesh_result 
 {
     struct incoming_call *a = context;
     const struct service_call call = remote_service_call_of(a);
-    if (error == MESH_OK && result->value.len > a->remote->runtime->options.max_message)
-        error = MESH_ENOREPLY; /* a snapshot for sys, which would end the link */
     if (error == MESH_OK) {
         mesh_term answer = result->value;
         if (a->plain_state)

@@ -308,11 +308,6 @@ int link_send_or_close(struct join *j, mesh_bytes peer, const struct control *me
     struct outbox_message m = {
         .block = join_link_block_of(message), .sender = sender, .rank = SEND_FORCED, .housekeeping = housekeeping};
     int rc = join_link_send(link, NULL, message, &m, 0);
-    if (rc == MESH_ETOOBIG && message->kind == CONTROL_DOWN) { /* as the receiver would do: oversized.c */
-        struct control down = *message;
-        down.message = mesh_constant(":toobig");
-        rc = link_send_control(link, &down, sender, SEND_FORCED, 0);
-    }
     if (rc != MESH_OK && rc != MESH_ENOPROCESS) {
         net_disconnect(link);
         rc = MESH_OK; /* the disconnect notifies the waiter */

@@ -1,5 +1,5 @@
-/* Handling of oversized incoming messages. A local or remote process that waits for the message's effect gets an error,
- * where the protocol allows:
+/* Handling of oversized incoming messages. Only the receiver limits the size of replies and signals. A local or remote
+ * process that waits for the message's effect gets an error, where the protocol allows:
  *
  *    erpc call                SPAWN_REPLY with the reason system_limit
  *    GenServer.call           DOWN with the reason toobig for the caller's monitor, which is also removed locally

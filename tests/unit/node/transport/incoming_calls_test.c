@@ -452,16 +452,19 @@ static void a_crash_with_a_large_payload_keeps_the_link(void **state)
                      MESH_OK);
     begun(&s, spawn_term(&s, false, mesh_buf_term(&message)));
     next(&s, &c);
-    assert_int_equal(mesh_match(c.message, "{:r, :exit, {{_, {GenServer, :call, [_, :toobig, 5000]}}, _}}"), MESH_OK);
+    assert_int_equal(mesh_match(c.message, "{:r, :exit, {{_, {GenServer, :call, [_, ~b, 5000]}}, _}}", &head), MESH_OK);
+    assert_int_equal(head.len, sizeof payload);
     silence(&s);
     mesh_buf_fini(&message);
     mesh_buf_fini(&act);
     finish(&s);
 }
 
+enum { LARGE_STATE_BYTES = 65536 };
+
 static int put_large_snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
-    static const uint8_t zeros[65536];
+    static const uint8_t zeros[LARGE_STATE_BYTES];
     (void)self;
     (void)state;
     return mesh_put_binary(out, (mesh_bytes){zeros, sizeof zeros});
@@ -486,6 +489,19 @@ static mesh_pid begin_with_large_state(struct stage *s)
     return pid;
 }
 
+/* The next message ends with that process's snapshot. */
+static void expect_large_state(struct stage *s, enum control_kind kind)
+{
+    struct control c;
+    mesh_bytes bytes;
+    next(s, &c);
+    assert_int_equal(c.kind, kind);
+    assert_int_equal(kind == CONTROL_DOWN ? mesh_match(c.message, "{:r, :return, ~b}", &bytes)
+                                          : mesh_match(c.message, "{_, ~b}", &bytes),
+                     MESH_OK);
+    assert_int_equal(bytes.len, LARGE_STATE_BYTES);
+}
+
 static void an_oversized_outcome_keeps_the_link(void **state)
 {
     static struct stage s;
@@ -494,9 +510,8 @@ static void an_oversized_outcome_keeps_the_link(void **state)
     const mesh_pid pid = begin_with_large_state(&s);
     mesh_buf_init(&message);
     assert_int_equal(mesh_build(&message, "[:r, :sys, :get_state, [~p]]", &pid), MESH_OK);
-    const uint32_t ref = spawn_term(&s, false, mesh_buf_term(&message));
-    const mesh_pid call = begun(&s, ref);
-    ended(&s, ref, &call, ":toobig");
+    begun(&s, spawn_term(&s, false, mesh_buf_term(&message)));
+    expect_large_state(&s, CONTROL_DOWN);
     mesh_buf_fini(&message);
     finish(&s);
 }
@@ -519,7 +534,7 @@ static void an_oversized_sys_reply_keeps_the_link(void **state)
     link_send(&s.link,
               &(struct control){
                   .kind = CONTROL_SEND, .from = monitor.from, .to = monitor.to, .message = mesh_buf_term(&message)});
-    ended(&s, s.last_ref, &pid, ":noreply");
+    expect_large_state(&s, CONTROL_SEND);
     mesh_buf_fini(&message);
     mesh_buf_fini(&ref);
     mesh_buf_fini(&to);

@@ -181,6 +181,70 @@ static void an_oversized_message_fails_only_its_call(void **state)
     agent_stop(nodes[1]);
 }
 
+enum { SMALL_LIMIT = 32768 };
+
+static const uint8_t zeros[4 * SMALL_LIMIT];
+static const mesh_bytes oversized = {zeros, sizeof zeros};
+
+/* Connects two nodes, of which b has SMALL_LIMIT as its max_message and serves the capability. */
+static void start_limited_pair(mesh_node **a, uint32_t limit_of_a, mesh_node **b)
+{
+    nodes_begin();
+    script_reset();
+    nodes_limit(limit_of_a);
+    *a = nodes_start("a@127.0.0.1", NULL, NULL);
+    nodes_limit(SMALL_LIMIT);
+    *b = nodes_start("b@127.0.0.1", NULL, NULL);
+    nodes_limit(64 << 20);
+    nodes_give(b, 1);
+    nodes_connect(*a, *b);
+}
+
+/* Calls sys:get_state on b, which must fail for a size and leave the link up. */
+static void expect_toobig(mesh_node *a, const mesh_buf *args)
+{
+    mesh_buf value;
+    mesh_cluster_stats stats = {.size = sizeof stats};
+    assert_int_equal(mesh_rpc(a, "b@127.0.0.1", "sys", "get_state", mesh_buf_term(args), PATIENCE_MS, &value),
+                     MESH_ECRASHED);
+    assert_int_equal(mesh_match(mesh_buf_term(&value), ":toobig"), MESH_OK);
+    mesh_buf_fini(&value);
+    assert_int_equal(act_number(a, "next", act_add, NULL), 1);
+    assert_int_equal(mesh_cluster_stats_read(a, &stats), MESH_OK);
+    assert_int_equal(stats.connections, 1);
+}
+
+static int put_oversized_snapshot(mesh_process *self, const void *state, mesh_buf *out)
+{
+    (void)self;
+    (void)state;
+    return mesh_put_binary(out, oversized);
+}
+
+static void an_oversized_reply_of_rex_fails_only_its_call(void **state)
+{
+    mesh_module module = agent_module(true);
+    mesh_node *a, *b;
+    mesh_buf message;
+    mesh_result result;
+    (void)state;
+    start_limited_pair(&a, SMALL_LIMIT, &b);
+    module.name = "Large";
+    module.snapshot = put_oversized_snapshot;
+    assert_int_equal(mesh_register_module(b, &module), MESH_OK);
+    act_message(&message, act_add, NULL);
+    mesh_request request = act_request("large", &message);
+    request.module = module.name;
+    assert_int_equal(mesh_call(b, &request, &result), MESH_OK);
+    mesh_buf_clear(&message);
+    assert_int_equal(mesh_build(&message, "[~p]", &result.pid), MESH_OK);
+    expect_toobig(a, &message);
+    mesh_result_release(&result);
+    mesh_buf_fini(&message);
+    agent_stop(a);
+    agent_stop(b);
+}
+
 static void a_failed_join_leaves_the_node_unchanged(void **state)
 {
     int rc;
@@ -449,6 +513,7 @@ int main(void)
         cmocka_unit_test(two_nodes_share_shards),
         cmocka_unit_test(large_messages_are_delivered),
         cmocka_unit_test(an_oversized_message_fails_only_its_call),
+        cmocka_unit_test(an_oversized_reply_of_rex_fails_only_its_call),
         cmocka_unit_test(a_failed_join_leaves_the_node_unchanged),
         cmocka_unit_test(a_node_on_loopback_listens_there),
         cmocka_unit_test(capabilities_per_node_are_bounded),
