@@ -10,7 +10,6 @@
  *    any other message        dropped */
 #include "actor/runtime/classes.h"
 #include "actor/runtime/metrics/stats.h"
-#include "base/term/local_buf.h"
 #include "net/distribution/net.h"
 #include "node/core/calls/relay.h"
 #include "node/core/wire/envelope.h"
@@ -32,22 +31,16 @@ bool oversized_handle_envelope(struct join_peer *p, struct worker *w, mesh_term 
     return e.op == ENVELOPE_CALL || e.op == ENVELOPE_CAST || e.op == ENVELOPE_REPLY;
 }
 
-/* Sends c to the peer. rc is the result of encoding it. */
-static void oversized_send(struct join_peer *p, const struct control *c, int rc)
+static void oversized_send(struct join_peer *p, const struct control *c)
 {
-    if (rc == MESH_OK)
-        rc = link_send_control(p->link, c, SENDER_SERVICES, SEND_FORCED, 0);
-    if (rc != MESH_OK && rc != MESH_ENOPROCESS)
-        net_disconnect(p->link); /* the disconnect notifies the waiter */
+    (void)link_send_or_close(p->join, mesh_str(net_link_peer(p->link)), c, SENDER_SERVICES, false);
 }
 
 static void oversized_refuse_spawn(struct join_peer *p, const struct control *c)
 {
-    LOCAL_BUF(reason);
-    int rc = mesh_put_atom(&reason, mesh_str("system_limit"));
     const struct control reply = {
-        .kind = CONTROL_SPAWN_REPLY, .ref = c->ref, .to = c->from, .result = mesh_buf_term(&reason)};
-    oversized_send(p, &reply, rc);
+        .kind = CONTROL_SPAWN_REPLY, .ref = c->ref, .to = c->from, .result = mesh_constant(":system_limit")};
+    oversized_send(p, &reply);
 }
 
 static void oversized_refuse_call(struct join_peer *p, const struct control *c, const struct service_call *call,
@@ -57,7 +50,7 @@ static void oversized_refuse_call(struct join_peer *p, const struct control *c, 
     const struct control down = {
         .kind = CONTROL_DOWN, .from = c->to, .to = call->from, .ref = watch, .message = toobig};
     if (watch.len > 0) /* a caller without a monitor times out */
-        oversized_send(p, &down, MESH_OK);
+        oversized_send(p, &down);
 }
 
 /* Replaces an oversized reply with a failure. */
@@ -84,8 +77,7 @@ static bool oversized_fail_reply(const struct join_peer *p, const struct control
 
 bool oversized_replace(struct join_peer *p, const struct control *c, struct control *instead, mesh_buf *buf)
 {
-    static const uint8_t atom[] = {119, 6, 't', 'o', 'o', 'b', 'i', 'g'};
-    const mesh_term toobig = {atom, sizeof atom, NULL};
+    const mesh_term toobig = mesh_constant(":toobig");
     struct service_call call;
     switch (c->kind) {
     case CONTROL_SPAWN:
