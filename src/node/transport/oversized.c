@@ -3,6 +3,7 @@
  *
  *    erpc call                SPAWN_REPLY with the reason system_limit
  *    GenServer.call           DOWN with the reason toobig for the caller's monitor, which is also removed locally
+ *    mesh_rpc                 {badrpc, toobig}
  *    reply to a local call    the call fails with the reason toobig
  *    exit reason              replaced with toobig
  *    a C node's call          MESH_ETOOBIG
@@ -49,8 +50,11 @@ static void oversized_refuse_call(struct join_peer *p, const struct control *c, 
     const mesh_term watch = service_monitor_ref(call);
     const struct control down = {
         .kind = CONTROL_DOWN, .from = c->to, .to = call->from, .ref = watch, .message = toobig};
-    if (watch.len > 0) /* a caller without a monitor times out */
+    if (watch.len > 0)
         oversized_send(p, &down);
+    else if (mesh_match(c->to, ":rex") == MESH_OK) /* other callers without a monitor time out */
+        service_reply_term(&p->join->system.service, mesh_str(net_link_peer(p->link)), PIDS_SERVICES + SYSTEM_REX, call,
+                           mesh_constant("{:badrpc, :toobig}"));
 }
 
 /* Replaces an oversized reply with a failure. */

@@ -245,6 +245,20 @@ static void an_oversized_reply_of_rex_fails_only_its_call(void **state)
     agent_stop(b);
 }
 
+static void an_oversized_rpc_is_answered(void **state)
+{
+    mesh_node *a, *b;
+    mesh_buf args;
+    (void)state;
+    start_limited_pair(&a, 1 << 20, &b);
+    mesh_buf_init(&args);
+    assert_int_equal(mesh_build(&args, "[~b]", oversized), MESH_OK);
+    expect_toobig(a, &args);
+    mesh_buf_fini(&args);
+    agent_stop(a);
+    agent_stop(b);
+}
+
 static void a_failed_join_leaves_the_node_unchanged(void **state)
 {
     int rc;
@@ -514,6 +528,7 @@ int main(void)
         cmocka_unit_test(large_messages_are_delivered),
         cmocka_unit_test(an_oversized_message_fails_only_its_call),
         cmocka_unit_test(an_oversized_reply_of_rex_fails_only_its_call),
+        cmocka_unit_test(an_oversized_rpc_is_answered),
         cmocka_unit_test(a_failed_join_leaves_the_node_unchanged),
         cmocka_unit_test(a_node_on_loopback_listens_there),
         cmocka_unit_test(capabilities_per_node_are_bounded),
