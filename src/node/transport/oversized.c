@@ -8,7 +8,7 @@
  *    exit reason              replaced with toobig
  *    a C node's call          MESH_ETOOBIG
  *    a C node's reply         MESH_ENOREPLY, because the call was handled; an error loses only its reason
- *    any other message        dropped */
+ *    any other message        dropped and counted */
 #include "actor/runtime/classes.h"
 #include "actor/runtime/metrics/stats.h"
 #include "net/distribution/net.h"
@@ -24,6 +24,8 @@ bool oversized_handle_envelope(struct join_peer *p, struct worker *w, mesh_term 
         return false;
     if (e.op == ENVELOPE_CALL)
         relay_reject(m, p->member, e.number, MESH_ETOOBIG);
+    if (e.op == ENVELOPE_CAST)
+        stats_note_shared(&p->join->node->runtime, CLASS_UNLISTED, COUNT_DROPPED);
     if (e.op == ENVELOPE_REPLY) {
         e.error = e.error != MESH_OK ? e.error : MESH_ENOREPLY;
         e.value = (mesh_term){0};
@@ -57,7 +59,7 @@ static void oversized_refuse_call(struct join_peer *p, const struct control *c, 
                            mesh_constant("{:badrpc, :toobig}"));
 }
 
-/* Replaces an oversized reply with a failure. */
+/* Replaces an oversized reply with a failure. Returns false for any other message. */
 static bool oversized_fail_reply(const struct join_peer *p, const struct control *c, struct control *instead,
                                  mesh_term toobig, mesh_buf *buf)
 {
@@ -90,10 +92,12 @@ bool oversized_replace(struct join_peer *p, const struct control *c, struct cont
     case CONTROL_SEND:
     case CONTROL_SEND_NAME:
     case CONTROL_SEND_ALIAS:
-        if (c->kind == CONTROL_SEND_NAME && !service_is_call(c->message, &call))
+        if (oversized_fail_reply(p, c, instead, toobig, buf))
+            return true;
+        if (!service_is_call(c->message, &call)) {
             stats_note_shared(&p->join->node->runtime, CLASS_UNLISTED, COUNT_DROPPED);
-        if (!service_is_call(c->message, &call))
-            return oversized_fail_reply(p, c, instead, toobig, buf);
+            return false;
+        }
         oversized_refuse_call(p, c, &call, toobig);
         *instead = (struct control){.kind = CONTROL_DEMONITOR, .from = call.from, .to = c->to};
         instead->ref = service_monitor_ref(&call);

@@ -259,6 +259,40 @@ static void an_oversized_rpc_is_answered(void **state)
     agent_stop(b);
 }
 
+static uint64_t dropped_by(mesh_node *node)
+{
+    mesh_stats stats = {.size = sizeof stats};
+    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
+    return stats.dropped;
+}
+
+/* Each call arrives after the message before it. */
+static void oversized_casts_and_infos_are_counted(void **state)
+{
+    mesh_node *a, *b;
+    mesh_buf message;
+    mesh_result result;
+    mesh_pid pid;
+    (void)state;
+    start_limited_pair(&a, 1 << 20, &b);
+    mesh_buf_init(&message);
+    assert_int_equal(mesh_build(&message, "~b", oversized), MESH_OK);
+    const mesh_request request = act_request("x", &message);
+    assert_int_equal(mesh_call(a, &request, &result), MESH_ETOOBIG);
+    assert_int_equal(mesh_cast(a, &request), MESH_OK);
+    assert_int_equal(act_call(a, "x", act_self, &pid, NULL), MESH_OK);
+    assert_int_equal(dropped_by(b), 1);
+    const mesh_server server = {.pid = &pid};
+    assert_int_equal(mesh_gen_cast(a, &server, request.payload), MESH_OK);
+    assert_int_equal(mesh_send(a, &pid, request.payload), MESH_OK);
+    assert_int_equal(mesh_gen_call(a, &server, request.payload, PATIENCE_MS, &result), MESH_ECRASHED);
+    mesh_result_release(&result);
+    assert_int_equal(dropped_by(b), 3);
+    mesh_buf_fini(&message);
+    agent_stop(a);
+    agent_stop(b);
+}
+
 static void a_failed_join_leaves_the_node_unchanged(void **state)
 {
     int rc;
@@ -529,6 +563,7 @@ int main(void)
         cmocka_unit_test(an_oversized_message_fails_only_its_call),
         cmocka_unit_test(an_oversized_reply_of_rex_fails_only_its_call),
         cmocka_unit_test(an_oversized_rpc_is_answered),
+        cmocka_unit_test(oversized_casts_and_infos_are_counted),
         cmocka_unit_test(a_failed_join_leaves_the_node_unchanged),
         cmocka_unit_test(a_node_on_loopback_listens_there),
         cmocka_unit_test(capabilities_per_node_are_bounded),
