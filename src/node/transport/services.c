@@ -22,8 +22,8 @@ static void services_on_send(void *context, mesh_bytes peer, const struct contro
 {
     struct join *j = context;
     uint64_t number;
-    const bool housekeeping =
-        service_is_own(&j->system.service, message->from, &number) && (uint32_t)number != PIDS_CALLS;
+    const bool housekeeping = service_is_own(&j->system.service, message->from, &number) &&
+                              (uint32_t)number != PIDS_CALLS && number != PIDS_SERVICES + SYSTEM_REX;
     if (!bytes_equal(peer, mesh_str(j->node->runtime.name)))
         (void)link_send_or_close(j, peer, message, housekeeping ? SENDER_HOUSEKEEPING : SENDER_SERVICES, housekeeping);
     else if (service_is_own(&j->system.service, message->to, &number))

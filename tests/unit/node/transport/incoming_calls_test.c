@@ -542,6 +542,37 @@ static void an_oversized_sys_reply_keeps_the_link(void **state)
     finish(&s);
 }
 
+/* The reply exceeds the buffer of the peer's socket, which is not read. */
+static void a_stop_waits_for_the_replies_of_rex(void **state)
+{
+    static struct stage s;
+    static uint8_t zeros[8 << 20];
+    uint8_t beginning[1024];
+    char peer[MESH_NAME_SIZE];
+    mesh_buf from, message;
+    (void)state;
+    begin(&s);
+    put_from(&from);
+    mesh_buf_init(&message);
+    struct control c = {.kind = CONTROL_SEND_NAME, .from = mesh_buf_term(&from), .to = mesh_constant(":rex")};
+    assert_int_equal(mesh_build(&message, "{:\"$gen_call\", {~t, 1}, {:call, :m, :keep, [1], :user}}", c.from),
+                     MESH_OK);
+    c.message = mesh_buf_term(&message);
+    link_send(&s.link, &c);
+    gate_await(&shelf.gate, 1);
+    mesh_buf_clear(&message);
+    assert_int_equal(mesh_put_binary(&message, (mesh_bytes){zeros, sizeof zeros}), MESH_OK);
+    assert_int_equal(mesh_reply(shelf.from[0], mesh_buf_term(&message)), MESH_OK);
+    assert_int_equal(recv(s.link.fd, beginning, sizeof beginning, MSG_PEEK | MSG_WAITALL), sizeof beginning);
+    join_transport_ops.mark_output(join_of(s.node));
+    assert_true(join_transport_ops.count_untaken(join_of(s.node), peer) > 0);
+    next(&s, &c);
+    assert_true(c.message.len > sizeof zeros);
+    mesh_buf_fini(&message);
+    mesh_buf_fini(&from);
+    finish(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_call_begins_and_ends),
@@ -551,6 +582,7 @@ int main(void)
                                        cmocka_unit_test(a_crash_with_a_large_payload_keeps_the_link),
                                        cmocka_unit_test(an_oversized_outcome_keeps_the_link),
                                        cmocka_unit_test(an_oversized_sys_reply_keeps_the_link),
+                                       cmocka_unit_test(a_stop_waits_for_the_replies_of_rex),
                                        cmocka_unit_test(a_closed_link_frees_its_calls),
                                        cmocka_unit_test(calls_in_flight_are_bounded),
                                        cmocka_unit_test(durable_calls_leave_room_for_other_calls)};
