@@ -45,7 +45,7 @@
 #define FRAME_OVERHEAD_BYTES 19u      /* the longest header, without length and references */
 #define FRAME_WHOLE_BYTES 7u          /* length and header of an unfragmented message without references */
 #define FRAME_ACK_BYTES 13u           /* size of an acknowledgement packet */
-#define FRAME_PREFIX_BYTES 4096u      /* retained prefix of a skipped message; exceeds a control term */
+#define FRAME_PREFIX_BYTES 8192u      /* retained prefix of a skipped message; holds a control term and an id */
 
 /* Limits on the memory used for one peer. 0 selects the default. */
 struct frame_limits {

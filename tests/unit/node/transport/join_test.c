@@ -293,6 +293,24 @@ static void oversized_casts_and_infos_are_counted(void **state)
     agent_stop(b);
 }
 
+static void an_oversized_call_to_the_longest_id_keeps_the_link(void **state)
+{
+    static char id[MESH_ID_MAX + 1];
+    mesh_node *a, *b;
+    mesh_buf message;
+    mesh_result result;
+    (void)state;
+    start_limited_pair(&a, 1 << 20, &b);
+    memset(id, 'x', MESH_ID_MAX);
+    mesh_buf_init(&message);
+    assert_int_equal(mesh_put_binary(&message, oversized), MESH_OK);
+    const mesh_request request = act_request(id, &message);
+    assert_int_equal(mesh_call(a, &request, &result), MESH_ETOOBIG);
+    mesh_buf_fini(&message);
+    agent_stop(a);
+    agent_stop(b);
+}
+
 static void a_failed_join_leaves_the_node_unchanged(void **state)
 {
     int rc;
@@ -564,6 +582,7 @@ int main(void)
         cmocka_unit_test(an_oversized_reply_of_rex_fails_only_its_call),
         cmocka_unit_test(an_oversized_rpc_is_answered),
         cmocka_unit_test(oversized_casts_and_infos_are_counted),
+        cmocka_unit_test(an_oversized_call_to_the_longest_id_keeps_the_link),
         cmocka_unit_test(a_failed_join_leaves_the_node_unchanged),
         cmocka_unit_test(a_node_on_loopback_listens_there),
         cmocka_unit_test(capabilities_per_node_are_bounded),
