@@ -235,7 +235,10 @@ static void coroutine_main(void *arg, void *data)
         } else if (!coroutine_others_wait(w) && (next = coroutine_take_ready(w)) != NULL) {
             coroutine_put(w, self);
             coroutine_switch(w, self, next);
-        } else if (atomic_load_explicit(&w->inbound, memory_order_relaxed) != NULL) {
+        } else if (!coroutine_others_wait(w) && atomic_load_explicit(&w->inbound, memory_order_relaxed) != NULL) {
+            w->streak++; /* the code that this resumes may cause the next delivery, without ever returning */
+            if (w->runtime->simulation == NULL) /* a simulated turn has a budget of one handler */
+                w->turns += TURNS_MAX;
             worker_deliver(w);
         } else if (worker_take(w, &work)) {
             coroutine_run_work(w, self, work);

@@ -6,6 +6,7 @@
 #include <mesh_test.h>
 
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "actor/runtime/scheduler/watchdog.h"
 #include "base/util/alloc.h"
@@ -136,6 +137,50 @@ static void test_reading_rows_does_not_hide_a_handler(void **state)
     mesh_test_end();
 }
 
+/* ---- Loops that must not keep the only worker ---- */
+
+static int set_flag(mesh_node *node, void *flag)
+{
+    (void)node;
+    atomic_store((atomic_bool *)flag, true);
+    return MESH_OK;
+}
+
+static void run_task(mesh_node *node, mesh_task_fn fn, void *arg)
+{
+    mesh_task *task;
+    int rc;
+    assert_int_equal(mesh_spawn(node, fn, arg, &task), MESH_OK);
+    assert_int_equal(mesh_await(task, 0, &rc), MESH_OK);
+    assert_int_equal(rc, MESH_OK);
+}
+
+static void end_at_once(void *arg, struct task_job *job)
+{
+    (void)arg;
+    task_end(job);
+}
+
+/* As with two tasks that take turns in mesh_blocking, the worker always finds a wait that has ended. */
+static int wait_briefly(mesh_node *node, void *flag)
+{
+    int rc = mesh_spawn(node, set_flag, flag, NULL);
+    for (int i = 0; i < 100 && rc == MESH_OK; i++)
+        rc = task_suspend(end_at_once, NULL);
+    return atomic_load((atomic_bool *)flag) ? rc : MESH_ETIMEOUT;
+}
+
+static void test_short_waits_let_other_work_run(void **state)
+{
+    (void)state;
+    static atomic_bool flag;
+    mesh_node *node;
+    const mesh_node_options options = {.size = sizeof options, .workers = 1};
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    run_task(node, wait_briefly, &flag);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -143,6 +188,7 @@ int main(void)
         cmocka_unit_test(test_suppressed_messages_are_reported_when_idle_and_at_a_stop),
         cmocka_unit_test(test_a_worker_that_wakes_just_before_the_watchdog_parks_is_watched),
         cmocka_unit_test(test_reading_rows_does_not_hide_a_handler),
+        cmocka_unit_test(test_short_waits_let_other_work_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
