@@ -133,30 +133,47 @@ __attribute__((noinline, cold)) static void call_note_error(struct runtime *rt, 
                     log_name("of_module", mesh_str(r->class->module->ops.name)), log_bytes("of_id", r->id));
 }
 
-/* Creates the message of a call and its route. */
-static ON_PATH int call_make(struct runtime *rt, struct worker *w, struct coroutine *c, const struct dispatch *d,
-                             struct route *r)
+/* Creates the message of a call and its route, unless it is refused. w is NULL in an overrunning handler. */
+static ON_PATH int call_admit(struct runtime *rt, struct worker *w, struct coroutine *c, const struct dispatch *d,
+                              struct route *r)
 {
-    PATH_ASSUME(w != NULL);
     if (__builtin_expect(c->must_not_suspend, 0))
         return MESH_ECONTEXT;
     if (__builtin_expect(call_must_stop(rt, c), 0))
         return MESH_ESTOPPING;
-    if (__builtin_expect(c->step != NULL, 0))
+    if (__builtin_expect(c->step != NULL, 0) && w != NULL)
         coroutine_step_ops(c)->on_suspend(w, c, d);
-    if (!coroutine_reserve(w)) {
-        limit_reached(rt->limits, LIMIT_SUSPENDED);
-        return MESH_ESUSPENDED;
-    }
+    if (!coroutine_reserve(w))
+        return limit_refuse(rt->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
     const int rc = dispatch_make(rt, w, d, true, r);
     if (__builtin_expect(rc != MESH_OK, 0))
         return rc;
-    struct message *m = r->message;
     if (__builtin_expect(call_is_durable(r), 0) && !half_quota_acquire(&rt->on_durable, rt->options.max_suspended)) {
-        message_put(&rt->messages, worker_messages(w), m);
+        message_put(&rt->messages, worker_messages(w), r->message);
         limit_reached(rt->limits, LIMIT_SUSPENDED);
         return stats_note_error(rt, w, r->class, stats_note_refused(rt, w, r->class, MESH_ESUSPENDED));
     }
+    return MESH_OK;
+}
+
+/* Whether the call of an overrunning handler would be admitted. Only then does it return to its worker, which its
+ * retries would otherwise block again. */
+static OFF_PATH int call_check_overrunning(struct runtime *rt, struct coroutine *c, const struct dispatch *d)
+{
+    struct route r;
+    const int rc = call_admit(rt, NULL, c, d, &r);
+    if (rc != MESH_OK)
+        return rc;
+    if (call_is_durable(&r))
+        half_quota_release(&rt->on_durable);
+    message_put(&rt->messages, NULL, r.message);
+    return MESH_OK;
+}
+
+/* Makes c the waiter of an admitted call. */
+static ON_PATH void call_open(struct worker *w, struct coroutine *c, const struct dispatch *d, struct route *r)
+{
+    struct message *m = r->message;
     class_hold(r->class); /* after a timeout, the route may outlive the message */
     r->timeout_ms = d->timeout_ms;
     tracing_attach(m, tracing_of(c));
@@ -167,7 +184,6 @@ static ON_PATH int call_make(struct runtime *rt, struct worker *w, struct corout
     ticket_open(m);
     c->call = m;
     c->on_route = c->route = r;
-    return MESH_OK;
 }
 
 static ON_PATH void call_leave(struct coroutine *c, const struct route *r)
@@ -220,22 +236,19 @@ static ON_PATH int call_begin_wait(struct worker *w, struct coroutine *c, struct
     return MESH_OK;
 }
 
-/* Returns to user code with an error and an empty result. */
-static OFF_PATH int call_fail(struct worker *w, mesh_result *result, int rc)
-{
-    result_clear(result);
-    user_begin(w);
-    return rc;
-}
-
 /* Submits a call, suspends c until the outcome, and returns to user code. */
 static ON_PATH int call_in_coroutine(struct runtime *rt, struct worker *w, struct coroutine *c,
                                      const struct dispatch *d, mesh_result *result)
 {
     struct route r;
-    int rc = call_make(rt, w, c, d, &r);
-    if (__builtin_expect(rc != MESH_OK, 0))
-        return call_fail(w, result, rc);
+    PATH_ASSUME(w != NULL);
+    int rc = call_admit(rt, w, c, d, &r);
+    if (__builtin_expect(rc != MESH_OK, 0)) {
+        result_clear(result);
+        worker_leave(w); /* nothing else has run, so the watchdog goes on timing the handler */
+        return rc;
+    }
+    call_open(w, c, d, &r);
     rc = call_begin_wait(w, c, r.message);
     if (__builtin_expect(rc == MESH_OK, 1)) {
         call_batch_add(w, c);
@@ -244,9 +257,10 @@ static ON_PATH int call_in_coroutine(struct runtime *rt, struct worker *w, struc
     }
     if (__builtin_expect(rc != MESH_OK, 0)) {
         call_end_unanswered(c, &r, rc);
-        return call_fail(c->worker, result, rc);
+        result_clear(result);
+    } else {
+        rc = call_end_answered(c, &r, result);
     }
-    rc = call_end_answered(c, &r, result);
     user_begin(c->worker);
     return rc;
 }
@@ -284,10 +298,13 @@ __attribute__((noinline)) static int call_other_node(struct runtime *rt, struct 
 static int call_wait(struct runtime *rt, const struct dispatch *d, mesh_result *result)
 {
     result_clear(result);
-    struct worker *w = coroutine_enter();
-    if (w == NULL)
+    struct coroutine *c = coroutine_here();
+    if (c == NULL)
         return call_in_thread(rt, d, 0, result);
-    struct coroutine *c = worker_running(w);
+    const int refusal = c->self.runtime == rt && worker_enter() == NULL ? call_check_overrunning(rt, c, d) : MESH_OK;
+    if (refusal != MESH_OK)
+        return refusal;
+    struct worker *w = user_end(c);
     if (w->runtime == rt)
         return call_in_coroutine(rt, w, c, d, result);
     const int rc = call_other_node(rt, w, c, d, result);
@@ -306,10 +323,10 @@ ON_PATH int call_run_inline(struct runtime *rt, const mesh_request *request, mes
 {
     struct thread_slot *thread = thread_slot_current();
     struct coroutine *c = thread != NULL ? thread->running : NULL;
-    if (__builtin_expect(c == NULL || c->self.runtime != rt, 0))
+    if (__builtin_expect(c == NULL || c->self.runtime != rt || !thread_slot_enter_runtime(thread), 0))
         return call_run(rt, request, result);
     const struct dispatch d = {.request = request, .timeout_ms = request->timeout_ms};
-    return call_in_coroutine(rt, user_end_at(thread, c), c, &d, result);
+    return call_in_coroutine(rt, thread->worker, c, &d, result);
 }
 
 int call_start(struct runtime *rt, const mesh_request *request, uint64_t permit, uint64_t parent, mesh_result *result)

@@ -124,8 +124,21 @@ static OFF_PATH bool coroutine_reserve_new(struct worker *w)
     return true;
 }
 
+/* The live coroutines include cached ones, so the suspended ones are counted too. Any thread. */
+static OFF_PATH bool coroutine_may_wait(const struct coroutine *c)
+{
+    const struct runtime *rt = c->self.runtime;
+    uint32_t suspended = 0;
+    for (uint32_t i = 0; i < rt->worker_count; i++)
+        suspended += atomic_load_explicit(&rt->workers[i].suspended, memory_order_relaxed);
+    return suspended < rt->options.max_suspended || coroutine_may_use_reserve(c) ||
+           atomic_load_explicit(&rt->coroutines_live, memory_order_relaxed) < rt->coroutine_max;
+}
+
 ON_PATH bool coroutine_reserve(struct worker *w)
 {
+    if (w == NULL)
+        return coroutine_may_wait(coroutine_here());
     return w->cache != NULL || coroutine_reserve_new(w);
 }
 

@@ -196,7 +196,7 @@ static inline void coroutine_note_send(const struct coroutine *c)
 MUST_CHECK struct coroutine *coroutine_get(struct worker *w);
 
 /* Ensures that the next coroutine_get succeeds. False: too many are suspended. Only a service task may draw
- * on the reserve. */
+ * on the reserve. w is NULL in an overrunning handler, for which it only checks the limit. */
 MUST_CHECK bool coroutine_reserve(struct worker *w);
 
 /* Frees the cached coroutines that came from the reserve, before user code can take them. On a running coroutine. */
@@ -291,7 +291,7 @@ static inline struct coroutine *coroutine_here(void)
     return thread != NULL ? thread->running : NULL;
 }
 
-/* Leaves the runtime for user code on the running coroutine. */
+/* Leaves the runtime for user code on the running coroutine, which the watchdog times anew. */
 static ON_PATH void user_begin(struct worker *w)
 {
     struct thread_slot *thread = atomic_load_explicit(&w->thread, memory_order_relaxed);

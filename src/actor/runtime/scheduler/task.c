@@ -89,18 +89,21 @@ static int task_spawn_as(struct runtime *rt, bool is_service, mesh_task_fn fn, v
     return MESH_OK;
 }
 
-/* The wait for a task is never refused, since the task may use its spawner's variables. So the limit on waits applies
- * before it starts. Returns false if the caller is a handler or task that could not wait now. */
+/* Returns false if the caller is a handler or task that could not wait now. The watchdog goes on timing it, and an
+ * overrunning one stays on its thread, so that retries do not block the worker. */
 static bool task_reserve_wait(struct runtime *rt)
 {
-    struct worker *w = coroutine_enter();
-    if (w == NULL)
+    const struct coroutine *c = coroutine_here();
+    if (c == NULL || c->self.runtime != rt)
         return true;
-    const bool has_stack = w->runtime != rt || coroutine_reserve(w);
-    user_begin(w);
+    struct worker *w = worker_enter();
+    const bool has_stack = coroutine_reserve(w);
+    worker_leave(w);
     return has_stack;
 }
 
+/* The wait for a task is never refused, since the task may use its spawner's variables. So the limit on waits applies
+ * before it starts. */
 int task_spawn(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task)
 {
     if (task != NULL && !task_reserve_wait(rt))
@@ -504,12 +507,15 @@ int task_suspend(void (*begin)(void *arg, struct task_job *job), void *arg)
 
 int task_blocking_as(enum helper_kind kind, void (*fn)(void *arg), void *arg)
 {
-    struct worker *w = coroutine_enter();
-    if (w == NULL) {
+    struct coroutine *c = coroutine_here();
+    if (c == NULL) {
         fn(arg);
         return MESH_OK;
     }
-    int rc = task_block(w, worker_running(w), kind, fn, arg);
+    if (kind == HELPER_USER && !c->must_not_suspend && !task_reserve_wait(c->self.runtime))
+        return limit_refuse(c->self.runtime->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
+    struct worker *w = user_end(c);
+    int rc = task_block(w, c, kind, fn, arg);
     user_begin(w);
     return rc;
 }

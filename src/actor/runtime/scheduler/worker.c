@@ -363,6 +363,8 @@ void worker_run(void *arg)
         worker_expect_more(w);
         if (w->trim_stacks_ns == UINT64_MAX)
             w->trim_stacks_ns = w->now_ns + WORKER_TRIM_STACKS_NS;
+        /* A handler may resume without user_begin, and must not inherit the time of an earlier one. */
+        atomic_fetch_add_explicit(&thread->turn, 1, memory_order_relaxed);
         own = worker_run_coroutines(w, thread);
     }
     thread_slot_release(thread);

@@ -6,6 +6,7 @@
 #include <mesh_test.h>
 
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "actor/runtime/scheduler/watchdog.h"
@@ -181,6 +182,92 @@ static void test_short_waits_let_other_work_run(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
+static void do_nothing(void *arg)
+{
+    (void)arg;
+}
+
+static int call_a_missing_module(mesh_node *node)
+{
+    mesh_result result;
+    return mesh_call(node, &(mesh_request){.capability = "shop", .module = "Missing", .id = mesh_str("m")}, &result);
+}
+
+static bool lacks_module(mesh_node *node)
+{
+    return call_a_missing_module(node) == MESH_ENOMODULE;
+}
+
+static bool lacks_stacks(mesh_node *node)
+{
+    mesh_task *task;
+    return call_a_missing_module(node) == MESH_ESUSPENDED && mesh_blocking(node, do_nothing, NULL) == MESH_ESUSPENDED &&
+           mesh_spawn(node, set_flag, NULL, &task) == MESH_ESUSPENDED;
+}
+
+/* Whether the caller loses its worker while it retries, and does not take it back. */
+static bool overruns_while(mesh_node *node, bool (*is_refused)(mesh_node *node))
+{
+    const struct thread_slot *thread = thread_slot_current();
+    const uint32_t turn = thread->turn;
+    for (const uint64_t until_ns = clock_now_ns() + 60 * SECOND_NS; clock_now_ns() < until_ns; wait_ns(100000)) {
+        const bool is_last = thread->taken == SLOT_TAKEN || node->runtime.watchdog.only_reports;
+        if (!is_refused(node) || thread_slot_current() != thread || thread->turn != turn)
+            return false;
+        if (is_last)
+            return true;
+    }
+    return false;
+}
+
+static int retry_a_missing_module(mesh_node *node, void *arg)
+{
+    (void)arg;
+    return overruns_while(node, lacks_module) ? MESH_OK : MESH_ETIMEOUT;
+}
+
+static void test_retrying_a_refused_call_is_one_long_handler(void **state)
+{
+    (void)state;
+    mesh_node *node;
+    const mesh_node_options options = {.size = sizeof options, .workers = 1};
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    run_task(node, retry_a_missing_module, NULL);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+}
+
+/* Calls ever new processes, until the waits reach their limit. */
+static int descend(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)state;
+    (void)message;
+    static int depth;
+    const int id = ++depth;
+    mesh_node *node = self->runtime->owner;
+    const mesh_request to = {.capability = "shop", .module = "Deep", .id = {&id, sizeof id}, .timeout_ms = MESH_NEVER};
+    mesh_result result;
+    if (mesh_call(node, &to, &result) != MESH_ESUSPENDED)
+        return mesh_reply(from, result.value);
+    return mesh_replyf(from, "~i", (int)overruns_while(node, lacks_stacks));
+}
+
+static void test_retrying_at_max_suspended_is_one_long_handler(void **state)
+{
+    (void)state;
+    mesh_node *node;
+    mesh_result result;
+    const mesh_module module = {.size = sizeof module, .name = "Deep", .handle_call = descend};
+    const mesh_request to = {.capability = "shop", .module = "Deep", .id = mesh_str("top"), .timeout_ms = MESH_NEVER};
+    const mesh_node_options options = {.size = sizeof options, .workers = 1, .max_suspended = 4, .max_threads = 2};
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, "shop", NULL), MESH_OK);
+    assert_int_equal(mesh_call(node, &to, &result), MESH_OK);
+    assert_int_equal(mesh_match(result.value, "1"), MESH_OK);
+    mesh_result_release(&result);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -189,6 +276,8 @@ int main(void)
         cmocka_unit_test(test_a_worker_that_wakes_just_before_the_watchdog_parks_is_watched),
         cmocka_unit_test(test_reading_rows_does_not_hide_a_handler),
         cmocka_unit_test(test_short_waits_let_other_work_run),
+        cmocka_unit_test(test_retrying_a_refused_call_is_one_long_handler),
+        cmocka_unit_test(test_retrying_at_max_suspended_is_one_long_handler),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
