@@ -1,5 +1,5 @@
-/* Asynchronous TCP connect, one address at a time. `handles` counts outstanding libuv handles; the struct is freed at
- * zero. Failures during a start are reported from a timer, so callbacks are never reentrant.
+/* Asynchronous TCP connect. `handles` counts outstanding libuv handles; the struct is freed at zero. Failures during a
+ * start are reported from a timer, so callbacks are never reentrant.
  *
  * A name is resolved on a thread of its own, because uv_getaddrinfo aborts if libuv cannot start its thread pool. */
 #include "net/distribution/sockets/connect_io.h"
@@ -16,7 +16,7 @@
 #include "base/util/os/loopback.h"
 #include "base/util/threads/threads.h"
 
-enum { ADDRESSES_MAX = 8, CONNECT_LOOKUPS_MAX = 16, CONNECT_LOOKUP_RETRY_MS = 10 };
+enum { ADDRESSES_MAX = 8, CONNECT_NEXT_MS = 250, CONNECT_LOOKUPS_MAX = 16, CONNECT_LOOKUP_RETRY_MS = 10 };
 
 static _Atomic unsigned connect_lookups; /* running in the whole program; it orders no other data */
 
@@ -29,24 +29,18 @@ struct connect_lookup {
     int error;
 };
 
-/* A poll handle is bound to one descriptor, so each attempt allocates its own. */
-struct connect_poll {
-    uv_poll_t poll;
-    struct connector *owner;
-};
-
 struct connector {
     const struct connect_fns *fns;
     void *context;
     uv_loop_t *loop;
     uv_timer_t start_timer;
     struct connect_lookup lookup;
-    struct connect_poll *attempt; /* in progress, or NULL */
-    int fd;                       /* the attempt's socket */
     union socket_address addresses[ADDRESSES_MAX];
-    unsigned count, tried, handles;
+    uv_poll_t polls[ADDRESSES_MAX]; /* one for each address */
+    int fds[ADDRESSES_MAX];         /* of the addresses tried; negative once the attempt has ended */
+    unsigned count, tried, pending, handles;
     uint16_t port;
-    int error; /* from the last address tried */
+    int error; /* of the last attempt that failed */
     bool done, is_self;
 };
 
@@ -69,32 +63,30 @@ static void connect_on_handle_closed(uv_handle_t *handle)
     connect_release(handle->data);
 }
 
-static void connect_on_poll_closed(uv_handle_t *handle)
+/* Stops polling the attempt for an address, and returns its descriptor, still open. */
+static int connect_detach(struct connector *c, size_t index)
 {
-    struct connect_poll *a = (struct connect_poll *)handle;
-    struct connector *c = a->owner;
-    free(a);
-    connect_release(c);
+    const int fd = c->fds[index];
+    uv_close((uv_handle_t *)&c->polls[index], connect_on_handle_closed);
+    c->fds[index] = -1;
+    c->pending--;
+    return fd;
 }
 
-/* Stops polling the current attempt, and returns its descriptor, still open. */
-static int connect_detach(struct connector *c)
+void connect_cancel(struct connector *c)
 {
-    uv_close((uv_handle_t *)&c->attempt->poll, connect_on_poll_closed);
-    c->attempt = NULL;
-    return c->fd;
-}
-
-static void connect_close(struct connector *c)
-{
+    assert(!c->done);
     c->done = true;
+    for (unsigned i = 0; i < c->tried; i++)
+        if (c->fds[i] >= 0)
+            socket_close(connect_detach(c, i));
     uv_close((uv_handle_t *)&c->start_timer, connect_on_handle_closed);
 }
 
-static void connect_finish(struct connector *c, int fd)
+static void connect_finish(struct connector *c, int fd, const union socket_address *address)
 {
-    connect_close(c);
-    c->fns->connected(c->context, fd, c->tried > 0 ? &c->addresses[c->tried - 1] : NULL);
+    connect_cancel(c);
+    c->fns->connected(c->context, fd, address);
 }
 
 static void connect_on_timer(uv_timer_t *timer)
@@ -104,14 +96,15 @@ static void connect_on_timer(uv_timer_t *timer)
 
 static void connect_on_writable(uv_poll_t *poll, int status, int events)
 {
-    struct connector *c = ((struct connect_poll *)poll)->owner;
+    struct connector *c = poll->data;
+    const size_t index = (size_t)(poll - c->polls);
     (void)events;
-    int error = socket_error(c->fd);
+    int error = socket_error(c->fds[index]);
     if (error == 0 && status < 0)
         error = status;
-    int fd = connect_detach(c);
+    int fd = connect_detach(c, index);
     if (error == 0) {
-        connect_finish(c, fd);
+        connect_finish(c, fd, &c->addresses[index]);
         return;
     }
     socket_close(fd);
@@ -119,37 +112,48 @@ static void connect_on_writable(uv_poll_t *poll, int status, int events)
     connect_try_next(c);
 }
 
+/* Starts the attempt for an address. Returns its socket, or a negative errno. */
+static int connect_open(struct connector *c, unsigned index)
+{
+    const int fd = socket_connect(&c->addresses[index]);
+    if (fd < 0)
+        return fd;
+    const int error = uv_poll_init(c->loop, &c->polls[index], fd);
+    if (error != 0) {
+        socket_close(fd);
+        return error;
+    }
+    c->polls[index].data = c;
+    c->handles++;
+    c->pending++;
+    uv_poll_start(&c->polls[index], UV_WRITABLE, connect_on_writable);
+    return fd;
+}
+
+static void connect_try_later(struct connector *c, uint32_t delay_ms)
+{
+    uv_update_time(c->loop);
+    uv_timer_start(&c->start_timer, connect_on_timer, delay_ms, 0);
+}
+
 static void connect_try_next(struct connector *c)
 {
     if (c->fns->resolved != NULL) {
-        connect_close(c);
+        connect_cancel(c);
         c->fns->resolved(c->context, c->addresses, c->count);
         return;
     }
-    for (; c->tried < c->count; c->error = c->fd) {
-        c->fd = socket_connect(&c->addresses[c->tried++]);
-        if (c->fd < 0)
-            continue;
-        c->attempt = must_calloc(1, sizeof *c->attempt);
-        c->attempt->owner = c;
-        int error = uv_poll_init(c->loop, &c->attempt->poll, c->fd);
-        if (error == 0) {
-            c->handles++;
-            uv_poll_start(&c->attempt->poll, UV_WRITABLE, connect_on_writable);
+    while (c->tried < c->count) {
+        const unsigned index = c->tried++;
+        c->fds[index] = connect_open(c, index);
+        if (c->fds[index] >= 0) {
+            connect_try_later(c, CONNECT_NEXT_MS);
             return;
         }
-        free(c->attempt);
-        c->attempt = NULL;
-        socket_close(c->fd);
-        c->fd = error;
+        c->error = c->fds[index];
     }
-    connect_finish(c, c->error);
-}
-
-static void connect_try_later(struct connector *c)
-{
-    uv_update_time(c->loop);
-    uv_timer_start(&c->start_timer, connect_on_timer, 0, 0);
+    if (c->pending == 0)
+        connect_finish(c, c->error, NULL);
 }
 
 /* Whether host is this machine's name. Loopback is then tried last, because the name may have no address, or one
@@ -241,7 +245,7 @@ static void connect_resolve(uv_timer_t *timer)
         uv_timer_start(timer, connect_resolve, CONNECT_LOOKUP_RETRY_MS, 0);
     } else if ((c->error = connect_start_lookup(c)) != 0) {
         atomic_fetch_sub(&connect_lookups, 1);
-        connect_try_later(c);
+        connect_try_later(c, 0);
     }
 }
 
@@ -263,7 +267,7 @@ struct connector *connect_start_to(uv_loop_t *loop, const union socket_address *
     struct connector *c = connect_create(loop, fns, context);
     c->addresses[0] = *address;
     c->count = 1;
-    connect_try_later(c);
+    connect_try_later(c, 0);
     return c;
 }
 
@@ -279,12 +283,4 @@ struct connector *connect_start(uv_loop_t *loop, const char *host, uint16_t port
     c->lookup.host = must_copy(host, strlen(host));
     connect_resolve(&c->start_timer);
     return c;
-}
-
-void connect_cancel(struct connector *c)
-{
-    assert(!c->done);
-    if (c->attempt != NULL)
-        socket_close(connect_detach(c));
-    connect_close(c);
 }

@@ -1,4 +1,6 @@
 /* Asynchronous TCP connect on a libuv loop. Resolves the host and tries its addresses, IPv4 first, until one connects.
+ * An attempt that is unanswered after 250 ms continues beside the next one (RFC 8305).
+ *
  * The local host name works even if it does not resolve. The caller enforces any timeout. Runs on the loop's thread. */
 #ifndef NET_DISTRIBUTION_SOCKETS_CONNECT_IO_H
 #define NET_DISTRIBUTION_SOCKETS_CONNECT_IO_H
@@ -11,7 +13,7 @@ struct connector;
 
 struct connect_fns {
     /* Called once from uv_run, unless cancelled. fd is a connected socket that the callback owns, a negative errno, or
-     * libuv's error for an unknown host. address is the remote address, valid during the call. */
+     * libuv's error for an unknown host. address is the socket's remote address, valid during the call. */
     void (*connected)(void *context, int fd, const union socket_address *address);
 
     /* If set, it is called instead of `connected`, with the addresses that would be tried, which may be none. */

@@ -1,0 +1,127 @@
+/* Tests of connecting to a host with several addresses. This program replaces getaddrinfo. */
+#include <netdb.h>
+#include <poll.h>
+
+#include "net/distribution/sockets/connect_io.h"
+#include "support/check.h"
+
+enum { ADDRESSES = 3, DEADLINE_MS = 30000 };
+
+static union socket_address addresses[ADDRESSES];
+static struct addrinfo records[ADDRESSES];
+
+/* NOLINTBEGIN: the linker's names */
+int __wrap_getaddrinfo(const char *name, const char *service, const struct addrinfo *hints, struct addrinfo **out);
+void __wrap_uv_freeaddrinfo(struct addrinfo *found);
+
+int __wrap_getaddrinfo(const char *name, const char *service, const struct addrinfo *hints, struct addrinfo **out)
+{
+    (void)name, (void)service, (void)hints;
+    *out = records;
+    return 0;
+}
+
+void __wrap_uv_freeaddrinfo(struct addrinfo *found)
+{
+    (void)found;
+}
+/* NOLINTEND */
+
+/* Gives the host its addresses, and returns a listener on the first. The others have the same port. */
+static int listen_on_first(void)
+{
+    static const char *const texts[ADDRESSES] = {"127.0.0.2", "127.0.0.3", "127.0.0.4"};
+    assert_true(socket_parse(texts[0], 0, &addresses[0]));
+    const int fd = socket_listen(&addresses[0]);
+    assert_true(fd >= 0);
+    for (int i = 0; i < ADDRESSES; i++) {
+        assert_true(socket_parse(texts[i], socket_port(fd), &addresses[i]));
+        records[i] = (struct addrinfo){.ai_family = AF_INET,
+                                       .ai_addr = &addresses[i].any,
+                                       .ai_addrlen = sizeof addresses[i].v4,
+                                       .ai_next = i + 1 < ADDRESSES ? &records[i + 1] : NULL};
+    }
+    return fd;
+}
+
+/* Fills the first listener's backlog, so that the kernel ignores further requests. Returns the client that fills it. */
+static int silence(int listener)
+{
+    assert_int_equal(listen(listener, 0), 0);
+    const int fd = socket_connect(&addresses[0]);
+    assert_true(fd >= 0);
+    assert_int_equal(poll(&(struct pollfd){.fd = listener, .events = POLLIN}, 1, DEADLINE_MS), 1);
+    return fd;
+}
+
+struct dial {
+    uv_timer_t deadline;
+    struct connector *connector;
+    char reached[SOCKET_TEXT_BYTES];
+};
+
+static void on_connected(void *context, int fd, const union socket_address *address)
+{
+    struct dial *d = context;
+    uv_timer_stop(&d->deadline);
+    assert_true(fd >= 0);
+    socket_text(address, d->reached);
+    socket_close(fd);
+}
+
+static void on_closed(void *context)
+{
+    struct dial *d = context;
+    uv_close((uv_handle_t *)&d->deadline, NULL);
+}
+
+static void on_deadline(uv_timer_t *timer)
+{
+    const struct dial *d = timer->data;
+    connect_cancel(d->connector);
+}
+
+/* expected is empty for a dial that is still waiting at its deadline. */
+static void assert_dial_reaches(const char *expected, uint64_t deadline_ms)
+{
+    static const struct connect_fns fns = {.connected = on_connected, .closed = on_closed};
+    struct dial d = {.connector = NULL};
+    uv_loop_t loop;
+    assert_int_equal(uv_loop_init(&loop), 0);
+    uv_timer_init(&loop, &d.deadline);
+    d.deadline.data = &d;
+    uv_timer_start(&d.deadline, on_deadline, deadline_ms, 0);
+    d.connector = connect_start(&loop, "host.invalid", socket_port_of(&addresses[0]), &fns, &d);
+    uv_run(&loop, UV_RUN_DEFAULT);
+    assert_int_equal(uv_loop_close(&loop), 0);
+    assert_string_equal(d.reached, expected);
+}
+
+static void a_silent_address_does_not_hide_the_others(void **state)
+{
+    (void)state;
+    const int first = listen_on_first(), filler = silence(first), last = socket_listen(&addresses[2]);
+    assert_true(last >= 0);
+    assert_dial_reaches("127.0.0.4", DEADLINE_MS);
+    socket_close(last);
+    socket_close(filler);
+    socket_close(first);
+}
+
+static void a_silent_address_is_awaited_after_the_others_refuse(void **state)
+{
+    (void)state;
+    const int first = listen_on_first(), filler = silence(first);
+    assert_dial_reaches("", 500);
+    socket_close(filler);
+    socket_close(first);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_silent_address_does_not_hide_the_others),
+        cmocka_unit_test(a_silent_address_is_awaited_after_the_others_refuse),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
