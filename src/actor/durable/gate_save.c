@@ -226,7 +226,8 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     gate_list_init(&now);
     const uint64_t hash = step->state.data != NULL && !step->deletes ? gate_hash(g, step->state) : 0;
     const bool differs = hash != 0 && hash != g->hash;
-    const bool changes = differs || step->deletes || rows_are_changed(g->rows) || gate_has_table_changes(g);
+    const size_t row_bytes = rows_changed_bytes(g->rows);
+    const bool changes = differs || step->deletes || row_bytes > 0 || gate_has_table_changes(g);
     struct gate_save_request *s = NULL; /* allocated before locking, although it may be unused */
     if (changes || store_is_shared(g->runtime->durable->store)) {
         s = gate_create_save(g, differs ? step->state : (mesh_bytes){0});
@@ -241,6 +242,8 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     else if (refused == MESH_OK && gate_needs_version_check(g, step))
         s = gate_queue_save(g, s, false);
     struct gate_list *tail = refused == MESH_OK ? gate_tail_list(g) : NULL;
+    if (g->current.first != NULL) /* the rows count with the output, which a post or a reminder always has */
+        g->current.bytes += row_bytes;
     if (tail != NULL)
         gate_count_unsaved(g, (int64_t)g->current.bytes);
     gate_move(tail != NULL ? tail : &now, &g->current);

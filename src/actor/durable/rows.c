@@ -458,6 +458,14 @@ bool rows_are_changed(const struct rows *rows)
     return rows != NULL && rows->current.first != NULL;
 }
 
+size_t rows_changed_bytes(const struct rows *rows)
+{
+    size_t bytes = 0;
+    for (const struct rows_entry *k = rows != NULL ? rows->current.first : NULL; k != NULL; k = k->in_changes)
+        bytes += sizeof *k + k->row.name.len + k->row.value.len;
+    return bytes;
+}
+
 bool rows_are_empty(const struct rows *rows)
 {
     for (int part = 0; rows != NULL && part < ROWS_PARTS; part++)

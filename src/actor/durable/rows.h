@@ -147,6 +147,9 @@ int rows_drop_outdated(struct rows *rows, uint32_t *orphans);
 bool rows_are_changed(const struct rows *rows);
 bool rows_are_empty(const struct rows *rows);
 
+/* The memory of the running step's changes. rows may be NULL. */
+size_t rows_changed_bytes(const struct rows *rows);
+
 /* rows_roll_back restores the table and the step's changes to an earlier position, with the same addresses of rows.
  * rows may be NULL. */
 struct rows_position rows_position_of(const struct rows *rows);

@@ -459,6 +459,50 @@ static void unsaved_output_is_limited(void **state)
     durable_close(&d);
 }
 
+enum { LARGE_PAYLOAD = 1 << 16 };
+
+static int act_save_large_message(struct scene *s)
+{
+    static const uint8_t payload[LARGE_PAYLOAD];
+    const bool is_post = *(const bool *)s->arg;
+    mesh_buf message;
+    mesh_buf_init(&message);
+    int rc = mesh_put_binary(&message, (mesh_bytes){payload, sizeof payload});
+    const mesh_request post = act_request("receiver", &message);
+    if (rc == MESH_OK)
+        rc = is_post
+                 ? mesh_post(s->self, &post)
+                 : mesh_remind(s->self, "later", mesh_now_ms() + 3600000 * (uint64_t)++s->agent->n, 0, post.payload);
+    mesh_buf_fini(&message);
+    return rc != MESH_OK ? rc : reply_number(s->from, 0);
+}
+
+static void unsaved_posts_and_reminders_count_with_their_payloads(void **state)
+{
+    enum { FITTING = 4 };
+    static const bool is_post[] = {false, true};
+    (void)state;
+    for (int kind = 0; kind < 2; kind++) {
+        struct fixture d;
+        struct outcome o[FITTING + 1];
+        durable_open(&d, false);
+        d.node->durable.unsaved_max = (int64_t)FITTING * LARGE_PAYLOAD;
+        fake_hold(&d.fake, true);
+        for (int i = 0; i <= FITTING; i++) {
+            o[i] = (struct outcome)OUTCOME_INIT;
+            call_async(d.node, "a", act_save_large_message, &is_post[kind], &o[i]);
+        }
+        gate_await(&o[FITTING].gate, 1);
+        assert_int_equal(o[FITTING].error, MESH_EBUSY);
+        fake_hold(&d.fake, false);
+        for (int i = 0; i < FITTING; i++) {
+            gate_await(&o[i].gate, 1);
+            assert_int_equal(o[i].error, MESH_OK);
+        }
+        durable_close(&d);
+    }
+}
+
 static void a_read_only_step_is_not_saved(void **state)
 {
     struct fixture d;
@@ -879,6 +923,7 @@ int main(void)
         cmocka_unit_test(a_cast_behind_a_refused_first_call_is_handled),
         cmocka_unit_test(first_calls_wait_while_loads_make_progress),
         cmocka_unit_test(unsaved_output_is_limited),
+        cmocka_unit_test(unsaved_posts_and_reminders_count_with_their_payloads),
         cmocka_unit_test(a_read_only_step_is_not_saved),
         cmocka_unit_test(a_read_checks_its_version_in_a_shared_store),
         cmocka_unit_test(a_save_by_another_node_is_not_overwritten),
