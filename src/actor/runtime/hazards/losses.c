@@ -139,14 +139,14 @@ static bool losses_has_dependants(const struct coroutine *c)
 }
 
 /* C++ drops a call that nobody keeps. A mesh_from begins with the address of its call. A module with terminate may keep
- * it in memory that it has allocated. */
+ * it in memory that it has allocated. A repeat of a keyed call waits without having run a handler. */
 void losses_check_expired(struct coroutine *c, const struct message *call)
 {
     struct actor *a = c->self.actor;
     const struct module *module = actor_module(a);
     const uintptr_t address = (uintptr_t)call;
     if (!a->class->is_checked || hazard_is_of_class(&module->declared) || module->declared.terminate != NULL ||
-        actor_has_transfers(a) || losses_has_dependants(c) ||
+        call->once == MESSAGE_ONCE_KEY || actor_has_transfers(a) || losses_has_dependants(c) ||
         memmem(losses_state_of(a), module->ops.state_size, &address, sizeof address) != NULL)
         return;
     diagnosis_note_method(c, "handle_call", payload_term(&call->body));

@@ -217,6 +217,31 @@ static int write_nil(mesh_process *self, const void *state, mesh_buf *out)
     return mesh_build(out, "nil");
 }
 
+static void a_repeat_that_waits_for_a_deferred_reply_is_not_reported(void **state)
+{
+    struct poller {
+        mesh_from from;
+        int64_t count;
+    };
+    static const mesh_field fields[] = {MESH_UNSAVED(struct poller, from), MESH_FIELD(struct poller, count), {0}};
+    const mesh_request poll = {.capability = "Till",
+                               .module = "Till",
+                               .id = mesh_str("a"),
+                               .payload = mesh_constant(":poll"),
+                               .timeout_ms = 100};
+    mesh_result result;
+    (void)state;
+    till_begin((mesh_module){.size = sizeof(mesh_module),
+                             .name = "Till",
+                             .fields = fields,
+                             .durable = true,
+                             .handle_call = leave_unanswered});
+    for (int i = 0; i < 2; i++)
+        assert_int_equal(mesh_call_once(till_node, &poll, mesh_str("k"), &result), MESH_ETIMEOUT);
+    mesh_test_advance(20000);
+    till_end();
+}
+
 static void a_discarded_state_is_reported_unless_it_is_on_purpose(void **state)
 {
     static const char *const lists[] = {NULL, "discarded, discarded_states", "split_step, discarded_state"};
@@ -447,6 +472,7 @@ int main(void)
         cmocka_unit_test(a_timer_or_subscription_that_ends_with_its_process_is_reported),
         cmocka_unit_test(a_long_timer_beside_a_saved_change_is_reported),
         cmocka_unit_test(a_forgotten_reply_is_reported),
+        cmocka_unit_test(a_repeat_that_waits_for_a_deferred_reply_is_not_reported),
         cmocka_unit_test(a_discarded_state_is_reported_unless_it_is_on_purpose),
         cmocka_unit_test(a_state_that_a_move_discards_is_reported),
         cmocka_unit_test(a_link_to_a_passivated_process_loses_no_state),
