@@ -40,7 +40,7 @@ struct worker;
 /* Pending output, oldest first. A reply is its call's message; anything else is a struct pending_output. */
 struct gate_list {
     struct deferred *first, **last;
-    size_t bytes; /* memory used by the entries */
+    size_t bytes; /* memory of the entries, and of the rows that their finished steps have changed */
 };
 
 /* Output of a step other than a reply. `emit` is called exactly once and takes back ownership of the struct: with
@@ -59,7 +59,7 @@ struct gate_save_request {
     struct deferred callback;  /* after the save: emits the gate's `ready` and discards its `failed`, on a worker */
     struct defer_chain chain;  /* the callbacks of the saves that have completed just before this one */
     struct store_row row;      /* the state; value.data NULL: unchanged or deleted */
-    bool has_rows, has_tables; /* it has the changes in flight of g->rows; of g->overlay */
+    bool has_rows, has_tables; /* whether it includes changes of g->rows, and of g->overlay */
     void *table_rows;          /* from overlay_add_to_save, or NULL */
     char bytes[];
 };

@@ -18,8 +18,7 @@
 enum {
     KEYS_EXPIRY_STEPS = 16,                    /* expiry is rounded up by 1/16 of the lifetime */
     KEYS_EXPIRY_ROUND_MAX_MS = 60 * 60 * 1000, /* the maximum of that rounding */
-    KEYS_QUERY_MS =
-        1000, /* the store is asked for expired keys at most this often, although reminders wake the process */
+    KEYS_QUERY_MS = 1000,                      /* the minimum interval between queries for expired keys */
 };
 
 static uint64_t keys_lifetime_ms(const struct gate *g)
