@@ -21,7 +21,7 @@
 static mesh_bytes undo_object_of(const struct coroutine *c)
 {
     struct actor *a = c->self.actor;
-    const void *state = a->class->reloadable ? instance_of(a)->state : actor_state(a);
+    const void *state = actor_module_state(a);
     const size_t len = actor_module(a)->ops.state_size;
     return (mesh_bytes){state,
                         state != NULL && len <= UNDO_OBJECT_BYTES && !state_pins_has(c->self.runtime, state) ? len : 0};

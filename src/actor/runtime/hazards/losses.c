@@ -124,18 +124,13 @@ void losses_check_end(const struct coroutine *c, const struct process_ending *e)
 
 /* ---- Idle processes ---- */
 
-static void *losses_state_of(struct actor *a)
-{
-    return a->class->reloadable ? instance_of(a)->state : actor_state(a);
-}
-
 /* Whether a passivation would end a timer, a link, a monitor or a task, on which correct code may rely. */
 static bool losses_has_dependants(const struct coroutine *c)
 {
     struct actor *a = c->self.actor;
     const struct relations *r = a->relations;
     return (r != NULL && r->links.count + r->watchers.count + r->watching.count > 0) || losses_count_timers(c) > 0 ||
-           state_pins_has(c->self.runtime, losses_state_of(a));
+           state_pins_has(c->self.runtime, actor_module_state(a));
 }
 
 /* C++ drops a call that nobody keeps. A mesh_from begins with the address of its call. A module with terminate may keep
@@ -147,7 +142,7 @@ void losses_check_expired(struct coroutine *c, const struct message *call)
     const uintptr_t address = (uintptr_t)call;
     if (!a->class->is_checked || hazard_is_of_class(&module->declared) || module->declared.terminate != NULL ||
         call->once == MESSAGE_ONCE_KEY || actor_has_transfers(a) || losses_has_dependants(c) ||
-        memmem(losses_state_of(a), module->ops.state_size, &address, sizeof address) != NULL)
+        memmem(actor_module_state(a), module->ops.state_size, &address, sizeof address) != NULL)
         return;
     diagnosis_note_method(c, "handle_call", payload_term(&call->body));
     hazard_report(c, HAZARD_NO_REPLY, NULL);

@@ -42,7 +42,7 @@ uint32_t guard_bytes_of_instance(const struct runtime *rt)
 
 static uint8_t *guard_of(struct actor *a)
 {
-    uint8_t *state = a->class->reloadable ? instance_of(a)->state : actor_state(a);
+    uint8_t *state = actor_module_state(a);
     return state + actor_module(a)->ops.state_size;
 }
 

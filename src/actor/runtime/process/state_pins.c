@@ -84,7 +84,7 @@ static void *state_pins_state_of(const struct coroutine *c)
     struct actor *a = c->self.actor;
     if (a == NULL)
         return c->pin != NULL ? c->pin->state : NULL;
-    return a->class->reloadable ? instance_of(a)->state : actor_state(a);
+    return actor_module_state(a);
 }
 
 const struct coroutine *state_pins_caller(void)

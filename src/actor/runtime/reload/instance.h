@@ -46,6 +46,12 @@ static inline const struct module *actor_module(const struct actor *a)
     return v != NULL ? &v->module : versions_serving(a->class->module);
 }
 
+/* Returns the state that the callbacks of that module get. Any class; owner only. */
+static inline void *actor_module_state(struct actor *a)
+{
+    return a->class->reloadable ? instance_of(a)->state : actor_state(a);
+}
+
 /* Makes these the version and the state for the following callbacks. */
 static inline void instance_set(struct actor *a, struct module_version *v, void *state)
 {
