@@ -18,12 +18,10 @@ enum { REMOTE_RELATIONS_MAX = 1 << 20, CALLS_MAX = 1 << 16, WAITING_MAX = 1 << 1
 enum { REMOTE_JOINS_MAX = 1 << 18 };
 
 static const uint8_t remote_noconnection_atom[] = {119, 12, 'n', 'o', 'c', 'o', 'n', 'n', 'e', 'c', 't', 'i', 'o', 'n'};
-static const uint8_t remote_noreply_atom[] = {119, 7, 'n', 'o', 'r', 'e', 'p', 'l', 'y'};
 static const uint8_t remote_system_limit_atom[] = {119, 12, 's', 'y', 's', 't', 'e', 'm', '_', 'l', 'i', 'm', 'i', 't'};
 
 static const mesh_term remote_no_connection = {remote_noconnection_atom, sizeof remote_noconnection_atom,
                                                MESH_TERM_SOUND};
-static const mesh_term remote_no_reply = {remote_noreply_atom, sizeof remote_noreply_atom, MESH_TERM_SOUND};
 static const mesh_term remote_limit_reached = {remote_system_limit_atom, sizeof remote_system_limit_atom,
                                                MESH_TERM_SOUND};
 
@@ -225,7 +223,7 @@ static void remote_on_demonitor(struct remote *f, struct worker *w, mesh_bytes p
         remote_remove_monitor(f, w, rel);
 }
 
-void remote_reject_call(struct remote *f, struct worker *w, const struct service_call *call, int error)
+void remote_reject_call(struct remote *f, struct worker *w, const struct service_call *call, mesh_term reason)
 {
     const mesh_bytes peer = service_node(call->from);
     const mesh_term ref = service_monitor_ref(call);
@@ -234,7 +232,6 @@ void remote_reject_call(struct remote *f, struct worker *w, const struct service
     pthread_mutex_lock(&f->lock);
     struct remote_relation *rel = remote_find_monitor(f, peer, call->from, ref);
     if (rel != NULL) {
-        const mesh_term reason = error == MESH_EBUSY ? remote_limit_reached : remote_no_reply;
         remote_send_exit(f, peer, &(struct exit_notice){CONTROL_DOWN, rel->local, call->from, ref, reason, rel->name});
         remote_remove_monitor(f, w, rel);
     }

@@ -139,24 +139,25 @@ static bool remote_expects_plain_state(const struct service_call *call)
     return mesh_match(call->tag, "[:alias | ~r]", &alias) != MESH_OK || alias.count <= 3;
 }
 
-/* Reports a call that was cancelled because it closed a deadlock cycle. Only C nodes take part in deadlock probes, so
- * the caller understands this reason. */
-static void remote_report_cycle(const struct incoming_call *a, mesh_term ring)
+/* Fails a call that its process survives. The other errors come with an exit, which the monitor reports. Only C nodes
+ * take part in deadlock probes, so the caller understands :mesh_cycle. */
+static void remote_fail_call(struct remote *f, struct worker *w, const struct service_call *call, int error,
+                             mesh_term detail)
 {
-    struct remote *f = a->remote;
-    const struct service_call call = remote_service_call_of(a);
-    mesh_pid pid;
-    LOCAL_BUF(from);
     LOCAL_BUF(reason);
-    runtime_pid(f->runtime, a->number, &pid);
-    if (mesh_put_pid(&from, &pid) == MESH_OK && mesh_build(&reason, "{:mesh_cycle, ~t}", ring) == MESH_OK) {
-        const struct control down = {.kind = CONTROL_DOWN,
-                                     .from = mesh_buf_term(&from),
-                                     .to = call.from,
-                                     .ref = call.tag,
-                                     .message = mesh_buf_term(&reason)};
-        remote_send_reply(f, service_node(call.from), &down, a->number); /* if lost, the caller times out */
-    }
+    int built;
+    if (error == MESH_EBUSY)
+        built = mesh_build(&reason, ":system_limit");
+    else if (error == MESH_ENOREPLY)
+        built = mesh_build(&reason, ":noreply");
+    else if (error == MESH_ECYCLE)
+        built = mesh_build(&reason, "{:mesh_cycle, ~t}", detail);
+    else if (error == MESH_ECRASHED || error == MESH_EINIT)
+        built = mesh_put_term(&reason, detail);
+    else
+        return;
+    if (built == MESH_OK) /* otherwise the caller times out */
+        remote_reject_call(f, w, call, mesh_buf_term(&reason));
 }
 
 /* Runs inside the runtime, on the thread that replies. */
@@ -170,10 +171,8 @@ static void remote_on_process_reply(void *context, int error, const mesh_result 
             mesh_match(result->value, "{:ok, ~t}", &answer);
         answer.owner = result->value.owner;
         service_reply_term(&a->remote->service, service_node(call.from), a->number, &call, answer);
-    } else if (error == MESH_ECYCLE) {
-        remote_report_cycle(a, result->value);
-    } else if ((error == MESH_EBUSY || error == MESH_ENOREPLY) && route_is_alive(a->remote->runtime, a->number)) {
-        remote_reject_call(a->remote, NULL, &call, error);
+    } else if (route_is_alive(a->remote->runtime, a->number)) {
+        remote_fail_call(a->remote, NULL, &call, error, result->value);
     }
     remote_free_incoming(a);
 }
@@ -209,8 +208,8 @@ bool remote_serve_process(struct remote *f, struct worker *w, uint64_t number, m
     const bool is_call = service_is_call(message, &call);
     if (is_call || service_is_system(message, &call)) {
         rc = remote_call_process(f, w, number, is_call ? MESSAGE_CALL : MESSAGE_SYSTEM, &call, is_call ? trace : NULL);
-        if (rc == MESH_EBUSY)
-            remote_reject_call(f, w, &call, rc);
+        if (rc != MESH_OK)
+            remote_fail_call(f, w, &call, rc, term_nil());
     } else {
         if (mesh_match(message, "{:\"$gen_cast\", ~t}", &signal.term) == MESH_OK) {
             signal.kind = MESSAGE_CAST;

@@ -183,8 +183,8 @@ void remote_drop_queue(struct remote *f, struct remote_peer *peer);
 /* Sets signal->from and signal->ref to the monitor that accompanies an incoming call, if there is one. */
 void remote_attach_monitor(struct remote *f, const struct service_call *call, struct signal *signal);
 
-/* Fails an incoming call by firing the caller's monitor: with :system_limit for MESH_EBUSY, and otherwise :noreply. */
-void remote_reject_call(struct remote *f, struct worker *w, const struct service_call *call, int error);
+/* Fails an incoming call by firing the caller's monitor, if it has one. */
+void remote_reject_call(struct remote *f, struct worker *w, const struct service_call *call, mesh_term reason);
 
 /* The runtime's hook that finds an incoming call's monitor from the call's {Pid, Tag}. */
 bool remote_find_call_monitor(void *context, mesh_term call_id, uint64_t *from, uint64_t *ref);

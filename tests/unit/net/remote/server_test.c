@@ -266,6 +266,38 @@ static void test_dropped_call(void **state)
     expect_nothing();
 }
 
+static int read_a_bad_id(struct scene *s)
+{
+    const int rc = mesh_read_only(s->self);
+    return rc == MESH_OK ? MESH_EBADID : rc;
+}
+
+/* A typed actor survives an unfit value, so no exit tells the caller. */
+static void test_failed_call_of_a_surviving_process(void **state)
+{
+    (void)state;
+    static const mesh_shape shape = {.kind = MESH_SHAPE_MODULE_};
+    mesh_module typed = agent_module(false);
+    typed.name = "Typed";
+    typed.shape = &shape;
+    assert_int_equal(mesh_register_module(node, &typed), MESH_OK);
+    mesh_pid b = caller(), x = {0};
+    mesh_buf message;
+    mesh_result result;
+    act_message(&message, act_self, &x);
+    mesh_request r = act_request("x", &message);
+    r.module = "Typed";
+    assert_int_equal(mesh_call(node, &r, &result), MESH_OK);
+    mesh_result_release(&result);
+    mesh_buf_fini(&message);
+    label(&x, "x");
+    assert_true(come_monitor(&b, &x, 1));
+    assert_true(come_act_call(&b, &x, read_a_bad_id, NULL));
+    expect("beam@host down x b ref1 :MESH_EBADID");
+    assert_true(remote_is_alive(remote, x.number));
+    expect_nothing();
+}
+
 static int hold_and_stop(struct scene *s)
 {
     const int rc = act_hold(s);
@@ -736,6 +768,7 @@ int main(void)
         TEST(test_deferred_reply),
         TEST(test_reply_precedes_down),
         TEST(test_dropped_call),
+        TEST(test_failed_call_of_a_surviving_process),
         TEST(test_stop_with_queued_monitors),
         TEST(test_exit_without_reply),
         TEST(test_bounds),
