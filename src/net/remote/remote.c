@@ -392,7 +392,7 @@ void remote_peer_up(struct remote *f, struct worker *w, mesh_bytes peer)
     pthread_mutex_lock(&f->lock);
     struct remote_peer *p = remote_peer_find(f, peer);
     if (p != NULL) {
-        remote_flush_queue(f, p);
+        remote_empty_queue(f, p, true);
         remote_peer_free_if_unused(f, p);
     }
     pthread_mutex_unlock(&f->lock);
@@ -435,7 +435,7 @@ void remote_peer_down(struct remote *f, struct worker *w, mesh_bytes peer)
             next = at->next;
             remote_proxy_release(f, s);
         }
-        remote_drop_queue(f, p);
+        remote_empty_queue(f, p, false);
         remote_peer_free_if_unused(f, p);
     }
     pthread_mutex_unlock(&f->lock);

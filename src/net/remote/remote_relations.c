@@ -323,7 +323,7 @@ void remote_relations_fini(struct remote *f)
     for (size_t i = 0; i < PEER_BUCKETS; i++)
         while (f->peers[i] != NULL) {
             struct remote_peer *peer = f->peers[i];
-            remote_drop_queue(f, peer);
+            remote_empty_queue(f, peer, false);
             remote_peer_free_if_unused(f, peer);
         }
     id_table_fini(&f->relations);

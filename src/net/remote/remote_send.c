@@ -75,8 +75,7 @@ static bool remote_is_one_way(const struct control *c)
            !service_is_call(c->message, &call);
 }
 
-/* Ends a connection attempt: sends or drops the queued messages. */
-static void remote_empty_queue(struct remote *f, struct remote_peer *peer, bool send)
+void remote_empty_queue(struct remote *f, struct remote_peer *peer, bool send)
 {
     uint32_t waiting = atomic_load_explicit(&f->waiting, memory_order_relaxed);
     for (struct queued_control *next, *w = peer->waiting; w != NULL; w = next) {
@@ -94,16 +93,6 @@ static void remote_empty_queue(struct remote *f, struct remote_peer *peer, bool 
     peer->connecting = false;
     /* Release: pairs with the acquire in remote_send_or_connect. */
     atomic_store_explicit(&f->waiting, waiting, memory_order_release);
-}
-
-void remote_flush_queue(struct remote *f, struct remote_peer *peer)
-{
-    remote_empty_queue(f, peer, true);
-}
-
-void remote_drop_queue(struct remote *f, struct remote_peer *peer)
-{
-    remote_empty_queue(f, peer, false);
 }
 
 static size_t remote_count_queue(const struct remote_peer *peer)
@@ -156,11 +145,6 @@ static void remote_send_behind(struct remote *f, mesh_bytes name, const struct c
         remote_enqueue(f, peer, c, sender, true);
     else
         f->ops.send(f->context, name, c, sender);
-}
-
-void remote_send_reply(struct remote *f, mesh_bytes peer, const struct control *message, uint64_t sender)
-{
-    f->ops.send(f->context, peer, message, sender);
 }
 
 void remote_send_exit(struct remote *f, mesh_bytes peer, const struct exit_notice *e)

@@ -63,7 +63,7 @@ static void remote_server_on_send(void *context, mesh_bytes peer, const struct c
     uint64_t sender = 0, to;
     service_is_own(&f->service, message->from, &sender);
     if (!bytes_equal(peer, service_self(&f->service)))
-        remote_send_reply(f, peer, message, sender);
+        f->ops.send(f->context, peer, message, sender); /* a reply never requests a connection */
     else if (service_is_own(&f->service, message->to, &to) && !pids_is_remote(to))
         signal_push(f->runtime, NULL, to, &(struct signal){.kind = MESSAGE_INFO, .term = message->message});
 }

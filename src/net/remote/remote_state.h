@@ -155,9 +155,6 @@ static inline mesh_term block_term(const struct block *block)
 
 void remote_send_init(struct remote *f);
 
-/* Sends a reply, or drops it if the peer is not connected. The lock is optional. */
-void remote_send_reply(struct remote *f, mesh_bytes peer, const struct control *message, uint64_t sender);
-
 /* Both send in order behind queued messages; call them without the lock. If there is no link, the first requests a
  * connection and queues c (errors: MESH_EBUSY, MESH_ENOMEM), and the second drops c. */
 int remote_send_or_connect(struct remote *f, mesh_bytes peer, const struct control *c, uint64_t sender);
@@ -174,9 +171,8 @@ struct exit_notice {
 };
 void remote_send_exit(struct remote *f, mesh_bytes peer, const struct exit_notice *e);
 
-/* Empty a peer's queue after its connection attempt has succeeded or failed. */
-void remote_flush_queue(struct remote *f, struct remote_peer *peer);
-void remote_drop_queue(struct remote *f, struct remote_peer *peer);
+/* Ends a connection attempt: sends or drops the queued messages. */
+void remote_empty_queue(struct remote *f, struct remote_peer *peer, bool send);
 
 /* ---- remote.c; call without the lock ---- */
 
