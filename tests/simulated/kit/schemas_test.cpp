@@ -298,6 +298,19 @@ void an_accept_ends_a_refusal_without_a_restart()
     }
 }
 
+void records_that_follow_an_accept_at_once_are_saved()
+{
+    for (const bool is_database : {true, false}) {
+        lab l(is_database);
+        l.start<first>();
+        CHECK(l.call("{:put, \"rows\"}") == "1");
+        lab_retire_table("rows");
+        CHECK(l.call("{:put, \"x\"}") == "2" && l.call("{:put, \"y\"}") == "3");
+        mesh_test_advance(5000);
+        CHECK(l.call("{:put, \"z\"}") == "4" && lab_count_records() == 4);
+    }
+}
+
 // lab_open_store checks at every save that the record is there.
 void a_failing_store_only_delays_the_record()
 {
@@ -506,6 +519,7 @@ int main()
     a_refused_table_uses_up_no_attempts();
     only_one_of_two_racing_builds_writes_until_an_accept();
     an_accept_ends_a_refusal_without_a_restart();
+    records_that_follow_an_accept_at_once_are_saved();
     a_failing_store_only_delays_the_record();
     a_refused_record_blocks_saves_only_while_its_build_serves();
     a_damaged_record_is_skipped();

@@ -177,7 +177,6 @@ static int schema_cache_update(struct schema_job *job, bool is_ahead)
         unused = cache->rows;
         cache->rows = job->rows;
         cache->is_ahead = is_ahead;
-        cache->was_shared = job->is_shared;
     }
     cache->expires_ns = clock_now_ns() + SCHEMA_CACHE_MS * NS_PER_MS;
     spin_unlock(&cache->lock);
@@ -373,9 +372,7 @@ static int schema_cache_try(struct schema_job *job, const struct schema_access *
     int rc = b->has_all_methods ? MESH_OK : schema_cache_add_methods(b);
     if (rc != MESH_OK || ((job->use = schema_cache_find(b, a)) == NULL && a->id.kind != SCHEMA_TABLE))
         return rc;
-    /* A save that is not awaited must not be rejected, and the store may have been shared a moment ago. */
-    if (reloads || b->cache->generation == 0 || (b->cache->was_shared && !job->is_shared) ||
-        !schema_cache_is_fresh(b->cache)) {
+    if (reloads || b->cache->generation == 0 || !schema_cache_is_fresh(b->cache)) {
         if (job->stays_local)
             return MESH_EBUSY;
         schema_cache_query(job, schema_cache_run_load);
@@ -384,7 +381,14 @@ static int schema_cache_try(struct schema_job *job, const struct schema_access *
     }
     if (job->use == NULL && (rc = schema_cache_add_table(b, a)) == MESH_OK)
         job->use = schema_cache_find(b, a);
-    return job->use == NULL || schema_cache_is_judged(b->cache, job->use, a) ? rc : schema_cache_decide(job, a);
+    if (job->use == NULL || schema_cache_is_judged(b->cache, job->use, a))
+        return rc;
+    /* A save that is not awaited must not be rejected, and `mesh check --accept` may just have changed the records. */
+    if (!job->is_shared && a->writes && !job->use->judged.is_recorded) {
+        schema_cache_run_load(job);
+        (void)schema_cache_update(job, false);
+    }
+    return schema_cache_decide(job, a);
 }
 
 /* ---- The turn ---- */

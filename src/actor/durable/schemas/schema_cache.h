@@ -25,7 +25,6 @@ struct schema_cache {
     struct fair_queue waiters;
     struct schema_rows rows;
     bool is_ahead;       /* `rows` includes a save that may still be queued */
-    bool was_shared;     /* the store, when `rows` was set */
     uint64_t generation; /* of `rows`; 0: never loaded */
     uint64_t expires_ns;
     struct background renewal;
