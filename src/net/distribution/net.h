@@ -130,9 +130,6 @@ struct net_options {
     bool allow_plain;            /* with TLS: also link to peers that have none */
     struct frame_limits receive; /* per peer */
     struct outbox_limits send;   /* per peer */
-
-    /* Whether a peer may connect or be dialled; NULL allows all. Called on worker 0, with the context of net_ops. */
-    bool (*allowed)(void *context, mesh_bytes peer);
 };
 
 /* Starts listening, and waits a few seconds at most for the registration with epmd (epmd_register_io.h). The runtime

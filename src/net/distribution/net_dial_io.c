@@ -241,7 +241,7 @@ void dial_add(struct net *net, const char *name)
         dial_report_failure(net, name, NET_STOPPING);
         return;
     }
-    if (!names_valid_node(bytes) || !net->config.allowed(net, bytes)) {
+    if (!names_valid_node(bytes)) {
         dial_report_failure(net, name, NET_NAME);
         return;
     }

@@ -262,12 +262,6 @@ void net_unlist_link(struct worker *w, struct poll_callback *e)
 
 /* ---- create ------------------------------------------------------------------------------------------------------ */
 
-static bool net_is_allowed(void *context, mesh_bytes peer)
-{
-    struct net *net = context;
-    return net->options.allowed == NULL || net->options.allowed(net->context, peer);
-}
-
 static bool net_is_outstanding(void *context, uint32_t challenge)
 {
     struct net *net = context;
@@ -352,7 +346,6 @@ static struct net *net_make(struct runtime *rt, const struct net_options *o, con
                                   .flags = (o->hidden ? DIST_OFFERED & ~DIST_PUBLISHED : DIST_OFFERED) | DIST_NEWER |
                                            DIST_HDR_ATOM_CACHE | DIST_MESH | DIST_RESUME | DIST_COMPACT,
                                   .standing = HANDSHAKE_NEWCOMER,
-                                  .allowed = net_is_allowed,
                                   .outstanding = net_is_outstanding,
                                   .context = net};
     pthread_mutex_init(&net->lock, NULL);

@@ -6,12 +6,6 @@
 #include "net/distribution/codec/flags.h"
 #include "net/distribution/codec/handshake.h"
 
-static bool allowed(void *context, mesh_bytes peer)
-{
-    (void)context;
-    return names_valid_node(peer) && memcmp(peer.data, "no", 2) != 0;
-}
-
 static bool outstanding(void *context, uint32_t challenge)
 {
     (void)context;
@@ -43,7 +37,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                             .cookie = {"mesh", 4},
                                             .flags = DIST_OFFERED,
                                             .creation = 1795550583,
-                                            .allowed = allowed,
                                             .outstanding = outstanding,
                                             .old_cookie = {"old", 3},
                                             .standing = HANDSHAKE_NEWCOMER,

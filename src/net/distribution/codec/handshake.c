@@ -320,8 +320,6 @@ static enum handshake_event handshake_on_name(struct handshake *h, struct cursor
         handshake_set_peer(h, name);
         h->peer_creation = creation;
     }
-    if (!h->config->allowed(h->config->context, mesh_str(h->peer)))
-        return handshake_not_allowed(h, REFUSAL_FORBIDDEN);
     if (!flags_suffice(flags))
         return handshake_not_allowed(h, REFUSAL_FLAGS);
     handshake_set_flags(h, flags);
@@ -400,8 +398,6 @@ enum handshake_event handshake_dial(struct handshake *h, const struct handshake_
     h->dialling = true;
     if (!names_valid_node(peer))
         return handshake_fail(h, REFUSAL_NAME);
-    if (!config->allowed(config->context, peer))
-        return handshake_fail(h, REFUSAL_FORBIDDEN);
     handshake_set_peer(h, peer);
     handshake_put_name(h);
     return handshake_await(h, HANDSHAKE_AWAITS_STATUS, HANDSHAKE_MORE);
@@ -435,12 +431,12 @@ enum handshake_event handshake_confirm(struct handshake *h, bool current)
                    : handshake_fail(h, REFUSAL_SUPERSEDED);
 }
 
-/* Whether the node that answered is the dialled one or, with any_name, an allowed one. */
+/* Whether the node that answered is the dialled one or, with any_name, has a valid name. */
 static bool handshake_accept_name(struct handshake *h, mesh_bytes name)
 {
     if (handshake_is_peer(h, name))
         return true;
-    if (!h->any_name || !names_valid_node(name) || !h->config->allowed(h->config->context, name))
+    if (!h->any_name || !names_valid_node(name))
         return false;
     handshake_set_peer(h, name);
     return true;

@@ -75,9 +75,6 @@ struct handshake_config {
     uint64_t flags;        /* offered to peers */
     uint32_t creation;     /* of this incarnation, never 0 */
 
-    /* Whether the configuration allows a connection to this peer. */
-    bool (*allowed)(void *context, mesh_bytes peer);
-
     /* Whether any handshake of this node, possibly this one, has issued this challenge and awaits its answer. Answering
      * such a challenge would allow a reflection attack. */
     bool (*outstanding)(void *context, uint32_t challenge);
@@ -146,7 +143,7 @@ struct handshake {
 
 /* Start a handshake on an accepted connection, or on one dialled to `peer`. challenge must come from the system's
  * random source, and the caller treats it as outstanding until the handshake ends. Dialling produces output at once, or
- * returns HANDSHAKE_FAILED without output if the name is invalid or not allowed. */
+ * returns HANDSHAKE_FAILED without output if the name is invalid. */
 void handshake_accept(struct handshake *h, const struct handshake_config *config, uint32_t challenge, uint64_t now_ms);
 enum handshake_event handshake_dial(struct handshake *h, const struct handshake_config *config, mesh_bytes peer,
                                     uint32_t challenge, uint64_t now_ms);

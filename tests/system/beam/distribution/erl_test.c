@@ -25,12 +25,6 @@ struct cluster {
     struct link link;
 };
 
-static bool anybody(void *context, mesh_bytes peer)
-{
-    (void)context;
-    return names_valid_node(peer);
-}
-
 static bool none_outstanding(void *context, uint32_t challenge)
 {
     (void)context;
@@ -53,7 +47,6 @@ static void start(struct cluster *c, bool long_names, bool own_epmd)
                                           .cookie = mesh_str("mesh"),
                                           .flags = DIST_OFFERED,
                                           .creation = creation,
-                                          .allowed = anybody,
                                           .outstanding = none_outstanding};
 }
 

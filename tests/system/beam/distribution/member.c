@@ -140,12 +140,6 @@ static bool on_deliver(void *context, mesh_bytes peer, const struct control *mes
 
 /* ---- life -------------------------------------------------------------------------------------------------------- */
 
-static bool anybody(void *context, mesh_bytes peer)
-{
-    (void)context;
-    return names_valid_node(peer);
-}
-
 static bool none_outstanding(void *context, uint32_t challenge)
 {
     (void)context;
@@ -174,7 +168,6 @@ void member_start(struct member *m, const char *name, uint16_t epmd_port)
                                           .cookie = mesh_str("mesh"),
                                           .flags = DIST_OFFERED,
                                           .creation = creation,
-                                          .allowed = anybody,
                                           .outstanding = none_outstanding};
     const struct system_config config = {.self = mesh_str(name),
                                          .creation = creation,

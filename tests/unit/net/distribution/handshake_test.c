@@ -10,12 +10,6 @@ enum { TAKEN_MAX = 16 };
 static uint32_t taken[TAKEN_MAX]; /* challenges that are outstanding */
 static unsigned taken_count;
 
-static bool anybody(void *context, mesh_bytes peer)
-{
-    (void)peer;
-    return context == NULL;
-}
-
 static bool is_taken(void *context, uint32_t challenge)
 {
     (void)context;
@@ -31,7 +25,6 @@ static struct handshake_config config_of(const char *name, const char *cookie, u
                                      .cookie = mesh_str(cookie),
                                      .flags = DIST_OFFERED,
                                      .creation = creation,
-                                     .allowed = anybody,
                                      .outstanding = is_taken};
 }
 
@@ -293,28 +286,14 @@ static void a_wrong_cookie_is_detected(void **state)
     assert_int_equal(handshake_output(&p.b).len, 0);
 }
 
-static bool nobody(void *context, mesh_bytes peer)
-{
-    (void)context;
-    (void)peer;
-    return false;
-}
-
-static void disallowed_names_are_refused(void **state)
+static void an_invalid_name_is_not_dialled(void **state)
 {
     (void)state;
     struct pair p;
     setup(&p, "c", "c");
-    p.b_config.allowed = nobody;
-    assert_int_equal(say(&p.a, &p.b), HANDSHAKE_FAILED);
-    assert_int_equal(p.b.why, REFUSAL_FORBIDDEN);
-    assert_int_equal(say(&p.b, &p.a), HANDSHAKE_FAILED);
-    assert_int_equal(p.a.why, REFUSAL_PEER_NOT_ALLOWED);
-    assert_int_equal(handshake_dial(&p.a, &p.b_config, mesh_str("a@h"), 1, 0), HANDSHAKE_FAILED);
-    assert_int_equal(p.a.why, REFUSAL_FORBIDDEN);
-    assert_int_equal(handshake_output(&p.a).len, 0);
     assert_int_equal(handshake_dial(&p.a, &p.a_config, mesh_str("a"), 1, 0), HANDSHAKE_FAILED);
     assert_int_equal(p.a.why, REFUSAL_NAME);
+    assert_int_equal(handshake_output(&p.a).len, 0);
 }
 
 /* A stranger dials b and lets b dial it, to have b's challenge answered by b itself. */
@@ -626,7 +605,7 @@ int main(void)
         cmocka_unit_test(two_mesh_nodes_complete_the_handshake),
         cmocka_unit_test(a_refusing_status_fails_both_sides),
         cmocka_unit_test(a_wrong_cookie_is_detected),
-        cmocka_unit_test(disallowed_names_are_refused),
+        cmocka_unit_test(an_invalid_name_is_not_dialled),
         cmocka_unit_test(a_reflected_challenge_is_refused),
         cmocka_unit_test(a_challenge_cannot_be_reflected_through_the_other_cookie),
         cmocka_unit_test(first_messages_are_validated),

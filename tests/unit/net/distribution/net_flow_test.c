@@ -52,13 +52,6 @@ static void stop_both(void)
 
 /* ---- a peer that is no node ---- */
 
-static bool anybody(void *context, mesh_bytes peer)
-{
-    (void)context;
-    (void)peer;
-    return true;
-}
-
 static bool none_outstanding(void *context, uint32_t challenge)
 {
     (void)context;
@@ -76,7 +69,6 @@ static struct net_link *log_in(struct link *raw, struct party *at)
                                            .cookie = mesh_str("mesh"),
                                            .flags = DIST_OFFERED,
                                            .creation = 7,
-                                           .allowed = anybody,
                                            .outstanding = none_outstanding};
     link_connect(raw, net_port(at->net));
     handshake_dial(&raw->handshake, &raw_config, mesh_str(at->name), 0x01020304, party_now_ms());

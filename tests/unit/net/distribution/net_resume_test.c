@@ -152,13 +152,6 @@ static void the_exit_of_a_node_at_the_source_address_ends_no_link(void **state)
 
 /* ---- a peer that is none ----------------------------------------------------------------------------------------- */
 
-static bool anybody(void *context, mesh_bytes peer)
-{
-    (void)context;
-    (void)peer;
-    return true;
-}
-
 static bool none_outstanding(void *context, uint32_t challenge)
 {
     (void)context;
@@ -174,7 +167,6 @@ static void shake_hands(struct link *raw, int listener, uint32_t creation, uint6
                                            .cookie = mesh_str("mesh"),
                                            .flags = DIST_OFFERED | flags,
                                            .creation = creation,
-                                           .allowed = anybody,
                                            .outstanding = none_outstanding};
     link_accept(raw, listener);
     handshake_accept(&raw->handshake, &raw_config, 0x01020304, party_now_ms());

@@ -187,36 +187,21 @@ static void a_wrong_cookie_is_refused(void **state)
     party_stop(&b);
 }
 
-static bool only_c(void *context, mesh_bytes peer)
-{
-    (void)context;
-    return peer.len > 0 && *(const char *)peer.data == 'c';
-}
-
-static void the_allowed_callback_filters_peers(void **state)
+static void a_dial_of_an_unusable_name_fails(void **state)
 {
     (void)state;
-    struct party a, b;
+    struct party b;
     struct net_options o = on_port(free_port());
     party_start(&b, "b@127.0.0.1", &o);
-    o.allowed = only_c;
-    party_start(&a, "a@127.0.0.1", &o);
-    assert_int_equal(net_dial(a.net, b.name), MESH_OK);
-    party_await(&a, &a.failures, 1);
-    assert_true(says(&a, NET_NAME, REFUSAL_NONE));
-    assert_int_equal(net_dial(b.net, a.name), MESH_OK);
-    party_await(&b, &b.failures, 1);
-    assert_true(says(&b, NET_HANDSHAKE, REFUSAL_PEER_NOT_ALLOWED));
     assert_int_equal(net_dial(b.net, "nobody@127.0.0.1"), MESH_OK);
-    party_await(&b, &b.failures, 2);
+    party_await(&b, &b.failures, 1);
     assert_true(says(&b, NET_UNKNOWN, REFUSAL_NONE));
     assert_int_equal(net_dial(b.net, b.name), MESH_OK);
-    party_await(&b, &b.failures, 3);
+    party_await(&b, &b.failures, 2);
     assert_true(says(&b, NET_NAME, REFUSAL_NONE));
     assert_int_equal(net_dial(b.net, "no name"), MESH_OK);
-    party_await(&b, &b.failures, 4);
+    party_await(&b, &b.failures, 3);
     assert_true(says(&b, NET_NAME, REFUSAL_NONE));
-    party_stop(&a);
     party_stop(&b);
 }
 
@@ -432,7 +417,7 @@ int main(void)
         cmocka_unit_test(three_nodes_survive_a_reconnection_storm),
         cmocka_unit_test(a_dial_while_a_link_ends_is_not_lost),
         cmocka_unit_test(a_wrong_cookie_is_refused),
-        cmocka_unit_test(the_allowed_callback_filters_peers),
+        cmocka_unit_test(a_dial_of_an_unusable_name_fails),
         cmocka_unit_test(an_unregistered_client_adopts_the_actual_name),
         cmocka_unit_test(a_duplicate_name_cannot_start),
         cmocka_unit_test(start_errors_are_explained),

@@ -213,12 +213,6 @@ struct world {
 
 static const char *const names[2] = {"a@h", "b@h"};
 
-static bool allowed(void *context, mesh_bytes peer)
-{
-    (void)context;
-    return names_valid_node(peer);
-}
-
 static bool outstanding(void *peers, uint32_t challenge)
 {
     return peers_outstanding(peers, challenge);
@@ -234,7 +228,6 @@ static void world_init(struct world *w, unsigned dials)
                                                  .cookie = name("cookie"),
                                                  .flags = DIST_OFFERED,
                                                  .creation = 5,
-                                                 .allowed = allowed,
                                                  .outstanding = outstanding,
                                                  .context = &w->peers[n]};
         w->dials_left[n] = dials;

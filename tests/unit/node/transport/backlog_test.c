@@ -122,7 +122,6 @@ static void a_stop_awaits_the_connection_for_a_cast(void **state)
                                             .cookie = mesh_str("mesh"),
                                             .flags = DIST_OFFERED & ~DIST_PUBLISHED,
                                             .creation = 7,
-                                            .allowed = peer_allows,
                                             .outstanding = peer_has_issued};
     const int listener = start_with_queued_cast(60000);
     struct join *j = join_of(node);

@@ -22,13 +22,6 @@ struct stage {
     uint32_t last_ref;
 };
 
-static bool allow(void *context, mesh_bytes peer)
-{
-    (void)context;
-    (void)peer;
-    return true;
-}
-
 static bool not_outstanding(void *context, uint32_t challenge)
 {
     (void)context;
@@ -79,7 +72,6 @@ static void begin(struct stage *s)
                                           .cookie = mesh_str(COOKIE),
                                           .flags = DIST_OFFERED & ~(DIST_PUBLISHED | DIST_MESH),
                                           .creation = 7,
-                                          .allowed = allow,
                                           .outstanding = not_outstanding};
     link_connect(&s->link, link_look_up(s->epmd_port, "c"));
     handshake_dial(&s->link.handshake, &s->config, mesh_str("c@127.0.0.1"), 1, beam_now_ms());

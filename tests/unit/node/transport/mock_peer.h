@@ -55,12 +55,6 @@ static inline void peer_send(const struct link *peer, const void *bytes, size_t 
     assert_int_equal(send(peer->fd, bytes, len, MSG_NOSIGNAL), len);
 }
 
-static inline bool peer_allows(void *context, mesh_bytes name)
-{
-    (void)context, (void)name;
-    return true;
-}
-
 static inline bool peer_has_issued(void *context, uint32_t challenge)
 {
     (void)context, (void)challenge;
@@ -70,7 +64,7 @@ static inline bool peer_has_issued(void *context, uint32_t challenge)
 /* Connects to the node as a BEAM would, with these flags besides the usual ones, and waits until the link is up. */
 static inline void peer_connect_as(struct link *peer, const char *name, uint64_t flags)
 {
-    static struct handshake_config config = {.creation = 7, .allowed = peer_allows, .outstanding = peer_has_issued};
+    static struct handshake_config config = {.creation = 7, .outstanding = peer_has_issued};
     config.name = mesh_str(name);
     config.cookie = mesh_str("mesh");
     config.flags = DIST_OFFERED | flags;
