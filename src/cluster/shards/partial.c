@@ -81,9 +81,14 @@ void partial_run(struct cluster *c)
         action_note(c, partitioned ? CLUSTER_NOTE_PARTIAL : CLUSTER_NOTE_HEALED, partitioned ? peer : 0, NULL,
                     c->differing, "");
     c->partitioned = partitioned;
-    if (c->now_ms < c->reroute_ms || (!partitioned && partial_find_bridge(c, NO_MEMBER) == NO_MEMBER))
+    if (!c->reroutes && !partitioned && partial_find_bridge(c, NO_MEMBER) == NO_MEMBER)
         return;
-    c->reroute_ms = c->now_ms + PARTIAL_WAKE_MS; /* the cluster runs more often than that while digests differ */
+    if (c->now_ms < c->reroute_ms) {
+        wake_by(c, c->reroute_ms);
+        return;
+    }
+    c->reroutes = false;
+    c->reroute_ms = c->now_ms + PARTIAL_WAKE_MS;
     const bool settled = partitioned && c->now_ms >= c->topology_ms + c->config.join_ms;
     for (uint32_t i = 0; i < c->capability_count; i++) {
         if (settled)

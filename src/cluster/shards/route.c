@@ -40,12 +40,14 @@ static uint16_t cluster_route_relay(const struct cluster *c, const struct cluste
     return relay != NO_MEMBER ? relay : SELF;
 }
 
-static enum cluster_decision cluster_route_forward(const struct cluster *c, const struct cluster_request *r,
-                                                   uint16_t target, uint16_t *peer)
+static enum cluster_decision cluster_route_forward(struct cluster *c, const struct cluster_request *r, uint16_t target,
+                                                   uint16_t *peer)
 {
     const bool relays = partial_differs(c, r->from), redirects = r->from != SELF && r->moved && !relays;
     bool exhausted = !redirects && r->hops >= (relays ? CLUSTER_RELAY_HOPS_MAX : CLUSTER_HOPS_MAX);
     bool back = r->from != SELF && target == r->from;
+    if (exhausted && !r->followed && !c->reroutes) /* the last change may have happened while it was in flight */
+        c->reroutes = c->dirty = true;
     if ((exhausted || back) && !r->followed)
         return CLUSTER_WAIT;
     *peer = target;

@@ -384,7 +384,8 @@ struct cluster {
     uint64_t links_ms;    /* the last change of this node's links to C nodes */
     uint64_t topology_ms; /* the last change of those, or of a peer's */
     bool partitioned;     /* a partial partition is in effect */
-    uint64_t reroute_ms;  /* when parked requests are routed again during it */
+    bool reroutes;        /* a request is parked because it has used up its hops */
+    uint64_t reroute_ms;  /* in both cases, when parked requests are routed again */
 
     struct origin origin, oldest; /* of this node's cluster; of the oldest one found, which it is joining */
     uint64_t oldest_seen_ms;

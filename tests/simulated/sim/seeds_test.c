@@ -123,6 +123,15 @@ static void partial_partitions_serve_or_refuse(void **state)
     assert_true(replies > 0 && refusals <= replies / 100);
 }
 
+/* With this seed, a call uses up its hops just after the last change of a heal. */
+static void a_call_without_hops_needs_no_further_change(void **state)
+{
+    (void)state;
+    const struct sim_result r = sim_play(sim_with_cuts(1906));
+    if (sim_broken(&r))
+        fail_msg("%s", r.first);
+}
+
 /* After a minute of all faults some nodes have flapped so much that they are left to calm down. Then they too have what
  * is theirs. */
 static void nodes_that_flapped_get_their_shards_back(void **state)
@@ -180,6 +189,7 @@ int main(void)
         cmocka_unit_test(rapid_changes_lose_nothing),
         cmocka_unit_test(rapid_faults_lose_nothing),
         cmocka_unit_test(partial_partitions_serve_or_refuse),
+        cmocka_unit_test(a_call_without_hops_needs_no_further_change),
         cmocka_unit_test(nodes_that_flapped_get_their_shards_back),
         cmocka_unit_test(beside_elixir_nodes_every_id_is_served),
         cmocka_unit_test(the_same_seed_is_the_same_run),
