@@ -117,17 +117,18 @@ bool backing_from(const struct cluster *c, const struct cluster_cap *cap, uint32
 static bool backing_release_unbacked(struct cluster *c, struct cluster_cap *cap)
 {
     struct shards lost = {NULL, 0, 0};
+    const uint32_t voters = members_count_voters(c);
     bool incomplete = false;
     for (uint32_t s = 0; s < cap->record_count; s++) {
         uint32_t backers = 1;
         if (cap->records[s].state != SHARD_HELD)
             continue;
         for (uint16_t slot = 1; slot < c->member_count; slot++)
-            backers += is_ready(c, slot) && backing_from(c, cap, s, slot);
+            backers += members_is_voter(c, slot) && backing_from(c, cap, s, slot);
         if (2 * backers <= c->config.majority_of)
             shards_push(&lost, s);
         else
-            incomplete = incomplete || backers <= c->ready;
+            incomplete = incomplete || backers < voters;
     }
     if (lost.count > 0) {
         action_note(c, CLUSTER_NOTE_UNBACKED, 0, cap, lost.count, "");

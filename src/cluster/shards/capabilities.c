@@ -755,11 +755,11 @@ int capabilities_receive_hello(struct cluster *c, uint16_t slot, const struct cl
     int error = capabilities_receive_table(c, slot, m);
     if (error)
         return error;
+    c->members[slot].features = message_number(m, F_KNOWS);
     members_set_ready(c, slot, version, message_number(m, F_DIGEST), message_number(m, F_DOWNS));
     c->members[slot].proof.met = true;
     c->members[slot].merges = message_has(m, F_LEFT);
     origin_receive(c, slot, m);
-    c->members[slot].features = message_number(m, F_KNOWS);
     c->members[slot].room = message_number(m, F_ROOM);
     views_peers_changed(c);
     error = capabilities_read_sets(c, slot, m, F_HOLDS);

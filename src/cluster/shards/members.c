@@ -493,9 +493,24 @@ static uint64_t members_damped_until(const struct cluster *c, uint64_t downs)
     return downs < 2 ? 0 : c->now_ms + min_u64(retry_delay_ms(&damping, min_u64(downs, 8), 0), DAMPING_MAX_MS);
 }
 
+/* A client has neither a capability nor the policy. A node from before CLUSTER_BACKING does not announce its policy. */
+bool members_is_voter(const struct cluster *c, uint16_t slot)
+{
+    const struct member *m = &c->members[slot];
+    return is_ready(c, slot) && (m->entry_count > 0 || m->features & CLUSTER_BACKING || m->features < CLUSTER_BACKING);
+}
+
+uint32_t members_count_voters(const struct cluster *c)
+{
+    uint32_t count = 1;
+    for (uint16_t slot = 1; slot < c->member_count; slot++)
+        count += members_is_voter(c, slot);
+    return count;
+}
+
 static void members_check_quorum(struct cluster *c)
 {
-    bool quorum = c->config.majority_of == 0 || 2 * (c->ready + 1) > c->config.majority_of;
+    bool quorum = c->config.majority_of == 0 || 2 * members_count_voters(c) > c->config.majority_of;
     if (quorum == c->quorum)
         return;
     c->quorum = quorum;
@@ -716,6 +731,7 @@ bool members_may_claim(const struct cluster *c)
 void members_run(struct cluster *c)
 {
     boot_run(c);
+    members_check_quorum(c); /* a table may have changed */
     if (c->announce_ms <= c->now_ms) {
         c->announce_ms = UINT64_MAX;
         c->announced_ms = c->now_ms;

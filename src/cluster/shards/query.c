@@ -161,7 +161,7 @@ void cluster_read_health(const struct cluster *c, struct cluster_health *health)
 {
     *health = (struct cluster_health){.boots = boot_delays_service(c),
                                       .quorum = c->quorum,
-                                      .nodes = c->ready + 1,
+                                      .nodes = members_count_voters(c),
                                       .majority_of = c->config.majority_of};
     for (uint32_t i = 0; i < c->capability_count && health->excluded.len == 0; i++) {
         const struct cluster_cap *cap = c->capabilities[i];

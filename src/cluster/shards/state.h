@@ -485,6 +485,8 @@ bool boot_delays_service(const struct cluster *c);
 /* members.c */
 uint16_t member_find(const struct cluster *c, mesh_bytes name);                                /* or NO_MEMBER */
 const struct unlinked_node *members_find_unlinked(const struct cluster *c, uint64_t identity); /* or NULL */
+bool members_is_voter(const struct cluster *c, uint16_t slot); /* the peer counts towards a majority */
+uint32_t members_count_voters(const struct cluster *c);        /* including this node */
 void members_run(struct cluster *c);
 void members_set_ready(struct cluster *c, uint16_t slot, uint32_t version, uint64_t digest, uint64_t downs);
 void members_announce(struct cluster *c); /* schedules `links`, even if no link has changed */

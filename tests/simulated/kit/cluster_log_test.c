@@ -13,6 +13,7 @@
 #include "cluster/shards/state.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
+#include "node/testkit/wires.h"
 #include "node/testkit/world.h"
 #include "support/logged.h"
 #include "support/record.h"
@@ -44,8 +45,9 @@ static void serve(mesh_node *node, uint32_t shards)
 static mesh_node *join(const char *name, const mesh_store *store)
 {
     mesh_node *node = start(name, store);
-    mesh_test_join(node);
-    node->membership->cluster->config.majority_of = majority_of; /* the kit has no option for it */
+    assert_true(wires_join(world_wires(world_here(__func__)), node));
+    node->membership->cluster->config.majority_of = majority_of; /* before its hello; the kit has no option for it */
+    mesh_test_settle();
     serve(node, SHARDS);
     return node;
 }
@@ -184,6 +186,41 @@ static void a_minority_refuses_calls_and_says_why(void **state)
     mesh_test_heal();
     mesh_test_advance(SETTLE_MS);
     assert_logged("INFO quorum restored * number=3 *");
+    assert_int_equal(act_call(a, id, act_ok, NULL, NULL), MESH_OK);
+}
+
+static void a_client_makes_no_majority(void **state)
+{
+    (void)state;
+    majority_of = 3;
+    join_three();
+    mesh_node *client = start("client@test", NULL);
+    mesh_test_join(client);
+    const char *id = id_on(a);
+    assert_int_equal(act_call(client, id, act_ok, NULL, NULL), MESH_OK);
+    mesh_test_cut(a, b);
+    mesh_test_cut(a, c);
+    mesh_test_cut(client, b);
+    mesh_test_cut(client, c);
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(act_call(b, id, act_ok, NULL, NULL), MESH_OK);
+    assert_error(act_call(a, id, act_ok, NULL, NULL), MESH_ENOQUORUM);
+    assert_error(act_call(client, id, act_ok, NULL, NULL), MESH_ENOQUORUM);
+}
+
+static void a_node_with_the_setting_counts_without_a_capability(void **state)
+{
+    (void)state;
+    majority_of = 3;
+    c = start("c@test", NULL);
+    mesh_test_join(c);
+    c->membership->cluster->config.majority_of = majority_of;
+    a = join("a@test", NULL);
+    b = join("b@test", NULL);
+    mesh_test_advance(SETTLE_MS);
+    const char *id = id_on(b);
+    mesh_test_crash(b);
+    mesh_test_advance(SETTLE_MS);
     assert_int_equal(act_call(a, id, act_ok, NULL, NULL), MESH_OK);
 }
 
@@ -435,6 +472,8 @@ int main(void)
         TEST(a_partial_partition_is_logged_until_it_heals),
         TEST(the_end_of_a_partition_is_logged),
         TEST(a_minority_refuses_calls_and_says_why),
+        TEST(a_client_makes_no_majority),
+        TEST(a_node_with_the_setting_counts_without_a_capability),
         TEST(a_lost_lease_is_logged),
         TEST(a_pause_is_logged_until_the_peers_answer),
         TEST(an_unanswered_claim_is_logged),
