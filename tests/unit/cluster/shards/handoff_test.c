@@ -338,6 +338,35 @@ static void pieces_are_bounded_and_end_with_their_link(void **state)
     pair_fini(&p);
 }
 
+static bool wakes_after(struct pair *p, uint32_t i, uint32_t ms)
+{
+    bool wakes = false;
+    p->now_ms += ms;
+    cluster_begin(p->node[i].cluster, p->now_ms, p->now_ms);
+    cluster_run(p->node[i].cluster);
+    for (struct cluster_action a; cluster_next(p->node[i].cluster, &a);)
+        wakes |= a.kind == CLUSTER_WAKE;
+    return wakes;
+}
+
+static void a_request_without_hops_is_woken_at_a_limited_rate(void **state)
+{
+    (void)state;
+    struct pair p;
+    uint16_t peer;
+    pair_init(&p, 2);
+    pair_link(&p, 0, 1);
+    pair_register(&p, 0);
+    assert_false(wakes_after(&p, 1, 250));
+    assert_int_equal(route(&p, 1, "c1", 0, 0, CLUSTER_HOPS_MAX, &peer), CLUSTER_WAIT);
+    assert_true(wakes_after(&p, 1, 0));
+    assert_int_equal(route(&p, 1, "c1", 0, 0, CLUSTER_HOPS_MAX, &peer), CLUSTER_WAIT);
+    assert_false(wakes_after(&p, 1, 249));
+    assert_true(wakes_after(&p, 1, 1));
+    assert_false(wakes_after(&p, 1, 250));
+    pair_fini(&p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -353,6 +382,7 @@ int main(void)
         cmocka_unit_test(an_unknown_capability_is_refused),
         cmocka_unit_test(no_message_exceeds_the_room_of_its_receiver),
         cmocka_unit_test(pieces_are_bounded_and_end_with_their_link),
+        cmocka_unit_test(a_request_without_hops_is_woken_at_a_limited_rate),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
