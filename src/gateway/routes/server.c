@@ -227,7 +227,7 @@ void http_ready(struct http_server *server)
 
 void http_drain(struct http_server *server)
 {
-    http_set_state(server, HTTP_DRAINING);
+    http_set_state(server, http_serves(server->state) ? HTTP_DRAINING : HTTP_CLOSED);
 }
 
 void http_close(struct http_server *server)

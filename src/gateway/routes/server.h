@@ -72,7 +72,8 @@ void http_set_health(struct http_server *server, const mesh_health *health);
 uint16_t http_port(const struct http_server *server);
 
 /* State transitions. After http_ready, calls are served. After http_drain, they still are, but /health returns 503,
- * and each response ends its connection. Once http_close returns, the server starts no new operation on the node. */
+ * and each response ends its connection; a server that was never ready is closed instead. Once http_close returns, the
+ * server starts no new operation on the node. */
 void http_ready(struct http_server *server);
 void http_drain(struct http_server *server);
 void http_close(struct http_server *server);

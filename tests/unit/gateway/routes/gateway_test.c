@@ -68,6 +68,18 @@ static void a_gateway_starts_drains_and_closes_in_steps(void **state)
     free(w);
 }
 
+static void a_gateway_that_was_never_ready_serves_no_calls_in_its_drain(void **state)
+{
+    mesh_gateway *gateway;
+    struct world *w = begin_gateway((mesh_gateway_options){.starting = true}, &gateway);
+    (void)state;
+    mesh_gateway_drain(gateway);
+    answers(w, "GET /health", "", 503, "draining");
+    answers(w, "POST /call/lab/Probe/1", "{\"echo\":7}", 503, "MESH_ESTOPPING");
+    answers(w, "POST /cast/unregistered/Probe/1", "1", 503, "MESH_ESTOPPING");
+    end_gateway(w, gateway);
+}
+
 /* Adds the reply of a node with one module, which is a list of itself. */
 static void describe_with_padding(struct catalog *catalog, const char *node, size_t len)
 {
@@ -197,6 +209,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_program_serves_calls_metrics_and_the_dashboard),
         cmocka_unit_test(a_gateway_starts_drains_and_closes_in_steps),
+        cmocka_unit_test(a_gateway_that_was_never_ready_serves_no_calls_in_its_drain),
         cmocka_unit_test(the_limits_of_descriptions_are_named_and_counted),
         cmocka_unit_test(tokens_are_reloaded_without_the_program),
         cmocka_unit_test(notices_are_events_of_the_nodes_log),
