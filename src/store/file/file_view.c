@@ -61,9 +61,8 @@ void file_view_open(struct file_view *view, struct file *f, const struct store_i
 int file_view_close(struct file_view *view, store_reason *why)
 {
     struct file *f = view->file;
-    const int error = query_end(view->query, why);
+    const int error = database_end_read(&f->database, view->reader, why);
     const bool wants_merge = view->waste >= FILE_VIEW_WASTE_MAX && view->layer_count > 0;
-    database_put_reader(&f->database, view->reader);
     pthread_mutex_lock(&f->lock);
     for (int i = 0; i < view->layer_count; i++)
         for (int k = 0; k < 2 && view->layers[i].trees[k] != NULL; k++)
