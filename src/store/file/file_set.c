@@ -113,7 +113,12 @@ static enum file_fault file_set_find_fault(struct file_database *d, bool is_tabl
         if (!file_set_wal_continues(d))
             return FILE_WAL_UNRELATED;
     }
-    return file_set_lacks_checkpoint(image) ? FILE_WAL_LOST : FILE_CONSISTENT;
+    if (file_set_lacks_checkpoint(image))
+        return FILE_WAL_LOST;
+    uint8_t last[VFS_PAGE_BYTES]; /* after an interrupted checkpoint, it is read from the -wal file */
+    if (d->uses_wal && image->ends_in_page && image_read(image, image->main_pages, last) == VFS_PAGE_DAMAGED)
+        return FILE_MAIN_TRUNCATED;
+    return FILE_CONSISTENT;
 }
 
 static int file_set_read_database(struct file_database *d, const char *path, bool is_table, store_reason *why)

@@ -17,6 +17,7 @@ struct file_row {
 enum file_fault {
     FILE_CONSISTENT,
     FILE_MAIN_MISSING,
+    FILE_MAIN_TRUNCATED, /* within a page, which SQLite would fill up with zeros */
     FILE_ROLLBACK_FOREIGN,
     FILE_WAL_DAMAGED,
     FILE_WAL_FOREIGN,

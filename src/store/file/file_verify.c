@@ -40,6 +40,9 @@ static const char *file_verify_database(const struct file_database *d, const str
     case FILE_MAIN_MISSING:
         store_explain(problem, "%s is missing, but its -wal file has data", path);
         return file_restore_main;
+    case FILE_MAIN_TRUNCATED:
+        store_explain(problem, "%s is damaged: its end is missing", path);
+        return file_restore_it;
     case FILE_ROLLBACK_FOREIGN:
         store_explain(problem, "%s-journal is left from another database, and would destroy %s", path, name);
         return ": remove it";

@@ -56,6 +56,7 @@ static int image_open_main(struct image *image, int wait_ms, store_reason *why)
         return store_explain(why, "%s: in use by another program: stop that program, or choose another file",
                              image->path);
     image->main_pages = (uint32_t)((size + VFS_PAGE_BYTES - 1) / VFS_PAGE_BYTES);
+    image->ends_in_page = size % VFS_PAGE_BYTES != 0;
     return rc == SQLITE_OK ? MESH_OK : image_report_unreadable(image->path, why);
 }
 

@@ -20,6 +20,7 @@ struct image {
     struct sqlite3_file *main;    /* NULL if the file is missing */
     bool is_locked;               /* image_open failed because another connection has an exclusive lock */
     uint32_t main_pages;          /* a partial page counts */
+    bool ends_in_page;            /* the last one is partial */
     FILE *wal;                    /* NULL if the file is missing */
     struct wal_index frames;      /* empty then */
     bool skips_wal;               /* the caller sets it to read the main file alone */

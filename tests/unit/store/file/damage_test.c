@@ -520,6 +520,16 @@ static void a_zeroed_sector_hides_no_state(void **state)
     assert_true(unread > 0);
 }
 
+/* SQLite notices only the loss of whole pages, and fills a partial one with zeros. */
+static void a_truncated_page_is_refused(void **state)
+{
+    (void)state;
+    make_store(SAVES);
+    assert_int_equal(truncate(folder_path("a.db"), (off_t)size_of(folder_path("a.db")) - 20), 0);
+    assert_refused("a.db is damaged: its end is missing");
+    (void)rescue();
+}
+
 static void intact_pages_may_lack_checksums_and_end_in_zeros(void **state)
 {
     (void)state;
@@ -568,6 +578,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_read_of_any_size_verifies_its_pages, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_backup_names_the_damaged_store, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_zeroed_sector_hides_no_state, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_truncated_page_is_refused, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(intact_pages_may_lack_checksums_and_end_in_zeros, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(rescue_recovers_the_commits_after_a_zeroed_header, folder_make, folder_remove),
     };
