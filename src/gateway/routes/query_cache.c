@@ -22,8 +22,6 @@
 #include "gateway/routes/admin_client.h"
 #include "gateway/routes/gather.h"
 
-static const char query_cache_too_many[] = "too many concurrent dashboard queries";
-
 struct query_result {
     struct query_cache *cache;
     struct query_result *next;
@@ -230,83 +228,44 @@ static int query_run(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* Starts the query's task, which takes over the caller's reference. */
-static void query_start(struct query_cache *s, struct query_result *f)
+/* Starts the query's task, or fails the query at a limit. Takes over the caller's reference. */
+static void query_start(struct query_cache *s, struct query_result *f, bool is_cache_full)
 {
     pthread_mutex_lock(&s->lock);
-    const bool room = ++s->running <= QUERY_MAX_RUNNING;
+    const bool room = ++s->running <= QUERY_MAX_RUNNING && !is_cache_full;
     pthread_mutex_unlock(&s->lock);
     const int rc = room ? mesh_spawn_service(s->node, query_run, f, NULL) : MESH_EBUSY;
     if (rc == MESH_OK)
         return;
-    query_fail(f, rc, room ? NULL : query_cache_too_many);
+    query_fail(f, rc, room ? NULL : "too many concurrent dashboard queries");
     query_complete(f);
     query_result_release(f);
 }
 
-static void query_notify(struct query_waiter *waiter, struct query_result *f)
+/* A mutation never enters the list, so each one runs. */
+void query_cache_submit(struct query_cache *s, const struct admin_route *route, const mesh_buf *args,
+                        struct query_waiter *waiter)
 {
-    waiter->result = f;
-    waiter->done(waiter);
-}
-
-/* Mutations bypass the cache. */
-static void query_start_mutation(struct query_cache *s, const struct admin_route *route, const mesh_buf *args,
-                                 struct query_waiter *waiter)
-{
-    struct query_result *f = query_result_create(s, route, args);
-    waiter->next = NULL;
-    f->waiters = waiter;
-    query_start(s, f);
-}
-
-/* Finds or creates the result for a query; requires the mutex. Returns a new result that the caller must start, or sets
- * *cached to a finished one, or sets *full. Unless *cached or *full is set, the waiter has been enqueued. */
-static struct query_result *query_cache_join(struct query_cache *s, const struct admin_route *route,
-                                             const mesh_buf *args, struct query_waiter *waiter,
-                                             struct query_result **cached, bool *full)
-{
-    struct query_result *f = query_cache_find(s, route, args);
-    const bool is_new = f == NULL;
-    *cached = NULL;
-    *full = is_new && s->count >= QUERY_CACHE_MAX;
-    if (*full)
-        return NULL;
-    if (is_new) {
-        f = query_result_create(s, route, args);
+    pthread_mutex_lock(&s->lock);
+    struct query_result *old = query_cache_take_expired(s);
+    struct query_result *found = query_cache_find(s, route, args);
+    struct query_result *f = found != NULL ? found : query_result_create(s, route, args);
+    const bool is_done = f->done, is_full = s->count >= QUERY_CACHE_MAX;
+    if (found == NULL && !route->mutates && !is_full) {
         f->next = s->results;
         s->results = query_result_retain(f);
         s->count++;
     }
-    if (f->done) {
-        *cached = query_result_retain(f);
-        return NULL;
+    if (is_done) {
+        waiter->result = query_result_retain(f);
+    } else {
+        waiter->next = f->waiters;
+        f->waiters = waiter;
     }
-    waiter->next = f->waiters;
-    f->waiters = waiter;
-    return is_new ? f : NULL;
-}
-
-void query_cache_submit(struct query_cache *s, const struct admin_route *route, const mesh_buf *args,
-                        struct query_waiter *waiter)
-{
-    struct query_result *cached;
-    bool full;
-    if (route->mutates) {
-        query_start_mutation(s, route, args, waiter);
-        return;
-    }
-    pthread_mutex_lock(&s->lock);
-    struct query_result *old = query_cache_take_expired(s);
-    struct query_result *fresh = query_cache_join(s, route, args, waiter, &cached, &full);
     pthread_mutex_unlock(&s->lock);
     query_cache_release_all(old);
-    if (full) {
-        cached = query_result_create(s, route, args);
-        query_fail(cached, MESH_EBUSY, query_cache_too_many);
-    }
-    if (cached != NULL)
-        query_notify(waiter, cached);
-    else if (fresh != NULL)
-        query_start(s, fresh);
+    if (found == NULL)
+        query_start(s, f, is_full && !route->mutates);
+    else if (is_done)
+        waiter->done(waiter);
 }
