@@ -82,10 +82,12 @@ void store_spend_patience(struct store *store, uint64_t now_ns)
 
 /* ---- Queries ---- */
 
-/* Loads that fail one after the other count as one wait. The lock must be held. */
+/* Loads that fail one after the other count as one wait, if the probe fails too. Otherwise only some processes may be
+ * damaged, and the others must still be saved. The lock must be held. */
 static void store_begin_load(struct store *store, struct store_query *load)
 {
-    const bool continues = store->load_failed_ns != 0 && load->began_ns < store->load_failed_ns + STORE_GRACE_NS;
+    const bool is_unreachable = store->unreadable.logged_ns != 0 && store->load_failed_ns != 0;
+    const bool continues = is_unreachable && load->began_ns < store->load_failed_ns + STORE_GRACE_NS;
     if (list_is_empty(&store->loads) && !continues)
         store->load_progress_ns = load->began_ns;
     list_append(&store->loads, &load->link);

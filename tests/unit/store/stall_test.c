@@ -17,6 +17,7 @@
 #include "node/core/node.h"
 #include "node/core/storage/quarantine_store.h"
 #include "store/file/file.h"
+#include "store/front.h"
 #include "support/limits.h"
 #include "support/store/disk.h"
 #include "support/store/fake.h"
@@ -633,6 +634,37 @@ static void the_deadline_of_a_failing_database_starts_with_the_stop(void **state
     expect_the_stop_to_notice(&f, &f.load_fails);
 }
 
+static uint64_t remaining_patience_ns(struct store *of)
+{
+    pthread_mutex_lock(&of->lock);
+    const uint64_t ns = store_remaining_patience_ns(of);
+    pthread_mutex_unlock(&of->lock);
+    return ns;
+}
+
+/* Callers keep asking for a damaged process while the node hands the others over. */
+static void the_time_between_loads_of_a_damaged_process_is_no_outage(void **state)
+{
+    (void)state;
+    struct fake f;
+    fake_init(&f);
+    const struct store_id of = {mesh_str("math"), mesh_str("Plain"), mesh_str("x")};
+    struct store *damaged = fake_open(&f, true);
+    fake_set(&f, &f.load_fails, UINT32_MAX);
+    store_begin_stop(damaged, LONG_MS);
+    assert_int_equal(store_load(damaged, &of, NULL, NULL, NULL), MESH_ESYSTEM);
+    const uint64_t failed_ns = clock_now_ns();
+    AWAIT(clock_now_ns() > failed_ns + 1000000);
+
+    const uint64_t before_ns = remaining_patience_ns(damaged), began_ns = clock_now_ns();
+    assert_int_equal(store_load(damaged, &of, NULL, NULL, NULL), MESH_ESYSTEM);
+    const uint64_t load_ns = clock_now_ns() - began_ns;
+    assert_in_range(before_ns - remaining_patience_ns(damaged), 0, load_ns);
+    store_end_stop(damaged);
+    store_close(damaged, LONG_MS);
+    fake_fini(&f);
+}
+
 static void load_in_background(void *database)
 {
     const mesh_store *given = database;
@@ -675,6 +707,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_stop_ends_the_load_of_a_background_job, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(the_deadline_of_a_hanging_database_starts_with_the_stop, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(the_deadline_of_a_failing_database_starts_with_the_stop, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(the_time_between_loads_of_a_damaged_process_is_no_outage, set_up,
+                                        folder_remove),
         cmocka_unit_test_setup_teardown(casts_that_wait_for_a_load_leave_stacks_for_others, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(overdue_reminders_leave_stacks_for_others, set_up, folder_remove),
     };
