@@ -31,6 +31,8 @@
 #define DEFERRED_CHECK_MAX_NS UINT64_C(10000000000) /* between two checks, since a later call may expire sooner */
 #define DEFERRED_OPEN_NS UINT64_C(1000000000)       /* from a release until the mailbox closes, for twice as long */
 
+enum { DEFERRED_SCAN_MAX = 64 }; /* a longer list is not searched for each removed monitor */
+
 static struct spin *deferred_reply_lock(struct runtime *rt, const struct actor *a)
 {
     return &rt->deferred_replies[(uintptr_t)a / 64 % DEFERRED_REPLY_LOCKS];
@@ -194,10 +196,10 @@ void deferred_reply_count_given_up(struct runtime *rt, struct actor *a)
 
 /* Selects the calls whose callers have given up. */
 struct deferred_filter {
-    uint64_t now_ns;    /* calls that have expired by now */
-    uint64_t next_ns;   /* out: the next expiry */
-    uint64_t from, ref; /* if from is not 0: the calls under this monitor */
-    bool all;           /* every call, because the process cannot wait for them */
+    uint64_t now_ns;  /* calls that have expired by now */
+    uint64_t next_ns; /* out: the next expiry */
+    bool unmonitored; /* calls by pid whose monitor was removed */
+    bool all;         /* every call, because the process cannot wait for them */
 };
 
 static bool deferred_is_abandoned(const struct message *m, struct deferred_filter *search)
@@ -205,7 +207,7 @@ static bool deferred_is_abandoned(const struct message *m, struct deferred_filte
     if (search->all)
         return true;
     if (m->waiter == WAITER_PID_CALL)
-        return search->from != 0 && m->from == search->from && m->ref == search->ref;
+        return search->unmonitored && m->from != 0 && !relation_has(&m->replier->relations->watchers, m->from, m->ref);
     if (m->deadline_ns == 0)
         return false;
     const uint64_t late_ns = deferred_expiry_ns(m);
@@ -232,7 +234,7 @@ static void deferred_fail_abandoned(struct runtime *rt, struct worker *w, struct
     }
     spin_unlock(lock);
     deferred_resend_releases(rt, w, a->class, actor_number(a), releases);
-    if (ended != NULL && !search->all && search->from == 0)
+    if (ended != NULL && !search->all && !search->unmonitored)
         losses_check_expired(worker_running(w), ended);
     deferred_reply_refuse(rt, w, ended, search->all ? MESH_ENOREPLY : MESH_ETIMEOUT);
 }
@@ -242,6 +244,7 @@ void deferred_reply_expire(struct runtime *rt, struct worker *w, struct actor *a
     struct deferred_filter late = {.now_ns = w->now_ns, .next_ns = UINT64_MAX};
     late.all = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0;
     deferred_fail_abandoned(rt, w, a, &late);
+    deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.unmonitored = true});
     if (late.next_ns < late.now_ns + DEFERRED_CHECK_NS)
         late.next_ns = late.now_ns + DEFERRED_CHECK_NS;
     a->relations->check_pending = false;
@@ -249,10 +252,13 @@ void deferred_reply_expire(struct runtime *rt, struct worker *w, struct actor *a
         deferred_schedule_check(w, a, late.next_ns);
 }
 
-void deferred_reply_on_demonitor(struct runtime *rt, struct worker *w, struct actor *a, uint64_t from, uint64_t ref)
+void deferred_reply_on_demonitor(struct runtime *rt, struct worker *w, struct actor *a)
 {
-    if (atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0)
-        deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.next_ns = UINT64_MAX, .from = from, .ref = ref});
+    const uint32_t count = atomic_load_explicit(&a->unreplied, memory_order_relaxed);
+    if (count > 0 && count <= DEFERRED_SCAN_MAX)
+        deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.unmonitored = true});
+    else if (count > 0 && !a->relations->check_pending)
+        deferred_schedule_check(w, a, w->now_ns + DEFERRED_CHECK_NS);
 }
 
 /* ---- Requests that wait for the replies. since_ns is the start of the wait, and deadline_ns its next retry ---- */

@@ -56,8 +56,9 @@ void deferred_reply_fail_all(struct runtime *rt, struct worker *w, struct actor 
 void deferred_reply_count_given_up(struct runtime *rt, struct actor *a);
 
 /* Fail abandoned calls with MESH_ETIMEOUT: the first function those past their deadline (or all, with MESH_ENOREPLY, if
- * the process is superseded), the second those made under the removed monitor (from, ref). Owner only. */
+ * the process is superseded), the second those whose monitor was removed, among many at the next check.
+ * Owner only. */
 void deferred_reply_expire(struct runtime *rt, struct worker *w, struct actor *a);
-void deferred_reply_on_demonitor(struct runtime *rt, struct worker *w, struct actor *a, uint64_t from, uint64_t ref);
+void deferred_reply_on_demonitor(struct runtime *rt, struct worker *w, struct actor *a);
 
 #endif

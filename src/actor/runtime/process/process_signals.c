@@ -363,7 +363,7 @@ __attribute__((noinline)) enum fate process_handle_signal(struct runtime *rt, st
     default:
         process_update_relation(a, m);
         if (m->kind == MESSAGE_DEMONITOR)
-            deferred_reply_on_demonitor(rt, w, a, m->from, m->ref);
+            deferred_reply_on_demonitor(rt, w, a);
         break;
     }
     message_unref(rt, w, m);

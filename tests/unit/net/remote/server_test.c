@@ -1,5 +1,6 @@
 /* Tests of incoming gen_server calls and casts from other nodes, to processes and to the registered name `mesh`. */
 #include "actor/runtime/scheduler/worker.h"
+#include "base/util/threads/wait.h"
 #include "net/remote/remote.h"
 #include "support/store/fake.h"
 #include "unit/net/remote/fake_peers.h"
@@ -264,6 +265,35 @@ static void test_dropped_call(void **state)
     act_on("x", act_trap, NULL);
     expect_counts(0, 0);
     expect_nothing();
+}
+
+static int never_reply(struct scene *s)
+{
+    (void)s;
+    return MESH_OK;
+}
+
+static void test_many_callers_give_up(void **state)
+{
+    (void)state;
+    enum { CALLERS = 200 };
+    mesh_pid x = pid_of("x"), b = caller();
+    mesh_buf act;
+    act_message(&act, never_reply, NULL);
+    for (uint32_t ref = 1; ref <= CALLERS; ref++) {
+        assert_true(come_monitor(&b, &x, ref));
+        assert_true(come_call(&b, &x, TAG_PLAIN, ref, mesh_buf_term(&act)));
+    }
+    mesh_buf_fini(&act);
+    for (uint32_t ref = 2; ref <= CALLERS; ref++)
+        assert_true(come_demonitor(&b, &x, ref));
+    for (const uint64_t until_ns = clock_now_ns() + UINT64_C(60000000000); calls_open() > 1; wait_ns(1000000))
+        assert_true(clock_now_ns() < until_ns);
+    act_on("x", act_trap, NULL);
+    assert_int_equal(calls_open(), 1);
+    assert_true(come_demonitor(&b, &x, 1));
+    act_on("x", act_trap, NULL);
+    assert_int_equal(calls_open(), 0);
 }
 
 static int read_a_bad_id(struct scene *s)
@@ -769,6 +799,7 @@ int main(void)
         TEST(test_reply_precedes_down),
         TEST(test_dropped_call),
         TEST(test_failed_call_of_a_surviving_process),
+        TEST(test_many_callers_give_up),
         TEST(test_stop_with_queued_monitors),
         TEST(test_exit_without_reply),
         TEST(test_bounds),
