@@ -1,8 +1,8 @@
 /* Merging two states of one process: see merge.h.
  *
  * The runtime records only when a process last handled a message, and a read must not count as a change. So during a
- * partition, a hash of the snapshot is taken before a process's first message. If the snapshot still has that hash at
- * the merge, all messages since then were reads. */
+ * partition, a hash of the snapshot is taken before a process's first message in each second. If the snapshot still
+ * has that hash later, all messages since then were reads. */
 #include "actor/state/merge.h"
 
 #include <assert.h>
@@ -39,7 +39,8 @@ struct saved_state merge_describe(const struct runtime *rt, const struct actor *
 {
     const struct merge_baseline *baseline = a->relations != NULL && !a->class->durable ? a->relations->baseline : NULL;
     const bool only_read = baseline != NULL && baseline->hash == merge_hash(rt, snapshot);
-    const uint32_t changed = only_read ? baseline->changed : atomic_load_explicit(&a->last_use, memory_order_relaxed);
+    const uint32_t used = atomic_load_explicit(&a->last_use, memory_order_relaxed); /* merge_outdate lowers it */
+    const uint32_t changed = only_read && baseline->changed < used ? baseline->changed : used;
     return (struct saved_state){.version.changed = changed, .snapshot = snapshot};
 }
 

@@ -105,17 +105,20 @@ static ON_PATH int process_result_of(struct coroutine *c, const struct message *
     return __builtin_expect(rc == MESH_OK, 1) ? rc : process_note_failure(c, m, term, rc);
 }
 
-/* Whether the process has not run since a partition began: see state_ops.mark. */
-static ON_PATH bool process_needs_baseline(struct runtime *rt, struct actor *a)
+/* Whether a partition lasts, and the process has not run in it during this second: see state_ops.mark. */
+static ON_PATH bool process_needs_baseline(const struct worker *w, struct actor *a)
 {
-    return atomic_load_explicit(&a->last_use, memory_order_relaxed) <
-           atomic_load_explicit(&rt->partition_tick, memory_order_relaxed);
+    enum { PROCESS_BASELINE_TICKS = 8 };
+    const uint32_t since = atomic_load_explicit(&w->runtime->partition_tick, memory_order_relaxed);
+    if (__builtin_expect(since == 0, 1))
+        return false;
+    const uint32_t used = atomic_load_explicit(&a->last_use, memory_order_relaxed);
+    return used < since || used / PROCESS_BASELINE_TICKS < (w->now_ns >> TICK_SHIFT) / PROCESS_BASELINE_TICKS;
 }
 
 int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
 {
-    if (__builtin_expect(process_needs_baseline(w->runtime, a), 0) && !m->conflict &&
-        a->class->state_ops->mark != NULL) {
+    if (__builtin_expect(process_needs_baseline(w, a), 0) && !m->conflict && a->class->state_ops->mark != NULL) {
         a->class->state_ops->mark(c, a);
         w = c->worker;
     }
@@ -448,7 +451,7 @@ static ON_PATH bool process_is_plain_call(struct worker *w, struct actor *a, con
 {
     return m->kind == MESSAGE_CALL && !m->by_pid && !m->traced && !m->client && !process_call_has_expired(w, m) &&
            (atomic_load_explicit(&a->flags, memory_order_relaxed) & PROCESS_UNUSUAL) == 0 &&
-           !process_needs_baseline(w->runtime, a) && !lease_has_expired(&w->runtime->lease, w->now_ns);
+           !process_needs_baseline(w, a) && !lease_has_expired(&w->runtime->lease, w->now_ns);
 }
 
 /* Handles a message in its trace. The coroutine goes on to other processes, so it keeps no request, reason or trace. */

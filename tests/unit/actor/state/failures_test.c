@@ -454,6 +454,26 @@ static void the_saves_of_a_node_that_restarts_in_a_partition_are_merged(void **s
         assert_string_equal(ask(b, id, "0"), "5");
 }
 
+static void expect_everywhere(mesh_node *node, const char *sum)
+{
+    for (int id = 0; id < IDS; id++)
+        assert_string_equal(ask(node, id, "0"), sum);
+}
+
+static void a_read_does_not_renew_an_earlier_change(void **state)
+{
+    mesh_node *a = start_with("a@test", NULL, false), *b = start_with("b@test", NULL, false);
+    (void)state;
+    change_on_both_sides(a, b);
+    for (int ms = 0; ms < SETTLE_MS; ms += 100) {
+        expect_everywhere(a, "1");
+        mesh_test_advance(100);
+    }
+    mesh_test_heal();
+    mesh_test_advance(SETTLE_MS);
+    expect_everywhere(a, "5");
+}
+
 /* ---- Drains ---- */
 
 static void the_drain_of_the_last_node_waits_for_the_store(void **state)
@@ -498,6 +518,7 @@ int main(void)
         TEST(the_later_state_stays_in_the_store_while_it_cannot_be_restored),
         TEST(a_full_mailbox_admits_a_conflicting_state),
         TEST(the_saves_of_a_node_that_restarts_in_a_partition_are_merged),
+        TEST(a_read_does_not_renew_an_earlier_change),
         TEST(the_drain_of_the_last_node_waits_for_the_store),
         TEST(a_drain_does_not_wait_for_deletions_that_a_peer_has_taken),
     };
