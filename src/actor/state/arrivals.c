@@ -145,7 +145,7 @@ static void arrivals_pass(struct list *barriers)
 static struct arrival *arrivals_complete(struct arrivals_lane *lane, struct arrival *a)
 {
     struct arrivals *s = &lane->runtime->state->arrivals;
-    const int rc = state_store_adopt(lane->runtime, &a->key, &a->state);
+    a->save(a);
     struct list passed;
     list_init(&passed);
     pthread_mutex_lock(&s->lock);
@@ -155,7 +155,7 @@ static struct arrival *arrivals_complete(struct arrivals_lane *lane, struct arri
     pthread_mutex_unlock(&s->lock);
     if (a->starting != NULL)
         worker_queue(lane->runtime, NULL, (struct work){.actor = a->starting});
-    a->done(a, rc);
+    a->done(a);
     arrivals_pass(&passed);
     return next;
 }
@@ -173,7 +173,7 @@ void arrivals_save(struct runtime *rt, struct arrival *arrival)
 {
     struct arrivals *s = &rt->state->arrivals;
     if (!state_store_mark(rt, &arrival->key, &arrival->state)) {
-        arrival->done(arrival, MESH_OK);
+        arrival->done(arrival);
         return;
     }
     pthread_mutex_lock(&s->lock);

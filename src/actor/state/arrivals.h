@@ -24,7 +24,8 @@ struct runtime;
 struct arrival {
     mesh_store_key key;
     struct saved_state state;
-    void (*done)(struct arrival *arrival, int rc); /* rc is as for state_adopt. It must not block */
+    void (*save)(struct arrival *arrival); /* runs in a task, unless the state is only a mark */
+    void (*done)(struct arrival *arrival); /* must not block */
 
     /* Private. */
     struct list pending;                    /* in arrivals->pending */

@@ -334,7 +334,7 @@ static int kind_replace_future(struct runtime *rt, const mesh_store_key *key, co
     return *epoch >> EPOCH_COUNTER_BITS > future_ms ? kind_write_or_keep(rt, key, &write) : MESH_EMOVED;
 }
 
-static int kind_save_adopted(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state)
+int state_store_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state)
 {
     uint64_t epoch = state_version_store_epoch(rt, &state->version);
     const struct unsaved_write write = {.epoch = epoch, .snapshot = state->deleted ? (mesh_term){0} : state->snapshot};
@@ -349,14 +349,6 @@ static int kind_save_adopted(struct runtime *rt, const mesh_store_key *key, cons
     return rc;
 }
 
-int state_store_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state)
-{
-    const int rc = kind_save_adopted(rt, key, state);
-    if (rc != MESH_OK)
-        state_count_failure(rt, key);
-    return rc;
-}
-
 bool state_store_mark(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state)
 {
     const struct saved_state mark = saved_mark(state->version.epoch);
@@ -368,7 +360,10 @@ bool state_store_mark(struct runtime *rt, const mesh_store_key *key, const struc
 static int kind_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict)
 {
     *conflict = false; /* the store does not report that it had another state */
-    return state_store_mark(rt, key, state) ? state_store_adopt(rt, key, state) : MESH_OK;
+    const int rc = state_store_mark(rt, key, state) ? state_store_adopt(rt, key, state) : MESH_OK;
+    if (rc != MESH_OK)
+        state_count_failure(rt, key);
+    return rc;
 }
 
 /* ---- Merging ---- */

@@ -75,12 +75,23 @@ bool merge_needs_process(struct runtime *rt, const struct class *class, const me
            (!kind->in_memory || snapshots_has_other(&rt->state->snapshots, key, state));
 }
 
-bool merge_is_required(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state)
+bool merge_is_wanted(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state)
 {
-    if (!rt->kinds.snapshots->in_memory || state->version.changed == STATE_UNCHANGED)
+    if (state->deleted || state->version.changed == STATE_UNCHANGED)
         return false;
     const struct module *module = runtime_module(rt, key->module);
-    return module != NULL && versions_serving(module)->ops.conflict != NULL &&
+    return module != NULL && !module->ops.durable && versions_serving(module)->ops.conflict != NULL;
+}
+
+struct saved_state merge_loser_of(mesh_term snapshot)
+{
+    return (struct saved_state){.version = {.epoch = STATE_LOWEST_EPOCH, .changed = STATE_LONG_AGO, .exact = true},
+                                .snapshot = snapshot};
+}
+
+bool merge_is_required(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state)
+{
+    return rt->kinds.snapshots->in_memory && merge_is_wanted(rt, key, state) &&
            snapshots_has_other(&rt->state->snapshots, key, state);
 }
 

@@ -21,6 +21,12 @@ int merge_send(struct runtime *rt, const mesh_store_key *key, const struct saved
 bool merge_needs_process(struct runtime *rt, const struct class *class, const mesh_store_key *key,
                          const struct saved_state *state);
 
+/* Whether the module's `conflict` is to get this state if it loses. */
+bool merge_is_wanted(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state);
+
+/* Returns a state that replaces no change, for a snapshot that only `conflict` still needs. */
+struct saved_state merge_loser_of(mesh_term snapshot);
+
 /* Whether adopting this state would certainly drop a snapshot that the module's `conflict` is to get. */
 bool merge_is_required(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state);
 

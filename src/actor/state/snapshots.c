@@ -427,6 +427,8 @@ int snapshots_load(struct snapshots *s, const mesh_store_key *key, mesh_buf *out
         if (fits) {
             mesh_buf_clear(out);
             mesh_buf_append(out, k->bytes + snapshots_key_bytes(k), k->len);
+        }
+        if (fits && changed != NULL) {
             *changed = k->changed;
             k->adopted = false;
         }

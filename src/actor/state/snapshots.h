@@ -70,7 +70,8 @@ int snapshots_save(struct snapshots *s, const mesh_store_key *key, const struct 
  * passes to the winner. */
 int snapshots_adopt(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state, bool *conflict);
 
-/* Copies a snapshot and the time of its last change, for a starting process. MESH_ENOPROCESS: there is none. */
+/* Copies a snapshot and the time of its last change, for a starting process. Any other reader passes NULL
+ * for `changed`. MESH_ENOPROCESS: there is none. */
 int snapshots_load(struct snapshots *s, const mesh_store_key *key, mesh_buf *out, uint32_t *changed);
 
 /* Whether the key has a snapshot other than `state`, which a peer may send again after a broken link. */

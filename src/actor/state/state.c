@@ -125,7 +125,7 @@ int state_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out)
     const mesh_store *store = &rt->state->store;
     int rc;
     if (rt->kinds.snapshots->in_memory)
-        return snapshots_load(&rt->state->snapshots, key, out, &(uint32_t){0});
+        return snapshots_load(&rt->state->snapshots, key, out, NULL);
     return unsaved_read(rt, key, out, &(uint64_t){0}, &rc) ? rc : store->load(store->context, key, out);
 }
 

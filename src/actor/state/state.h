@@ -124,7 +124,8 @@ bool state_store_defer_start(struct coroutine *c, struct actor *a, struct messag
  * state. */
 int state_store_retry(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write);
 
-/* The two halves of state_adopt with a store. The first never blocks, and returns whether the second has to follow. */
+/* The two halves of state_adopt with a store. The first never blocks, and returns whether the second has to follow.
+ * The caller counts a failure. */
 bool state_store_mark(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state);
 int state_store_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state);
 

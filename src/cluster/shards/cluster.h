@@ -251,6 +251,13 @@ void cluster_report_local(struct cluster *c, const struct cluster_key *key);
  * the shard's holder, now or later. Returns false if it cannot be queued; the caller must then choose a state. */
 bool cluster_queue_conflict(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);
 
+/* Like cluster_queue_conflict, for a process that cannot start now. This node delivers the state a second later. */
+bool cluster_delay_conflict(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);
+
+/* The first returns whether any such state is queued. The second turns them all into CLUSTER_ADOPT. */
+bool cluster_has_conflicts(const struct cluster *c);
+void cluster_flush_conflicts(struct cluster *c);
+
 /* Queues a conflicting state again whose process ended before merging it. If that fails, it comes as CLUSTER_ADOPT. */
 void cluster_requeue_conflict(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);
 

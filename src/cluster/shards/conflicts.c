@@ -11,6 +11,7 @@
 #include "cluster/shards/state.h"
 
 enum { CONFLICTS_MAX_BYTES = 64 << 20 }; /* per capability */
+enum { CONFLICTS_RETRY_MS = 1000 };
 
 bool cluster_queue_conflict(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state)
 {
@@ -30,6 +31,14 @@ bool cluster_queue_conflict(struct cluster *c, const struct cluster_key *key, co
     duplicates_forget(cap, key, state, NO_MEMBER); /* its later delivery is no duplicate */
     handoff_flag_orphans(cap, key->shard);
     c->dirty = true;
+    return true;
+}
+
+bool cluster_delay_conflict(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state)
+{
+    if (!cluster_queue_conflict(c, key, state))
+        return false;
+    capability_find(c, key->capability)->conflicts->of_shard[key->shard]->due_ms = c->now_ms + CONFLICTS_RETRY_MS;
     return true;
 }
 
@@ -54,7 +63,10 @@ static void conflicts_deliver(struct cluster *c, struct cluster_cap *cap, uint32
     for (struct migration **at = &cap->conflicts->of_shard[shard]; *at != NULL;) {
         const struct cluster_key key = migration_key(*at);
         const struct cluster_state state = migration_state(c, *at);
-        if (busy_source(cap, &key) != NO_MEMBER) {
+        const bool is_early = c->now_ms < (*at)->due_ms;
+        if (is_early)
+            wake_by(c, (*at)->due_ms);
+        if (is_early || busy_source(cap, &key) != NO_MEMBER) {
             at = &(*at)->next;
             continue;
         }
@@ -107,6 +119,20 @@ void conflicts_flush(struct cluster *c, struct cluster_cap *cap)
             action_snapshot(c, CLUSTER_ADOPT, SELF, &key, &state);
         }
     conflicts_fini(cap);
+}
+
+bool cluster_has_conflicts(const struct cluster *c)
+{
+    for (uint32_t i = 0; i < c->capability_count; i++)
+        if (c->capabilities[i]->conflicts != NULL && c->capabilities[i]->conflicts->bytes > 0)
+            return true;
+    return false;
+}
+
+void cluster_flush_conflicts(struct cluster *c)
+{
+    for (uint32_t i = 0; i < c->capability_count; i++)
+        conflicts_flush(c, c->capabilities[i]);
 }
 
 void conflicts_fini(struct cluster_cap *cap)

@@ -12,6 +12,7 @@ struct migration {
     struct cluster_cap *cap;
     uint64_t epoch;
     int64_t changed_ms; /* by this node's clock, or MIGRATION_UNCHANGED */
+    uint64_t due_ms;    /* a conflicting state is not delivered earlier */
     uint32_t shard;
     uint32_t seq, last_claim; /* marker: the claim that it grants, and this node's last claim at the time */
     uint32_t run;             /* its `parcel` message; marker: cap->orphan_releases at the time */

@@ -41,7 +41,7 @@ static void search_exact(struct runtime *rt, mesh_bytes id, struct item_list *fo
         const mesh_store_key key = search_key(class, id);
         const bool alive = route_number(rt, class, id) != 0;
         mesh_buf_clear(&snapshot);
-        if (alive || snapshots_load(&rt->state->snapshots, &key, &snapshot, &(uint32_t){0}) == MESH_OK)
+        if (alive || snapshots_load(&rt->state->snapshots, &key, &snapshot, NULL) == MESH_OK)
             search_add(found, &key, alive);
     }
 }

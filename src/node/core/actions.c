@@ -55,7 +55,7 @@ static void action_on_busy(void *context, const mesh_store_key *key)
 
 _Static_assert(STATE_AGE_UNCHANGED == CLUSTER_UNCHANGED && STATE_AGE_LONG_AGO == CLUSTER_ANCIENT, "the same ages");
 
-static struct cluster_state action_state_of(const struct saved_state *saved)
+struct cluster_state action_state_of(const struct saved_state *saved)
 {
     const mesh_term snapshot = saved_is_mark(saved) ? term_nil() : saved->snapshot;
     return (struct cluster_state){.epoch = saved->version.epoch,
@@ -215,6 +215,7 @@ void action_on_unmerged(void *context, const struct class *class, mesh_bytes id,
     membership_update_clocks(m);
     cluster_requeue_conflict(m->cluster, &key, &state);
     runner_wake_for_cluster(m);
+    adoption_save_undelivered(m);
     pthread_mutex_unlock(&m->lock);
 }
 

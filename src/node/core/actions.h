@@ -50,6 +50,9 @@ struct action_names {
 /* Converts a key; *out points into it and into names. Returns false if a name is too long. */
 bool action_store_key(const struct cluster_key *key, struct action_names *names, mesh_store_key *out);
 
+/* The result points into the snapshot. */
+struct cluster_state action_state_of(const struct saved_state *saved);
+
 /* The runtime's callback for a conflicting snapshot that was not merged. context is the membership. Takes the lock. */
 void action_on_unmerged(void *context, const struct class *class, mesh_bytes id, const struct saved_state *saved);
 

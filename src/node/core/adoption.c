@@ -1,7 +1,8 @@
 /* Adoption of migrated snapshots: see adoption.h.
  *
  * In the node's memory, a snapshot is saved at once. With a store, actor/state/arrivals.h saves it in the background,
- * and its acknowledgement waits for that. */
+ * and its acknowledgement waits for that. Of two states, the later is saved. If the module has `conflict`, the other
+ * waits in the cluster until its process can merge it. */
 #include "node/core/adoption.h"
 
 #include <stdlib.h>
@@ -11,6 +12,7 @@
 #include "actor/state/awake.h"
 #include "actor/state/merge.h"
 #include "actor/state/state.h"
+#include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "node/core/actions.h"
@@ -38,43 +40,106 @@ static bool adoption_has_snapshot(const struct cluster_action *a)
     return !a->state.deleted && !a->state.stateless;
 }
 
-static void adoption_log_failure(struct membership *m, const mesh_store_key *key, int rc)
+/* ---- Saving ---- */
+
+struct adoption {
+    struct arrival arrival; /* first */
+    struct membership *m;
+    struct block *block; /* with a store: backs the id and the snapshot */
+    struct action_names names;
+    uint32_t shard;
+    bool merges;      /* `conflict` is to get the state that loses */
+    bool is_conflict; /* a CLUSTER_CONFLICT that no process has taken; otherwise the saved state may be its ancestor */
+};
+
+static bool adoption_init(struct adoption *adoption, struct membership *m, const struct cluster_action *a)
 {
+    struct arrival *arrival = &adoption->arrival;
+    *adoption = (struct adoption){
+        .arrival.state = adoption_state(a), .m = m, .shard = a->key.shard, .is_conflict = a->kind == CLUSTER_CONFLICT};
+    if (!action_store_key(&a->key, &adoption->names, &arrival->key))
+        return false;
+    adoption->merges = !a->stranded && merge_is_wanted(m->runtime, &arrival->key, &arrival->state);
+    return true;
+}
+
+static void adoption_report_failure(const struct adoption *adoption, int rc)
+{
+    struct membership *m = adoption->m;
+    const mesh_store_key *key = &adoption->arrival.key;
+    state_count_failure(m->runtime, key);
+    if (adoption->merges)
+        state_count_lost_move(m->runtime);
     log_limited(&m->runtime->log, &m->actions.adopt_limit, clock_now_ns(), MESH_LOG_WARN,
                 "cannot store migrated snapshot", log_name("capability", mesh_str(key->capability)),
                 log_bytes("module", mesh_str(key->module)), log_bytes("id", key->id),
                 log_name("error", mesh_str(mesh_error_name(rc))));
 }
 
+/* Queues a state of the process for a merge, and returns whether it could. */
+static bool adoption_queue(const struct adoption *adoption, const struct saved_state *saved)
+{
+    struct membership *m = adoption->m;
+    const mesh_store_key *of = &adoption->arrival.key;
+    const struct cluster_key key = {mesh_str(of->capability), mesh_str(of->module), of->id, adoption->shard};
+    const struct cluster_state state = action_state_of(saved);
+    pthread_mutex_lock(&m->lock);
+    membership_update_clocks(m);
+    const bool queued = !m->closed && (adoption->is_conflict ? cluster_delay_conflict(m->cluster, &key, &state)
+                                                             : cluster_queue_conflict(m->cluster, &key, &state));
+    runner_wake_for_cluster(m);
+    pthread_mutex_unlock(&m->lock);
+    return queued;
+}
+
+/* Like state_adopt, but a loser that it can queue for a merge is neither an error nor a conflict. */
+static int adoption_save_winner(const struct adoption *adoption, bool *conflict)
+{
+    struct runtime *rt = adoption->m->runtime;
+    const mesh_store_key *key = &adoption->arrival.key;
+    const struct saved_state *state = &adoption->arrival.state;
+    LOCAL_BUF(saved);
+    const int read_rc = adoption->merges && adoption->is_conflict ? state_read(rt, key, &saved) : MESH_ENOPROCESS;
+    if (read_rc != MESH_OK && read_rc != MESH_ENOPROCESS && adoption_queue(adoption, state))
+        return MESH_OK;
+    const int rc =
+        rt->kinds.snapshots->in_memory ? state_adopt(rt, key, state, conflict) : state_store_adopt(rt, key, state);
+    const struct saved_state previous = merge_loser_of(mesh_buf_term(&saved));
+    const bool has_replaced = rc == MESH_OK && read_rc == MESH_OK && !saved_snapshots_equal(&previous, state);
+    if (!has_replaced && !(rc == MESH_EMOVED && adoption->merges))
+        return rc;
+    *conflict = !adoption_queue(adoption, has_replaced ? &previous : state);
+    return *conflict ? rc : MESH_OK;
+}
+
 /* ---- With a store ---- */
 
-struct adoption {
-    struct arrival arrival; /* first */
-    struct membership *m;
-    struct block *block; /* backs the id and the snapshot */
-    struct action_names names;
-};
+static void adoption_save_arrival(struct arrival *arrival)
+{
+    const struct adoption *adoption = (struct adoption *)arrival;
+    bool conflict = false;
+    const int rc = adoption_save_winner(adoption, &conflict);
+    if (rc != MESH_OK || conflict)
+        adoption_report_failure(adoption, conflict ? MESH_EMOVED : rc);
+}
 
-static void adoption_on_saved(struct arrival *arrival, int rc)
+static void adoption_free(struct arrival *arrival)
 {
     struct adoption *adoption = (struct adoption *)arrival;
-    if (rc != MESH_OK)
-        adoption_log_failure(adoption->m, &arrival->key, rc);
     block_release(adoption->block);
     free(adoption);
 }
 
 static void adoption_save_in_store(struct membership *m, const struct cluster_action *a)
 {
-    struct adoption *adoption = must_calloc(1, sizeof *adoption);
-    if (!action_store_key(&a->key, &adoption->names, &adoption->arrival.key)) {
+    struct adoption *adoption = must_malloc(sizeof *adoption);
+    if (!adoption_init(adoption, m, a)) {
         free(adoption);
         return;
     }
-    adoption->m = m;
     adoption->block = block_hold(a->block);
-    adoption->arrival.state = adoption_state(a);
-    adoption->arrival.done = adoption_on_saved;
+    adoption->arrival.save = adoption_save_arrival;
+    adoption->arrival.done = adoption_free;
     arrivals_save(m->runtime, &adoption->arrival);
 }
 
@@ -133,6 +198,7 @@ bool adoption_take_undelivered(struct membership *m, struct cluster_action *a)
     for (uint16_t slot = 1; stats.handoffs_queued > 0 && slot < CLUSTER_MEMBERS_MAX; slot++)
         if (m->links[slot] != NULL)
             cluster_link_down(m->cluster, slot); /* which takes them back */
+    cluster_flush_conflicts(m->cluster);
     return adoption_next(m, a);
 }
 
@@ -148,17 +214,15 @@ void adoption_save_undelivered(struct membership *m)
 
 static void adoption_save_in_memory(struct membership *m, const struct cluster_action *a, const struct node_link *link)
 {
-    const struct saved_state saved = adoption_state(a);
-    struct action_names names;
-    mesh_store_key key;
+    struct adoption adoption;
     bool conflict = false;
-    if (!action_store_key(&a->key, &names, &key))
+    if (!adoption_init(&adoption, m, a))
         return;
-    const int rc = state_adopt(m->runtime, &key, &saved, &conflict);
+    const int rc = adoption_save_winner(&adoption, &conflict);
     if (conflict)
-        merge_log(m->runtime, &key, adoption_sender(m, link), rc == MESH_OK);
+        merge_log(m->runtime, &adoption.arrival.key, adoption_sender(m, link), rc == MESH_OK);
     else if (rc != MESH_OK)
-        adoption_log_failure(m, &key, rc);
+        adoption_report_failure(&adoption, rc);
 }
 
 /* Saves the snapshot, unless a newer one is saved, and restarts an `.awake` process. */

@@ -291,6 +291,7 @@ int handover_check(struct membership *m, mesh_reason *why)
     struct runtime *rt = m->runtime;
     pthread_mutex_lock(&m->lock);
     const bool lacks_taker = m->draining && handover_take_survey(m).shared < m->handover.shared;
+    const bool has_conflicts = cluster_has_conflicts(m->cluster);
     const uint64_t lost = atomic_load_explicit(&rt->state->lost_moves, memory_order_relaxed) - m->handover.lost_moves +
                           atomic_load_explicit(&rt->state->stranded, memory_order_relaxed);
     pthread_mutex_unlock(&m->lock);
@@ -299,6 +300,8 @@ int handover_check(struct membership *m, mesh_reason *why)
     if (lacks_taker && kept > 0 && rt->kinds.snapshots->in_memory)
         return reason_set(why, MESH_ENOTSAVED,
                           "states that no node is left to take: %" PRIu64 "; a stop would lose them", kept);
+    if (has_conflicts && !rt->kinds.snapshots->in_memory)
+        return reason_set(why, MESH_ENOTSAVED, "conflicting states are not merged yet; a stop would lose them");
     if (lost > 0)
         return reason_set(why, MESH_ENOTSAVED,
                           "states that were not handed over: %" PRIu64 "; the node's log names them", lost);

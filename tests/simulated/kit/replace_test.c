@@ -235,7 +235,7 @@ static void a_failed_merge_keeps_both_states_with_a_store(void **state)
     a_failed_merge_passes_the_loser_to_the_next_activation(state);
 }
 
-static void the_winner_outlasts_many_failed_starts(void **state)
+static void both_states_outlast_many_failed_starts(void **state)
 {
     (void)state;
     script.adds_losers = true;
@@ -243,10 +243,8 @@ static void the_winner_outlasts_many_failed_starts(void **state)
     script.start_error = MESH_ETIMEOUT;
     heal();
     script.start_error = MESH_OK;
-    for (char id[] = "a"; id[0] < 'a' + ROOMS; id[0]++) {
-        const char *reply = mesh_test_call(node, "c", "Room", id, "nil");
-        assert_true(strcmp(reply, "{:ok, 3}") == 0 || strcmp(reply, "{:ok, 4}") == 0);
-    }
+    mesh_test_advance(1100); /* until the next attempt to merge */
+    call_all(node, "{:ok, 4}");
 }
 
 static mesh_test_client *join_durable_room(void)
@@ -332,7 +330,7 @@ int main(void)
         BOTH(a_failed_merge_keeps_the_winner),
         BOTH(a_failed_merge_passes_the_loser_to_the_next_activation),
         BOTH(a_failed_merge_keeps_both_states_with_a_store),
-        BOTH(the_winner_outlasts_many_failed_starts),
+        BOTH(both_states_outlast_many_failed_starts),
         BOTH(undone_steps_keep_the_phase_of_a_repeating_timer),
         BOTH(undone_steps_do_not_delay_a_single_timer),
         BOTH(undone_steps_keep_names),

@@ -408,7 +408,9 @@ void process_report_crash(struct coroutine *c, const struct process_ending *e)
         backoff_note_unloaded(&rt->backoff, class_index_of(a->class), id, now_ns);
         return;
     }
-    if (e->error != MESH_OK)
+    if (e->failed != NULL && e->failed->conflict) /* the node's own retries must not keep callers out for long */
+        backoff_note_unloaded(&rt->backoff, class_index_of(a->class), id, now_ns);
+    else if (e->error != MESH_OK)
         backoff_note(&rt->backoff, class_index_of(a->class), id, now_ns);
     if (e->started)
         diagnosis_log(c, &rt->log_crashes, "process crashed", e->reason);

@@ -474,6 +474,76 @@ static void a_read_does_not_renew_an_earlier_change(void **state)
     expect_everywhere(a, "5");
 }
 
+/* Like change_on_both_sides, with `conflict`. One side then passivates its processes. */
+static void prepare_merges(mesh_node *nodes[2], const mesh_store *store, int passivated)
+{
+    merges = true;
+    nodes[0] = start_with("a@test", store, false);
+    nodes[1] = start_with("b@test", store, false);
+    change_on_both_sides(nodes[0], nodes[1]);
+    assert_int_equal(mesh_passivate(nodes[passivated], "math", 0, NULL), MESH_OK);
+}
+
+static void expect_merges_after(bool *fault, const mesh_store *store, int passivated)
+{
+    mesh_node *nodes[2];
+    prepare_merges(nodes, store, passivated);
+    *fault = true;
+    mesh_test_heal();
+    mesh_test_advance(SETTLE_MS);
+    *fault = false;
+    mesh_test_advance(2 * SETTLE_MS);
+    expect_everywhere(nodes[0], "6");
+}
+
+static void a_merge_waits_until_loads_succeed(void **state)
+{
+    (void)state;
+    expect_merges_after(&loads_fail, &own, 0);
+}
+
+static void a_merge_waits_until_restore_succeeds(void **state)
+{
+    (void)state;
+    expect_merges_after(&restores_fail, NULL, 0);
+}
+
+static void a_merge_with_a_stored_state_waits_until_restore_succeeds(void **state)
+{
+    (void)state;
+    expect_merges_after(&restores_fail, &own, 1);
+}
+
+static void the_last_node_reports_the_states_that_wait_for_a_merge(void **state)
+{
+    mesh_node *nodes[2];
+    uint64_t unsaved = 0;
+    (void)state;
+    prepare_merges(nodes, &own, 1);
+    restores_fail = true;
+    mesh_test_heal();
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(mesh_node_stop(nodes[0]), MESH_OK);
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(mesh_drain(nodes[1], SETTLE_MS), MESH_ENOTSAVED);
+    assert_int_equal(mesh_node_finish_stop(nodes[1], &unsaved), MESH_OK);
+    assert_int_equal(unsaved, IDS);
+    assert_int_equal(logged_count("WARN cannot store migrated snapshot *"), IDS);
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(shelves[id].sum, 5);
+}
+
+static void a_moved_state_that_the_store_refuses_is_merged(void **state)
+{
+    mesh_node *nodes[2];
+    (void)state;
+    prepare_merges(nodes, &own, 1);
+    mesh_test_heal();
+    assert_int_equal(mesh_drain(nodes[0], SETTLE_MS), MESH_OK);
+    mesh_test_advance(SETTLE_MS);
+    expect_everywhere(nodes[1], "6");
+}
+
 /* ---- Drains ---- */
 
 static void the_drain_of_the_last_node_waits_for_the_store(void **state)
@@ -519,6 +589,11 @@ int main(void)
         TEST(a_full_mailbox_admits_a_conflicting_state),
         TEST(the_saves_of_a_node_that_restarts_in_a_partition_are_merged),
         TEST(a_read_does_not_renew_an_earlier_change),
+        TEST(a_merge_waits_until_loads_succeed),
+        TEST(a_merge_waits_until_restore_succeeds),
+        TEST(a_merge_with_a_stored_state_waits_until_restore_succeeds),
+        TEST(the_last_node_reports_the_states_that_wait_for_a_merge),
+        TEST(a_moved_state_that_the_store_refuses_is_merged),
         TEST(the_drain_of_the_last_node_waits_for_the_store),
         TEST(a_drain_does_not_wait_for_deletions_that_a_peer_has_taken),
     };
