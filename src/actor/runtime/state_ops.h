@@ -119,8 +119,9 @@ struct state_ops {
     /* Writes and deletes the snapshot. MESH_EMOVED: the stored one is a later state of another activation. */
     int (*put)(struct runtime *rt, struct actor *a, struct saved_state *state);
     int (*remove)(struct runtime *rt, struct actor *a);
-    /* Completes the version of a state that moves to another node. */
-    void (*prepare_move)(struct runtime *rt, struct actor *a, struct saved_state *state);
+    /* Completes the version of a state that moves to another node. If it may replace a stored snapshot that `conflict`
+     * is to get, that is read into `rival`. */
+    void (*prepare_move)(struct runtime *rt, struct actor *a, struct saved_state *state, mesh_buf *rival);
     /* Saves a state from another node: see state_adopt. */
     int (*adopt)(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict);
     /* Completes the version of the process's own state. False: `incoming` is a copy of a state that it has had. */

@@ -295,11 +295,24 @@ static int kind_remove(struct runtime *rt, struct actor *a)
 
 /* ---- Moving to another node ---- */
 
-/* The receiver cannot tell an ancestor in the store from a later change, so the sender fixes the store epoch. If the
- * ancestor's epoch is unknown, the only way to exceed it is to save the state here. */
-static void kind_prepare_move(struct runtime *rt, struct actor *a, struct saved_state *state)
+/* Reads a snapshot that a cut-off node has saved. Only the process can tell it from its own ancestor. */
+static void kind_read_rival(struct runtime *rt, struct actor *a, const struct saved_state *own, mesh_buf *rival)
 {
     const mesh_store_key key = state_key_of(a);
+    if (atomic_load_explicit(&rt->partition_tick, memory_order_relaxed) == 0 || crash_has_happened(rt) ||
+        !merge_is_wanted(rt, &key, own) || kind_is_ancestor(rt, a, own->snapshot) || unsaved_has(rt, &key) ||
+        kind_is_stalled(rt))
+        return;
+    if (kind_read(rt, &key, rival) != MESH_OK || kind_is_ancestor(rt, a, mesh_buf_term(rival)))
+        mesh_buf_clear(rival);
+}
+
+/* The receiver cannot tell an ancestor in the store from a later change, so the sender fixes the store epoch. If the
+ * ancestor's epoch is unknown, the only way to exceed it is to save the state here. */
+static void kind_prepare_move(struct runtime *rt, struct actor *a, struct saved_state *state, mesh_buf *rival)
+{
+    const mesh_store_key key = state_key_of(a);
+    kind_read_rival(rt, a, state, rival);
     /* An earlier release drops the snapshot of an awake process if its own version of the module takes none. */
     if (a->class->module->ops.awake && atomic_load_explicit(&rt->state->has_earlier_peer, memory_order_relaxed))
         (void)kind_put(rt, a, state);
@@ -371,6 +384,8 @@ static int kind_adopt(struct runtime *rt, const mesh_store_key *key, const struc
 static bool kind_prepare_merge(struct runtime *rt, struct actor *a, struct saved_state *own,
                                const struct saved_state *incoming)
 {
+    if (incoming->version.epoch == STATE_LOWEST_EPOCH && kind_is_ancestor(rt, a, incoming->snapshot))
+        return false; /* the sender has read it from the store: kind_read_rival */
     kind_add_ancestor(rt, a, own);
     if (own->version.changed != STATE_LONG_AGO || !own->version.equals_ancestor)
         return true;

@@ -83,7 +83,7 @@ struct release_ending {
     struct process_ending ending;
     const struct class *class;
     struct message *request;
-    struct saved_state state;
+    struct saved_state state, rival; /* rival: see state_ops.prepare_move; or zero */
     struct process_alarm alarm;
 };
 
@@ -112,6 +112,7 @@ static void release_before_removal(const struct process_ending *ending)
     ending->alarm->at_ns = 0;
     spares_keep(release_of(e->request)->runtime, e->class, id, &e->state);
     release_emit(release_of(e->request), e->class, id, e->state);
+    merge_defer(release_of(e->request)->runtime, e->class, id, &e->state, &e->rival);
 }
 
 enum fate release_process(struct coroutine *c, struct actor *a, struct message *m, const struct process_ending *e)
@@ -120,6 +121,7 @@ enum fate release_process(struct coroutine *c, struct actor *a, struct message *
     const mesh_module *module = &a->class->module->ops;
     struct release_ending end = {.ending = *e, .class = a->class, .request = m};
     LOCAL_BUF(snapshot);
+    LOCAL_BUF(rival);
     assert(a->class->capability == release_of(m)->capability && a->shard == release_of(m)->shard);
     end.ending.before_removal = release_before_removal;
     end.ending.group = m->done_context;
@@ -130,9 +132,11 @@ enum fate release_process(struct coroutine *c, struct actor *a, struct message *
     end.state.version.epoch = release_of(m)->epoch;
     if (taken && kind->prepare_move != NULL) {
         user_begin(c->worker);
-        kind->prepare_move(c->self.runtime, a, &end.state);
+        kind->prepare_move(c->self.runtime, a, &end.state, &rival);
         process_after_user(c);
     }
+    if (rival.len > 0)
+        end.rival = merge_loser_of(mesh_buf_term(&rival));
     /* A process whose snapshot has failed is not restarted: it would begin with an empty state. */
     end.state.awake = module->awake && !actor_is_dormant(a) && (taken || module->restore == NULL || kind->load == NULL);
     return process_end(c, &end.ending);

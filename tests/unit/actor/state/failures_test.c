@@ -544,6 +544,27 @@ static void a_moved_state_that_the_store_refuses_is_merged(void **state)
     expect_everywhere(nodes[1], "6");
 }
 
+static void a_busy_process_is_merged_with_the_stored_state_that_it_replaces(void **state)
+{
+    mesh_node *nodes[2];
+    (void)state;
+    prepare_merges(nodes, &own, 0);
+    for (char id[] = "0"; id[0] < '0' + IDS; id[0]++) {
+        const mesh_request request = {.capability = "math", .module = "Counter", .id = mesh_str(id)};
+        assert_int_equal(mesh_cast(nodes[1], &request), MESH_OK);
+    }
+    mesh_test_advance(1);
+    mesh_test_heal();
+    mesh_test_advance(SETTLE_MS);
+    expect_everywhere(nodes[0], "6");
+}
+
+static void an_idle_process_is_merged_with_the_stored_state_once(void **state)
+{
+    (void)state;
+    expect_merges_after(&(bool){false}, &own, 0);
+}
+
 /* ---- Drains ---- */
 
 static void the_drain_of_the_last_node_waits_for_the_store(void **state)
@@ -594,6 +615,8 @@ int main(void)
         TEST(a_merge_with_a_stored_state_waits_until_restore_succeeds),
         TEST(the_last_node_reports_the_states_that_wait_for_a_merge),
         TEST(a_moved_state_that_the_store_refuses_is_merged),
+        TEST(a_busy_process_is_merged_with_the_stored_state_that_it_replaces),
+        TEST(an_idle_process_is_merged_with_the_stored_state_once),
         TEST(the_drain_of_the_last_node_waits_for_the_store),
         TEST(a_drain_does_not_wait_for_deletions_that_a_peer_has_taken),
     };
