@@ -308,6 +308,7 @@ static void snapshots_evict(struct snapshots *s)
     while (s->max_bytes != 0 && atomic_load_explicit(&s->bytes, memory_order_relaxed) > s->max_bytes &&
            (oldest = snapshots_take_oldest(s)) != NULL) {
         snapshots_count_removal(s, oldest);
+        atomic_fetch_add_explicit(&s->dropped_adopted, oldest->adopted && oldest->len > 0, memory_order_relaxed);
         snapshots_free(s, oldest);
         atomic_fetch_add_explicit(&s->dropped, 1, memory_order_relaxed);
         limit_reached(s->limits, LIMIT_SNAPSHOT_BYTES);

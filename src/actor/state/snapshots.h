@@ -34,9 +34,10 @@ struct snapshots {
     struct logger *log;
     struct limits *limits; /* may be NULL */
     _Atomic uint64_t count, bytes;
-    _Atomic uint64_t awake;     /* entries with the awake mark */
-    _Atomic uint64_t dropped;   /* total number of evictions */
-    _Atomic uint64_t logged_ns; /* when evictions were last logged */
+    _Atomic uint64_t awake;           /* entries with the awake mark */
+    _Atomic uint64_t dropped;         /* total number of evictions */
+    _Atomic uint64_t dropped_adopted; /* those of adopted snapshots. Relaxed: the adopting thread reads it */
+    _Atomic uint64_t logged_ns;       /* when evictions were last logged */
 
     struct slab_pool cells, arrays; /* memory for the entries and for the table */
     struct id_table table;          /* created by the first save */

@@ -11,6 +11,7 @@
 #include "actor/runtime/runtime.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/util/clock.h"
 #include "base/util/os/os_clock.h"
 #include "net/groups/groups.h"
 #include "node/core/beam/beam.h"
@@ -226,18 +227,41 @@ static mesh_bytes link_crash_message(void)
     return (mesh_bytes){message.data, message.len};
 }
 
+static mesh_bytes link_drop_message(void)
+{
+    const mesh_term message = mesh_constant("{:mesh, 1, :dropped, %{}}");
+    return (mesh_bytes){message.data, message.len};
+}
+
+/* A peer that misses the message only lacks a report. */
+static void link_announce(const struct node_link *link, mesh_bytes message)
+{
+    (void)link->m->transport.ops->send(link->peer, message, NULL,
+                                       (struct send_options){.rank = SEND_FORCED, .urgent = true});
+}
+
+void link_announce_drop(const struct node_link *link)
+{
+    link_announce(link, link_drop_message());
+}
+
 void links_announce_crash(struct membership *m)
 {
     size_t count;
     struct node_link **links = membership_hold_peers(m, &count);
-    for (size_t i = 0; i < count; i++) /* a peer that misses it only lacks a finding */
-        (void)m->transport.ops->send(links[i]->peer, link_crash_message(), NULL,
-                                     (struct send_options){.rank = SEND_FORCED, .urgent = true});
+    for (size_t i = 0; i < count; i++)
+        link_announce(links[i], link_crash_message());
     membership_drop_peers(links, count);
 }
 
 static int link_receive_other(struct node_link *link, struct worker *w, mesh_bytes message)
 {
+    struct runtime *rt = link->m->runtime;
+    if (bytes_equal(message, link_drop_message())) {
+        state_count_lost_move(rt);
+        log_limited(&rt->log, &rt->state->log_failures, clock_now_ns(), MESH_LOG_ERROR,
+                    "peer has dropped a moved state", log_name("peer", mesh_str(link->self.node)));
+    }
     if (bytes_equal(message, link_crash_message()))
         atomic_store_explicit(&link->has_crashed, true, memory_order_relaxed);
     int rc = probes_receive(link, w, message);

@@ -87,6 +87,9 @@ struct block *link_place_of(const struct node_link *link, const mesh_pid *pid);
 /* Handles a reply from w's reply batch. */
 void link_handle_reply(struct node_link *link, struct worker *w, mesh_bytes message);
 
+/* Tells a peer that hands over states that this node had no room for one, which fails the peer's drain. */
+void link_announce_drop(const struct node_link *link);
+
 /* Tells the C peers that this node ends for a fatal signal, since its drain looks like that of a stop. */
 void links_announce_crash(struct membership *m);
 

@@ -24,6 +24,7 @@ enum { IDS = 8, SETTLE_MS = 6000, HOUR_MS = 3600000, UNSAVABLE_SUM = -1, MAILBOX
 
 static bool snapshots_fail, restores_fail, merges;
 static mesh_pid monitored;
+static uint64_t max_snapshot_bytes;
 
 static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
@@ -124,6 +125,7 @@ static int begin(void **state)
     (void)state;
     memset(shelves, 0, sizeof shelves);
     snapshots_fail = restores_fail = merges = loads_fail = writes_fail = false;
+    max_snapshot_bytes = 0;
     logged_clear();
     mesh_test_begin(0);
     return 0;
@@ -149,7 +151,11 @@ static mesh_node *start_with(const char *name, const mesh_store *store, bool awa
                                  .snapshot = snapshot,
                                  .restore = restore,
                                  .awake = awake};
-    const mesh_node_options options = {.size = sizeof options, .name = name, .log = logged_sink, .store = store};
+    const mesh_node_options options = {.size = sizeof options,
+                                       .name = name,
+                                       .log = logged_sink,
+                                       .store = store,
+                                       .max_snapshot_bytes = max_snapshot_bytes};
     const mesh_capability_options shards = {.size = sizeof shards, .shards = 12};
     mesh_node *node;
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
@@ -590,6 +596,36 @@ static void a_drain_does_not_wait_for_deletions_that_a_peer_has_taken(void **sta
     writes_fail = false;
 }
 
+/* Drains a node whose processes run to one with this limit, and returns the receiver's statistics. */
+static mesh_stats expect_the_drain_to_report_losses(uint64_t max_bytes)
+{
+    mesh_stats stats = {.size = sizeof stats};
+    int lost = 0;
+    max_snapshot_bytes = max_bytes;
+    mesh_node *a = start_with("a@test", NULL, false), *b = start_with("b@test", NULL, false);
+    for (int id = 0; id < IDS; id++)
+        assert_string_equal(ask(a, id, "1"), "1");
+    assert_int_equal(mesh_drain(a, SETTLE_MS), MESH_ENOTSAVED);
+    for (int id = 0; id < IDS; id++)
+        lost += strcmp(ask(b, id, "0"), "1") != 0;
+    assert_int_equal(logged_count("ERROR peer has dropped a moved state peer=b@test*"), lost);
+    assert_int_equal(node_read_stats(b, NULL, NULL, &stats), MESH_OK);
+    assert_int_equal(stats.snapshots_dropped + stats.save_failures, lost);
+    return stats;
+}
+
+static void a_drain_fails_if_the_peer_evicts_its_states(void **state)
+{
+    (void)state;
+    assert_true(expect_the_drain_to_report_losses(100).snapshots_dropped > 0);
+}
+
+static void a_drain_fails_if_its_states_exceed_the_limit_of_the_peer(void **state)
+{
+    (void)state;
+    assert_true(expect_the_drain_to_report_losses(1).save_failures > 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -619,6 +655,8 @@ int main(void)
         TEST(an_idle_process_is_merged_with_the_stored_state_once),
         TEST(the_drain_of_the_last_node_waits_for_the_store),
         TEST(a_drain_does_not_wait_for_deletions_that_a_peer_has_taken),
+        TEST(a_drain_fails_if_the_peer_evicts_its_states),
+        TEST(a_drain_fails_if_its_states_exceed_the_limit_of_the_peer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
