@@ -8,6 +8,7 @@
  * A write that fails in any other way is kept for a retry (unsaved.h), and from then on counts as saved. */
 #include <string.h>
 
+#include "actor/runtime/message/timers.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
@@ -27,6 +28,7 @@
 #include "store/store.h"
 
 enum {
+    KIND_TIMER_RETRY_MS = 1000,
     KIND_RAISE_MS = 250,    /* the first step above the clock for an unknown epoch */
     KIND_FUTURE_MS = 60000, /* a stored epoch that is this far in the future came from a fast clock */
 };
@@ -453,6 +455,20 @@ static int kind_merge_stored(struct coroutine *c, struct actor *a, struct messag
     return rc == MESH_OK && conflict == NULL ? MESH_ENOMEM : rc;
 }
 
+/* Consumes m and sets its timer again, if that fires only once. The process continues, so no start would renew it. */
+static bool kind_postpone_timer(struct coroutine *c, const struct actor *a, struct message *m)
+{
+    const struct timers_delay delay = {.ms = KIND_TIMER_RETRY_MS};
+    if (m->kind != MESSAGE_INFO || !m->expired || timers_is_tick(m))
+        return false;
+    user_begin(c->worker);
+    const int rc = timers_send_unlimited(c->self.runtime, delay, actor_number(a), payload_term(&m->body), NULL);
+    process_after_user(c);
+    if (rc == MESH_OK)
+        message_unref(c->self.runtime, c->worker, m);
+    return rc == MESH_OK;
+}
+
 /* While the store cannot be read, requests are refused: they might run on the state that is going to lose. */
 static enum fate kind_compare(struct coroutine *c, struct actor *a, struct message *m)
 {
@@ -471,6 +487,8 @@ static enum fate kind_compare(struct coroutine *c, struct actor *a, struct messa
     atomic_fetch_or_explicit(&a->flags, ACTOR_COMPARES, memory_order_relaxed);
     if (!message_has_trait(m, IS_ORDINARY) || m->conflict)
         return process_dispatch(c, a, m);
+    if (kind_postpone_timer(c, a, m))
+        return ACTOR_KEPT;
     uint8_t space[MESSAGE_INLINE];
     const mesh_term reason = process_atom_term(mesh_error_name(rc), space);
     tracing_fail(c, MESH_EINIT, reason);

@@ -62,6 +62,11 @@ static int timers_create_series(struct message *m)
     return MESH_OK;
 }
 
+bool timers_is_tick(const struct message *m)
+{
+    return timers_series_of(m) != NULL;
+}
+
 void timers_end_series(const struct message *m)
 {
     struct timers_series *series = timers_series_of(m);

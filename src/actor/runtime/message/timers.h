@@ -38,6 +38,9 @@ bool timers_move(struct runtime *rt, mesh_timer timer, uint64_t due_ns);
 /* Returns the first time after now_ns that is a whole number of intervals after the timer's message m was due. */
 uint64_t timers_next_tick_ns(const struct message *m, uint64_t now_ns);
 
+/* Whether the message of a timer is from one that repeats. */
+bool timers_is_tick(const struct message *m);
+
 /* For the message of a timer; the first does nothing and the second is false unless that repeats. An ended timer sends
  * no more ticks, and is freed when it is due next. Thread-safe. */
 void timers_end_series(const struct message *m);

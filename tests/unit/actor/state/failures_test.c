@@ -23,6 +23,7 @@ enum { IDS = 8, SETTLE_MS = 6000, HOUR_MS = 3600000, UNSAVABLE_SUM = -1, MAILBOX
 /* ---- A counter ---- */
 
 static bool snapshots_fail, restores_fail, merges;
+static int infos;
 static mesh_pid monitored;
 static uint64_t max_snapshot_bytes;
 
@@ -43,6 +44,13 @@ static int wait_a_second(mesh_process *self, void *state, mesh_term message)
 {
     (void)self, (void)state, (void)message;
     slow_store_wait(1000);
+    return MESH_OK;
+}
+
+static int count_info(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self, (void)state, (void)message;
+    infos++;
     return MESH_OK;
 }
 
@@ -146,6 +154,7 @@ static mesh_node *start_with(const char *name, const mesh_store *store, bool awa
                                  .state_size = sizeof(int64_t),
                                  .handle_call = handle_call,
                                  .handle_cast = wait_a_second,
+                                 .handle_info = count_info,
                                  .conflict = merges ? add_other : NULL,
                                  .max_mailbox = MAILBOX,
                                  .snapshot = snapshot,
@@ -571,6 +580,33 @@ static void an_idle_process_is_merged_with_the_stored_state_once(void **state)
     expect_merges_after(&(bool){false}, &own, 0);
 }
 
+static void a_timer_waits_for_the_comparison_with_the_store(void **state)
+{
+    mesh_node *a = start_with("a@test", &own, false), *b = start_with("b@test", &own, false);
+    mesh_pid pids[IDS];
+    int survivors = 0;
+    (void)state;
+    infos = 0;
+    mesh_test_cut(a, b);
+    mesh_test_advance(SETTLE_MS);
+    for (int id = 0; id < IDS; id++) {
+        pids[id] = pid_of(a, id);
+        assert_int_equal(mesh_send_after(a, SETTLE_MS / 2, &pids[id], mesh_constant(":tick"), NULL), MESH_OK);
+    }
+    loads_fail = true;
+    mesh_test_heal();
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(infos, 0);
+    loads_fail = false;
+    mesh_test_advance(SETTLE_MS);
+    for (int id = 0; id < IDS; id++) {
+        const mesh_pid pid = pid_of(a, id);
+        survivors += pid.number == pids[id].number && strcmp(pid.node, pids[id].node) == 0;
+    }
+    assert_true(survivors > 0);
+    assert_int_equal(infos, survivors);
+}
+
 /* ---- Drains ---- */
 
 static void the_drain_of_the_last_node_waits_for_the_store(void **state)
@@ -653,6 +689,7 @@ int main(void)
         TEST(a_moved_state_that_the_store_refuses_is_merged),
         TEST(a_busy_process_is_merged_with_the_stored_state_that_it_replaces),
         TEST(an_idle_process_is_merged_with_the_stored_state_once),
+        TEST(a_timer_waits_for_the_comparison_with_the_store),
         TEST(the_drain_of_the_last_node_waits_for_the_store),
         TEST(a_drain_does_not_wait_for_deletions_that_a_peer_has_taken),
         TEST(a_drain_fails_if_the_peer_evicts_its_states),
