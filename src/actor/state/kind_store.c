@@ -302,10 +302,15 @@ static void kind_read_rival(struct runtime *rt, struct actor *a, const struct sa
 {
     const mesh_store_key key = state_key_of(a);
     if (atomic_load_explicit(&rt->partition_tick, memory_order_relaxed) == 0 || crash_has_happened(rt) ||
-        !merge_is_wanted(rt, &key, own) || kind_is_ancestor(rt, a, own->snapshot) || unsaved_has(rt, &key) ||
-        kind_is_stalled(rt))
+        !merge_is_wanted(rt, &key, own) || kind_is_ancestor(rt, a, own->snapshot))
         return;
-    if (kind_read(rt, &key, rival) != MESH_OK || kind_is_ancestor(rt, a, mesh_buf_term(rival)))
+    uint8_t space[MESSAGE_INLINE];
+    /* The ancestor of a process with a kept snapshot is not the stored one. */
+    const int rc = unsaved_has(rt, &key) || kind_is_stalled(rt) ? MESH_ENOTSAVED : kind_read(rt, &key, rival);
+    if (rc != MESH_OK && rc != MESH_ENOPROCESS)
+        process_log(rt, MESH_LOG_WARN, "moving state may replace an unmerged one", a,
+                    process_atom_term(mesh_error_name(rc), space));
+    if (rc != MESH_OK || kind_is_ancestor(rt, a, mesh_buf_term(rival)))
         mesh_buf_clear(rival);
 }
 

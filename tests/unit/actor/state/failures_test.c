@@ -607,6 +607,17 @@ static void a_timer_waits_for_the_comparison_with_the_store(void **state)
     assert_int_equal(infos, survivors);
 }
 
+static void a_move_that_cannot_read_the_stored_state_is_logged(void **state)
+{
+    mesh_node *nodes[2];
+    (void)state;
+    prepare_merges(nodes, &own, 0);
+    loads_fail = true;
+    mesh_test_heal();
+    assert_int_equal(mesh_drain(nodes[1], SETTLE_MS), MESH_OK);
+    assert_int_equal(logged_count("WARN moving state may replace an unmerged one module=Counter *"), IDS);
+}
+
 /* ---- Drains ---- */
 
 static void the_drain_of_the_last_node_waits_for_the_store(void **state)
@@ -690,6 +701,7 @@ int main(void)
         TEST(a_busy_process_is_merged_with_the_stored_state_that_it_replaces),
         TEST(an_idle_process_is_merged_with_the_stored_state_once),
         TEST(a_timer_waits_for_the_comparison_with_the_store),
+        TEST(a_move_that_cannot_read_the_stored_state_is_logged),
         TEST(the_drain_of_the_last_node_waits_for_the_store),
         TEST(a_drain_does_not_wait_for_deletions_that_a_peer_has_taken),
         TEST(a_drain_fails_if_the_peer_evicts_its_states),
