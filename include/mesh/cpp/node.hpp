@@ -100,7 +100,7 @@ class node_ref
     {
         const mesh_module *const list[] = {&module};
         mesh_reason why;
-        check(mesh_replace_modules(node_, list, 1, &why), why.text);
+        check(detail::suspending(mesh_replace_modules, node_, list, std::size_t{1}, &why), why.text);
     }
     template <class T, class... Settings> void replace(const char *name, Settings... settings) const;
     // Waits for the processes to switch, and reports on them. A timeout is no error: `waiting` is then not 0.

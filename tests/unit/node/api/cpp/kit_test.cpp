@@ -471,10 +471,10 @@ void extreme_settings_saturate()
 struct upgrader {
     void upgrade(mesh::process &self)
     {
-        self.node().replace<notebook_v1>("Notebook");
         try {
             throw std::runtime_error("in flight");
         } catch (const std::runtime_error &) {
+            self.node().replace<notebook_v1>("Notebook");
             CHECK(self.node().await_reload(100ms).waiting == 1); // this process
         }
     }
