@@ -13,7 +13,7 @@
 //
 // Processes run on *servers*, which can be killed. The test object is itself a node that serves nothing and calls them,
 // so its references stay valid. The functions of mesh_test.h can be mixed with it, apart from mesh_test_begin and
-// mesh_test_end.
+// mesh_test_end. Handlers run on the test's thread, so in a catch block use only the C++ forms (mesh/cpp/suspend.hpp).
 #ifndef MESH_TEST_HPP
 #define MESH_TEST_HPP
 
@@ -45,7 +45,7 @@ struct simulation {
     simulation &operator=(const simulation &) = delete;
     ~simulation()
     {
-        mesh_test_end();
+        detail::suspending(mesh_test_end);
     }
 };
 
@@ -96,30 +96,30 @@ class test_client
     {
         const address at = to.address();
         lost_ = ejected_ = false;
-        return reply_of(
-            mesh_test_client_join(client_, at.capability, at.module, to.id().c_str(), text_of(params).c_str()));
+        return reply_of(detail::suspending(mesh_test_client_join, client_, at.capability, at.module, to.id().c_str(),
+                                           text_of(params).c_str()));
     }
     test_reply push(const char *name, const value &payload = {})
     {
-        return reply_of(mesh_test_client_push(client_, name, text_of(payload).c_str()));
+        return reply_of(detail::suspending(mesh_test_client_push, client_, name, text_of(payload).c_str()));
     }
     test_reply request(const detail::reference &to, const char *name, const value &payload = {},
                        const char *key = nullptr)
     {
         const address at = to.address();
-        return reply_of(mesh_test_client_request(client_, at.capability, at.module, to.id().c_str(), name,
-                                                 text_of(payload).c_str(), key));
+        return reply_of(detail::suspending(mesh_test_client_request, client_, at.capability, at.module, to.id().c_str(),
+                                           name, text_of(payload).c_str(), key));
     }
     void leave()
     {
-        mesh_test_client_leave(client_);
+        detail::suspending(mesh_test_client_leave, client_);
     }
 
     // Takes the oldest event. Returns nothing if there is none, or at the end of a join, which sets one of the flags
     // below.
     std::optional<test_event> next()
     {
-        const char *text = mesh_test_client_next(client_);
+        const char *text = detail::suspending(mesh_test_client_next, client_);
         if (text == nullptr || text[0] == ':') {
             lost_ = lost_ || (text != nullptr && text[1] == 'l');
             ejected_ = ejected_ || (text != nullptr && text[1] == 'e');
@@ -131,7 +131,9 @@ class test_client
     // Returns the key and the metadata of each join that this client sees; see mesh_test_client_presence.
     template <class T = kept_term> std::vector<std::pair<std::string, T>> presence()
     {
-        return parsed(mesh_test_client_presence(client_)).view().as<std::vector<std::pair<std::string, T>>>();
+        return parsed(detail::suspending(mesh_test_client_presence, client_))
+            .view()
+            .as<std::vector<std::pair<std::string, T>>>();
     }
     bool lost() const noexcept
     {
@@ -219,12 +221,12 @@ class test_fetch
         for (const auto &[name, text] : headers)
             all.push_back({name.c_str(), text.c_str()});
         all.push_back({});
-        mesh_test_respond(get(), status, all.data(), detail::bytes_of(content));
+        detail::suspending(mesh_test_respond, get(), status, all.data(), detail::bytes_of(content));
     }
     // Send a part of a response with the status 200: any bytes, or one server-sent event with a line of data.
     void stream(std::string_view part) const
     {
-        mesh_test_stream(get(), detail::bytes_of(part));
+        detail::suspending(mesh_test_stream, get(), detail::bytes_of(part));
     }
     void event(std::string_view data) const
     {
@@ -232,7 +234,7 @@ class test_fetch
     }
     void end(mesh_test_ending how = MESH_TEST_COMPLETE) const
     {
-        mesh_test_end_fetch(get(), how);
+        detail::suspending(mesh_test_end_fetch, get(), how);
     }
 
   private:
@@ -343,7 +345,8 @@ class test : private detail::simulation, public node_ref
     // subject: null for an anonymous client. claims: a map, such as a std::map with strings as keys.
     test_client connect(const char *subject, const value &claims = {})
     {
-        return test_client(mesh_test_connect(node_ref::get(), subject, test_client::text_of(claims).c_str()));
+        return test_client(
+            detail::suspending(mesh_test_connect, node_ref::get(), subject, test_client::text_of(claims).c_str()));
     }
 
     // Sends a request to a process as a hook would. After mesh::refuse, the body is the reason in Elixir syntax.
@@ -354,7 +357,8 @@ class test : private detail::simulation, public node_ref
         const value message(request);
         mesh_hook_request raw;
         check(mesh_hook_read(message.view(), &raw));
-        const mesh_hook_outcome got = mesh_test_hook(node_ref::get(), capability, module, id.c_str(), &raw);
+        const mesh_hook_outcome got =
+            detail::suspending(mesh_test_hook, node_ref::get(), capability, module, id.c_str(), &raw);
         check(got.error, "a request to a hook");
         if (got.reason.data == nullptr)
             return {got.status, std::string(detail::view_of(got.body)), term(got.headers).as<http::headers>()};
@@ -368,10 +372,10 @@ class test : private detail::simulation, public node_ref
     test_fetch next_fetch(std::chrono::milliseconds within = {})
     {
         constexpr std::chrono::milliseconds step(100);
-        mesh_test_fetch *found = mesh_test_next_fetch();
+        mesh_test_fetch *found = detail::suspending(mesh_test_next_fetch);
         for (; found == nullptr && within.count() > 0; within -= step) {
             advance(std::min(step, within));
-            found = mesh_test_next_fetch();
+            found = detail::suspending(mesh_test_next_fetch);
         }
         return test_fetch(found);
     }
@@ -390,12 +394,12 @@ class test : private detail::simulation, public node_ref
     // Advances the clock, and runs every event that falls due; see mesh_test_advance.
     template <class Rep, class Period> void advance(std::chrono::duration<Rep, Period> time)
     {
-        mesh_test_advance(detail::whole_ms(time));
+        detail::suspending(mesh_test_advance, detail::whole_ms(time));
     }
     // Runs everything that is ready, such as casts and posts, without advancing the clock.
     void settle()
     {
-        mesh_test_settle();
+        detail::suspending(mesh_test_settle);
     }
 
     // ---- Servers, numbered from 0. These throw MESH_EINVAL for another number or the wrong state ----
@@ -409,14 +413,14 @@ class test : private detail::simulation, public node_ref
     // Kills a server; see mesh_test_crash. Only its committed saves remain.
     void kill(std::size_t number = 0)
     {
-        mesh_test_crash(server(number).get());
+        detail::suspending(mesh_test_crash, server(number).get());
         servers_[number] = nullptr;
     }
     // Starts a server that was killed. With `instead`, that alone prepares it, as another version of the program would.
     void start(std::size_t number = 0, const setup &instead = {})
     {
         check(number < servers_.size() && servers_[number] == nullptr ? MESH_OK : MESH_EINVAL, "starting a server");
-        mesh_test_settle(); // the other nodes notice the kill
+        detail::suspending(mesh_test_settle); // the other nodes notice the kill
         servers_[number] = join(options_, ("server" + std::to_string(number) + "@test").c_str(), store_);
         for (const setup &prepare : settings_)
             prepare(servers_[number]);
@@ -445,7 +449,7 @@ class test : private detail::simulation, public node_ref
         options.name = name;
         options.store = store;
         check(mesh_node_start(&options, &started), "starting a node");
-        mesh_test_join(started);
+        detail::suspending(mesh_test_join, started);
         return started;
     }
     void configure(setup prepare)
@@ -458,7 +462,7 @@ class test : private detail::simulation, public node_ref
     // Shards move between several servers only after a second without changes.
     void await_shards()
     {
-        mesh_test_advance(servers_.size() > 1 ? 2000 : 0);
+        detail::suspending(mesh_test_advance, servers_.size() > 1 ? 2000u : 0u);
     }
 
     node_options options_;

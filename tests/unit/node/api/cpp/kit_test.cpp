@@ -495,6 +495,36 @@ void a_handler_awaits_a_reload_in_a_catch_block()
     CHECK(test.await_reload().switched == 1);
 }
 
+struct desk {
+    std::vector<mesh::deferred<void>> waiting;
+
+    void hold(mesh::deferred<void> &reply)
+    {
+        waiting.push_back(std::move(reply));
+    }
+    void ask(mesh::process &self)
+    {
+        CHECK(self.get<desk>("c", "other").try_call(&desk::hold).number() == MESH_ETIMEOUT);
+    }
+};
+MESH_METHODS(desk, hold, ask);
+
+void a_test_runs_handlers_in_a_catch_block()
+{
+    fixture test;
+    test.add<desk>("Desk");
+    test.add_capability("c");
+    test.get<desk>("c", "a").cast(&desk::ask);
+    try {
+        throw std::runtime_error("of the test");
+    } catch (const std::runtime_error &) {
+        test.advance(100ms);
+        CHECK(std::current_exception() != nullptr); // the suspended handler has not taken it
+    }
+    test.advance(10s);
+    CHECK(std::current_exception() == nullptr);
+}
+
 } // namespace
 
 int main()
@@ -514,6 +544,7 @@ int main()
     a_conflict_runs_no_restore_if_the_fields_fit();
     extreme_settings_saturate();
     a_handler_awaits_a_reload_in_a_catch_block();
+    a_test_runs_handlers_in_a_catch_block();
     CHECK(pens == 0);
     return failures != 0;
 }
