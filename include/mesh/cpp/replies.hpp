@@ -127,7 +127,7 @@ template <class R> class deferred
     void reply(const std::conditional_t<std::is_void_v<R>, atom, R> &with)
     {
         if (is_public_)
-            detail::reply_to_client(call_, detail::accepts, value(with).view());
+            detail::reply_to_client(call_, detail::accepts, encoded(with).view());
         else if (call_)
             call_.reply(with);
     }
@@ -143,9 +143,9 @@ template <class R> class deferred
     template <class T> void refuse(int status, const T &reason)
     {
         if (is_public_)
-            detail::reply_to_client(call_, status, value(reason).view());
+            detail::reply_to_client(call_, status, encoded(reason).view());
         else if (call_)
-            detail::refuse_with(mesh_cpp_refuse_with_status, nullptr, call_, status, value(reason).view());
+            detail::refuse_with(mesh_cpp_refuse_with_status, nullptr, call_, status, encoded(reason).view());
     }
     // Returns the untyped handle, and leaves this one empty.
     from release() noexcept
@@ -154,6 +154,14 @@ template <class R> class deferred
     }
 
   private:
+    // Unlike the constructor of mesh::value, this also takes a mesh::value.
+    template <class T> static value encoded(const T &what)
+    {
+        value made;
+        check(made.assign(what), "making a term");
+        return made;
+    }
+
     from call_;
     bool is_public_ = false; // the caller is a live client
 };

@@ -525,6 +525,24 @@ void a_test_runs_handlers_in_a_catch_block()
     CHECK(std::current_exception() == nullptr);
 }
 
+struct oracle {
+    void ask(mesh::deferred<mesh::value> &reply, bool refuses)
+    {
+        const mesh::value built(7);
+        refuses ? reply.refuse(built) : reply.reply(built);
+    }
+};
+MESH_METHODS(oracle, ask);
+
+void a_deferred_reply_takes_a_built_term()
+{
+    fixture test;
+    test.add<oracle>("Oracle");
+    const auto one = test.get<oracle>("tests", "a");
+    CHECK_TEXT(one.call(&oracle::ask, false).view().inspect(), "7");
+    CHECK_TEXT(one.call(&oracle::ask, true).view().inspect(), "{:error, 7}");
+}
+
 } // namespace
 
 int main()
@@ -545,6 +563,7 @@ int main()
     extreme_settings_saturate();
     a_handler_awaits_a_reload_in_a_catch_block();
     a_test_runs_handlers_in_a_catch_block();
+    a_deferred_reply_takes_a_built_term();
     CHECK(pens == 0);
     return failures != 0;
 }
