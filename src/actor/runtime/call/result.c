@@ -7,6 +7,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "base/util/container_of.h"
 #include "base/util/hot_path.h"
 
 /* ---- Remote processes ---- */
@@ -101,24 +102,24 @@ static bool result_untrack(struct coroutine *c, const struct message *m)
     return at != NULL;
 }
 
-static OFF_PATH void result_release_slow(struct message *m)
+static void result_release_at_home(struct worker *w, struct deferred *p)
 {
-    struct worker *w = coroutine_enter();
-    bool own = w != NULL && result_untrack(worker_running(w), m);
-    if (own || m->waiter != WAITER_COROUTINE) /* otherwise another handler releases it when it returns */
-        message_unref(m->runtime, w != NULL && w->runtime == m->runtime ? w : NULL, m);
-    if (w != NULL)
-        user_begin(w);
+    message_unref(w->runtime, w, container_of(p, struct message, arm));
 }
 
-/* Unlike a reply, a table's value is not shared with the worker. So an overrunning handler need not return to it, and
- * the watchdog goes on timing a handler that reads rows. */
-static OFF_PATH void result_release_row(struct coroutine *c, struct message *m)
+/* c: NULL outside a handler or task. w: NULL also if c has overrun and lost its worker. It may hold a lock, so it stays
+ * on its thread, and passes a reply to the worker, which counts the references without atomic operations. */
+static OFF_PATH void result_release_slow(struct worker *w, struct coroutine *c, struct message *m)
 {
-    struct worker *w = worker_enter();
-    if (c != NULL && result_untrack(c, m))
-        message_unref(m->runtime, w, m);
-    worker_leave(w);
+    const bool is_own = c != NULL && result_untrack(c, m), is_row = m->kind == MESSAGE_INFO;
+    if (m->waiter == WAITER_COROUTINE && !is_own) /* another handler releases it when it returns */
+        return;
+    if (m->waiter == WAITER_COROUTINE && w == NULL && !is_row) {
+        m->arm.deliver = result_release_at_home;
+        worker_defer(m->home, &m->arm);
+    } else {
+        message_unref(m->runtime, w != NULL && w->runtime == m->runtime ? w : NULL, m);
+    }
 }
 
 /* Fast path: the result is the latest one of the running handler or task. */
@@ -131,17 +132,13 @@ ON_PATH void result_release(mesh_result *result)
         return;
     struct thread_slot *thread = thread_slot_current();
     struct coroutine *c = thread != NULL ? thread->running : NULL;
-    if (__builtin_expect(m->kind == MESSAGE_INFO, 0)) {
-        result_release_row(c, m);
-        return;
+    struct worker *w =
+        c != NULL && (thread_slot_enter_runtime(thread) || thread_slot_enter_slow(thread)) ? thread->worker : NULL;
+    if (__builtin_expect(w != NULL && c->results == m && m->runtime == c->self.runtime, 1)) {
+        c->results = m->list_next;
+        message_unref(m->runtime, w, m);
+    } else {
+        result_release_slow(w, c, m);
     }
-    if (__builtin_expect(c == NULL || c->results != m || m->runtime != c->self.runtime, 0)) {
-        result_release_slow(m);
-        return;
-    }
-    struct worker *w = user_end_at(thread, c);
-    PATH_ASSUME(w != NULL);
-    c->results = m->list_next;
-    message_unref(m->runtime, w, m);
-    user_begin(w);
+    worker_leave(w);
 }

@@ -7,7 +7,8 @@ struct late {
     struct gate in, out;
     atomic_int served; /* by the test, while the handler spins */
     act_fn then;
-    bool in_vain; /* it was over before they were served */
+    mesh_result earlier[2]; /* of calls before the overrun */
+    bool in_vain;           /* it was over before they were served */
     int rc;
 };
 
@@ -26,19 +27,28 @@ static int spin(struct scene *s)
     return late->rc;
 }
 
+static int call_and_spin(struct scene *s)
+{
+    struct late *late = s->arg;
+    int rc = act_call(s->node, "other", act_add, NULL, &late->earlier[0]);
+    if (rc == MESH_OK)
+        rc = act_call(s->node, "other", act_add, NULL, &late->earlier[1]);
+    return rc == MESH_OK ? spin(s) : rc;
+}
+
 static void done(void *context, int error, const mesh_result *result)
 {
     (void)result;
     gate_add(&((struct gate *)context)[error != MESH_OK]);
 }
 
-/* Runs a handler that spins until other calls on the only worker have been answered, and then does `then`. */
-static void check_late(act_fn then, bool answers)
+/* Runs `first`, which spins until other calls on the only worker have been answered, and then does `then`. */
+static void check_late(act_fn first, act_fn then, bool answers)
 {
     struct late late = {.in = GATE_INIT, .out = GATE_INIT, .then = then};
     struct gate outcomes[2] = {GATE_INIT, GATE_INIT};
     mesh_buf message;
-    act_message(&message, spin, &late);
+    act_message(&message, first, &late);
     mesh_request r = act_request("late", &message);
     r.timeout_ms = 2 * PATIENCE_MS;
     assert_int_equal(mesh_call_async(node, &r, done, outcomes), MESH_OK);
@@ -59,7 +69,7 @@ static void test_reply_after_overrun(void **state)
 {
     (void)state;
     for (int i = 0; i < 5; i++)
-        check_late(act_ok, true);
+        check_late(spin, act_ok, true);
 }
 
 static int call_other(struct scene *s)
@@ -76,7 +86,25 @@ static void test_call_after_overrun(void **state)
 {
     (void)state;
     for (int i = 0; i < 5; i++)
-        check_late(call_other, true);
+        check_late(spin, call_other, true);
+}
+
+/* Only the thread that has locked a recursive mutex can unlock it. */
+static int release_under_lock(struct scene *s)
+{
+    static pthread_mutex_t lock = PTHREAD_RECURSIVE_MUTEX_INITIALIZER_NP;
+    struct late *late = s->arg;
+    pthread_mutex_lock(&lock);
+    mesh_result_release(&late->earlier[0]);
+    mesh_result_release(&late->earlier[1]);
+    return pthread_mutex_unlock(&lock) == 0 ? act_ok(s) : MESH_ECONTEXT;
+}
+
+static void test_release_after_overrun_stays_on_the_thread(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 3; i++)
+        check_late(call_and_spin, release_under_lock, true);
 }
 
 static int cast_and_send(struct scene *s)
@@ -98,7 +126,7 @@ static void test_cast_after_overrun(void **state)
 {
     (void)state;
     for (int i = 0; i < 5; i++)
-        check_late(cast_and_send, true);
+        check_late(spin, cast_and_send, true);
 }
 
 static int return_only(struct scene *s)
@@ -109,7 +137,7 @@ static int return_only(struct scene *s)
 static void test_return_after_overrun(void **state)
 {
     (void)state;
-    check_late(return_only, false);
+    check_late(spin, return_only, false);
 }
 
 static void nothing(void *arg)
@@ -139,7 +167,7 @@ static void test_blocking_and_await_after_overrun(void **state)
 {
     (void)state;
     for (int i = 0; i < 3; i++)
-        check_late(block_and_await, true);
+        check_late(spin, block_and_await, true);
 }
 
 /* The delay that a spinning handler causes others is about the 5 ms after which it loses its worker, not its own time.
@@ -173,6 +201,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_reply_after_overrun, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_call_after_overrun, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_release_after_overrun_stays_on_the_thread, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_cast_after_overrun, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_return_after_overrun, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_blocking_and_await_after_overrun, set_up, tear_down),
