@@ -196,11 +196,20 @@ static bool config_has_variable(const struct config_reader *r)
     return strstr((const char *)r->event.data.scalar.value, "${") != NULL;
 }
 
-/* Records why the current scalar is invalid, if it depends on the environment and such errors are deferred. */
+static bool config_has_nested_variable(const struct config_reader *r)
+{
+    for (const char *at = (const char *)r->event.data.scalar.value; (at = strstr(at, "${")) != NULL; at += 2)
+        if (memmem(at + 2, strcspn(at + 2, "}"), "${", 2) != NULL)
+            return true;
+    return false;
+}
+
+/* Records why the current scalar is invalid, if it depends on the environment and such errors are deferred. Those of
+ * nested variables always are, since they are harmless in a setting that is overridden. */
 static bool config_defer(struct config_reader *r, enum setting which, const mesh_reason *why)
 {
     struct setting_value *v = &r->s->values[which];
-    if (!r->s->defers_variables || !config_has_variable(r))
+    if (!(r->s->defers_variables && config_has_variable(r)) && !config_has_nested_variable(r))
         return false;
     if (v->problem == NULL)
         v->problem = must_strdup(why->text);

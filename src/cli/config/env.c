@@ -83,15 +83,12 @@ void env_warn_typos(const char *command, FILE *to)
     }
 }
 
-/* Evaluates "NAME" or "NAME:-default". On failure, returns NULL and sets `reason`. */
-static const char *env_value_of(char *inside, mesh_reason *reason)
+/* Evaluates "NAME" or "NAME:-default". A ${ in the default is literal, unless a later brace of the text may close it.
+ * On failure, returns NULL and sets `reason`. */
+static const char *env_value_of(char *inside, bool has_later_brace, mesh_reason *reason)
 {
     char *fallback = strstr(inside, ":-"), quote[QUOTE_SIZE];
     size_t n = 0;
-    if (strstr(inside, "${") != NULL) {
-        reason_fail(reason, "expected } before the next ${; variables cannot be nested");
-        return NULL;
-    }
     if (fallback != NULL)
         *fallback = '\0';
     while (isalnum((unsigned char)inside[n]) || inside[n] == '_')
@@ -102,8 +99,12 @@ static const char *env_value_of(char *inside, mesh_reason *reason)
         return NULL;
     }
     const char *value = getenv(inside);
-    if (fallback != NULL && (value == NULL || value[0] == '\0'))
-        return fallback + 2;
+    if (fallback != NULL && (value == NULL || value[0] == '\0')) {
+        if (!has_later_brace || strstr(fallback + 2, "${") == NULL)
+            return fallback + 2;
+        reason_fail(reason, "expected } before the next ${; variables cannot be nested");
+        return NULL;
+    }
     if (value == NULL)
         reason_fail(reason, "${%.200s} is not set in the environment", inside);
     return value;
@@ -127,7 +128,7 @@ char *env_expand(const char *text, size_t len, size_t *filled, mesh_reason *reas
         }
         end = memchr(text + at, '}', len - at);
         char *inside = end != NULL ? strndup(text + at + 2, (size_t)(end - text) - at - 2) : NULL;
-        const char *value = inside != NULL ? env_value_of(inside, reason) : NULL;
+        const char *value = inside != NULL ? env_value_of(inside, end != memrchr(text, '}', len), reason) : NULL;
         if (inside == NULL)
             reason_fail(reason, "expected } after ${; write $${ for a literal ${");
         ok = value != NULL;

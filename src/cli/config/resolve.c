@@ -202,9 +202,9 @@ int resolve_sources(struct resolved *r, const struct command *command)
 {
     if (!resolve_read(r, command, NULL) || (r->file != NULL && !resolve_read(r, command, r->file)))
         return EXIT_USAGE;
-    for (enum setting i = 0; r->uses != NULL && i < SETTING_COUNT; i++) {
+    for (enum setting i = 0; i < SETTING_COUNT; i++) {
         const struct setting_value *v = &r->settings.values[i];
-        if (v->origin != FROM_FLAG && !r->uses(&r->settings, i)) {
+        if (r->uses != NULL && v->origin != FROM_FLAG && !r->uses(&r->settings, i)) {
             settings_reset(&r->settings, i);
         } else if (v->problem != NULL) {
             mesh_reason reason;

@@ -24,7 +24,7 @@ struct setting_value {
     char **list;
     unsigned *lines; /* of the items of list */
     size_t count;    /* length of list */
-    char *problem;   /* why the file's value has no valid expansion here, or NULL; see defers_variables */
+    char *problem;   /* why the file's value has no valid expansion here, or NULL; see config_defer */
 };
 
 struct capability_setting {

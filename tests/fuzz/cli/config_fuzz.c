@@ -32,7 +32,7 @@ static void check_value(const struct settings *s, enum setting which)
 static void check_settings(const struct settings *s)
 {
     for (enum setting i = 0; i < SETTING_COUNT; i++)
-        if (s->values[i].origin != FROM_DEFAULT)
+        if (s->values[i].origin != FROM_DEFAULT && s->values[i].problem == NULL) /* resolve refuses the others */
             check_value(s, i);
     for (size_t i = 0; i < s->capability_count; i++) {
         const struct capability_setting *c = &s->capabilities[i];

@@ -19,6 +19,17 @@ tls-key: 127.0.0.1.key
 tls-ca: ca.pem
 YAML
 
+# ---- Nested variables are an error only where they take effect
+
+cat >nested.yml <<'YAML'
+name: a@127.0.0.1
+cookie: ${MESH_COOKIE:-${RELEASE_COOKIE}}
+YAML
+run 0 env MESH_COOKIE=mesh "$program" check-config nested.yml
+run 0 "$program" check-config nested.yml --cookie mesh
+run 2 env MESH_COOKIE= "$program" check-config nested.yml
+has_error '^nested\.yml:2: cookie: .*variables cannot be nested$'
+
 # ---- Files
 
 run 0 "$program" check-config --strict good.yml

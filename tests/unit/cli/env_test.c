@@ -87,12 +87,15 @@ static void misspelled_variables_are_reported(void **state)
 static void variables_are_expanded(void **state)
 {
     (void)state;
-    static const char *const all[][2] = {{"", ""},
-                                         {"plain $NAME", "plain $NAME"},
-                                         {"${MESH_NAME}@${MESH_NAME}", "a@a"},
-                                         {"${MESH_COOKIE:-x y}", "x y"},
-                                         {"$${MESH_NAME}", "${MESH_NAME}"},
-                                         {"${MESH_SNAME}", "${MESH_NAME}"}}; /* a value is not looked into */
+    static const char *const all[][2] = {
+        {"", ""},
+        {"plain $NAME", "plain $NAME"},
+        {"${MESH_NAME}@${MESH_NAME}", "a@a"},
+        {"${MESH_COOKIE:-x y}", "x y"},
+        {"${MESH_COOKIE:-x${y}", "x${y"},
+        {"${MESH_NAME:-${MESH_COOKIE}}", "a}"}, /* as a cookie, it must match that of 0.4 */
+        {"$${MESH_NAME}", "${MESH_NAME}"},
+        {"${MESH_SNAME}", "${MESH_NAME}"}}; /* a value is not looked into */
     set("MESH_NAME", "a");
     set("MESH_SNAME", "${MESH_NAME}");
     for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
