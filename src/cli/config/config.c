@@ -12,6 +12,7 @@
 
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
+#include "base/util/bytes.h"
 #include "base/util/os/os_file.h"
 #include "base/util/reason.h"
 #include "cli/config/env.h"
@@ -338,6 +339,18 @@ static bool config_read_all_named(struct config_reader *r)
     return !r->failed;
 }
 
+/* A listed name may contain commas, so the flag's syntax applies only if an option follows the first one. */
+static bool config_put_listed(struct settings *s, enum setting which, const char *text, size_t len, mesh_reason *reason)
+{
+    struct capability_setting c = {.name = NULL};
+    const char *comma = strchrnul(text, ',');
+    const mesh_bytes rest = mesh_str(comma + strspn(comma, ", "));
+    if (bytes_have_prefix(rest, "strategy=") || bytes_have_prefix(rest, "shards=") ||
+        bytes_have_prefix(rest, "weight="))
+        return items_put_one(s, which, text, len, reason);
+    return capability_put(&c, "name", text, len, reason) && settings_add_capability(s, &c, reason);
+}
+
 /* Parses a list item: NAME,OPTION=VALUE as in the flag, {name: NAME, OPTION: VALUE} or {NAME: {OPTION: VALUE}}. */
 static bool config_read_capability(struct config_reader *r)
 {
@@ -345,7 +358,7 @@ static bool config_read_capability(struct config_reader *r)
     const size_t line = config_line_of(r);
     char got[QUOTE_SIZE];
     if (config_is_scalar(r) && !config_is_null(r))
-        return config_put(r, SETTING_CAPABILITIES);
+        return config_put_by(r, SETTING_CAPABILITIES, config_put_listed);
     if (r->event.type != YAML_MAPPING_START_EVENT)
         return config_unexpected(r, SETTING_CAPABILITIES, "a name, or a mapping with name, strategy, shards, weight");
     if (!config_next(r))

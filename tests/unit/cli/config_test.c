@@ -375,14 +375,16 @@ static void a_variable_switches_a_strategy(void **state)
 static void a_listed_capability_has_the_options_of_the_flag(void **state)
 {
     (void)state;
-    static const char text[] = "capabilities:\n - game,weight=2\n - name: a,b\n";
+    static const char text[] = "capabilities:\n - game,weight=2\n - name: a,b\n - eu,west\n - eu,tier=1\n";
     struct settings s;
     mesh_reason reason;
     assert_true(parse(&s, text, strlen(text), &reason));
-    assert_int_equal(s.capability_count, 2);
+    assert_int_equal(s.capability_count, 4);
     assert_string_equal(s.capabilities[0].name, "game");
     assert_int_equal(s.capabilities[0].weight, 2);
     assert_string_equal(s.capabilities[1].name, "a,b");
+    assert_string_equal(s.capabilities[2].name, "eu,west");
+    assert_string_equal(s.capabilities[3].name, "eu,tier=1");
     settings_fini(&s);
 }
 
