@@ -61,6 +61,13 @@ bool env_read(struct settings *s, mesh_reason *reason)
     return true;
 }
 
+void env_unset_settings(void)
+{
+    char name[64];
+    for (enum setting which = 0; which < SETTING_COUNT; which++)
+        unsetenv(env_name(which, name, sizeof name));
+}
+
 void env_warn_typos(const char *command, FILE *to)
 {
     enum { ENV_NAME_BYTES = 64 };

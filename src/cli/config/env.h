@@ -13,6 +13,9 @@
  * tcp://10.0.0.1:4369 for a service named mesh. On failure, returns false with a reason that names the variable. */
 bool env_read(struct settings *s, mesh_reason *reason);
 
+/* Removes the variables of all settings from the environment. */
+void env_unset_settings(void);
+
 /* Warns about variables that are one edit away from a known one, such as MESH_COOKEI. Other MESH_* variables may belong
  * to other programs and are ignored. */
 void env_warn_typos(const char *command, FILE *to);

@@ -17,6 +17,7 @@
 #include "base/util/retry_policy.h"
 #include "cli/client/client.h"
 #include "cli/config/dev_folder.h"
+#include "cli/config/env.h"
 #include "cli/dev/libraries.h"
 
 /* ---- Asking the node to reload its modules, and printing the outcome ---- */
@@ -154,7 +155,7 @@ static _Noreturn void dev_reload_in_child(struct dev_reload *r)
 {
     struct client c;
     signal(SIGPIPE, SIG_IGN);
-    (void)clearenv(); /* the variables would override the file */
+    env_unset_settings(); /* the variables would override the file */
     client_init(&c, &command_dev);
     c.resolved.file = DEV_FOLDER_SETTINGS;
     const bool applied = client_connect(&c) == EXIT_DONE && dev_reload_call(&c, r);

@@ -275,10 +275,8 @@ static _Noreturn void dev_node_exec(const struct dev_node *n, const struct dev_w
 
 static _Noreturn void dev_node_exec_trial(const struct dev_node *n, const struct dev_words *modules)
 {
-    char variable[64];
     struct dev_words flags = {0};
-    for (enum setting which = 0; which < SETTING_COUNT; which++)
-        unsetenv(env_name(which, variable, sizeof variable));
+    env_unset_settings();
     dev_words_add(&flags, "--store=" DEV_NODE_TRIAL "/empty.db");
     dev_words_add(&flags, "--log-level=error");
     dev_words_add(&flags, "--workers=1");

@@ -82,6 +82,11 @@ def other_processes_here() -> list[str]:
     return found
 
 
+def is_listening(address: tuple[str, int]) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(address) == 0
+
+
 def occupy_next_port() -> socket.socket:
     """Listens on the port that a new `mesh dev` would choose.
 
@@ -449,6 +454,19 @@ def shows_differences_at_its_start() -> None:
     dev.stop(signal.SIGTERM)
 
 
+def reaches_its_node_through_another_epmd() -> None:
+    with socket.socket() as reservation:
+        reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reservation.bind(("127.0.0.1", 0))
+        os.environ["ERL_EPMD_PORT"] = str(reservation.getsockname()[1])
+        running.append(subprocess.Popen([MESH, "epmd"], cwd="/"))
+        wait_until(lambda: is_listening(reservation.getsockname()))
+    dev = Dev("--name=votes@127.0.0.1", "--cookie=mesh")
+    del os.environ["ERL_EPMD_PORT"]
+    assert dev.expect("not compared|^mesh dev: ready")[0] != "not compared"
+    dev.stop(signal.SIGTERM)
+
+
 def reports_a_node_that_it_kills() -> None:
     dev = Dev()
     dev.expect("^mesh dev: ready")
@@ -492,6 +510,7 @@ with tempfile.TemporaryDirectory(suffix=" with spaces") as folder, tempfile.Temp
         if sys.argv[3:] == ["cmake"]:
             runs_a_cmake_project()
             shows_differences_at_its_start()
+            reaches_its_node_through_another_epmd()
             reports_a_node_that_it_kills()
         else:
             refuses_bad_input()
