@@ -5,6 +5,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -74,24 +75,42 @@ const char *certificate_why_unusable(const char *cert_path, const char *key_path
     return why;
 }
 
-/* Writes a certificate or key to a temporary file and renames it, so that readers never see a partial file. */
-static bool certificate_write(const char *path, X509 *certificate, EVP_PKEY *key, mesh_reason *reason)
+/* Writes a certificate or a key to PATH.new. Leaves no file on failure. */
+static bool certificate_write_draft(const char *path, X509 *certificate, EVP_PKEY *key, char draft[PATH_MAX],
+                                    mesh_reason *reason)
 {
-    char temporary[4096];
-    if (snprintf(temporary, sizeof temporary, "%s.new", path) >= (int)sizeof temporary)
+    if (snprintf(draft, PATH_MAX, "%s.new", path) >= PATH_MAX)
         return certificate_fail(reason, path, strerror(ENAMETOOLONG));
-    const int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, key != NULL ? 0600 : 0644);
+    const int fd = open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, key != NULL ? 0600 : 0644);
     FILE *f = fd >= 0 ? fdopen(fd, "w") : NULL;
     if (f == NULL)
         return certificate_fail(reason, path, strerror(errno));
     const bool written =
         (key != NULL ? PEM_write_PrivateKey(f, key, NULL, NULL, 0, NULL, NULL) : PEM_write_X509(f, certificate)) == 1;
     errno = 0;
-    if (fclose(f) == 0 && written && rename(temporary, path) == 0)
+    if (fclose(f) == 0 && written)
         return true;
     const char *why = strerror(errno != 0 ? errno : EIO);
-    unlink(temporary);
+    unlink(draft);
     return certificate_fail(reason, path, why);
+}
+
+/* Renames the files only when both are complete, so that a failed write leaves the previous pair intact. */
+static bool certificate_write(const char *cert_path, X509 *certificate, const char *key_path, EVP_PKEY *key,
+                              mesh_reason *reason)
+{
+    char cert_draft[PATH_MAX], key_draft[PATH_MAX];
+    if (!certificate_write_draft(key_path, NULL, key, key_draft, reason))
+        return false;
+    if (certificate_write_draft(cert_path, certificate, NULL, cert_draft, reason)) {
+        const bool has_key = rename(key_draft, key_path) == 0;
+        if (has_key && rename(cert_draft, cert_path) == 0)
+            return true;
+        certificate_fail(reason, has_key ? cert_path : key_path, strerror(errno));
+        unlink(cert_draft);
+    }
+    unlink(key_draft);
+    return false;
 }
 
 static bool certificate_add_extension(X509 *certificate, X509 *issuer, int which, const char *value)
@@ -149,8 +168,7 @@ bool certificate_make_authority(const char *cert_path, const char *key_path, mes
                 certificate_sign(certificate, certificate, key);
     if (!made)
         certificate_fail(reason, cert_path, "cannot create the CA certificate");
-    made = made && certificate_write(key_path, NULL, key, reason) &&
-           certificate_write(cert_path, certificate, NULL, reason);
+    made = made && certificate_write(cert_path, certificate, key_path, key, reason);
     X509_free(certificate);
     EVP_PKEY_free(key);
     return made;
@@ -211,8 +229,7 @@ bool certificate_make(const struct certificate_request *request, const char *cer
     else if (key == NULL || (certificate = certificate_of_hosts(request, key, issuer, issuer_key)) == NULL)
         certificate_fail(reason, request->names, "cannot create a certificate for these names");
     else
-        made =
-            certificate_write(key_path, NULL, key, reason) && certificate_write(cert_path, certificate, NULL, reason);
+        made = certificate_write(cert_path, certificate, key_path, key, reason);
     X509_free(certificate);
     X509_free(issuer);
     EVP_PKEY_free(key);

@@ -23,6 +23,11 @@ run 0 "$program" certificates '127.0.0.1,*.one.test' two.test --folder made
 has_line "$dir/made/127.0.0.1.pem"
 [ "$(stat -c %a made/ca.key made/127.0.0.1.key | sort -u)" = 600 ] || fail "others can read the keys"
 cp made/ca.pem made/127.0.0.1.pem .
+cp made/127.0.0.1.key previous.key
+mkdir made/127.0.0.1.pem.new
+run 1 "$program" certificates 127.0.0.1 --folder made
+cmp -s made/127.0.0.1.key previous.key || fail "a failed renewal has replaced the key"
+rmdir made/127.0.0.1.pem.new
 run 0 "$program" certificates 127.0.0.1 --folder made --days 30
 cmp -s ca.pem made/ca.pem || fail "there is another authority"
 ! cmp -s 127.0.0.1.pem made/127.0.0.1.pem || fail "the certificate is the old one"
