@@ -18,7 +18,8 @@ extern "C" {
 #endif
 
 /* Options for mesh_cluster_join. Set size to sizeof(mesh_cluster_options). A field left 0 or NULL takes its default.
- * All nodes of a cluster must share a cookie, and use the same net_ticktime_ms, no_epmd and majority_of. */
+ * All nodes of a cluster must share a cookie, and use the same net_ticktime_ms, no_epmd and majority_of.
+ * Only a client, which has no capability, leaves majority_of at 0; otherwise it counts as one of those nodes. */
 typedef struct mesh_cluster_options {
     size_t size;
     const char *cookie; /* the shared secret that authenticates nodes; required */
