@@ -106,6 +106,7 @@ void action_shard(struct cluster *c, enum cluster_action_kind kind, const struct
     struct action_queued *a = action_add(c, block);
     a->is = (struct cluster_action){
         .kind = kind, .capability = bytes_pack(&at, capability_name(cap)), .shard = shard, .epoch = epoch};
+    a->is.number = cap->record_count;
     a->is.abandoned = kind == CLUSTER_HOLD && cap->abandoned;
 }
 

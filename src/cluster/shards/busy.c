@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/placement/phash2.h"
 #include "base/util/log/limits.h"
 
 const struct cluster_state busy_cancelled = {.epoch = 0};
@@ -292,14 +293,16 @@ void busy_link_down(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
         action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
 }
 
-struct cluster_key busy_read_key(struct items *it, const struct cluster_cap *cap, int *error)
+struct cluster_key busy_read_key(struct items *it, const struct cluster_cap *cap, uint64_t shards, int *error)
 {
     struct cluster_key key = {.capability = capability_name(cap)};
-    key.shard = (uint32_t)items_number(it, cap->record_count - 1, error);
+    key.shard = (uint32_t)items_number(it, shards - 1, error);
     key.module = items_bytes(it, error);
     key.id = items_bytes(it, error);
     if (*error == MESH_OK && (key.module.len > RING_NAME_MAX_BYTES || key.id.len == 0 || key.id.len > 4096))
         *error = MESH_EBADTERM;
+    if (*error == MESH_OK && shards != cap->record_count)
+        key.shard = phash2_range(key.id, cap->record_count);
     return key;
 }
 
@@ -412,7 +415,7 @@ static int busy_read_list(struct cluster *c, struct cluster_cap *cap, uint16_t s
     uint32_t arity;
     int error = MESH_OK;
     while (message_items_next(&it, 4, &arity, &error)) {
-        struct cluster_key key = busy_read_key(&it, cap, &error);
+        struct cluster_key key = busy_read_key(&it, cap, cap->record_count, &error);
         mesh_bytes at_node = items_bytes(&it, &error);
         items_close(&it, arity, 4, &error);
         if (!error && cap->busy_remote >= BUSY_MAX)

@@ -48,7 +48,8 @@ void busy_fetch(struct cluster *c, struct cluster_cap *cap, struct busy *b);
 
 void busy_link_down(struct cluster *c, struct cluster_cap *cap, uint16_t peer);
 
-/* Reads a shard, a module and an id. Sets *error to MESH_EBADTERM if they are invalid. */
-struct cluster_key busy_read_key(struct items *it, const struct cluster_cap *cap, int *error);
+/* Reads a shard, a module and an id. The shard is recomputed if the sender's count, `shards`, is not the current one.
+ * Sets *error to MESH_EBADTERM if they are invalid. */
+struct cluster_key busy_read_key(struct items *it, const struct cluster_cap *cap, uint64_t shards, int *error);
 
 #endif

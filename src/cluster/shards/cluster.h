@@ -319,7 +319,7 @@ struct cluster_action {
     struct cluster_key key;
     struct cluster_state state; /* ADOPT, CONFLICT */
     enum cluster_note note;
-    uint64_t number;
+    uint64_t number; /* STAMP, LOG; RELEASE: the shard count, which may not be this node's own */
     mesh_bytes text; /* LOG: an explanation, or empty */
 };
 
@@ -490,7 +490,7 @@ void cluster_read_stats(const struct cluster *c, struct cluster_stats *stats);
 struct cluster_health {
     bool boots; /* as in cluster_stats */
     bool quorum;
-    uint32_t nodes, majority_of; /* this node and its C peers; the setting */
+    uint32_t nodes, majority_of; /* those that count towards a majority; the setting */
     mesh_bytes excluded;         /* a capability that it may not serve, valid until the next event; or empty */
     bool for_store;              /* the reason is its store, and not its placement options */
 };

@@ -16,6 +16,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/placement/phash2.h"
 #include "base/term/nil.h"
 #include "base/term/snapshot.h"
 #include "base/util/bytes.h"
@@ -346,10 +347,10 @@ void handoff_store(struct cluster *c, struct cluster_cap *cap, uint16_t from, co
 
 static bool handoff_is_in_set(const struct migration *p, const struct cluster_cap *cap, const struct shards *set)
 {
-    return p->cap == cap && !p->marker && shards_find(set, p->shard) >= 0;
+    return p->cap == cap && !p->marker && (set == NULL || shards_find(set, p->shard) >= 0);
 }
 
-/* The peer declines these shards or has timed out: their unacknowledged snapshots become orphans here. An entry
+/* Makes orphans of the snapshots of these shards (NULL: all) that the peer has not acknowledged. An entry
  * without a snapshot ends the peer's wait for a busy process, so it is dropped only if it has been sent. */
 void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot)
 {
@@ -413,18 +414,29 @@ void handoff_outdate(struct cluster *c)
 
 /* ---- events from the runtime ---- */
 
+/* The runtime numbers shards by this node's own count, which may not be the cluster's. */
+static struct cluster_key handoff_renumber(const struct cluster_cap *cap, struct cluster_key key)
+{
+    if (cap->record_count != 0 && cap->own.shards != 0 && cap->record_count != cap->own.shards)
+        key.shard = phash2_range(key.id, cap->record_count);
+    return key;
+}
+
 void cluster_busy(struct cluster *c, const struct cluster_key *key)
 {
     struct cluster_cap *cap = capability_find(c, key->capability);
-    if (cap == NULL || key->shard >= cap->record_count)
+    if (cap == NULL)
+        return;
+    const struct cluster_key k = handoff_renumber(cap, *key);
+    if (k.shard >= cap->record_count)
         return;
     if (cap->busy_local >= BUSY_MAX) {
         limit_reached(c->config.limits, LIMIT_BUSY_PROCESSES);
         return;
     }
-    busy_add(cap, key, SELF, SELF, true);
-    busy_make_local(cap, *busy_find(cap, key));
-    busy_redirect(c, cap, key->shard, cap->records[key->shard].promise);
+    busy_add(cap, &k, SELF, SELF, true);
+    busy_make_local(cap, *busy_find(cap, &k));
+    busy_redirect(c, cap, k.shard, cap->records[k.shard].promise);
 }
 
 /* Forwards or stores the state of a process that has ended. Returns whether the process was busy. */
@@ -458,9 +470,10 @@ bool cluster_snapshot(struct cluster *c, const struct cluster_key *key, const st
     struct cluster_cap *cap = capability_find(c, key->capability);
     if (cap == NULL)
         return false;
+    const struct cluster_key k = handoff_renumber(cap, *key);
     struct cluster_state outgoing = *state;
-    outgoing.epoch = state->exact ? state->epoch : duplicates_epoch(cap, key, state);
-    return handoff_pass_on(c, cap, key, &outgoing);
+    outgoing.epoch = state->exact ? state->epoch : duplicates_epoch(cap, &k, state);
+    return handoff_pass_on(c, cap, &k, &outgoing);
 }
 
 void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard)
@@ -644,7 +657,7 @@ static void handoff_decline(struct cluster *c, struct cluster_cap *cap, uint16_t
     uint32_t arity;
     int error = MESH_OK;
     while (message_items_next(&it, 4, &arity, &error)) {
-        bit_set(bits, busy_read_key(&it, cap, &error).shard);
+        bit_set(bits, busy_read_key(&it, cap, message_number(m, F_SHARDS), &error).shard);
         items_close(&it, arity, 3, &error);
     }
     for (uint32_t s = 0; s < cap->record_count; s++)
@@ -680,9 +693,9 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
         views_refresh(c, cap);
         views_records(cap);
     }
-    bool known = cap != NULL && cap->record_count != 0 && cap->record_count == message_number(m, F_SHARDS);
+    bool known = cap != NULL && cap->record_count != 0;
     while (known && message_items_next(&it, 4, &arity, &error)) {
-        struct cluster_key key = busy_read_key(&it, cap, &error);
+        struct cluster_key key = busy_read_key(&it, cap, message_number(m, F_SHARDS), &error);
         struct cluster_state state;
         error = error ? error : handoff_read_state(c, late_ms, &it, arity, c->members[slot].pieces, &state);
         if (!error) {

@@ -54,6 +54,8 @@ static void views_reset_records(struct cluster *c, struct cluster_cap *cap)
     orphans_fini(cap);
     backing_fini(cap);
     conflicts_flush(c, cap);
+    for (uint16_t slot = 1; slot < c->member_count; slot++)
+        handoff_take_back(c, cap, NULL, slot);
     for (uint32_t s = 0; s < cap->record_count; s++) {
         const struct shard_record *record = &cap->records[s];
         if (record->state == SHARD_HELD)

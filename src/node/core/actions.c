@@ -108,10 +108,27 @@ struct capability *action_capability(struct membership *m, mesh_bytes name)
     return m->actions.last = runtime_capability(m->runtime, text);
 }
 
+static bool action_has_ended(void *context, const mesh_store_key *key)
+{
+    struct capability *cap = ((const struct action_releasing *)context)->capability;
+    return !shard_has_process(cap, phash2_range(key->id, cap->shards), key);
+}
+
+/* Passes on the states that are stored here for a shard of another shard count, which this node never holds. */
+static void action_release_foreign(struct membership *m, struct capability *cap, uint32_t shard, uint32_t shards)
+{
+    struct action_releasing r = {m, cap, shard};
+    const struct snapshots_visitor taker = {action_has_ended, action_on_snapshot, &r};
+    snapshots_take_shard(&m->runtime->state->snapshots, cap->name, shard, shards, &taker);
+    unsaved_take_shard(m->runtime, cap->name, shard, shards, &taker);
+}
+
 static void action_release(struct membership *m, const struct cluster_action *a)
 {
     struct capability *cap = action_capability(m, a->capability);
-    const bool is_here = cap != NULL && a->shard < cap->shards; /* otherwise it has no processes here */
+    const bool is_here = cap != NULL && a->number == cap->shards; /* otherwise it has no processes here */
+    if (cap != NULL && !is_here)
+        action_release_foreign(m, cap, a->shard, (uint32_t)a->number);
     pthread_mutex_lock(&m->lock);
     if (is_here) {
         m->actions.releasing++;

@@ -73,14 +73,26 @@ static void note_log(void *context, const mesh_log_event *event)
     logged += strcmp(event->message, "conflicting process states; keeping the later change") == 0;
 }
 
-static mesh_node *start(const char *name, const mesh_module *module)
+static mesh_node *join(const char *name, const mesh_module *module)
 {
     const mesh_node_options options = {.size = sizeof options, .name = name, .log = note_log, .store = store};
     mesh_node *node = NULL;
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     mesh_test_join(node);
     assert_int_equal(mesh_register_module(node, module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "math", NULL), MESH_OK);
+    return node;
+}
+
+static void serve(mesh_node *node, uint32_t shards)
+{
+    const mesh_capability_options options = {.size = sizeof options, .shards = shards};
+    assert_int_equal(mesh_register_capability(node, "math", &options), MESH_OK);
+}
+
+static mesh_node *start(const char *name, const mesh_module *module)
+{
+    mesh_node *node = join(name, module);
+    serve(node, MESH_DEFAULT_SHARDS);
     return node;
 }
 
@@ -607,6 +619,90 @@ static void queued_casts_keep_their_order_in_a_pause(void **state)
     mesh_test_end();
 }
 
+static const uint32_t shard_counts[][2] = {{16, 64}, {64, 16}, {7, 10}};
+
+static void a_heal_merges_states_across_shard_counts(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < sizeof shard_counts / sizeof *shard_counts; i++) {
+        mesh_test_begin(i);
+        mesh_node *a = join("a@test", &counter), *b = join("b@test", &counter);
+        mesh_test_cut(a, b);
+        mesh_test_advance(CUT_MS);
+        serve(a, shard_counts[i][0]);
+        mesh_test_advance(100);
+        serve(b, shard_counts[i][1]);
+        for (int id = 0; id < IDS; id++)
+            add(b, id, 2);
+        mesh_test_advance(SLOW_MS);
+        for (int id = 0; id < IDS / 2; id++)
+            add(a, id, 1);
+        mesh_test_heal();
+        mesh_test_advance(MOVED_MS);
+        for (int id = 0; id < IDS; id++)
+            assert_int_equal(add(a, id, 0), id < IDS / 2 ? 1 : 2);
+        mesh_test_end();
+    }
+}
+
+/* While b hands shards to c, one of them meets the senior node long before the other. */
+static void a_handover_survives_a_change_of_the_shard_count(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 4; i++) {
+        mesh_test_begin(i);
+        mesh_node *a = join("a@test", &counter), *b = join("b@test", &counter), *c = join("c@test", &counter);
+        mesh_test_cut(a, b);
+        mesh_test_cut(a, c);
+        mesh_test_advance(CUT_MS);
+        serve(a, shard_counts[i / 2][0]);
+        mesh_test_advance(100);
+        serve(b, shard_counts[i / 2][1]);
+        for (int id = 0; id < IDS; id++)
+            add(b, id, 1);
+        mesh_test_delay(b, c, 200);
+        serve(c, shard_counts[i / 2][1]);
+        mesh_test_advance(1100);
+        mesh_test_heal();
+        mesh_test_delay(a, i % 2 ? b : c, 500);
+        mesh_test_advance(MOVED_MS);
+        for (int id = 0; id < IDS; id++)
+            assert_int_equal(add(a, id, 0), 1);
+        mesh_test_end();
+    }
+}
+
+static void leave_to_another_shard_count(bool stops)
+{
+    for (size_t i = 0; i < sizeof shard_counts / sizeof *shard_counts; i++) {
+        mesh_test_begin(i);
+        mesh_node *a = join("a@test", &counter), *b = join("b@test", &counter);
+        serve(a, shard_counts[i][0]);
+        mesh_test_advance(100);
+        serve(b, shard_counts[i][1]);
+        for (int id = 0; id < IDS; id++)
+            add(a, id, 1);
+        assert_int_equal(stops ? mesh_node_stop(a) : mesh_unregister_capabilities(a, &(const char *){"math"}, 1),
+                         MESH_OK);
+        mesh_test_advance(MOVED_MS);
+        for (int id = 0; id < IDS; id++)
+            assert_int_equal(add(b, id, 0), 1);
+        mesh_test_end();
+    }
+}
+
+static void an_unregistration_moves_states_across_shard_counts(void **state)
+{
+    (void)state;
+    leave_to_another_shard_count(false);
+}
+
+static void a_stop_moves_states_across_shard_counts(void **state)
+{
+    (void)state;
+    leave_to_another_shard_count(true);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -624,6 +720,10 @@ int main(void)
         cmocka_unit_test(a_module_can_merge_both),
         cmocka_unit_test(the_later_change_wins_in_a_store),
         cmocka_unit_test(queued_casts_keep_their_order_in_a_pause),
+        cmocka_unit_test(a_heal_merges_states_across_shard_counts),
+        cmocka_unit_test(a_handover_survives_a_change_of_the_shard_count),
+        cmocka_unit_test(an_unregistration_moves_states_across_shard_counts),
+        cmocka_unit_test(a_stop_moves_states_across_shard_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

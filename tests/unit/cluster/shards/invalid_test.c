@@ -40,7 +40,7 @@ static const char *const ignored[] = {
     "backs, %{" RESIZED ", " FIRST_SHARD "}",
     "claim, %{" RESIZED ", set: <<0, 0, 0, 0, 7>>}",
     "still, %{" RESIZED ", busy: [{0, \"M\", \"a\", \"b@h\"}]}",
-    "parcel, %{" RESIZED ", items: [{0, \"M\", \"a\", 1, <<97, 1>>, 0}]}",
+    "parcel, %{" UNKNOWN ", items: [{0, \"M\", \"a\", 1, <<97, 1>>, 0}]}",
     "prove, %{stamp: 1}",
 };
 
