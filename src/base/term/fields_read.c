@@ -210,6 +210,16 @@ static int fields_read_value(const mesh_field *row, void *at, mesh_reader *r, en
 
 /* ---- Arrays ---- */
 
+/* Returns the lowest capacity of the arrays that have this array's count. */
+static uint32_t fields_shared_capacity(const mesh_field *fields, const mesh_field *array)
+{
+    uint32_t capacity = array->capacity;
+    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++)
+        if (row->count_size != 0 && row->count_offset == array->count_offset && row->capacity < capacity)
+            capacity = row->capacity;
+    return capacity;
+}
+
 /* Sets an array's count, and then its defaults, so that they are freed after an error. The first of the arrays that
  * share a count sets the defaults of all, since the map may lack the others. */
 static int fields_set_count(const struct fields_map *map, const mesh_field *array, uint32_t count)
@@ -219,7 +229,7 @@ static int fields_set_count(const struct fields_map *map, const mesh_field *arra
     fields_store((char *)map->object + array->count_offset, array->count_size, count);
     for (const mesh_field *row = map->fields; row->kind != MESH_FIELD_END_; row++) {
         const bool is_unread = row == array || (is_first && row->count_offset == array->count_offset);
-        if (!is_unread || row->kind != MESH_FIELD_STRUCT_ || count > row->capacity)
+        if (!is_unread || row->kind != MESH_FIELD_STRUCT_ || row->count_size == 0)
             continue;
         for (size_t i = 0; i < count && error == MESH_OK; i++)
             error = fields_set_defaults(row->details, (char *)map->object + row->offset + i * row->size);
@@ -234,9 +244,10 @@ static int fields_read_array(const struct fields_map *map, const mesh_field *row
     uint32_t count;
     if (mesh_read_list(r, &count) != MESH_OK)
         return fields_refuse(fault, "expected a list, got", start);
-    if (count > row->capacity)
+    const uint32_t capacity = fields_shared_capacity(map->fields, row);
+    if (count > capacity)
         return fields_fail(fault, MESH_ENOMATCH, "the list has %" PRIu32 " elements, and at most %" PRIu32 " fit",
-                           count, row->capacity);
+                           count, capacity);
     const uint64_t shared = fields_count(row, map->object);
     if (shared != 0 && shared != count)
         return fields_fail(fault, MESH_ENOMATCH, "another list with the same count has another length");

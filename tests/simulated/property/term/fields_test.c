@@ -379,9 +379,28 @@ static void a_missing_array_that_shares_a_count_has_its_defaults(void **state)
     mesh_buf_fini(&map);
 }
 
+struct scores {
+    int ids[4], points[2], count;
+};
+
+static const mesh_field scores_fields[] = {
+    MESH_ARRAY(struct scores, ids, count), MESH_ARRAY(struct scores, points, count), {0}};
+
+static void a_shared_count_fits_each_of_its_arrays(void **state)
+{
+    struct scores read = {0};
+    const mesh_arg value = mesh_struct(scores_fields, &read);
+    (void)state;
+    assert_int_equal(mesh_struct_read(mesh_constant("%{ids: [1, 2]}"), value, &why), MESH_OK);
+    assert_int_equal(mesh_struct_read(mesh_constant("%{ids: [1, 2, 3]}"), value, &why), MESH_ENOMATCH);
+    assert_string_equal(why.text, "field ids: the list has 3 elements, and at most 2 fit");
+    assert_int_equal(read.count, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_shared_count_fits_each_of_its_arrays),
         cmocka_unit_test(a_missing_array_that_shares_a_count_has_its_defaults),
         cmocka_unit_test(random_values_survive_terms_and_json),
         cmocka_unit_test(missing_fields_get_their_defaults),
