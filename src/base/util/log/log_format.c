@@ -26,7 +26,7 @@ static const char *log_format_time(uint64_t wall_ms, char text[LOG_TIME_SIZE])
 
 struct log_line_writer {
     char *text;
-    size_t len, capacity; /* room excludes END_MAX_BYTES */
+    size_t len, capacity; /* capacity excludes END_MAX_BYTES */
     bool truncated;
 };
 
@@ -44,6 +44,17 @@ static void log_line_put(struct log_line_writer *l, const char *bytes, size_t n)
 static void log_line_put_string(struct log_line_writer *l, const char *text)
 {
     log_line_put(l, text, strlen(text));
+}
+
+/* Appends as many whole characters as fit. */
+static void log_line_put_text(struct log_line_writer *l, mesh_bytes text)
+{
+    const char *bytes = text.data;
+    size_t n = text.len < l->capacity - l->len ? text.len : l->capacity - l->len;
+    while (n > 0 && n < text.len && (bytes[n] & 0xC0) == 0x80)
+        n--;
+    log_line_put(l, bytes, n);
+    l->truncated |= n < text.len;
 }
 
 static void log_line_put_escaped(struct log_line_writer *l, unsigned char c)
@@ -110,11 +121,10 @@ static void log_line_put_field(struct log_line_writer *l, const mesh_log_field *
         log_line_put_string(l, number);
         break;
     case MESH_LOG_NAME:
-        if (log_line_is_bare(field->bytes)) {
-            log_line_put(l, field->bytes.data, field->bytes.len);
-            break;
-        }
-        log_line_put_quoted(l, field->bytes);
+        if (log_line_is_bare(field->bytes))
+            log_line_put_text(l, field->bytes);
+        else
+            log_line_put_quoted(l, field->bytes);
         break;
     case MESH_LOG_BYTES:
         log_line_put_quoted(l, field->bytes);
@@ -144,7 +154,7 @@ size_t log_line(const mesh_log_event *event, bool colour, char *line, size_t siz
     if (colour)
         log_line_put_string(&l, LOG_LINE_PLAIN);
     log_line_put(&l, " ", 1);
-    log_line_put_string(&l, event->message);
+    log_line_put_text(&l, mesh_str(event->message));
     for (size_t i = 0; i < event->count && !l.truncated; i++)
         log_line_put_field(&l, &event->fields[i]);
     bool truncated = l.truncated;

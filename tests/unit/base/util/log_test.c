@@ -353,9 +353,24 @@ static void long_json_loses_no_field(void **state)
     assert_non_null(strstr(line, "\\\"...\",\"last\":-9223372036854775808}\n"));
 }
 
+static void a_long_message_or_name_keeps_its_beginning(void **state)
+{
+    char text[2 * LOG_LINE_MAX_BYTES + 1] = "", line[LOG_LINE_MAX_BYTES];
+    (void)state;
+    memset(text, 'x', sizeof text - 1);
+    assert_non_null(strstr(line_of_one(log_name("k", mesh_str(text))), "xxx...\n"));
+    for (size_t i = 0; i < sizeof text - 1; i++)
+        text[i] = "é"[i % 2];
+    for (size_t size = sizeof line - 1; size <= sizeof line; size++) {
+        const size_t len = log_line(&(mesh_log_event){.level = MESH_LOG_ERROR, .message = text}, false, line, size);
+        assert_memory_equal(line + len - 6, "é...\n", 6);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_long_message_or_name_keeps_its_beginning),
         cmocka_unit_test(a_message_reaches_the_sink_with_its_fields),
         cmocka_unit_test(disabled_levels_do_not_evaluate_fields),
         cmocka_unit_test(values_are_escaped),
