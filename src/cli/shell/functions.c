@@ -234,12 +234,8 @@ static bool shell_function_has_other_capability(mesh_node *node, const char *con
     bool found = false;
     if (mesh_all_capabilities(node, &all) != MESH_OK)
         return false;
-    for (size_t i = 0; i < all->count && !found; i++) {
-        size_t at = 0;
-        while (at < count && strcmp(names[at], all->name[i]) != 0)
-            at++;
-        found = at == count && shell_function_has_capability(node, all->name[i]);
-    }
+    for (size_t i = 0; i < all->count && !found; i++)
+        found = !bytes_text_is_among(all->name[i], names, count) && shell_function_has_capability(node, all->name[i]);
     mesh_names_free(all);
     return found;
 }
