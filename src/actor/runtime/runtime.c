@@ -214,6 +214,9 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     rt->log_cycles = (struct log_limit)LOG_LIMIT(10);
     rt->log_crashes = (struct log_limit)LOG_LIMIT(20);
     rt->log_errors = (struct log_limit)LOG_LIMIT(1000); /* they name the ids whose changes are lost */
+    rt->log_refusals = (struct log_limit)LOG_LIMIT(20);
+    rt->log_tasks = (struct log_limit)LOG_LIMIT(20);
+    rt->log_conversions = (struct log_limit)LOG_LIMIT(10);
     rt->log_dropped = (struct log_limit)LOG_LIMIT(1);
     pthread_mutex_init(&rt->lock, NULL);
     helpers_init(rt);

@@ -161,6 +161,8 @@ struct runtime {
     struct log_limit log_cycles;              /* for deadlocks */
     struct log_limit log_crashes, log_errors; /* for warnings and errors about one process */
     struct log_limit log_dropped;             /* for casts */
+    struct log_limit log_refusals, log_tasks; /* for refused messages and failed tasks in C++ */
+    struct log_limit log_conversions;         /* for values that would change when read back */
     struct id_table table;                    /* of processes, by class and id */
     struct pids pids;
     _Alignas(64) struct slab_pool cells;  /* of actors */

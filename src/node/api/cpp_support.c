@@ -29,7 +29,7 @@
 #include "node/api/check.h"
 #include "node/core/node.h"
 
-enum { CPP_EXCERPT_BYTES = 64, CPP_CRASH_TEXT_BYTES = 1024, CPP_LOGS_PER_SECOND = 20 };
+enum { CPP_EXCERPT_BYTES = 64, CPP_CRASH_TEXT_BYTES = 1024 };
 
 /* ---- Descriptions of mismatches ---- */
 
@@ -292,13 +292,6 @@ int mesh_cpp_read_time(mesh_reader *r, bool is_point, mesh_buf *out, mesh_reason
 
 /* ---- Handlers ---- */
 
-static struct log_limit cpp_log_limit = LOG_LIMIT(CPP_LOGS_PER_SECOND); /* for all nodes of the program */
-
-static void cpp_log_refused(const mesh_process *self, mesh_term reason)
-{
-    diagnosis_log(self->coroutine, &cpp_log_limit, "typed actor refused a message", reason);
-}
-
 /* Replaces the content of buf with {tag, detail}. An empty detail is nil. */
 static int cpp_build_tagged(mesh_buf *buf, const char *tag, mesh_term detail)
 {
@@ -310,7 +303,7 @@ int mesh_cpp_refuse(mesh_process *self, const mesh_from *call, mesh_term reason)
     if (call == NULL && mesh_attempt(self) != 0)
         return mesh_cpp_crash(self, "refused", &reason, NULL);
     if (call == NULL) {
-        cpp_log_refused(self, reason);
+        diagnosis_log(self->coroutine, &self->runtime->log_refusals, "typed actor refused a message", reason);
         self->requests.notes |= NOTED_REFUSAL;
         fetch_note_refusal(self->coroutine, self->coroutine->current);
         return MESH_OK;
@@ -412,12 +405,11 @@ bool mesh_cpp_warn(const char *problem)
 
 void mesh_cpp_task_failed(mesh_node *node, const char *reason)
 {
-    static struct log_limit limit = LOG_LIMIT(CPP_LOGS_PER_SECOND);
     if (is_stopped(node))
         fprintf(stderr, "mesh: task failed with an exception: %s\n", reason);
     else
-        log_limited(&node->runtime.log, &limit, clock_now_ns(), MESH_LOG_ERROR, "task failed with an exception",
-                    log_bytes("reason", mesh_str(reason)));
+        log_limited(&node->runtime.log, &node->runtime.log_tasks, clock_now_ns(), MESH_LOG_ERROR,
+                    "task failed with an exception", log_bytes("reason", mesh_str(reason)));
 }
 
 int mesh_cpp_restore_failed(mesh_process *self, int error, const mesh_reason *why)

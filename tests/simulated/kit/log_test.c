@@ -1,6 +1,7 @@
 /* Tests the log messages of a single node, with their levels and fields, and the errors that go with them. */
 #include "support/agent.h"
 
+#include <mesh/cpp_support.h>
 #include <mesh_test.h>
 
 #include "actor/runtime/crash/quarantine.h"
@@ -324,9 +325,21 @@ static void the_end_of_a_test_with_a_cluster_logs_no_error(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+static void failed_tasks_of_another_node_use_up_no_rate_limit(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 100; i++)
+        mesh_cpp_task_failed(node, "first");
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    start();
+    mesh_cpp_task_failed(node, "second");
+    assert_logged("ERROR task failed with an exception reason=\"second\"");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(failed_tasks_of_another_node_use_up_no_rate_limit),
         TEST(a_crash_and_a_failed_start_are_logged),
         TEST(crashes_and_failed_starts_are_rate_limited),
         TEST(dropped_casts_are_logged),

@@ -56,10 +56,11 @@ bool typed_state_warn(const char *problem)
     const struct coroutine *c = coroutine_here();
     if (c == NULL || c->self.actor == NULL)
         return false;
-    static struct log_limit limit = LOG_LIMIT(10); /* for all nodes of the program */
+    struct runtime *rt = c->self.runtime;
     struct actor *a = c->self.actor;
-    log_limited(&c->self.runtime->log, &limit, clock_now_ns(), MESH_LOG_WARN, "value would change when it is read back",
-                log_name("module", a->class->module_name), log_name("capability", a->class->capability_name),
+    log_limited(&rt->log, &rt->log_conversions, clock_now_ns(), MESH_LOG_WARN,
+                "value would change when it is read back", log_name("module", a->class->module_name),
+                log_name("capability", a->class->capability_name),
                 log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}), log_bytes("reason", mesh_str(problem)));
     return true;
 }
