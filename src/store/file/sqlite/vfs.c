@@ -58,12 +58,16 @@ static bool vfs_has_erased_records(const uint8_t *bytes)
     struct btree_page page;
     struct btree_cell cell;
     if (memcmp(sector, zeros, sizeof zeros) != 0 || !btree_read_page(bytes, &page) || (!page.is_leaf && !page.is_index))
-        return false; /* a pointer map can look like the interior page of a table */
-    for (uint32_t i = 0; i < page.cell_count; i++)
-        if (btree_read_cell(&page, i, &cell) &&
-            (const uint8_t *)cell.local.data + (page.is_index ? cell.local.len : 0) > sector)
-            return true;
-    return false;
+        return false;                              /* a pointer map can look like the interior page of a table */
+    const uint32_t content = load_be16(bytes + 5); /* the offset of the cells, which follow their pointers */
+    bool is_erased = false;
+    for (uint32_t i = 0; i < page.cell_count; i++) {
+        if (content < 2 * page.cell_count || !btree_read_cell(&page, i, &cell) ||
+            (const uint8_t *)cell.local.data < bytes + content)
+            return false; /* beyond 128 GiB, an overflow page can begin like a b-tree page */
+        is_erased = is_erased || (const uint8_t *)cell.local.data + (page.is_index ? cell.local.len : 0) > sector;
+    }
+    return is_erased;
 }
 
 enum vfs_page vfs_verify_page(const uint8_t page[VFS_PAGE_BYTES], int64_t offset)

@@ -546,6 +546,21 @@ static void intact_pages_may_lack_checksums_and_end_in_zeros(void **state)
     fclose(file);
 }
 
+/* An overflow page begins with the number of the next. Beyond 128 GiB, its first byte can be a b-tree page's type. */
+static void an_overflow_page_of_a_huge_file_may_end_in_zeros(void **state)
+{
+    (void)state;
+    uint64_t random = 1;
+    for (unsigned i = 0; i < 4096; i++) {
+        uint8_t page[VFS_PAGE_BYTES] = {(uint8_t)(i / 256), 0, 0, (uint8_t)i};
+        for (size_t at = 4; at < VFS_PAGE_BYTES / 2; at++) {
+            random = random * 48271 % INT32_MAX;
+            page[at] = (uint8_t)random;
+        }
+        assert_int_equal(vfs_verify_page(page, 0), VFS_PAGE_UNCHECKED);
+    }
+}
+
 /* The first sector has the salts of both the header and the first frame. */
 static void rescue_recovers_the_commits_after_a_zeroed_header(void **state)
 {
@@ -580,6 +595,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_zeroed_sector_hides_no_state, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_truncated_page_is_refused, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(intact_pages_may_lack_checksums_and_end_in_zeros, folder_make, folder_remove),
+        cmocka_unit_test(an_overflow_page_of_a_huge_file_may_end_in_zeros),
         cmocka_unit_test_setup_teardown(rescue_recovers_the_commits_after_a_zeroed_header, folder_make, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
