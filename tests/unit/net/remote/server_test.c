@@ -6,6 +6,7 @@
 #include "unit/net/remote/fake_peers.h"
 
 #include <stdio.h>
+#include <time.h>
 
 #include "support/limits.h"
 #include "support/logged.h"
@@ -273,20 +274,29 @@ static int never_reply(struct scene *s)
     return MESH_OK;
 }
 
+/* Giving up normally takes less CPU time than calling. */
 static void test_many_callers_give_up(void **state)
 {
     (void)state;
-    enum { CALLERS = 200 };
+    enum { CALLERS = 10000, BATCH = 500, SLOWDOWN_MAX = 4 };
     mesh_pid x = pid_of("x"), b = caller();
     mesh_buf act;
     act_message(&act, never_reply, NULL);
+    const clock_t began = clock();
     for (uint32_t ref = 1; ref <= CALLERS; ref++) {
         assert_true(come_monitor(&b, &x, ref));
         assert_true(come_call(&b, &x, TAG_PLAIN, ref, mesh_buf_term(&act)));
+        if (ref % BATCH == 0)
+            act_on("x", act_trap, NULL); /* empties the mailbox */
     }
     mesh_buf_fini(&act);
-    for (uint32_t ref = 2; ref <= CALLERS; ref++)
+    const clock_t called = clock();
+    for (uint32_t ref = 2; ref <= CALLERS; ref++) {
         assert_true(come_demonitor(&b, &x, ref));
+        if (ref % BATCH == 0)
+            act_on("x", act_trap, NULL);
+    }
+    assert_in_range(clock() - called, 0, SLOWDOWN_MAX * (called - began));
     for (const uint64_t until_ns = clock_now_ns() + UINT64_C(60000000000); calls_open() > 1; wait_ns(1000000))
         assert_true(clock_now_ns() < until_ns);
     act_on("x", act_trap, NULL);
