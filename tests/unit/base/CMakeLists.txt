@@ -11,6 +11,13 @@ mesh_test(unit containers_runq containers/runq_test.c DETERMINISTIC)
 mesh_test(unit containers_slab containers/slab_test.c DETERMINISTIC)
 mesh_test(unit containers_stack containers/stack_test.c)
 mesh_test(unit containers_wheel containers/wheel_test.c DETERMINISTIC)
+if(MESH_PRESET STREQUAL "aarch64") # qemu enforces branch protection
+    add_executable(unit_containers_switch containers/switch_aarch64_test.c)
+    mesh_compile_test(unit_containers_switch)
+    target_compile_options(unit_containers_switch PRIVATE -mbranch-protection=standard -fno-stack-protector)
+    target_link_options(unit_containers_switch PRIVATE -nostdlib -static -Wl,--entry=main)
+    mesh_add_test(unit containers_switch unit_containers_switch)
+endif()
 
 mesh_test(unit http_convert_exact json/convert_exact_test.c DETERMINISTIC LIBRARIES mesh_http)
 mesh_test(unit http_convert_sound json/convert_sound_test.c DETERMINISTIC LIBRARIES mesh_http)
