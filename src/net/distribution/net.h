@@ -235,7 +235,6 @@ struct net_stats {
     uint64_t ups;
     uint64_t resumptions; /* connections that replaced a broken one */
     uint64_t bytes_in, bytes_out, messages_in;
-    uint64_t skipped;                  /* messages over a limit */
     uint64_t refusals[REFUSAL_KINDS];  /* by kind, in handshakes and on links */
     uint64_t expires_ms[EXPIRY_PARTS]; /* of the TLS certificates, since 1970; 0: there is none */
     bool tls_files_refused;

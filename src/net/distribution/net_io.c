@@ -534,8 +534,7 @@ void net_read_stats(struct net *net, struct net_stats *out)
                               .resumptions = net_load_counter(&net->resumptions),
                               .bytes_in = net_load_counter(&net->bytes_in),
                               .bytes_out = net_load_counter(&net->bytes_out),
-                              .messages_in = net_load_counter(&net->messages_in),
-                              .skipped = net_load_counter(&net->skipped)};
+                              .messages_in = net_load_counter(&net->messages_in)};
     for (size_t i = 0; i < REFUSAL_KINDS; i++)
         out->refusals[i] = net_load_counter(&net->refusals[i]);
     if (net->credentials == NULL)

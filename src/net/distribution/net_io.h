@@ -150,7 +150,7 @@ struct net {
     struct log_limit log_refused, log_skipped, log_accept, log_epmd;
 
     /* Independent counters: any thread, relaxed. */
-    _Atomic uint64_t accepted, dialled, rejected, ups, resumptions, bytes_in, bytes_out, messages_in, skipped;
+    _Atomic uint64_t accepted, dialled, rejected, ups, resumptions, bytes_in, bytes_out, messages_in;
     _Atomic uint64_t fragment_ns; /* see net_last_fragment_ns. Relaxed: it orders nothing */
     _Atomic uint64_t refusals[REFUSAL_KINDS];
 };

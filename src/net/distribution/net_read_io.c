@@ -33,7 +33,6 @@ static void net_link_skip_message(struct net_link *link, mesh_bytes prefix, size
 {
     struct net *net = link->net;
     struct control control;
-    net_count(&net->skipped, 1);
     log_limited(&net->runtime->log, &net->log_skipped, clock_now_ns(), MESH_LOG_WARN, "oversized message skipped",
                 log_bytes("peer", mesh_str(link->peer)), log_number("bytes", (int64_t)size),
                 log_number("max_message", net->runtime->options.max_message),
