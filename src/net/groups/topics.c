@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "actor/runtime/message/fanout.h"
+#include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/trim.h"
@@ -350,8 +351,9 @@ static int topics_run_fanout(mesh_node *node, void *arg)
     struct topics *t = arg;
     (void)node;
     for (struct fanout *l; (l = topics_dequeue(t)) != NULL;) {
-        (void)topics_send(t, (mesh_bytes){l->bytes, l->topic_len},
-                          (mesh_term){l->bytes + l->topic_len, l->message_len, MESH_TERM_SOUND});
+        const mesh_term message = {l->bytes + l->topic_len, l->message_len, MESH_TERM_SOUND};
+        if (topics_send(t, (mesh_bytes){l->bytes, l->topic_len}, message) != MESH_OK)
+            stats_note_shared(t->rt, CLASS_UNLISTED, COUNT_DROPPED);
         free(l);
     }
     return MESH_OK;
@@ -400,8 +402,8 @@ void topics_deliver(struct topics *t, struct worker *w, mesh_bytes topic, mesh_t
         return;
     if (count <= TOPICS_INLINE_MAX && !topics_is_fanout_running(t)) {
         uint64_t *to = copied == count ? few : topics_copy(t, topic, few, &count);
-        if (to != NULL)
-            (void)fanout_push(t->rt, w, to, count, message);
+        if (to == NULL || fanout_push(t->rt, w, to, count, message) != MESH_OK)
+            stats_note_shared(t->rt, CLASS_UNLISTED, COUNT_DROPPED);
         if (to != few)
             free(to);
     } else if (!topics_enqueue(t, w, topic, message)) {

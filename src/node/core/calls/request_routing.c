@@ -332,6 +332,15 @@ bool request_needs_cluster(struct membership *m, uint64_t now_ns)
     return !routes_serve(&m->routes) || now_ns >= atomic_load_explicit(&m->fresh_until_ns, memory_order_relaxed);
 }
 
+/* Answers a peer's call with an error, or reports its cast as dropped. */
+static void request_reject_envelope(struct node_link *from, const struct envelope *e, int error)
+{
+    if (e->op == ENVELOPE_CALL)
+        relay_reject(from->m, from, e->number, error);
+    else
+        request_report_dropped(from->m, e->capability, e->module, error);
+}
+
 /* Fast path: delivers a peer's request without consulting the cluster. Open routes imply that everything earlier on
  * this link has been executed. Returns false if the request must be routed. */
 static bool request_serve_at_once(struct node_link *from, struct worker *w, const struct envelope *e)
@@ -350,10 +359,8 @@ static bool request_serve_at_once(struct node_link *from, struct worker *w, cons
     pending_increment(&calls->received);
     if (rc == MESH_OK)
         pending_increment(&calls->served);
-    else if (e->op == ENVELOPE_CALL)
-        relay_reject(m, from, e->number, rc);
     else
-        request_report_dropped(m, e->capability, e->module, rc);
+        request_reject_envelope(from, e, rc);
     return true;
 }
 
@@ -381,18 +388,14 @@ void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes,
     if (e->way == ENVELOPE_RETURNED && request_take_returned(from, bytes, e))
         return;
     if (m->node->rights != NULL && !rights_may_call(m->node->rights, mesh_str(from->self.node), e->capability)) {
-        if (e->op == ENVELOPE_CALL)
-            relay_reject(m, from, e->number, MESH_EDENIED);
-        else
-            request_report_dropped(m, e->capability, e->module, MESH_EDENIED);
+        request_reject_envelope(from, e, MESH_EDENIED);
         return;
     }
     if (request_serve_at_once(from, w, e))
         return;
     struct request *q = request_from_peer(from, bytes, e);
     if (q == NULL) {
-        if (e->op == ENVELOPE_CALL)
-            relay_reject(m, from, e->number, MESH_ENOMEM);
+        request_reject_envelope(from, e, MESH_ENOMEM);
         return;
     }
     pthread_mutex_lock(&m->lock);

@@ -1,0 +1,142 @@
+/* A node that has no memory for an accepted message counts it as dropped. The n-th allocation of a delivery fails, for
+ * every n: the message must either arrive or be counted. */
+#include "support/check.h"
+
+#include <stdio.h>
+
+#include <mesh.h>
+#include <mesh_test.h>
+
+#include "net/groups/topics.h"
+#include "node/core/membership.h"
+#include "node/core/membership_view.h"
+#include "node/core/node.h"
+#include "support/limits.h"
+#include "support/refuse.h"
+
+enum { LINKED_MS = 6000 };
+
+/* Too large for the space inside a mesh_buf or a message. */
+static const char padding_bytes[600];
+static const mesh_bytes padding = {padding_bytes, sizeof padding_bytes};
+
+static mesh_node *sender, *receiver;
+static int heard;
+
+static int handle_message(mesh_process *self, void *state, mesh_term message)
+{
+    (void)state;
+    if (mesh_match(message, ":subscribe") == MESH_OK)
+        return mesh_subscribe(self, mesh_str("news"));
+    heard++;
+    return MESH_OK;
+}
+
+static const mesh_module listener = {
+    .size = sizeof listener, .name = "Listener", .handle_cast = handle_message, .handle_info = handle_message};
+
+static mesh_node *start_node(const char *name)
+{
+    mesh_node *node;
+    const mesh_node_options options = {.size = sizeof options, .name = name, .log_level = MESH_LOG_ERROR};
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_test_join(node);
+    return node;
+}
+
+static mesh_request request_to(const char *id)
+{
+    return (mesh_request){.module = "Listener", .capability = "listeners", .id = mesh_str(id)};
+}
+
+static void begin(int listeners)
+{
+    mesh_test_begin(1);
+    sender = start_node("a@test");
+    receiver = start_node("b@test");
+    assert_int_equal(mesh_register_module(receiver, &listener), MESH_OK);
+    assert_int_equal(mesh_register_capability(receiver, "listeners", NULL), MESH_OK);
+    mesh_test_advance(LINKED_MS);
+    for (int i = 0; i < listeners; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%d", i);
+        const mesh_request request = request_to(id);
+        assert_int_equal(mesh_castf(sender, &request, ":subscribe"), MESH_OK);
+    }
+    assert_int_equal(mesh_publishf(sender, mesh_str("other"), "nil"), MESH_OK); /* it learns of the subscribers' node */
+    mesh_test_settle();
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    mesh_test_end();
+    return 0;
+}
+
+static uint64_t count_drops(void)
+{
+    mesh_stats stats = {.size = sizeof stats};
+    struct membership_stats cluster;
+    assert_int_equal(mesh_stats_read(receiver, NULL, NULL, &stats), MESH_OK);
+    membership_read_stats(receiver->membership, &cluster);
+    return stats.dropped + cluster.dropped + times_reached(receiver, "publish_queue");
+}
+
+static void fail_each_allocation(void (*send_one)(void), int listeners)
+{
+    begin(listeners);
+    bool is_untouched = false;
+    for (int n = 0; !is_untouched; n++) {
+        const uint64_t before = count_drops();
+        heard = 0;
+        send_one();
+        refuse_after(n);
+        mesh_test_settle();
+        is_untouched = refuse_end();
+        assert_int_equal(count_drops() > before, heard < listeners);
+    }
+    assert_int_equal(heard, listeners);
+    assert_true(count_drops() > 0);
+}
+
+static void cast_by_the_slow_path(void)
+{
+    const mesh_request request = request_to("0");
+    assert_int_equal(mesh_castf(sender, &request, "~b", padding), MESH_OK);
+    atomic_store(&receiver->membership->fresh_until_ns, 0); /* as after a pause: it must consult the cluster */
+}
+
+static void publish(void)
+{
+    assert_int_equal(mesh_publishf(sender, mesh_str("news"), "~b", padding), MESH_OK);
+}
+
+static void a_cast_of_a_peer_arrives_or_is_counted(void **state)
+{
+    (void)state;
+    fail_each_allocation(cast_by_the_slow_path, 1);
+}
+
+static void an_inline_fan_out_arrives_or_is_counted(void **state)
+{
+    (void)state;
+    fail_each_allocation(publish, TOPICS_INLINE_MAX);
+}
+
+static void a_queued_fan_out_arrives_or_is_counted(void **state)
+{
+    (void)state;
+    fail_each_allocation(publish, TOPICS_INLINE_MAX + 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(a_cast_of_a_peer_arrives_or_is_counted, tear_down),
+        cmocka_unit_test_teardown(an_inline_fan_out_arrives_or_is_counted, tear_down),
+        cmocka_unit_test_teardown(a_queued_fan_out_arrives_or_is_counted, tear_down),
+    };
+    refuse_spare_calloc();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
