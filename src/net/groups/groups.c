@@ -9,6 +9,7 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/fanout.h"
 #include "actor/runtime/message/signals.h"
+#include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
@@ -385,7 +386,8 @@ static int groups_send_to_part(struct groups *g, const struct pg_part *part, mes
     mesh_pid pid = part->pid;
     for (uint32_t i = 0; i < part->count; i++) {
         pid.number = part->numbers[i];
-        (void)signal_info(g->rt, &pid, message, SEND_ACCEPTED);
+        if (signal_info(g->rt, &pid, message, SEND_ACCEPTED) == MESH_ENOMEM)
+            stats_note_shared(g->rt, CLASS_UNLISTED, COUNT_DROPPED);
     }
     return MESH_OK;
 }

@@ -7,6 +7,7 @@
 #include "actor/durable/gate.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/signals.h"
+#include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
@@ -224,7 +225,8 @@ static void publish_emit(struct worker *w, struct pending_output *h, int outcome
     const mesh_bytes topic = {p->bytes, p->topic_len};
     const mesh_term message = {p->bytes + p->topic_len, p->message_len, MESH_TERM_SOUND};
     if (outcome == MESH_OK) {
-        (void)publish_to_peers(p->groups, p->sender, topic, message, SEND_ACCEPTED);
+        if (publish_to_peers(p->groups, p->sender, topic, message, SEND_ACCEPTED) != MESH_OK)
+            stats_note_shared(p->groups->rt, CLASS_UNLISTED, COUNT_DROPPED);
         topics_deliver(p->groups->topics, w, topic, message);
     }
     free(p);

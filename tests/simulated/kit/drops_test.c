@@ -7,7 +7,10 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "base/term/local_buf.h"
+#include "net/groups/groups_state.h"
 #include "net/groups/topics.h"
+#include "net/remote/remote_state.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
@@ -28,6 +31,8 @@ static int handle_message(mesh_process *self, void *state, mesh_term message)
     (void)state;
     if (mesh_match(message, ":subscribe") == MESH_OK)
         return mesh_subscribe(self, mesh_str("news"));
+    if (mesh_match(message, ":group") == MESH_OK)
+        return mesh_group_join(self, NULL, message);
     heard++;
     return MESH_OK;
 }
@@ -35,10 +40,41 @@ static int handle_message(mesh_process *self, void *state, mesh_term message)
 static const mesh_module listener = {
     .size = sizeof listener, .name = "Listener", .handle_cast = handle_message, .handle_info = handle_message};
 
+/* {Group, Message} is sent to the group; any other message is published. */
+static int speaker_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    mesh_term group;
+    (void)state;
+    const int rc = mesh_match(message, "{~t, _}", &group) == MESH_OK
+                       ? mesh_group_send(mesh_process_node(self), NULL, group, message)
+                       : mesh_publish(mesh_process_node(self), mesh_str("news"), message);
+    return rc != MESH_OK ? rc : mesh_replyf(from, ":ok");
+}
+
+static int speaker_snapshot(mesh_process *self, const void *state, mesh_buf *out)
+{
+    (void)self, (void)state;
+    return mesh_build(out, "nil");
+}
+
+static int speaker_restore(mesh_process *self, void *state, mesh_term saved)
+{
+    (void)self, (void)state, (void)saved;
+    return MESH_OK;
+}
+
+static const mesh_module speaker = {.size = sizeof speaker,
+                                    .name = "Speaker",
+                                    .handle_call = speaker_call,
+                                    .snapshot = speaker_snapshot,
+                                    .restore = speaker_restore,
+                                    .durable = true};
+
 static mesh_node *start_node(const char *name)
 {
     mesh_node *node;
-    const mesh_node_options options = {.size = sizeof options, .name = name, .log_level = MESH_LOG_ERROR};
+    const mesh_node_options options = {
+        .size = sizeof options, .name = name, .store = mesh_test_store(), .log_level = MESH_LOG_ERROR};
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     mesh_test_join(node);
     return node;
@@ -56,6 +92,8 @@ static void begin(int listeners)
     receiver = start_node("b@test");
     assert_int_equal(mesh_register_module(receiver, &listener), MESH_OK);
     assert_int_equal(mesh_register_capability(receiver, "listeners", NULL), MESH_OK);
+    assert_int_equal(mesh_register_module(sender, &speaker), MESH_OK);
+    assert_int_equal(mesh_register_capability(sender, "speakers", NULL), MESH_OK);
     mesh_test_advance(LINKED_MS);
     for (int i = 0; i < listeners; i++) {
         char id[16];
@@ -74,13 +112,13 @@ static int tear_down(void **state)
     return 0;
 }
 
-static uint64_t count_drops(void)
+static uint64_t count_drops(mesh_node *node)
 {
     mesh_stats stats = {.size = sizeof stats};
     struct membership_stats cluster;
-    assert_int_equal(mesh_stats_read(receiver, NULL, NULL, &stats), MESH_OK);
-    membership_read_stats(receiver->membership, &cluster);
-    return stats.dropped + cluster.dropped + times_reached(receiver, "publish_queue");
+    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
+    membership_read_stats(node->membership, &cluster);
+    return stats.dropped + cluster.dropped + times_reached(node, "publish_queue");
 }
 
 static void fail_each_allocation(void (*send_one)(void), int listeners)
@@ -88,16 +126,16 @@ static void fail_each_allocation(void (*send_one)(void), int listeners)
     begin(listeners);
     bool is_untouched = false;
     for (int n = 0; !is_untouched; n++) {
-        const uint64_t before = count_drops();
+        const uint64_t before = count_drops(receiver);
         heard = 0;
         send_one();
         refuse_after(n);
         mesh_test_settle();
         is_untouched = refuse_end();
-        assert_int_equal(count_drops() > before, heard < listeners);
+        assert_int_equal(count_drops(receiver) > before, heard < listeners);
     }
     assert_int_equal(heard, listeners);
-    assert_true(count_drops() > 0);
+    assert_true(count_drops(receiver) > 0);
 }
 
 static void cast_by_the_slow_path(void)
@@ -130,12 +168,74 @@ static void a_queued_fan_out_arrives_or_is_counted(void **state)
     fail_each_allocation(publish, TOPICS_INLINE_MAX + 1);
 }
 
+static struct groups_transport wire;
+
+/* Spares the simulated link. A real link ends if it has no memory, which reports the loss. */
+static int send_without_failure(void *context, mesh_bytes peer, const struct control *c, uint64_t from)
+{
+    const int left = refuse_left();
+    refuse_end();
+    const int rc = wire.send(context, peer, c, from);
+    refuse_after(left);
+    return rc;
+}
+
+static int call_speaker(mesh_term message)
+{
+    const mesh_request request = {
+        .module = "Speaker", .capability = "speakers", .id = mesh_str("s"), .payload = message};
+    mesh_result result;
+    const int rc = mesh_call(sender, &request, &result);
+    mesh_result_release(&result);
+    return rc;
+}
+
+/* A step that has replied has also sent its message, or counted it. */
+static void fail_each_allocation_of_step(const char *pattern)
+{
+    const mesh_request member = request_to("0");
+    LOCAL_BUF(message);
+    begin(1);
+    wire = sender->groups->transport;
+    sender->groups->transport.send = sender->remote->ops.send = send_without_failure;
+    assert_int_equal(mesh_castf(sender, &member, ":group"), MESH_OK);
+    assert_int_equal(mesh_build(&message, pattern, padding), MESH_OK);
+    bool is_untouched = false;
+    for (int n = 0; !is_untouched; n++) {
+        assert_int_equal(call_speaker(mesh_buf_term(&message)), MESH_OK); /* restarts it after a failed step */
+        mesh_test_settle();
+        const uint64_t before = count_drops(sender) + count_drops(receiver);
+        heard = 0;
+        refuse_after(n);
+        const int rc = call_speaker(mesh_buf_term(&message));
+        is_untouched = refuse_end();
+        mesh_test_advance(LINKED_MS);
+        if (rc == MESH_OK)
+            assert_int_equal(count_drops(sender) + count_drops(receiver) - before, 1 - heard);
+    }
+    assert_int_equal(heard, 1);
+}
+
+static void a_durable_publication_arrives_or_is_counted(void **state)
+{
+    (void)state;
+    fail_each_allocation_of_step("~b");
+}
+
+static void a_durable_group_message_arrives_or_is_counted(void **state)
+{
+    (void)state;
+    fail_each_allocation_of_step("{:group, ~b}");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(a_cast_of_a_peer_arrives_or_is_counted, tear_down),
         cmocka_unit_test_teardown(an_inline_fan_out_arrives_or_is_counted, tear_down),
         cmocka_unit_test_teardown(a_queued_fan_out_arrives_or_is_counted, tear_down),
+        cmocka_unit_test_teardown(a_durable_publication_arrives_or_is_counted, tear_down),
+        cmocka_unit_test_teardown(a_durable_group_message_arrives_or_is_counted, tear_down),
     };
     refuse_spare_calloc();
     return cmocka_run_group_tests(tests, NULL, NULL);
