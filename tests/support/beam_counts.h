@@ -4,6 +4,7 @@
 
 #include "node/core/beam/beam_state.h"
 #include "node/core/membership.h"
+#include "support/id_count.h"
 
 struct beam_counts {
     uint32_t actors; /* entries: actors that are cached or have requests */
@@ -16,7 +17,7 @@ static inline void beam_count(struct membership *m, struct beam_counts *counts)
     spin_lock(&b->lock);
     uint32_t known = b->used_slots;
     spin_unlock(&b->lock);
-    *counts = (struct beam_counts){.actors = (uint32_t)id_table_count(&b->actors), .known = known};
+    *counts = (struct beam_counts){.actors = (uint32_t)count_ids(&b->actors), .known = known};
 }
 
 #endif

@@ -46,14 +46,6 @@ void id_table_fini(struct id_table *table)
     free(table->stripes);
 }
 
-size_t id_table_count(const struct id_table *table)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < table->stripe_count; i++)
-        count += atomic_load_explicit(&table->stripes[i].count, memory_order_relaxed);
-    return count;
-}
-
 static uint32_t id_table_count_of(const struct id_table_stripe *stripe)
 {
     return atomic_load_explicit(&stripe->count, memory_order_relaxed);

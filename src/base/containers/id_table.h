@@ -63,9 +63,6 @@ int id_table_init(struct id_table *table, size_t stripe_count, struct slab_pool 
 /* Frees the table, but not the entries that remain in it. */
 void id_table_fini(struct id_table *table);
 
-/* Returns the number of entries, approximate during concurrent changes. Takes no lock. */
-size_t id_table_count(const struct id_table *table);
-
 /* Inserts an entry, which must not move until id_table_remove. The caller holds the stripe's lock and has found no
  * equal entry. Returns MESH_ENOMEM, or MESH_ELIMIT if the stripe has ID_TABLE_MAX_SLOTS slots and is 7/8 full; the
  * stripe is then unchanged. */

@@ -9,6 +9,7 @@
 #include <mesh/node.h>
 
 #include "support/check.h"
+#include "support/id_count.h"
 
 static struct snapshots store;
 
@@ -426,7 +427,7 @@ static void threads_share_the_limit(void **state)
     for (int i = 0; i < 3; i++)
         assert_int_equal(pthread_join(threads[i], NULL), 0);
     assert_in_range(atomic_load(&store.bytes), 5000, 10000);
-    assert_int_equal(id_table_count(&store.table), atomic_load(&store.count));
+    assert_int_equal(count_ids(&store.table), atomic_load(&store.count));
 }
 
 int main(void)

@@ -6,6 +6,7 @@
 
 #include "base/containers/id_table.h"
 #include "support/check.h"
+#include "support/id_count.h"
 
 struct item {
     struct id_table_entry entry;
@@ -84,7 +85,7 @@ static void an_empty_table_has_no_entries(void **state)
     struct item item = {.hash = UINT64_MAX, .key = 1};
     assert_null(find(&table, &item));
     assert_false(take_out(&table, &item));
-    assert_int_equal(id_table_count(&table), 0);
+    assert_int_equal(count_ids(&table), 0);
     for (size_t i = 0; i < table.stripe_count; i++)
         assert_null(table.stripes[i].slots); /* nothing allocated */
     uint32_t cursor = 0;
@@ -127,7 +128,7 @@ static void colliding_entries_are_distinguished(void **state)
     }
     for (uint32_t i = 0; i < 64; i++)
         assert_ptr_equal(find(&table, &items[i]), i % 2 == 0 ? NULL : &items[i]);
-    assert_int_equal(id_table_count(&table), 32);
+    assert_int_equal(count_ids(&table), 32);
     id_table_fini(&table);
 }
 
@@ -156,7 +157,7 @@ static void check_iteration(const struct id_table *table, struct item *items, si
         check_load(stripe);
         id_table_unlock(stripe);
     }
-    assert_int_equal(seen, id_table_count(table));
+    assert_int_equal(seen, count_ids(table));
 }
 
 /* One run: hash_mask thins the hash out, so that some runs have long runs of slots and many collisions. */
@@ -187,7 +188,7 @@ static void agree_with_array(uint64_t seed, size_t stripes, uint64_t hash_mask)
         if (step % 1000 == 0)
             check_iteration(&table, items, ITEMS);
     }
-    assert_int_equal(id_table_count(&table), present);
+    assert_int_equal(count_ids(&table), present);
     for (uint32_t i = 0; i < ITEMS; i++)
         assert_ptr_equal(find(&table, &items[i]), items[i].present ? &items[i] : NULL);
     id_table_fini(&table);
@@ -224,7 +225,7 @@ static void a_stripe_has_a_limit(void **state)
     assert_int_equal(insert(&table, &items[LIMIT]), MESH_OK);
     for (uint32_t i = 0; i <= LIMIT; i++)
         assert_int_equal(take_out(&table, &items[i]), i != 5);
-    assert_int_equal(id_table_count(&table), 0);
+    assert_int_equal(count_ids(&table), 0);
     assert_true(table.stripes[0].capacity <= 12); /* shrunk */
     id_table_fini(&table);
     free(items);
@@ -298,7 +299,7 @@ static void threads_share_a_table(void **state)
         present += items[i].present;
         assert_ptr_equal(find(&table, &items[i]), items[i].present ? &items[i] : NULL);
     }
-    assert_int_equal(id_table_count(&table), present);
+    assert_int_equal(count_ids(&table), present);
     check_iteration(&table, items, SHARED_ITEMS);
     id_table_fini(&table);
     free(items);
