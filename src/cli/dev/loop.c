@@ -424,5 +424,7 @@ int dev_loop_run(struct dev_watch *watch, struct dev_build *build, struct dev_no
     dev_words_clear(&l.modules);
     dev_words_clear(&l.loaded);
     munmap(l.reload, sizeof *l.reload);
-    return has_folder ? EXIT_DONE : command_fail(&command_dev, "%s", reason.text);
+    if (!has_folder)
+        return command_fail(&command_dev, "%s", reason.text);
+    return node->was_killed ? EXIT_FAILED : EXIT_DONE;
 }

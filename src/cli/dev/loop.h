@@ -7,7 +7,7 @@
 #include "cli/dev/node.h"
 
 /* Runs until SIGINT, SIGTERM or SIGHUP, and stops the node. Requires the lock of the folder, and a configured node.
- * Returns an exit code, which is EXIT_FAILED if the folder was deleted and cannot be locked again. */
+ * Returns EXIT_FAILED if the last node had to be killed, or the folder was deleted and cannot be locked again. */
 int dev_loop_run(struct dev_watch *watch, struct dev_build *build, struct dev_node *node);
 
 #endif

@@ -351,7 +351,9 @@ bool dev_node_start(struct dev_node *n, const struct dev_words *modules)
         dev_node_exec(n, modules, port);
     n->pid = child > 0 ? child : 0;
     const bool ready = child > 0 && dev_node_await_ready(&n->pid, "the node", notify, DEV_NODE_START_MS);
-    if (!ready)
+    if (ready)
+        n->was_killed = false;
+    else
         dev_node_stop(n);
     return ready;
 }
@@ -364,8 +366,10 @@ bool dev_node_check(struct dev_node *n)
 void dev_node_stop(struct dev_node *n)
 {
     const uint32_t grace_ms = settings_u32(&n->resolved->settings, SETTING_DRAIN_MS) + DEV_NODE_STOP_MS;
-    if (n->pid != 0 && !dev_child_stop(n->pid, grace_ms))
+    if (n->pid != 0 && !dev_child_stop(n->pid, grace_ms)) {
+        n->was_killed = true;
         dev_say("killed the node after %u s, so its queued messages and unsaved states are lost; raise --drain-ms",
                 (unsigned)(grace_ms / 1000));
+    }
     n->pid = 0;
 }

@@ -13,6 +13,7 @@ struct dev_node {
     bool has_own_cookie;  /* it is generated, and passed in the environment */
     bool chooses_port;    /* for peers and clients, at each start */
     bool chooses_http;    /* the user gave no --http */
+    bool was_killed;      /* a stop needed SIGKILL, and no node has been ready since */
     uint16_t http_port;   /* the chosen one; 0 before the first start */
     int http_reservation; /* a socket that keeps other `mesh dev` from choosing that port, or -1 */
     pid_t pid;            /* 0 if no node runs */

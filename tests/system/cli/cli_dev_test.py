@@ -135,9 +135,9 @@ class Dev:
             response = connection.getresponse()
             return response.status, response.headers["Content-Type"], response.read().decode()
 
-    def stop(self, number: int) -> None:
+    def stop(self, number: int, code: int = 0) -> None:
         self.process.send_signal(number)
-        assert self.process.wait(PATIENCE_S) == (-number if number == signal.SIGKILL else 0)
+        assert self.process.wait(PATIENCE_S) == (-number if number == signal.SIGKILL else code)
         wait_until(lambda: not other_processes_here())
 
 
@@ -472,7 +472,7 @@ def reports_a_node_that_it_kills() -> None:
     dev.expect("^mesh dev: ready")
     for child in set(map(int, other_processes_here())) - {dev.process.pid}:
         os.kill(child, signal.SIGSTOP)
-    dev.stop(signal.SIGTERM)
+    dev.stop(signal.SIGTERM, code=1)
     dev.expect("^mesh dev: killed the node")
 
 
