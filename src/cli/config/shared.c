@@ -11,9 +11,9 @@
 
 enum { SHARED_SHOWN_MAX = 200 }; /* bytes of a value; a finding would cut off the difference between longer ones */
 
-static const enum setting shared_by_cluster[] = {SETTING_MAJORITY_OF, SETTING_NET_TICKTIME, SETTING_PREVENT_OVERLAPPING,
-                                                 SETTING_MAX_MESSAGE, SETTING_MAY_CALL,     SETTING_MAY_SERVE,
-                                                 SETTING_PUBSUB,      SETTING_QUARANTINE_MS};
+static const enum setting shared_by_cluster[] = {SETTING_NET_TICKTIME, SETTING_PREVENT_OVERLAPPING, SETTING_MAX_MESSAGE,
+                                                 SETTING_MAY_CALL,     SETTING_MAY_SERVE,           SETTING_PUBSUB,
+                                                 SETTING_QUARANTINE_MS};
 static const enum setting shared_by_role[] = {SETTING_STACK_BYTES, SETTING_MAX_MAILBOX,     SETTING_MAX_STATE,
                                               SETTING_MAX_SHARD,   SETTING_IDLE_TIMEOUT_MS, SETTING_STUCK_MS,
                                               SETTING_RELOADABLE,  SETTING_SERVICES,        SETTING_FETCH_ALLOW};
@@ -75,6 +75,8 @@ int shared_settings_build(const struct settings *s, mesh_buf *out)
     for (size_t i = 0; s->capability_count == 0 && i < s->values[SETTING_PUBLIC_MODULES].count; i++)
         role += mesh_phash2(mesh_str(s->values[SETTING_PUBLIC_MODULES].list[i]), UINT32_MAX);
     LOCAL_ITEMS(items);
+    if (s->capability_count > 0 || settings_number(s, SETTING_MAJORITY_OF) != 0) /* a client has neither */
+        shared_add(s, &(enum setting){SETTING_MAJORITY_OF}, 1, 0, &items);
     shared_add(s, shared_by_cluster, sizeof shared_by_cluster / sizeof *shared_by_cluster, 0, &items);
     shared_add(s, shared_by_role, sizeof shared_by_role / sizeof *shared_by_role, role, &items);
     if (settings_text(s, SETTING_PUBLIC) != NULL)

@@ -458,11 +458,31 @@ static void the_report_of_shared_settings_has_no_secret(void **state)
     settings_fini(&s);
 }
 
+static bool reports_majority(char *flag)
+{
+    struct settings s;
+    LOCAL_BUF(report);
+    settings_init(&s);
+    assert_null(take(&s, 1, &flag));
+    assert_int_equal(shared_settings_build(&s, &report), MESH_OK);
+    settings_fini(&s);
+    return memmem(report.data, report.len, "majority-of", strlen("majority-of")) != NULL;
+}
+
+static void only_a_client_may_omit_majority_of(void **state)
+{
+    (void)state;
+    assert_true(reports_majority((char[]){"--capability=game"}));
+    assert_true(reports_majority((char[]){"--majority-of=3"}));
+    assert_false(reports_majority((char[]){"--name=client@host"}));
+}
+
 int main(void)
 {
     text_use_utf8();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_report_of_shared_settings_has_no_secret),
+        cmocka_unit_test(only_a_client_may_omit_majority_of),
         cmocka_unit_test(the_definitions_are_consistent),
         cmocka_unit_test(each_destination_fits_its_setting),
         cmocka_unit_test(settings_become_options),
