@@ -388,6 +388,8 @@ static void cli_shell_begin_editing(struct cli_shell *s)
 {
     mesh_reason reason;
     s->editor = editor_create(cli_shell_complete, s);
+    if (s->editor != NULL) /* a script finishes its call, and leaves all of max_threads to the modules */
+        s->session.run = interrupt_run;
     if (s->editor == NULL || !history_path(s->history, sizeof s->history)) {
         s->history[0] = '\0';
     } else if (!history_load(s->history, cli_shell_on_history_line, s->editor, &reason)) {
@@ -401,7 +403,6 @@ static int cli_shell_run_session(mesh_node *node, const struct resolved *r)
     struct cli_shell *s = must_calloc(1, sizeof *s);
     s->tree = must_calloc(1, sizeof *s->tree);
     shell_session_init(&s->session, node);
-    s->session.run = interrupt_run;
     s->input = text_check_alloc(fopencookie(NULL, "r", (cookie_io_functions_t){.read = cli_shell_read_input}));
     s->cookie = r->cookie;
     s->old_cookie = r->old_cookie;

@@ -1,7 +1,7 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
 # Tests mesh shell with piped input: the session in Elixir Mesh's README, error positions and exit codes.
-#   cli_shell_test.sh MESH GREETER ACCOUNT
+#   cli_shell_test.sh MESH GREETER ACCOUNT SLEEPER
 . "$(dirname "$0")/../../support/lib.sh"
 
 # session EXIT-CODE: evaluates standard input.
@@ -152,6 +152,10 @@ run 0 "$program" shell --config "$dir/bank.yml" --store "$dir/own.db" <"$dir/in"
 has bank
 run 1 "$program" shell --config "$dir/bank.yml" --capability bank <"$dir/in"
 run 1 "$program" shell --module "$dir/account.so" <"$dir/in"
+
+# A script's call takes none of the threads for blocking work.
+echo '{:ok, _, _} = Mesh.call(%Mesh.Request{module: Sleeper, id: "x", payload: {:sleep, 0}, capability: :c})' >"$dir/in"
+run 0 "$program" shell --module "$4" --capability c --max-threads 1 <"$dir/in"
 
 # The node does not take the number of a closed standard descriptor.
 echo :ok | "$program" shell >"$dir/out" 2>&- || fail "exit code $? without standard error"
