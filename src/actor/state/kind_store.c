@@ -405,6 +405,8 @@ static void kind_on_merged(struct runtime *rt, struct actor *a, const struct sav
 {
     const mesh_store_key key = state_key_of(a);
     (void)wins;
+    if (incoming->version.epoch == STATE_LOWEST_EPOCH && unsaved_has(rt, &key))
+        return; /* the kept ancestor is going to replace this loser */
     if (!kind_is_ancestor(rt, a, incoming->snapshot) && kind_store_has(rt, &key, merge_hash(rt, incoming->snapshot)))
         kind_set_ancestor(rt, a, incoming->snapshot, kind_stored_epoch(rt, &key));
 }
@@ -439,7 +441,8 @@ static int kind_let_store_decide(struct runtime *rt, struct actor *a, mesh_buf *
     return only_loaded ? MESH_ENOPROCESS : MESH_OK;
 }
 
-/* Merges a state that another node has saved. MESH_OK: m is back in the mailbox, and *fate is set. */
+/* Merges a state that another node has saved. MESH_OK: *fate is set, and m is back in the mailbox, unless it has
+ * brought the same state. */
 static int kind_merge_stored(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate)
 {
     struct runtime *rt = c->self.runtime;
@@ -450,6 +453,10 @@ static int kind_merge_stored(struct coroutine *c, struct actor *a, struct messag
     user_begin(c->worker);
     const int rc = kind_let_store_decide(rt, a, &stored, &merge);
     process_after_user(c);
+    if (rc == MESH_OK && merge.is_conflict && merge_message_has(m, &merge.incoming)) {
+        *fate = process_after_handler(rt, c, a, m, merge_apply(c, a, m, &merge));
+        return MESH_OK;
+    }
     struct message *conflict = rc == MESH_OK ? message_get(&rt->messages, worker_messages(c->worker)) : NULL;
     if (conflict != NULL) {
         conflict->kind = MESSAGE_CAST;

@@ -132,6 +132,12 @@ static int merge_decode(const struct message *m, struct merge *merge)
     return rc;
 }
 
+bool merge_message_has(const struct message *m, const struct saved_state *state)
+{
+    struct merge merge;
+    return m->conflict && merge_decode(m, &merge) == MESH_OK && saved_snapshots_equal(&merge.incoming, state);
+}
+
 void merge_requeue(struct runtime *rt, const struct class *class, mesh_bytes id, const struct message *m)
 {
     struct merge merge;

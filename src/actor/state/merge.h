@@ -21,6 +21,9 @@ int merge_send(struct runtime *rt, const mesh_store_key *key, const struct saved
 bool merge_needs_process(struct runtime *rt, const struct class *class, const mesh_store_key *key,
                          const struct saved_state *state);
 
+/* Whether m is a conflict message with this state's snapshot. */
+bool merge_message_has(const struct message *m, const struct saved_state *state);
+
 /* Whether the module's `conflict` is to get this state if it loses. */
 bool merge_is_wanted(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state);
 

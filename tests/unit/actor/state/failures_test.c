@@ -559,19 +559,39 @@ static void a_moved_state_that_the_store_refuses_is_merged(void **state)
     expect_everywhere(nodes[1], "6");
 }
 
-static void a_busy_process_is_merged_with_the_stored_state_that_it_replaces(void **state)
+static void expect_one_merge_of_busy_processes(int passivated, bool fails)
 {
     mesh_node *nodes[2];
-    (void)state;
-    prepare_merges(nodes, &own, 0);
+    prepare_merges(nodes, &own, passivated);
     for (char id[] = "0"; id[0] < '0' + IDS; id[0]++) {
         const mesh_request request = {.capability = "math", .module = "Counter", .id = mesh_str(id)};
         assert_int_equal(mesh_cast(nodes[1], &request), MESH_OK);
     }
     mesh_test_advance(1);
+    writes_fail = fails;
     mesh_test_heal();
     mesh_test_advance(SETTLE_MS);
+    writes_fail = false;
+    mesh_test_advance(SETTLE_MS);
     expect_everywhere(nodes[0], "6");
+}
+
+static void a_busy_process_is_merged_with_the_stored_state_that_it_replaces(void **state)
+{
+    (void)state;
+    expect_one_merge_of_busy_processes(0, false);
+}
+
+static void a_busy_process_whose_state_is_stored_too_is_merged_once(void **state)
+{
+    (void)state;
+    expect_one_merge_of_busy_processes(1, false);
+}
+
+static void a_busy_process_is_merged_once_while_writes_fail(void **state)
+{
+    (void)state;
+    expect_one_merge_of_busy_processes(0, true);
 }
 
 static void an_idle_process_is_merged_with_the_stored_state_once(void **state)
@@ -699,6 +719,8 @@ int main(void)
         TEST(the_last_node_reports_the_states_that_wait_for_a_merge),
         TEST(a_moved_state_that_the_store_refuses_is_merged),
         TEST(a_busy_process_is_merged_with_the_stored_state_that_it_replaces),
+        TEST(a_busy_process_whose_state_is_stored_too_is_merged_once),
+        TEST(a_busy_process_is_merged_once_while_writes_fail),
         TEST(an_idle_process_is_merged_with_the_stored_state_once),
         TEST(a_timer_waits_for_the_comparison_with_the_store),
         TEST(a_move_that_cannot_read_the_stored_state_is_logged),
