@@ -69,7 +69,7 @@ struct state_ops {
     enum fate (*release)(struct coroutine *c, struct actor *a, struct message *m, const struct process_ending *e);
     /* A MESSAGE_RELEASE or MESSAGE_ANSWER will not be handled. Does not consume m. w may be NULL. */
     void (*refuse)(struct runtime *rt, struct worker *w, const struct class *class, struct message *m);
-    /* Runs before a process's first message in each second of a partition, to tell reads from changes. */
+    /* Runs before a process's first message in a partition, and then at intervals, to tell reads from changes. */
     void (*mark)(struct coroutine *c, struct actor *a);
     /* Handles m for a process with ACTOR_COMPARES: first merges a state that another node has saved meanwhile. */
     enum fate (*compare)(struct coroutine *c, struct actor *a, struct message *m);

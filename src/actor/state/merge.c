@@ -1,8 +1,8 @@
 /* Merging two states of one process: see merge.h.
  *
  * The runtime records only when a process last handled a message, and a read must not count as a change. So during a
- * partition, a hash of the snapshot is taken before a process's first message in each second. If the snapshot still
- * has that hash later, all messages since then were reads. */
+ * partition, a hash of the snapshot is taken before a process's first message, and then at growing intervals. If the
+ * snapshot still has that hash later, all messages since then were reads. */
 #include "actor/state/merge.h"
 
 #include <assert.h>
@@ -25,9 +25,12 @@
 
 /* ---- The time of the last change ---- */
 
+enum { MERGE_BYTES_PER_TICK = 2048 }; /* limits the rate at which a process repeats its baseline */
+
 struct merge_baseline {
     uint64_t hash;
     uint32_t changed; /* the tick of the process's last change, if its snapshot still has that hash */
+    uint32_t due;     /* the earliest tick for the next baseline in the same partition */
 };
 
 uint64_t merge_hash(const struct runtime *rt, mesh_term snapshot)
@@ -44,15 +47,26 @@ struct saved_state merge_describe(const struct runtime *rt, const struct actor *
     return (struct saved_state){.version.changed = changed, .snapshot = snapshot};
 }
 
+static bool merge_baseline_is_recent(const struct runtime *rt, const struct actor *a)
+{
+    const struct merge_baseline *baseline = a->relations != NULL ? a->relations->baseline : NULL;
+    return baseline != NULL && tick_now() < baseline->due &&
+           atomic_load_explicit(&a->last_use, memory_order_relaxed) >=
+               atomic_load_explicit(&rt->partition_tick, memory_order_relaxed);
+}
+
 void merge_mark(struct coroutine *c, struct actor *a)
 {
+    if (merge_baseline_is_recent(c->self.runtime, a))
+        return;
     LOCAL_BUF(now);
     if (a->class->module->ops.snapshot != NULL && callback_snapshot(c, &now) == MESH_OK) {
         const struct saved_state own = merge_describe(c->self.runtime, a, mesh_buf_term(&now));
         if (relations_of(a)->baseline == NULL)
             a->relations->baseline = must_malloc(sizeof(struct merge_baseline));
         *a->relations->baseline =
-            (struct merge_baseline){merge_hash(c->self.runtime, own.snapshot), own.version.changed};
+            (struct merge_baseline){merge_hash(c->self.runtime, own.snapshot), own.version.changed,
+                                    tick_now() + (uint32_t)(now.len / MERGE_BYTES_PER_TICK)};
     }
 }
 

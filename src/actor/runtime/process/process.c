@@ -105,15 +105,20 @@ static ON_PATH int process_result_of(struct coroutine *c, const struct message *
     return __builtin_expect(rc == MESH_OK, 1) ? rc : process_note_failure(c, m, term, rc);
 }
 
-/* Whether a partition lasts, and the process has not run in it during this second: see state_ops.mark. */
+/* Whether a partition lasts, and the process has not run in its current interval: see state_ops.mark. A lost node
+ * may never return, so the intervals grow from a second to at most an eighth of the partition's age. */
 static ON_PATH bool process_needs_baseline(const struct worker *w, struct actor *a)
 {
-    enum { PROCESS_BASELINE_TICKS = 8 };
+    enum { PROCESS_BASELINE_MIN_TICKS = 8, PROCESS_BASELINE_FRACTION = 8 };
     const uint32_t since = atomic_load_explicit(&w->runtime->partition_tick, memory_order_relaxed);
     if (__builtin_expect(since == 0, 1))
         return false;
     const uint32_t used = atomic_load_explicit(&a->last_use, memory_order_relaxed);
-    return used < since || used / PROCESS_BASELINE_TICKS < (w->now_ns >> TICK_SHIFT) / PROCESS_BASELINE_TICKS;
+    if (used < since)
+        return true;
+    const int interval_bits =
+        31 - __builtin_clz(((used - since) / PROCESS_BASELINE_FRACTION) | PROCESS_BASELINE_MIN_TICKS);
+    return used >> interval_bits < w->now_ns >> (TICK_SHIFT + interval_bits);
 }
 
 int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, struct message *m, mesh_term term)

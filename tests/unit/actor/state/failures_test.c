@@ -23,7 +23,8 @@ enum { IDS = 8, SETTLE_MS = 6000, HOUR_MS = 3600000, UNSAVABLE_SUM = -1, MAILBOX
 /* ---- A counter ---- */
 
 static bool snapshots_fail, restores_fail, merges;
-static int infos;
+static int infos, snapshots;
+static bool snapshots_are_large;
 static mesh_pid monitored;
 static uint64_t max_snapshot_bytes;
 
@@ -65,7 +66,11 @@ static int add_other(mesh_process *self, void *state, mesh_term other)
 
 static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
+    static const char padding[1 << 20] = {0};
     const int64_t sum = *(const int64_t *)state;
+    snapshots += self != NULL;
+    if (snapshots_are_large)
+        return mesh_build(out, "~b", ((mesh_bytes){padding, sizeof padding}));
     return sum == UNSAVABLE_SUM || (self != NULL && snapshots_fail) ? MESH_EINVAL : mesh_build(out, "~i", sum);
 }
 
@@ -132,7 +137,7 @@ static int begin(void **state)
 {
     (void)state;
     memset(shelves, 0, sizeof shelves);
-    snapshots_fail = restores_fail = merges = loads_fail = writes_fail = false;
+    snapshots_are_large = snapshots_fail = restores_fail = merges = loads_fail = writes_fail = false;
     max_snapshot_bytes = 0;
     logged_clear();
     mesh_test_begin(0);
@@ -638,6 +643,43 @@ static void a_move_that_cannot_read_the_stored_state_is_logged(void **state)
     assert_int_equal(logged_count("WARN moving state may replace an unmerged one module=Counter *"), IDS);
 }
 
+/* ---- A node that never returns ---- */
+
+static mesh_node *start_survivor(const mesh_store *store)
+{
+    mesh_node *a = start_with("a@test", store, false);
+    mesh_test_crash(start_with("b@test", store, false));
+    mesh_test_advance(SETTLE_MS);
+    return a;
+}
+
+/* Returns the number of snapshots that a process takes if it changes each second. */
+static int count_snapshots(mesh_node *node, int seconds)
+{
+    snapshots = 0;
+    for (int i = 0; i < seconds; i++) {
+        assert_null(strstr(ask(node, 0, "1"), "MESH_"));
+        mesh_test_advance(1000);
+    }
+    return snapshots;
+}
+
+static void snapshots_become_rare_after_a_loss(void **state)
+{
+    mesh_node *node = start_survivor(NULL);
+    (void)state;
+    assert_in_range(count_snapshots(node, 600), 30, 60);
+    assert_in_range(count_snapshots(node, 600), 5, 10);
+}
+
+static void large_snapshots_are_rare_from_the_start(void **state)
+{
+    mesh_node *node = start_survivor(NULL);
+    (void)state;
+    snapshots_are_large = true;
+    assert_int_equal(count_snapshots(node, 100), 2);
+}
+
 /* ---- Drains ---- */
 
 static void the_drain_of_the_last_node_waits_for_the_store(void **state)
@@ -724,6 +766,8 @@ int main(void)
         TEST(an_idle_process_is_merged_with_the_stored_state_once),
         TEST(a_timer_waits_for_the_comparison_with_the_store),
         TEST(a_move_that_cannot_read_the_stored_state_is_logged),
+        TEST(snapshots_become_rare_after_a_loss),
+        TEST(large_snapshots_are_rare_from_the_start),
         TEST(the_drain_of_the_last_node_waits_for_the_store),
         TEST(a_drain_does_not_wait_for_deletions_that_a_peer_has_taken),
         TEST(a_drain_fails_if_the_peer_evicts_its_states),
