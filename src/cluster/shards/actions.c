@@ -107,7 +107,7 @@ void action_shard(struct cluster *c, enum cluster_action_kind kind, const struct
     a->is = (struct cluster_action){
         .kind = kind, .capability = bytes_pack(&at, capability_name(cap)), .shard = shard, .epoch = epoch};
     a->is.number = cap->record_count;
-    a->is.abandoned = kind == CLUSTER_HOLD && cap->abandoned;
+    a->is.abandoned = (kind == CLUSTER_HOLD && cap->abandoned) || (kind == CLUSTER_RENEW && c->replaced);
 }
 
 static struct cluster_action *action_add_snapshot(struct cluster *c, enum cluster_action_kind kind, uint16_t peer,

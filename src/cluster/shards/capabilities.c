@@ -508,6 +508,8 @@ int capabilities_receive_table(struct cluster *c, uint16_t slot, const struct cl
     c->members[slot].counter = message_number(m, F_COUNTER);
     capabilities_set_store(&c->members[slot], message_bytes(m, F_STORE));
     stamps_receive_session(c, slot, m);
+    if (count > 0 && c->members[slot].entry_count == 0)
+        fencing_peer_serves(c);
     capabilities_set_entries(c, &c->members[slot], entries, count);
     return MESH_OK;
 }

@@ -313,7 +313,8 @@ struct cluster_action {
     mesh_bytes capability; /* HOLD, RENEW, RELEASE, WAKE, LOG */
     uint32_t shard;        /* HOLD, PAUSE, RELEASE, WAKE */
     uint64_t epoch;        /* HOLD, RENEW */
-    bool abandoned;        /* HOLD: the first since a peer was lost with shards, or before this node served */
+    bool abandoned;        /* HOLD: the first since a peer was lost with shards, or before this node served.
+                            * RENEW: the first since a lost peer has returned or been replaced */
     bool acknowledges;     /* SEND: it must wait until the earlier states are saved, and others may overtake it */
     bool stranded;         /* ADOPT: the state is too large for peer, which starts the process without it */
     struct cluster_key key;

@@ -8,12 +8,22 @@
  *
  * A renewal must not lift a stale process above a newer one that still runs. It therefore waits until all linked nodes
  * have had the same links for quiet_ms, by when a shard with two holders is released or paused. While nodes are lost,
- * only a side that outnumbers them renews. */
+ * only a side that outnumbers them renews.
+ *
+ * The renewal after a lost node's return or replacement also makes the processes read what that node has saved. */
 #include "cluster/shards/state.h"
 
 void fencing_link_up(struct cluster *c)
 {
     c->renewal = cluster_clock(c);
+}
+
+void fencing_peer_serves(struct cluster *c)
+{
+    if (c->vacancies > 0) {
+        c->vacancies--;
+        c->replaced = true;
+    }
 }
 
 static bool fencing_may_renew(const struct cluster *c)
@@ -24,7 +34,7 @@ static bool fencing_may_renew(const struct cluster *c)
 void fencing_run(struct cluster *c)
 {
     const uint64_t quiet_ms = c->topology_ms + c->config.quiet_ms;
-    if (c->renewal == 0 || !fencing_may_renew(c))
+    if ((c->renewal == 0 && !c->replaced) || !fencing_may_renew(c))
         return;
     if (c->now_ms < quiet_ms) {
         wake_by(c, quiet_ms);
@@ -34,4 +44,5 @@ void fencing_run(struct cluster *c)
         if (c->capabilities[i]->held > 0)
             action_shard(c, CLUSTER_RENEW, c->capabilities[i], CLUSTER_ALL, c->renewal);
     c->renewal = 0;
+    c->replaced = false;
 }

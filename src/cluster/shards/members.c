@@ -586,6 +586,7 @@ void cluster_link_down(struct cluster *c, uint16_t peer)
     m->missing_count = 0;
     if (m->kind == CLUSTER_C && m->entry_count > 0) {
         c->lost += !m->lost;
+        c->vacancies++;
         m->lost = true;
         c->lost_ms = c->now_ms;
         for (uint32_t i = 0; i < m->entry_count; i++)
@@ -624,6 +625,7 @@ void members_set_ready(struct cluster *c, uint16_t slot, uint32_t version, uint6
     if (m->lost) {
         m->lost = false;
         c->lost--;
+        c->replaced = true;
         c->healed_ms = c->now_ms + c->config.claim_ms;
     }
     m->digest = digest;

@@ -347,9 +347,11 @@ struct action_queued; /* actions.c */
 struct cluster {
     struct cluster_config config; /* name is unused: see members[SELF] */
     uint64_t now_ms, wall_ms, wake_ms;
-    bool dirty;       /* a run is needed before wake_ms */
-    uint64_t clock;   /* hybrid: Unix ms << 16 | counter */
-    uint64_t renewal; /* the pending fencing token for held shards, or 0 */
+    bool dirty;         /* a run is needed before wake_ms */
+    uint64_t clock;     /* hybrid: Unix ms << 16 | counter */
+    uint64_t renewal;   /* the pending fencing token for held shards, or 0 */
+    uint32_t vacancies; /* lost peers in whose place no node has begun to serve */
+    bool replaced;      /* a lost peer has returned or been replaced since the last renewal */
 
     struct member *members; /* CLUSTER_MEMBERS_MAX slots */
     uint16_t member_count;  /* slots in use are below it */
@@ -631,6 +633,7 @@ void backing_fini(struct cluster_cap *cap); /* before the records are freed */
 
 /* fencing.c */
 void fencing_link_up(struct cluster *c);
+void fencing_peer_serves(struct cluster *c); /* a C peer has announced its first capability */
 void fencing_run(struct cluster *c);
 
 /* partial.c */

@@ -178,7 +178,7 @@ static void action_renew(struct membership *m, const struct cluster_action *a)
     if (cap == NULL)
         return;
     epochs_renew_tokens(cap, a->epoch);
-    for (uint32_t shard = 0; m->actions.partitioned_ms != 0 && shard < cap->shards; shard++)
+    for (uint32_t shard = 0; a->abandoned && shard < cap->shards; shard++)
         shard_compare_with_store(cap, shard);
 }
 

@@ -680,6 +680,29 @@ static void large_snapshots_are_rare_from_the_start(void **state)
     assert_int_equal(count_snapshots(node, 100), 2);
 }
 
+static void a_replacement_reveals_the_saves_of_a_lost_node(void **state)
+{
+    mesh_node *a = start_with("a@test", &own, false), *b = start_with("b@test", &own, false);
+    (void)state;
+    change_on_both_sides(a, b);
+    assert_int_equal(mesh_node_stop(b), MESH_OK);
+    expect_everywhere(start_with("c@test", &own, false), "5");
+}
+
+static void later_joins_cause_no_comparison_with_the_store(void **state)
+{
+    mesh_node *a = start_survivor(&own), *client;
+    const mesh_node_options options = {.size = sizeof options, .name = "client@test", .log = logged_sink};
+    (void)state;
+    (void)start_with("c@test", &own, false);
+    expect_everywhere(a, "0");
+    assert_int_equal(mesh_node_start(&options, &client), MESH_OK);
+    mesh_test_join(client);
+    mesh_test_advance(SETTLE_MS);
+    loads_fail = true;
+    expect_everywhere(a, "0");
+}
+
 /* ---- Drains ---- */
 
 static void the_drain_of_the_last_node_waits_for_the_store(void **state)
@@ -768,6 +791,8 @@ int main(void)
         TEST(a_move_that_cannot_read_the_stored_state_is_logged),
         TEST(snapshots_become_rare_after_a_loss),
         TEST(large_snapshots_are_rare_from_the_start),
+        TEST(a_replacement_reveals_the_saves_of_a_lost_node),
+        TEST(later_joins_cause_no_comparison_with_the_store),
         TEST(the_drain_of_the_last_node_waits_for_the_store),
         TEST(a_drain_does_not_wait_for_deletions_that_a_peer_has_taken),
         TEST(a_drain_fails_if_the_peer_evicts_its_states),
