@@ -11,6 +11,7 @@
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/modules.h"
+#include "actor/runtime/process/process.h"
 #include "actor/runtime/routing/epochs.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
@@ -128,13 +129,6 @@ static int supervisor_handle_call(mesh_process *self, void *state, mesh_from fro
     return supervisor_end_with(self, s, mesh_constant(":normal"));
 }
 
-static bool supervisor_is_normal(mesh_term reason)
-{
-    mesh_term any;
-    return mesh_match(reason, ":normal") == MESH_OK || mesh_match(reason, ":shutdown") == MESH_OK ||
-           mesh_match(reason, "{:shutdown, ~t}", &any) == MESH_OK;
-}
-
 static bool supervisor_child_matches(const struct supervisor_running *r, const mesh_pid *pid, uint64_t number)
 {
     return r->remote != NULL ? mesh_pid_equal(r->remote, pid) : r->number == number && number != 0;
@@ -148,7 +142,7 @@ static int supervisor_on_exit(mesh_process *self, struct supervisor *s, const me
         if (!supervisor_child_matches(&s->running[i], pid, number))
             continue;
         supervisor_clear_child(self->runtime, &s->running[i]);
-        supervise_exited(&s->core, i, supervisor_is_normal(reason));
+        supervise_exited(&s->core, i, process_reason_is_normal(reason));
         return supervisor_run_steps(self, s);
     }
     return number != 0 && number == s->parent ? supervisor_end_with(self, s, reason) : MESH_OK;

@@ -5,6 +5,8 @@
 
 #include <assert.h>
 
+#include <mesh/pattern.h>
+
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/call_batch.h"
 #include "actor/runtime/call/deferred_reply.h"
@@ -83,6 +85,13 @@ int process_run_client_call(struct coroutine *c, struct actor *a, struct message
     return rc;
 }
 
+bool process_reason_is_normal(mesh_term reason)
+{
+    mesh_term any;
+    return mesh_match(reason, ":normal") == MESH_OK || mesh_match(reason, ":shutdown") == MESH_OK ||
+           mesh_match(reason, "{:shutdown, ~t}", &any) == MESH_OK;
+}
+
 static OFF_PATH int process_note_failure(struct coroutine *c, const struct message *m, const mesh_term *term, int rc)
 {
     const char *handler = m->kind == MESSAGE_CALL   ? "handle_call"
@@ -90,8 +99,9 @@ static OFF_PATH int process_note_failure(struct coroutine *c, const struct messa
                                                     : "handle_info";
     if (rc == MESH_EREPLIED)
         return rc;
-    if (c->self.requests.stop && (c->self.requests.notes & NOTED_CRASH) == 0)
-        payload_drop(&c->self.reason); /* that of mesh_stop may be :normal, which would hide the crash */
+    if (c->self.requests.stop && (c->self.requests.notes & NOTED_CRASH) == 0 &&
+        process_reason_is_normal(payload_term(&c->self.reason)))
+        payload_drop(&c->self.reason); /* it is that of mesh_stop, and would hide the crash */
     if ((c->self.requests.notes & NOTED_FAILURE) == 0)
         diagnosis_note_failure(c, m->conflict ? "conflict" : handler, m->conflict ? (mesh_term){0} : *term, rc);
     return rc;

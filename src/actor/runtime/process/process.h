@@ -18,6 +18,9 @@ void process_run(struct worker *w, struct coroutine *c, struct actor *a, struct 
  * node stops. Then a is not interrupted, saves its state, and leaves later requests to its next activation. */
 bool process_exit_keeps_state(const struct actor *a, const struct message *m);
 
+/* Whether an exit reason is :normal, :shutdown or {:shutdown, _}. */
+bool process_reason_is_normal(mesh_term reason);
+
 /* The rest is for process_*.c and the implementations of state_ops.h. a is the process that c runs. Reload c->worker
  * after any function that runs user code. */
 

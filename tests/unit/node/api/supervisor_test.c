@@ -65,7 +65,7 @@ static int worker_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     (void)state;
     if (mesh_match(message, "{:crash, ~t}", &reason) == MESH_OK)
         return mesh_crash(self, reason);
-    if (mesh_match(message, ":stop_and_fail") == MESH_OK && mesh_stopf(self, ":normal") == MESH_OK)
+    if (mesh_match(message, "{:stop_and_fail, ~t}", &reason) == MESH_OK && mesh_stop(self, reason) == MESH_OK)
         return MESH_EBUSY;
     if (mesh_match(message, ":stop") == MESH_OK)
         mesh_stop(self, (mesh_term){0});
@@ -230,18 +230,30 @@ static void test_transient_may_end(void **state)
     journal_await("+a+b+cxb+bxb-c-a");
 }
 
-static void test_a_failure_after_a_stop_is_no_normal_end(void **state)
+static void expect_crash_after_stop(const char *stop_reason, const char *exit_reason)
 {
-    (void)state;
     children[1].restart = MESH_TRANSIENT;
     const mesh_pid pid = start();
     const mesh_server to = mesh_server_named("b", mesh_node_name(node));
     mesh_result result;
-    assert_int_equal(mesh_gen_callf(node, &to, PATIENCE_MS, &result, ":stop_and_fail"), MESH_ECRASHED);
-    assert_int_equal(mesh_match(result.value, ":MESH_EBUSY"), MESH_OK);
+    assert_int_equal(mesh_gen_callf(node, &to, PATIENCE_MS, &result, "{:stop_and_fail, ~a}", stop_reason),
+                     MESH_ECRASHED);
+    assert_int_equal(mesh_match(result.value, exit_reason), MESH_OK);
     mesh_result_release(&result);
     journal_await("+a+b+cxb+b");
     stop(&pid);
+}
+
+static void test_a_failure_after_a_stop_is_no_normal_end(void **state)
+{
+    (void)state;
+    expect_crash_after_stop("normal", ":MESH_EBUSY");
+}
+
+static void test_a_failure_keeps_the_abnormal_reason_of_a_stop(void **state)
+{
+    (void)state;
+    expect_crash_after_stop("overdrawn", ":overdrawn");
 }
 
 static void test_restart_limit(void **state)
@@ -515,6 +527,7 @@ int main(void)
         TEST(test_restarts_rest),
         TEST(test_transient_may_end),
         TEST(test_a_failure_after_a_stop_is_no_normal_end),
+        TEST(test_a_failure_keeps_the_abnormal_reason_of_a_stop),
         TEST(test_restart_limit),
         TEST(test_first_start_fails),
         TEST(test_trapping_worker_is_stopped),
