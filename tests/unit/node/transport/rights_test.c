@@ -169,7 +169,7 @@ static void only_the_called_node_answers_an_rpc(void **state)
 {
     static struct parked parked = PARKED_INIT;
     pthread_t thread;
-    mesh_pid caller;
+    mesh_pid caller = {.number = 0};
     mesh_buf value;
     int64_t answer = 0;
     (void)state;
