@@ -9,7 +9,7 @@
 #include "node/core/beam/beam.h"
 #include "node/core/node.h"
 #include "node/transport/join.h"
-#include "support/beam_counts.h"
+#include "support/net/beam_counts.h"
 #include "support/net/pair.h"
 
 #define BEAM "b@127.0.0.1"

@@ -9,7 +9,7 @@
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
-#include "support/beam_counts.h"
+#include "support/net/beam_counts.h"
 
 #define PEER "beam@host"
 

@@ -1,6 +1,6 @@
 /* Reads the sizes of a node's tables of actors on BEAM nodes. */
-#ifndef TESTS_SUPPORT_BEAM_COUNTS_H
-#define TESTS_SUPPORT_BEAM_COUNTS_H
+#ifndef TESTS_SUPPORT_NET_BEAM_COUNTS_H
+#define TESTS_SUPPORT_NET_BEAM_COUNTS_H
 
 #include "node/core/beam/beam_state.h"
 #include "node/core/membership.h"
