@@ -350,6 +350,7 @@ int task_await(struct mesh_task *task, uint32_t timeout_ms, int *value)
 int task_sleep(uint32_t ms)
 {
     struct worker *w = coroutine_enter();
+    assert(w != NULL);
     struct coroutine *c = worker_running(w);
     const bool has_stack = coroutine_reserve(w);
     if (has_stack) {
