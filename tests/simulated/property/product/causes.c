@@ -40,6 +40,7 @@ static struct causes {
     uint64_t split_until_ms;
     uint64_t watched_ns; /* the last call of causes_watch_nodes */
     struct {
+        bool lacked_lease; /* at watched_ns; after a renewal, lease_has_lapsed sees only later revocations */
         bool is_held[SHARDS];
         uint64_t epochs[SHARDS];        /* of the holds */
         uint64_t pids[PROCESSES];       /* of its last activation */
@@ -161,8 +162,10 @@ void causes_watch_nodes(void)
             is_held[shard] = local->held;
             *epoch = local->epoch;
         }
-        if (lease_has_lapsed(&node->handle->runtime.lease, causes.watched_ns, clock_now_ns()))
+        struct lease *lease = &node->handle->runtime.lease;
+        if (causes.nodes[node->number].lacked_lease || lease_has_lapsed(lease, causes.watched_ns, clock_now_ns()))
             note_lapse(node);
+        causes.nodes[node->number].lacked_lease = lease_has_expired(lease, clock_now_ns());
     }
     causes.watched_ns = clock_now_ns();
 }
