@@ -28,6 +28,7 @@
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/process/typed_state.h"
+#include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
 #include "actor/state/load_slots.h"
 #include "actor/state/merge.h"
@@ -181,13 +182,14 @@ static void durable_forget(struct coroutine *c, struct actor *a, struct message 
     step_track_call(c->step, request);
 }
 
-/* A process whose posts wait would be loaded again at once, and no longer know that they have reached no handler. */
+/* A process whose posts wait would be loaded again at once, and no longer know that they have reached no handler. But
+ * in a full shard, they may be waiting for a process that needs its place. */
 static bool durable_is_busy(struct runtime *rt, const struct actor *a, bool has_timed_out)
 {
-    (void)rt;
     struct gate *g = a->relations != NULL ? a->relations->gate : NULL;
-    return g != NULL &&
-           (gate_is_busy(g) || posts_are_in_flight(g->posts) || (has_timed_out && posts_are_waiting(g->posts)));
+    const bool may_stay =
+        has_timed_out && __atomic_load_n(&actor_shard(a)->count, __ATOMIC_RELAXED) < rt->options.max_shard;
+    return g != NULL && (gate_is_busy(g) || posts_are_in_flight(g->posts) || (may_stay && posts_are_waiting(g->posts)));
 }
 
 static bool durable_flush(struct coroutine *c, struct actor *a)

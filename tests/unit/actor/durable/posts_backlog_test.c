@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_throttle.h"
 
 enum {
@@ -158,6 +159,32 @@ static void senders_that_hang_do_not_hold_up_the_others(void **state)
     assert_int_equal(count_handled(), 100);
 }
 
+/* The only reservation belongs to a sender that is not running, and the sender that waits for it fills their shard. */
+static void a_waiting_sender_makes_room_in_a_full_shard(void **state)
+{
+    const mesh_capability_options one = {.size = sizeof one, .shards = 1};
+    const uint32_t reservations_max = posts_reservations_max;
+    (void)state;
+    scene.short_lived = true;
+    scene.idle_timeout_ms = 1000;
+    assert_int_equal(mesh_node_stop(senders), MESH_OK);
+    senders = scene_start_node("c@test", "out", 0);
+    posts_reservations_max = 1;
+    send_posts("holder", 1);
+    mesh_test_advance(3); /* its request for a reservation has arrived, but is not saved yet */
+    mesh_test_crash(senders);
+    senders = scene_start_node("d@test", "other", 0);
+    senders->runtime.options.max_shard = 0; /* so that the test decides which sender starts */
+    assert_int_equal(mesh_register_capability(senders, "out", &one), MESH_OK);
+    mesh_test_advance(5000);
+    senders->runtime.options.max_shard = 1;
+    send_posts("waiter", 1);
+    assert_int_equal(scene.runs, 0);
+    mesh_test_advance(SETTLE_MS);
+    posts_reservations_max = reservations_max;
+    assert_int_equal(scene.runs, 2);
+}
+
 /* ---- An overloaded receiver ---- */
 
 static void expect_paced_drain(void)
@@ -266,6 +293,7 @@ int main(void)
         TEST(a_post_that_was_running_at_the_kill_has_a_marker_after_its_wait),
         TEST(a_post_that_the_throttle_holds_back_is_reported_as_waiting),
         TEST(senders_that_hang_do_not_hold_up_the_others),
+        TEST(a_waiting_sender_makes_room_in_a_full_shard),
         TEST(many_senders_do_not_delay_the_callers_of_a_slow_receiver),
         SMALL_TEST(nor_do_short_lived_ones),
         TEST(nor_do_the_posts_that_a_killed_node_has_left),
