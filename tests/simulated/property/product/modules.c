@@ -98,6 +98,9 @@ static int step_roll_back(const struct script_step *s)
     run_trace("[%c] v%u rolls back", letter_of(s->process), *s->state);
     run_note(USES_ROLL_BACKS);
     history_on_roll_back(*s->state, s->op);
+    /* A handler that only reads has no version of its own, but undoes the start that shares its step. */
+    if (s->script->only_reads && !s->self->coroutine->step->gate->has_snapshot)
+        history.processes[s->process].running[nodes_find(s->node)->number] = 0;
     if (!s->script->only_reads && run_one_in(8))
         EXPECT_OK(run_one_in(2) ? mesh_forget(s->self) : mesh_stop(s->self, (mesh_term){0}));
     const int rc = mesh_roll_backf(s->self, ROLL_BACK_STATUS, "%{run: ~u}", s->op != NULL ? s->op->runs : 0);
