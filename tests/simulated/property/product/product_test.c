@@ -52,7 +52,7 @@ enum {
 };
 
 /* These have failed in the long form. The short one adds them. */
-static const uint64_t found_seeds[] = {405, 603, 1096, 1397, 1778};
+static const uint64_t found_seeds[] = {372, 405, 493, 603, 1096, 1397, 1778};
 
 static char missing[256];            /* why the last condition did not hold */
 static uint64_t quiet_ms;            /* when the last fault ended */
