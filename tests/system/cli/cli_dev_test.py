@@ -459,7 +459,7 @@ def reaches_its_node_through_another_epmd() -> None:
         reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         reservation.bind(("127.0.0.1", 0))
         os.environ["ERL_EPMD_PORT"] = str(reservation.getsockname()[1])
-        running.append(subprocess.Popen([MESH, "epmd"], cwd="/"))
+        running.append(subprocess.Popen([MESH, "epmd"], cwd="/", text=True))
         wait_until(lambda: is_listening(reservation.getsockname()))
     dev = Dev("--name=votes@127.0.0.1", "--cookie=mesh")
     del os.environ["ERL_EPMD_PORT"]
