@@ -143,8 +143,10 @@ static ON_PATH int call_admit(struct runtime *rt, struct worker *w, struct corou
         return MESH_ESTOPPING;
     if (__builtin_expect(c->step != NULL, 0) && w != NULL)
         coroutine_step_ops(c)->on_suspend(w, c, d);
-    if (!coroutine_reserve(w))
-        return limit_refuse(rt->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
+    if (!coroutine_reserve(w)) {
+        limit_reached(rt->limits, LIMIT_SUSPENDED);
+        return MESH_ESUSPENDED;
+    }
     const int rc = dispatch_make(rt, w, d, true, r);
     if (__builtin_expect(rc != MESH_OK, 0))
         return rc;
