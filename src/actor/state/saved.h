@@ -29,7 +29,8 @@ static inline struct saved_state saved_mark(uint64_t epoch)
 
 static inline bool saved_snapshots_equal(const struct saved_state *a, const struct saved_state *b)
 {
-    return a->snapshot.len == b->snapshot.len && memcmp(a->snapshot.data, b->snapshot.data, a->snapshot.len) == 0;
+    return a->snapshot.len == b->snapshot.len &&
+           (a->snapshot.data == NULL || memcmp(a->snapshot.data, b->snapshot.data, a->snapshot.len) == 0);
 }
 
 #endif
