@@ -50,7 +50,7 @@ static void check_trouble(const char *work, uint32_t attempts, const char *troub
     if (run.restores >= RESTORES_MAX)
         fail_msg("%s spins if restore runs %s", work, trouble);
     run.trouble = NULL;
-    mesh_test_advance(6 * TROUBLE_MS);
+    mesh_test_advance(UINT64_C(6) * TROUBLE_MS);
     assert_string_equal(scripted_call(node, "M", "a", "nil"), "1");
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     scripted_end();
@@ -122,7 +122,7 @@ static void a_post_gets_all_its_attempts_if_its_snapshot_fails(void **state)
     for (size_t i = 0; i < sizeof posts / sizeof *posts; i++) {
         handler_runs = 0;
         assert_string_equal(scripted_call(node, "M", "a", posts[i]), "0");
-        mesh_test_advance(3 * TROUBLE_MS);
+        mesh_test_advance(UINT64_C(3) * TROUBLE_MS);
         assert_int_equal(handler_runs, module.post_attempts);
         assert_int_equal(fake_count_due(&scripted.fake, STORE_POST, UINT64_MAX), 0);
     }

@@ -512,7 +512,7 @@ static void expect_merges_after(bool *fault, const mesh_store *store, int passiv
     mesh_test_heal();
     mesh_test_advance(SETTLE_MS);
     *fault = false;
-    mesh_test_advance(2 * SETTLE_MS);
+    mesh_test_advance(UINT64_C(2) * SETTLE_MS);
     expect_everywhere(nodes[0], "6");
 }
 
