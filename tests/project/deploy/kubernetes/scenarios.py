@@ -204,7 +204,7 @@ def kills(site: Installation) -> None:
     with running(site) as live:
         with calls(site, Harm.LOSSES):
             pod = site.ready_pod()
-            site.kubectl("delete", "pod", pod.name, "--force", "--grace-period=0")
+            site.kubectl("delete", "pod", pod.name, "--force", "--grace-period=0", "--wait=false")
             site.await_end(pod)
             eventually(lambda: require(pod.probe("/live")[0] == 0, "the deleted pod still runs"))
             site.settle()
@@ -267,7 +267,10 @@ def renamed(site: Installation) -> None:
     require(code == 1 and reason in output, f"mesh doctor exits with {code}:\n{output}")
 
     site.apply(manifests.with_name_prefix(manifests.discovering(manifest, "game-mesh"), site.prefix))
-    site.kubectl("delete", "pods", "--selector=app=mesh")
+    waiting = site.pods.now()
+    site.kubectl("delete", "pods", "--selector=app=mesh", "--wait=false")
+    for pod in waiting:  # kubectl's own wait can take a new pod of the same name for the old one
+        site.await_end(pod)
     site.settle()
     with calls(site), browsers(site):
         check_healthy(site)
