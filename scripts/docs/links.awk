@@ -5,11 +5,13 @@ FNR == 1 { code = 0 }
 /^```/ { code = !code; next }
 code || /^    / { next }
 
-# A place that says its own name, in pages that are made.
-match($0, /<a id="[^"]*"|\{ #[^ ]* \}/) {
-    place = substr($0, RSTART, RLENGTH)
-    gsub(/^<a id="|"$|^\{ #| \}$/, "", place)
-    heading[FILENAME, place] = 1
+# Explicit anchors, of which a line may have several.
+{
+    for (rest = $0; match(rest, /<a id="[^"]*"|\{ #[^ ]* \}/); rest = substr(rest, RSTART + RLENGTH)) {
+        place = substr(rest, RSTART, RLENGTH)
+        gsub(/^<a id="|"$|^\{ #| \}$/, "", place)
+        heading[FILENAME, place] = 1
+    }
 }
 
 /^#+ / {

@@ -37,8 +37,9 @@ trap 'rm -rf "$dir"' EXIT
 mkdir "$dir/docs"
 printf '# A, the `b`\n## Two\n## Two\n[a](docs/b.md#c) [b](#two-1) [c](#a-the-b) [d](https://example.com/#x) `[e](f)`\n' >"$dir/a.md"
 printf '# C\n```\n[a](none.md)\n# D\n```\n[a](../a.md#two) [b](../docs)\n' >"$dir/docs/b.md"
+printf '| <a id="e"></a><a id="f"></a>[a](#e) | [b](#f) |\n```\n<a id="g"></a>\n```\n' >>"$dir/docs/b.md"
 (cd "$dir" && awk -f "$OLDPWD/$links" a.md docs/b.md) || exit 1
-for bad in 'none.md' '#d' '../a.md#two-2' '../b.md'; do
+for bad in 'none.md' '#d' '../a.md#two-2' '../b.md' 'b.md#g'; do
     printf '[x](%s)\n' "$bad" >"$dir/docs/c.md"
     (cd "$dir" && awk -f "$OLDPWD/$links" a.md docs/b.md docs/c.md >said) && {
         echo "accepted: $bad"
