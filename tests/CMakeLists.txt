@@ -37,7 +37,7 @@ add_custom_target(slow_tests) # the programs of the slow tests, which `all` omit
 #   QUICK           `make test` runs it, in asan. It needs only the build's packages, and no deadline decides it.
 #   SLOW_IN preset… In these presets it is costly or sensitive to timing, and left to `make chaos`. Another preset or
 #                   a smaller test must check the same code. ThreadSanitizer keeps the stress tests, and a test of each
-#                   kind of thread and of each handshake in docs/internals/architecture.md.
+#                   kind of thread and of each handshake in docs/internals/threads.md.
 #   LABELS label…   Further labels.
 #
 # System, stress and chaos tests, and unit tests of connected nodes, run under workers.sh, which chooses their number of

@@ -40,7 +40,7 @@ extra:
     snapshots.md: durability.md
     start.md: install.md
     terms.md: messages.md
-    threads.md: internals/architecture.md#threads
+    threads.md: internals/threads.md#threads
     tuning.md: operate.md#tuning
     wire.md: internals/protocol.md
 hooks: [../docs/site/hooks.py]
