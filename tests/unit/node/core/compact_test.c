@@ -12,7 +12,7 @@
 
 static const struct chain_entry a_chain[] = {{1, 2}};
 
-/* As docs/internals/protocol.md says. */
+/* As node/core/wire/compact.h says. */
 static const char a_call[] = "\1\4\4\1"
                              "\0\2\0\2"
                              "\0\0\x13\x87"
