@@ -1,6 +1,6 @@
 /* The actor runtime of one node: its workers, tables and limits, and the hooks that upper layers install.
  *
- * docs/internals/architecture.md has the lock order. No user code runs while a lock of the runtime is held. */
+ * docs/internals/threads.md has the lock order. No user code runs while a lock of the runtime is held. */
 #ifndef ACTOR_RUNTIME_RUNTIME_H
 #define ACTOR_RUNTIME_RUNTIME_H
 

@@ -14,7 +14,7 @@
  *      … pin the entry, or id_table_insert a new one …
  *      id_table_unlock(stripe);
  *
- * Never hold two stripe locks; docs/internals/architecture.md has the lock order. LeakSanitizer cannot follow tagged
+ * Never hold two stripe locks; docs/internals/threads.md has the lock order. LeakSanitizer cannot follow tagged
  * pointers, so it reports entries that only the table references at exit. */
 #ifndef BASE_CONTAINERS_ID_TABLE_H
 #define BASE_CONTAINERS_ID_TABLE_H

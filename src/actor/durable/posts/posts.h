@@ -14,7 +14,7 @@
  *
  * Those rows stay for ever. So the posts of a `.short_lived` module are *reserved* instead: the receiver keeps a row
  * from before the first copy is sent until the post is handled, and handles no post without one.
- * docs/internals/architecture.md has the phases, and says why they are safe.
+ * docs/internals/durable.md has the phases, and says why they are safe.
  *
  * The process sends its posts itself between handlers, driven by MESSAGE_POSTS. If it has ended, the scheduler of due
  * work (due.h) restarts it. All functions except posts_free need ownership of the process. */
