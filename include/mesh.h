@@ -1,4 +1,43 @@
-/* Mesh: virtual actors for C and C++. This is the only header that a C program needs to include. */
+/* Mesh: virtual actors for C and C++. This is the only header that a C program needs to include.
+ *
+ *     struct counter { int total; };
+ *     static const mesh_field saved[] = {MESH_FIELD(struct counter, total), {0}};
+ *
+ *     static int count(mesh_process *self, void *state, mesh_from from, mesh_term message)
+ *     {
+ *         return mesh_replyf(from, "~i", ++((struct counter *)state)->total);
+ *     }
+ *
+ *     mesh_module counter = {.size = sizeof counter, .name = "Counter", .fields = saved, .handle_call = count};
+ *     mesh_request apples = {.capability = "shop", .module = "Counter", .id = mesh_str("apples")};
+ *     mesh_node *node;
+ *     mesh_result reply;
+ *     mesh_node_start(NULL, &node);
+ *     mesh_register_module(node, &counter);
+ *     mesh_register_capability(node, "shop", NULL);
+ *     mesh_call(node, &apples, &reply);
+ *     mesh_result_release(&reply);
+ *     mesh_node_stop(node);
+ *
+ * A function that can fail returns MESH_OK or an error; the example omits those checks. Most programs need only these:
+ *
+ *     a node            mesh_node_start, mesh_register_module, mesh_register_capability, mesh_node_stop
+ *     a cluster         mesh_cluster_join, mesh_wait_for
+ *     callers           mesh_callf, mesh_castf, mesh_result_release, mesh_strerror
+ *     handlers          mesh_match, mesh_replyf, mesh_process_node, mesh_send_later, mesh_blocking, mesh_stop
+ *     durable handlers  mesh_postf, mesh_remindf, mesh_roll_backf, mesh_forget
+ *
+ * The headers in mesh/ cover:
+ *
+ *     nodes             node, cluster, discovery, placement, store, plugin, reload
+ *     processes         module, process, call, messages, groups, supervisor
+ *     durable state     durable, cron, table, find
+ *     values            term, pattern, fields, json, bytes
+ *     outside world     clients, fetch, services, http, describe
+ *     operation         error, log, stats, health, trace, quarantine, version
+ *
+ * Include these yourself: mesh/gateway.h for the HTTP server, mesh/endpoint.h for a gateway of your own, mesh/admin.h,
+ * mesh/check.h and mesh/transfer.h for tools, and mesh_test.h for the test kit. */
 #ifndef MESH_H
 #define MESH_H
 
