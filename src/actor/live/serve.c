@@ -129,7 +129,7 @@ static void serve_on_tick(struct coroutine *c, struct actor *a)
 
 /* ---- Calls that run the handler ---- */
 
-/* The effects of `init` do not confirm a process. Otherwise its timer or reminder would let anybody create a state. */
+/* The effects of `init` do not confirm a process. Otherwise its timer or reminder would let any user create a state. */
 static void serve_watch(struct coroutine *c, struct actor *a, struct message *m)
 {
     if (audience_of(a)->watched++ == 0 && c->step != NULL) {

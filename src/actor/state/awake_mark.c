@@ -54,7 +54,7 @@ bool awake_mark_stays(const struct coroutine *c, struct actor *a)
 
 /* ---- Processes that are not durable ---- */
 
-/* What the start of an activation did with the mark. */
+/* The effect of an activation's start on the mark. */
 enum awake_mark_start {
     AWAKE_MARK_CREATED,
     AWAKE_MARK_INHERITED, /* an earlier activation has left it, or the store has failed */
