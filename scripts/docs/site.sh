@@ -15,6 +15,7 @@ pages() {
     cp -r docs "$1/docs"
     rm -r "$1/docs/site" "$1/docs/man"
     cp -r deploy examples "$1"
+    cp examples/chat/page/chat.css "$1/examples/agent/page" # whose page shares it
     # "c file" is a note for the tests (CONTRIBUTING.md, "Code in the documents").
     sed -i -E 's/^(```c(pp)?) file$/\1/; s/^```text$/```{.text .terminal}/' "$1"/*.md "$1"/docs/*.md \
         "$1"/docs/*/*.md
