@@ -17,7 +17,7 @@
 #include "base/util/log/log.h"
 #include "base/util/threads/threads.h"
 #include "store/engine.h"
-#include "store/lanes.h"
+#include "store/subqueues.h"
 
 /* A query in progress. It lives on the stack of the thread that runs it. */
 struct store_query {
@@ -82,7 +82,7 @@ struct store {
     uint64_t logged_ns;  /* when a commit failure was last logged; store thread only */
     uint64_t allowed_ns; /* a large save may keep the engine busy until then, or 0; store thread only */
 
-    pthread_mutex_t lock; /* guards the fields below; a leaf lock, except for lanes and in store_check */
+    pthread_mutex_t lock; /* guards the fields below; a leaf lock, except for subqueues and in store_check */
     pthread_cond_t work;  /* signaled on the first queued save, a new give_up_ns, or closing */
     pthread_cond_t idle;  /* signaled when health.waiting, `logging` or reads.completing reaches 0; on `closed` */
     struct store_save *first, **last;
@@ -118,14 +118,14 @@ struct store {
     unsigned users;   /* attached nodes */
     struct logger *logger;
     unsigned logging;           /* threads that are writing to the logger */
-    struct store_health health; /* `waiting` lacks the saves in lanes, but is 0 only if no save waits */
-    uint64_t open_lanes;        /* a bit for each */
+    struct store_health health; /* `waiting` lacks the saves in subqueues, but is 0 only if no save waits */
+    uint64_t open_mask;         /* a bit for each open subqueue */
 
     /* See store_session. Its increment releases the two counters, and store_session acquires them. */
     _Atomic uint64_t session, setbacks, replacements;
 
     struct store_reads reads;
-    struct store_lane lanes[STORE_LANES];
+    struct store_subqueue subqueues[STORE_SUBQUEUES];
 };
 
 /* ---- store.c ---- */
@@ -133,8 +133,8 @@ struct store {
 /* The store thread. It closes the engine when it ends. */
 void store_run(void *arg);
 
-/* Moves the saves of all lanes to the queue, and returns the exact health.waiting. The lock must be held. */
-uint64_t store_close_lanes(struct store *store);
+/* Moves the saves of all subqueues to the queue, and returns the exact health.waiting. The lock must be held. */
+uint64_t store_close_subqueues(struct store *store);
 
 /* Fails the watched saves that are queued, and notifies the others. */
 void store_expire_watches(struct store *store);

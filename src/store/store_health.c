@@ -41,7 +41,7 @@ void store_log_end(struct store *store)
 void store_attach(struct store *store, struct logger *logger)
 {
     pthread_mutex_lock(&store->lock);
-    (void)store_close_lanes(store); /* the saves of several nodes keep their order */
+    (void)store_close_subqueues(store); /* the saves of several nodes keep their order */
     store->users++;
     atomic_store_explicit(&store->has_several_users, store->users > 1, memory_order_relaxed);
     store->logger = logger;
@@ -138,7 +138,7 @@ bool store_is_stalled(struct store *store)
 void store_inspect(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    const uint64_t now_ns = clock_now_ns(), waiting = store_close_lanes(store);
+    const uint64_t now_ns = clock_now_ns(), waiting = store_close_subqueues(store);
     const uint64_t unsaved_ms = store_oldest_unsaved_ms(store, now_ns), load_ms = store_oldest_load_ms(store, now_ns);
     const bool saves = store_note_stall(&store->save_stall, store_standstill_ms(store, now_ns), now_ns);
     const bool loads = store_note_stall(&store->load_stall, load_ms, now_ns);
@@ -177,7 +177,7 @@ void store_read_health(struct store *store, struct store_health *health)
 {
     pthread_mutex_lock(&store->lock);
     const uint64_t now_ns = clock_now_ns(), standstill_ms = store_standstill_ms(store, now_ns);
-    (void)store_close_lanes(store);
+    (void)store_close_subqueues(store);
     *health = store->health;
     health->oldest_unsaved_ms = store_oldest_unsaved_ms(store, now_ns);
     health->oldest_load_ms = store_oldest_load_ms(store, now_ns);
@@ -235,7 +235,7 @@ void store_record_failure(struct store *store, const store_reason *why)
     store->health.failures++;
     store->failure_cause = why->cause;
     reason_fail(&store->health.why, "%s", why->text);
-    const uint64_t now = clock_now_ns(), waiting = store_close_lanes(store);
+    const uint64_t now = clock_now_ns(), waiting = store_close_subqueues(store);
     const uint64_t unsaved_ms = store_oldest_unsaved_ms(store, now);
     pthread_mutex_unlock(&store->lock);
 

@@ -16,7 +16,7 @@
 #include "actor/state/state.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
-#include "store/lanes.h"
+#include "store/subqueues.h"
 
 uint64_t gate_hash(const struct gate *g, mesh_bytes state)
 {
@@ -93,7 +93,7 @@ static void gate_submit(struct gate *g, const struct worker *w)
         save->rows = rows_list(g->rows, save->row_count > 0 ? &s->row : NULL, &save->row_count);
     if (s->has_tables && !forgets) /* without a generation, the deletion of the state empties the tables */
         s->table_rows = overlay_add_to_save(g->overlay, save);
-    store_put_in_lane(g->runtime->durable->store, w->index, save);
+    store_put_in_subqueue(g->runtime->durable->store, w->index, save);
 }
 
 /* Reports a change that the store has given up. */

@@ -1,6 +1,6 @@
 /* Saving the snapshots of other nodes in the background: see arrivals.h.
  *
- * The id chooses a lane, whose task saves its snapshots in order, since a process may have only one save in flight. */
+ * The id chooses a strand, whose task saves its snapshots in order, since a process has at most one save in flight. */
 #include "actor/state/arrivals.h"
 
 #include <assert.h>
@@ -17,10 +17,10 @@
 #include "base/util/container_of.h"
 #include "base/util/siphash.h"
 
-enum { ARRIVALS_LANES = 512 }; /* but at most a quarter of the handlers that may be suspended */
+enum { ARRIVALS_STRANDS = 512 }; /* but at most a quarter of the handlers that may be suspended */
 
 /* It has a task exactly while it is not empty. */
-struct arrivals_lane {
+struct arrivals_strand {
     struct runtime *runtime;
     struct arrival *first, *last;
 };
@@ -48,39 +48,39 @@ void arrivals_init(struct arrivals *s)
 void arrivals_fini(struct arrivals *s)
 {
     assert(list_is_empty(&s->pending) && list_is_empty(&s->capabilities));
-    free(s->lanes);
+    free(s->strands);
     pthread_mutex_destroy(&s->lock);
 }
 
 /* ---- Bookkeeping; the lock is held ---- */
 
-static struct arrivals_lane *arrivals_lane_of(struct runtime *rt, const mesh_store_key *key)
+static struct arrivals_strand *arrivals_strand_of(struct runtime *rt, const mesh_store_key *key)
 {
     struct arrivals *s = &rt->state->arrivals;
-    if (s->lanes == NULL) {
+    if (s->strands == NULL) {
         const uint32_t allowed = rt->options.max_suspended / 4 + 1;
-        s->lane_count = allowed < ARRIVALS_LANES ? allowed : ARRIVALS_LANES;
-        s->lanes = must_calloc(s->lane_count, sizeof *s->lanes);
-        for (uint32_t i = 0; i < s->lane_count; i++)
-            s->lanes[i].runtime = rt;
+        s->strand_count = allowed < ARRIVALS_STRANDS ? allowed : ARRIVALS_STRANDS;
+        s->strands = must_calloc(s->strand_count, sizeof *s->strands);
+        for (uint32_t i = 0; i < s->strand_count; i++)
+            s->strands[i].runtime = rt;
     }
-    assert(s->lane_count > 0);
-    return &s->lanes[siphash13(rt->key, key->id.data, key->id.len) % s->lane_count];
+    assert(s->strand_count > 0);
+    return &s->strands[siphash13(rt->key, key->id.data, key->id.len) % s->strand_count];
 }
 
-static void arrivals_enter_lane(struct arrivals_lane *lane, struct arrival *a)
+static void arrivals_enter_strand(struct arrivals_strand *strand, struct arrival *a)
 {
     a->next = NULL;
-    assert(lane->first == NULL || lane->last->next == NULL);
-    *(lane->first != NULL ? &lane->last->next : &lane->first) = a;
-    lane->last = a;
+    assert(strand->first == NULL || strand->last->next == NULL);
+    *(strand->first != NULL ? &strand->last->next : &strand->first) = a;
+    strand->last = a;
 }
 
 /* Returns the latest arrival of a process, or NULL. */
 static struct arrival *arrivals_find(struct runtime *rt, const mesh_store_key *key)
 {
     struct arrival *latest = NULL;
-    for (struct arrival *a = arrivals_lane_of(rt, key)->first; a != NULL; a = a->next)
+    for (struct arrival *a = arrivals_strand_of(rt, key)->first; a != NULL; a = a->next)
         if (bytes_equal(a->key.id, key->id) && strcmp(a->key.module, key->module) == 0 &&
             strcmp(a->key.capability, key->capability) == 0)
             latest = a;
@@ -141,31 +141,31 @@ static void arrivals_pass(struct list *barriers)
     }
 }
 
-/* Saves the lane's first arrival, and returns the next. */
-static struct arrival *arrivals_complete(struct arrivals_lane *lane, struct arrival *a)
+/* Saves the strand's first arrival, and returns the next. */
+static struct arrival *arrivals_complete(struct arrivals_strand *strand, struct arrival *a)
 {
-    struct arrivals *s = &lane->runtime->state->arrivals;
+    struct arrivals *s = &strand->runtime->state->arrivals;
     a->save(a);
     struct list passed;
     list_init(&passed);
     pthread_mutex_lock(&s->lock);
-    assert(lane->first == a && (a->next != NULL || lane->last == a));
-    struct arrival *next = lane->first = a->next;
+    assert(strand->first == a && (a->next != NULL || strand->last == a));
+    struct arrival *next = strand->first = a->next;
     arrivals_remove(s, a, &passed);
     pthread_mutex_unlock(&s->lock);
     if (a->starting != NULL)
-        worker_queue(lane->runtime, NULL, (struct work){.actor = a->starting});
+        worker_queue(strand->runtime, NULL, (struct work){.actor = a->starting});
     a->done(a);
     arrivals_pass(&passed);
     return next;
 }
 
-static int arrivals_run_lane(mesh_node *node, void *arg)
+static int arrivals_run_strand(mesh_node *node, void *arg)
 {
-    struct arrivals_lane *lane = arg;
+    struct arrivals_strand *strand = arg;
     (void)node;
-    for (struct arrival *a = lane->first; a != NULL;) /* only this task changes `first` of a lane that is not empty */
-        a = arrivals_complete(lane, a);
+    for (struct arrival *a = strand->first; a != NULL;) /* only this task changes `first` of a non-empty strand */
+        a = arrivals_complete(strand, a);
     return MESH_OK;
 }
 
@@ -177,13 +177,13 @@ void arrivals_save(struct runtime *rt, struct arrival *arrival)
         return;
     }
     pthread_mutex_lock(&s->lock);
-    struct arrivals_lane *lane = arrivals_lane_of(rt, &arrival->key);
-    const bool starts = lane->first == NULL;
+    struct arrivals_strand *strand = arrivals_strand_of(rt, &arrival->key);
+    const bool starts = strand->first == NULL;
     arrivals_add(s, arrival);
-    arrivals_enter_lane(lane, arrival);
+    arrivals_enter_strand(strand, arrival);
     pthread_mutex_unlock(&s->lock);
     if (starts)
-        task_start(rt, arrivals_run_lane, lane);
+        task_start(rt, arrivals_run_strand, strand);
 }
 
 /* ---- Waiting ---- */

@@ -32,14 +32,14 @@ struct arrival {
     struct list barriers;                   /* that wait for no later arrival */
     struct arrivals_capability *capability; /* counts it */
     struct actor *starting;                 /* its process, which it owns and schedules when it is done; or NULL */
-    struct arrival *next;                   /* in its lane */
+    struct arrival *next;                   /* in its strand */
 };
 
 struct arrivals {
-    _Atomic uint64_t count;      /* written under the lock; its release publishes the saves to a reader of 0 */
-    pthread_mutex_t lock;        /* a leaf; guards the fields below and the private ones of each arrival */
-    struct arrivals_lane *lanes; /* created by the first arrival */
-    uint32_t lane_count;
+    _Atomic uint64_t count;          /* written under the lock; its release publishes the saves to a reader of 0 */
+    pthread_mutex_t lock;            /* a leaf; guards the fields below and the private ones of each arrival */
+    struct arrivals_strand *strands; /* created by the first arrival */
+    uint32_t strand_count;
     struct list pending; /* oldest first */
     struct list capabilities;
 };

@@ -34,18 +34,18 @@
 enum { WEB_IDLE_MAX = 256, WEB_IDLE_MS = 30000, WEB_BATCH = 64, WEB_REFUSALS_MAX = 3, WEB_SLACK_MS = 100 };
 
 /* A multi handle, with its DNS cache. */
-struct web_lane {
+struct web_multi {
     struct web_engine *engine;
-    void *multi;
+    void *handle;
     uint64_t due_ns;
 };
 
 /* libcurl may wait for a socket after its transfer has ended: from 8.9 on, it closes TLS gracefully. */
 struct web_socket {
-    struct web_lane *lane; /* NULL unless libcurl waits for it */
-    struct web_job *job;   /* whose silence its events end, or whose idle connection it is; or NULL */
-    struct list link;      /* in the job */
-    uint32_t events;       /* for which it is in the epoll set; or 0 */
+    struct web_multi *multi; /* NULL unless libcurl waits for it */
+    struct web_job *job;     /* whose silence its events end, or whose idle connection it is; or NULL */
+    struct list link;        /* in the job */
+    uint32_t events;         /* for which it is in the epoll set; or 0 */
     int fd;
     uint32_t wanted; /* the events that libcurl last asked for */
 };
@@ -60,7 +60,7 @@ struct web_engine {
     pthread_mutex_t lock; /* a leaf, for these fields and the `job` of each transfer */
     struct list queue;    /* jobs to begin, resume or cancel */
 
-    struct web_lane lanes[2];         /* by is_untrusted */
+    struct web_multi multis[2];       /* by is_untrusted */
     struct list all, resolving, idle; /* idle: the oldest first */
     size_t idle_count, socket_count;
     struct web_socket **sockets; /* by descriptor; NULL before its first use */
@@ -109,11 +109,11 @@ void web_engine_resume(void *engine, struct web_transfer *t)
 
 /* ---- Callbacks of libcurl ---- */
 
-static int web_engine_on_timer(void *multi, long timeout_ms, void *context)
+static int web_engine_on_timer(void *handle, long timeout_ms, void *context)
 {
-    struct web_lane *lane = context;
-    (void)multi;
-    lane->due_ns = timeout_ms < 0 ? UINT64_MAX : lane->engine->now_ns + (uint64_t)timeout_ms * NS_PER_MS;
+    struct web_multi *multi = context;
+    (void)handle;
+    multi->due_ns = timeout_ms < 0 ? UINT64_MAX : multi->engine->now_ns + (uint64_t)timeout_ms * NS_PER_MS;
     return 0;
 }
 
@@ -158,18 +158,18 @@ static int web_engine_on_close(void *engine, int fd)
 /* A connection that has had a response stays in the epoll set, since it is also watched while it is idle. */
 static int web_engine_on_socket(void *easy, int fd, int wanted, void *context, void *unused)
 {
-    struct web_lane *lane = context;
+    struct web_multi *multi = context;
     struct web_job *job = NULL; /* libcurl's internal handles have none */
     (void)unused;
     (void)libcurl.easy_getinfo(easy, CURLINFO_PRIVATE, &job);
-    struct web_socket *s = web_engine_socket(lane->engine, fd);
+    struct web_socket *s = web_engine_socket(multi->engine, fd);
     s->wanted = (wanted & CURL_POLL_IN ? EPOLLIN : 0U) | (wanted & CURL_POLL_OUT ? EPOLLOUT : 0U);
     if (wanted != CURL_POLL_REMOVE || job == NULL || !job->has_head)
-        web_engine_watch(lane->engine, fd, s->wanted);
-    s->lane = wanted != CURL_POLL_REMOVE ? lane : NULL;
+        web_engine_watch(multi->engine, fd, s->wanted);
+    s->multi = wanted != CURL_POLL_REMOVE ? multi : NULL;
     web_socket_assign(s, wanted != CURL_POLL_REMOVE ? job : NULL);
     if (wanted == CURL_POLL_REMOVE && job != NULL && job->transfer != NULL && !job->has_head)
-        wheel_add(&lane->engine->wheel, &job->timer, lane->engine->now_ns); /* for web_engine_try_next_address */
+        wheel_add(&multi->engine->wheel, &job->timer, multi->engine->now_ns); /* for web_engine_try_next_address */
     return 0;
 }
 
@@ -249,14 +249,14 @@ static void web_engine_watch_unanswered(struct web_job *job, bool watches)
 static void web_engine_detach(struct web_job *job, bool keeps_handle)
 {
     web_engine_watch_unanswered(job, false);
-    if (job->lane != NULL)
-        (void)libcurl.multi_remove_handle(job->lane->multi, job->easy);
+    if (job->multi != NULL)
+        (void)libcurl.multi_remove_handle(job->multi->handle, job->easy);
     web_engine_watch_unanswered(job, true);
     while (!list_is_empty(&job->sockets))
         web_socket_assign(container_of(job->sockets.next, struct web_socket, link), NULL);
     libcurl.slist_free_all(job->headers); /* the handle's next request replaces its pointer */
     job->headers = NULL;
-    job->lane = NULL;
+    job->multi = NULL;
     if (keeps_handle)
         return;
     libcurl.easy_cleanup(job->easy);
@@ -327,25 +327,25 @@ static void web_engine_end(struct web_engine *e, struct web_job *job, int code)
 }
 
 /* Lets libcurl serve a socket or its timers, and ends the transfers that it has finished. */
-static void web_engine_drive(struct web_lane *lane, int fd, int events)
+static void web_engine_drive(struct web_multi *multi, int fd, int events)
 {
     int count;
     if (fd == CURL_SOCKET_TIMEOUT)
-        lane->due_ns = UINT64_MAX;
-    (void)libcurl.multi_socket_action(lane->multi, fd, events, &count);
-    for (const struct web_curl_message *m; (m = libcurl.multi_info_read(lane->multi, &count)) != NULL;) {
+        multi->due_ns = UINT64_MAX;
+    (void)libcurl.multi_socket_action(multi->handle, fd, events, &count);
+    for (const struct web_curl_message *m; (m = libcurl.multi_info_read(multi->handle, &count)) != NULL;) {
         struct web_job *job;
         (void)libcurl.easy_getinfo(m->easy, CURLINFO_PRIVATE, &job);
         web_engine_end_lookup(job, job->is_resolving ? libcurl.easy_strerror(m->result) : NULL);
         if (job->transfer == NULL) {
-            web_engine_discard(lane->engine, job);
+            web_engine_discard(multi->engine, job);
         } else if (job->is_refused && job->head_bytes == 0 && job->refusals++ < WEB_REFUSALS_MAX) {
             web_engine_detach(job, false); /* it begins again, on a new connection */
             job->is_refused = job->has_socket = false;
             job->end = (struct web_end){.detail = ""};
-            web_engine_resume(lane->engine, job->transfer);
+            web_engine_resume(multi->engine, job->transfer);
         } else {
-            web_engine_end(lane->engine, job, m->result);
+            web_engine_end(multi->engine, job, m->result);
         }
     }
 }
@@ -393,7 +393,7 @@ static void web_engine_begin(struct web_engine *e, struct web_job *job)
         list_append(&other->waiters, &job->link);
         return;
     }
-    job->lane = &e->lanes[job->transfer->request.route.is_untrusted];
+    job->multi = &e->multis[job->transfer->request.route.is_untrusted];
     /* libcurl gives an address half of the remaining time to connect. The slack lets the job's timer expire first. */
     const uint64_t left_ms = (max_u64(web_engine_deadline_ns(job), e->now_ns) - e->now_ns) / NS_PER_MS + WEB_SLACK_MS;
     if (!web_job_prepare(job, e->agent) ||
@@ -402,10 +402,10 @@ static void web_engine_begin(struct web_engine *e, struct web_job *job)
         libcurl.easy_setopt(job->easy, CURLOPT_CLOSESOCKETFUNCTION, web_engine_on_close) != 0 ||
         libcurl.easy_setopt(job->easy, CURLOPT_CLOSESOCKETDATA, e) != 0 ||
         libcurl.easy_setopt(job->easy, CURLOPT_RESOLVER_START_FUNCTION, web_engine_on_lookup) != 0 ||
-        libcurl.multi_add_handle(job->lane->multi, job->easy) != 0)
+        libcurl.multi_add_handle(job->multi->handle, job->easy) != 0)
         web_engine_end(e, job, CURLE_FAILED_INIT);
     else /* at once: an idle connection was open just now, and the next job with this key has to find a lookup */
-        web_engine_drive(job->lane, CURL_SOCKET_TIMEOUT, 0);
+        web_engine_drive(job->multi, CURL_SOCKET_TIMEOUT, 0);
 }
 
 /* Serves a job from the queue. */
@@ -425,14 +425,14 @@ static void web_engine_serve(struct web_engine *e, struct web_job *job)
     if (code != 0 || job->end.error != WEB_OK || atomic_load_explicit(&job->is_cancelled, memory_order_relaxed) ||
         (resumes && (code = libcurl.easy_pause(job->easy, 0)) != 0))
         web_engine_end(e, job, code);
-    else if (job->lane == NULL && job->link.next == NULL)
+    else if (job->multi == NULL && job->link.next == NULL)
         web_engine_begin(e, job);
 }
 
 /* After an address has failed, libcurl 7.88 waits without a socket or a timer. The end of a pause makes it continue. */
 static void web_engine_try_next_address(struct web_job *job)
 {
-    if (job->lane != NULL && list_is_empty(&job->sockets) && !web_job_has_sent(job) &&
+    if (job->multi != NULL && list_is_empty(&job->sockets) && !web_job_has_sent(job) &&
         libcurl.easy_pause(job->easy, CURLPAUSE_SEND) == 0)
         (void)libcurl.easy_pause(job->easy, 0);
 }
@@ -471,8 +471,8 @@ static void web_engine_on_event(struct web_engine *e, int fd, uint32_t events)
     const int ready = (events & ~(uint32_t)EPOLLOUT ? CURL_POLL_IN : 0) | (events & EPOLLOUT ? CURL_POLL_OUT : 0);
     if (s->job != NULL)
         s->job->active_ns = e->now_ns;
-    if (s->lane != NULL)
-        web_engine_drive(s->lane, fd, ready);
+    if (s->multi != NULL)
+        web_engine_drive(s->multi, fd, ready);
     else if (s->job != NULL)
         (void)web_engine_discard_if_closed(e, s->job);
     else
@@ -483,13 +483,13 @@ static void web_engine_poll(struct web_engine *e)
 {
     struct epoll_event events[WEB_BATCH];
     for (int i = 0; i < 2; i++)
-        if (e->lanes[i].due_ns <= e->now_ns)
-            web_engine_drive(&e->lanes[i], CURL_SOCKET_TIMEOUT, 0);
+        if (e->multis[i].due_ns <= e->now_ns)
+            web_engine_drive(&e->multis[i], CURL_SOCKET_TIMEOUT, 0);
     pthread_mutex_lock(&e->lock);
     const bool sleeps = list_is_empty(&e->queue);
     atomic_store(&e->is_asleep, sleeps);
     pthread_mutex_unlock(&e->lock);
-    const uint64_t due_ns = min_u64(wheel_next_ns(&e->wheel), min_u64(e->lanes[0].due_ns, e->lanes[1].due_ns));
+    const uint64_t due_ns = min_u64(wheel_next_ns(&e->wheel), min_u64(e->multis[0].due_ns, e->multis[1].due_ns));
     const uint64_t wait_ms = !sleeps || due_ns <= e->now_ns ? 0 : (due_ns - e->now_ns - 1) / NS_PER_MS + 1;
     const int count = epoll_wait(e->epoll, events, WEB_BATCH, (int)min_u64(wait_ms, INT32_MAX));
     e->now_ns = os_now_ns();
@@ -523,7 +523,7 @@ static void *web_engine_run(void *engine)
 static void web_engine_free(struct web_engine *e)
 {
     for (int i = 0; i < 2; i++)
-        (void)libcurl.multi_cleanup(e->lanes[i].multi);
+        (void)libcurl.multi_cleanup(e->multis[i].handle);
     close(e->epoll);
     close(e->wakeup);
     pthread_mutex_destroy(&e->lock);
@@ -534,17 +534,17 @@ static void web_engine_free(struct web_engine *e)
     free(e);
 }
 
-static bool web_engine_init_lane(struct web_engine *e, struct web_lane *lane)
+static bool web_engine_init_multi(struct web_engine *e, struct web_multi *multi)
 {
-    *lane = (struct web_lane){.engine = e, .multi = libcurl.multi_init(), .due_ns = UINT64_MAX};
+    *multi = (struct web_multi){.engine = e, .handle = libcurl.multi_init(), .due_ns = UINT64_MAX};
     /* From libcurl 8.20 on, lookups share 20 threads, which silent names would fill, and the cleanup joins them. */
-    (void)libcurl.multi_setopt(lane->multi, CURLMOPT_RESOLVE_THREADS_MAX, (long)INT32_MAX);
-    (void)libcurl.multi_setopt(lane->multi, CURLMOPT_QUICK_EXIT, 1L);
-    return lane->multi != NULL &&
-           libcurl.multi_setopt(lane->multi, CURLMOPT_SOCKETFUNCTION, web_engine_on_socket) == 0 &&
-           libcurl.multi_setopt(lane->multi, CURLMOPT_SOCKETDATA, lane) == 0 &&
-           libcurl.multi_setopt(lane->multi, CURLMOPT_TIMERFUNCTION, web_engine_on_timer) == 0 &&
-           libcurl.multi_setopt(lane->multi, CURLMOPT_TIMERDATA, lane) == 0;
+    (void)libcurl.multi_setopt(multi->handle, CURLMOPT_RESOLVE_THREADS_MAX, (long)INT32_MAX);
+    (void)libcurl.multi_setopt(multi->handle, CURLMOPT_QUICK_EXIT, 1L);
+    return multi->handle != NULL &&
+           libcurl.multi_setopt(multi->handle, CURLMOPT_SOCKETFUNCTION, web_engine_on_socket) == 0 &&
+           libcurl.multi_setopt(multi->handle, CURLMOPT_SOCKETDATA, multi) == 0 &&
+           libcurl.multi_setopt(multi->handle, CURLMOPT_TIMERFUNCTION, web_engine_on_timer) == 0 &&
+           libcurl.multi_setopt(multi->handle, CURLMOPT_TIMERDATA, multi) == 0;
 }
 
 int web_engine_create(const char *agent, struct web_engine **engine, mesh_reason *why)
@@ -563,8 +563,8 @@ int web_engine_create(const char *agent, struct web_engine **engine, mesh_reason
     list_init(&e->idle);
     wheel_init(&e->wheel, WHEEL_FINE, e->now_ns);
     struct epoll_event wakeup = {.events = EPOLLIN | EPOLLET, .data.fd = e->wakeup}; /* so it needs no read */
-    if (epoll_ctl(e->epoll, EPOLL_CTL_ADD, e->wakeup, &wakeup) != 0 || !web_engine_init_lane(e, &e->lanes[0]) ||
-        !web_engine_init_lane(e, &e->lanes[1]) || !threads_start(&e->thread, NULL, web_engine_run, e)) {
+    if (epoll_ctl(e->epoll, EPOLL_CTL_ADD, e->wakeup, &wakeup) != 0 || !web_engine_init_multi(e, &e->multis[0]) ||
+        !web_engine_init_multi(e, &e->multis[1]) || !threads_start(&e->thread, NULL, web_engine_run, e)) {
         web_engine_free(e);
         return reason_set(why, MESH_ESYSTEM, "no file descriptor or thread is available for fetches");
     }

@@ -255,7 +255,7 @@ bool web_job_prepare(struct web_job *job, const char *agent)
 bool web_job_has_sent(const struct web_job *job)
 {
     long bytes = 0;
-    return job->lane != NULL && (libcurl.easy_getinfo(job->easy, CURLINFO_REQUEST_SIZE, &bytes) != 0 || bytes > 0);
+    return job->multi != NULL && (libcurl.easy_getinfo(job->easy, CURLINFO_REQUEST_SIZE, &bytes) != 0 || bytes > 0);
 }
 
 static char web_job_proxy_details[600][40]; /* by status, because a detail outlives its job; immutable once written */

@@ -19,7 +19,7 @@ struct web_job {
     uint64_t deadline_ns, active_ns;
     mesh_buf key; /* the origin and the route; jobs with equal keys may use the same connection */
     void *easy, *share;
-    struct web_lane *lane; /* from the start of libcurl's transfer to its end */
+    struct web_multi *multi; /* from the start of libcurl's transfer to its end */
     bool is_resolving, is_paused, has_head, has_socket, has_refused_address, lacks_descriptors;
     bool offers_http2, is_refused; /* is_refused: by an HTTP/2 server, which has not processed the request */
     uint32_t refusals, served;     /* served: earlier transfers on the connection */

@@ -3,7 +3,7 @@ target_sources(mesh_http PRIVATE
     channel.c
     frame.c
     handshake.c
-    lane.c
+    hub.c
     message.c
     private_route.c
     room.c

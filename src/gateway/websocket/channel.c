@@ -1,5 +1,5 @@
 /* The channels of a socket: joins, pushes and leaves, and the messages that answer or end them. Runs on the thread of
- * the socket's lane, except for the completion of a push.
+ * the socket's hub, except for the completion of a push.
  *
  * A client joins again after phx_error, and never after phx_close. Any send may close the socket, which detaches all
  * its channels. */
@@ -11,7 +11,7 @@
 #include "base/util/bytes.h"
 #include "gateway/websocket/state.h"
 
-enum { WS_CHANNEL_ABANDONED_MAX = 16 /* for a lane between two sweeps */ };
+enum { WS_CHANNEL_ABANDONED_MAX = 16 /* for a hub between two sweeps */ };
 
 struct ws_push {
     struct loop_task task;
@@ -26,7 +26,7 @@ static void ws_channel_release(struct ws_channel *c)
 {
     if (--c->refs > 0)
         return;
-    ws_window_release(c->lane, c->window);
+    ws_window_release(c->hub, c->window);
     ws_socket_release(c->socket);
     free(c);
 }
@@ -44,8 +44,8 @@ void ws_channel_detach(struct ws_channel *c)
     c->socket->topics--;
     if (c->is_member)
         ws_room_remove(c);
-    if (c->is_pending && ws_server_subjects(c->lane->server) != WS_SUBJECTS_NONE &&
-        c->lane->abandoned++ >= WS_CHANNEL_ABANDONED_MAX)
+    if (c->is_pending && ws_server_subjects(c->hub->server) != WS_SUBJECTS_NONE &&
+        c->hub->abandoned++ >= WS_CHANNEL_ABANDONED_MAX)
         c->leaving = c->join;
     else
         mesh_endpoint_leave(c->join);
@@ -68,11 +68,11 @@ static struct ws_reply_to ws_channel_reply_to(const struct ws_channel *c, const 
 
 static void ws_channel_reply(struct ws_reply_to to, bool ok, mesh_term response)
 {
-    struct ws_lane *lane = to.socket->lane;
+    struct ws_hub *hub = to.socket->hub;
     enum ws_opcode opcode;
     const int rc =
-        ws_message_write_reply(to.socket->version, to.join_ref, to.ref, to.topic, ok, response, &lane->output, &opcode);
-    ws_socket_give(to.socket, ws_lane_take_output(lane, rc, opcode));
+        ws_message_write_reply(to.socket->version, to.join_ref, to.ref, to.topic, ok, response, &hub->output, &opcode);
+    ws_socket_give(to.socket, ws_hub_take_output(hub, rc, opcode));
 }
 
 static void ws_channel_refuse(struct ws_reply_to to, const char *reason, const char *message)
@@ -106,8 +106,8 @@ static void ws_channel_put_event(struct ws_channel *c, const struct ws_ref *ref,
 {
     enum ws_opcode opcode;
     const int rc = ws_message_write_event(c->socket->version, &c->join_ref, ref, ws_channel_topic(c), name, payload,
-                                          &c->lane->output, &opcode);
-    ws_socket_give(c->socket, ws_lane_take_output(c->lane, rc, opcode));
+                                          &c->hub->output, &opcode);
+    ws_socket_give(c->socket, ws_hub_take_output(c->hub, rc, opcode));
 }
 
 /* Ends a join with phx_close or phx_error. */
@@ -123,7 +123,7 @@ void ws_channel_lose(struct ws_channel *c, const char *reason)
 {
     if (c->join == NULL)
         return;
-    ws_lane_count(c->lane, WS_LOST, 1);
+    ws_hub_count(c->hub, WS_LOST, 1);
     ws_channel_end(c, "phx_error", reason);
 }
 
@@ -138,7 +138,7 @@ void ws_channel_send(struct ws_channel *c, mesh_bytes name, mesh_term payload)
 static void ws_channel_end_pending(struct ws_channel *c)
 {
     c->is_pending = false;
-    if (!c->lane->is_closed)
+    if (!c->hub->is_closed)
         mesh_endpoint_leave(c->leaving);
     c->leaving = NULL;
 }
@@ -178,12 +178,12 @@ static int ws_channel_open(struct ws_socket *s, const struct ws_message *m, cons
         .capability = topic->capability, .module = topic->module, .id = topic->id, .payload = m->payload};
     struct ws_window *window = ws_window_of_room(s, topic);
     if (!ws_window_admit(s, window)) {
-        ws_window_release(s->lane, window);
+        ws_window_release(s->hub, window);
         return MESH_OK;
     }
     struct ws_channel *c = must_malloc(sizeof *c + m->topic.len);
     *c = (struct ws_channel){.socket = s,
-                             .lane = s->lane,
+                             .hub = s->hub,
                              .next = s->channels,
                              .refs = 1,
                              .is_pending = true,
@@ -194,7 +194,7 @@ static int ws_channel_open(struct ws_socket *s, const struct ws_message *m, cons
     memcpy(c->topic, m->topic.data, m->topic.len);
     const int rc = mesh_endpoint_join(s->server->endpoint, &request, &s->identity->who, c, &c->join);
     if (rc != MESH_OK) {
-        ws_window_release(s->lane, window);
+        ws_window_release(s->hub, window);
         free(c);
         return rc;
     }
@@ -249,21 +249,21 @@ static void ws_push_finish(struct loop_task *task)
 static void ws_push_done(void *context, int error, const mesh_result *result)
 {
     struct ws_push *push = context;
-    struct ws_lane *lane = push->channel->lane;
+    struct ws_hub *hub = push->channel->hub;
     const mesh_outcome outcome = mesh_outcome_of(error, result);
     push->outcome = (mesh_outcome){.error = outcome.error, .refused = outcome.refused};
     mesh_buf_init(&push->value);
     if (mesh_buf_append(&push->value, outcome.value.data, outcome.value.len) != MESH_OK)
         push->outcome.error = MESH_ENOREPLY;
     push->outcome.value = mesh_buf_term(&push->value);
-    loop_post(lane->loop, &push->task);
-    atomic_fetch_sub_explicit(&lane->calls, 1, memory_order_release);
+    loop_post(hub->loop, &push->task);
+    atomic_fetch_sub_explicit(&hub->calls, 1, memory_order_release);
 }
 
 /* A push continues a burst if it was sent with the one before, or has waited in the socket behind others. */
 static void ws_push_begin(struct ws_push *push, struct ws_channel *c)
 {
-    const uint64_t now_ms = ws_lane_now_ms(c->lane);
+    const uint64_t now_ms = ws_hub_now_ms(c->hub);
     push->is_burst = (c->pushes > 0 && now_ms <= c->pushed_ms + 1) || c->socket->unread != NULL;
     c->pushed_ms = now_ms;
     c->pushes++;
@@ -280,13 +280,13 @@ static void ws_channel_push(struct ws_reply_to to, const struct ws_message *m, s
     push->task.run = ws_push_finish;
     push->channel = c;
     push->ref = m->ref;
-    atomic_fetch_add_explicit(&c->lane->calls, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&c->hub->calls, 1, memory_order_relaxed);
     const int rc = mesh_endpoint_push(c->join, m->event, m->payload, 0, ws_push_done, push);
     if (rc == MESH_OK) {
         ws_push_begin(push, c);
         return;
     }
-    atomic_fetch_sub_explicit(&c->lane->calls, 1, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&c->hub->calls, 1, memory_order_relaxed);
     free(push);
     if (rc == MESH_EBADNAME)
         ws_channel_refuse(to, mesh_error_name(rc), "expected an event of 1 to 255 bytes, without phx_ or chan_reply_");

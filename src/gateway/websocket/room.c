@@ -1,6 +1,6 @@
 /* The endpoint's callbacks, and the delivery of a room's events to its sockets.
  *
- * The callbacks run on workers, one at a time, and post a notice to each lane concerned. The lane encodes it, since
+ * The callbacks run on workers, one at a time, and post a notice to each hub concerned. The hub encodes it, since
  * that needs a large stack. Notices keep their order, so a group's members are exactly the joins that a broadcast is
  * for. An event that cannot be posted becomes a gap, which ends those joins with phx_error.
  *
@@ -30,12 +30,12 @@ enum {
 
 struct ws_room {
     struct ws_group *groups;
-    _Atomic uint64_t burst_end_ms; /* relaxed; the lanes write it */
+    _Atomic uint64_t burst_end_ms; /* relaxed; the hubs write it */
     atomic_size_t refs;            /* the endpoint and each group; acq_rel orders their last uses before the free */
 };
 
 struct ws_group {
-    struct ws_lane *lane;
+    struct ws_hub *hub;
     struct ws_room *room;
     atomic_size_t backlog_bytes; /* relaxed */
 
@@ -46,14 +46,14 @@ struct ws_group {
     atomic_size_t *account; /* its holder's backlog_bytes; its own once it has had joins of two holders */
     bool has_gap;           /* all its joins are being ended, so they need no more events */
 
-    /* The lane only, which frees the group after the notice of its last join. */
+    /* The hub only, which frees the group after the notice of its last join. */
     struct ws_member {
         struct ws_socket *socket;
         struct ws_channel *channel;
     } * members;
     uint32_t count, cap;
     struct stream_block *state_frame; /* of a repeated presence_state, or NULL */
-    struct list corked;               /* in the lane */
+    struct list corked;               /* in the hub */
     uint64_t cork_end_ms;
     size_t corked_bytes;
 
@@ -64,7 +64,7 @@ struct ws_group {
 
 struct ws_notice {
     struct loop_task task;
-    struct ws_lane *lane;
+    struct ws_hub *hub;
     struct ws_channel *channel;
     struct ws_group *group; /* of a broadcast or a state; for `ended`, the group to free */
     mesh_join_end how;
@@ -89,18 +89,18 @@ static void ws_room_release(struct ws_room *room)
         free(room);
 }
 
-/* ---- Bursts, on the lane ---- */
+/* ---- Bursts, on the hub ---- */
 
 void ws_room_note_burst(const struct ws_channel *c, bool is_answered)
 {
-    const uint64_t end_ms = ws_lane_now_ms(c->lane) + (is_answered ? WS_CORK_TAIL_MS : WS_CORK_MAX_MS);
+    const uint64_t end_ms = ws_hub_now_ms(c->hub) + (is_answered ? WS_CORK_TAIL_MS : WS_CORK_MAX_MS);
     if (c->is_member)
         atomic_store_explicit(&c->group->room->burst_end_ms, end_ms, memory_order_relaxed);
 }
 
 static bool ws_room_has_burst(const struct ws_group *g)
 {
-    return ws_lane_now_ms(g->lane) < atomic_load_explicit(&g->room->burst_end_ms, memory_order_relaxed);
+    return ws_hub_now_ms(g->hub) < atomic_load_explicit(&g->room->burst_end_ms, memory_order_relaxed);
 }
 
 static void ws_room_uncork(struct ws_group *g)
@@ -111,48 +111,48 @@ static void ws_room_uncork(struct ws_group *g)
     list_remove(&g->corked);
 }
 
-void ws_room_uncork_all(struct ws_lane *lane)
+void ws_room_uncork_all(struct ws_hub *hub)
 {
-    while (!list_is_empty(&lane->corked))
-        ws_room_uncork(container_of(lane->corked.next, struct ws_group, corked));
+    while (!list_is_empty(&hub->corked))
+        ws_room_uncork(container_of(hub->corked.next, struct ws_group, corked));
 }
 
-/* Polls, because the burst may be that of another lane. */
+/* Polls, because the burst may be that of another hub. */
 static void ws_room_uncork_due(struct loop_task *task)
 {
-    struct ws_lane *lane = container_of(task, struct ws_lane, uncork);
-    for (struct list *at = lane->corked.next; at != &lane->corked;) {
+    struct ws_hub *hub = container_of(task, struct ws_hub, uncork);
+    for (struct list *at = hub->corked.next; at != &hub->corked;) {
         struct ws_group *g = container_of(at, struct ws_group, corked);
         at = at->next;
-        if (!ws_room_has_burst(g) || ws_lane_now_ms(lane) >= g->cork_end_ms)
+        if (!ws_room_has_burst(g) || ws_hub_now_ms(hub) >= g->cork_end_ms)
             ws_room_uncork(g);
     }
-    if (!list_is_empty(&lane->corked))
-        loop_delay(lane->loop, task);
+    if (!list_is_empty(&hub->corked))
+        loop_delay(hub->loop, task);
 }
 
 /* Returns whether a broadcast of this size waits for more. */
 static bool ws_room_cork(struct ws_group *g, size_t bytes)
 {
-    struct ws_lane *lane = g->lane;
+    struct ws_hub *hub = g->hub;
     if (g->count < WS_CORK_MIN_MEMBERS || !ws_room_has_burst(g) ||
-        g->corked_bytes + bytes > lane->server->limits[WS_LIMIT_QUEUE] / WS_CORK_QUEUE_PARTS) {
+        g->corked_bytes + bytes > hub->server->limits[WS_LIMIT_QUEUE] / WS_CORK_QUEUE_PARTS) {
         ws_room_uncork(g);
         return false;
     }
-    if (list_is_empty(&lane->corked)) {
-        lane->uncork.run = ws_room_uncork_due;
-        loop_delay(lane->loop, &lane->uncork);
+    if (list_is_empty(&hub->corked)) {
+        hub->uncork.run = ws_room_uncork_due;
+        loop_delay(hub->loop, &hub->uncork);
     }
     if (g->corked_bytes == 0) {
-        g->cork_end_ms = ws_lane_now_ms(lane) + min_u64(g->count / WS_CORK_MEMBERS_PER_MS, WS_CORK_MAX_MS);
-        list_append(&lane->corked, &g->corked);
+        g->cork_end_ms = ws_hub_now_ms(hub) + min_u64(g->count / WS_CORK_MEMBERS_PER_MS, WS_CORK_MAX_MS);
+        list_append(&hub->corked, &g->corked);
     }
     g->corked_bytes += bytes;
     return true;
 }
 
-/* ---- On the lane ---- */
+/* ---- On the hub ---- */
 
 void ws_room_add(struct ws_channel *c)
 {
@@ -162,7 +162,7 @@ void ws_room_add(struct ws_channel *c)
     c->is_member = true;
     c->place = g->count++;
     g->members[c->place] = (struct ws_member){c->socket, c};
-    ws_lane_count(c->lane, WS_JOINED, 1);
+    ws_hub_count(c->hub, WS_JOINED, 1);
 }
 
 void ws_room_remove(struct ws_channel *c)
@@ -174,12 +174,12 @@ void ws_room_remove(struct ws_channel *c)
     g->members[c->place] = g->members[--g->count];
     g->members[c->place].channel->place = c->place;
     c->is_member = false;
-    ws_lane_count(c->lane, WS_ENDED, 1);
+    ws_hub_count(c->hub, WS_ENDED, 1);
 }
 
 static void ws_notice_free(struct ws_notice *n)
 {
-    atomic_fetch_sub_explicit(&n->lane->backlog_bytes, n->backlog_bytes, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&n->hub->backlog_bytes, n->backlog_bytes, memory_order_relaxed);
     if (n->account != NULL)
         atomic_fetch_sub_explicit(n->account, n->backlog_bytes, memory_order_relaxed);
     mesh_term_release(&n->outcome.value);
@@ -200,8 +200,8 @@ static struct stream_block *ws_notice_encode(const struct ws_notice *n)
     const mesh_bytes topic = {n->group->topic, n->group->topic_len}, name = {n->name, n->name_len};
     enum ws_opcode opcode;
     const int rc =
-        ws_message_write_event(n->group->version, NULL, NULL, topic, name, n->outcome.value, &n->lane->output, &opcode);
-    return ws_lane_take_output(n->lane, rc, opcode);
+        ws_message_write_event(n->group->version, NULL, NULL, topic, name, n->outcome.value, &n->hub->output, &opcode);
+    return ws_hub_take_output(n->hub, rc, opcode);
 }
 
 static void ws_room_drop_state_frame(struct ws_group *g)
@@ -280,35 +280,35 @@ static void ws_notice_run_ended(struct loop_task *task)
 /* ---- On a worker ---- */
 
 /* An empty backlog takes an event of any size. */
-static bool ws_room_has_backlog_for(const struct ws_lane *lane, const atomic_size_t *account, size_t bytes)
+static bool ws_room_has_backlog_for(const struct ws_hub *hub, const atomic_size_t *account, size_t bytes)
 {
-    const size_t limit = lane->server->limits[WS_LIMIT_BACKLOG];
-    const size_t reserve = ws_server_subjects(lane->server) == WS_SUBJECTS_NONE ? 0 : limit / WS_ROOM_RESERVE_PARTS;
+    const size_t limit = hub->server->limits[WS_LIMIT_BACKLOG];
+    const size_t reserve = ws_server_subjects(hub->server) == WS_SUBJECTS_NONE ? 0 : limit / WS_ROOM_RESERVE_PARTS;
     const struct shares backlog = {.capacity = limit - reserve,
                                    .reserve = reserve,
-                                   .total = atomic_load_explicit(&lane->backlog_bytes, memory_order_relaxed)};
+                                   .total = atomic_load_explicit(&hub->backlog_bytes, memory_order_relaxed)};
     return backlog.total == 0 || shares_allow(&backlog, atomic_load_explicit(account, memory_order_relaxed), bytes);
 }
 
 /* An event has a name and an account, and counts toward the backlog. */
-static struct ws_notice *ws_notice_create(struct ws_lane *lane, void (*run)(struct loop_task *task), mesh_bytes name,
+static struct ws_notice *ws_notice_create(struct ws_hub *hub, void (*run)(struct loop_task *task), mesh_bytes name,
                                           mesh_term value, atomic_size_t *account)
 {
     assert(name.len <= WS_NAME_MAX_BYTES);
     struct ws_notice *n = must_malloc(sizeof *n + name.len);
-    *n = (struct ws_notice){.task.run = run, .lane = lane, .name_len = (uint8_t)name.len};
+    *n = (struct ws_notice){.task.run = run, .hub = hub, .name_len = (uint8_t)name.len};
     memcpy(n->name, name.data, name.len);
     if (account != NULL) {
         const size_t bytes = sizeof *n + name.len + value.len;
-        if (!ws_room_has_backlog_for(lane, account, bytes)) {
-            ws_limit_reached(lane->server, WS_LIMIT_BACKLOG);
+        if (!ws_room_has_backlog_for(hub, account, bytes)) {
+            ws_limit_reached(hub->server, WS_LIMIT_BACKLOG);
             n->gap = ws_limit_name(WS_LIMIT_BACKLOG);
             return n;
         }
         n->backlog_bytes = bytes;
         n->account = account;
         atomic_fetch_add_explicit(account, bytes, memory_order_relaxed);
-        atomic_fetch_add_explicit(&lane->backlog_bytes, bytes, memory_order_relaxed);
+        atomic_fetch_add_explicit(&hub->backlog_bytes, bytes, memory_order_relaxed);
     }
     if (value.len > 0 && mesh_term_keep(value, &n->outcome.value) != MESH_OK)
         n->gap = mesh_error_name(MESH_ENOMEM);
@@ -318,12 +318,12 @@ static struct ws_notice *ws_notice_create(struct ws_lane *lane, void (*run)(stru
 static struct ws_group *ws_room_group_for(struct ws_room *room, const struct ws_channel *c)
 {
     struct ws_group *g = room->groups;
-    while (g != NULL && (g->lane != c->lane || g->version != c->socket->version))
+    while (g != NULL && (g->hub != c->hub || g->version != c->socket->version))
         g = g->next;
     if (g != NULL)
         return g;
     g = must_malloc(sizeof *g + c->topic_len);
-    *g = (struct ws_group){.lane = c->lane, .next = room->groups, .link = &room->groups, .topic_len = c->topic_len};
+    *g = (struct ws_group){.hub = c->hub, .next = room->groups, .link = &room->groups, .topic_len = c->topic_len};
     g->version = c->socket->version;
     g->room = room;
     atomic_fetch_add_explicit(&room->refs, 1, memory_order_relaxed);
@@ -337,7 +337,7 @@ static struct ws_group *ws_room_group_for(struct ws_room *room, const struct ws_
 static void ws_room_on_joined(void *context, void *client, void **room, mesh_term reply)
 {
     struct ws_channel *c = client;
-    struct ws_notice *n = ws_notice_create(c->lane, ws_notice_run_joined, mesh_str(""), reply, NULL);
+    struct ws_notice *n = ws_notice_create(c->hub, ws_notice_run_joined, mesh_str(""), reply, NULL);
     (void)context;
     if (*room == NULL)
         *room = ws_room_create();
@@ -347,7 +347,7 @@ static void ws_room_on_joined(void *context, void *client, void **room, mesh_ter
     c->group->joins++;
     c->group->has_gap = false;
     n->channel = c;
-    loop_post(n->lane->loop, &n->task);
+    loop_post(n->hub->loop, &n->task);
 }
 
 static void ws_room_on_broadcast(void *context, void *room, mesh_bytes name, mesh_term payload)
@@ -356,10 +356,10 @@ static void ws_room_on_broadcast(void *context, void *room, mesh_bytes name, mes
     for (struct ws_group *g = ((struct ws_room *)room)->groups; g != NULL; g = g->next) {
         if (g->has_gap)
             continue;
-        struct ws_notice *n = ws_notice_create(g->lane, ws_notice_run_broadcast, name, payload, g->account);
+        struct ws_notice *n = ws_notice_create(g->hub, ws_notice_run_broadcast, name, payload, g->account);
         n->group = g;
         g->has_gap = n->gap != NULL;
-        loop_post(n->lane->loop, &n->task);
+        loop_post(n->hub->loop, &n->task);
     }
 }
 
@@ -368,9 +368,9 @@ static struct ws_notice *ws_room_create_state_notice(const struct ws_channel *c,
     struct ws_group *g = c->group;
     struct ws_notice *n;
     if (state.data == g->state.data && state.len == g->state.len) {
-        n = ws_notice_create(c->lane, ws_notice_run_same_state, name, g->state, NULL);
+        n = ws_notice_create(c->hub, ws_notice_run_same_state, name, g->state, NULL);
     } else {
-        n = ws_notice_create(c->lane, ws_notice_run_new_state, name, state, &c->window->holder->backlog_bytes);
+        n = ws_notice_create(c->hub, ws_notice_run_new_state, name, state, &c->window->holder->backlog_bytes);
         mesh_term_release(&g->state);
         if (n->gap == NULL)
             (void)mesh_term_keep(n->outcome.value, &g->state); /* only adds a reference */
@@ -388,17 +388,17 @@ static void ws_room_on_message(void *context, void *client, mesh_bytes name, mes
     struct ws_notice *n =
         bytes_equal_text(name, "presence_state")
             ? ws_room_create_state_notice(c, name, payload)
-            : ws_notice_create(c->lane, ws_notice_run_message, name, payload, &c->window->holder->backlog_bytes);
+            : ws_notice_create(c->hub, ws_notice_run_message, name, payload, &c->window->holder->backlog_bytes);
     n->channel = c;
     c->has_gap = n->gap != NULL;
-    loop_post(n->lane->loop, &n->task);
+    loop_post(n->hub->loop, &n->task);
 }
 
 static void ws_room_on_ended(void *context, void *client, mesh_join_end how, const mesh_outcome *outcome)
 {
     struct ws_channel *c = client;
     struct ws_group *g = c->group;
-    struct ws_notice *n = ws_notice_create(c->lane, ws_notice_run_ended, mesh_str(""), outcome->value, NULL);
+    struct ws_notice *n = ws_notice_create(c->hub, ws_notice_run_ended, mesh_str(""), outcome->value, NULL);
     (void)context;
     n->channel = c;
     n->how = how;
@@ -411,7 +411,7 @@ static void ws_room_on_ended(void *context, void *client, mesh_join_end how, con
             g->next->link = g->link;
         n->group = g;
     }
-    loop_post(n->lane->loop, &n->task);
+    loop_post(n->hub->loop, &n->task);
 }
 
 static void ws_room_on_emptied(void *context, void *room)

@@ -16,7 +16,7 @@ enum {
     WS_BATCH_MS = 50,
     WS_BATCH_MIN = 100,
     WS_CLOSE_WAIT_MS = 30000,
-    WS_MAX_EVICTED = 256,  /* sockets that their lanes have not closed yet */
+    WS_MAX_EVICTED = 256,  /* sockets that their hubs have not closed yet */
     WS_SPARE_FILES = 4096, /* for HTTP connections, links between nodes and stores */
 };
 
@@ -94,10 +94,10 @@ static struct ws_socket *ws_server_top_socket(struct ws_server *server)
     return NULL;
 }
 
-/* Frees a place for a holder with `held` sockets, and returns the lane that must close its owner, or NULL. A reserve
+/* Frees a place for a holder with `held` sockets, and returns the hub that must close its owner, or NULL. A reserve
  * would stay unused, or be used up for hours. The loser keeps at least as many sockets as the winner gets, so it cannot
  * win the place back. Requires the lock. */
-static struct ws_lane *ws_server_evict(struct ws_server *server, size_t held)
+static struct ws_hub *ws_server_evict(struct ws_server *server, size_t held)
 {
     struct ws_socket *s = ws_server_top_socket(server);
     if (s == NULL || s->share->held < held + 2 || ws_count(server) >= server->shares.total + WS_MAX_EVICTED)
@@ -105,18 +105,18 @@ static struct ws_lane *ws_server_evict(struct ws_server *server, size_t held)
     shares_release(&server->shares, s->share, 1);
     s->share = NULL;
     list_unlink(&s->ranked);
-    list_append(&s->lane->evicted, &s->ranked);
-    return s->lane;
+    list_append(&s->hub->evicted, &s->ranked);
+    return s->hub;
 }
 
-struct ws_socket *ws_server_take_evicted(struct ws_lane *lane)
+struct ws_socket *ws_server_take_evicted(struct ws_hub *hub)
 {
-    pthread_mutex_lock(&lane->server->lock);
+    pthread_mutex_lock(&hub->server->lock);
     struct ws_socket *s =
-        list_is_empty(&lane->evicted) ? NULL : container_of(lane->evicted.next, struct ws_socket, ranked);
+        list_is_empty(&hub->evicted) ? NULL : container_of(hub->evicted.next, struct ws_socket, ranked);
     if (s != NULL)
         list_unlink(&s->ranked);
-    pthread_mutex_unlock(&lane->server->lock);
+    pthread_mutex_unlock(&hub->server->lock);
     return s;
 }
 
@@ -131,7 +131,7 @@ static bool ws_server_refuse_at(struct ws_server *server, enum ws_limit limit, s
 }
 
 /* Requires the lock. */
-static bool ws_server_admit(struct ws_server *server, mesh_bytes name, struct share **share, struct ws_lane **evicting,
+static bool ws_server_admit(struct ws_server *server, mesh_bytes name, struct share **share, struct ws_hub **evicting,
                             struct http_refusal *refusal)
 {
     const int rc = server->is_stopping        ? MESH_ESTOPPING
@@ -159,7 +159,7 @@ bool ws_accept(struct ws_server *server, struct connection *c, const struct http
 {
     char headers[WS_HANDSHAKE_HEADERS_SIZE];
     struct share *share = NULL;
-    struct ws_lane *evicting = NULL;
+    struct ws_hub *evicting = NULL;
     bool ok = ws_handshake_answer(request, headers, refusal);
     pthread_mutex_lock(&server->lock);
     ok = ok && ws_server_admit(server, identity->who.subject, &share, &evicting, refusal);
@@ -170,7 +170,7 @@ bool ws_accept(struct ws_server *server, struct connection *c, const struct http
         return false;
     }
     if (evicting != NULL)
-        ws_lane_order(evicting, WS_ORDER_EVICT, 0);
+        ws_hub_order(evicting, WS_ORDER_EVICT, 0);
     struct ws_socket *s = must_malloc(sizeof *s);
     *s = (struct ws_socket){.server = server, .identity = identity, .share = share, .refs = 1};
     s->version = ws_handshake_version(request);
@@ -178,28 +178,28 @@ bool ws_accept(struct ws_server *server, struct connection *c, const struct http
     return true;
 }
 
-static struct ws_lane *ws_server_add_lane(struct ws_server *server, struct loop *loop)
+static struct ws_hub *ws_server_add_hub(struct ws_server *server, struct loop *loop)
 {
-    struct ws_lane *lane = must_align(_Alignof(struct ws_lane), sizeof *lane);
-    *lane = (struct ws_lane){.server = server, .loop = loop, .next = server->lanes};
-    lane->swept_s = ws_lane_now_ms(lane) / 1000;
-    list_init(&lane->evicted);
-    list_init(&lane->corked);
-    mesh_buf_init(&lane->input);
-    mesh_buf_init(&lane->output);
-    server->lanes = lane;
-    atomic_fetch_add_explicit(&server->lane_count, 1, memory_order_relaxed);
-    return lane;
+    struct ws_hub *hub = must_align(_Alignof(struct ws_hub), sizeof *hub);
+    *hub = (struct ws_hub){.server = server, .loop = loop, .next = server->hubs};
+    hub->swept_s = ws_hub_now_ms(hub) / 1000;
+    list_init(&hub->evicted);
+    list_init(&hub->corked);
+    mesh_buf_init(&hub->input);
+    mesh_buf_init(&hub->output);
+    server->hubs = hub;
+    atomic_fetch_add_explicit(&server->hub_count, 1, memory_order_relaxed);
+    return hub;
 }
 
 bool ws_server_place(struct ws_socket *s, struct loop *loop)
 {
     struct ws_server *server = s->server;
     pthread_mutex_lock(&server->lock);
-    struct ws_lane *lane = server->lanes;
-    while (lane != NULL && lane->loop != loop)
-        lane = lane->next;
-    s->lane = lane != NULL ? lane : ws_server_add_lane(server, loop);
+    struct ws_hub *hub = server->hubs;
+    while (hub != NULL && hub->loop != loop)
+        hub = hub->next;
+    s->hub = hub != NULL ? hub : ws_server_add_hub(server, loop);
     list_append(ws_server_rank_of(s), &s->ranked);
     const bool is_serving = !server->is_stopping;
     pthread_mutex_unlock(&server->lock);
@@ -221,20 +221,20 @@ void ws_server_remove(struct ws_socket *s)
 
 /* ---- Metrics ---- */
 
-/* Lanes are only added, at the front, so the list can be walked without the lock. */
-static struct ws_lane *ws_server_lanes(struct ws_server *server)
+/* Hubs are only added, at the front, so the list can be walked without the lock. */
+static struct ws_hub *ws_server_hubs(struct ws_server *server)
 {
     pthread_mutex_lock(&server->lock);
-    struct ws_lane *lanes = server->lanes;
+    struct ws_hub *hubs = server->hubs;
     pthread_mutex_unlock(&server->lock);
-    return lanes;
+    return hubs;
 }
 
 static uint64_t ws_server_sum(struct ws_server *server, enum ws_counter counter)
 {
     uint64_t sum = 0;
-    for (const struct ws_lane *lane = ws_server_lanes(server); lane != NULL; lane = lane->next)
-        sum += atomic_load_explicit(&lane->counters[counter], memory_order_relaxed);
+    for (const struct ws_hub *hub = ws_server_hubs(server); hub != NULL; hub = hub->next)
+        sum += atomic_load_explicit(&hub->counters[counter], memory_order_relaxed);
     return sum;
 }
 
@@ -310,17 +310,17 @@ struct ws_server *ws_create(mesh_node *node, const struct ws_options *options)
 
 static void ws_server_order(struct ws_server *server, enum ws_order order, size_t count)
 {
-    for (struct ws_lane *lane = ws_server_lanes(server); lane != NULL; lane = lane->next) {
-        atomic_fetch_add_explicit(&server->closing_lanes, order == WS_ORDER_CLOSE, memory_order_relaxed);
-        ws_lane_order(lane, order, count);
+    for (struct ws_hub *hub = ws_server_hubs(server); hub != NULL; hub = hub->next) {
+        atomic_fetch_add_explicit(&server->closing_hubs, order == WS_ORDER_CLOSE, memory_order_relaxed);
+        ws_hub_order(hub, order, count);
     }
 }
 
 /* A socket cannot move when its loop gets busy, so many sockets are spread before there is any load. */
 void ws_sweep(struct ws_server *server)
 {
-    for (const struct ws_lane *lane = ws_server_lanes(server); lane != NULL; lane = lane->next)
-        loops_reserve(lane->loop->all, (unsigned)(1 + ws_count(server) / WS_SOCKETS_PER_LOOP));
+    for (const struct ws_hub *hub = ws_server_hubs(server); hub != NULL; hub = hub->next)
+        loops_reserve(hub->loop->all, (unsigned)(1 + ws_count(server) / WS_SOCKETS_PER_LOOP));
     if (ws_count(server) > 0)
         ws_server_order(server, WS_ORDER_SWEEP, 0);
 }
@@ -364,7 +364,7 @@ void ws_close(struct ws_server *server)
 {
     ws_server_stop_admitting(server);
     ws_server_order(server, WS_ORDER_CLOSE, SIZE_MAX);
-    if (!ws_server_await(&server->closing_lanes, os_now_ms() + WS_CLOSE_WAIT_MS))
+    if (!ws_server_await(&server->closing_hubs, os_now_ms() + WS_CLOSE_WAIT_MS))
         return;
     mesh_endpoint_close(server->endpoint);
     server->endpoint = NULL;
@@ -374,19 +374,19 @@ size_t ws_await_calls(struct ws_server *server, uint32_t timeout_ms)
 {
     const uint64_t end_ms = os_now_ms() + timeout_ms;
     size_t pending = server->endpoint != NULL;
-    for (const struct ws_lane *lane = ws_server_lanes(server); lane != NULL; lane = lane->next)
-        pending += ws_server_await(&lane->calls, end_ms) ? 0 : atomic_load(&lane->calls);
+    for (const struct ws_hub *hub = ws_server_hubs(server); hub != NULL; hub = hub->next)
+        pending += ws_server_await(&hub->calls, end_ms) ? 0 : atomic_load(&hub->calls);
     return pending;
 }
 
 void ws_destroy(struct ws_server *server)
 {
     assert(ws_count(server) == 0 && server->shares.total == 0);
-    for (struct ws_lane *lane = server->lanes, *next; lane != NULL; lane = next) {
-        next = lane->next;
-        mesh_buf_fini(&lane->input);
-        mesh_buf_fini(&lane->output);
-        free(lane);
+    for (struct ws_hub *hub = server->hubs, *next; hub != NULL; hub = next) {
+        next = hub->next;
+        mesh_buf_fini(&hub->input);
+        mesh_buf_fini(&hub->output);
+        free(hub);
     }
     pthread_mutex_destroy(&server->refusals.lock);
     pthread_mutex_destroy(&server->busiest.lock);

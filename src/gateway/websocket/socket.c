@@ -1,4 +1,4 @@
-/* One WebSocket: its input, control frames, limits and closing handshake. Runs on the thread of its lane.
+/* One WebSocket: its input, control frames, limits and closing handshake. Runs on the thread of its hub.
  *
  * The server never begins a close with code 1000, after which some clients do not reconnect. Closing a socket with
  * unread input resets it, which can destroy the close frame. A proxy does the same to its client as soon as the
@@ -31,7 +31,7 @@ void ws_socket_release(struct ws_socket *s)
         return;
     assert(s->stream == NULL && s->channels == NULL && s->link == NULL);
     if (s->holder != NULL)
-        ws_window_release(s->lane, s->holder);
+        ws_window_release(s->hub, s->holder);
     free(s);
 }
 
@@ -54,15 +54,15 @@ static void ws_socket_end_channels(struct ws_socket *s)
 
 static void ws_socket_send_close(struct ws_socket *s, mesh_bytes payload)
 {
-    struct stream_block *frame = ws_lane_frame(s->lane, WS_CLOSE, payload);
+    struct stream_block *frame = ws_hub_frame(s->hub, WS_CLOSE, payload);
     ws_socket_end_channels(s);
-    s->expires_ms = ws_lane_now_ms(s->lane) + WS_SOCKET_CLOSE_MS;
-    ws_lane_schedule(s, s->expires_ms);
+    s->expires_ms = ws_hub_now_ms(s->hub) + WS_SOCKET_CLOSE_MS;
+    ws_hub_schedule(s, s->expires_ms);
     if (frame == NULL) {
         stream_close(s->stream);
         return;
     }
-    s->queued_ms = ws_lane_now_ms(s->lane);
+    s->queued_ms = ws_hub_now_ms(s->hub);
     (void)stream_check_progress(s->stream);
     stream_share(s->stream, frame);
     stream_block_release(frame);
@@ -151,7 +151,7 @@ static inline void ws_socket_queue(struct ws_socket *s, struct stream_block *fra
     if (!stream_has_blocks(s->stream))
         s->queued_ms = now_ms;
     stream_share(s->stream, frame);
-    ws_lane_count(s->lane, WS_SENT, 1);
+    ws_hub_count(s->hub, WS_SENT, 1);
 }
 
 /* A join's handler may broadcast its room's state, which the client has then asked for too. */
@@ -171,7 +171,7 @@ static void ws_socket_overflow(struct ws_socket *s, struct stream_block *frame, 
 
 void ws_socket_send(struct ws_socket *s, struct stream_block *frame)
 {
-    const uint64_t now_ms = ws_lane_now_ms(s->lane);
+    const uint64_t now_ms = ws_hub_now_ms(s->hub);
     if (!ws_socket_may_send(s, now_ms))
         return;
     if (ws_socket_has_room(s, frame->len))
@@ -182,7 +182,7 @@ void ws_socket_send(struct ws_socket *s, struct stream_block *frame)
 
 void ws_socket_give(struct ws_socket *s, struct stream_block *frame)
 {
-    const uint64_t now_ms = ws_lane_now_ms(s->lane);
+    const uint64_t now_ms = ws_hub_now_ms(s->hub);
     if (frame == NULL) {
         ws_socket_close(s, WS_CLOSE_INTERNAL, "a message cannot be encoded");
         return;
@@ -199,7 +199,7 @@ void ws_socket_give(struct ws_socket *s, struct stream_block *frame)
 
 void ws_socket_note_join(struct ws_socket *s)
 {
-    s->joined_ms = ws_lane_now_ms(s->lane);
+    s->joined_ms = ws_hub_now_ms(s->hub);
     s->fresh_joins += s->fresh_joins < s->topics;
 }
 
@@ -240,7 +240,7 @@ static void ws_socket_on_message(struct ws_socket *s, const struct ws_input *inp
     mesh_reason reason;
     if (s->version == WS_VERSION_UNKNOWN)
         s->version = ws_message_version_of(input->payload);
-    if (ws_message_read(s->version, input->opcode, input->payload, &s->lane->input, &message, &reason) == MESH_OK)
+    if (ws_message_read(s->version, input->opcode, input->payload, &s->hub->input, &message, &reason) == MESH_OK)
         ws_channel_receive(s, &message, verdict);
     else
         ws_socket_close(s, WS_CLOSE_BAD_DATA, reason.text);
@@ -248,10 +248,10 @@ static void ws_socket_on_message(struct ws_socket *s, const struct ws_input *inp
 
 static void ws_socket_on_input(struct ws_socket *s, const struct ws_input *input)
 {
-    const uint64_t now_ms = ws_lane_now_ms(s->lane);
+    const uint64_t now_ms = ws_hub_now_ms(s->hub);
     const enum ws_pace pace = ws_socket_charge(s, now_ms);
     enum { WS_INPUTS_PER_COUNT = 16 }; /* spares the other inputs a lock */
-    ws_lane_count(s->lane, WS_RECEIVED, 1);
+    ws_hub_count(s->hub, WS_RECEIVED, 1);
     if (++s->inputs % WS_INPUTS_PER_COUNT == 0)
         subjects_count(&s->server->busiest, s->identity->who.subject, WS_INPUTS_PER_COUNT);
     s->is_closed_by_client = input->fault == 0 && input->opcode == WS_CLOSE;
@@ -266,7 +266,7 @@ static void ws_socket_on_input(struct ws_socket *s, const struct ws_input *input
     else if (pace == WS_PACE_FLOOD)
         ws_socket_close_at(s, WS_LIMIT_RATE);
     else if (input->opcode == WS_PING)
-        ws_socket_give(s, ws_lane_frame(s->lane, WS_PONG, input->payload));
+        ws_socket_give(s, ws_hub_frame(s->hub, WS_PONG, input->payload));
     else if (input->opcode != WS_PONG)
         ws_socket_on_message(s, input, pace == WS_PACE_OVER ? WS_REFUSE_RATE : WS_ADMIT);
 }
@@ -295,14 +295,14 @@ static void ws_socket_begin_wait(struct ws_socket *s, const struct ws_input *inp
     s->waiting_opcode = input->opcode;
     s->waiting_payload = input->payload;
     ws_limit_reached(s->server, WS_LIMIT_CALLS);
-    ws_lane_schedule(s, 0); /* each sweep checks a socket that waits */
+    ws_hub_schedule(s, 0); /* each sweep checks a socket that waits */
 }
 
 /* Consumes input while the socket may start calls, and all input once it is closing. */
 static void ws_socket_read(struct ws_socket *s, mesh_bytes *bytes)
 {
     struct ws_input input;
-    s->heard_ms = ws_lane_now_ms(s->lane); /* a part of a message counts, since the link may be slow */
+    s->heard_ms = ws_hub_now_ms(s->hub); /* a part of a message counts, since the link may be slow */
     s->is_pinged = false;
     while (ws_socket_may_read(s) && ws_reader_read(&s->reader, bytes, s->server->limits[WS_LIMIT_MESSAGE], &input)) {
         ws_socket_on_input(s, &input);
@@ -355,7 +355,7 @@ static void ws_socket_resume(struct ws_socket *s)
 {
     if (!ws_socket_may_read(s))
         return;
-    const uint64_t pause_s = (ws_lane_now_ms(s->lane) - s->paused_ms) / 1000;
+    const uint64_t pause_s = (ws_hub_now_ms(s->hub) - s->paused_ms) / 1000;
     if (pause_s > WS_SOCKET_BURST_S)
         s->spare_frames += (pause_s - WS_SOCKET_BURST_S) * s->server->limits[WS_LIMIT_RATE];
     s->paused_ms = 0;
@@ -368,7 +368,7 @@ static void ws_socket_resume(struct ws_socket *s)
 void ws_socket_retry(struct ws_socket *s, enum ws_verdict verdict)
 {
     list_unlink(&s->waiting);
-    if (s->phase == WS_OPEN && ws_lane_now_ms(s->lane) < s->expires_ms)
+    if (s->phase == WS_OPEN && ws_hub_now_ms(s->hub) < s->expires_ms)
         ws_socket_on_message(s, &(struct ws_input){.opcode = s->waiting_opcode, .payload = s->waiting_payload},
                              verdict);
     if (ws_socket_is_waiting(s))
@@ -380,7 +380,7 @@ void ws_socket_retry(struct ws_socket *s, enum ws_verdict verdict)
 void ws_socket_end_call(struct ws_socket *s)
 {
     s->calls--;
-    s->answered_ms = ws_lane_now_ms(s->lane);
+    s->answered_ms = ws_hub_now_ms(s->hub);
     if (s->phase == WS_FINISHING)
         ws_socket_finish(s);
     else if (s->paused_ms != 0)
@@ -406,7 +406,7 @@ static void ws_socket_schedule(struct ws_socket *s)
 {
     const uint64_t join_ms = ws_socket_join_due_ms(s), silence_ms = ws_socket_silence_due_ms(s);
     const uint64_t due_ms = ws_socket_is_waiting(s) ? 0 : join_ms < silence_ms ? join_ms : silence_ms;
-    ws_lane_schedule(s, s->phase == WS_CLOSING || s->expires_ms < due_ms ? s->expires_ms : due_ms);
+    ws_hub_schedule(s, s->phase == WS_CLOSING || s->expires_ms < due_ms ? s->expires_ms : due_ms);
 }
 
 /* A socket that waits for its calls cannot be heard, and a client that is still receiving may not have the ping yet. */
@@ -419,12 +419,12 @@ static void ws_socket_on_silence(struct ws_socket *s, uint64_t now_ms)
         return;
     }
     s->is_pinged = true;
-    ws_socket_give(s, ws_lane_frame(s->lane, WS_PING, mesh_str("")));
+    ws_socket_give(s, ws_hub_frame(s->hub, WS_PING, mesh_str("")));
 }
 
 void ws_socket_check(struct ws_socket *s)
 {
-    const uint64_t now_ms = ws_lane_now_ms(s->lane);
+    const uint64_t now_ms = ws_hub_now_ms(s->hub);
     if (ws_socket_is_waiting(s) && now_ms >= s->paused_ms + WS_SOCKET_WAIT_MS)
         ws_socket_retry(s, WS_REFUSE_WAIT);
     else if (s->paused_ms != 0)
@@ -463,7 +463,7 @@ static void ws_socket_on_closed(void *context)
 {
     struct ws_socket *s = context;
     ws_socket_end_channels(s);
-    ws_lane_unschedule(s);
+    ws_hub_unschedule(s);
     ws_reader_fini(&s->reader);
     free(s->unread);
     s->unread = NULL;
@@ -472,7 +472,7 @@ static void ws_socket_on_closed(void *context)
     ws_socket_release(s);
 }
 
-/* Converts the token's expiry to the lane's clock. */
+/* Converts the token's expiry to the hub's clock. */
 static uint64_t ws_socket_expiry_ms(int64_t expires_s, uint64_t now_ms)
 {
     const struct timespec now = os_timespec(os_clock_ns(CLOCK_REALTIME));
@@ -494,8 +494,8 @@ void ws_socket_start(void *context, struct stream *stream, mesh_bytes unread)
     }
     const bool is_served = ws_server_place(s, stream_loop(stream));
     s->stream = stream;
-    s->holder = ws_window_of_holder(s->lane, s->identity->who.subject);
-    s->opened_ms = s->heard_ms = ws_lane_now_ms(s->lane);
+    s->holder = ws_window_of_holder(s->hub, s->identity->who.subject);
+    s->opened_ms = s->heard_ms = ws_hub_now_ms(s->hub);
     s->expires_ms = ws_socket_expiry_ms(s->identity->expires_s, s->opened_ms);
     stream_switch(stream, &protocol, s);
     stream_pause(stream, false);

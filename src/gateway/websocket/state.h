@@ -1,10 +1,10 @@
 /* Internal state of the WebSocket server.
  *
- *    server -> lanes -> sockets -> channels <- groups <- room
+ *    server -> hubs -> sockets -> channels <- groups <- room
  *
- * A *lane* is the server's part of one event loop, and only that loop's thread uses the lane's sockets. A *channel* is
- * one join of a socket. The channels of a room that share a lane and a protocol version form a *group*, which
- * encodes a broadcast once. The endpoint's callbacks run on workers, and reach a lane as loop tasks, in their order.
+ * A *hub* is the server's part of one event loop, and only that loop's thread uses the hub's sockets. A *channel* is
+ * one join of a socket. The channels of a room that share a hub and a protocol version form a *group*, which
+ * encodes a broadcast once. The endpoint's callbacks run on workers, and reach a hub as loop tasks, in their order.
  *
  * A *holder* is a subject, or all anonymous clients together (http/shares.h). */
 #ifndef GATEWAY_WEBSOCKET_STATE_H
@@ -33,8 +33,8 @@ struct ws_server {
     /* No other lock is taken under it, except by the node. */
     pthread_mutex_t lock;
     bool is_stopping;
-    mesh_endpoint *endpoint; /* opened for the first socket; constant while any lane may use it */
-    struct ws_lane *lanes;
+    mesh_endpoint *endpoint; /* opened for the first socket; constant while any hub may use it */
+    struct ws_hub *hubs;
     size_t peak;                 /* see ws_take_usage */
     struct shares shares;        /* of the sockets that are not evicted */
     struct list ranks[WS_RANKS]; /* sockets, by the logarithm of what their holder had when they were ranked */
@@ -42,20 +42,20 @@ struct ws_server {
     /* Relaxed. */
     atomic_size_t sockets;
     _Atomic enum ws_subjects subjects;
-    atomic_size_t lane_count, queued_bytes; /* the sum of the lanes' reported_bytes */
+    atomic_size_t hub_count, queued_bytes; /* the sum of the hubs' reported_bytes */
     _Atomic uint64_t reached[WS_LIMITS_COUNT], expired, opened;
     _Atomic uint64_t ahead_ms;
 
-    atomic_size_t closing_lanes; /* a lane's release decrement pairs with the load in ws_close */
+    atomic_size_t closing_hubs; /* a hub's release decrement pairs with the load in ws_close */
 
     struct refusal_log refusals;
     struct subjects busiest;
 };
 
-struct ws_lane {
+struct ws_hub {
     struct ws_server *server;
     struct loop *loop;
-    struct ws_lane *next;
+    struct ws_hub *next;
     struct list evicted; /* sockets to close; guarded by the server's lock */
 
     /* The loop's thread only. Each socket is in the wheel, at or before its next deadline. */
@@ -77,7 +77,7 @@ struct ws_lane {
     atomic_size_t calls; /* the release decrement after a completion is posted pairs with ws_await_calls */
 };
 
-/* Counts a holder's unanswered calls on one lane: all of them, or those to one room. */
+/* Counts a holder's unanswered calls on one hub: all of them, or those to one room. */
 struct ws_window {
     mesh_bytes name;          /* the subject or the address, which follows the struct */
     struct ws_window *holder; /* for a room, the window of all calls; otherwise NULL */
@@ -86,8 +86,8 @@ struct ws_window {
 
     /* Only in the window of all calls. */
     void *rooms;                 /* a tree of tsearch */
-    size_t queued_bytes;         /* valid while the lane sheds */
-    atomic_size_t backlog_bytes; /* the holder's part of the lane's; likewise written by workers */
+    size_t queued_bytes;         /* valid while the hub sheds */
+    atomic_size_t backlog_bytes; /* the holder's part of the hub's; likewise written by workers */
 };
 
 enum ws_phase {
@@ -99,7 +99,7 @@ enum ws_phase {
 struct ws_socket {
     /* The fields of a delivery come first, to share a cache line. */
     struct stream *stream; /* NULL before the upgrade, and once closed */
-    struct ws_lane *lane;
+    struct ws_hub *hub;
     uint64_t expires_ms; /* of the token; when closing, of the wait for the client */
     uint64_t queued_ms;  /* since when its queue has not been empty */
     enum ws_phase phase;
@@ -110,7 +110,7 @@ struct ws_socket {
     struct ws_server *server;
     struct ws_identity *identity;
     struct share *share; /* NULL once evicted; guarded by the server's lock */
-    struct list ranked;  /* in the server's ranks, or the lane's `evicted`; likewise */
+    struct list ranked;  /* in the server's ranks, or the hub's `evicted`; likewise */
     struct ws_window *holder;
     struct list waiting;            /* in a full window, while the reader keeps the message */
     struct ws_socket *next, **link; /* in the wheel */
@@ -134,13 +134,13 @@ struct ws_socket {
 
 struct ws_channel {
     struct ws_socket *socket;
-    struct ws_lane *lane;
+    struct ws_hub *hub;
 
-    /* The endpoint's callbacks only; the lane reads `group` after the task of `joined`. */
+    /* The endpoint's callbacks only; the hub reads `group` after the task of `joined`. */
     struct ws_group *group;
     bool has_gap;
 
-    /* The lane only. */
+    /* The hub only. */
     struct ws_channel *next; /* of the socket */
     mesh_join *join;         /* NULL once the channel is detached from its socket */
     mesh_join *leaving;      /* the join of a detached channel, if it is left only once it is answered */
@@ -157,10 +157,10 @@ struct ws_channel {
     char topic[];
 };
 
-static inline void ws_lane_count(struct ws_lane *lane, enum ws_counter counter, uint64_t more)
+static inline void ws_hub_count(struct ws_hub *hub, enum ws_counter counter, uint64_t more)
 {
-    const uint64_t count = atomic_load_explicit(&lane->counters[counter], memory_order_relaxed);
-    atomic_store_explicit(&lane->counters[counter], count + more, memory_order_relaxed);
+    const uint64_t count = atomic_load_explicit(&hub->counters[counter], memory_order_relaxed);
+    atomic_store_explicit(&hub->counters[counter], count + more, memory_order_relaxed);
 }
 
 static inline enum ws_subjects ws_server_subjects(const struct ws_server *server)
@@ -169,9 +169,9 @@ static inline enum ws_subjects ws_server_subjects(const struct ws_server *server
 }
 
 /* Returns monotonic time. */
-static inline uint64_t ws_lane_now_ms(const struct ws_lane *lane)
+static inline uint64_t ws_hub_now_ms(const struct ws_hub *hub)
 {
-    return uv_now(&lane->loop->uv) + atomic_load_explicit(&lane->server->ahead_ms, memory_order_relaxed);
+    return uv_now(&hub->loop->uv) + atomic_load_explicit(&hub->server->ahead_ms, memory_order_relaxed);
 }
 
 static inline mesh_bytes ws_channel_topic(const struct ws_channel *c)
@@ -181,35 +181,35 @@ static inline mesh_bytes ws_channel_topic(const struct ws_channel *c)
 
 /* ---- Defined in server.c; any thread ---- */
 
-/* Sets the lane of a new socket. Returns false if the server accepts no more sockets. */
+/* Sets the hub of a new socket. Returns false if the server accepts no more sockets. */
 bool ws_server_place(struct ws_socket *s, struct loop *loop);
 
 /* Takes a socket out of the limits, and releases its identity. */
 void ws_server_remove(struct ws_socket *s);
 
-/* Returns the next socket that the lane must close for WS_LIMIT_SOCKETS, or NULL. */
-struct ws_socket *ws_server_take_evicted(struct ws_lane *lane);
+/* Returns the next socket that the hub must close for WS_LIMIT_SOCKETS, or NULL. */
+struct ws_socket *ws_server_take_evicted(struct ws_hub *hub);
 
 /* The context is the server. */
 void ws_server_write_metrics(void *context, FILE *to);
 
-/* ---- Defined in lane.c ---- */
+/* ---- Defined in hub.c ---- */
 
 enum ws_order { WS_ORDER_SWEEP, WS_ORDER_SHED, WS_ORDER_EVICT, WS_ORDER_FINISH, WS_ORDER_CLOSE };
 
-/* Makes the lane check its deadlines or its queues, close its evicted sockets, finish `count` sockets, or close them
+/* Makes the hub check its deadlines or its queues, close its evicted sockets, finish `count` sockets, or close them
  * all. Any thread. */
-void ws_lane_order(struct ws_lane *lane, enum ws_order order, size_t count);
+void ws_hub_order(struct ws_hub *hub, enum ws_order order, size_t count);
 
 /* Move a socket to the slot of a deadline, and take it out of the wheel. */
-void ws_lane_schedule(struct ws_socket *s, uint64_t due_ms);
-void ws_lane_unschedule(struct ws_socket *s);
+void ws_hub_schedule(struct ws_socket *s, uint64_t due_ms);
+void ws_hub_unschedule(struct ws_socket *s);
 
 /* Returns a frame with one reference, or NULL if memory is exhausted. */
-struct stream_block *ws_lane_frame(struct ws_lane *lane, enum ws_opcode opcode, mesh_bytes payload);
+struct stream_block *ws_hub_frame(struct ws_hub *hub, enum ws_opcode opcode, mesh_bytes payload);
 
-/* Like ws_lane_frame, for the message that was written to lane->output with this result. NULL after an error. */
-struct stream_block *ws_lane_take_output(struct ws_lane *lane, int rc, enum ws_opcode opcode);
+/* Like ws_hub_frame, for the message that was written to hub->output with this result. NULL after an error. */
+struct stream_block *ws_hub_take_output(struct ws_hub *hub, int rc, enum ws_opcode opcode);
 
 /* ---- Defined in socket.c ---- */
 
@@ -253,7 +253,7 @@ void ws_socket_release(struct ws_socket *s);
 /* Handles a client's message. Heartbeats and leaves take effect whatever the verdict. */
 void ws_channel_receive(struct ws_socket *s, const struct ws_message *m, enum ws_verdict verdict);
 
-/* The lane's side of the endpoint's callbacks. */
+/* The hub's side of the endpoint's callbacks. */
 void ws_channel_joined(struct ws_channel *c, mesh_term reply);
 void ws_channel_send(struct ws_channel *c, mesh_bytes name, mesh_term payload);
 void ws_channel_ended(struct ws_channel *c, mesh_join_end how, const mesh_outcome *outcome);
@@ -267,9 +267,9 @@ void ws_channel_detach(struct ws_channel *c);
 /* ---- Defined in window.c ---- */
 
 /* Find or add a window, and return a reference. That of a room must be released before its socket. */
-struct ws_window *ws_window_of_holder(struct ws_lane *lane, mesh_bytes subject);
+struct ws_window *ws_window_of_holder(struct ws_hub *hub, mesh_bytes subject);
 struct ws_window *ws_window_of_room(struct ws_socket *s, const struct ws_topic *topic);
-void ws_window_release(struct ws_lane *lane, struct ws_window *w);
+void ws_window_release(struct ws_hub *hub, struct ws_window *w);
 
 /* Returns true if the socket may call the room. Otherwise its current message waits for ws_socket_retry. */
 bool ws_window_admit(struct ws_socket *s, struct ws_window *room);
@@ -282,14 +282,14 @@ void ws_window_end_call(struct ws_channel *c);
 
 int ws_room_open_endpoint(struct ws_server *server);
 
-/* Add a channel to its group's members, and remove it. The lane only. */
+/* Add a channel to its group's members, and remove it. The hub only. */
 void ws_room_add(struct ws_channel *c);
 void ws_room_remove(struct ws_channel *c);
 
-/* Notes that a burst of the channel's pushes continues, or has been answered. The lane only. */
+/* Notes that a burst of the channel's pushes continues, or has been answered. The hub only. */
 void ws_room_note_burst(const struct ws_channel *c, bool is_answered);
 
-/* Sends the events that wait for the end of a burst. The lane only. */
-void ws_room_uncork_all(struct ws_lane *lane);
+/* Sends the events that wait for the end of a burst. The hub only. */
+void ws_room_uncork_all(struct ws_hub *hub);
 
 #endif

@@ -1,8 +1,8 @@
-/* The windows that keep one holder's joins and pushes from crowding out those of others. Runs on a lane's thread.
+/* The windows that keep one holder's joins and pushes from crowding out those of others. Runs on a hub's thread.
  *
  * A holder with thousands of calls would fill a room's mailbox or the endpoint, which would then refuse everybody.
  * Its further calls wait in their sockets instead, which costs it no throughput. A call keeps its window after its
- * socket has closed, so reconnecting gains nothing. Each lane has an equal part of a window, and needs no lock. */
+ * socket has closed, so reconnecting gains nothing. Each hub has an equal part of a window, and needs no lock. */
 #include <assert.h>
 #include <search.h>
 #include <string.h>
@@ -21,12 +21,12 @@ static int ws_window_compare(const void *a, const void *b)
     return bytes_compare(((const struct ws_window *)a)->name, ((const struct ws_window *)b)->name);
 }
 
-static struct ws_window *ws_window_hold(struct ws_lane *lane, struct ws_window *holder, mesh_bytes name)
+static struct ws_window *ws_window_hold(struct ws_hub *hub, struct ws_window *holder, mesh_bytes name)
 {
     struct ws_window *w = must_malloc(sizeof *w + name.len);
     *w = (struct ws_window){.name = {memcpy(w + 1, name.data, name.len), name.len}, .holder = holder};
     list_init(&w->waiters);
-    struct ws_window **found = tsearch(w, holder != NULL ? &holder->rooms : &lane->holders, ws_window_compare);
+    struct ws_window **found = tsearch(w, holder != NULL ? &holder->rooms : &hub->holders, ws_window_compare);
     if (found == NULL)
         abort();
     if (*found != w)
@@ -35,22 +35,22 @@ static struct ws_window *ws_window_hold(struct ws_lane *lane, struct ws_window *
     return *found;
 }
 
-struct ws_window *ws_window_of_holder(struct ws_lane *lane, mesh_bytes subject)
+struct ws_window *ws_window_of_holder(struct ws_hub *hub, mesh_bytes subject)
 {
-    return ws_window_hold(lane, NULL, subject.len > 0 ? subject : mesh_str(""));
+    return ws_window_hold(hub, NULL, subject.len > 0 ? subject : mesh_str(""));
 }
 
 struct ws_window *ws_window_of_room(struct ws_socket *s, const struct ws_topic *topic)
 {
-    return ws_window_hold(s->lane, s->holder, topic->text);
+    return ws_window_hold(s->hub, s->holder, topic->text);
 }
 
-void ws_window_release(struct ws_lane *lane, struct ws_window *w)
+void ws_window_release(struct ws_hub *hub, struct ws_window *w)
 {
     if (--w->refs > 0)
         return;
     assert(w->calls == 0 && w->rooms == NULL && list_is_empty(&w->waiters));
-    tdelete(w, w->holder != NULL ? &w->holder->rooms : &lane->holders, ws_window_compare);
+    tdelete(w, w->holder != NULL ? &w->holder->rooms : &hub->holders, ws_window_compare);
     free(w);
 }
 
@@ -59,7 +59,7 @@ static bool ws_window_is_full(const struct ws_server *server, const struct ws_wi
     const size_t unit = server->limits[WS_LIMIT_CALLS];
     if (w->calls < unit || ws_server_subjects(server) == WS_SUBJECTS_NONE)
         return false;
-    const size_t calls = w->calls * atomic_load_explicit(&server->lane_count, memory_order_relaxed);
+    const size_t calls = w->calls * atomic_load_explicit(&server->hub_count, memory_order_relaxed);
     if (ws_server_subjects(server) == WS_SUBJECTS_POSSIBLE)
         return calls >= unit * (w->holder != NULL ? WS_WINDOW_WIDE_ROOM : WS_WINDOW_WIDE_ALL);
     return calls >= unit * (w->holder != NULL ? WS_WINDOW_ROOM : WS_WINDOW_ALL);
@@ -89,7 +89,7 @@ void ws_window_end_call(struct ws_channel *c)
     windows[0]->calls--;
     windows[1]->calls--;
     for (size_t i = 0; i < 2; i++)
-        while (!list_is_empty(&windows[i]->waiters) && !ws_window_is_full(c->lane->server, windows[i]))
+        while (!list_is_empty(&windows[i]->waiters) && !ws_window_is_full(c->hub->server, windows[i]))
             ws_socket_retry(container_of(windows[i]->waiters.next, struct ws_socket, waiting), WS_ADMIT);
     ws_socket_end_call(c->socket);
 }

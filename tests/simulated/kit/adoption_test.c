@@ -269,7 +269,7 @@ static void start_slow(struct slow_node *n, const char *name, const mesh_module 
                                        .log_level = MESH_LOG_ERROR,
                                        .store = &store,
                                        .drain_ms = DRAIN_MS,
-                                       .max_suspended = 3}; /* so there is one lane */
+                                       .max_suspended = 3}; /* so there is one strand */
     *n = (struct slow_node){0};
     assert_int_equal(mesh_node_start(&options, &n->node), MESH_OK);
     mesh_test_join(n->node);

@@ -6,7 +6,7 @@
 #include "base/util/alloc.h"
 #include "base/util/log/log.h"
 #include "node/testkit/world.h"
-#include "store/lanes.h"
+#include "store/subqueues.h"
 #include "support/check.h"
 #include "support/store/fake.h"
 #include "support/store/steps.h"
@@ -54,9 +54,9 @@ static void count_saved(struct store_save *save, int outcome)
     *(int *)(uintptr_t)save->prefetch += outcome == MESH_OK;
 }
 
-static void saves_in_lanes_are_counted_and_join_the_next_commit(void **state)
+static void saves_in_subqueues_are_counted_and_join_the_next_commit(void **state)
 {
-    enum { SAVES = 4 * STORE_LANES };
+    enum { SAVES = 4 * STORE_SUBQUEUES };
     static struct store_save saves[SAVES];
     static char ids[SAVES][8];
     struct fake f;
@@ -72,7 +72,7 @@ static void saves_in_lanes_are_counted_and_join_the_next_commit(void **state)
     for (uint32_t i = 0; i < SAVES; i++) {
         snprintf(ids[i], sizeof ids[i], "%u", i);
         saves[i] = (struct store_save){.of = step_id(ids[i]), .prefetch = &saved, .done = count_saved};
-        store_put_in_lane(store, i, &saves[i]);
+        store_put_in_subqueue(store, i, &saves[i]);
         step_check(store);
         if (i == SAVES / 2) {
             store_read_health(store, &health);
@@ -379,7 +379,7 @@ int main(void)
     common_open = open_fake;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(queued_saves_form_the_next_commit),
-        cmocka_unit_test(saves_in_lanes_are_counted_and_join_the_next_commit),
+        cmocka_unit_test(saves_in_subqueues_are_counted_and_join_the_next_commit),
         cmocka_unit_test(groups_share_no_commit),
         cmocka_unit_test(saves_are_accepted_or_rejected_individually),
         cmocka_unit_test(a_failed_commit_is_retried_and_logged),

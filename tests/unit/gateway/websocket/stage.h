@@ -208,8 +208,8 @@ static inline uint64_t counted(enum ws_counter counter)
 {
     uint64_t sum = 0;
     pthread_mutex_lock(&sockets->lock);
-    for (const struct ws_lane *lane = sockets->lanes; lane != NULL; lane = lane->next)
-        sum += lane->counters[counter];
+    for (const struct ws_hub *hub = sockets->hubs; hub != NULL; hub = hub->next)
+        sum += hub->counters[counter];
     pthread_mutex_unlock(&sockets->lock);
     return sum;
 }

@@ -1144,13 +1144,13 @@ static struct pending_calls *pending_to(struct membership *m, const char *peer)
     return calls;
 }
 
-static struct pending_calls *old_lane;
+static struct pending_calls *old_calls;
 
 /* In place of request_route_message: a thread that has found the route long ago, and goes on only now. */
 static int take_late(void *context, struct worker *w, const struct route *r)
 {
     struct membership *m = context;
-    return relay_send(m, w, r, phash2_binary(r->id), old_lane, routes_state(&m->routes));
+    return relay_send(m, w, r, phash2_binary(r->id), old_calls, routes_state(&m->routes));
 }
 
 static void test_call_after_drain_is_rerouted(void **state)
@@ -1167,8 +1167,8 @@ static void test_call_after_drain_is_rerouted(void **state)
     memnet_await(nodes[0], splits, 2);
     memnet_await(nodes[1], splits, 2);
     memnet_await_linked(client, 2);
-    old_lane = pending_to(client->membership, "n1@test");
-    assert_non_null(old_lane);
+    old_calls = pending_to(client->membership, "n1@test");
+    assert_non_null(old_calls);
     assert_int_equal(mesh_spawn(nodes[1], run_work, &chore, NULL), MESH_OK); /* its links stay as long */
     gate_await(&chore.begun, 1);
     assert_int_equal(pthread_create(&stopper, NULL, run_stop, nodes[1]), 0);
