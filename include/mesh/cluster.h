@@ -57,7 +57,7 @@ typedef struct mesh_cluster_options {
     uint32_t suspect_ms;
 
     /* PEM files for TLS between nodes, compatible with -proto_dist inet_tls on BEAM nodes. Set all three paths or none.
-     * Changed files are reloaded once they pass a trial handshake. See docs/reference/tls.md. */
+     * Changed files are reloaded once they pass a test handshake. See docs/reference/tls.md. */
     const char *tls_cert; /* path of this node's certificate, issued for the host in the node's name */
     const char *tls_key;  /* path of the certificate's private key, which must not have a password */
     const char *tls_ca;   /* path of the CA certificate that signs the cluster's certificates */

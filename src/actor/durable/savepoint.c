@@ -56,37 +56,37 @@ bool savepoint_roll_back(struct step *s, const struct savepoint *point)
     return s->void_error == MESH_OK;
 }
 
-/* ---- Trials ---- */
+/* ---- Speculations ---- */
 
-struct savepoint_trial {
+struct savepoint_speculation {
     struct savepoint point;
     struct gate_list output; /* only its end and its size */
     bool superseded;         /* of the step's delivery */
 };
 
-struct savepoint_trial *savepoint_begin_trial(struct coroutine *c)
+struct savepoint_speculation *savepoint_begin_speculation(struct coroutine *c)
 {
     struct step *s = c->step;
-    struct savepoint_trial *trial = must_calloc(1, sizeof *trial);
+    struct savepoint_speculation *spec = must_calloc(1, sizeof *spec);
     assert(!gate_has_table_changes(s->gate));
-    trial->point = savepoint_of(s->gate);
-    trial->superseded = s->delivery != NULL && s->delivery->superseded;
+    spec->point = savepoint_of(s->gate);
+    spec->superseded = s->delivery != NULL && s->delivery->superseded;
     spin_lock(&s->gate->lock);
-    trial->output = s->gate->current;
+    spec->output = s->gate->current;
     spin_unlock(&s->gate->lock);
-    return trial;
+    return spec;
 }
 
-void savepoint_end_trial(struct coroutine *c, struct savepoint_trial *trial, bool accepted)
+void savepoint_end_speculation(struct coroutine *c, struct savepoint_speculation *spec, bool accepted)
 {
     struct step *s = c->step;
     if (!accepted) {
-        gate_discard_output_after(s->gate, c->worker, &trial->output);
+        gate_discard_output_after(s->gate, c->worker, &spec->output);
         if (s->delivery != NULL)
-            s->delivery->superseded = trial->superseded;
-        (void)savepoint_roll_back(s, &trial->point);
+            s->delivery->superseded = spec->superseded;
+        (void)savepoint_roll_back(s, &spec->point);
     }
     if (s->gate->overlay != NULL)
         tables_forget_types(s->gate);
-    free(trial);
+    free(spec);
 }

@@ -1,8 +1,8 @@
 /* Savepoints: the points to which a durable step can roll back. All functions run on the process's coroutine.
  *
- * Every step has one, which each partial save renews. A trial nests another: that is a restore after whose refusal the
+ * Every step has one, which each partial save renews. A speculation nests another: a restore after whose refusal the
  * activation continues (actor/runtime/reload/reload.h). Tables have no log to roll back. If one has changed, the
- * overlay is replaced with an empty one, which reads the store again. So no savepoint follows a change to a table. */
+ * overlay is replaced with an empty one, which rereads the store. So no savepoint follows a change to a table. */
 #ifndef ACTOR_DURABLE_SAVEPOINT_H
 #define ACTOR_DURABLE_SAVEPOINT_H
 
@@ -21,8 +21,8 @@ struct savepoint savepoint_of(const struct gate *g);
  */
 bool savepoint_roll_back(struct step *s, const struct savepoint *point);
 
-/* Implement state_ops.begin_trial and end_trial. */
-struct savepoint_trial *savepoint_begin_trial(struct coroutine *c);
-void savepoint_end_trial(struct coroutine *c, struct savepoint_trial *trial, bool accepted);
+/* Implement state_ops.begin_speculation and end_speculation. */
+struct savepoint_speculation *savepoint_begin_speculation(struct coroutine *c);
+void savepoint_end_speculation(struct coroutine *c, struct savepoint_speculation *spec, bool accepted);
 
 #endif

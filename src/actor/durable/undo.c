@@ -33,9 +33,9 @@ void undo_begin(struct step *s, struct undo *u)
     u->object_len = object.len;
     if (object.len > 0)
         memcpy(u->object, object.data, object.len);
-    u->trial = (struct reload_trial){0};
+    u->speculation = (struct reload_speculation){0};
     s->undo = u;
-    s->coroutine->trial = &u->trial;
+    s->coroutine->speculation = &u->speculation;
 }
 
 void undo_begin_late(struct step *s, struct undo *u)
@@ -44,7 +44,7 @@ void undo_begin_late(struct step *s, struct undo *u)
         return;
     undo_begin(s, u);
     u->object_len = 0;
-    u->trial.timers = s->timers;
+    u->speculation.timers = s->timers;
     s->timers = NULL;
 }
 
@@ -56,9 +56,9 @@ void undo_end(struct step *s)
     }
     if (s->undo == NULL)
         return;
-    free(s->undo->trial.timers);
+    free(s->undo->speculation.timers);
     s->undo = NULL;
-    s->coroutine->trial = NULL;
+    s->coroutine->speculation = NULL;
 }
 
 /* A step that has changed rows, tables or timers may have noted that behind a pointer, where no comparison sees it. */
@@ -66,7 +66,7 @@ static bool undo_shows_change(struct coroutine *c, const struct undo *u)
 {
     struct gate *g = c->step->gate;
     if (u->object_len == 0 || !bytes_equal(undo_object_of(c), (mesh_bytes){u->object, u->object_len}) ||
-        u->trial.timers != NULL || rows_are_changed(g->rows) || gate_has_table_changes(g))
+        u->speculation.timers != NULL || rows_are_changed(g->rows) || gate_has_table_changes(g))
         return true;
     LOCAL_BUF(state);
     const int rc = callback_snapshot(c, &state);
@@ -86,7 +86,7 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
         return false;
     callback_withdraw_requests(c);
     user_begin(c->worker);
-    const bool has_cancelled = reload_timers_cancel(c->self.runtime, &u->trial);
+    const bool has_cancelled = reload_timers_cancel(c->self.runtime, &u->speculation);
     (void)user_end(c);
     if (!has_cancelled || (restores && !durable_read_state(c, &saved)))
         return false;

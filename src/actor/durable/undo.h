@@ -2,9 +2,9 @@
  * whose handler has called mesh_roll_back.
  *
  * A crash would discard the step too, but it would also end all joins, fail the queued calls and start a back-off.
- * Instead the client gets a refusal. The step's rows, tables, output and timers are taken back like those of a trial
- * (reload.h), and the state is restored from the store. So a step that succeeds takes no extra snapshot. A restore
- * wipes what is not saved, such as the deferred replies of others, so a state that shows no change is kept.
+ * Instead the client gets a refusal. The step's rows, tables, output and timers are taken back like those of a
+ * speculation (reload.h), and the state is restored from the store. So a step that succeeds takes no extra snapshot. A
+ * restore wipes what is not saved, such as the deferred replies of others, so a state that shows no change is kept.
  *
  * If that is impossible, as in the first step of an activation, the activation ends without a back-off. Either way,
  * nothing since the last save is kept. All functions run in a step, on the process's coroutine. */
@@ -17,7 +17,7 @@
 enum { UNDO_OBJECT_BYTES = 1024 };
 
 struct undo {
-    struct reload_trial trial;
+    struct reload_speculation speculation;
     size_t object_len;                 /* 0: there is no copy */
     uint8_t object[UNDO_OBJECT_BYTES]; /* the state's own bytes before the step, only for comparing */
 };

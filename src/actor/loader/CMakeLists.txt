@@ -1,5 +1,5 @@
 mesh_sources(
-    child_trial.c
+    canary.c
     elf.c
     module_file.c
     plugin_image.c

@@ -1,4 +1,4 @@
-/* The contents of a plugin's file, read once. Checks, the trial and the private copy all use these bytes, so it does
+/* The contents of a plugin's file, read once. Checks, the canary and the private copy all use these bytes, so it does
  * not matter what happens to the file afterwards. */
 #ifndef ACTOR_LOADER_MODULE_FILE_H
 #define ACTOR_LOADER_MODULE_FILE_H

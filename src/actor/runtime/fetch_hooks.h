@@ -31,7 +31,7 @@ struct fetch_hooks {
     /* Whether it keeps m, a request to end, and sends it again when the process has no transfer. */
     bool (*delays_end)(struct coroutine *c, struct message *m);
     /* A durable activation is about to end: withdraws the claims that were not sent, by changes to its rows.
-     * For any other process, in user code: cancels the new fetches of c->trial, whose restore has failed. */
+     * For any other process, in user code: cancels the new fetches of c->speculation, whose restore has failed. */
     void (*withdraw)(struct coroutine *c);
     /* The process has ended. Any thread; w: the running worker or NULL. */
     void (*on_exit)(struct runtime *rt, struct worker *w, struct actor *a, mesh_term reason);

@@ -87,9 +87,9 @@ struct state_ops {
     /* Ends the step without its save, and consumes m, which may be NULL. */
     enum fate (*fail)(struct step *s, enum step_cause cause, struct message *m, int error);
     /* Precedes a restore whose process survives a refusal: reload.h. The step is not saved before it ends. */
-    struct savepoint_trial *(*begin_trial)(struct coroutine *c);
+    struct savepoint_speculation *(*begin_speculation)(struct coroutine *c);
     /* Follows that restore, and unless `accepted` undoes what it has done in the step. That may make it void. */
-    void (*end_trial)(struct coroutine *c, struct savepoint_trial *trial, bool accepted);
+    void (*end_speculation)(struct coroutine *c, struct savepoint_speculation *spec, bool accepted);
     /* Run as user code before and after a handler, on a node that checks its handlers: durable/step_digest.c. */
     struct step_digest (*digest)(struct step *s);
     bool (*has_changed)(struct step *s, const struct step_digest *before);

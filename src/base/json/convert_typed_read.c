@@ -402,10 +402,10 @@ static bool convert_typed_is_untagged(const struct convert_typed *t, const struc
     if (found == MESH_TYPE_LIST || found == MESH_TYPE_EMPTY || found == MESH_TYPE_MAP)
         return false;
     LOCAL_BUF(ignored);
-    struct convert_typed trial = {.out = &ignored, .name = t->name};
+    struct convert_typed scratch = {.out = &ignored, .name = t->name};
     for (uint32_t i = 0; i < type->count; i++) {
         mesh_reader scalar = r;
-        if (convert_typed_value(&trial, type->parts[i].type, &scalar) == MESH_OK)
+        if (convert_typed_value(&scratch, type->parts[i].type, &scalar) == MESH_OK)
             return true;
     }
     return false;

@@ -14,7 +14,7 @@
 #include "cli/commands/invocation.h"
 #include "gateway/routes/admin_client.h"
 
-enum { CLI_RELOAD_TRIAL_MS = 10000, CLI_RELOAD_WAIT_MS = 5000, CLI_RELOAD_MAX_MS = 600000, CLI_RELOAD_FILES_MAX = 64 };
+enum { CLI_RELOAD_CANARY_MS = 10000, CLI_RELOAD_WAIT_MS = 5000, CLI_RELOAD_MAX_MS = 600000, CLI_RELOAD_FILES_MAX = 64 };
 enum { CLI_RELOAD_WATCH_MS = 500 }; /* how long a node must survive the new code */
 
 static const char cli_reload_description[] =
@@ -32,7 +32,7 @@ static const char cli_reload_cannot_check[] = "this version of Mesh cannot compa
 struct cli_reload {
     struct client *client;
     bool all, only_reloadable, status, strict;
-    uint32_t trial_ms, wait_ms;
+    uint32_t canary_ms, wait_ms;
     size_t nodes_left;     /* to be reloaded after the current one */
     bool has_switched;     /* a process of some node has switched */
     mesh_term differences; /* in the current node's reply, or empty */
@@ -224,15 +224,15 @@ static int cli_reload_show(struct cli_reload *r, const char *node, mesh_term val
 static int cli_reload_node(struct cli_reload *r, const char *node)
 {
     const bool status = r->status;
-    const uint32_t timeout_ms = CLIENT_TIMEOUT_MS + (status ? 0 : 2 * r->trial_ms + r->wait_ms);
+    const uint32_t timeout_ms = CLIENT_TIMEOUT_MS + (status ? 0 : 2 * r->canary_ms + r->wait_ms);
     mesh_reason why;
     LOCAL_BUF(args);
     LOCAL_BUF(value);
     const mesh_term request =
         status ? client_no_args()
         : r->strict
-            ? CLIENT_ARGS(&args, "[~u, ~u, %{strict: true, dry_run: false, quiet: false}]", r->trial_ms, r->wait_ms)
-            : CLIENT_ARGS(&args, "[~u, ~u]", r->trial_ms, r->wait_ms);
+            ? CLIENT_ARGS(&args, "[~u, ~u, %{strict: true, dry_run: false, quiet: false}]", r->canary_ms, r->wait_ms)
+            : CLIENT_ARGS(&args, "[~u, ~u]", r->canary_ms, r->wait_ms);
     if (client_try_call(r->client, node, status ? "reload_status" : "reload", request, timeout_ms, &value, &why))
         return cli_reload_show(r, node, mesh_buf_term(&value));
     return cli_reload_fail_call(r, node, mesh_buf_term(&value), &why);
@@ -400,7 +400,7 @@ static int cli_reload_check(struct invocation *in)
     const char *node = in->words[0];
     mesh_reason reason;
     r->client = c;
-    r->trial_ms = c->timeout_ms;
+    r->canary_ms = c->timeout_ms;
     c->timeout_ms = CLIENT_TIMEOUT_MS;
     if (node != NULL && c->node_name != NULL)
         return command_usage_error(c->command, "expected NODE or --node, not both");
@@ -426,7 +426,7 @@ const struct command command_reload = {"reload",
                                        cli_reload_description,
                                        .traits = COMMAND_CLIENT,
                                        .words.max = 1,
-                                       .timeout_ms = CLI_RELOAD_TRIAL_MS,
+                                       .timeout_ms = CLI_RELOAD_CANARY_MS,
                                        .flags = cli_reload_flags,
                                        .options_size = sizeof(struct cli_reload),
                                        .check = cli_reload_check,

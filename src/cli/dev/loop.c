@@ -26,13 +26,13 @@
  * them to fork safely. */
 
 enum {
-    /* Code with a thread pool may hang in the node's trial of a reload. To restart soon, the trial gets the minimum
+    /* Code with a thread pool may hang in the canary of a reload. To restart soon, the canary gets the minimum
      * plus a multiple of the time that the node took to start. */
-    DEV_RELOAD_MIN_TRIAL_MS = 3000,
-    DEV_RELOAD_TRIAL_FACTOR = 4,
-    DEV_RELOAD_TRIAL_MS = 10000,
+    DEV_RELOAD_MIN_CANARY_MS = 3000,
+    DEV_RELOAD_CANARY_FACTOR = 4,
+    DEV_RELOAD_CANARY_MS = 10000,
     DEV_RELOAD_SWITCH_MS = 500,
-    DEV_RELOAD_CALL_MS = DEV_RELOAD_TRIAL_MS + 5000,
+    DEV_RELOAD_CALL_MS = DEV_RELOAD_CANARY_MS + 5000,
     DEV_RELOAD_TIMEOUT_MS = DEV_RELOAD_CALL_MS + 3 * CLIENT_TIMEOUT_MS,
     DEV_RELOAD_SHOWN_BYTES = 256 << 10, /* further differences are printed each time */
 };
@@ -134,13 +134,13 @@ static bool dev_reload_print(struct client *c, mesh_term reply, struct dev_reloa
 
 static bool dev_reload_call(struct client *c, struct dev_reload *r)
 {
-    const uint64_t trial_ms = DEV_RELOAD_MIN_TRIAL_MS + DEV_RELOAD_TRIAL_FACTOR * r->start_ms;
+    const uint64_t canary_ms = DEV_RELOAD_MIN_CANARY_MS + DEV_RELOAD_CANARY_FACTOR * r->start_ms;
     mesh_reason reason;
     LOCAL_BUF(args);
     LOCAL_BUF(value);
     (void)mesh_build(&args, "[~u, ~u, %{strict: true, dry_run: ~o, quiet: true}]",
-                     trial_ms < DEV_RELOAD_TRIAL_MS ? trial_ms : DEV_RELOAD_TRIAL_MS, (uint64_t)DEV_RELOAD_SWITCH_MS,
-                     r->dry_run);
+                     canary_ms < DEV_RELOAD_CANARY_MS ? canary_ms : DEV_RELOAD_CANARY_MS,
+                     (uint64_t)DEV_RELOAD_SWITCH_MS, r->dry_run);
     const bool succeeded =
         client_try_call(c, c->target, "reload", mesh_buf_term(&args), DEV_RELOAD_CALL_MS, &value, &reason);
     dev_reload_print_differences(r, mesh_buf_term(&value));

@@ -46,13 +46,13 @@
  *                                 [{BelowNs, Count}]}]} as in mesh_module_stats, most active first; "" for NULL
  *    builds()                   %{version, build, file, modules: [%{name, build, file}]}: the build ids and paths of
  *                                 the library and of the modules (build_id.h)
- *    reload(TrialMs, WaitMs)    mesh_reload_files, then mesh_await_reload: {:ok, %{reloadable, changed, reloads,
+ *    reload(CanaryMs, WaitMs)   mesh_reload_files, then mesh_await_reload: {:ok, %{reloadable, changed, reloads,
  *                                 switched, waiting, refused, next_start, rejected, refusal: nil | %{capability,
  *                                 module, id, reason}, files: [%{file, build, shared_symbol}], differences:
  *                                 [%{verdict, module, path, effect, remedy, text, new, refuses}]}}. An error if the
  *                                 node has crashed or is stopping, or if a switch does not end. If the files are
  *                                 refused, the error's `reason` has the differences
- *    reload(TrialMs, WaitMs, %{strict, dry_run, quiet})    the same, with mesh_reload_options
+ *    reload(CanaryMs, WaitMs, %{strict, dry_run, quiet})    the same, with mesh_reload_options
  *    reload_status()            the same, without reloading or waiting
  *    describe()                 %{capabilities: [Name], modules: [%{name, durable, types}]}: see describe.c. A
  *                                 module that cannot be described has `problem` in place of `types`

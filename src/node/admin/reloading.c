@@ -89,20 +89,20 @@ static void reloading_add_difference(void *context, const mesh_type_difference *
 enum spawn_outcome admin_reload(struct functions *f, mesh_term args, mesh_buf *result)
 {
     mesh_reload_report report = {.size = sizeof report};
-    uint32_t trial_ms, wait_ms;
+    uint32_t canary_ms, wait_ms;
     mesh_reason why;
     size_t changed;
     mesh_term list;
     LOCAL_ITEMS(differences);
     mesh_reload_options o = {.size = sizeof o, .report = reloading_add_difference, .context = &differences};
-    const bool matches = mesh_match(args, "[~u, ~u]", &trial_ms, &wait_ms) == MESH_OK ||
-                         mesh_match(args, "[~u, ~u, %{strict: ~o, dry_run: ~o, quiet: ~o}]", &trial_ms, &wait_ms,
+    const bool matches = mesh_match(args, "[~u, ~u]", &canary_ms, &wait_ms) == MESH_OK ||
+                         mesh_match(args, "[~u, ~u, %{strict: ~o, dry_run: ~o, quiet: ~o}]", &canary_ms, &wait_ms,
                                     &o.strict, &o.dry_run, &o.quiet) == MESH_OK;
-    if (!matches || !arguments_is_timeout(trial_ms) || !arguments_is_timeout(wait_ms))
+    if (!matches || !arguments_is_timeout(canary_ms) || !arguments_is_timeout(wait_ms))
         return outcome_badarg(result);
     (void)mesh_await_reload(f->node, MESH_NO_WAIT, &report);
     const uint64_t reloads_before = report.reloads;
-    int rc = mesh_reload_files_with(f->node, trial_ms, &o, &changed, &why);
+    int rc = mesh_reload_files_with(f->node, canary_ms, &o, &changed, &why);
     if (items_list(&differences, &list) != MESH_OK)
         return outcome_of(MESH_ENOMEM, result);
     if (rc != MESH_OK)

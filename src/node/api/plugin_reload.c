@@ -11,7 +11,7 @@
 
 #include <mesh/reload.h>
 
-#include "actor/loader/child_trial.h"
+#include "actor/loader/canary.h"
 #include "actor/loader/plugin_set.h"
 #include "base/util/alloc.h"
 #include "base/util/log/limits.h"
@@ -21,7 +21,7 @@
 #include "node/core/node.h"
 #include "node/core/services/live.h"
 
-enum { PLUGIN_RELOAD_TRIAL_MS = 10000 };
+enum { PLUGIN_RELOAD_CANARY_MS = 10000 };
 
 struct plugin_reload_file {
     struct plugin_entry *entry;
@@ -86,8 +86,8 @@ static int plugin_reload_check_kept(const struct plugin_reload *r, const struct 
     return MESH_OK;
 }
 
-/* Loads the changed files and reads all tables. The child of the trial runs it too, so it takes no lock of the node. */
-static int plugin_reload_open(struct plugin_reload *r, struct child_trial_result *result)
+/* Loads the changed files and reads all tables. The canary runs it too, so it takes no lock of the node. */
+static int plugin_reload_open(struct plugin_reload *r, struct canary_result *result)
 {
     for (result->at = 0; result->at < r->count; result->at++) {
         struct plugin_reload_file *f = &r->files[result->at];
@@ -108,7 +108,7 @@ static int plugin_reload_open(struct plugin_reload *r, struct child_trial_result
 }
 
 /* As on a first load, a file cannot take the name of a module that the program itself has registered. */
-static int plugin_reload_check_added(const struct plugin_reload *r, struct child_trial_result *result)
+static int plugin_reload_check_added(const struct plugin_reload *r, struct canary_result *result)
 {
     for (result->at = 0; result->at < r->count; result->at++) {
         const struct plugin_reload_file *f = &r->files[result->at];
@@ -149,13 +149,13 @@ static int plugin_reload_replace(const struct plugin_reload *r, mesh_reason *rea
     return rc;
 }
 
-static int plugin_reload_open_in_child(void *context, struct child_trial_result *result)
+static int plugin_reload_open_in_child(void *context, struct canary_result *result)
 {
     live_clear();
     return plugin_reload_open(context, result);
 }
 
-static int plugin_reload_try(struct plugin_reload *r, uint32_t timeout_ms, struct child_trial_result *result)
+static int plugin_reload_try(struct plugin_reload *r, uint32_t timeout_ms, struct canary_result *result)
 {
     struct plugin_set *set = r->node->plugins;
     if (set->versions >= MESH_RELOADS_MAX) {
@@ -163,13 +163,13 @@ static int plugin_reload_try(struct plugin_reload *r, uint32_t timeout_ms, struc
                       MESH_RELOADS_MAX);
         return limit_refuse(r->node->runtime.limits, LIMIT_RELOADS, MESH_ELIMIT);
     }
-    const int rc = child_trial_run(plugin_reload_open_in_child, r, timeout_ms, &r->node->runtime.stopping, result);
+    const int rc = canary_run(plugin_reload_open_in_child, r, timeout_ms, &r->node->runtime.stopping, result);
     set->versions += rc == MESH_OK;
     return rc;
 }
 
 /* On failure, result->at is the file at fault, or r->count if there is none. */
-static int plugin_reload_run(struct plugin_reload *r, uint32_t timeout_ms, struct child_trial_result *result)
+static int plugin_reload_run(struct plugin_reload *r, uint32_t timeout_ms, struct canary_result *result)
 {
     int rc = MESH_OK;
     for (result->at = 0; result->at < r->count; result->at++) {
@@ -205,7 +205,7 @@ static int plugin_reload_all(mesh_node *node, uint32_t timeout_ms, const mesh_re
                              mesh_reason *reason)
 {
     struct plugin_reload r = {.node = node, .options = options, .count = node->plugins->count};
-    struct child_trial_result result = {.at = 0};
+    struct canary_result result = {.at = 0};
     struct plugin_entry *entry = node->plugins->first;
     r.files = must_calloc(r.count + 1, sizeof *r.files);
     for (size_t i = 0; i < r.count; i++, entry = entry->next)
@@ -253,7 +253,7 @@ int mesh_reload_files_with(mesh_node *node, uint32_t timeout_ms, const mesh_relo
     size_t count = 0;
     int rc = check_error(node);
     if (is_live(node) && (options == NULL || options->size == sizeof *options)) {
-        rc = plugin_reload_begin(node, timeout_ms != 0 ? timeout_ms : PLUGIN_RELOAD_TRIAL_MS, options, &count, &why);
+        rc = plugin_reload_begin(node, timeout_ms != 0 ? timeout_ms : PLUGIN_RELOAD_CANARY_MS, options, &count, &why);
         if (rc != MESH_OK && (options == NULL || !options->quiet))
             log_write(&node->runtime.log, MESH_LOG_WARN, "reload failed", log_bytes("reason", mesh_str(why.text)));
     }

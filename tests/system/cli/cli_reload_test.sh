@@ -194,7 +194,7 @@ run 1 "$program" reload --all --node ends_next@127.0.0.1 --timeout-ms 100000
 has '^ends_next@127.0.0.1 +reloaded '
 has_error 'ends@127.0.0.1'
 
-# A constructor that passes its trial and then hangs does not keep the node from exiting.
+# A constructor that returns in the canary and then hangs does not keep the node from exiting.
 start stuck --reloadable --drain-ms 100
 stuck="$!"
 install n stuck.so

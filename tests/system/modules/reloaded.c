@@ -149,7 +149,7 @@ __attribute__((constructor)) static void reloaded_start(void)
         exit(3);
     while (behaves('h'))
         pause();
-    while (behaves('n') && lseek(STDOUT_FILENO, 0, SEEK_CUR) > 0) { /* a trial writes to /dev/null */
+    while (behaves('n') && lseek(STDOUT_FILENO, 0, SEEK_CUR) > 0) { /* a canary writes to /dev/null */
         fputs("hangs in the node\n", stderr);
         pause();
     }

@@ -345,7 +345,7 @@ static void a_bad_file_leaves_the_old_code_serving(void **state)
     assert_adds("Tally", ++total, 2);
 }
 
-static void a_trial_needs_no_exit_status(void **state)
+static void a_canary_needs_no_exit_status(void **state)
 {
     (void)state;
     install(layouts[0], NULL, NULL, "m.so");
@@ -365,7 +365,7 @@ static void see_fork(void)
     forks_seen++;
 }
 
-static void a_trial_runs_no_fork_handlers(void **state)
+static void a_canary_runs_no_fork_handlers(void **state)
 {
     (void)state;
     install(layouts[0], NULL, NULL, "m.so");
@@ -431,7 +431,7 @@ static void a_reload_succeeds_after_a_shortage_of_descriptors(void **state)
     assert_adds("Tally", total + 1, 2);
 }
 
-static void a_stop_ends_a_trial(void **state)
+static void a_stop_ends_a_canary(void **state)
 {
     (void)state;
     install(layouts[0], NULL, NULL, "m.so");
@@ -652,11 +652,11 @@ int main(void)
         TEST(a_library_of_the_program_stays_in_place),
         TEST(linked_plugins_share_one_instance),
         TEST(a_bad_file_leaves_the_old_code_serving),
-        TEST(a_trial_needs_no_exit_status),
-        TEST(a_trial_runs_no_fork_handlers),
+        TEST(a_canary_needs_no_exit_status),
+        TEST(a_canary_runs_no_fork_handlers),
         TEST(a_child_that_inherits_a_held_lock_is_replaced),
         TEST(a_reload_succeeds_after_a_shortage_of_descriptors),
-        TEST(a_stop_ends_a_trial),
+        TEST(a_stop_ends_a_canary),
         TEST(refused_snapshots_leave_the_old_code_serving),
         TEST(several_files_are_reloaded_together_or_not_at_all),
         TEST(a_file_cannot_replace_a_module_of_the_program),

@@ -40,7 +40,7 @@ mesh_api_test(stats)
 mesh_test(unit api_store api/store_test.c LIBRARIES faulty_disk)
 mesh_api_test(supervisor)
 mesh_api_test(task)
-mesh_test(unit api_trial api/trial_test.c STATIC RELEASE_ONLY WRAP child_trial_run) # a sanitizer slows each fork
+mesh_test(unit api_trial api/trial_test.c STATIC RELEASE_ONLY WRAP canary_run) # a sanitizer slows each fork
 target_sources(unit_api_trial PRIVATE $<TARGET_OBJECTS:mesh_objects>)
 set_target_properties(unit_api_trial PROPERTIES ENABLE_EXPORTS ON)
 target_compile_definitions(unit_api_trial PRIVATE MESH_PLUGIN_SO="$<TARGET_FILE:greeter>")

@@ -26,37 +26,37 @@ static int reload_take_snapshot(struct coroutine *c, mesh_buf *out)
     return rc;
 }
 
-/* ---- Trials ---- */
+/* ---- Speculations ---- */
 
-static void reload_begin_trial(struct coroutine *c, struct reload_trial *trial)
+static void reload_begin_speculation(struct coroutine *c, struct reload_speculation *spec)
 {
-    *trial = (struct reload_trial){.outer = c->trial, .first_serial = runtime_ref(c->self.runtime)};
-    c->trial = trial;
+    *spec = (struct reload_speculation){.outer = c->speculation, .first_serial = runtime_ref(c->self.runtime)};
+    c->speculation = spec;
 }
 
-static void reload_end_trial(struct coroutine *c, enum callback callback, int rc)
+static void reload_end_speculation(struct coroutine *c, enum callback callback, int rc)
 {
-    struct reload_trial *trial = c->trial;
+    struct reload_speculation *spec = c->speculation;
     user_begin(c->worker);
     if (rc != MESH_OK) {
         callback_withdraw_requests(c);
-        (void)reload_timers_cancel(c->self.runtime, trial);
+        (void)reload_timers_cancel(c->self.runtime, spec);
         if (c->step == NULL && actor_has_transfers(c->self.actor))
             c->self.runtime->fetches.withdraw(c);
     } else if (callback == IN_REPLACING_RESTORE) {
-        reload_timers_replace(c->self.runtime, c->self.actor, trial);
+        reload_timers_replace(c->self.runtime, c->self.actor, spec);
     }
     (void)user_end(c);
-    free(trial->timers);
-    c->trial = trial->outer;
+    free(spec->timers);
+    c->speculation = spec->outer;
 }
 
 int reload_try_start(struct coroutine *c, enum callback callback, mesh_term snapshot)
 {
-    struct reload_trial trial;
-    reload_begin_trial(c, &trial);
+    struct reload_speculation spec;
+    reload_begin_speculation(c, &spec);
     const int rc = callback_start(c, callback, &snapshot);
-    reload_end_trial(c, callback, rc);
+    reload_end_speculation(c, callback, rc);
     return rc;
 }
 
@@ -80,10 +80,10 @@ int reload_try_restore(struct coroutine *c, struct module_version *v, mesh_term 
 {
     struct actor *a = c->self.actor;
     const bool traps = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_TRAPS) != 0;
-    struct reload_trial trial;
+    struct reload_speculation spec;
     assert(instance_of(a)->state == NULL);
-    reload_begin_trial(c, &trial);
-    struct savepoint_trial *savepoint = c->step != NULL ? coroutine_step_ops(c)->begin_trial(c) : NULL;
+    reload_begin_speculation(c, &spec);
+    struct savepoint_speculation *savepoint = c->step != NULL ? coroutine_step_ops(c)->begin_speculation(c) : NULL;
     int rc =
         instance_create_state(c, v) ? v->module.ops.restore(&c->self, instance_of(a)->state, snapshot) : MESH_ENOMEM;
     (void)user_end(c);
@@ -96,9 +96,9 @@ int reload_try_restore(struct coroutine *c, struct module_version *v, mesh_term 
         state_pins_free_state(c->self.runtime, instance_of(a)->state);
         instance_of(a)->state = NULL;
     }
-    reload_end_trial(c, c->self.callback, rc);
+    reload_end_speculation(c, c->self.callback, rc);
     if (savepoint != NULL)
-        coroutine_step_ops(c)->end_trial(c, savepoint, rc == MESH_OK);
+        coroutine_step_ops(c)->end_speculation(c, savepoint, rc == MESH_OK);
     user_begin(c->worker);
     return rc;
 }
@@ -160,7 +160,7 @@ enum fate reload_switch(struct coroutine *c, struct actor *a, struct message *m)
     spin_lock(&r->lock);
     list_unlink(&running.link);
     spin_unlock(&r->lock);
-    /* A trial that cannot be undone has made the step void. */
+    /* A speculation that cannot be undone has made the step void. */
     return process_after_handler(c->self.runtime, c, a, m, coroutine_void_error(c));
 }
 

@@ -5,7 +5,7 @@
  * restore run while the old state is intact, so a refusal costs nothing but the attempt. The process then tries again
  * only for a later version.
  *
- * A restore whose process survives a refusal is a *trial*. Its timers and, in a durable step, its output and its
+ * A restore whose process survives a refusal is a *speculation*. Its timers and, in a durable step, its output and its
  * changes to rows and tables are undone if it fails. */
 #ifndef ACTOR_RUNTIME_RELOAD_RELOAD_H
 #define ACTOR_RUNTIME_RELOAD_RELOAD_H
@@ -22,10 +22,10 @@
 struct module_version;
 struct reload_timers;
 
-struct reload_trial {
-    struct reload_trial *outer;   /* or NULL */
-    uint64_t first_serial;        /* the timers that were set before it have lower serials */
-    struct reload_timers *timers; /* that it has set for its own process, or NULL */
+struct reload_speculation {
+    struct reload_speculation *outer; /* or NULL */
+    uint64_t first_serial;            /* the timers that were set before it have lower serials */
+    struct reload_timers *timers;     /* that it has set for its own process, or NULL */
 };
 
 /* Runs first for each message m of a reloadable class's process, outside a step. Returns false if m is to be handled as
@@ -39,11 +39,11 @@ enum fate reload_switch(struct coroutine *c, struct actor *a, struct message *m)
  * Any thread. */
 bool reload_find_switch(struct runtime *rt, uint64_t began_ns, mesh_reason *process);
 
-/* callback_start as a trial that leaves the changes of a durable step in place. */
+/* callback_start as a speculation that leaves the changes of a durable step in place. */
 int reload_try_start(struct coroutine *c, enum callback callback, mesh_term snapshot);
 
-/* Runs the restore of the version v on a new state, as a trial, within callback_start. After an error the process has
- * no state, and its step is void if the trial could not be undone. */
+/* Runs the restore of the version v on a new state, as a speculation, within callback_start. After an error the process
+ * has no state, and its step is void if the speculation could not be undone. */
 int reload_try_restore(struct coroutine *c, struct module_version *v, mesh_term snapshot);
 
 /* Sends a MESSAGE_RELOAD to every process that is behind, at the pace of sweep.h. Any thread without a runtime lock. */
@@ -56,15 +56,15 @@ void reload_start_sweep(struct runtime *rt);
  * one with the same delay, or frequent replacements would postpone it forever. Timers cannot be found by their process,
  * so most replaced ones are recognized when they arrive, by the serial number in their `ref`. */
 
-/* timers_send_after for user code. It records the timers that a trial sets for its own process, and ignores
+/* timers_send_after for user code. It records the timers that a speculation sets for its own process, and ignores
  * those of an old terminate. */
 MUST_CHECK int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint64_t number,
                                         mesh_term message, mesh_timer *timer);
 
-/* The first cancels the timers of a trial, and returns whether all were still pending. The second makes them replace
- * the earlier ones, and takes over the trial's list. Both run as user code. */
-bool reload_timers_cancel(struct runtime *rt, struct reload_trial *trial);
-void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_trial *trial);
+/* The first cancels the timers of a speculation, and returns whether all were still pending. The second makes them
+ * replace the earlier ones, and takes over the speculation's list. Both run as user code. */
+bool reload_timers_cancel(struct runtime *rt, struct reload_speculation *spec);
+void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_speculation *spec);
 
 /* Whether the process on c is to handle m, the info of a timer, which may have been cancelled or replaced since. */
 bool reload_timers_admit(struct coroutine *c, struct message *m);

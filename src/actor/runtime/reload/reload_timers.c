@@ -14,14 +14,14 @@
 
 struct reload_timer {
     uint64_t hash;         /* of its message, with the node's secret key */
-    uint64_t first_serial; /* of its trial */
+    uint64_t first_serial; /* of its speculation */
     struct timers_delay delay;
     mesh_timer timer;
     uint64_t first_ns; /* in a process's list: when its first message is due; 0 once an earlier timer has sent that */
 };
 
-/* A trial's list is in the order of setting, and a process's is sorted. There, entries with the same hash are from
- * the same trial. */
+/* A speculation's list is in the order of setting, and a process's is sorted. There, entries with the same hash are
+ * from the same speculation. */
 struct reload_timers {
     size_t count, capacity;
     struct reload_timer at[];
@@ -69,10 +69,10 @@ static void reload_timers_append(struct reload_timers **list, struct reload_time
 /* Records a timer that a process has set for itself. */
 static void reload_timers_note_own(struct coroutine *c, struct timers_delay delay, mesh_term message, mesh_timer set)
 {
-    if (c->trial != NULL || c->step != NULL)
-        reload_timers_append(c->trial != NULL ? &c->trial->timers : &c->step->timers,
+    if (c->speculation != NULL || c->step != NULL)
+        reload_timers_append(c->speculation != NULL ? &c->speculation->timers : &c->step->timers,
                              (struct reload_timer){reload_timers_hash(c->self.runtime, message),
-                                                   c->trial != NULL ? c->trial->first_serial : 0, delay, set, 0});
+                                                   c->speculation ? c->speculation->first_serial : 0, delay, set, 0});
     losses_note_timer(c, set, delay.ms);
 }
 
@@ -93,18 +93,18 @@ int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint
     return MESH_OK;
 }
 
-bool reload_timers_cancel(struct runtime *rt, struct reload_trial *trial)
+bool reload_timers_cancel(struct runtime *rt, struct reload_speculation *spec)
 {
     bool has_all = true;
-    for (size_t i = 0; trial->timers != NULL && i < trial->timers->count; i++)
-        has_all = timers_cancel(rt, trial->timers->at[i].timer) == MESH_OK && has_all;
+    for (size_t i = 0; spec->timers != NULL && i < spec->timers->count; i++)
+        has_all = timers_cancel(rt, spec->timers->at[i].timer) == MESH_OK && has_all;
     return has_all;
 }
 
 /* The timers of earlier switches are cancelled, so that many reloads do not fill the limit on timers. */
-void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_trial *trial)
+void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_speculation *spec)
 {
-    struct reload_timers *list = trial->timers;
+    struct reload_timers *list = spec->timers;
     if (list == NULL)
         return;
     struct reload_timers *old = relations_of(a)->timers;
@@ -123,7 +123,7 @@ void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_tr
         list->at[i].first_ns = timers_due_ns(rt, list->at[i].timer);
     qsort(list->at, list->count, sizeof *list->at, reload_timers_compare);
     free(old);
-    trial->timers = NULL;
+    spec->timers = NULL;
     a->relations->timers = list;
 }
 

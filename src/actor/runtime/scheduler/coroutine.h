@@ -25,7 +25,7 @@
 struct actor;
 struct class;
 struct process_ending;
-struct reload_trial;
+struct reload_speculation;
 struct route;
 struct runtime;
 struct span;
@@ -145,9 +145,9 @@ struct coroutine {
     struct coroutine *wait_prev, *wait_next; /* in worker->waiting */
     struct mesh_task *on_task;               /* WAIT_TASK: the awaited task */
     struct stack *stack;
-    const struct process_ending *ending; /* while the process ends, else NULL */
-    struct reload_trial *trial;          /* of a restore (reload.h) or a durable step that can be undone; else NULL */
-    struct state_pin *pin;               /* of the running task or completion, or NULL */
+    const struct process_ending *ending;    /* while the process ends, else NULL */
+    struct reload_speculation *speculation; /* of a restore (reload.h) or an undoable durable step; else NULL */
+    struct state_pin *pin;                  /* of the running task or completion, or NULL */
     struct deadline deadline;
     struct deferred back;         /* returns an overrunning coroutine to its worker */
     _Atomic uint64_t call_number; /* of its wait for a call or task, or 0. Read by any thread, to find cycles */

@@ -208,7 +208,7 @@ static void credentials_warn(const struct credentials *c, int file, const char *
               log_bytes("why", mesh_str(warning.text)));
 }
 
-/* Takes ownership of a context that has had the trial t, and uses it from now on. */
+/* Takes ownership of a context that has had the self-test t, and uses it from now on. */
 static void credentials_adopt(struct credentials *c, SSL_CTX *context, const struct tls_selftest *t)
 {
     SSL_CTX_free(c->context);

@@ -1,6 +1,6 @@
 /* A node's TLS credentials: its certificate, its private key, and the cluster's CA certificates, as PEM files.
  *
- * Changed files replace the credentials in use only if they pass a trial (tls_selftest_io.h). Faults that those in use
+ * Changed files replace the credentials only if they pass a self-test (tls_selftest_io.h). Faults that those in use
  * have too are only logged, as are all faults at the start: peers may trust other CAs than this node, or never dial it.
  *
  * Existing connections keep the credentials that they started with, and may outlive this object. Not thread-safe,

@@ -1,5 +1,5 @@
-/* A trial of TLS credentials: a handshake in memory, in which they serve both as the client and as the server. It finds
- * whatever a peer with the same settings would reject, because it runs the same code. Thread-safe. */
+/* A self-test of TLS credentials: a handshake in memory, in which they serve both as the client and as the server. It
+ * finds whatever a peer with the same settings would reject, because it runs the same code. Thread-safe. */
 #ifndef NET_DISTRIBUTION_SOCKETS_TLS_SELFTEST_IO_H
 #define NET_DISTRIBUTION_SOCKETS_TLS_SELFTEST_IO_H
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
-#include "actor/loader/child_trial.h"
+#include "actor/loader/canary.h"
 #include "actor/runtime/classes.h"
 #include "base/term/fields.h"
 #include "base/term/items.h"
@@ -72,7 +72,7 @@ static void trial_add_example(struct trial_tally *y, mesh_bytes id)
 }
 
 /* Counts a value once, however often it is called: a list may repeat an unknown field, and a slow child is killed at
- * any instruction and replaced (child_trial.h). So each store after a fence commits the stores before it. */
+ * any instruction and replaced (canary.h). So each store after a fence commits the stores before it. */
 static void trial_count(const struct trial_step *s, enum trial_outcome outcome, const char *detail)
 {
     struct trial_tally *y = trial_find(s, outcome, detail);
@@ -213,7 +213,7 @@ static int trial_describe(struct trial_shared *shared, struct plugin_fault *faul
     return MESH_OK;
 }
 
-static int trial_in_child(void *context, struct child_trial_result *result)
+static int trial_in_child(void *context, struct canary_result *result)
 {
     struct trial *t = context;
     struct plugin_image *image;
@@ -229,20 +229,20 @@ static int trial_in_child(void *context, struct child_trial_result *result)
 
 /* ---- In the parent ---- */
 
-static int trial_run(struct trial *t, struct child_trial_result *result)
+static int trial_run(struct trial *t, struct canary_result *result)
 {
     const _Atomic bool stopping = false;
     const uint32_t timeout_ms = TRIAL_TIMEOUT_MS + (uint32_t)(t->batch.len / TRIAL_BYTES_PER_MS);
     t->shared->is_loaded = false;
     plugin_image_lock();
-    const int rc = child_trial_run(trial_in_child, t, timeout_ms, &stopping, result);
+    const int rc = canary_run(trial_in_child, t, timeout_ms, &stopping, result);
     plugin_image_unlock();
     return rc;
 }
 
 int trial_open(struct trial *t, const char *path, mesh_reason *why)
 {
-    struct child_trial_result result;
+    struct canary_result result;
     void *shared = mmap(NULL, sizeof *t->shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (shared == MAP_FAILED)
         return MESH_ENOMEM;
@@ -275,7 +275,7 @@ int trial_add(struct trial *t, const struct trial_value *v, mesh_reason *why)
 int trial_flush(struct trial *t, mesh_reason *why)
 {
     struct trial_step step = {.shared = t->shared};
-    struct child_trial_result result;
+    struct canary_result result;
     for (t->shared->next = 0; t->shared->next < t->batch.len;) {
         const int rc = trial_run(t, &result);
         if (rc == MESH_OK)

@@ -1,6 +1,6 @@
 /* Runs a build's code for `mesh check`: describes its modules, and tries its decoders on saved data.
  *
- * The build is loaded only in child processes (child_trial.h). So two builds share no symbol, a decoder has no
+ * The build is loaded only in child processes (canary.h). So two builds share no symbol, a decoder has no
  * descriptor of the store, and one that crashes or hangs is a finding. Not thread-safe; the functions block. */
 #ifndef NODE_API_TYPE_CHECK_TRIAL_H
 #define NODE_API_TYPE_CHECK_TRIAL_H

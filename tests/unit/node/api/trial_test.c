@@ -1,5 +1,5 @@
 /* Tests that the tallies of `mesh check` stay exact when its children are killed at arbitrary instructions, as slow
- * ones are (child_trial.h). */
+ * ones are (canary.h). */
 #include "support/check.h"
 
 #include <signal.h>
@@ -10,7 +10,7 @@
 
 #include <mesh/check.h>
 
-#include "actor/loader/child_trial.h"
+#include "actor/loader/canary.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "node/api/type_check/trial.h"
@@ -19,9 +19,9 @@ enum { KILLS = 300, VALUES_PER_MODULE = 2, FIRST_LIFETIME_NS = 100000, SECOND_NS
 
 static int kills;
 
-static _Noreturn void run_child(child_trial_fn fn, void *context, long lifetime_ns)
+static _Noreturn void run_child(canary_fn fn, void *context, long lifetime_ns)
 {
-    struct child_trial_result result;
+    struct canary_result result;
     struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGKILL};
     const struct itimerspec when = {.it_value = {lifetime_ns / SECOND_NS, lifetime_ns % SECOND_NS}};
     timer_t timer;
@@ -30,18 +30,18 @@ static _Noreturn void run_child(child_trial_fn fn, void *context, long lifetime_
     _exit(fn(context, &result));
 }
 
-int __wrap_child_trial_run(child_trial_fn fn, void *context, uint32_t timeout_ms, const _Atomic bool *stopping,
-                           struct child_trial_result *result);
+int __wrap_canary_run(canary_fn fn, void *context, uint32_t timeout_ms, const _Atomic bool *stopping,
+                      struct canary_result *result);
 
 /* Gives each child about the time that it needs to load the build and try a few values. */
-int __wrap_child_trial_run(child_trial_fn fn, void *context, uint32_t timeout_ms, const _Atomic bool *stopping,
-                           struct child_trial_result *result)
+int __wrap_canary_run(canary_fn fn, void *context, uint32_t timeout_ms, const _Atomic bool *stopping,
+                      struct canary_result *result)
 {
     static long lifetime_ns = FIRST_LIFETIME_NS;
     const struct trial *t = context;
     int status = 0;
     (void)stopping;
-    *result = (struct child_trial_result){.at = 0};
+    *result = (struct canary_result){.at = 0};
     do {
         const size_t before = t->shared->next;
         assert_true(lifetime_ns / 1000000 < timeout_ms);

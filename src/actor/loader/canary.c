@@ -1,5 +1,5 @@
-/* Forks, watches and ends the child of a trial: see child_trial.h. */
-#include "actor/loader/child_trial.h"
+/* Forks, watches and ends a canary: see canary.h. */
+#include "actor/loader/canary.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,36 +20,36 @@
 #include "base/util/os/os_clock.h"
 #include "base/util/os/os_file.h"
 
-enum { CHILD_TRIAL_POLL_NS = 1000000, CHILD_TRIAL_REAP_NS = 1000000000 };
-enum { CHILD_TRIAL_STATUS_UNKNOWN = -1 };
+enum { CANARY_POLL_NS = 1000000, CANARY_REAP_NS = 1000000000 };
+enum { CANARY_STATUS_UNKNOWN = -1 };
 
 /* ThreadSanitizer must be told of a fork that it does not intercept. Both are NULL without a sanitizer. */
 __attribute__((weak)) void __sanitizer_syscall_pre_impl_fork(void);
 __attribute__((weak)) void __sanitizer_syscall_post_impl_fork(long result);
 
 /* The parent reads it after the child has ended. */
-struct child_trial_shared {
-    struct child_trial_result result;
+struct canary_shared {
+    struct canary_result result;
     bool returned;
     int rc;
 };
 
-struct child_trial {
-    child_trial_fn fn;
+struct canary {
+    canary_fn fn;
     void *context;
     const _Atomic bool *stopping; /* read relaxed: it orders no other data */
-    struct child_trial_shared *shared;
+    struct canary_shared *shared;
 };
 
 /* Registered last, so exit calls it before the program's handlers and before it flushes the parent's buffers. */
-static void child_trial_on_exit(int code, void *context)
+static void canary_on_exit(int code, void *context)
 {
     (void)context;
     _exit(code);
 }
 
 /* The child must not write to the node's store or sockets, nor keep them open. */
-static void child_trial_close_descriptors(void)
+static void canary_close_descriptors(void)
 {
     struct rlimit files;
     if (close_range(STDERR_FILENO + 1, ~0u, 0) != 0 && getrlimit(RLIMIT_NOFILE, &files) == 0)
@@ -61,7 +61,7 @@ static void child_trial_close_descriptors(void)
     }
 }
 
-static _Noreturn void child_trial_child(child_trial_fn fn, void *context, struct child_trial_shared *shared)
+static _Noreturn void canary_child(canary_fn fn, void *context, struct canary_shared *shared)
 {
     sigset_t none;
     prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -70,25 +70,25 @@ static _Noreturn void child_trial_child(child_trial_fn fn, void *context, struct
         signal(number, number == SIGPIPE ? SIG_IGN : SIG_DFL);
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
-    child_trial_close_descriptors();
-    on_exit(child_trial_on_exit, NULL);
+    canary_close_descriptors();
+    on_exit(canary_on_exit, NULL);
     shared->rc = fn(context, &shared->result);
     shared->returned = true;
     _exit(0);
 }
 
-static void child_trial_pause(void)
+static void canary_pause(void)
 {
-    os_sleep_ns(CHILD_TRIAL_POLL_NS);
+    os_sleep_ns(CANARY_POLL_NS);
 }
 
-static bool child_trial_may_wait(const struct child_trial *trial, uint64_t until_ns)
+static bool canary_may_wait(const struct canary *canary, uint64_t until_ns)
 {
-    return os_now_ns() < until_ns && !atomic_load_explicit(trial->stopping, memory_order_relaxed);
+    return os_now_ns() < until_ns && !atomic_load_explicit(canary->stopping, memory_order_relaxed);
 }
 
 /* Whether the child's only thread waits for a mutex of glibc, which nobody can release then. */
-static bool child_trial_is_deadlocked(pid_t child)
+static bool canary_is_deadlocked(pid_t child)
 {
     enum { CONTENDED = 2, LINKS_WITH_ONE_THREAD = 3 };
     char path[64], text[256] = "", *at = text;
@@ -104,18 +104,18 @@ static bool child_trial_is_deadlocked(pid_t child)
            stat(path, &threads) == 0 && threads.st_nlink == LINKS_WITH_ONE_THREAD;
 }
 
-static void child_trial_kill(pid_t child)
+static void canary_kill(pid_t child)
 {
-    const uint64_t until_ns = os_now_ns() + CHILD_TRIAL_REAP_NS;
+    const uint64_t until_ns = os_now_ns() + CANARY_REAP_NS;
     kill(child, SIGKILL);
     while (waitpid(child, NULL, WNOHANG) == 0 && os_now_ns() < until_ns)
-        child_trial_pause();
+        canary_pause();
 }
 
 /* The status is unknown if the program ignores SIGCHLD or reaps all children. */
-static int child_trial_explain(int status, struct plugin_fault *fault)
+static int canary_explain(int status, struct plugin_fault *fault)
 {
-    if (status == CHILD_TRIAL_STATUS_UNKNOWN)
+    if (status == CANARY_STATUS_UNKNOWN)
         return plugin_reject(fault, MESH_PLUGIN_NOT_LOADABLE, "it crashes or exits while loading");
     if (WIFSIGNALED(status))
         return plugin_reject(fault, MESH_PLUGIN_NOT_LOADABLE, "it crashes while loading: %s",
@@ -123,13 +123,13 @@ static int child_trial_explain(int status, struct plugin_fault *fault)
     return plugin_reject(fault, MESH_PLUGIN_NOT_LOADABLE, "it exits with code %d while loading", WEXITSTATUS(status));
 }
 
-static int child_trial_fail_system(struct plugin_fault *fault)
+static int canary_fail_system(struct plugin_fault *fault)
 {
     plugin_reject(fault, MESH_PLUGIN_NOT_LOADABLE, "cannot start a child process to try it: %s", strerror(errno));
     return MESH_ESYSTEM;
 }
 
-static pid_t child_trial_fork(void)
+static pid_t canary_fork(void)
 {
     if (__sanitizer_syscall_pre_impl_fork != NULL)
         __sanitizer_syscall_pre_impl_fork();
@@ -140,59 +140,59 @@ static pid_t child_trial_fork(void)
 }
 
 /* Runs one child, and sets *rc. False: it had to be killed. */
-static bool child_trial_attempt(const struct child_trial *trial, uint64_t until_ns, int *rc)
+static bool canary_attempt(const struct canary *canary, uint64_t until_ns, int *rc)
 {
-    struct child_trial_shared *shared = trial->shared;
-    int status = CHILD_TRIAL_STATUS_UNKNOWN;
-    *shared = (struct child_trial_shared){.returned = false};
-    const pid_t child = child_trial_fork();
+    struct canary_shared *shared = canary->shared;
+    int status = CANARY_STATUS_UNKNOWN;
+    *shared = (struct canary_shared){.returned = false};
+    const pid_t child = canary_fork();
     if (child == 0)
-        child_trial_child(trial->fn, trial->context, shared);
+        canary_child(canary->fn, canary->context, shared);
     if (child < 0) {
-        *rc = child_trial_fail_system(&shared->result.fault);
+        *rc = canary_fail_system(&shared->result.fault);
         return true;
     }
     while (waitpid(child, &status, WNOHANG) == 0) {
-        if (!child_trial_may_wait(trial, until_ns) || child_trial_is_deadlocked(child)) {
-            child_trial_kill(child);
+        if (!canary_may_wait(canary, until_ns) || canary_is_deadlocked(child)) {
+            canary_kill(child);
             return false;
         }
-        child_trial_pause();
+        canary_pause();
     }
-    *rc = shared->returned ? shared->rc : child_trial_explain(status, &shared->result.fault);
+    *rc = shared->returned ? shared->rc : canary_explain(status, &shared->result.fault);
     return true;
 }
 
 /* Runs children until one ends by itself within limit_ns. A fork pauses the node, so each failed attempt is followed
  * by a rest of the same length. */
-static bool child_trial_round(const struct child_trial *trial, uint64_t limit_ns, int *rc)
+static bool canary_round(const struct canary *canary, uint64_t limit_ns, int *rc)
 {
     const uint64_t until_ns = os_now_ns() + limit_ns;
-    while (child_trial_may_wait(trial, until_ns)) {
+    while (canary_may_wait(canary, until_ns)) {
         const uint64_t began_ns = os_now_ns();
-        if (child_trial_attempt(trial, until_ns, rc))
+        if (canary_attempt(canary, until_ns, rc))
             return true;
         const uint64_t rested_ns = 2 * os_now_ns() - began_ns;
-        while (child_trial_may_wait(trial, rested_ns < until_ns ? rested_ns : until_ns))
-            child_trial_pause();
+        while (canary_may_wait(canary, rested_ns < until_ns ? rested_ns : until_ns))
+            canary_pause();
     }
     return false;
 }
 
-int child_trial_run(child_trial_fn fn, void *context, uint32_t timeout_ms, const _Atomic bool *stopping,
-                    struct child_trial_result *result)
+int canary_run(canary_fn fn, void *context, uint32_t timeout_ms, const _Atomic bool *stopping,
+               struct canary_result *result)
 {
     static const uint64_t tenths[] = {1, 2, 10}; /* of the timeout, for each round */
-    struct child_trial_shared *shared =
+    struct canary_shared *shared =
         mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    *result = (struct child_trial_result){.at = 0};
+    *result = (struct canary_result){.at = 0};
     if (shared == MAP_FAILED)
-        return child_trial_fail_system(&result->fault);
-    const struct child_trial trial = {fn, context, stopping, shared};
+        return canary_fail_system(&result->fault);
+    const struct canary canary = {fn, context, stopping, shared};
     int rc = MESH_OK;
     bool ended = false;
     for (size_t i = 0; i < sizeof tenths / sizeof *tenths && !ended; i++)
-        ended = child_trial_round(&trial, timeout_ms * tenths[i] * 100000, &rc);
+        ended = canary_round(&canary, timeout_ms * tenths[i] * 100000, &rc);
     *result = shared->result;
     munmap(shared, sizeof *shared);
     if (ended)
