@@ -45,7 +45,7 @@ struct store_read {
     /* For store_queue_read. `done` runs on a thread of the store, like the callbacks above, and must not block. */
     void (*done)(void *done_context);
     void *done_context;
-    struct fair_item item; /* set its holder: holders take turns */
+    struct fair_item item; /* set its tenant: tenants take turns */
 
     uint64_t queued_ns; /* private, like the next field */
     bool is_importing;

@@ -55,7 +55,7 @@ template <class T> int put_content(mesh_buf *buf, const T &content) noexcept
 }
 
 // Reads the content of an optional or a pointer into the T that make() puts there.
-template <class T, class Holder, class Make> int get_content(mesh_reader *r, Holder &out, reading *how, Make make)
+template <class T, class Wrapper, class Make> int get_content(mesh_reader *r, Wrapper &out, reading *how, Make make)
 {
     const bool is_marked = may_be_nil<T> && wire::begins(r, wire::latin1_atom, 1);
     if (mesh_read_atom_named(r, "nil") != MESH_OK)

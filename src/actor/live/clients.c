@@ -41,7 +41,7 @@ void clients_init(struct clients *clients, struct runtime *rt)
     *clients = (struct clients){.max_clients = CLIENTS_MAX, .max_unanswered = CLIENTS_UNANSWERED_MAX};
     list_init(&clients->endpoints);
     rt->clients = (struct client_hooks){.may_queue = turns_may_queue,
-                                        .holder = turns_holder,
+                                        .tenant = turns_tenant,
                                         .admit = serve_admit,
                                         .run = serve_run,
                                         .on_reply = serve_on_reply,

@@ -25,7 +25,7 @@ enum {
     TURNS_RATIONED_MAILBOX = 256, /* in a smaller one, a few rations would fill the last quarter */
 };
 
-/* ---- Holders ---- */
+/* ---- Tenants ---- */
 
 static mesh_client turns_read_client(mesh_term term)
 {
@@ -34,16 +34,16 @@ static mesh_client turns_read_client(mesh_term term)
     return client;
 }
 
-/* The top bit tells a holder from 0, and from the id of a client. */
-static uint64_t turns_holder_of(const struct runtime *rt, mesh_client client)
+/* The top bit tells a tenant from 0, and from the id of a client. */
+static uint64_t turns_tenant_of(const struct runtime *rt, mesh_client client)
 {
     return siphash13(rt->key, client.subject.data, client.subject.len) | UINT64_C(1) << 63;
 }
 
-static uint64_t turns_holder_of_member(const struct runtime *rt, const struct actor *a, uint64_t id)
+static uint64_t turns_tenant_of_member(const struct runtime *rt, const struct actor *a, uint64_t id)
 {
     const struct audience_client *member = audience_find(a, id);
-    return member != NULL ? turns_holder_of(rt, turns_read_client(audience_term_of(member))) : 0;
+    return member != NULL ? turns_tenant_of(rt, turns_read_client(audience_term_of(member))) : 0;
 }
 
 /* Matches a request without a key, with one, or to a hook, whose route counts as its subject. */
@@ -61,24 +61,24 @@ static bool turns_is_request(mesh_term body, mesh_client *client)
     return true;
 }
 
-uint64_t turns_holder(const struct actor *a, const struct message *m)
+uint64_t turns_tenant(const struct actor *a, const struct message *m)
 {
     const mesh_term body = payload_term(&m->body);
     mesh_term joining;
     mesh_client client;
     uint64_t id;
     if (mesh_match(body, "{:event, ~u, _, _}", &id) == MESH_OK)
-        return turns_holder_of_member(m->runtime, a, id);
+        return turns_tenant_of_member(m->runtime, a, id);
     if (mesh_match(body, "{:join, ~t, _, _}", &joining) == MESH_OK)
-        return turns_holder_of(m->runtime, turns_read_client(joining));
-    return turns_is_request(body, &client) ? turns_holder_of(m->runtime, client) : 0;
+        return turns_tenant_of(m->runtime, turns_read_client(joining));
+    return turns_is_request(body, &client) ? turns_tenant_of(m->runtime, client) : 0;
 }
 
 /* Returns how often it has been called with the same arguments, up to 255. The count is kept in the low byte of two
  * cells, and starts again only if others have overwritten both. */
-static uint64_t turns_count(const struct runtime *rt, const struct actor *a, uint64_t holder, uint64_t period)
+static uint64_t turns_count(const struct runtime *rt, const struct actor *a, uint64_t tenant, uint64_t period)
 {
-    const uint64_t key[] = {actor_number(a), holder, period}, mark = siphash13(rt->key, key, sizeof key) >> 8;
+    const uint64_t key[] = {actor_number(a), tenant, period}, mark = siphash13(rt->key, key, sizeof key) >> 8;
     _Atomic uint64_t *all = clients_of(rt)->turns;
     _Atomic uint64_t *const cells[] = {&all[mark % CLIENTS_TURN_CELLS], &all[(mark >> 32) % CLIENTS_TURN_CELLS]};
     uint64_t count = 0;
@@ -109,12 +109,12 @@ bool turns_may_queue(const struct actor *a, const struct message *m)
     if (client.subject.len > 0)
         turns_note_subject(rt);
     return !atomic_load_explicit(&clients_of(rt)->has_subjects, memory_order_relaxed) ||
-           turns_count(rt, a, turns_holder_of(rt, client), clock_now_ns() / TURNS_RATION_NS) < TURNS_RATION;
+           turns_count(rt, a, turns_tenant_of(rt, client), clock_now_ns() / TURNS_RATION_NS) < TURNS_RATION;
 }
 
 /* ---- Reordering ---- */
 
-/* One pass. Its table has the number of calls for each holder, and the holder for the id of each queued join. */
+/* One pass. Its table has the number of calls for each tenant, and the tenant for the id of each queued join. */
 struct turns {
     const struct runtime *runtime;
     const struct actor *actor;
@@ -144,11 +144,11 @@ static bool turns_has_room_for(const struct turns *t, size_t clients)
     return t->used + 2 * clients < TURNS_CELLS - TURNS_CELLS / 4;
 }
 
-/* The clients that the process will not know all have the holder 0. */
+/* The clients that the process will not know all have the tenant 0. */
 static uint64_t *turns_calls_of_client(struct turns *t, uint64_t id)
 {
-    const uint64_t holder = turns_holder_of_member(t->runtime, t->actor, id);
-    return turns_value_of(t, holder != 0 ? holder : *turns_value_of(t, id));
+    const uint64_t tenant = turns_tenant_of_member(t->runtime, t->actor, id);
+    return turns_value_of(t, tenant != 0 ? tenant : *turns_value_of(t, id));
 }
 
 /* A leave must not overtake the calls of its subjects. Nor may their later calls overtake it, or a room that lists its
@@ -171,7 +171,7 @@ static void turns_note_join(struct turns *t, const struct message *m)
 {
     uint64_t id;
     if (mesh_match(payload_term(&m->body), "{:join, %{id: ~u}, _, _}", &id) == MESH_OK)
-        *turns_value_of(t, id) = turns_holder(t->actor, m);
+        *turns_value_of(t, id) = turns_tenant(t->actor, m);
 }
 
 static enum turns_verdict turns_judge(struct turns *t, const struct message *m)
@@ -185,11 +185,11 @@ static enum turns_verdict turns_judge(struct turns *t, const struct message *m)
     const mesh_term body = payload_term(&m->body);
     if (mesh_match(body, "{:event, ~u, _, _}", &id) == MESH_OK)
         return ++*turns_calls_of_client(t, id) > TURNS_CALLS ? TURNS_WAITS : TURNS_IS_DUE;
-    const uint64_t holder = turns_holder(t->actor, m);
-    if (holder == 0)
+    const uint64_t tenant = turns_tenant(t->actor, m);
+    if (tenant == 0)
         return mesh_match(body, "{:leave, ~b}", &ids) == MESH_OK ? turns_judge_leave(t, ids) : TURNS_STAYS;
     turns_note_join(t, m);
-    return ++*turns_value_of(t, holder) > TURNS_CALLS ? TURNS_WAITS : TURNS_IS_DUE;
+    return ++*turns_value_of(t, tenant) > TURNS_CALLS ? TURNS_WAITS : TURNS_IS_DUE;
 }
 
 /* Moves the calls that wait directly behind the last one that is due, so a subject that is alone loses nothing. */

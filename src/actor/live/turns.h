@@ -26,6 +26,6 @@ void turns_note_subject(struct runtime *rt);
 
 /* Members of struct client_hooks. */
 bool turns_may_queue(const struct actor *a, const struct message *m);
-uint64_t turns_holder(const struct actor *a, const struct message *m);
+uint64_t turns_tenant(const struct actor *a, const struct message *m);
 
 #endif

@@ -35,8 +35,8 @@ enum client_signal {
 struct client_hooks {
     /* Whether a client's call may enter the last quarter of a mailbox. Any thread, while a cannot be freed. */
     bool (*may_queue)(const struct actor *a, const struct message *m);
-    /* Returns the *holder* of a client's call, which is a hash of its subject, or 0 if unknown. The caller owns a. */
-    uint64_t (*holder)(const struct actor *a, const struct message *m);
+    /* Returns the *tenant* of a client's call, which is a hash of its subject, or 0 if unknown. The caller owns a. */
+    uint64_t (*tenant)(const struct actor *a, const struct message *m);
     /* Sees a client's call before it starts the process or a durable step. False: m is answered and consumed. */
     bool (*admit)(struct coroutine *c, struct actor *a, struct message *m);
     /* Runs the handler for a client's call, whose payload is `term`, and returns its result. */

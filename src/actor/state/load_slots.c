@@ -95,7 +95,7 @@ void load_slots_await(struct runtime *rt, const struct store *store, bool is_que
 {
     struct load_slots *loads = &rt->state->loads;
     struct load_slots_waiter waiter = {
-        .item.holder = task_holder(coroutine_here()), .runtime = rt, .store = store, .is_queued = is_queued};
+        .item.tenant = task_tenant(coroutine_here()), .runtime = rt, .store = store, .is_queued = is_queued};
     atomic_fetch_add_explicit(&rt->on_durable, 1, memory_order_relaxed);
     const int rc = task_suspend(load_slots_enqueue, &waiter);
     atomic_fetch_sub_explicit(&rt->on_durable, 1, memory_order_relaxed);
@@ -216,7 +216,7 @@ static void load_slots_queue_read(void *arg, struct task_job *job)
 
 void load_slots_read(struct load_slots_reading *reading)
 {
-    reading->read->item.holder = task_holder(coroutine_here());
+    reading->read->item.tenant = task_tenant(coroutine_here());
     if (task_suspend(load_slots_queue_read, reading) != MESH_OK)
         load_slots_read_now(reading);
 }

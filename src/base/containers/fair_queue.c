@@ -1,15 +1,15 @@
-/* A queue that serves its holders in turns: see fair_queue.h. */
+/* A queue that serves its tenants in turns: see fair_queue.h. */
 #include "base/containers/fair_queue.h"
 
 #include <assert.h>
 
 #include "base/util/container_of.h"
 
-/* Returns the link to a holder's first item, or the end of its chain. */
-static struct fair_item **fair_queue_find(struct fair_queue *q, uint64_t holder)
+/* Returns the link to a tenant's first item, or the end of its chain. */
+static struct fair_item **fair_queue_find(struct fair_queue *q, uint64_t tenant)
 {
-    struct fair_item **link = &q->chains[holder % FAIR_QUEUE_CHAINS];
-    while (*link != NULL && (*link)->holder != holder)
+    struct fair_item **link = &q->chains[tenant % FAIR_QUEUE_CHAINS];
+    while (*link != NULL && (*link)->tenant != tenant)
         link = &(*link)->chained;
     return link;
 }
@@ -24,7 +24,7 @@ static void fair_queue_add_line(struct fair_queue *q, struct fair_item **link, s
 
 void fair_queue_push(struct fair_queue *q, struct fair_item *item)
 {
-    struct fair_item **link = fair_queue_find(q, item->holder);
+    struct fair_item **link = fair_queue_find(q, item->tenant);
     if (q->count++ == 0) {
         list_init(&q->by_age);
         list_init(&q->turns);
@@ -39,16 +39,16 @@ void fair_queue_push(struct fair_queue *q, struct fair_item *item)
     }
 }
 
-uint32_t fair_queue_held(struct fair_queue *q, uint64_t holder)
+uint32_t fair_queue_held(struct fair_queue *q, uint64_t tenant)
 {
-    const struct fair_item *first = *fair_queue_find(q, holder);
+    const struct fair_item *first = *fair_queue_find(q, tenant);
     return first != NULL ? first->length : 0;
 }
 
 /* Removes the first item of a line, whose rest goes to the end of the rotation. */
 static struct fair_item *fair_queue_take(struct fair_queue *q, struct fair_item *first)
 {
-    struct fair_item **link = fair_queue_find(q, first->holder);
+    struct fair_item **link = fair_queue_find(q, first->tenant);
     assert(*link == first);
     *link = first->chained;
     if (first->length > 1)

@@ -1,6 +1,6 @@
-/* An intrusive queue in which one holder's flood of items does not delay the items of others.
+/* An intrusive queue in which one tenant's flood of items does not delay the items of others.
  *
- * The items of a holder form a *line*, and keep their order. The queue alternates between its oldest item and the lines
+ * The items of a tenant form a *line*, and keep their order. The queue alternates between its oldest item and the lines
  * in rotation. So a short line is served soon, and no item waits more than twice as long as in the order of arrival.
  * It allocates nothing, and the caller serializes all calls. */
 #ifndef BASE_CONTAINERS_FAIR_QUEUE_H
@@ -12,9 +12,9 @@
 
 enum { FAIR_QUEUE_CHAINS = 128 };
 
-/* Set `holder` to a keyed hash. The rest is private. */
+/* Set `tenant` to a keyed hash. The rest is private. */
 struct fair_item {
-    uint64_t holder;
+    uint64_t tenant;
     struct list by_age, line; /* the line is a ring without a head */
 
     /* Only in the first item of a line. */
@@ -28,13 +28,13 @@ struct fair_queue {
     uint32_t count; /* callers may read it */
     bool rotates;   /* at the next pop */
     struct list by_age, turns;
-    struct fair_item *chains[FAIR_QUEUE_CHAINS]; /* the first items of the lines, by holder */
+    struct fair_item *chains[FAIR_QUEUE_CHAINS]; /* the first items of the lines, by tenant */
 };
 
 void fair_queue_push(struct fair_queue *q, struct fair_item *item);
 
-/* Returns the number of a holder's items. */
-uint32_t fair_queue_held(struct fair_queue *q, uint64_t holder);
+/* Returns the number of a tenant's items. */
+uint32_t fair_queue_held(struct fair_queue *q, uint64_t tenant);
 
 /* These return NULL if the queue is empty. */
 struct fair_item *fair_queue_oldest(const struct fair_queue *q);

@@ -1,5 +1,5 @@
 /* The folder of `mesh dev`. Its lock is a POSIX record lock, which ends with its process, is not inherited by children,
- * and names its holder. */
+ * and names the process that has it. */
 #include "cli/config/dev_folder.h"
 
 #include <dirent.h>
@@ -24,7 +24,7 @@ static bool dev_folder_fail(const char *path, mesh_reason *reason)
 }
 
 /* Returns the process that holds the lock, or 0. */
-static pid_t dev_folder_holder(int fd)
+static pid_t dev_folder_read_pid(int fd)
 {
     struct flock lock = {.l_type = F_WRLCK};
     return fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK ? lock.l_pid : 0;
@@ -54,7 +54,7 @@ bool dev_folder_lock(mesh_reason *reason)
         return dev_folder_write_gitignore(reason);
     }
     if (errno == EAGAIN || errno == EACCES)
-        reason_fail(reason, "already running in this folder, as process %ld", (long)dev_folder_holder(fd));
+        reason_fail(reason, "already running in this folder, as process %ld", (long)dev_folder_read_pid(fd));
     else
         dev_folder_fail(DEV_FOLDER_LOCK, reason);
     close(fd);
@@ -133,7 +133,7 @@ static bool dev_folder_is_active(const char *lock)
     const int fd = open(lock, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
     if (fd < 0)
         return false;
-    snprintf(process, sizeof process, "/proc/%ld", (long)dev_folder_holder(fd));
+    snprintf(process, sizeof process, "/proc/%ld", (long)dev_folder_read_pid(fd));
     close(fd);
     return stat(process, &s) == 0 && s.st_uid == geteuid();
 }

@@ -31,7 +31,7 @@ struct connection_service {
     void (*run)(void *exchange, const struct http_request_fault *fault);
     void (*end)(void *exchange); /* the response is sent, or the connection is closed */
 
-    /* Only for connection_watch. hung_up reports that the client may have gone, and returns true if its holder has
+    /* Only for connection_watch. hung_up reports that the client may have gone, and returns true if its tenant has
      * many requests. `abandon` may follow, on any thread: it causes connection_wake at once, and takes no lock. */
     bool (*hung_up)(void *exchange);
     void (*abandon)(void *exchange);

@@ -5,7 +5,7 @@
  * connection has *hung up* if its client ended its output during a call. That client has probably gone, but TCP does
  * not tell it from one that still reads. Any other connection with an admitted request is in no queue. The order is:
  *
- *    1. those that have hung up, of holders with many requests
+ *    1. those that have hung up, of tenants with many requests
  *    2. the idle ones of a subject that has a quarter of the room, and more than the strangers
  *    3. strangers, unless they are few and young: new clients are strangers too, and must not evict each other
  *    4. idle ones, of the subject with the most connections
@@ -74,7 +74,7 @@ void eviction_identify(struct eviction *e, struct eviction_entry *entry, mesh_by
 void eviction_remove(struct eviction *e, struct eviction_entry *entry, atomic_size_t *count);
 
 /* Evicts connections until fewer than `max` of *count remain, as far as it may. Returns how many remain.
- * `room` is the part of `max` that greedy holders have not taken for pending requests. */
+ * `room` is the part of `max` that greedy tenants have not taken for pending requests. */
 size_t eviction_make_room(struct eviction *e, const atomic_size_t *count, size_t max, size_t room, uint64_t now_ms);
 
 #endif

@@ -18,20 +18,20 @@ void quota_fini(struct quota *q)
     pthread_mutex_destroy(&q->lock);
 }
 
-bool quota_enter(struct quota *q, struct quota_ticket *ticket, mesh_bytes holder)
+bool quota_enter(struct quota *q, struct quota_ticket *ticket, mesh_bytes tenant)
 {
     pthread_mutex_lock(&q->lock);
     assert(ticket->halves == 0);
-    struct share *share = ticket->request = shares_take(&q->requests, holder, QUOTA_WHOLE);
+    struct share *share = ticket->request = shares_take(&q->requests, tenant, QUOTA_WHOLE);
     ticket->halves = share != NULL ? QUOTA_WHOLE : 0;
     pthread_mutex_unlock(&q->lock);
     return share != NULL;
 }
 
-bool quota_add_body(struct quota *q, struct quota_ticket *ticket, mesh_bytes holder, size_t bytes)
+bool quota_add_body(struct quota *q, struct quota_ticket *ticket, mesh_bytes tenant, size_t bytes)
 {
     pthread_mutex_lock(&q->lock);
-    struct share *share = shares_take(&q->bodies, holder, bytes);
+    struct share *share = shares_take(&q->bodies, tenant, bytes);
     if (share != NULL) {
         ticket->body = share;
         ticket->body_bytes += bytes;
@@ -66,9 +66,9 @@ void quota_leave(struct quota *q, struct quota_ticket *ticket)
 size_t quota_surplus(struct quota *q)
 {
     pthread_mutex_lock(&q->lock);
-    const size_t requests = q->requests.total / QUOTA_WHOLE, holders = q->requests.holders;
+    const size_t requests = q->requests.total / QUOTA_WHOLE, tenants = q->requests.tenants;
     pthread_mutex_unlock(&q->lock);
-    return requests > holders ? requests - holders : 0;
+    return requests > tenants ? requests - tenants : 0;
 }
 
 bool quota_is_open(struct quota *q, bool is_anonymous)

@@ -42,13 +42,13 @@ struct share *shares_charge(struct shares *all, mesh_bytes name, size_t amount)
         if (tsearch(share, &all->named, shares_compare) == NULL)
             abort();
     }
-    all->holders += share->held == 0;
+    all->tenants += share->held == 0;
     all->total += amount;
     share->held += amount;
     return share;
 }
 
-/* No holder has more than the total, so the first test spares most calls a search. */
+/* No tenant has more than the total, so the first test spares most calls a search. */
 struct share *shares_take(struct shares *all, mesh_bytes name, size_t amount)
 {
     const bool is_allowed = shares_allow(all, all->total, amount) || shares_allow(all, shares_held(all, name), amount);
@@ -60,7 +60,7 @@ void shares_release(struct shares *all, struct share *share, size_t amount)
     assert(amount > 0 && amount <= share->held);
     all->total -= amount;
     share->held -= amount;
-    all->holders -= share->held == 0;
+    all->tenants -= share->held == 0;
     if (share->held > 0 || share == &all->anonymous)
         return;
     tdelete(share, &all->named, shares_compare);

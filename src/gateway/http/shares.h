@@ -1,8 +1,8 @@
-/* Fair shares of one resource, such as pending requests or bytes. A *holder* is whoever uses the resource under one
+/* Fair shares of one resource, such as pending requests or bytes. A *tenant* is whoever uses the resource under one
  * name: a token's subject, or all anonymous clients under the empty name.
  *
- * Anybody may take from the *capacity*, so a holder that is alone gets all of it. Beyond it lies the *reserve*, from
- * which a holder may take only while it has less than remains free. So each greedy holder leaves half of what it found
+ * Anybody may take from the *capacity*, so a tenant that is alone gets all of it. Beyond it lies the *reserve*, from
+ * which a tenant may take only while it has less than remains free. So each greedy tenant leaves half of what it found
  * there, and nothing ever has to be taken back. A resource with a hard bound divides that bound between the two.
  *
  * The caller serializes all calls for one resource. A failed allocation aborts. */
@@ -14,7 +14,7 @@
 
 #include <mesh/bytes.h>
 
-/* One holder's part. It exists while `held` is above 0. Callers only read it. */
+/* One tenant's part. It exists while `held` is above 0. Callers only read it. */
 struct share {
     mesh_bytes name;
     size_t held;
@@ -23,19 +23,19 @@ struct share {
 /* Set the first two fields, and zero the rest. It owns no memory while nothing is held. */
 struct shares {
     size_t capacity, reserve;
-    size_t total, holders;
+    size_t total, tenants;
     struct share anonymous;
     void *named; /* a tree of tsearch, whose cost does not depend on the names that clients choose */
 };
 
-/* Returns true if a holder that has `held` may take `amount` more. */
+/* Returns true if a tenant that has `held` may take `amount` more. */
 bool shares_allow(const struct shares *all, size_t held, size_t amount);
 
-/* Returns what a holder has. */
+/* Returns what a tenant has. */
 size_t shares_held(const struct shares *all, mesh_bytes name);
 
-/* Add an amount above 0 to a holder's share, and return that share. The name is copied. shares_take returns NULL
- * instead unless shares_allow agrees; shares_charge is for what the holder already uses. */
+/* Add an amount above 0 to a tenant's share, and return that share. The name is copied. shares_take returns NULL
+ * instead unless shares_allow agrees; shares_charge is for what the tenant already uses. */
 struct share *shares_take(struct shares *all, mesh_bytes name, size_t amount);
 struct share *shares_charge(struct shares *all, mesh_bytes name, size_t amount);
 

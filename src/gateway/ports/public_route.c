@@ -28,7 +28,7 @@
 #include "gateway/websocket/handshake.h"
 
 #define PUBLIC_ROUTE_PREFIX "/request/"
-#define PUBLIC_ROUTE_UNVERIFIED "\xff" /* the holder of that share; a subject is UTF-8 */
+#define PUBLIC_ROUTE_UNVERIFIED "\xff" /* the tenant of that share; a subject is UTF-8 */
 #define PUBLIC_ROUTE_NO_MEMORY "the client's share of the memory for bodies is used up"
 
 /* In the Fetch standard, * allows every header but Authorization, for requests without cookies. The route ignores
@@ -59,11 +59,11 @@ struct public_exchange {
     atomic_bool is_woken; /* by the completion or public_route_abandon, whichever is first */
     atomic_uint refs;     /* the exchange and the call. Acquire-release, so that all uses precede the free */
     mesh_outcome outcome; /* written by the completion callback; owns its value. For a hook, that is the whole reply */
-    size_t name_len;      /* for a hook, the name is the holder of its share */
+    size_t name_len;      /* for a hook, the name is the tenant of its share */
     uint8_t name[MESH_EVENT_MAX];
 };
 
-static mesh_bytes public_route_holder(const struct public_exchange *p)
+static mesh_bytes public_route_tenant(const struct public_exchange *p)
 {
     return p->hook != NULL ? (mesh_bytes){p->name, p->name_len}
            : p->lacks_key  ? mesh_str(PUBLIC_ROUTE_UNVERIFIED)
@@ -229,10 +229,10 @@ static void public_route_reject_body(struct public_exchange *p)
     ws_limit_reached(p->port->sockets, WS_LIMIT_MESSAGE);
 }
 
-/* Counts the request against its holder's share, or returns false with a refusal. */
+/* Counts the request against its tenant's share, or returns false with a refusal. */
 static bool public_route_admit(struct public_exchange *p)
 {
-    if (quota_enter(&p->server->quota, &p->ticket, public_route_holder(p)))
+    if (quota_enter(&p->server->quota, &p->ticket, public_route_tenant(p)))
         return true;
     atomic_fetch_add_explicit(&p->server->rejected, 1, memory_order_relaxed);
     exchange_reject(p->x, 503, "HTTP_CONNECTIONS",
@@ -483,7 +483,7 @@ static bool public_route_await_key(struct public_exchange *p)
 {
     if (p->waiter.outcome != OIDC_NOT_ASKED)
         return false;
-    if (!quota_enter(&p->server->quota, &p->ticket, public_route_holder(p))) {
+    if (!quota_enter(&p->server->quota, &p->ticket, public_route_tenant(p))) {
         p->waiter.outcome = OIDC_CROWDED;
         oidc_provider_ask(p->port->provider);
         return false;
@@ -502,7 +502,7 @@ static void public_route_check_again(struct public_exchange *p)
     if (public_route_identify(p) && x->target.kind == TARGET_CALL)
         public_route_check_request(p);
     if (x->refusal.status == 0 && x->body.len > PUBLIC_ROUTE_SMALL_BYTES &&
-        !quota_add_body(&p->server->quota, &p->ticket, public_route_holder(p), x->body.len))
+        !quota_add_body(&p->server->quota, &p->ticket, public_route_tenant(p), x->body.len))
         refusal_set(&x->refusal, MESH_ENOMEM, PUBLIC_ROUTE_NO_MEMORY);
     if (x->refusal.status != 0)
         mesh_buf_fini(&x->body);
@@ -540,7 +540,7 @@ static void public_route_receive(void *exchange, mesh_bytes piece)
     if (len > public_route_body_limit(p))
         public_route_reject_body(p);
     else if (len > PUBLIC_ROUTE_SMALL_BYTES &&
-             !quota_add_body(&p->server->quota, &p->ticket, public_route_holder(p), piece.len))
+             !quota_add_body(&p->server->quota, &p->ticket, public_route_tenant(p), piece.len))
         refusal_set(&x->refusal, MESH_ENOMEM, PUBLIC_ROUTE_NO_MEMORY);
     else if (mesh_buf_append(&x->body, piece.data, piece.len) != MESH_OK)
         refusal_set(&x->refusal, MESH_ENOMEM, NULL);

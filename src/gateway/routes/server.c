@@ -33,7 +33,7 @@ void http_unlock(struct http_server *server)
 }
 
 /* Serves a new connection, or closes it if even the spare slots are taken. Only the first loop adds connections.
- * The limit grows with the requests beyond each holder's first, so that others can connect to claim their shares. */
+ * The limit grows with the requests beyond each tenant's first, so that others can connect to claim their shares. */
 static void http_admit(void *context, struct loop *loop, int fd)
 {
     struct http_server *server = context;

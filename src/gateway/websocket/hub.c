@@ -64,29 +64,29 @@ static void ws_hub_watch_queues(struct ws_hub *hub, size_t step)
     ws_hub_order(hub, WS_ORDER_SHED, 0);
 }
 
-/* Sets the queued_bytes of the hub's holders, and returns the largest. */
-static size_t ws_hub_weigh_holders(struct ws_hub *hub)
+/* Sets the queued_bytes of the hub's tenants, and returns the largest. */
+static size_t ws_hub_weigh_tenants(struct ws_hub *hub)
 {
     size_t most_bytes = 0;
     for (size_t i = 0; i < WS_WHEEL_SLOTS; i++)
         for (struct ws_socket *s = hub->wheel[i]; s != NULL; s = s->next)
-            s->holder->queued_bytes = 0;
+            s->tenant->queued_bytes = 0;
     for (size_t i = 0; i < WS_WHEEL_SLOTS; i++) {
         for (struct ws_socket *s = hub->wheel[i]; s != NULL; s = s->next) {
-            s->holder->queued_bytes += stream_own_bytes(s->stream);
-            most_bytes = s->holder->queued_bytes > most_bytes ? s->holder->queued_bytes : most_bytes;
+            s->tenant->queued_bytes += stream_own_bytes(s->stream);
+            most_bytes = s->tenant->queued_bytes > most_bytes ? s->tenant->queued_bytes : most_bytes;
         }
     }
     return most_bytes;
 }
 
-/* Returns 0 unless the socket's holder has more than spared_bytes. */
+/* Returns 0 unless the socket's tenant has more than spared_bytes. */
 static uint64_t ws_hub_stall_ms(const struct ws_socket *s, uint64_t now_ms, size_t spared_bytes)
 {
-    return stream_has_blocks(s->stream) && s->holder->queued_bytes > spared_bytes ? now_ms - s->queued_ms : 0;
+    return stream_has_blocks(s->stream) && s->tenant->queued_bytes > spared_bytes ? now_ms - s->queued_ms : 0;
 }
 
-/* Considers the holders with over half as much memory as the largest. Of their sockets, it closes those that have been
+/* Considers the tenants with over half as much memory as the largest. Of their sockets, it closes those that have been
  * behind for over half as long as the worst, since a client that reads well may be receiving a large frame. */
 static void ws_hub_shed(struct ws_hub *hub)
 {
@@ -96,7 +96,7 @@ static void ws_hub_shed(struct ws_hub *hub)
     stream_flush_all(hub->loop);
     if (!ws_hub_report_queues(hub, 0))
         return;
-    const size_t spared_bytes = ws_hub_weigh_holders(hub) / 2;
+    const size_t spared_bytes = ws_hub_weigh_tenants(hub) / 2;
     for (size_t i = 0; i < WS_WHEEL_SLOTS; i++)
         for (const struct ws_socket *s = hub->wheel[i]; s != NULL; s = s->next)
             if (ws_hub_stall_ms(s, now_ms, spared_bytes) > worst_ms)

@@ -43,7 +43,7 @@ struct ws_group {
     struct ws_group *next, **link; /* in the room */
     size_t joins;
     mesh_term state;        /* owned: the last presence_state, so that no other term gets its address */
-    atomic_size_t *account; /* its holder's backlog_bytes; its own once it has had joins of two holders */
+    atomic_size_t *account; /* its tenant's backlog_bytes; its own once it has had joins of two tenants */
     bool has_gap;           /* all its joins are being ended, so they need no more events */
 
     /* The hub only, which frees the group after the notice of its last join. */
@@ -342,7 +342,7 @@ static void ws_room_on_joined(void *context, void *client, void **room, mesh_ter
     if (*room == NULL)
         *room = ws_room_create();
     c->group = ws_room_group_for(*room, c);
-    atomic_size_t *account = &c->window->holder->backlog_bytes;
+    atomic_size_t *account = &c->window->tenant->backlog_bytes;
     c->group->account = c->group->joins == 0 || c->group->account == account ? account : &c->group->backlog_bytes;
     c->group->joins++;
     c->group->has_gap = false;
@@ -370,7 +370,7 @@ static struct ws_notice *ws_room_create_state_notice(const struct ws_channel *c,
     if (state.data == g->state.data && state.len == g->state.len) {
         n = ws_notice_create(c->hub, ws_notice_run_same_state, name, g->state, NULL);
     } else {
-        n = ws_notice_create(c->hub, ws_notice_run_new_state, name, state, &c->window->holder->backlog_bytes);
+        n = ws_notice_create(c->hub, ws_notice_run_new_state, name, state, &c->window->tenant->backlog_bytes);
         mesh_term_release(&g->state);
         if (n->gap == NULL)
             (void)mesh_term_keep(n->outcome.value, &g->state); /* only adds a reference */
@@ -388,7 +388,7 @@ static void ws_room_on_message(void *context, void *client, mesh_bytes name, mes
     struct ws_notice *n =
         bytes_equal_text(name, "presence_state")
             ? ws_room_create_state_notice(c, name, payload)
-            : ws_notice_create(c->hub, ws_notice_run_message, name, payload, &c->window->holder->backlog_bytes);
+            : ws_notice_create(c->hub, ws_notice_run_message, name, payload, &c->window->tenant->backlog_bytes);
     n->channel = c;
     c->has_gap = n->gap != NULL;
     loop_post(n->hub->loop, &n->task);

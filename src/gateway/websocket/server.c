@@ -78,7 +78,7 @@ static struct list *ws_server_rank_of(const struct ws_socket *s)
     return rank;
 }
 
-/* Returns a recent socket of the holder with the most sockets, to within a factor of two, or NULL. A holder's newest
+/* Returns a recent socket of the tenant with the most sockets, to within a factor of two, or NULL. A tenant's newest
  * socket never ranks too low, and those that rank too high are corrected here. Requires the lock. */
 static struct ws_socket *ws_server_top_socket(struct ws_server *server)
 {
@@ -94,7 +94,7 @@ static struct ws_socket *ws_server_top_socket(struct ws_server *server)
     return NULL;
 }
 
-/* Frees a place for a holder with `held` sockets, and returns the hub that must close its owner, or NULL. A reserve
+/* Frees a place for a tenant with `held` sockets, and returns the hub that must close its owner, or NULL. A reserve
  * would stay unused, or be used up for hours. The loser keeps at least as many sockets as the winner gets, so it cannot
  * win the place back. Requires the lock. */
 static struct ws_hub *ws_server_evict(struct ws_server *server, size_t held)

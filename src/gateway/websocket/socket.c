@@ -30,8 +30,8 @@ void ws_socket_release(struct ws_socket *s)
     if (--s->refs > 0)
         return;
     assert(s->stream == NULL && s->channels == NULL && s->link == NULL);
-    if (s->holder != NULL)
-        ws_window_release(s->hub, s->holder);
+    if (s->tenant != NULL)
+        ws_window_release(s->hub, s->tenant);
     free(s);
 }
 
@@ -494,7 +494,7 @@ void ws_socket_start(void *context, struct stream *stream, mesh_bytes unread)
     }
     const bool is_served = ws_server_place(s, stream_loop(stream));
     s->stream = stream;
-    s->holder = ws_window_of_holder(s->hub, s->identity->who.subject);
+    s->tenant = ws_window_of_tenant(s->hub, s->identity->who.subject);
     s->opened_ms = s->heard_ms = ws_hub_now_ms(s->hub);
     s->expires_ms = ws_socket_expiry_ms(s->identity->expires_s, s->opened_ms);
     stream_switch(stream, &protocol, s);

@@ -6,7 +6,7 @@
  * one join of a socket. The channels of a room that share a hub and a protocol version form a *group*, which
  * encodes a broadcast once. The endpoint's callbacks run on workers, and reach a hub as loop tasks, in their order.
  *
- * A *holder* is a subject, or all anonymous clients together (http/shares.h). */
+ * A *tenant* is a subject, or all anonymous clients together (http/shares.h). */
 #ifndef GATEWAY_WEBSOCKET_STATE_H
 #define GATEWAY_WEBSOCKET_STATE_H
 
@@ -37,7 +37,7 @@ struct ws_server {
     struct ws_hub *hubs;
     size_t peak;                 /* see ws_take_usage */
     struct shares shares;        /* of the sockets that are not evicted */
-    struct list ranks[WS_RANKS]; /* sockets, by the logarithm of what their holder had when they were ranked */
+    struct list ranks[WS_RANKS]; /* sockets, by the logarithm of what their tenant had when they were ranked */
 
     /* Relaxed. */
     atomic_size_t sockets;
@@ -62,7 +62,7 @@ struct ws_hub {
     struct ws_socket *wheel[WS_WHEEL_SLOTS];
     struct ws_socket *due; /* the rest of the slot that is being swept */
     uint64_t swept_s;
-    void *holders;                          /* their windows, in a tree of tsearch */
+    void *tenants;                          /* their windows, in a tree of tsearch */
     uint32_t abandoned;                     /* unanswered joins that were left since the last sweep */
     bool is_closed;                         /* the endpoint may be gone */
     size_t reported_bytes;                  /* a recent value of loop->queued_bytes */
@@ -77,17 +77,17 @@ struct ws_hub {
     atomic_size_t calls; /* the release decrement after a completion is posted pairs with ws_await_calls */
 };
 
-/* Counts a holder's unanswered calls on one hub: all of them, or those to one room. */
+/* Counts a tenant's unanswered calls on one hub: all of them, or those to one room. */
 struct ws_window {
     mesh_bytes name;          /* the subject or the address, which follows the struct */
-    struct ws_window *holder; /* for a room, the window of all calls; otherwise NULL */
+    struct ws_window *tenant; /* for a room, the window of all calls; otherwise NULL */
     struct list waiters;      /* sockets, oldest first */
     uint32_t calls, refs;
 
     /* Only in the window of all calls. */
     void *rooms;                 /* a tree of tsearch */
     size_t queued_bytes;         /* valid while the hub sheds */
-    atomic_size_t backlog_bytes; /* the holder's part of the hub's; likewise written by workers */
+    atomic_size_t backlog_bytes; /* the tenant's part of the hub's; likewise written by workers */
 };
 
 enum ws_phase {
@@ -111,7 +111,7 @@ struct ws_socket {
     struct ws_identity *identity;
     struct share *share; /* NULL once evicted; guarded by the server's lock */
     struct list ranked;  /* in the server's ranks, or the hub's `evicted`; likewise */
-    struct ws_window *holder;
+    struct ws_window *tenant;
     struct list waiting;            /* in a full window, while the reader keeps the message */
     struct ws_socket *next, **link; /* in the wheel */
     struct ws_channel *channels;
@@ -267,7 +267,7 @@ void ws_channel_detach(struct ws_channel *c);
 /* ---- Defined in window.c ---- */
 
 /* Find or add a window, and return a reference. That of a room must be released before its socket. */
-struct ws_window *ws_window_of_holder(struct ws_hub *hub, mesh_bytes subject);
+struct ws_window *ws_window_of_tenant(struct ws_hub *hub, mesh_bytes subject);
 struct ws_window *ws_window_of_room(struct ws_socket *s, const struct ws_topic *topic);
 void ws_window_release(struct ws_hub *hub, struct ws_window *w);
 

@@ -1,6 +1,6 @@
-/* The windows that keep one holder's joins and pushes from crowding out those of others. Runs on a hub's thread.
+/* The windows that keep one tenant's joins and pushes from crowding out those of others. Runs on a hub's thread.
  *
- * A holder with thousands of calls would fill a room's mailbox or the endpoint, which would then refuse everybody.
+ * A tenant with thousands of calls would fill a room's mailbox or the endpoint, which would then refuse everybody.
  * Its further calls wait in their sockets instead, which costs it no throughput. A call keeps its window after its
  * socket has closed, so reconnecting gains nothing. Each hub has an equal part of a window, and needs no lock. */
 #include <assert.h>
@@ -21,12 +21,12 @@ static int ws_window_compare(const void *a, const void *b)
     return bytes_compare(((const struct ws_window *)a)->name, ((const struct ws_window *)b)->name);
 }
 
-static struct ws_window *ws_window_hold(struct ws_hub *hub, struct ws_window *holder, mesh_bytes name)
+static struct ws_window *ws_window_hold(struct ws_hub *hub, struct ws_window *tenant, mesh_bytes name)
 {
     struct ws_window *w = must_malloc(sizeof *w + name.len);
-    *w = (struct ws_window){.name = {memcpy(w + 1, name.data, name.len), name.len}, .holder = holder};
+    *w = (struct ws_window){.name = {memcpy(w + 1, name.data, name.len), name.len}, .tenant = tenant};
     list_init(&w->waiters);
-    struct ws_window **found = tsearch(w, holder != NULL ? &holder->rooms : &hub->holders, ws_window_compare);
+    struct ws_window **found = tsearch(w, tenant != NULL ? &tenant->rooms : &hub->tenants, ws_window_compare);
     if (found == NULL)
         abort();
     if (*found != w)
@@ -35,14 +35,14 @@ static struct ws_window *ws_window_hold(struct ws_hub *hub, struct ws_window *ho
     return *found;
 }
 
-struct ws_window *ws_window_of_holder(struct ws_hub *hub, mesh_bytes subject)
+struct ws_window *ws_window_of_tenant(struct ws_hub *hub, mesh_bytes subject)
 {
     return ws_window_hold(hub, NULL, subject.len > 0 ? subject : mesh_str(""));
 }
 
 struct ws_window *ws_window_of_room(struct ws_socket *s, const struct ws_topic *topic)
 {
-    return ws_window_hold(s->hub, s->holder, topic->text);
+    return ws_window_hold(s->hub, s->tenant, topic->text);
 }
 
 void ws_window_release(struct ws_hub *hub, struct ws_window *w)
@@ -50,7 +50,7 @@ void ws_window_release(struct ws_hub *hub, struct ws_window *w)
     if (--w->refs > 0)
         return;
     assert(w->calls == 0 && w->rooms == NULL && list_is_empty(&w->waiters));
-    tdelete(w, w->holder != NULL ? &w->holder->rooms : &hub->holders, ws_window_compare);
+    tdelete(w, w->tenant != NULL ? &w->tenant->rooms : &hub->tenants, ws_window_compare);
     free(w);
 }
 
@@ -61,14 +61,14 @@ static bool ws_window_is_full(const struct ws_server *server, const struct ws_wi
         return false;
     const size_t calls = w->calls * atomic_load_explicit(&server->hub_count, memory_order_relaxed);
     if (ws_server_subjects(server) == WS_SUBJECTS_POSSIBLE)
-        return calls >= unit * (w->holder != NULL ? WS_WINDOW_WIDE_ROOM : WS_WINDOW_WIDE_ALL);
-    return calls >= unit * (w->holder != NULL ? WS_WINDOW_ROOM : WS_WINDOW_ALL);
+        return calls >= unit * (w->tenant != NULL ? WS_WINDOW_WIDE_ROOM : WS_WINDOW_WIDE_ALL);
+    return calls >= unit * (w->tenant != NULL ? WS_WINDOW_ROOM : WS_WINDOW_ALL);
 }
 
 bool ws_window_admit(struct ws_socket *s, struct ws_window *room)
 {
     struct ws_window *w = ws_window_is_full(s->server, room)        ? room
-                          : ws_window_is_full(s->server, s->holder) ? s->holder
+                          : ws_window_is_full(s->server, s->tenant) ? s->tenant
                                                                     : NULL;
     if (w != NULL)
         list_append(&w->waiters, &s->waiting);
@@ -78,14 +78,14 @@ bool ws_window_admit(struct ws_socket *s, struct ws_window *room)
 void ws_window_begin_call(struct ws_channel *c)
 {
     c->window->calls++;
-    c->window->holder->calls++;
+    c->window->tenant->calls++;
     c->socket->calls++;
 }
 
 /* The sockets that wait go before the channel's own. */
 void ws_window_end_call(struct ws_channel *c)
 {
-    struct ws_window *const windows[] = {c->window->holder, c->window};
+    struct ws_window *const windows[] = {c->window->tenant, c->window};
     windows[0]->calls--;
     windows[1]->calls--;
     for (size_t i = 0; i < 2; i++)

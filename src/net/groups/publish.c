@@ -67,7 +67,7 @@ bool publish_is_adapter(const struct groups *g, mesh_bytes name)
 
 static void publish_release(struct subscriber_nodes *a)
 {
-    /* Acquire-release: all reads by other holders happen before the free. */
+    /* Acquire-release: all reads by other owners happen before the free. */
     if (a != NULL && atomic_fetch_sub_explicit(&a->refs, 1, memory_order_acq_rel) == 1)
         free(a);
 }

@@ -220,7 +220,7 @@ static int global_put_synced(const struct global *g, mesh_buf *out)
     return items_finish(&list, out);
 }
 
-/* Handles register and unregister from the lock holder. */
+/* Handles register and unregister from the lock's acquirer. */
 static bool global_change_names(struct global *g, const struct service_call *call, mesh_buf *value, int *built)
 {
     mesh_term name, pid, method;

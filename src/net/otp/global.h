@@ -8,7 +8,7 @@
  *                           resolved: the resulting operations, and each side's known nodes
  *                           new_nodes to the previously known nodes, in_sync to the newly known nodes
  *    session tags mismatch  cancel_connect: the session restarts
- *    names, locks           gen_calls register, unregister, set_lock, del_lock from the lock holder
+ *    names, locks           gen_calls register, unregister, set_lock, del_lock from the lock's acquirer
  *    a connection is lost   lost_connection, remove_connection: all nodes disconnect from the lost node, so that
  *                           partitions never overlap. C nodes are exempt (global_lost.c)
  *
@@ -29,7 +29,7 @@
 #define GLOBAL_CLASH_MS 5000 /* timeout for a remote clash resolution */
 #define GLOBAL_NAMES_MAX 16384
 #define GLOBAL_LOCKS_MAX 4096
-#define GLOBAL_HOLDERS_MAX 64 /* per lock */
+#define GLOBAL_ACQUIRERS_MAX 64 /* per lock */
 #define GLOBAL_PEERS_MAX 4096
 #define GLOBAL_REQUESTS_MAX 256 /* concurrent local requests */
 #define GLOBAL_WHEREIS_MAX 256  /* whereis queries deferred while the names are locked */

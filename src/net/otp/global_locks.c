@@ -9,8 +9,8 @@
 #include "base/util/bytes.h"
 #include "base/util/log/limits.h"
 
-struct lock_holder {
-    struct lock_holder *next;
+struct lock_acquirer {
+    struct lock_acquirer *next;
     mesh_term pid;    /* owned */
     uint64_t monitor; /* 0 for a local process */
 };
@@ -18,7 +18,7 @@ struct lock_holder {
 struct global_lock {
     struct global_lock *next;
     mesh_term resource, requester; /* owned */
-    struct lock_holder *holders;
+    struct lock_acquirer *acquirers;
 };
 
 /* A whereis query that is deferred while the lock `global` is held, because the names may be about to change. */
@@ -87,7 +87,7 @@ bool lock_can_set(const struct global *g, mesh_term id)
     return !lock || mesh_term_equal(lock->requester, requester);
 }
 
-/* Removes a lock that has no holders. */
+/* Removes a lock that has no acquirers. */
 static void global_lock_remove(struct global *g, struct global_lock **at)
 {
     struct global_lock *lock = *at;
@@ -115,9 +115,9 @@ static struct global_lock *global_lock_make(struct global *g, mesh_term resource
     return lock;
 }
 
-static struct lock_holder **global_locks_find_holder(struct global_lock *lock, mesh_term pid)
+static struct lock_acquirer **global_locks_find_acquirer(struct global_lock *lock, mesh_term pid)
 {
-    struct lock_holder **at = &lock->holders;
+    struct lock_acquirer **at = &lock->acquirers;
     while (*at && !mesh_term_equal((*at)->pid, pid))
         at = &(*at)->next;
     return at;
@@ -125,16 +125,16 @@ static struct lock_holder **global_locks_find_holder(struct global_lock *lock, m
 
 static void global_locks_flush_whereis(struct global *g);
 
-/* Removes a holder. Returns false if it was the last holder and the lock was freed. */
-static bool global_locks_remove_holder(struct global *g, struct global_lock **lock_at, struct lock_holder **at,
-                                       bool down)
+/* Removes an acquirer. Returns false if it was the last one and the lock was freed. */
+static bool global_locks_remove_acquirer(struct global *g, struct global_lock **lock_at, struct lock_acquirer **at,
+                                         bool down)
 {
     struct global_lock *lock = *lock_at;
-    struct lock_holder *holder = *at;
-    *at = holder->next;
-    mesh_term_release(&holder->pid);
-    free(holder);
-    if (lock->holders)
+    struct lock_acquirer *acquirer = *at;
+    *at = acquirer->next;
+    mesh_term_release(&acquirer->pid);
+    free(acquirer);
+    if (lock->acquirers)
         return true;
     bool global = global_locks_is_global(lock->resource);
     global_lock_remove(g, lock_at);
@@ -145,22 +145,22 @@ static bool global_locks_remove_holder(struct global *g, struct global_lock **lo
     return false;
 }
 
-static bool global_locks_holder_add(struct global *g, struct global_lock *lock, mesh_term pid)
+static bool global_locks_acquirer_add(struct global *g, struct global_lock *lock, mesh_term pid)
 {
     size_t count = 0;
-    struct lock_holder **at = &lock->holders;
+    struct lock_acquirer **at = &lock->acquirers;
     for (; *at; at = &(*at)->next, count++)
         if (mesh_term_equal((*at)->pid, pid))
             return true;
     mesh_term copy;
-    if (count >= GLOBAL_HOLDERS_MAX || mesh_term_keep(pid, &copy) != MESH_OK) {
+    if (count >= GLOBAL_ACQUIRERS_MAX || mesh_term_keep(pid, &copy) != MESH_OK) {
         limit_reached(g->service->limits, LIMIT_GLOBAL);
         return false;
     }
-    struct lock_holder *holder = must_calloc(1, sizeof *holder);
-    holder->pid = copy;
-    holder->monitor = monitor_put(g, pid);
-    *at = holder;
+    struct lock_acquirer *acquirer = must_calloc(1, sizeof *acquirer);
+    acquirer->pid = copy;
+    acquirer->monitor = monitor_put(g, pid);
+    *at = acquirer;
     return true;
 }
 
@@ -171,13 +171,13 @@ bool lock_set(struct global *g, mesh_term id, mesh_term pid)
         return false;
     struct global_lock *lock = *global_locks_find(g, resource);
     if (lock)
-        return mesh_term_equal(lock->requester, requester) && global_locks_holder_add(g, lock, pid);
+        return mesh_term_equal(lock->requester, requester) && global_locks_acquirer_add(g, lock, pid);
     lock = global_lock_make(g, resource, requester);
     if (!lock) {
         limit_reached(g->service->limits, LIMIT_GLOBAL);
         return false;
     }
-    if (global_locks_holder_add(g, lock, pid))
+    if (global_locks_acquirer_add(g, lock, pid))
         return true;
     global_lock_remove(g, &g->locks); /* the new lock is the list head */
     return false;
@@ -191,27 +191,27 @@ void lock_del(struct global *g, mesh_term id, mesh_term pid)
     struct global_lock **at = global_locks_find(g, resource);
     if (!*at || !mesh_term_equal((*at)->requester, requester))
         return;
-    struct lock_holder **holder = global_locks_find_holder(*at, pid);
-    if (*holder) {
-        monitor_drop(g, (*holder)->pid, (*holder)->monitor);
-        global_locks_remove_holder(g, at, holder, false);
+    struct lock_acquirer **acquirer = global_locks_find_acquirer(*at, pid);
+    if (*acquirer) {
+        monitor_drop(g, (*acquirer)->pid, (*acquirer)->monitor);
+        global_locks_remove_acquirer(g, at, acquirer, false);
     }
 }
 
-/* Removes the holders that match `gone`, and returns their number. */
-static size_t global_locks_remove_if(struct global *g, bool (*gone)(const struct lock_holder *holder, const void *arg),
+/* Removes the acquirers that match `gone`, and returns their number. */
+static size_t global_locks_remove_if(struct global *g, bool (*gone)(const struct lock_acquirer *a, const void *arg),
                                      const void *arg)
 {
     size_t taken = 0;
     for (struct global_lock **at = &g->locks; *at;) {
-        struct lock_holder **holder = &(*at)->holders;
+        struct lock_acquirer **acquirer = &(*at)->acquirers;
         bool stays = true;
-        while (stays && *holder) {
-            if (gone(*holder, arg)) {
-                stays = global_locks_remove_holder(g, at, holder, true);
+        while (stays && *acquirer) {
+            if (gone(*acquirer, arg)) {
+                stays = global_locks_remove_acquirer(g, at, acquirer, true);
                 taken++;
             } else {
-                holder = &(*holder)->next;
+                acquirer = &(*acquirer)->next;
             }
         }
         if (stays)
@@ -220,14 +220,14 @@ static size_t global_locks_remove_if(struct global *g, bool (*gone)(const struct
     return taken;
 }
 
-static bool global_locks_has_monitor(const struct lock_holder *holder, const void *ref)
+static bool global_locks_has_monitor(const struct lock_acquirer *acquirer, const void *ref)
 {
-    return holder->monitor == *(const uint64_t *)ref;
+    return acquirer->monitor == *(const uint64_t *)ref;
 }
 
-static bool global_locks_is_of_node(const struct lock_holder *holder, const void *node)
+static bool global_locks_is_of_node(const struct lock_acquirer *acquirer, const void *node)
 {
-    return bytes_equal(service_node(holder->pid), *(const mesh_bytes *)node);
+    return bytes_equal(service_node(acquirer->pid), *(const mesh_bytes *)node);
 }
 
 bool lock_monitor_down(struct global *g, uint64_t ref)
@@ -254,14 +254,14 @@ bool lock_global_is_set(const struct global *g)
 }
 
 /* Returns whether a name change is still covered by its lock; it may arrive after the nodedown of the locking node. The
- * lock is identified by the process `holder` or, if that is empty, by `requester`. */
-bool lock_is_still_set(const struct global *g, mesh_term holder, mesh_term requester)
+ * lock is identified by the process `acquirer` or, if that is empty, by `requester`. */
+bool lock_is_still_set(const struct global *g, mesh_term acquirer, mesh_term requester)
 {
     const struct global_lock *lock = global_locks_main(g);
     if (!lock)
         return !g->lock_down;
-    if (holder.len > 0)
-        return *global_locks_find_holder((struct global_lock *)lock, holder) != NULL;
+    if (acquirer.len > 0)
+        return *global_locks_find_acquirer((struct global_lock *)lock, acquirer) != NULL;
     return mesh_term_equal(lock->requester, requester);
 }
 
@@ -322,5 +322,5 @@ void locks_fini(struct global *g)
         global_locks_whereis_free(w);
     }
     while (g->locks)
-        global_locks_remove_holder(g, &g->locks, &g->locks->holders, false);
+        global_locks_remove_acquirer(g, &g->locks, &g->locks->acquirers, false);
 }

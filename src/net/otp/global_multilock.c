@@ -70,7 +70,7 @@ static void multilock_unlock(struct global *g, struct multilock *multilock, stru
         g->service->actions->disconnect(g->service->context, mesh_str(n->name));
 }
 
-/* Unlocks the boss node last, so that the next holder finds the other nodes unlocked. */
+/* Unlocks the boss node last, so that the next acquirer finds the other nodes unlocked. */
 void multilock_release(struct global *g, struct multilock *multilock)
 {
     LOCAL_BUF(buf);

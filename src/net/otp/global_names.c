@@ -168,11 +168,11 @@ void global_process_exited(struct global *g, uint64_t number)
 /* Applies [{insert, {Name, Pid, Method}}, {delete, Name}, ...], received under the lock of `requester`. */
 void names_apply(struct global *g, mesh_term ops, mesh_term requester)
 {
-    const mesh_term no_holder = {NULL, 0, NULL};
+    const mesh_term no_acquirer = {NULL, 0, NULL};
     mesh_term op, name, pid, method;
     for (struct item_cursor at = items_of(ops); items_next(&at, &op);) {
         if (mesh_match(op, "{:insert, {~t, ~t, ~t}}", &name, &pid, &method) == MESH_OK) {
-            if (lock_is_still_set(g, no_holder, requester))
+            if (lock_is_still_set(g, no_acquirer, requester))
                 name_insert(g, name, pid, method);
             else
                 name_delete(g, name);

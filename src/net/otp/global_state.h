@@ -118,7 +118,7 @@ struct global {
 
     struct global_lock *locks;
     uint32_t lock_count;
-    bool lock_down; /* the lock `global` was last released by its holder's death */
+    bool lock_down; /* the lock `global` was last released by its acquirer's death */
     struct lock_whereis_query *whereis;
     uint32_t whereis_count;
 
@@ -179,7 +179,7 @@ void lock_del(struct global *g, mesh_term id, mesh_term pid);
 bool lock_monitor_down(struct global *g, uint64_t ref);
 void lock_node_down(struct global *g, mesh_bytes node);
 bool lock_global_is_set(const struct global *g);
-bool lock_is_still_set(const struct global *g, mesh_term holder, mesh_term requester);
+bool lock_is_still_set(const struct global *g, mesh_term acquirer, mesh_term requester);
 void lock_whereis(struct global *g, mesh_bytes peer, mesh_term name, mesh_term from, mesh_term tag);
 void locks_fini(struct global *g);
 uint64_t monitor_put(struct global *g, mesh_term pid);

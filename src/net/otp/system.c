@@ -41,12 +41,12 @@ static void system_on_done(void *context, uint64_t token, bool yes)
 static enum spawn_outcome system_resolve_it(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct system *sys = context;
-    mesh_term method, name, a, b, holder;
+    mesh_term method, name, a, b, incumbent;
     if (mesh_match(call->args, "[~t, ~t, ~t, ~t]", &method, &name, &a, &b) != MESH_OK ||
         service_type(a) != MESH_TYPE_PID || service_type(b) != MESH_TYPE_PID ||
         !global_is_member(sys->global, call->peer))
         return SPAWN_UNDEF;
-    const bool clashes = global_whereis(sys->global, name, &holder) && mesh_term_equal(holder, b);
+    const bool clashes = global_whereis(sys->global, name, &incumbent) && mesh_term_equal(incumbent, b);
     const int rc = clashes ? global_resolve(sys->global, method, name, a, b, result) : mesh_put_term(result, a);
     return rc == MESH_OK ? SPAWN_RETURN : SPAWN_UNDEF;
 }

@@ -103,14 +103,14 @@ int mesh_supervisor_stop(mesh_node *node, const mesh_pid *pid, uint32_t timeout_
 }
 
 /* Precedes the registration of a local or global name, and reports one that only init registers. Returns false if the
- * process has kept the name while its state is being replaced. holder: the process that has the name, or 0. */
-static bool api_supervisor_prepare_name(const struct runtime *rt, const mesh_pid *pid, uint64_t holder)
+ * process has kept the name while its state is being replaced. incumbent: the process that has the name, or 0. */
+static bool api_supervisor_prepare_name(const struct runtime *rt, const mesh_pid *pid, uint64_t incumbent)
 {
     const uint64_t number = runtime_number(rt, pid);
     const enum callback callback = callback_of(rt, number);
     if (callback == IN_START)
         losses_note_setup(coroutine_here(), "a name");
-    return number != holder || (callback != IN_REPLACING_RESTORE && callback != IN_REPLACED_TERMINATE);
+    return number != incumbent || (callback != IN_REPLACING_RESTORE && callback != IN_REPLACED_TERMINATE);
 }
 
 int mesh_register_name(mesh_node *node, const char *name, const mesh_pid *pid)
@@ -156,7 +156,7 @@ static int api_supervisor_check_global(mesh_node *node, const char *function, me
 }
 
 /* Returns the number of the local process that has a global name, or 0. */
-static uint64_t api_supervisor_holder_of(mesh_node *node, mesh_term name)
+static uint64_t api_supervisor_incumbent_of(mesh_node *node, mesh_term name)
 {
     mesh_pid pid;
     return mesh_whereis_global(node, name, &pid) == MESH_OK ? runtime_number(&node->runtime, &pid) : 0;
@@ -165,7 +165,7 @@ static uint64_t api_supervisor_holder_of(mesh_node *node, mesh_term name)
 int mesh_register_global(mesh_node *node, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms)
 {
     int rc = pid == NULL ? check_error(node) : api_supervisor_check_global(node, "mesh_register_global", name);
-    if (rc != MESH_OK || !api_supervisor_prepare_name(&node->runtime, pid, api_supervisor_holder_of(node, name)))
+    if (rc != MESH_OK || !api_supervisor_prepare_name(&node->runtime, pid, api_supervisor_incumbent_of(node, name)))
         return rc;
     return join_register(api_supervisor_global_join(node), name, pid, timeout_ms);
 }
@@ -173,8 +173,8 @@ int mesh_register_global(mesh_node *node, mesh_term name, const mesh_pid *pid, u
 int mesh_unregister_global(mesh_node *node, mesh_term name, uint32_t timeout_ms)
 {
     int rc = api_supervisor_check_global(node, "mesh_unregister_global", name);
-    if (rc != MESH_OK ||
-        callback_permits(callback_of(&node->runtime, api_supervisor_holder_of(node, name)), OPERATION_RELATE) == IGNORE)
+    if (rc != MESH_OK || callback_permits(callback_of(&node->runtime, api_supervisor_incumbent_of(node, name)),
+                                          OPERATION_RELATE) == IGNORE)
         return rc;
     return join_unregister(api_supervisor_global_join(node), name, timeout_ms);
 }

@@ -36,7 +36,7 @@ struct node_link *link_hold(struct node_link *link)
 
 void link_drop(struct node_link *link)
 {
-    /* Acquire-release: other holders' accesses happen before the free. */
+    /* Acquire-release: other owners' accesses happen before the free. */
     if (link == NULL || atomic_fetch_sub_explicit(&link->refs, 1, memory_order_acq_rel) > 1)
         return;
     link->m->transport.ops->release(link->peer);

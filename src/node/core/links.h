@@ -58,7 +58,7 @@ struct node_link {
 struct node_link *link_hold(struct node_link *link);
 void link_drop(struct node_link *link); /* NULL is allowed */
 
-/* Take and drop a reference without touching a shared cache line: all holders of a share have one link reference
+/* Take and drop a reference without touching a shared cache line: all owners of a share have one link reference
  * together, taken by the first and dropped by the last. The caller of link_hold_share must know that the link is
  * alive. */
 void link_hold_share(struct node_link *link, uint32_t share);

@@ -17,7 +17,7 @@
 #include "node/core/services/rights.h"
 #include "node/transport/join.h"
 
-/* Returns whether the requested name is taken, and stores the holder's pid. */
+/* Returns whether the requested name is taken, and stores the incumbent's pid. */
 static bool children_is_taken(struct mesh_node *node, const struct child_arguments *a, mesh_pid *pid)
 {
     if (a->global.len > 0)
@@ -45,13 +45,13 @@ static void children_stop_normally(struct runtime *rt, const mesh_pid *pid)
     signal_send(rt, runtime_number(rt, pid), &signal);
 }
 
-static int children_put_error(mesh_buf *out, int error, mesh_term reason, const mesh_pid *holder)
+static int children_put_error(mesh_buf *out, int error, mesh_term reason, const mesh_pid *incumbent)
 {
     char name[SERVICE_ERROR_SIZE];
     if (error == MESH_EINIT)
         return mesh_build(out, "{:error, ~t}", reason);
-    if (error == MESH_EEXISTS && holder->number != 0)
-        return mesh_build(out, "{:error, {:already_started, ~p}}", holder);
+    if (error == MESH_EEXISTS && incumbent->number != 0)
+        return mesh_build(out, "{:error, {:already_started, ~p}}", incumbent);
     return mesh_build(out, "{:error, ~a}", service_error(error, name));
 }
 
@@ -60,21 +60,21 @@ static enum spawn_outcome children_start_child(struct functions *f, mesh_term ar
     struct mesh_node *node = f->node;
     struct child_arguments a;
     mesh_result started = {.held = NULL};
-    mesh_pid holder = {.number = 0};
+    mesh_pid incumbent = {.number = 0};
     if (!arguments_child(args, &a))
         return outcome_badarg(result);
-    int rc = children_is_taken(node, &a, &holder) ? MESH_EEXISTS : MESH_OK;
+    int rc = children_is_taken(node, &a, &incumbent) ? MESH_EEXISTS : MESH_OK;
     if (rc == MESH_OK)
         rc = supervisor_start_for_remote_parent(&node->runtime, &a.parent, a.module.text, a.init_arg, &started);
     if (rc == MESH_OK) {
         rc = children_register_name(node, &a, &started.pid);
         if (rc != MESH_OK) {
             children_stop_normally(&node->runtime, &started.pid);
-            (void)children_is_taken(node, &a, &holder);
+            (void)children_is_taken(node, &a, &incumbent);
         }
     }
     const int built = rc == MESH_OK ? mesh_build(result, "{:ok, ~p}", &started.pid)
-                                    : children_put_error(result, rc, started.value, &holder);
+                                    : children_put_error(result, rc, started.value, &incumbent);
     result_release(&started);
     return outcome_of(built, result);
 }

@@ -28,7 +28,7 @@ struct join_peer *peer_hold(struct join_peer *p)
 
 void peer_release(struct join_peer *p)
 {
-    /* Acquire-release: the thread that frees the peer sees the writes of all other holders. */
+    /* Acquire-release: the thread that frees the peer sees the writes of all other owners. */
     if (atomic_fetch_sub_explicit(&p->refs, 1, memory_order_acq_rel) > 1)
         return;
     net_link_release(p->link);

@@ -75,8 +75,8 @@ static int join_names_await(struct join *j, struct join_name_waiter *n, uint32_t
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */
 
-/* Looks up a name; requires services_lock. A local holder may have exited before global is notified. Its name is then
- * removed here, so that a supervisor that has seen the exit finds the name free. */
+/* Looks up a name; requires services_lock. A local incumbent may have exited before global is notified. Its name is
+ * then removed here, so that a supervisor that has seen the exit finds the name free. */
 static bool join_names_find(struct join *j, mesh_term name, mesh_pid *pid)
 {
     mesh_term found;
@@ -101,10 +101,10 @@ struct join_name_change {
 
 static int join_names_submit(struct join *j, const struct join_name_change *w, uint64_t token)
 {
-    mesh_pid holder;
+    mesh_pid incumbent;
     int rc;
     pthread_mutex_lock(&j->services_lock);
-    (void)join_names_find(j, w->name, &holder);
+    (void)join_names_find(j, w->name, &incumbent);
     if (w->pid.len > 0)
         rc = global_register(j->system.global, w->name, w->pid, token, clock_now_ms());
     else

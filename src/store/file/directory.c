@@ -93,7 +93,7 @@ static bool directory_is_named(int fd, const char *path)
            opened.st_ino == named.st_ino;
 }
 
-/* Only the holder of this lock may remove or rename a draft. The lock belongs to the descriptor, so it excludes threads
+/* Only the owner of this lock may remove or rename a draft. The lock belongs to the descriptor, so it excludes threads
  * too, and covers a byte that SQLite neither locks nor writes. */
 static int directory_lock_draft(const char *path, int *lock, store_reason *why)
 {

@@ -78,7 +78,7 @@ def hold(subject: str, body: str = "", port: int = PUBLIC) -> Client | None:
 
 
 def fill(take: Callable[[str], object]) -> list[int]:
-    """Returns how much each greedy holder takes before it is refused."""
+    """Returns how much each greedy tenant takes before it is refused."""
     return [next(count for count in range(1000) if not take(subject)) for subject in GREEDY]
 
 

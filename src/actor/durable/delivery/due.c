@@ -95,7 +95,7 @@ static uint32_t due_collect(struct due_scheduler *s, uint64_t now_ns)
     for (struct due_item *item; (item = (struct due_item *)wheel_pop(&s->wheel)) != NULL;) {
         const uint64_t at_ms = item->timer.deadline_ns / NS_PER_MS;
         const uint64_t moment = at_ms + DUE_RECENT_MS > now_ns / NS_PER_MS ? at_ms / DUE_LINE_MS : 0;
-        item->ready = (struct fair_item){.holder = (uint64_t)class_index_of(item->class) << 48 | moment};
+        item->ready = (struct fair_item){.tenant = (uint64_t)class_index_of(item->class) << 48 | moment};
         item->is_ready = true;
         fair_queue_push(&s->ready, &item->ready);
     }

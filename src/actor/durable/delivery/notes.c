@@ -43,7 +43,7 @@ struct note {
     uint8_t bytes[]; /* of the name */
 };
 
-/* Acquire-release: the last holder frees the note after the other's reads. */
+/* Acquire-release: the last owner frees the note after the other's reads. */
 static void note_release(struct note *n)
 {
     if (atomic_fetch_sub_explicit(&n->refs, 1, memory_order_acq_rel) > 1)

@@ -61,11 +61,11 @@ static enum overload_chance overload_chance_of(const struct overload *o, const s
     return m->deadline_ns >= earliest_ns ? OVERLOAD_TIGHT : OVERLOAD_LATE;
 }
 
-/* Posts are saved messages, a retried call has run, and an endpoint's own calls have no holder. */
+/* Posts are saved messages, a retried call has run, and an endpoint's own calls have no tenant. */
 static bool overload_may_refuse(const struct runtime *rt, const struct actor *a, const struct message *m)
 {
     return (m->once == MESSAGE_ONCE_NONE || m->once == MESSAGE_ONCE_KEY) &&
-           (!m->client || rt->clients.holder(a, m) != 0);
+           (!m->client || rt->clients.tenant(a, m) != 0);
 }
 
 /* ---- Starts ---- */

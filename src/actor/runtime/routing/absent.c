@@ -187,7 +187,7 @@ void absent_hold(const struct class *class)
 void absent_release(const struct class *class)
 {
     struct absent_object *o = (struct absent_object *)class;
-    /* Acquire-release: the other holders' accesses happen before the free. */
+    /* Acquire-release: the other owners' accesses happen before the free. */
     if (atomic_fetch_sub_explicit(&o->refs, 1, memory_order_acq_rel) > 1)
         return;
     if (o->slot != NULL)

@@ -141,12 +141,12 @@ void helpers_submit(struct runtime *rt, enum helper_kind kind, struct helper_job
     helpers_request_tick(rt);
 }
 
-/* A holder may have as many stacks as remain free. */
-bool helpers_is_crowded_by(struct runtime *rt, enum helper_kind kind, uint64_t holder)
+/* A tenant may have as many stacks as remain free. */
+bool helpers_is_crowded_by(struct runtime *rt, enum helper_kind kind, uint64_t tenant)
 {
     struct helper_share *share = &rt->helpers.shares[kind];
     spin_lock(&share->lock);
-    const uint32_t held = fair_queue_held(&share->queue, holder), used = share->active + share->queue.count;
+    const uint32_t held = fair_queue_held(&share->queue, tenant), used = share->active + share->queue.count;
     spin_unlock(&share->lock);
     return held > 0 && used + held >= rt->options.max_suspended && helpers_waited_ms(rt, kind) >= HELPERS_STALE_MS;
 }

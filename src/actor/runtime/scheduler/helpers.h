@@ -37,7 +37,7 @@ struct helper_job {
     void (*run)(void *arg);
     void (*refuse)(void *arg); /* the wait has ended without a thread; must not block */
     void *arg;
-    struct fair_item item; /* with the holder of task_holder, or 0 */
+    struct fair_item item; /* with the tenant of task_tenant, or 0 */
     uint64_t since_ns;     /* private */
 };
 
@@ -62,9 +62,9 @@ void helpers_fini(struct runtime *rt);
 /* Runs a job as soon as its share has a thread. Neither of its functions is called from within this one. */
 void helpers_submit(struct runtime *rt, enum helper_kind kind, struct helper_job *job);
 
-/* Returns true if a client's holder must not add a job. A job outlasts the timeout of its call, which frees the share
- * at the gateway, so the waiting jobs of one holder could otherwise take all stacks. */
-bool helpers_is_crowded_by(struct runtime *rt, enum helper_kind kind, uint64_t holder);
+/* Returns true if a client's tenant must not add a job. A job outlasts the timeout of its call, which frees the share
+ * at the gateway, so the waiting jobs of one tenant could otherwise take all stacks. */
+bool helpers_is_crowded_by(struct runtime *rt, enum helper_kind kind, uint64_t tenant);
 
 /* Returns how long the oldest job of a kind has been waiting; 0 if none waits. */
 uint64_t helpers_waited_ms(struct runtime *rt, enum helper_kind kind);

@@ -467,24 +467,24 @@ static void task_job_wait(struct worker *w, struct coroutine *c)
         atomic_store_explicit(&a->waiting, 0, memory_order_seq_cst);
 }
 
-uint64_t task_holder(const struct coroutine *c)
+uint64_t task_tenant(const struct coroutine *c)
 {
     const struct message *m = c != NULL && c->self.actor != NULL ? c->current : NULL;
-    return m != NULL && m->kind == MESSAGE_CALL && m->client ? c->self.runtime->clients.holder(c->self.actor, m) : 0;
+    return m != NULL && m->kind == MESSAGE_CALL && m->client ? c->self.runtime->clients.tenant(c->self.actor, m) : 0;
 }
 
 int task_block(struct worker *w, struct coroutine *c, enum helper_kind kind, void (*fn)(void *arg), void *arg)
 {
     struct task_job job;
-    const uint64_t holder = task_holder(c);
-    if (holder != 0 && kind == HELPER_USER && !c->must_not_suspend && helpers_is_crowded_by(w->runtime, kind, holder))
+    const uint64_t tenant = task_tenant(c);
+    if (tenant != 0 && kind == HELPER_USER && !c->must_not_suspend && helpers_is_crowded_by(w->runtime, kind, tenant))
         return limit_refuse(w->runtime->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
     int rc = task_job_init(&job, w, c, kind != HELPER_STORE && kind != HELPER_BACKGROUND);
     if (rc != MESH_OK)
         return rc;
     job.fn = fn;
     job.arg = arg;
-    struct helper_job queued = {.run = task_job_run, .refuse = task_job_refuse, .arg = &job, .item.holder = holder};
+    struct helper_job queued = {.run = task_job_run, .refuse = task_job_refuse, .arg = &job, .item.tenant = tenant};
     helpers_submit(w->runtime, kind, &queued);
     task_job_wait(w, c);
     return job.outcome;

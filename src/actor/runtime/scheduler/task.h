@@ -93,7 +93,7 @@ enum helper_kind task_helper_kind(void);
 /* Changes that share, and returns the previous one, which the caller must set again. */
 enum helper_kind task_set_helper_kind(enum helper_kind kind);
 
-/* Returns the holder (client_hooks.h) of the client whose call the running coroutine serves, or 0. c may be NULL. */
-uint64_t task_holder(const struct coroutine *c);
+/* Returns the tenant (client_hooks.h) of the client whose call the running coroutine serves, or 0. c may be NULL. */
+uint64_t task_tenant(const struct coroutine *c);
 
 #endif

@@ -1,7 +1,7 @@
 /* Four-byte spin lock for critical sections of tens of nanoseconds. A zeroed struct is unlocked.
  *
  * It is neither recursive nor fair. While holding it, do not block, allocate much, invoke callbacks or switch
- * coroutines. A waiter yields after SPIN_TURNS iterations, so that a preempted holder on the same core can run. */
+ * coroutines. A waiter yields after SPIN_TURNS iterations, so that a preempted owner on the same core can run. */
 #ifndef BASE_UTIL_THREADS_LOCK_H
 #define BASE_UTIL_THREADS_LOCK_H
 
@@ -38,7 +38,7 @@ static inline void spin_lock(struct spin *spin)
 {
     perturb();
     while (!spin_trylock(spin)) {
-        /* Spin on a load, so that the cache line stays shared until the holder writes it. */
+        /* Spin on a load, so that the cache line stays shared until the owner writes it. */
         for (unsigned turn = 0; atomic_load_explicit(&spin->locked, memory_order_relaxed) != 0; turn++) {
             if (turn < SPIN_TURNS)
                 spin_pause();

@@ -51,7 +51,7 @@ void beams_destroy(struct beams *b)
 
 void beam_drop(struct beam_actor *a)
 {
-    /* Acquire-release: other holders' accesses happen before the free. */
+    /* Acquire-release: other owners' accesses happen before the free. */
     if (atomic_fetch_sub_explicit(&a->refs, 1, memory_order_acq_rel) > 1)
         return;
     block_release(a->monitor.pid);

@@ -77,7 +77,7 @@ static struct exports_entry *exports_find(const struct exports *e, const char *m
 
 static void exports_release_call(struct exports_call *o)
 {
-    /* Acquire-release: the other holder's accesses happen before the free. */
+    /* Acquire-release: the other owner's accesses happen before the free. */
     if (atomic_fetch_sub_explicit(&o->refs, 1, memory_order_acq_rel) == 1)
         free(o);
 }

@@ -129,7 +129,7 @@ struct find_job {
 
 static void find_release(struct find_job *job)
 {
-    /* Acquire-release: the other holder's accesses happen before the free. */
+    /* Acquire-release: the other owner's accesses happen before the free. */
     if (atomic_fetch_sub_explicit(&job->refs, 1, memory_order_acq_rel) > 1)
         return;
     mesh_buf_fini(&job->term);

@@ -1,4 +1,4 @@
-/* The fair queue keeps each holder's order, and bounds every wait. */
+/* The fair queue keeps each tenant's order, and bounds every wait. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,29 +9,29 @@
 #include "base/containers/fair_queue.h"
 #include "support/random.h"
 
-enum { ITEMS = 5000, HOLDERS = 8, STRIDE = FAIR_QUEUE_CHAINS / 2 /* so that holders share chains */ };
+enum { ITEMS = 5000, TENANTS = 8, STRIDE = FAIR_QUEUE_CHAINS / 2 /* so that tenants share chains */ };
 
 static void random_floods_delay_no_item_beyond_its_bounds(void **state)
 {
     static struct fair_item items[ITEMS];
     static uint32_t due[ITEMS]; /* the latest pop that may return the item */
     struct fair_queue q = {0};
-    uint32_t held[HOLDERS] = {0}, pushes = 0, pops = 0;
-    const struct fair_item *last[HOLDERS] = {NULL};
+    uint32_t held[TENANTS] = {0}, pushes = 0, pops = 0;
+    const struct fair_item *last[TENANTS] = {NULL};
     uint64_t seed = 1;
     (void)state;
     while (pops < ITEMS) {
         if (pushes < ITEMS && (q.count == 0 || random_below(&seed, 4) < (pushes % 1000 < 500 ? 3 : 1))) {
-            const uint64_t who = random_below(&seed, 4) == 0 ? random_below(&seed, HOLDERS) : 0;
+            const uint64_t who = random_below(&seed, 4) == 0 ? random_below(&seed, TENANTS) : 0;
             assert_int_equal(fair_queue_held(&q, who * STRIDE), held[who]);
-            const uint32_t turns = ++held[who] * HOLDERS;
-            items[pushes].holder = who * STRIDE;
+            const uint32_t turns = ++held[who] * TENANTS;
+            items[pushes].tenant = who * STRIDE;
             fair_queue_push(&q, &items[pushes]);
             due[pushes++] = pops + 2 * (turns < q.count ? turns : q.count);
             continue;
         }
         const struct fair_item *item = fair_queue_pop(&q);
-        const uint64_t who = item->holder / STRIDE;
+        const uint64_t who = item->tenant / STRIDE;
         assert_true(++pops <= due[item - items]);
         assert_true(last[who] == NULL || last[who] < item);
         last[who] = item;

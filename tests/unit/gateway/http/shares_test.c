@@ -21,7 +21,7 @@ static void release_all(struct shares *all, const char *name)
     shares_release(all, share, share->held);
 }
 
-static void a_holder_that_is_alone_gets_the_capacity(void **state)
+static void a_tenant_that_is_alone_gets_the_capacity(void **state)
 {
     (void)state;
     for (size_t capacity = 1; capacity < 20; capacity++) {
@@ -31,12 +31,12 @@ static void a_holder_that_is_alone_gets_the_capacity(void **state)
             release_all(&all, "");
             assert_int_equal(take_all(&all, "ada"), capacity);
             release_all(&all, "ada");
-            assert_true(all.total == 0 && all.holders == 0 && all.named == NULL);
+            assert_true(all.total == 0 && all.tenants == 0 && all.named == NULL);
         }
     }
 }
 
-static void each_greedy_holder_leaves_half_of_the_reserve(void **state)
+static void each_greedy_tenant_leaves_half_of_the_reserve(void **state)
 {
     static const char *const names[] = {"ada", "", "bob", "ad", "adam"};
     struct shares all = {.capacity = 64, .reserve = 64};
@@ -45,15 +45,15 @@ static void each_greedy_holder_leaves_half_of_the_reserve(void **state)
         assert_int_equal(take_all(&all, names[i]), 64U >> i);
     assert_null(shares_take(&all, mesh_str("eve"), 5));
     assert_null(shares_take(&all, mesh_str("eve"), SIZE_MAX));
-    assert_int_equal(all.holders, 5);
+    assert_int_equal(all.tenants, 5);
     shares_charge(&all, mesh_str("ada"), 100);
     assert_false(shares_allow(&all, 0, 1));
     for (size_t i = 0; i < 5; i++)
         release_all(&all, names[i]);
-    assert_true(all.total == 0 && all.holders == 0 && all.named == NULL);
+    assert_true(all.total == 0 && all.tenants == 0 && all.named == NULL);
 }
 
-static void greedy_holders_converge_on_equal_shares(void **state)
+static void greedy_tenants_converge_on_equal_shares(void **state)
 {
     struct shares all = {.capacity = 60, .reserve = 60};
     struct share *ada = shares_take(&all, mesh_str("ada"), 60);
@@ -70,8 +70,8 @@ static void greedy_holders_converge_on_equal_shares(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_holder_that_is_alone_gets_the_capacity),
-                                       cmocka_unit_test(each_greedy_holder_leaves_half_of_the_reserve),
-                                       cmocka_unit_test(greedy_holders_converge_on_equal_shares)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_tenant_that_is_alone_gets_the_capacity),
+                                       cmocka_unit_test(each_greedy_tenant_leaves_half_of_the_reserve),
+                                       cmocka_unit_test(greedy_tenants_converge_on_equal_shares)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -588,7 +588,7 @@ static void a_half_closed_client_gets_its_responses(void **state)
     end_public(w);
 }
 
-/* A call that runs on counts half, and only against its own holder. */
+/* A call that runs on counts half, and only against its own tenant. */
 static void a_short_timeout_ends_only_the_wait(void **state)
 {
     static const char hasty[] = "Mesh-Timeout-Ms: 1\r\n";

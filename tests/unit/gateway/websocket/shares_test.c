@@ -3,7 +3,7 @@
 
 enum { WINDOW = 32 /* for one room, if socket_calls is 1 */, CROWD = 2 * WINDOW };
 
-/* The queries of the greedy holder, and of the other. */
+/* The queries of the greedy tenant, and of the other. */
 static const char *anonymous_first[] = {"", "&ann"}, *ann_first[] = {"&ann", ""};
 
 /* A held call must not time out, however slow the machine is. */
@@ -37,7 +37,7 @@ static void close_all(const int *fds, size_t count)
         close(fds[i]);
 }
 
-static void a_newcomer_takes_a_socket_from_the_largest_holder(void **state)
+static void a_newcomer_takes_a_socket_from_the_largest_tenant(void **state)
 {
     const char **queries = *state;
     struct world *w = begin_limited(WS_LIMIT_SOCKETS, 5);
@@ -78,7 +78,7 @@ static void crowd_holds(struct world *w, const char *query, int crowd[CROWD])
     AWAIT(counted(WS_RECEIVED) == before + CROWD);
 }
 
-static void calls_beyond_a_holders_window_wait_for_their_turn(void **state)
+static void calls_beyond_a_tenants_window_wait_for_their_turn(void **state)
 {
     const char **queries = *state;
     struct world *w = begin_with_calls(1);
@@ -153,7 +153,7 @@ static void reconnecting_does_not_free_unanswered_joins(void **state)
 }
 
 /* The other client has been behind for longer, but holds little. */
-static void the_holder_with_the_largest_queues_is_shed(void **state)
+static void the_tenant_with_the_largest_queues_is_shed(void **state)
 {
     const char **queries = *state;
     struct world *w = begin_limited(WS_LIMIT_ALL_QUEUES, 4 << 20);
@@ -204,12 +204,12 @@ static void a_flooded_room_leaves_backlog_for_others(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BOTH_WAYS(a_newcomer_takes_a_socket_from_the_largest_holder),
-        BOTH_WAYS(calls_beyond_a_holders_window_wait_for_their_turn),
+        BOTH_WAYS(a_newcomer_takes_a_socket_from_the_largest_tenant),
+        BOTH_WAYS(calls_beyond_a_tenants_window_wait_for_their_turn),
         cmocka_unit_test(the_wait_for_a_window_has_a_deadline),
         cmocka_unit_test(anonymous_clients_that_are_alone_do_not_wait),
         BOTH_WAYS(reconnecting_does_not_free_unanswered_joins),
-        BOTH_WAYS(the_holder_with_the_largest_queues_is_shed),
+        BOTH_WAYS(the_tenant_with_the_largest_queues_is_shed),
         cmocka_unit_test(a_flooded_room_leaves_backlog_for_others),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -39,7 +39,7 @@ static void give_name(struct fabric *f, size_t node, const char *text)
 }
 
 /* The node whose process has the name, as `node` sees it; "" if none. */
-static const char *holder(struct fabric *f, size_t node, const char *text)
+static const char *incumbent(struct fabric *f, size_t node, const char *text)
 {
     static char out[NAME_MAX_BYTES + 1];
     mesh_buf name;
@@ -81,8 +81,8 @@ static void two_nodes_synchronize(void **state)
     fabric_link(&f, a, b);
     fabric_pass(&f, 1000);
     assert_whole(&f, 2, 2);
-    assert_string_equal(holder(&f, a, "{:two, 2}"), "b@h");
-    assert_string_equal(holder(&f, b, ":one"), "a@h");
+    assert_string_equal(incumbent(&f, a, "{:two, 2}"), "b@h");
+    assert_string_equal(incumbent(&f, b, ":one"), "a@h");
     assert_int_equal(global_of(&f, a)->last_tag, 1); /* one session was enough */
 
     give_name(&f, b, ":one"); /* taken */
@@ -208,7 +208,7 @@ static void a_name_clash_has_one_winner(void **state)
         fabric_pass(&f, 30000);
         assert_whole(&f, 4, 1);
         for (size_t i = 0; i < 4; i++)
-            assert_string_equal(holder(&f, i, ":x"), "c@h");
+            assert_string_equal(incumbent(&f, i, ":x"), "c@h");
         assert_int_equal(f.nodes[3].killed, 1);
         assert_int_equal(f.nodes[2].killed, 0);
         fabric_fini(&f);
@@ -491,7 +491,7 @@ static void passive_locker_completes_a_session(void **state)
     assert_string_equal(fabric_heard(p.peer), "");
     assert_int_equal(counts(&p.f, p.us).locks, 0);
     assert_int_equal(counts(&p.f, p.us).known, 1);
-    assert_string_equal(holder(&p.f, p.us, ":theirs"), "a@h");
+    assert_string_equal(incumbent(&p.f, p.us, ":theirs"), "a@h");
     ask(&p, ":get_known", "[:a@h]");
     ask(&p, ":get_synced", "[:a@h]");
     mesh_buf_fini(&pid);
@@ -697,16 +697,16 @@ static void tables_are_bounded(void **state)
     mesh_buf_fini(&pid);
 
     fabric_ref(p.peer, 1, &ref);
-    for (uint64_t i = 0; i <= GLOBAL_HOLDERS_MAX; i++) { /* one requester, many processes */
+    for (uint64_t i = 0; i <= GLOBAL_ACQUIRERS_MAX; i++) { /* one requester, many processes */
         fabric_forget_all(p.peer);
         mesh_buf_init(&m);
         fabric_say(&p.f, p.script, p.us, "global_name_server",
                    mesh_build(&m, "{:\"$gen_call\", {~t, ~t}, {:set_lock, {:r, :me}}}",
                               fabric_pid(p.peer, 100 + i, &pid), mesh_buf_term(&ref)),
                    &m);
-        if (i < GLOBAL_HOLDERS_MAX)
+        if (i < GLOBAL_ACQUIRERS_MAX)
             heard(&p, "monitor");
-        answered(&p, i < GLOBAL_HOLDERS_MAX ? "true" : "false");
+        answered(&p, i < GLOBAL_ACQUIRERS_MAX ? "true" : "false");
         mesh_buf_fini(&pid);
     }
     assert_int_equal(times_reached_in(p.f.limits, "global"), 7);
@@ -888,7 +888,7 @@ static void a_named_process_of_a_hidden_node_is_monitored(void **state)
             global_register(global_of(&p.f, p.us), mesh_constant(":x"), mesh_buf_term(&p.locker), 1, p.f.now_ms),
             MESH_OK);
         fabric_pass(&p.f, 200);
-        assert_string_equal(holder(&p.f, p.us, ":x"), "a@h");
+        assert_string_equal(incumbent(&p.f, p.us, ":x"), "a@h");
         heard(&p, "monitor");
         assert_string_equal(fabric_heard(p.peer), "");
         pair_stop(&p);
