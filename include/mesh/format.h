@@ -7,10 +7,10 @@
  * n + 2 pieces stay together, as the initializer of a struct, and the compiler decides which member each belongs to:
  *
  *     commas in literals    last          pattern        first         end
- *     0                     argument n    the pattern    argument 1    the mark
- *     1                     argument n    the pattern    the mark      NULL
- *     2                     argument n    the mark       0             NULL        piece n + 3 is the pattern
- *     3                     the mark      NULL           0             NULL        it is argument n, before the pattern
+ *     0                     argument n    the pattern    argument 1    the sentinel
+ *     1                     argument n    the pattern    the sentinel  NULL
+ *     2                     argument n    the sentinel   0             NULL        piece n + 3 is the pattern
+ *     3                     the sentinel  NULL           0             NULL        it is argument n, before the pattern
  *
  * The type of `first` is that of a comma expression of the pieces. It begins with (void)0, because gcc reports an
  * unused first operand at the caller's line. A literal cannot extend past piece n + 2: with a longer initializer, an
@@ -145,13 +145,13 @@ static inline mesh_arg mesh_arg_none_(const void *pointer)
     return (mesh_arg){.type = MESH_ARG_NONE, .as.from = pointer};
 }
 
-/* Returns the number of commas, which is not 0. After three, replaces the mark in `last` with that argument's value. */
-static inline size_t mesh_format_commas_(const void *mark, const char *pattern, void *last, size_t last_size,
+/* Returns the number of commas, which is not 0. After three, replaces the sentinel in `last` with that argument. */
+static inline size_t mesh_format_commas_(const void *sentinel, const char *pattern, void *last, size_t last_size,
                                          const mesh_arg *args, size_t count)
 {
-    if (count > 1 && pattern == mark)
+    if (count > 1 && pattern == sentinel)
         return 2;
-    if (count < 3 || __builtin_memcmp(last, &mark, sizeof mark) != 0)
+    if (count < 3 || __builtin_memcmp(last, &sentinel, sizeof sentinel) != 0)
         return 1;
     __builtin_memcpy(last, &args[1].as, last_size < sizeof args->as ? last_size : sizeof args->as);
     return 3;

@@ -26,7 +26,7 @@ static inline bool store_is_state(const struct store_row *row)
  * so no second index must be built in existing stores or maintained by commits. The front end hides this from users. */
 #define STORE_DUE_PARKED ((uint64_t)INT64_MAX)
 
-/* The mark of an `.awake` process is stored in the same way. */
+/* The beacon of an `.awake` process is stored in the same way. */
 static inline bool store_parks_part(uint8_t part)
 {
     return part == STORE_DEAD_LETTER || part == STORE_AWAKE;

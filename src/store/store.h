@@ -58,14 +58,14 @@ static inline struct store_id store_pack_id(uint8_t **cursor, struct store_id of
 enum store_part {
     STORE_STATE,          /* the state: one row with an empty name */
     STORE_POST,           /* an outgoing post (exactly-once cast) that is not yet acknowledged */
-    STORE_MARK,           /* a sender's high-water mark: its highest post number received */
+    STORE_MARK,           /* a sender's mark: its highest post number received */
     STORE_REMINDER,       /* a scheduled message to the process itself */
     STORE_KEY,            /* an idempotency key and its reply */
     STORE_ATTEMPT,        /* the failed attempts of a post or reminder: actor/durable/delivery/letter_rows.h */
     STORE_DEAD_LETTER,    /* a reminder or returned post that was given up */
     STORE_QUARANTINE = 7, /* system rows: node/core/storage/quarantine_rows.h */
     STORE_HOLDER = 8,
-    STORE_AWAKE = 9,  /* the process is running, and is to be restarted: actor/state/awake_mark.h */
+    STORE_AWAKE = 9,  /* the process is running, and is to be restarted: actor/state/awake_beacon.h */
     STORE_STAMP = 10, /* system rows: node/core/storage/store_proof.c */
     /* Changes to tables and tags, which store_load does not deliver: store/tables.h */
     STORE_TABLE_RANGE = 11,
@@ -74,7 +74,7 @@ enum store_part {
     STORE_SCHEMA = 14, /* system rows: actor/durable/schemas/schema_rows.h */
     STORE_CRON = 15,   /* a reminder that repeats by the calendar */
     STORE_FETCH = 16,  /* an HTTP request of the process, or its outcome: fetch_record.h */
-    STORE_CLOCK = 17,  /* a system row: actor/durable/delivery/clock_mark.h */
+    STORE_CLOCK = 17,  /* a system row: actor/durable/delivery/watermark.h */
     STORE_PART_MAX = 127,
     STORE_MORE_MARKS, /* pseudo-rows from store_load: further marks or keys may exist, which store_find can fetch */
     STORE_MORE_KEYS,

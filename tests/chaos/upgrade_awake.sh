@@ -55,7 +55,7 @@ there_and_back() {
     await are_running
     add 0 "$6"
     stop "$1"
-    if grep 'stray nil' "$dir/new.err"; then fail "a mark was saved"; fi
+    if grep 'stray nil' "$dir/new.err"; then fail "a beacon was saved"; fi
 }
 
 store=""

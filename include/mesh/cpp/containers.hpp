@@ -33,7 +33,7 @@ namespace detail
 // OTP sends only to a peer without UTF-8 atoms. Every other reader, even of an earlier release, sees a plain nil.
 template <class T> constexpr bool may_be_nil = !std::is_arithmetic_v<T> && !std::is_same_v<T, std::string>;
 
-// Marks the term from `start` on, if it is nil. A second mark cannot be represented. In a process that is only a
+// Marks the term from `start` on, if it is nil. It cannot be marked a second time. In a process that is only a
 // warning, because a failed snapshot would lose the whole state.
 [[gnu::noinline]] inline int mark_inner_nil(mesh_buf *buf, std::size_t start) noexcept
 {

@@ -62,13 +62,13 @@ template <class T> using fields_of = decltype(mesh_fields_of(tag<T>{}));
 template <class T> using dropped_of = decltype(mesh_dropped_of(tag<T>{}));
 template <class T> using upgrade_name = decltype(&T::upgrade_fields);
 template <class T> using upgrade_of = decltype(static_cast<void (*)(rest &)>(&T::upgrade_fields));
-template <class T> using table_mark_of = typename T::is_mesh_table;
+template <class T> using table_trait_of = typename T::is_mesh_table;
 
 template <class F, class C> F *pointee_of(F C::*);
 template <class Member> using type_of = std::remove_pointer_t<decltype(pointee_of(Member::value))>;
 
 // True if a listed member is saved under its name, unlike a table or a mesh::rest.
-template <class F> constexpr bool is_field = !is_detected<table_mark_of, F> && !std::is_same_v<F, rest>;
+template <class F> constexpr bool is_field = !is_detected<table_trait_of, F> && !std::is_same_v<F, rest>;
 
 // ---- The description of a struct, without its type ----
 
@@ -381,7 +381,7 @@ template <class T, class... Members> struct MESH_HIDDEN_ described<T, members<Me
 // A table is not written, so it is no part. A mesh::rest is one, and is never sound.
 template <class T, class... Members>
 made_of<T, names_in<saved_names<T, field_labels<T>>>,
-        std::conditional_t<is_detected<table_mark_of, type_of<Members>>, nil_type, type_of<Members>>...> *
+        std::conditional_t<is_detected<table_trait_of, type_of<Members>>, nil_type, type_of<Members>>...> *
     parts_of(members<Members...>);
 
 template <class T> struct default_codec<T, void_of<fields_of<T>>> {

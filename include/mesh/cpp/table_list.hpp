@@ -36,7 +36,7 @@ template <class T> using dropped_tables_of = decltype(mesh_dropped_tables_of(tag
 
 template <class... Members> constexpr auto checked_tables(const char *type_name, Members... each) noexcept
 {
-    static_assert((is_detected<table_mark_of, type_of<Members>> && ...),
+    static_assert((is_detected<table_trait_of, type_of<Members>> && ...),
                   "MESH_TABLES lists only a mesh::table or a mesh::log");
     return members_of(type_name, each...);
 }

@@ -2,7 +2,7 @@ mesh_sources(
     awake_restart.c
     delivery/agenda.c
     delivery/attempts.c
-    delivery/clock_mark.c
+    delivery/watermark.c
     delivery/dead_letters.c
     delivery/delivery.c
     delivery/due.c

@@ -1,4 +1,4 @@
-/* Restart of the `.awake` processes that the store marks as running: see awake_restart.h. */
+/* Restart of the `.awake` processes that have a stored beacon: see awake_restart.h. */
 #include "actor/durable/awake_restart.h"
 
 #include "actor/durable/delivery/due.h"
@@ -13,7 +13,7 @@
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
-#include "actor/state/awake_mark.h"
+#include "actor/state/awake_beacon.h"
 #include "base/placement/phash2.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
@@ -50,7 +50,7 @@ static void awake_visit(struct awake_pass *pass, struct capability *cap, const s
     if (runtime_class_here(pass->rt, module, cap->name, &class) != MESH_OK ||
         !awake_is_marked_module(&class->module->ops) || quarantine_look_up(pass->rt, class, id, 0).remaining_ms > 0)
         return;
-    const uint64_t delay_ms = awake_mark_delay_ms(awake_mark_read(entry->row.value), clock_wall_ms());
+    const uint64_t delay_ms = awake_beacon_delay_ms(awake_beacon_read(entry->row.value), clock_wall_ms());
     if (route_number(pass->rt, class, id) != 0) {
         pass->incomplete = pass->incomplete || pass->is_first; /* it may be dormant, or about to end */
     } else if (delay_ms > 0) {
@@ -123,57 +123,57 @@ static const struct store_row *awake_find_row(const struct gate *g)
     return rows_find(g->rows, STORE_AWAKE, mesh_str(""));
 }
 
-static int awake_put_row(struct gate *g, struct awake_mark mark)
+static int awake_put_row(struct gate *g, struct awake_beacon beacon)
 {
     LOCAL_BUF(value);
-    int rc = awake_mark_write(mark, &value);
+    int rc = awake_beacon_write(beacon, &value);
     return rc ? rc : rows_put(gate_rows(g), &(struct store_row){STORE_AWAKE, mesh_str(""), mesh_buf_bytes(&value), 0});
 }
 
 int awake_end_step(struct coroutine *c, struct actor *a)
 {
-    if (c->ending != NULL && !awake_mark_stays(c, a))
+    if (c->ending != NULL && !awake_beacon_stays(c, a))
         return rows_drop(c->step->gate->rows, STORE_AWAKE, mesh_str(""));
     const struct store_row *row = awake_find_row(c->step->gate);
     if (row == NULL || c->step->gate->version.count < AWAKE_FIRST_VERSION ||
-        (c->ending != NULL && awake_mark_read(row->value).restarts > 0))
-        return awake_put_row(c->step->gate, (struct awake_mark){0});
+        (c->ending != NULL && awake_beacon_read(row->value).restarts > 0))
+        return awake_put_row(c->step->gate, (struct awake_beacon){0});
     return MESH_OK;
 }
 
 /* Whether a node may have died since the last counted restart. If not, only the process has crashed, and its back-off
  * is the only delay. */
-static bool awake_follows_death(struct runtime *rt, struct awake_mark mark)
+static bool awake_follows_death(struct runtime *rt, struct awake_beacon beacon)
 {
     const uint64_t uptime_ms = (clock_now_ns() - rt->started_ns) / 1000000;
-    return clock_wall_ms() - mark.at_ms >= min_u64(uptime_ms, quarantine_since_unclean_ms(rt));
+    return clock_wall_ms() - beacon.at_ms >= min_u64(uptime_ms, quarantine_since_unclean_ms(rt));
 }
 
-void awake_drop_stale_mark(struct step *s)
+void awake_drop_stale_beacon(struct step *s)
 {
     const struct actor *a = s->coroutine->self.actor;
     if (durable_is_forgotten(a) || (actor_is_dormant(a) && !a->class->module->ops.awake))
         (void)rows_drop(s->gate->rows, STORE_AWAKE, mesh_str("")); /* or else the next scan does */
 }
 
-/* No poll finds a mark, so the time stays within the scheduler's horizon. */
+/* No poll finds a beacon, so the time stays within the scheduler's horizon. */
 uint64_t awake_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row)
 {
     (void)row;
     if (!g->class->module->ops.awake || g->dormant_state.data == NULL || awake_find_row(g) == NULL ||
         quarantine_look_up(g->runtime, g->class, gate_id(g).id, 0).remaining_ms > 0)
         return UINT64_MAX;
-    const struct awake_mark mark = awake_mark_read(awake_find_row(g)->value);
+    const struct awake_beacon beacon = awake_beacon_read(awake_find_row(g)->value);
     return now_ms +
-           (awake_follows_death(g->runtime, mark) ? min_u64(awake_mark_delay_ms(mark, now_ms), DUE_POLL_MS) : 0);
+           (awake_follows_death(g->runtime, beacon) ? min_u64(awake_beacon_delay_ms(beacon, now_ms), DUE_POLL_MS) : 0);
 }
 
 /* Commits the count of restarts. False: the activation is stale, or there is no memory. */
 static bool awake_count_restart(struct step *s)
 {
-    const struct awake_mark mark = awake_mark_read(awake_find_row(s->gate)->value);
-    return !awake_follows_death(s->gate->runtime, mark) ||
-           (awake_put_row(s->gate, awake_mark_restarted(mark, s->woken_ms)) == MESH_OK &&
+    const struct awake_beacon beacon = awake_beacon_read(awake_find_row(s->gate)->value);
+    return !awake_follows_death(s->gate->runtime, beacon) ||
+           (awake_put_row(s->gate, awake_beacon_restarted(beacon, s->woken_ms)) == MESH_OK &&
             step_commit_rows(s) == MESH_OK);
 }
 

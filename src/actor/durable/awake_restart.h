@@ -1,8 +1,8 @@
-/* Restarts the `.awake` processes that the store marks as running (actor/state/awake_mark.h), when their shards arrive.
+/* Restarts the `.awake` processes that have a stored beacon (actor/state/awake_beacon.h), as their shards arrive.
  *
  * A background job finds them, and due.h wakes them. The scan is repeated until they all run, since a
- * start can fail. A quarantined process is left out. A durable process changes its mark in its own steps, so the mark
- * is saved with the state that a caller has seen. */
+ * start can fail. A quarantined process is left out. A durable process changes its beacon in its own steps, so it is
+ * saved with the state that a caller has seen. */
 #ifndef ACTOR_DURABLE_AWAKE_RESTART_H
 #define ACTOR_DURABLE_AWAKE_RESTART_H
 
@@ -33,11 +33,11 @@ void awake_request_scan(struct runtime *rt, uint32_t delay_ms);
 
 /* ---- In a step of a durable process ---- */
 
-/* Updates the mark, before the state of an `.awake` process is saved. Errors: MESH_ENOMEM. */
+/* Updates the beacon, before the state of an `.awake` process is saved. Errors: MESH_ENOMEM. */
 int awake_end_step(struct coroutine *c, struct actor *a);
 
-/* Deletes the mark of a dormant process that is forgotten, or whose module is no longer awake. */
-void awake_drop_stale_mark(struct step *s);
+/* Deletes the beacon of a dormant process that is forgotten, or whose module is no longer awake. */
+void awake_drop_stale_beacon(struct step *s);
 
 /* A source of the agenda: starts the module of a marked, dormant process. */
 uint64_t awake_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row);

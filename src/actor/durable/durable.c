@@ -263,7 +263,7 @@ void durable_init(struct durable *durable, struct runtime *rt, const mesh_store 
     fields_set_host(&durable_fields_host);
     durable->scheduler = due_create(rt);
     awake_init_scans(&durable->awake, rt);
-    clock_mark_init(&durable->clock_mark, rt);
+    watermark_init(&durable->watermark, rt);
     rt->durable = durable;
     rt->kinds.durable = &durable_ops;
     rt->kinds.restart_awake = awake_request_scan;

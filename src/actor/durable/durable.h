@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 
 #include "actor/durable/awake_restart.h"
-#include "actor/durable/delivery/clock_mark.h"
+#include "actor/durable/delivery/watermark.h"
 #include "actor/durable/posts/posts_throttle.h"
 #include "actor/durable/tables/overlay_cache.h"
 #include "actor/runtime/classes.h"
@@ -59,7 +59,7 @@ struct durable {
     _Atomic uint64_t activations;         /* gates created. Relaxed: it orders no other data */
     struct schema_cache *_Atomic schemas; /* grows at its head, under runtime->lock; sequentially consistent */
     struct awake_scans awake;
-    struct clock_mark clock_mark;
+    struct watermark watermark;
     _Atomic bool scans_keys; /* a task is building a filter of keys: keys_cache.c. Relaxed: it orders no other data */
     _Atomic int64_t unsaved; /* bytes of output and table changes that wait for the store: gate_output.c */
     _Atomic uint32_t posts_weight; /* of the followers in flight: posts_window.h */

@@ -87,7 +87,7 @@ struct gate {
     bool has_failed_work;               /* an attempt of one of its own rows has failed. Owner only */
     bool has_ended;                     /* its activation. Owner only */
     bool has_snapshot;                  /* the newest state is a snapshot of this activation. Owner only */
-    bool may_be_mark;                   /* of the loaded state: actor/state/stray_mark.h. Owner only */
+    bool may_be_stray;                  /* of the loaded state: actor/state/stray_beacon.h. Owner only */
     bool has_effect;                    /* it has sent, called or scheduled something: serve.c. Owner only */
     _Atomic bool has_sent;              /* see gate_note_send. Relaxed: it orders no other data */
     uint8_t capability_len, module_len; /* constant, like `names` */
@@ -182,8 +182,8 @@ int gate_save_ahead(struct gate *g, struct worker *w, struct rows *changed);
  * reason. MESH_ENOTSAVED becomes MESH_ELOST where an effect may remain. */
 void gate_abort(struct gate *g, int error, mesh_term reason, struct gate_list *output);
 
-/* Discards the output that the running step has added since `mark`, a copy of g->current. */
-void gate_discard_output_after(struct gate *g, struct worker *w, const struct gate_list *mark);
+/* Discards the output that the running step has added since `kept`, a copy of g->current. */
+void gate_discard_output_after(struct gate *g, struct worker *w, const struct gate_list *kept);
 
 /* Discards the output of the running step, which continues. Its replies become MESH_ECRASHED. */
 void gate_undo_output(struct gate *g, struct worker *w);

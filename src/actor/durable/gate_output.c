@@ -252,13 +252,13 @@ void gate_abort(struct gate *g, int error, mesh_term reason, struct gate_list *o
     spin_unlock(&g->lock);
 }
 
-void gate_discard_output_after(struct gate *g, struct worker *w, const struct gate_list *mark)
+void gate_discard_output_after(struct gate *g, struct worker *w, const struct gate_list *kept)
 {
     spin_lock(&g->lock);
-    struct gate_list later = {.first = *mark->last};
-    *mark->last = NULL;
-    g->current.last = mark->last;
-    g->current.bytes = mark->bytes;
+    struct gate_list later = {.first = *kept->last};
+    *kept->last = NULL;
+    g->current.last = kept->last;
+    g->current.bytes = kept->bytes;
     spin_unlock(&g->lock);
     gate_discard_list(g, w, &later, MESH_ELOST, 0);
 }

@@ -12,7 +12,7 @@
 #include "actor/durable/tables/overlay.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
-#include "actor/state/awake_mark.h"
+#include "actor/state/awake_beacon.h"
 #include "actor/state/state.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"

@@ -12,7 +12,7 @@
 #include "actor/state/load_slots.h"
 #include "actor/state/state.h"
 #include "actor/state/store_adapter.h"
-#include "actor/state/stray_mark.h"
+#include "actor/state/stray_beacon.h"
 #include "base/util/clock.h"
 #include "store/reads.h"
 
@@ -165,7 +165,7 @@ int durable_load(struct coroutine *c, mesh_buf *state)
     if (fetch_hooks_have_waiters(fetches) && fetches->resume(c) && g->rows != NULL && c->current != NULL)
         g->rows->affects_agenda |= c->current->kind != MESSAGE_DUE; /* no poll prompts it to mark its waiting rows */
     const bool found = version.count > 0 && state->len > 0;
-    g->may_be_mark = q.saved_ms == 0 && stray_mark_is_possible(mesh_buf_term(state), version.count);
+    g->may_be_stray = q.saved_ms == 0 && stray_beacon_is_possible(mesh_buf_term(state), version.count);
     gate_set_loaded(g, version, found ? mesh_buf_bytes(state) : (mesh_bytes){0});
     return found ? MESH_OK : MESH_ENOPROCESS;
 }

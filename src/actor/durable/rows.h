@@ -108,8 +108,8 @@ bool rows_is_own_claim(const struct store_row *row);
 /* Makes a loaded claim such a row. That is no change. */
 void rows_adopt_claim(struct rows *rows, const struct store_row *row);
 
-/* Marks a fetch of the table that is due but cannot be sent yet, so that the agenda passes over it; or removes the
- * mark. That is no change: it is neither saved nor rolled back. */
+/* Marks a fetch of the table that is due but cannot be sent yet, so that the agenda passes over it; or unmarks
+ * it. That is no change: it is neither saved nor rolled back. */
 void rows_set_waiting(struct rows *rows, const struct store_row *row, bool is_waiting);
 bool rows_is_waiting(const struct store_row *row);
 

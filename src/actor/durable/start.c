@@ -13,7 +13,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
-#include "actor/state/stray_mark.h"
+#include "actor/state/stray_beacon.h"
 #include "base/containers/backoff.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
@@ -44,7 +44,7 @@ int durable_restore(struct coroutine *c, struct actor *a, bool discard)
         durable_make_dormant(c, a, rc == MESH_OK ? &saved : NULL);
         rc = MESH_OK;
     } else if (rc == MESH_OK && !discard) {
-        rc = stray_mark_restore(c, mesh_buf_term(&saved), c->step->gate->may_be_mark);
+        rc = stray_beacon_start(c, mesh_buf_term(&saved), c->step->gate->may_be_stray);
     } else if (rc != MESH_ENOPROCESS && !discard) {
         process_blame(&c->self, "load", rc, NULL);
     }
@@ -62,7 +62,7 @@ int durable_start(struct coroutine *c, struct message *m)
     c->current = m;
     c->deadline_ns = message_inherited_deadline_ns(m);
     const mesh_term snapshot = {.data = state.data, .len = state.len};
-    const int rc = state.data != NULL ? stray_mark_restore(c, snapshot, c->step->gate->may_be_mark) : MESH_ENOPROCESS;
+    const int rc = state.data != NULL ? stray_beacon_start(c, snapshot, c->step->gate->may_be_stray) : MESH_ENOPROCESS;
     c->refused = rc == MESH_ENOPROCESS ? process_run_init(c, a, m) : rc;
     shard_note_start(a);
     c->current = NULL;

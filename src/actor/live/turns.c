@@ -78,16 +78,16 @@ uint64_t turns_tenant(const struct actor *a, const struct message *m)
  * cells, and starts again only if others have overwritten both. */
 static uint64_t turns_count(const struct runtime *rt, const struct actor *a, uint64_t tenant, uint64_t period)
 {
-    const uint64_t key[] = {actor_number(a), tenant, period}, mark = siphash13(rt->key, key, sizeof key) >> 8;
+    const uint64_t key[] = {actor_number(a), tenant, period}, hash = siphash13(rt->key, key, sizeof key) >> 8;
     _Atomic uint64_t *all = clients_of(rt)->turns;
-    _Atomic uint64_t *const cells[] = {&all[mark % CLIENTS_TURN_CELLS], &all[(mark >> 32) % CLIENTS_TURN_CELLS]};
+    _Atomic uint64_t *const cells[] = {&all[hash % CLIENTS_TURN_CELLS], &all[(hash >> 32) % CLIENTS_TURN_CELLS]};
     uint64_t count = 0;
     for (size_t i = 0; i < 2; i++) {
         const uint64_t cell = atomic_load_explicit(cells[i], memory_order_relaxed);
-        count = cell >> 8 == mark ? cell & UINT8_MAX : count;
+        count = cell >> 8 == hash ? cell & UINT8_MAX : count;
     }
     for (size_t i = 0; i < 2; i++)
-        atomic_store_explicit(cells[i], mark << 8 | min_u64(count + 1, UINT8_MAX), memory_order_relaxed);
+        atomic_store_explicit(cells[i], hash << 8 | min_u64(count + 1, UINT8_MAX), memory_order_relaxed);
     return count;
 }
 

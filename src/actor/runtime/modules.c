@@ -157,7 +157,7 @@ void modules_fini(struct runtime *rt)
 /* ---- Replacement ---- */
 
 /* Returns the name of a setting in which a definition differs from the registered module, and which decides how its
- * states are kept; or NULL. The classes, and the marks and rows in the store, depend on these. */
+ * states are kept; or NULL. The classes and the rows in the store depend on these. */
 static const char *module_fixed_change(const struct module *m, const mesh_module *definition)
 {
     const mesh_module *old = &m->given;

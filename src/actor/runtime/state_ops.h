@@ -70,7 +70,7 @@ struct state_ops {
     /* A MESSAGE_RELEASE or MESSAGE_ANSWER will not be handled. Does not consume m. w may be NULL. */
     void (*refuse)(struct runtime *rt, struct worker *w, const struct class *class, struct message *m);
     /* Runs before a process's first message in a partition, and then at intervals, to tell reads from changes. */
-    void (*mark)(struct coroutine *c, struct actor *a);
+    void (*baseline)(struct coroutine *c, struct actor *a);
     /* Handles m for a process with ACTOR_COMPARES: first merges a state that another node has saved meanwhile. */
     enum fate (*compare)(struct coroutine *c, struct actor *a, struct message *m);
     /* Merges the conflicting state in m, and consumes m. */
@@ -138,7 +138,7 @@ struct state_kinds {
     const struct state_ops *durable;
     /* Whether a stopping node waits for its store, which has a deadline of its own. */
     bool (*delays_stop)(struct runtime *rt);
-    /* Restarts the processes that have an awake mark and are not running: durable/awake_restart.h. */
+    /* Restarts the processes that have an awake beacon and are not running: durable/awake_restart.h. */
     void (*restart_awake)(struct runtime *rt, uint32_t delay_ms);
     /* Both are NULL without a built-in store: durable/schemas/schemas.h. The first adds the checks of types to a new
      * module, under runtime->lock. The second must succeed before a snapshot is written, and may block. */

@@ -1,7 +1,7 @@
 mesh_sources(
     arrivals.c
     awake.c
-    awake_mark.c
+    awake_beacon.c
     kind_memory.c
     kind_store.c
     load_slots.c
@@ -11,6 +11,6 @@ mesh_sources(
     spares.c
     state.c
     store_adapter.c
-    stray_mark.c
+    stray_beacon.c
     unsaved.c
     version.c)

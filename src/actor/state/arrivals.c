@@ -172,7 +172,7 @@ static int arrivals_run_strand(mesh_node *node, void *arg)
 void arrivals_save(struct runtime *rt, struct arrival *arrival)
 {
     struct arrivals *s = &rt->state->arrivals;
-    if (!state_store_mark(rt, &arrival->key, &arrival->state)) {
+    if (!state_store_beacon(rt, &arrival->key, &arrival->state)) {
         arrival->done(arrival);
         return;
     }

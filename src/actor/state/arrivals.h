@@ -24,7 +24,7 @@ struct runtime;
 struct arrival {
     mesh_store_key key;
     struct saved_state state;
-    void (*save)(struct arrival *arrival); /* runs in a task, unless the state is only a mark */
+    void (*save)(struct arrival *arrival); /* runs in a task, unless the state is only a beacon */
     void (*done)(struct arrival *arrival); /* must not block */
 
     /* Private. */

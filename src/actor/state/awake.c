@@ -1,7 +1,7 @@
 /* Restarts the processes of `.awake` modules on their shard's new holder.
  *
- * The mark that a process was running is the `awake` flag of its entry in snapshots.h. That entry has no snapshot if
- * the process has left none, or if the node has a store. If the shard moves on before the start, so does the mark. */
+ * The beacon of a running process is the `awake` flag of its entry in snapshots.h. That entry has no snapshot if
+ * the process has left none, or if the node has a store. If the shard moves on before the start, so does the beacon. */
 #include "actor/state/awake.h"
 
 #include <stdlib.h>
@@ -27,8 +27,8 @@ struct awake_job {
     size_t at;
 };
 
-/* Starts one process with a MESSAGE_WAKE, whose body tells it from a restart (awake_mark.c). MESH_EMOVED: the shard has
- * moved on, and so has the mark. */
+/* Starts one process with a MESSAGE_WAKE, whose body tells it from a restart (awake_beacon.c). MESH_EMOVED: the shard
+ * has moved on, and so has the beacon. */
 static void awake_start_one(struct runtime *rt, const mesh_store_key *key)
 {
     struct incoming_request s = {.id = key->id, .payload = term_nil(), .signal = MESSAGE_WAKE, .permit = 1};

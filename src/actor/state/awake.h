@@ -7,8 +7,8 @@
 struct capability;
 struct runtime;
 
-/* Starts a shard's marked processes in small batches (sweep.h). Does nothing unless the shard is held here and starts
- * need no permit; it is called again when that is so. Thread-safe; the caller must hold no lock. */
+/* Starts the processes of a shard's beacons in small batches (sweep.h). Does nothing unless the shard is held here and
+ * starts need no permit; it is called again when that is so. Thread-safe; the caller must hold no lock. */
 void awake_start(struct runtime *rt, struct capability *cap, uint32_t shard);
 
 #endif

@@ -15,12 +15,12 @@
 #include "actor/runtime/routing/epochs.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/task.h"
-#include "actor/state/awake_mark.h"
+#include "actor/state/awake_beacon.h"
 #include "actor/state/merge.h"
 #include "actor/state/release.h"
 #include "actor/state/state.h"
 #include "actor/state/store_adapter.h"
-#include "actor/state/stray_mark.h"
+#include "actor/state/stray_beacon.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
@@ -114,7 +114,7 @@ static int kind_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_
     const bool partitioned = atomic_load_explicit(&rt->partition_tick, memory_order_relaxed) != 0;
     kind_set_ancestor(rt, a, rc == MESH_OK ? mesh_buf_term(out) : (mesh_term){0}, epoch);
     *changed = partitioned ? state_changed_of_epoch(rt, epoch) : STATE_LONG_AGO;
-    if (rc == MESH_OK && stray_mark_is_possible(mesh_buf_term(out), epoch))
+    if (rc == MESH_OK && stray_beacon_is_possible(mesh_buf_term(out), epoch))
         *changed = STATE_UNCHANGED;
     return rc;
 }
@@ -127,7 +127,7 @@ bool state_store_defer_start(struct coroutine *c, struct actor *a, struct messag
 static int kind_restore(struct coroutine *c, struct actor *a, bool discard)
 {
     if (!discard)
-        awake_mark_on_start(c, a);
+        awake_beacon_on_start(c, a);
     return state_restore(c, a, discard);
 }
 
@@ -166,7 +166,7 @@ static int kind_write_through(struct runtime *rt, const mesh_store_key *key, con
     return forgets && rc == MESH_ENOPROCESS ? MESH_OK : rc;
 }
 
-/* The process may be saving its awake mark meanwhile, so a retry has a group of its own. */
+/* The process may be saving its awake beacon meanwhile, so a retry has a group of its own. */
 static int kind_write_again(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write)
 {
     struct store *store = store_of(&rt->state->store);
@@ -369,18 +369,18 @@ int state_store_adopt(struct runtime *rt, const mesh_store_key *key, const struc
     return rc;
 }
 
-bool state_store_mark(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state)
+bool state_store_beacon(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state)
 {
-    const struct saved_state mark = saved_mark(state->version.epoch);
+    const struct saved_state beacon = saved_beacon(state->version.epoch);
     if (state->awake)
-        (void)snapshots_adopt(&rt->state->snapshots, key, &mark, &(bool){false});
-    return !saved_is_mark(state);
+        (void)snapshots_adopt(&rt->state->snapshots, key, &beacon, &(bool){false});
+    return !saved_is_beacon(state);
 }
 
 static int kind_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict)
 {
     *conflict = false; /* the store does not report that it had another state */
-    const int rc = state_store_mark(rt, key, state) ? state_store_adopt(rt, key, state) : MESH_OK;
+    const int rc = state_store_beacon(rt, key, state) ? state_store_adopt(rt, key, state) : MESH_OK;
     if (rc != MESH_OK)
         state_count_failure(rt, key);
     return rc;
@@ -515,11 +515,11 @@ const struct state_ops state_store_ops = {
     .save = kind_save,
     .forget = state_forget,
     .is_busy = kind_is_full,
-    .flush = awake_mark_on_end,
-    .on_dropped = awake_mark_after_end,
+    .flush = awake_beacon_on_end,
+    .on_dropped = awake_beacon_after_end,
     .release = release_process,
     .refuse = release_refuse,
-    .mark = merge_mark,
+    .baseline = merge_take_baseline,
     .compare = kind_compare,
     .merge = merge_handle,
     .requeue = merge_requeue,

@@ -55,7 +55,7 @@ static bool merge_baseline_is_recent(const struct runtime *rt, const struct acto
                atomic_load_explicit(&rt->partition_tick, memory_order_relaxed);
 }
 
-void merge_mark(struct coroutine *c, struct actor *a)
+void merge_take_baseline(struct coroutine *c, struct actor *a)
 {
     if (merge_baseline_is_recent(c->self.runtime, a))
         return;

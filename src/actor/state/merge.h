@@ -67,7 +67,7 @@ void merge_defer(struct runtime *rt, const struct class *class, mesh_bytes id, c
 int merge_apply(struct coroutine *c, struct actor *a, struct message *m, const struct merge *merge);
 
 /* Members of struct state_ops. */
-void merge_mark(struct coroutine *c, struct actor *a);
+void merge_take_baseline(struct coroutine *c, struct actor *a);
 enum fate merge_handle(struct coroutine *c, struct actor *a, struct message *m);
 void merge_requeue(struct runtime *rt, const struct class *class, mesh_bytes id, const struct message *m);
 

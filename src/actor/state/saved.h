@@ -17,12 +17,12 @@ struct saved_state {
 };
 
 /* Whether it only says that the process was running. */
-static inline bool saved_is_mark(const struct saved_state *state)
+static inline bool saved_is_beacon(const struct saved_state *state)
 {
     return state->awake && state->snapshot.data == NULL;
 }
 
-static inline struct saved_state saved_mark(uint64_t epoch)
+static inline struct saved_state saved_beacon(uint64_t epoch)
 {
     return (struct saved_state){.version.epoch = epoch, .awake = true};
 }

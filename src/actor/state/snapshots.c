@@ -21,7 +21,7 @@ struct snapshot_entry {
     uint32_t phash2;             /* of the id, all 32 bits */
     uint64_t epoch;
     uint32_t changed; /* as in struct state_version */
-    uint32_t len;     /* 0: the entry is only an awake mark */
+    uint32_t len;     /* 0: the entry is only an awake beacon */
     uint16_t id_len;
     uint8_t capability_len, module_len;     /* without their NULs */
     bool awake : 1, exact : 1, adopted : 1; /* as in struct saved_state */
@@ -130,7 +130,7 @@ void snapshots_free(struct snapshots *s, struct snapshot_entry *taken)
 struct saved_state snapshots_view(const struct snapshot_entry *k)
 {
     if (k->len == 0)
-        return saved_mark(k->epoch);
+        return saved_beacon(k->epoch);
     return (struct saved_state){.version = {.epoch = k->epoch, .changed = k->changed, .exact = k->exact},
                                 .snapshot = {.data = (const uint8_t *)k->bytes + snapshots_key_bytes(k), .len = k->len},
                                 .awake = k->awake,
@@ -325,10 +325,10 @@ static bool snapshots_same(const struct snapshot_entry *entry, const struct save
 }
 
 /* Whether `state` replaces `old`. A local save (conflict NULL) needs at least the same epoch; an adopted state must win
- * the comparison of versions. A mark yields to any snapshot. */
+ * the comparison of versions. A beacon yields to any snapshot. */
 static bool snapshots_is_replaced(const struct snapshot_entry *old, const struct saved_state *state, bool *conflict)
 {
-    if (old->len == 0 || saved_is_mark(state))
+    if (old->len == 0 || saved_is_beacon(state))
         return old->len == 0;
     if (conflict == NULL)
         return old->epoch <= state->version.epoch;
@@ -403,7 +403,7 @@ static struct snapshot_entry *snapshots_lock(struct snapshots *s, const mesh_sto
     return k;
 }
 
-/* Like snapshots_lock, but ignores an entry that is only a mark. */
+/* Like snapshots_lock, but ignores an entry that is only a beacon. */
 static struct snapshot_entry *snapshots_lock_state(struct snapshots *s, const mesh_store_key *key,
                                                    struct id_table_stripe **stripe)
 {

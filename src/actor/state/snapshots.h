@@ -34,7 +34,7 @@ struct snapshots {
     struct logger *log;
     struct limits *limits; /* may be NULL */
     _Atomic uint64_t count, bytes;
-    _Atomic uint64_t awake;           /* entries with the awake mark */
+    _Atomic uint64_t awake;           /* entries with a beacon */
     _Atomic uint64_t dropped;         /* total number of evictions */
     _Atomic uint64_t dropped_adopted; /* those of adopted snapshots. Relaxed: the adopting thread reads it */
     _Atomic uint64_t logged_ns;       /* when evictions were last logged */
@@ -67,7 +67,7 @@ int snapshots_save(struct snapshots *s, const mesh_store_key *key, const struct 
                    struct snapshot_entry **replaced);
 
 /* Saves a snapshot from another node, unless the saved one wins (MESH_EMOVED). *conflict: the two differ and both have
- * changes, so one change is lost. Other errors as for snapshots_save. An awake mark, with or without a snapshot,
+ * changes, so one change is lost. Other errors as for snapshots_save. An awake beacon, with or without a snapshot,
  * passes to the winner. */
 int snapshots_adopt(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state, bool *conflict);
 
@@ -91,7 +91,7 @@ void snapshots_free(struct snapshots *s, struct snapshot_entry *taken);
 /* The state in a removed entry, valid until snapshots_free. */
 struct saved_state snapshots_view(const struct snapshot_entry *k);
 
-/* Clears the awake mark after an attempt to start the process. Its snapshot, if any, stays. */
+/* Clears the awake beacon after an attempt to start the process. Its snapshot, if any, stays. */
 void snapshots_clear_awake(struct snapshots *s, const mesh_store_key *key);
 
 static inline bool snapshots_empty(const struct snapshots *s)
@@ -121,7 +121,7 @@ void snapshots_take_shard(struct snapshots *s, const char *capability, uint32_t 
 /* Sets the time of the last change of all changed snapshots of a shard. */
 void snapshots_set_changed(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards, uint32_t tick);
 
-/* Appends the keys of a shard's snapshots that have the awake mark. snapshots_next_key iterates over them: *at starts
+/* Appends the keys of a shard's snapshots that have a beacon. snapshots_next_key iterates over them: *at starts
  * at 0, the key is a view, and false marks the end. */
 void snapshots_list_awake(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards, mesh_buf *keys);
 bool snapshots_next_key(const mesh_buf *keys, size_t *at, mesh_store_key *key);

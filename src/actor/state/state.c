@@ -17,7 +17,7 @@
 #include "actor/state/merge.h"
 #include "actor/state/release.h"
 #include "actor/state/store_adapter.h"
-#include "actor/state/stray_mark.h"
+#include "actor/state/stray_beacon.h"
 #include "base/term/local_buf.h"
 #include "base/term/snapshot.h"
 #include "base/util/clock.h"
@@ -244,7 +244,7 @@ int state_restore(struct coroutine *c, struct actor *a, bool discard)
     (void)process_after_user(c);
     const mesh_term snapshot = mesh_buf_term(&saved);
     if (rc == MESH_OK)
-        rc = stray_mark_restore(c, snapshot, changed == STATE_UNCHANGED && stray_mark_is_possible(snapshot, 0));
+        rc = stray_beacon_start(c, snapshot, changed == STATE_UNCHANGED && stray_beacon_is_possible(snapshot, 0));
     else if (rc != MESH_ENOPROCESS)
         process_blame(&c->self, "load", rc, NULL);
     if (rc != MESH_OK)

@@ -26,12 +26,12 @@ struct store_health;
 /* The state layer of one node. */
 struct state {
     mesh_store store;           /* the program's; all zero if it has none */
-    struct snapshots snapshots; /* with a store, only the marks of awake.c */
+    struct snapshots snapshots; /* with a store, only the beacons of awake.c */
     struct spares spares;
     struct unsaved unsaved;
     struct arrivals arrivals;
     struct load_slots loads;
-    atomic_bool has_earlier_peer; /* one without CLUSTER_MARKS. Relaxed: it is set before a release is requested */
+    atomic_bool has_earlier_peer; /* one without CLUSTER_BEACONS. Relaxed: it is set before a release is requested */
     uint16_t retry_group;         /* of the built-in store, for the retries of `unsaved`. Constant */
     struct background stop_probe;
     /* The beginning of the node's stop, or 0, and the changes that it has not saved. Relaxed: they order nothing. */
@@ -94,7 +94,7 @@ extern const struct state_ops state_memory_ops, state_store_ops;
 /* Views of the process's names and id. */
 mesh_store_key state_key_of(struct actor *a);
 
-/* Like term_check_snapshot, for what callback_snapshot has written. Trusts the mark of a typed snapshot, except with
+/* Like term_check_snapshot, for what callback_snapshot has written. Trusts a marked, typed snapshot, except with
  * check_read_only. */
 int state_check_snapshot(const struct runtime *rt, const mesh_buf *snapshot);
 
@@ -126,7 +126,7 @@ int state_store_retry(struct runtime *rt, const mesh_store_key *key, const struc
 
 /* The two halves of state_adopt with a store. The first never blocks, and returns whether the second has to follow.
  * The caller counts a failure. */
-bool state_store_mark(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state);
+bool state_store_beacon(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state);
 int state_store_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state);
 
 /* Counts a snapshot that was not saved. */

@@ -8,25 +8,25 @@
 
 enum { REDACT_PART_BYTES = 8 };
 
-static void redact_mark(const char *secret, const char *separators, const char *text, size_t len, bool *marks)
+static void redact_mark(const char *secret, const char *separators, const char *text, size_t len, bool *is_secret)
 {
     for (size_t word; *secret != '\0'; secret += word + strspn(secret + word, separators)) {
         word = strcspn(secret, separators);
         const size_t part = word < REDACT_PART_BYTES ? word : REDACT_PART_BYTES;
         for (size_t at = 0; part > 0 && at + part <= len; at++)
             if (memmem(secret, word, text + at, part) != NULL)
-                memset(marks + at, true, part);
+                memset(is_secret + at, true, part);
     }
 }
 
 void redact_secrets(const struct trace_config *config, char *text, size_t len)
 {
-    bool marks[OTLP_MESSAGE_BYTES] = {false};
+    bool is_secret[OTLP_MESSAGE_BYTES] = {false};
     assert(len <= OTLP_MESSAGE_BYTES);
     for (size_t i = 0; i < config->header_count; i++)
-        redact_mark(config->headers[i].value, " \t", text, len, marks);
-    redact_mark(config->url, ":/@?&=#", text, len, marks);
+        redact_mark(config->headers[i].value, " \t", text, len, is_secret);
+    redact_mark(config->url, ":/@?&=#", text, len, is_secret);
     for (size_t at = 0; at < len; at++)
-        if (marks[at])
+        if (is_secret[at])
             text[at] = '*';
 }

@@ -58,18 +58,18 @@ void runq_trim(struct runq *q)
     free(ring);
 }
 
-uint32_t runq_mark(struct runq *q)
+uint32_t runq_position(struct runq *q)
 {
     spin_lock(&q->lock);
-    const uint32_t mark = q->tail;
+    const uint32_t position = q->tail;
     spin_unlock(&q->lock);
-    return mark;
+    return position;
 }
 
-bool runq_has_passed(struct runq *q, uint32_t mark)
+bool runq_has_passed(struct runq *q, uint32_t position)
 {
     spin_lock(&q->lock);
-    const bool passed = q->tail - mark >= q->tail - q->head;
+    const bool passed = q->tail - position >= q->tail - q->head;
     spin_unlock(&q->lock);
     return passed;
 }

@@ -47,10 +47,9 @@ static inline struct actor *runq_actor_at(const struct runq *q, uint32_t at)
 /* Frees the ring of an empty queue. */
 void runq_trim(struct runq *q);
 
-/* runq_mark returns the queue's current end; runq_has_passed tests whether all work before that mark has been
- * dequeued. */
-uint32_t runq_mark(struct runq *q);
-bool runq_has_passed(struct runq *q, uint32_t mark);
+/* runq_position returns the queue's current end; runq_has_passed tests whether all work before it has been dequeued. */
+uint32_t runq_position(struct runq *q);
+bool runq_has_passed(struct runq *q, uint32_t position);
 
 /* Swaps the entry selected by a random number to the front, for simulations. */
 void runq_choose_next(struct runq *q, uint64_t random);

@@ -111,7 +111,7 @@ size_t quick_length(const uint8_t *data, size_t len)
         } else if (step == 0 && p[0] == TAG_LIST && left >= 5 && load_be32(p + 1) - 1 < QUICK_ELEMENTS_MAX) {
             step = 5;
             remaining += load_be32(p + 1) + 1;
-        } else if (step == 0 && p[0] == TAG_ATOM_UTF8 && left >= 3 && p[1] == 0) { /* base/json/status_mark.h */
+        } else if (step == 0 && p[0] == TAG_ATOM_UTF8 && left >= 3 && p[1] == 0) { /* base/json/annotation.h */
             step = quick_ascii_name(p + 1, left - 1) != 0 ? 3u + p[2] : 0;
         }
         if (step == 0)

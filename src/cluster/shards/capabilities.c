@@ -588,7 +588,7 @@ void capabilities_send_hello(struct cluster *c, uint16_t slot)
     writer_number(&w, F_ROOM, handoff_announced_room(c));
     writer_number(&w, F_KNOWS,
                   CLUSTER_POSTS | CLUSTER_KEYS | CLUSTER_RECALLS | CLUSTER_KEY_LOOKUP | CLUSTER_DURABLE |
-                      CLUSTER_CLIENTS | CLUSTER_MARKS | CLUSTER_PACING |
+                      CLUSTER_CLIENTS | CLUSTER_BEACONS | CLUSTER_PACING |
                       (c->config.majority_of != 0 ? CLUSTER_BACKING : 0));
     capabilities_put_entries(c, &w);
     capabilities_put_sets(c, &w, F_HOLDS);

@@ -391,7 +391,7 @@ enum cluster_feature {
     CLUSTER_KEY_LOOKUP = 16, /* looks idempotency keys up in the store, and so can serve a process with many */
     CLUSTER_DURABLE = 32,    /* excludes BEAM nodes from a capability with durable processes */
     CLUSTER_CLIENTS = 64,    /* actor/live/clients.h */
-    CLUSTER_MARKS = 128,     /* tells the mark of a running process from a snapshot: actor/state/awake.h */
+    CLUSTER_BEACONS = 128,   /* tells the beacon of a running process from a snapshot: actor/state/awake.h */
     CLUSTER_PACING = 256,    /* releases claimed shards in batches: pacing.c */
 };
 

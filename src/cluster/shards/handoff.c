@@ -164,7 +164,7 @@ static void handoff_put_item(const struct cluster *c, uint16_t to, struct writer
     writer_must(mesh_put_uint(&w->buf, p->epoch));
     if (p->snapshot_len == 0)
         return;
-    const bool is_empty = p->deleted || (p->stateless && cluster_supports(c, to, CLUSTER_MARKS));
+    const bool is_empty = p->deleted || (p->stateless && cluster_supports(c, to, CLUSTER_BEACONS));
     writer_must(mesh_put_binary(&w->buf, is_empty ? mesh_str("") : rest)); /* older nodes skip an empty one */
     writer_must(mesh_put_uint(&w->buf, state.age_ms));
     if (p->awake || p->exact)
@@ -635,12 +635,12 @@ static int handoff_read_state(const struct cluster *c, uint64_t late_ms, struct 
     return error;
 }
 
-/* An earlier release sends a mark as a nil that has not changed since `init`. If it could not start the process, it
+/* An earlier release sends a beacon as a nil that has not changed since `init`. If it could not start the process, it
  * passes that nil on without `awake`. */
-static void handoff_detect_mark(const struct cluster *c, uint16_t from, struct cluster_state *state)
+static void handoff_detect_beacon(const struct cluster *c, uint16_t from, struct cluster_state *state)
 {
     const mesh_bytes nil = {term_nil().data, term_nil().len};
-    if (cluster_supports(c, from, CLUSTER_MARKS))
+    if (cluster_supports(c, from, CLUSTER_BEACONS))
         state->stateless = state->awake && state->snapshot.len == 0;
     else
         state->stateless = !state->deleted && state->age_ms == CLUSTER_UNCHANGED && bytes_equal(state->snapshot, nil);
@@ -699,7 +699,7 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
         struct cluster_state state;
         error = error ? error : handoff_read_state(c, late_ms, &it, arity, c->members[slot].pieces, &state);
         if (!error) {
-            handoff_detect_mark(c, slot, &state);
+            handoff_detect_beacon(c, slot, &state);
             handoff_demote_foreign(cap, views_visible(c, cap, slot), &state);
             handoff_receive_item(c, cap, slot, &key, &state);
         }

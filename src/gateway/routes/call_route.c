@@ -11,8 +11,8 @@
 
 #include <mesh/endpoint.h>
 
+#include "base/json/annotation.h"
 #include "base/json/convert.h"
-#include "base/json/status_mark.h"
 #include "base/term/local_buf.h"
 #include "gateway/routes/exchange.h"
 
@@ -44,7 +44,7 @@ static int call_route_send(struct exchange *x, mesh_term payload)
     const mesh_request request = {.module = x->target.module,
                                   .id = {x->target.id, x->target.id_len},
                                   .payload = payload,
-                                  .init_arg = x->key.len > 0 && x->result != NULL ? status_mark_nil() : (mesh_term){0},
+                                  .init_arg = x->key.len > 0 && x->result != NULL ? annotation_nil() : (mesh_term){0},
                                   .capability = x->target.capability,
                                   .timeout_ms = x->timeout_ms};
     int rc = MESH_ESTOPPING;

@@ -11,9 +11,9 @@
 #include <mesh/pattern.h>
 #include <mesh/process.h>
 
+#include "base/json/annotation.h"
 #include "base/json/convert.h"
 #include "base/json/convert_typed_read.h"
-#include "base/json/status_mark.h"
 #include "base/util/container_of.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/reason.h"
@@ -111,7 +111,7 @@ static enum method_route_fit method_route_match(struct exchange *x, mesh_term bo
         if (method != NULL && method->type->kind == MESH_SHAPE_METHOD_) {
             int rc = convert_typed_message(method, body, message, &reason);
             if (rc == MESH_OK && method->type->max != 0 && x->key.len == 0) /* C has the status in its reply */
-                rc = status_mark_set(message);
+                rc = annotation_set(message);
             x->result = method->type->parts[0].type;
             if (rc == MESH_OK)
                 return METHOD_ROUTE_FITS;
@@ -203,7 +203,7 @@ bool method_route_is_refused(struct exchange *x)
         exchange_reject(x, 400, "HTTP_ARGUMENT", text);
     } else if (mesh_match(outcome.value, "{:unknown_method, _}") == MESH_OK) {
         exchange_reject(x, 404, "HTTP_PATH", "the process runs a version of the module without this method");
-    } else if (status_mark_is_set(mesh_buf_term(&x->reply)) || !method_route_may_be_error(x->result, arity)) {
+    } else if (annotation_is_set(mesh_buf_term(&x->reply)) || !method_route_may_be_error(x->result, arity)) {
         exchange_reject(x, outcome.status != 0 ? outcome.status : 400, "HTTP_REFUSED", "the method refused the call");
         x->refusal_reason = outcome.value;
     }

@@ -33,7 +33,7 @@ uint64_t outbox_count_owed(struct outbox *o, bool mark)
     uint64_t bytes = owed->marked.bytes + (owed->batch_marked ? owed->batch : 0);
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++)
         bytes += outbox_count_list(lists[i], mark);
-    return bytes + outbox_count_list(&o->resend, true); /* a mark does not visit retained items */
+    return bytes + outbox_count_list(&o->resend, true); /* marking does not visit retained items */
 }
 
 void outbox_note_written(struct outbox *o, uint64_t offset)

@@ -138,8 +138,8 @@ static int letters_count(struct background *job)
     struct mesh_node *node = job->runtime->owner;
     const struct letters_query query = {.is_served = letters_is_served, .node = node};
     const int rc = letter_census_count(node->census, node->durable.store, query, &node->runtime.stopping);
-    if (letter_census_has_future_mark(node->census)) /* so that it expires even if no reminder is set */
-        clock_mark_note(&node->durable.clock_mark);
+    if (letter_census_has_future_watermark(node->census)) /* so that it expires even if no reminder is set */
+        watermark_note(&node->durable.watermark);
     return rc;
 }
 

@@ -17,7 +17,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/containers/stack.h"
-#include "base/json/status_mark.h"
+#include "base/json/annotation.h"
 #include "base/term/elixir_values.h"
 #include "base/term/fields.h"
 #include "base/term/local_buf.h"
@@ -324,7 +324,7 @@ int mesh_cpp_refuse_with_status(mesh_process *self, const mesh_from *call, int s
                                 .elements = MESH_TERM_MAX_ELEMENTS};
     LOCAL_BUF(reply);
     int rc = mesh_build(&reply, "{:error, ~i, ~t}", status, reason.len > 0 ? reason : term_nil());
-    rc = rc ? rc : status_mark_set(&reply);
+    rc = rc ? rc : annotation_set(&reply);
     rc = rc ? rc : mesh_term_check(reply.data, reply.len, &limits, NULL);
     if (rc != MESH_OK)
         return mesh_cpp_refuse(self, call, reason); /* which reports an invalid reason */

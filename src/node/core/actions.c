@@ -57,12 +57,12 @@ _Static_assert(STATE_AGE_UNCHANGED == CLUSTER_UNCHANGED && STATE_AGE_LONG_AGO ==
 
 struct cluster_state action_state_of(const struct saved_state *saved)
 {
-    const mesh_term snapshot = saved_is_mark(saved) ? term_nil() : saved->snapshot;
+    const mesh_term snapshot = saved_is_beacon(saved) ? term_nil() : saved->snapshot;
     return (struct cluster_state){.epoch = saved->version.epoch,
                                   .age_ms = state_age_ms(saved->version.changed),
                                   .snapshot = {snapshot.data, snapshot.len},
                                   .awake = saved->awake,
-                                  .stateless = saved_is_mark(saved),
+                                  .stateless = saved_is_beacon(saved),
                                   .exact = saved->version.exact,
                                   .deleted = saved->deleted};
 }
@@ -132,7 +132,7 @@ static void action_release(struct membership *m, const struct cluster_action *a)
     pthread_mutex_lock(&m->lock);
     if (is_here) {
         m->actions.releasing++;
-        atomic_store_explicit(&m->runtime->state->has_earlier_peer, !cluster_all_support(m->cluster, CLUSTER_MARKS),
+        atomic_store_explicit(&m->runtime->state->has_earlier_peer, !cluster_all_support(m->cluster, CLUSTER_BEACONS),
                               memory_order_relaxed);
     } else {
         cluster_released(m->cluster, a->capability, a->shard);

@@ -27,7 +27,7 @@ static mesh_bytes adoption_sender(const struct membership *m, const struct node_
 static struct saved_state adoption_state(const struct cluster_action *a)
 {
     if (a->state.stateless)
-        return saved_mark(a->state.epoch);
+        return saved_beacon(a->state.epoch);
     return (struct saved_state){
         .version = {.epoch = a->state.epoch, .changed = state_changed_of_age(a->state.age_ms), .exact = a->state.exact},
         .snapshot = {.data = a->state.snapshot.data, .len = a->state.snapshot.len},
@@ -302,7 +302,7 @@ void adoption_resolve_conflict(struct membership *m, const struct cluster_action
     pthread_mutex_unlock(&m->lock);
     if (!action_store_key(&a->key, &names, &key))
         return;
-    /* A running process outlives a deletion, and needs no mark. */
+    /* A running process outlives a deletion, and needs no beacon. */
     if (!adoption_needs_process(m, a, &key, &saved) ||
         (adoption_has_snapshot(a) && merge_send(m->runtime, &key, &saved, adoption_sender(m, link)) != MESH_OK))
         adoption_save(m, a, link);

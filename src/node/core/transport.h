@@ -75,7 +75,7 @@ struct transport_ops {
     /* Marks the messages sent so far, for count_untaken. A drained node may keep sending. May be NULL. */
     void (*mark_output)(void *context);
     /* Returns the bytes that connected peers, hidden ones too, must still take to have all messages before the last
-     * mark. Unless that is 0, it names one such peer. NULL means 0. */
+     * mark_output. Unless that is 0, it names one such peer. NULL means 0. */
     uint64_t (*count_untaken)(void *context, char peer[MESH_NAME_SIZE]);
     /* Calls a function of a peer's mesh_admin, and blocks as mesh_rpc does. MESH_ENOPROCESS: the peer is not linked.
      * May be NULL. */

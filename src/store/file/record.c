@@ -9,7 +9,7 @@
 
 enum { RECORD_DUE = 128 };
 
-static const uint8_t record_generation_mark[] = {128, 0};
+static const uint8_t record_generation_prefix[] = {128, 0};
 
 static uint64_t record_due_of(const struct store_row *row)
 {
@@ -41,7 +41,7 @@ size_t record_size(const struct store_save *save)
 {
     const mesh_bytes names[] = {save->of.capability, save->of.module, save->of.id};
     size_t size = 8 + record_number_size(save->version.count) + record_number_size(save->row_count);
-    size += save->generation != 0 ? sizeof record_generation_mark + 8 : 0;
+    size += save->generation != 0 ? sizeof record_generation_prefix + 8 : 0;
     for (int i = 0; i < 3; i++)
         size += record_number_size(names[i].len) + names[i].len;
     for (uint32_t i = 0; i < save->row_count; i++) {
@@ -62,7 +62,7 @@ uint8_t *record_write(uint8_t *to, const struct store_save *save)
     store_le64(to, save->version.activation);
     to = record_put_number(to + 8, save->version.count);
     if (save->generation != 0) {
-        to = bytes_put(to, record_generation_mark, sizeof record_generation_mark);
+        to = bytes_put(to, record_generation_prefix, sizeof record_generation_prefix);
         store_le64(to, save->generation);
         to += 8;
     }
@@ -134,8 +134,8 @@ static ON_PATH mesh_bytes record_get_bytes(struct record_reader *r)
 
 static uint64_t record_get_generation(struct record_reader *r)
 {
-    const size_t len = sizeof record_generation_mark;
-    if ((size_t)(r->end - r->at) < len || memcmp(r->at, record_generation_mark, len) != 0)
+    const size_t len = sizeof record_generation_prefix;
+    if ((size_t)(r->end - r->at) < len || memcmp(r->at, record_generation_prefix, len) != 0)
         return 0;
     const uint8_t *found = record_get(r, len + 8);
     return found != NULL ? load_le64(found + len) : 0;

@@ -22,7 +22,7 @@ static void must_be_same(const struct deadlock_probe *a, const struct deadlock_p
     const struct probe *x = &a->probe, *y = &b->probe;
     must(x->stage == y->stage && x->left == y->left && x->steps == y->steps && x->span == y->span);
     must(x->node == y->node && x->age_us == y->age_us && x->sum == y->sum && x->counted_sum == y->counted_sum);
-    must(same_wait(&x->at, &y->at) && same_wait(&x->mark, &y->mark) && same_wait(&x->victim, &y->victim) &&
+    must(same_wait(&x->at, &y->at) && same_wait(&x->tortoise, &y->tortoise) && same_wait(&x->victim, &y->victim) &&
          same_wait(&x->initiator, &y->initiator));
     must(a->hops == b->hops && a->named == b->named && a->names_len == b->names_len &&
          memcmp(a->names, b->names, a->names_len) == 0);

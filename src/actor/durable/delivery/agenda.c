@@ -66,7 +66,7 @@ enum fate agenda_handle(struct step *s, struct message *m)
     struct coroutine *c = s->coroutine;
     s->woken_ms = clock_wall_ms();
     s->is_polled = !m->by_pid;
-    awake_drop_stale_mark(s);
+    awake_drop_stale_beacon(s);
     if (fetch_hooks_have_waiters(&c->self.runtime->fetches))
         (void)c->self.runtime->fetches.resume(c);
     const struct agenda_item next = agenda_next(s->gate, s->woken_ms);

@@ -6,7 +6,7 @@
 
 #include <mesh/pattern.h>
 
-#include "actor/durable/delivery/clock_mark.h"
+#include "actor/durable/delivery/watermark.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
@@ -16,7 +16,7 @@ enum { CENSUS_PAYLOAD_SIZE = 200 };
 
 struct census_result {
     uint64_t counted_ms;  /* Unix time */
-    uint64_t last_set_ms; /* the clock mark */
+    uint64_t last_set_ms; /* the watermark */
     mesh_letter_count kinds[LETTERS_KINDS];
     struct item_list sample;
     int rc;
@@ -115,8 +115,8 @@ int letter_census_count(struct letter_census *census, struct store *store, struc
                         const _Atomic bool *stop)
 {
     struct census_result *r = census_result_create(), *unused = r;
-    r->rc = clock_mark_read(store, &r->last_set_ms);
-    r->counted_ms = clock_wall_ms(); /* after the read, so that a current mark is not in the future */
+    r->rc = watermark_read(store, &r->last_set_ms);
+    r->counted_ms = clock_wall_ms(); /* after the read, so that a current watermark is not in the future */
     query.now_ms = r->counted_ms;
     query.context = r;
     for (enum letters_kind kind = 0; kind <= LETTERS_DEAD; kind++) /* fetches have counters of their own */
@@ -145,7 +145,7 @@ void letter_census_read(struct letter_census *census, mesh_letter_stats *stats)
     pthread_mutex_unlock(&census->lock);
 }
 
-bool letter_census_has_future_mark(struct letter_census *census)
+bool letter_census_has_future_watermark(struct letter_census *census)
 {
     pthread_mutex_lock(&census->lock);
     const bool is_future = census->result->last_set_ms > census->result->counted_ms;

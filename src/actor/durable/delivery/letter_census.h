@@ -32,10 +32,10 @@ int letter_census_count(struct letter_census *census, struct store *store, struc
 /* Fills the counts of *stats and its time, which is 0 before the first count. */
 void letter_census_read(struct letter_census *census, mesh_letter_stats *stats);
 
-/* Whether the last count has found the mark of clock_mark.h in the future. */
-bool letter_census_has_future_mark(struct letter_census *census);
+/* Whether the last count has found the watermark in the future. */
+bool letter_census_has_future_watermark(struct letter_census *census);
 
-/* Builds %{counted_ms, last_set_ms, failing, post, reminder, dead, letters}. last_set_ms is the mark of clock_mark.h.
+/* Builds %{counted_ms, last_set_ms, failing, post, reminder, dead, letters}. last_set_ms is the watermark.
  * Each kind is %{count, more, oldest_ms}. The letters are as from letters_build, but each payload is shortened text.
  * Errors: MESH_ENOMEM. */
 int letter_census_build(struct letter_census *census, mesh_buf *out);

@@ -37,7 +37,7 @@ static int reminders_put(struct gate *g, mesh_bytes name, uint64_t at_ms, mesh_t
     int rc = mesh_build(&value, "{~t, ~t}", every, message);
     const uint8_t part = mesh_match(every, "~u", &(uint64_t){0}) == MESH_OK ? STORE_REMINDER : STORE_CRON;
     const struct store_row row = {.part = part, .name = name, .value = mesh_buf_bytes(&value), .due_ms = at_ms};
-    clock_mark_note(&g->runtime->durable->clock_mark);
+    watermark_note(&g->runtime->durable->watermark);
     return rc ? rc : rows_put(g->rows, &row);
 }
 

@@ -1,4 +1,4 @@
-/* The sequence numbers of posts (exactly-once casts), and their high-water marks: encoding, eviction and lookup. */
+/* The sequence numbers of posts (exactly-once casts), and their marks: encoding, eviction and lookup. */
 #include "actor/durable/posts/posts_marks.h"
 
 #include <string.h>

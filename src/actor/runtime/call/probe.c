@@ -4,8 +4,8 @@
  * So about one probe per node goes all the way round. Waits of one node are compared by their start times. Clocks of
  * different nodes may differ, so there the other wait's age is compared with the initiator's age when the probe began.
  *
- * A probe that starts outside a cycle never returns to its initiator. So the mark moves to the current wait after 64
- * steps, and then after twice as many each time (Brent's cycle detection). */
+ * A probe that starts outside a cycle never returns to its initiator. So the tortoise moves to the current wait after
+ * 64 steps, and then after twice as many each time (Brent's cycle detection). */
 #include "actor/runtime/call/probe.h"
 
 #include "base/util/siphash.h"
@@ -38,7 +38,7 @@ void probe_begin(struct probe *q, const struct probe_wait *wait, uint64_t node, 
                         .node = node,
                         .age_us = age_us,
                         .at = *wait,
-                        .mark = *wait};
+                        .tortoise = *wait};
 }
 
 /* Starts a new round at the next wait. */
@@ -61,10 +61,10 @@ static enum probe_next probe_search(struct probe *q, const struct probe_observat
     if (probe_yields_to(q, seen))
         return PROBE_END;
     q->steps++;
-    if (probe_same(&seen->wait, &q->mark)) {
+    if (probe_same(&seen->wait, &q->tortoise)) {
         probe_enter(q, PROBE_COUNT, PROBE_CYCLE_MAX);
     } else if (q->steps == q->span) {
-        q->mark = seen->wait;
+        q->tortoise = seen->wait;
         q->steps = 0;
         q->span *= 2;
     }
@@ -77,7 +77,7 @@ static enum probe_next probe_count(struct probe *q, const struct probe_observati
     q->sum += probe_hash(&q->at);
     if (seen->call == PROBE_QUEUED && (q->victim.pid == 0 || probe_younger(&q->at, &q->victim)))
         q->victim = q->at;
-    if (!probe_same(&seen->wait, &q->mark))
+    if (!probe_same(&seen->wait, &q->tortoise))
         return PROBE_FORWARD;
     q->span = q->steps;
     q->counted_sum = q->sum;
@@ -89,11 +89,11 @@ static enum probe_next probe_confirm(struct probe *q, const struct probe_observa
 {
     const bool is_victim = probe_same(&q->at, &q->victim);
     if (is_victim && q->steps > 0) { /* the round is complete */
-        const bool same = q->steps == q->span && q->sum == q->counted_sum && probe_same(&seen->wait, &q->mark);
+        const bool same = q->steps == q->span && q->sum == q->counted_sum && probe_same(&seen->wait, &q->tortoise);
         return same && seen->call == PROBE_QUEUED ? PROBE_BREAK_CYCLE : PROBE_END;
     }
     if (is_victim)
-        q->mark = seen->wait;
+        q->tortoise = seen->wait;
     if (is_victim || q->steps > 0) {
         q->steps++;
         q->sum += probe_hash(&q->at);

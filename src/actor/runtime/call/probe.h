@@ -22,7 +22,7 @@
 
 enum {
     PROBE_CYCLE_MAX = 16384, /* the longest cycle that is detected */
-    PROBE_SPAN = 64,         /* steps before the mark first moves */
+    PROBE_SPAN = 64,         /* steps before the tortoise (probe.c) first moves */
 };
 
 /* A handler that is suspended in a call. */
@@ -37,13 +37,13 @@ enum probe_stage { PROBE_SEARCH, PROBE_COUNT, PROBE_CONFIRM };
 struct probe {
     enum probe_stage stage;
     uint32_t left;               /* remaining steps */
-    uint32_t steps;              /* since the mark; in CONFIRM: since the victim, 0 before it */
-    uint32_t span;               /* SEARCH: steps until the mark moves; CONFIRM: the length of the cycle */
+    uint32_t steps;              /* since the tortoise; in CONFIRM: since the victim, 0 before it */
+    uint32_t span;               /* SEARCH: steps until the tortoise moves; CONFIRM: the length of the cycle */
     struct probe_wait initiator; /* the wait that started the probe, … */
     uint64_t node;               /* … its node, … */
     uint64_t age_us;             /* … and its age then */
     struct probe_wait at;        /* the wait being followed: its callee is observed next */
-    struct probe_wait mark;      /* where the round began */
+    struct probe_wait tortoise;  /* where the round began */
     struct probe_wait victim;    /* from COUNT on: the youngest queued call; pid 0: none */
     uint64_t sum, counted_sum;   /* checksums of this round and of the COUNT round */
 };

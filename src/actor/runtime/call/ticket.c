@@ -16,7 +16,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
-#include "base/json/status_mark.h"
+#include "base/json/annotation.h"
 #include "base/term/local_buf.h"
 #include "base/util/hot_path.h"
 
@@ -157,18 +157,17 @@ ON_PATH int ticket_answer_fast(mesh_from from, const uint8_t *data, size_t len)
 
 bool ticket_wants_status(const struct message *m)
 {
-    return status_mark_is_set(payload_term(&m->body)) || status_mark_is_set(payload_term(&m->init_arg));
+    return annotation_is_set(payload_term(&m->body)) || annotation_is_set(payload_term(&m->init_arg));
 }
 
-/* Like ticket_write, for a reply that may have a status which only a typed route gets: see status_mark.h. */
+/* Like ticket_write, for a reply that may have a status which only a typed route gets: see annotation.h. */
 static void ticket_write_for_caller(struct runtime *rt, struct worker *w, struct message *m, mesh_term term,
                                     bool deferred)
 {
     mesh_term reason;
     int rc = MESH_OK;
     LOCAL_BUF(plain);
-    if (status_mark_is_set(term) && !ticket_wants_status(m) &&
-        mesh_match(term, "{:error, _, ~t}", &reason) == MESH_OK) {
+    if (annotation_is_set(term) && !ticket_wants_status(m) && mesh_match(term, "{:error, _, ~t}", &reason) == MESH_OK) {
         rc = mesh_build(&plain, "{:error, ~t}", reason);
         term = rc == MESH_OK ? mesh_buf_term(&plain) : term_nil();
     }

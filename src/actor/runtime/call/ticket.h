@@ -70,7 +70,7 @@ static inline bool ticket_return(struct message *m, uint64_t ticket)
  * already answered. MESH_ENOMEM: it is still open. */
 int ticket_answer(mesh_from from, mesh_term term);
 
-/* Like ticket_answer, for a process's marked refusal (base/json/status_mark.h). A closed call is ignored. */
+/* Like ticket_answer, for a process's annotated refusal (base/json/annotation.h). A closed call is ignored. */
 void ticket_answer_with_status(mesh_from from, mesh_term refusal);
 bool ticket_wants_status(const struct message *m);
 int ticket_drop(mesh_from from);

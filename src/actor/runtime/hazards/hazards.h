@@ -41,7 +41,7 @@ void hazard_report(const struct coroutine *c, enum hazard hazard, const char *de
 /* Returns what to write instead, in the module's language. */
 const char *hazard_remedy(enum hazard hazard, const mesh_module *module);
 
-/* A class that was compiled before release 0.5 has no traits, but most have one of the other marks. */
+/* A class that was compiled before release 0.5 has no traits, but most have one of the other signs. */
 static inline bool hazard_is_of_class(const mesh_module *module)
 {
     return (module->traits & MESH_MODULE_CLASS_) != 0 || module->shape != NULL || module->ignores_init_arg;

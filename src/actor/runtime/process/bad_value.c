@@ -9,7 +9,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
-#include "base/json/status_mark.h"
+#include "base/json/annotation.h"
 #include "base/term/local_buf.h"
 
 /* Whether nothing but an unfit value causes this error. */
@@ -58,7 +58,7 @@ static bool bad_value_build_roll_back(const struct coroutine *c, const struct me
     if (status == 0 || !(m->client || ticket_wants_status(m)))
         return mesh_build(refusal, "{:error, ~t}", reason) == MESH_OK;
     return mesh_build(refusal, "{:error, ~u, ~t}", status, reason) == MESH_OK &&
-           (m->client || status_mark_set(refusal) == MESH_OK);
+           (m->client || annotation_set(refusal) == MESH_OK);
 }
 
 /* Any message may pass a client's value on. But a process without joins relies on a crash to discard a half-changed

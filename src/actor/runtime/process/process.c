@@ -115,7 +115,7 @@ static ON_PATH int process_result_of(struct coroutine *c, const struct message *
     return __builtin_expect(rc == MESH_OK, 1) ? rc : process_note_failure(c, m, term, rc);
 }
 
-/* Whether a partition lasts, and the process has not run in its current interval: see state_ops.mark. A lost node
+/* Whether a partition lasts, and the process has not run in its current interval: see state_ops.baseline. A lost node
  * may never return, so the intervals grow from a second to at most an eighth of the partition's age. */
 static ON_PATH bool process_needs_baseline(const struct worker *w, struct actor *a)
 {
@@ -133,8 +133,8 @@ static ON_PATH bool process_needs_baseline(const struct worker *w, struct actor 
 
 int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
 {
-    if (__builtin_expect(process_needs_baseline(w, a), 0) && !m->conflict && a->class->state_ops->mark != NULL) {
-        a->class->state_ops->mark(c, a);
+    if (__builtin_expect(process_needs_baseline(w, a), 0) && !m->conflict && a->class->state_ops->baseline != NULL) {
+        a->class->state_ops->baseline(c, a);
         w = c->worker;
     }
     const bool only_read = c->self.requests.access == ACCESS_NONE || c->self.requests.access == ACCESS_READS;

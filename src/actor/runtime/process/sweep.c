@@ -41,7 +41,7 @@ static bool sweep_has_room(struct runtime *rt)
 static bool sweep_chunk_has_run(struct runtime *rt)
 {
     for (uint32_t i = 0; i < rt->worker_count; i++)
-        if (!runq_has_passed(&rt->workers[i].queue, rt->workers[i].sweep.queue_mark))
+        if (!runq_has_passed(&rt->workers[i].queue, rt->workers[i].sweep.queue_position))
             return false;
     return true;
 }
@@ -50,7 +50,7 @@ static bool sweep_chunk_has_run(struct runtime *rt)
 static bool sweep_has_room_here(struct worker *w)
 {
     return atomic_load_explicit(&w->queue.count, memory_order_relaxed) < SWEEP_AHEAD * w->runtime->worker_count ||
-           runq_has_passed(&w->queue, w->sweep.queue_mark);
+           runq_has_passed(&w->queue, w->sweep.queue_position);
 }
 
 static void sweep_begin(struct worker *w, struct poll_callback *e)
@@ -143,7 +143,7 @@ static bool sweep_step(struct worker *w)
     if (may) {
         w->sweep.forced_ns = w->now_ns + SWEEP_FORCED_NS;
         for (uint32_t i = 0; i < rt->worker_count; i++)
-            rt->workers[i].sweep.queue_mark = runq_mark(&rt->workers[i].queue);
+            rt->workers[i].sweep.queue_position = runq_position(&rt->workers[i].queue);
     }
     return may;
 }
@@ -204,7 +204,7 @@ static bool sweep_shard(struct runtime *rt, struct worker *w, uint32_t now_tick)
             signal_push(rt, w, found[i].number, &signal);
         }
         if (n > 0)
-            w->sweep.queue_mark = runq_mark(&w->queue);
+            w->sweep.queue_position = runq_position(&w->queue);
     } while (n == SWEEP_CHUNK);
     return true;
 }

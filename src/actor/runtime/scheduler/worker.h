@@ -69,7 +69,7 @@ struct poll_callback {
     struct poll_callback *next;
 };
 
-/* The state of sweep.h, on worker 0. That also keeps the queue_mark of each other worker. */
+/* The state of sweep.h, on worker 0. That also keeps the queue_position of each other worker. */
 struct sweep {
     struct spin lock; /* guards the job list and wake_pending */
     struct sweep_job *first, **last;
@@ -78,7 +78,7 @@ struct sweep {
     struct poll_callback begin;
     /* Worker's thread only. */
     uint64_t forced_ns;            /* when a job advances even if the queues are full */
-    uint32_t queue_mark;           /* the end of the last chunk in the run queue: runq_mark */
+    uint32_t queue_position;       /* the end of the last chunk in the run queue: runq_position */
     struct capability *capability; /* with shard and place: the passivation cursor */
     uint32_t shard, place;
     uint64_t cursor_ns; /* when the cursor moves next */

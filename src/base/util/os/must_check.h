@@ -1,4 +1,4 @@
-/* The mark of a request for one of the system's resources. */
+/* The attribute of a request for one of the system's resources. */
 #ifndef BASE_UTIL_OS_MUST_CHECK_H
 #define BASE_UTIL_OS_MUST_CHECK_H
 

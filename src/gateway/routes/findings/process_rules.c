@@ -170,7 +170,7 @@ static void rules_letters(struct findings *f, const char *node, mesh_bytes store
                  findings_count(count, noun).text);
 }
 
-static void rules_clock_mark(struct findings *f, const char *node, mesh_bytes store, mesh_term census)
+static void rules_watermark(struct findings *f, const char *node, mesh_bytes store, mesh_term census)
 {
     uint64_t now_ms, set_ms;
     if (mesh_match(census, "%{counted_ms: ~u, last_set_ms: ~u}", &now_ms, &set_ms) == MESH_OK && set_ms > now_ms &&
@@ -215,7 +215,7 @@ void rules_of_processes(struct findings *f, const struct survey *s, size_t i)
     /* The counts of a shared store differ, since a node knows only whether its own capabilities lack a module. */
     if (mesh_match(survey_reply(&s->letter_counts, i), "%{store: ~b, census: ~t}", &store, &census) != MESH_OK)
         return;
-    rules_clock_mark(f, node, store, census);
+    rules_watermark(f, node, store, census);
     rules_letters(f, node, store, census, "post", FINDING_POSTS_WAITING, "undelivered post");
     rules_letters(f, node, store, census, "reminder", FINDING_REMINDERS_LATE, "overdue reminder");
     rules_letters(f, node, store, census, "dead", FINDING_DEAD_LETTERS, "dead letter");

@@ -79,9 +79,9 @@ static void find_warn(struct mesh_node *node, const struct find_query *q)
 {
     const uint64_t module = siphash13((struct siphash_key){0, 0}, q->module, strlen(q->module));
     const uint64_t tag = siphash13((struct siphash_key){module, 0}, q->tag, strlen(q->tag));
-    const uint64_t mark = tag + clock_now_ns() / NS_PER_MS / FIND_WARN_MS;
+    const uint64_t hash = tag + clock_now_ns() / NS_PER_MS / FIND_WARN_MS;
     const size_t slot = tag % (sizeof node->warned_tags / sizeof *node->warned_tags);
-    if (atomic_exchange_explicit(&node->warned_tags[slot], mark, memory_order_relaxed) != mark)
+    if (atomic_exchange_explicit(&node->warned_tags[slot], hash, memory_order_relaxed) != hash)
         log_write(&node->runtime.log, MESH_LOG_WARN, "a tag has values of another kind than its query",
                   log_name("capability", mesh_str(q->capability)), log_name("module", mesh_str(q->module)),
                   log_name("tag", mesh_str(q->tag)), log_bytes("remedy", mesh_str(FIND_REMEDY)));

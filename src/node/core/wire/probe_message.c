@@ -13,8 +13,8 @@
 static int probe_message_put_waits(mesh_buf *out, const struct probe *c)
 {
     return mesh_build(out, "{{~u, ~u, ~u}, {~u, ~u, ~u}, {~u, ~u, ~u}, {~u, ~u, ~u}}", c->at.pid, c->at.call,
-                      c->at.since_us, c->mark.pid, c->mark.call, c->mark.since_us, c->victim.pid, c->victim.call,
-                      c->victim.since_us, c->initiator.pid, c->initiator.call, c->initiator.since_us);
+                      c->at.since_us, c->tortoise.pid, c->tortoise.call, c->tortoise.since_us, c->victim.pid,
+                      c->victim.call, c->victim.since_us, c->initiator.pid, c->initiator.call, c->initiator.since_us);
 }
 
 static int probe_message_put_ring(mesh_buf *out, const struct deadlock_probe *q)
@@ -54,8 +54,9 @@ int probe_message_write(const struct probe_message *message, mesh_buf *out)
 static bool probe_message_read_waits(mesh_term term, struct probe *c)
 {
     return mesh_match(term, "{{~u, ~u, ~u}, {~u, ~u, ~u}, {~u, ~u, ~u}, {~u, ~u, ~u}}", &c->at.pid, &c->at.call,
-                      &c->at.since_us, &c->mark.pid, &c->mark.call, &c->mark.since_us, &c->victim.pid, &c->victim.call,
-                      &c->victim.since_us, &c->initiator.pid, &c->initiator.call, &c->initiator.since_us) == MESH_OK;
+                      &c->at.since_us, &c->tortoise.pid, &c->tortoise.call, &c->tortoise.since_us, &c->victim.pid,
+                      &c->victim.call, &c->victim.since_us, &c->initiator.pid, &c->initiator.call,
+                      &c->initiator.since_us) == MESH_OK;
 }
 
 /* Copies the cycle's {Module, Id} terms verbatim, for the error reason. Fails if they are too long or malformed. */

@@ -24,10 +24,10 @@ struct vfs_file {
     int pace_fd;        /* SQLite does not reveal its own descriptor. -1: none yet */
     size_t unpaced;     /* bytes written since the last sync or vfs_pace */
     bool is_wal, is_paced;
-    bool uses_marks;
+    bool marks_pages;
     bool in_checkpoint; /* SQLite is copying pages from the -wal file */
-    unsigned marks;     /* a bit for each page that is marked */
-    bool marks_synced;
+    unsigned marked;    /* a bit for each page that is marked */
+    bool marked_are_synced;
 };
 
 static sqlite3_vfs vfs;
@@ -151,15 +151,15 @@ static int vfs_write(sqlite3_file *file, const void *from, int len, sqlite3_int6
     own->unpaced += (size_t)len;
     if (own->is_wal || !vfs_is_page(len, offset))
         return real->pMethods->xWrite(real, from, len, offset);
-    const bool mark = own->uses_marks && own->in_checkpoint && offset / VFS_PAGE_BYTES < VFS_MARKED_PAGES;
-    if (!mark && own->marks != 0 && !own->marks_synced) {
+    const bool mark = own->marks_pages && own->in_checkpoint && offset / VFS_PAGE_BYTES < VFS_MARKED_PAGES;
+    if (!mark && own->marked != 0 && !own->marked_are_synced) {
         const int rc = real->pMethods->xSync(real, SQLITE_SYNC_NORMAL);
         if (rc != SQLITE_OK)
             return rc;
     }
     if (mark)
-        own->marks |= 1U << offset / VFS_PAGE_BYTES;
-    own->marks_synced = !mark;
+        own->marked |= 1U << offset / VFS_PAGE_BYTES;
+    own->marked_are_synced = !mark;
     uint8_t page[VFS_PAGE_BYTES];
     memcpy(page, from, VFS_PAGE_BYTES - VFS_SUM_BYTES);
     const uint64_t sum = vfs_sum(page, offset);
@@ -169,7 +169,7 @@ static int vfs_write(sqlite3_file *file, const void *from, int len, sqlite3_int6
 
 void vfs_mark_checkpoints(sqlite3_file *file)
 {
-    ((struct vfs_file *)file)->uses_marks = true;
+    ((struct vfs_file *)file)->marks_pages = true;
 }
 
 /* Rewrites an undamaged page with its checksum, or with none. It does so even if nothing changes, because an earlier
@@ -196,15 +196,15 @@ static int vfs_sync(sqlite3_file *file, int flags)
     sqlite3_file *real = own->real;
     int rc = real->pMethods->xSync(real, flags);
     own->unpaced = 0;
-    if (own->marks == 0)
+    if (own->marked == 0)
         return rc;
     for (sqlite3_int64 i = 0; i < VFS_MARKED_PAGES && rc == SQLITE_OK; i++)
-        if ((own->marks >> i & 1) != 0)
+        if ((own->marked >> i & 1) != 0)
             rc = vfs_change_sum(real, i * VFS_PAGE_BYTES, true);
     if (rc == SQLITE_OK)
         rc = real->pMethods->xSync(real, flags);
     if (rc == SQLITE_OK)
-        own->marks = 0;
+        own->marked = 0;
     return rc;
 }
 

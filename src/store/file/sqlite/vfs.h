@@ -12,7 +12,7 @@
  * A main file is inconsistent during a checkpoint, and only its -wal file can complete it. To make the loss of that
  * file detectable, a checkpoint can write pages 1 to 3 with their checksums inverted, and sync them before it writes
  * any other. When all pages are synced, it corrects the checksums. Any program that repeats the checkpoint overwrites
- * these marks, because the marked pages are in the -wal file.
+ * these marked pages, because they are in the -wal file.
  *
  * A sync can wait for the large sync of another file on its disk. So the writes of a database can be *paced*: its main
  * and -wal files then pass them to the disk in small parts, and leave little to their syncs. */
@@ -38,7 +38,7 @@ enum vfs_page {
 /* Verifies a page as it is stored at this offset of a main file. */
 enum vfs_page vfs_verify_page(const uint8_t page[VFS_PAGE_BYTES], int64_t offset);
 
-/* Makes the checkpoints of a main file of this VFS leave marks while they run. */
+/* Makes the checkpoints of a main file of this VFS mark pages while they run. */
 void vfs_mark_checkpoints(struct sqlite3_file *file);
 
 /* Paces such a file, and the -wal file that it opens afterwards. This takes further descriptors, and closing one drops

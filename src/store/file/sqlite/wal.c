@@ -139,9 +139,9 @@ static struct wal_sum wal_weigh_earlier(struct wal_sum weight)
     return (struct wal_sum){weight.a + weight.b, weight.a + 2 * weight.b};
 }
 
-/* Whether a single flipped bit explains why the last frame read is invalid. Sets *in_mark if the bit may be in the
- * field that marks the end of a commit. */
-static bool wal_has_one_wrong_bit(const struct wal_walk *w, bool *in_mark)
+/* Whether a single flipped bit explains why the last frame read is invalid. Sets *in_commit_field if the bit may be in
+ * the field that marks the end of a commit. */
+static bool wal_has_one_wrong_bit(const struct wal_walk *w, bool *in_commit_field)
 {
     const struct wal_sum difference = {w->computed.a - w->sum.a, w->computed.b - w->sum.b};
     struct wal_sum first = {1, 1}, second = {0, 1}; /* weights of the last two words */
@@ -152,8 +152,8 @@ static bool wal_has_one_wrong_bit(const struct wal_walk *w, bool *in_mark)
         first = wal_weigh_earlier(first);
         second = wal_weigh_earlier(second);
     }
-    *in_mark = wal_is_bit(difference, second);
-    return found || *in_mark || wal_is_bit(difference, first);
+    *in_commit_field = wal_is_bit(difference, second);
+    return found || *in_commit_field || wal_is_bit(difference, first);
 }
 
 /* A commit interrupted by a power cut may lack any of its frames, so one commit that ends at or after the invalid frame
@@ -163,15 +163,15 @@ static void wal_check(FILE *file, struct wal_index *index)
 {
     struct wal_walk *w = must_calloc(1, sizeof *w);
     w->file = file;
-    bool ends, ours, in_mark;
+    bool ends, ours, in_commit_field;
     if (!wal_begin(w)) {
         index->is_damaged = wal_recover_head(w);
     } else if (wal_find_damage(w, &index->damage_offset, &ends)) {
-        const bool has_wrong_bit = wal_has_one_wrong_bit(w, &in_mark);
+        const bool has_wrong_bit = wal_has_one_wrong_bit(w, &in_commit_field);
         unsigned commits = ends;
         for (enum wal_kind kind = WAL_PAGE; kind != WAL_END && commits < 2; commits += kind == WAL_COMMIT)
             kind = wal_next(w, &ours);
-        index->may_be_torn = commits < 2 && has_wrong_bit && (commits > 0 || in_mark);
+        index->may_be_torn = commits < 2 && has_wrong_bit && (commits > 0 || in_commit_field);
         index->is_damaged = commits >= 2 || index->may_be_torn;
     }
     free(w);

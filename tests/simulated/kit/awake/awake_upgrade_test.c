@@ -133,7 +133,7 @@ static void take_peers_for_earlier(mesh_node *node)
 {
     struct cluster *cluster = node->membership->cluster;
     for (uint16_t i = 0; i < cluster->member_count; i++)
-        cluster->members[i].features &= ~(uint64_t)CLUSTER_MARKS;
+        cluster->members[i].features &= ~(uint64_t)CLUSTER_BEACONS;
 }
 
 /* Moves all shards to a new node. as_earlier: both use the protocol of release 0.4. */
@@ -169,7 +169,7 @@ static int count_timers(void)
 }
 
 /* Saves nil for each id as release 0.4 does. */
-static void save_marks(int outcome)
+static void save_beacons(int outcome)
 {
     for (char id[] = "0"; id[0] < '0' + IDS; id[0]++) {
         const mesh_store_key key = {"math", "Counter", mesh_str(id)};
@@ -247,22 +247,22 @@ static void a_durable_start_waits_for_its_moved_snapshot(void **state)
 
 /* ---- The nil of release 0.4 ---- */
 
-static void a_mark_cannot_replace_a_durable_state(void **state)
+static void a_beacon_cannot_replace_a_durable_state(void **state)
 {
     (void)state;
     begin(true);
     call_all(serve(join("a@test", counter_module(DURABLE, true))), "100", "100");
-    save_marks(MESH_EMOVED);
+    save_beacons(MESH_EMOVED);
     mesh_test_end();
 }
 
-static void start_over_marks(mesh_module module, bool reloadable)
+static void start_over_beacons(mesh_module module, bool reloadable)
 {
     begin(true);
     restores_fail = true;
     options.reloadable = reloadable;
     mesh_node *node = serve(join("a@test", module));
-    save_marks(MESH_OK);
+    save_beacons(MESH_OK);
     call_all(node, "5", "5");
     assert_int_equal(logged_count("WARN saved state is a stray nil; starting with init module=Counter *"), IDS);
     assert_int_equal(count_timers(), IDS);
@@ -272,14 +272,14 @@ static void start_over_marks(mesh_module module, bool reloadable)
     mesh_test_end();
 }
 
-static void ids_with_a_saved_mark_start_with_init(void **state)
+static void ids_with_a_saved_beacon_start_with_init(void **state)
 {
     (void)state;
     for (enum version version = FIELDS; version <= DURABLE; version++)
         for (int reloadable = 0; reloadable < 2; reloadable++) {
-            start_over_marks(counter_module(version, true), reloadable);
-            start_over_marks(counter_module(version, false), reloadable);
-            start_over_marks(nil_module(version), reloadable);
+            start_over_beacons(counter_module(version, true), reloadable);
+            start_over_beacons(counter_module(version, false), reloadable);
+            start_over_beacons(nil_module(version), reloadable);
         }
 }
 
@@ -312,8 +312,8 @@ int main(void)
         cmocka_unit_test(states_survive_each_pair_of_versions),
         cmocka_unit_test(a_full_node_revives_no_state),
         cmocka_unit_test(a_durable_start_waits_for_its_moved_snapshot),
-        cmocka_unit_test(a_mark_cannot_replace_a_durable_state),
-        cmocka_unit_test(ids_with_a_saved_mark_start_with_init),
+        cmocka_unit_test(a_beacon_cannot_replace_a_durable_state),
+        cmocka_unit_test(ids_with_a_saved_beacon_start_with_init),
         cmocka_unit_test(a_real_nil_is_a_snapshot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

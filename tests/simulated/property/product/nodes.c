@@ -86,7 +86,7 @@ static void lower_limits(mesh_node *n)
     LOWER(TINY_FETCH_RESPONSES, n->runtime.fetches.context->response_max);
     LOWER(TINY_FETCH_WAITERS, n->runtime.fetches.context->waiters_max);
     LOWER(TINY_WAITING_REQUESTS, n->membership->max_requests);
-    n->durable.clock_mark.is_written = true;
+    n->durable.watermark.is_written = true;
     n->durable.posts_window = run.has[USES_PEERS_WITHOUT_WINDOWS] && run_one_in(2) ? 0
                               : run_one_in(3)                                      ? 1 + run_below(4)
                                                                                    : POSTS_WINDOW_MAX;

@@ -9,9 +9,9 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
-#include "actor/durable/delivery/clock_mark.h"
 #include "actor/durable/delivery/due.h"
 #include "actor/durable/delivery/reminders.h"
+#include "actor/durable/delivery/watermark.h"
 #include "actor/durable/rows.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
@@ -660,33 +660,33 @@ static void expired_keys_are_deleted_from_the_store(void **state)
     shelf_close(&s);
 }
 
-/* Sets a reminder by a clock that is skew_ms ahead. Returns how far the mark is then ahead of the right time. */
+/* Sets a reminder by a clock that is skew_ms ahead. Returns how far the watermark is then ahead of the right time. */
 static int64_t set_with_skew(struct shelf *s, int64_t skew_ms)
 {
-    uint64_t mark_ms = 0;
+    uint64_t watermark_ms = 0;
     world_set_skew(world_here(__func__), s->node, skew_ms);
     tell(s, "x", "{:in, 864000000, 0, \"far\"}");
     mesh_test_settle();
-    assert_int_equal(clock_mark_read(s->store, &mark_ms), MESH_OK);
-    return (int64_t)mark_ms - (int64_t)clock_wall_ms();
+    assert_int_equal(watermark_read(s->store, &watermark_ms), MESH_OK);
+    return (int64_t)watermark_ms - (int64_t)clock_wall_ms();
 }
 
-static void the_clock_mark_shows_a_clock_that_was_ahead_for_a_day(void **state)
+static void the_watermark_shows_a_clock_that_was_ahead_for_a_day(void **state)
 {
-    enum { AHEAD_MS = 3 * CLOCK_MARK_KEPT_MS };
+    enum { AHEAD_MS = 3 * WATERMARK_KEPT_MS };
     struct shelf s = {0};
     (void)state;
     shelf_open(&s, false);
     assert_true(set_with_skew(&s, 0) == -(int64_t)clock_wall_ms()); /* none in the test kit */
     mesh_test_advance(1);
-    s.node->durable.clock_mark.is_written = true;
+    s.node->durable.watermark.is_written = true;
     assert_true(set_with_skew(&s, 0) == 0);
-    mesh_test_advance(CLOCK_MARK_EVERY_MS - 1);
-    assert_true(set_with_skew(&s, 0) == 1 - CLOCK_MARK_EVERY_MS);
+    mesh_test_advance(WATERMARK_EVERY_MS - 1);
+    assert_true(set_with_skew(&s, 0) == 1 - WATERMARK_EVERY_MS);
     assert_true(set_with_skew(&s, AHEAD_MS) == AHEAD_MS);
     assert_true(set_with_skew(&s, 0) == AHEAD_MS);
-    assert_true(set_with_skew(&s, CLOCK_MARK_KEPT_MS - CLOCK_MARK_EVERY_MS) == AHEAD_MS);
-    assert_true(set_with_skew(&s, CLOCK_MARK_KEPT_MS) == CLOCK_MARK_KEPT_MS);
+    assert_true(set_with_skew(&s, WATERMARK_KEPT_MS - WATERMARK_EVERY_MS) == AHEAD_MS);
+    assert_true(set_with_skew(&s, WATERMARK_KEPT_MS) == WATERMARK_KEPT_MS);
     shelf_close(&s);
 }
 
@@ -706,7 +706,7 @@ int main(void)
         cmocka_unit_test(a_stale_activation_does_not_block_reminders),
         cmocka_unit_test(a_reminder_fires_again_after_a_refused_save),
         cmocka_unit_test(reminders_follow_a_step_of_the_clock),
-        cmocka_unit_test(the_clock_mark_shows_a_clock_that_was_ahead_for_a_day),
+        cmocka_unit_test(the_watermark_shows_a_clock_that_was_ahead_for_a_day),
         cmocka_unit_test(a_reminder_fires_again_after_a_crash),
         cmocka_unit_test(forget_deletes_reminders),
         cmocka_unit_test(expired_keys_are_deleted_from_the_store),

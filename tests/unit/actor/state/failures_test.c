@@ -254,7 +254,7 @@ static void a_stop_counts_a_state_without_a_snapshot_as_unsaved(void **state)
     assert_int_equal(logged_count("ERROR cannot save snapshot module=Counter *"), 1);
 }
 
-static void a_process_runs_without_its_awake_mark(void **state)
+static void a_process_runs_without_its_awake_beacon(void **state)
 {
     struct fake fake;
     (void)state;
@@ -766,7 +766,7 @@ int main(void)
         TEST(forgetting_fails_if_another_node_has_changed_the_snapshot),
         TEST(forgetting_fails_if_the_store_cannot_delete),
         TEST(a_stop_counts_a_state_without_a_snapshot_as_unsaved),
-        TEST(a_process_runs_without_its_awake_mark),
+        TEST(a_process_runs_without_its_awake_beacon),
         TEST(a_moved_state_replaces_only_a_snapshot_from_the_far_future),
         TEST(a_process_that_may_be_stale_refuses_while_loads_fail),
         TEST(a_process_that_may_be_stale_refuses_while_writes_fail),

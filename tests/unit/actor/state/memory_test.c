@@ -124,7 +124,7 @@ static void play_with_store(bool awake, bool fails)
     fake_fini(&fake);
 }
 
-static void in_a_store_with_an_awake_mark(void **state)
+static void in_a_store_with_an_awake_beacon(void **state)
 {
     (void)state;
     play_with_store(true, false);
@@ -140,7 +140,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(in_the_memory_of_the_node),
-        cmocka_unit_test(in_a_store_with_an_awake_mark),
+        cmocka_unit_test(in_a_store_with_an_awake_beacon),
         cmocka_unit_test(kept_for_a_retry),
     };
     refuse_spare_calloc();

@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 
+#include "base/json/annotation.h"
 #include "base/json/convert.h"
 #include "base/json/convert_typed_read.h"
-#include "base/json/status_mark.h"
 #include "base/term/head.h"
 #include "base/term/local_buf.h"
 
@@ -44,7 +44,7 @@ static int read_typed(mesh_bytes json, mesh_buf *message, mesh_reason *reason)
     int rc = convert_read_plain(json, &body, reason);
     rc = rc ? rc
             : convert_typed_message(&(struct catalog_part){"m", &method, ""}, mesh_buf_term(&body), message, reason);
-    return rc ? rc : status_mark_set(message);
+    return rc ? rc : annotation_set(message);
 }
 
 /* Appends a text count times. A NUL follows the content. */

@@ -63,7 +63,7 @@
 #define SPEED(commits, sum, calls, slow)                                                                               \
     "%{span_ms: 35000, commits: %{count: " #commits ", sum_ms: " #sum "}, calls: %{count: " #calls ", slow: " #slow "}}"
 #define MISSING(node) "missing: [%{node: \"" node "\", since_ms: 25000, why: \"the cookies differ\"}]"
-#define MARK(set) "%{store: \"s\", census: %{counted_ms: 1000000, last_set_ms: " #set "}}"
+#define WATERMARK(set) "%{store: \"s\", census: %{counted_ms: 1000000, last_set_ms: " #set "}}"
 #define LINE(number, message, fields) "%{number: " #number ", message: \"" message "\", fields: \"" fields "\"}"
 
 /* The replies of the nodes a@h and b@h to one function, and the findings as lines. The rest is healthy or unknown. */
@@ -79,8 +79,8 @@ static const struct example {
     {"vitals", SPEED(3, 1500, 49, 5), SPEED(10, 12000, 10, 10),
      "slow store|a@h|Its 3 commits of the last 35 s took 500 ms on average. The same holds for b@h.\n"
      "calls slow|a@h|5 of its 49 calls of the last 35 s took over a second. The same holds for b@h.\n"},
-    {"letter_counts", MARK(1014999), NULL, ""},
-    {"letter_counts", MARK(8200000), MARK(8200000),
+    {"letter_counts", WATERMARK(1014999), NULL, ""},
+    {"letter_counts", WATERMARK(8200000), WATERMARK(8200000),
      "reminders ahead|a@h|Reminders in its store were set at a time still 2 h ahead of its clock, so a clock is "
      "wrong or has jumped back. They fire that much later than intended. The same holds for b@h.\n"},
     {"vitals", "%{" MISSING("c@h") "}", "%{" MISSING("c@h") "}",

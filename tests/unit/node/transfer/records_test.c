@@ -10,7 +10,7 @@
 #include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/posts/posts_rows.h"
 #include "actor/durable/rows.h"
-#include "actor/state/awake_mark.h"
+#include "actor/state/awake_beacon.h"
 #include "base/util/bytes.h"
 #include "node/transfer/records.h"
 #include "support/random.h"
@@ -119,7 +119,7 @@ static void posts_and_marks_have_named_members(void **state)
     rows_free(rows);
 }
 
-static void letters_and_awake_marks_have_named_members(void **state)
+static void letters_and_awake_beacons_have_named_members(void **state)
 {
     (void)state;
     const struct letter_attempt attempt = {1, 2, {3, 4, {5}, true, 6, 7, 8}, LETTER_TOO_BIG, "why"};
@@ -135,7 +135,7 @@ static void letters_and_awake_marks_have_named_members(void **state)
     converts(&(struct store_row){STORE_DEAD_LETTER, mesh_str("rtick"), mesh_buf_bytes(&value), 4},
              "kind: \"dead_letter\", name: \"rtick\", message: 5, attempt_key: \"0123456789abcdef\", every_ms: 1, "
              "attempts: 2, died_ms: 3, reason: \"why\", retry_ms: 4");
-    assert_int_equal(awake_mark_write((struct awake_mark){1, 2}, &value), MESH_OK);
+    assert_int_equal(awake_beacon_write((struct awake_beacon){1, 2}, &value), MESH_OK);
     converts(&(struct store_row){STORE_AWAKE, mesh_str(""), mesh_buf_bytes(&value), 0},
              "kind: \"awake\", restarts: 1, restarted_ms: 2");
     mesh_buf_fini(&value);
@@ -303,7 +303,7 @@ int main(void)
         cmocka_unit_test(states_are_terms_or_bytes),
         cmocka_unit_test(a_state_may_exceed_the_limits_of_a_message),
         cmocka_unit_test(posts_and_marks_have_named_members),
-        cmocka_unit_test(letters_and_awake_marks_have_named_members),
+        cmocka_unit_test(letters_and_awake_beacons_have_named_members),
         cmocka_unit_test(a_key_may_lack_its_reply),
         cmocka_unit_test(keys_and_tags_are_terms_or_bytes),
         cmocka_unit_test(a_table_row_of_the_greatest_depth_survives),

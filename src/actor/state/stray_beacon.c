@@ -1,5 +1,5 @@
-/* Starting a process whose stored state may be a mark: see stray_mark.h. Runs on the process's coroutine. */
-#include "actor/state/stray_mark.h"
+/* Starting a process whose stored state may be a beacon: see stray_beacon.h. Runs on the process's coroutine. */
+#include "actor/state/stray_beacon.h"
 
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
@@ -10,15 +10,15 @@
 #include "base/util/bytes.h"
 
 /* Each failed restart of a durable process has raised the version, but it stays far below an epoch with a time. */
-bool stray_mark_is_possible(mesh_term state, uint64_t epoch)
+bool stray_beacon_is_possible(mesh_term state, uint64_t epoch)
 {
     const mesh_term nil = term_nil();
     return epoch <= UINT32_MAX && bytes_equal((mesh_bytes){state.data, state.len}, (mesh_bytes){nil.data, nil.len});
 }
 
-int stray_mark_restore(struct coroutine *c, mesh_term state, bool may_be_mark)
+int stray_beacon_start(struct coroutine *c, mesh_term state, bool may_be_stray)
 {
-    if (!may_be_mark) /* MESH_ENOPROCESS from `restore` would run `init`, and lose the snapshot */
+    if (!may_be_stray) /* MESH_ENOPROCESS from `restore` would run `init`, and lose the snapshot */
         return callback_start(c, IN_START, &state) == MESH_OK ? MESH_OK : MESH_EINIT;
     if (reload_try_start(c, IN_START, state) == MESH_OK)
         return MESH_OK;
