@@ -37,7 +37,7 @@ static inline bool lease_has_expired(struct lease *lease, uint64_t now_ns)
     return now_ns > atomic_load_explicit(&lease->until_ns, memory_order_relaxed);
 }
 
-/* Whether the node has been without a lease at some time between since_ns and now_ns. Any thread. */
+/* Whether the lease is expired at now_ns, or was revoked after since_ns. Any thread. */
 bool lease_has_lapsed(struct lease *lease, uint64_t since_ns, uint64_t now_ns);
 
 /* Sets the deadline, and resumes the stalled processes. One thread at a time, which holds no lock of the runtime. */
