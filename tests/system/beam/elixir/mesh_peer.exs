@@ -1,6 +1,7 @@
 # Emulation of a node that runs Elixir Mesh 0.1.4, written from that version's behaviour: it makes the same calls in
 # the same order, gives the same replies, and has the same registered processes and restart limits. Its faults are
 # kept, and so is the cost of a pass over all shards, since they decide its races. It logs nothing.
+# A pass avoids protocols in its inner loops: outside Mix they are not consolidated, and would multiply its cost.
 #
 #   elixir --name a@127.0.0.1 --cookie mesh mesh_peer.exs
 #
@@ -16,8 +17,9 @@ end
 defmodule Mesh do
   alias Mesh.Cluster.{Capabilities, Rebalancing}
 
-  def shard_for(id), do: :erlang.phash2(id, Enum.count(shards()))
-  def shards, do: 0..(Application.get_env(:mesh, :shards, 4096) - 1)
+  def shard_for(id), do: :erlang.phash2(id, shard_count())
+  def shards, do: 0..(shard_count() - 1)
+  defp shard_count, do: Application.get_env(:mesh, :shards, 4096)
 
   def register_capabilities(capabilities), do: Capabilities.register_capabilities(capabilities)
   def nodes_for(capability), do: Capabilities.nodes_for(capability)
@@ -109,7 +111,7 @@ defmodule Mesh.Cluster.Capabilities do
 
   @impl true
   def handle_call({:nodes_for, capability}, _from, table) do
-    {:reply, Enum.sort(for {node, set} <- table, capability in set, do: node), table}
+    {:reply, Enum.sort(for {node, set} <- table, MapSet.member?(set, capability), do: node), table}
   end
 
   def handle_call(:all_capabilities, _from, table) do
