@@ -6,6 +6,7 @@
 #   --rounds N          overlapping changes (overlap.ex)
 #   --stops N           stops of a C node under load (stops.ex)
 #   --shared-stops N    the same for a capability that an Elixir node has too
+# A count of 0 omits the part. The default seed is MESH_TEST_SEED, or 0.
 # The nodes use the packages Mesh and libcluster if ERL_LIBS points to them, for example to an application's
 # _build/dev/lib.
 set -eu
@@ -37,4 +38,5 @@ else
 fi
 elixirc --warnings-as-errors -o ebin "$here"/*.ex
 elixir --hidden --name scenario@127.0.0.1 --cookie "$(od -An -N16 -tx1 /dev/urandom | tr -d ' ')" -pa ebin \
-    -e 'Mixed.Scenario.main(System.argv())' -- --mesh "$build/mesh" --module "$build/chaos/sleeper.so" "$@"
+    -e 'Mixed.Scenario.main(System.argv())' -- --mesh "$build/mesh" --module "$build/chaos/sleeper.so" \
+    --seed "${MESH_TEST_SEED:-0}" "$@"

@@ -9,7 +9,7 @@ defmodule Mixed.Scenario do
   def main(argv) do
     {given, []} = OptionParser.parse!(argv, strict: @flags)
     count = if given[:brief], do: 3, else: div(given[:seconds] || 100, 5)
-    defaults = [seed: :rand.uniform(1_000_000), shards: 4096, wait_for: 0]
+    defaults = [shards: 4096, wait_for: 0]
     options = Keyword.merge(defaults ++ [rounds: count, stops: count, shared_stops: count], given)
     :rand.seed(:exsss, options[:seed])
     IO.puts("mixed: seed #{options[:seed]}, #{options[:shards]} shards, OTP #{System.otp_release()}")
