@@ -3,7 +3,7 @@ defmodule Mixed.Member do
   An Elixir node of the scenario. It runs the packages Mesh and libcluster if ERL_LIBS points to them, and otherwise
   the emulation in mesh_peer.exs and `Node.connect/1`.
   """
-  @compile {:no_warn_undefined, [Mesh, Mesh.Supervisor, Cluster.Supervisor]}
+  @compile {:no_warn_undefined, [Mesh, Mesh.Supervisor, Mesh.Actors.ActorOwnerSupervisor, Cluster.Supervisor]}
   @reconnect_ms 1000
 
   @doc "Starts Mesh with so many shards, connects to the nodes that run, says so, and stays."
@@ -27,6 +27,20 @@ defmodule Mixed.Member do
       Enum.each(nodes, &Node.connect/1)
       :timer.apply_interval(@reconnect_ms, Enum, :each, [nodes, &Node.connect/1])
     end
+  end
+
+  @doc """
+  Waits until no pass over the shards runs or waits, and makes a last one. A pass that finds the lock taken sleeps for
+  up to eight seconds, so a free lock does not show that the rebalancing has ended.
+  """
+  @spec finish_passes() :: :ok
+  def finish_passes do
+    lock = {{Mesh.Actors.ActorOwnerSupervisor, :sync_shards, node()}, self()}
+    sleeps? = &match?({_, {:global, :random_sleep, _}}, Process.info(&1, :current_function))
+
+    if :global.trans(lock, &node/0, [node()], 0) == :aborted or Enum.any?(Process.list(), sleeps?),
+      do: with(:ok <- Process.sleep(100), do: finish_passes()),
+      else: Mesh.Actors.ActorOwnerSupervisor.sync_shards()
   end
 
   @doc """

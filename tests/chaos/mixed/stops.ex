@@ -12,6 +12,7 @@ defmodule Mixed.Stops do
   @callers 8
   @slow_ms 400
   @serving_ms 300..700
+  @passes_ms 100_000
 
   @doc "Returns whether no call has failed."
   @spec run(:native | :shared, pos_integer, keyword) :: boolean
@@ -24,8 +25,9 @@ defmodule Mixed.Stops do
 
     {starts, stopping} =
       Enum.reduce(1..stops, {%{}, %{}}, fn _, {starts, stopping} ->
-        {under_load(starts, callers, capability, fn -> start(mover, callers, capability, options) end),
-         under_load(stopping, callers, capability, fn -> stop(mover, callers, capability) end)}
+        starts = under_load(starts, callers, capability, fn -> start(mover, callers, capability, options) end)
+        if capability == :shared, do: await_owners(hd(callers))
+        {starts, under_load(stopping, callers, capability, fn -> stop(mover, callers, capability) end)}
       end)
 
     IO.puts("mixed: #{capability}, #{stops} starts of #{mover}: #{inspect(starts)}")
@@ -38,7 +40,6 @@ defmodule Mixed.Stops do
     Fleet.start(name, options)
     if options[:elixir_only], do: :ok = register(name, [capability])
     await(callers, capability, 2)
-    if capability == :shared, do: await_owners(hd(callers))
     Process.sleep(Enum.random(@serving_ms))
   end
 
@@ -67,9 +68,10 @@ defmodule Mixed.Stops do
     end
   end
 
-  # The join has ended once the Elixir node has passed over its shards, which takes it seconds.
+  # The join has ended once the Elixir node has passed over its shards, which takes it seconds: it scans all actors
+  # for each shard that it loses. Callers would compete with that pass for the processor.
   @spec await_owners(Fleet.name()) :: :ok
-  defp await_owners(name), do: :erpc.call(Fleet.node_of(name), Mesh.Actors.ActorOwnerSupervisor, :sync_shards, [])
+  defp await_owners(name), do: :erpc.call(Fleet.node_of(name), Member, :finish_passes, [], @passes_ms)
 
   @spec register(Fleet.name(), [atom]) :: term
   defp register(name, capabilities), do: :erpc.call(Fleet.node_of(name), Mesh, :register_capabilities, [capabilities])
