@@ -3,8 +3,9 @@ add_library(sim_models STATIC EXCLUDE_FROM_ALL beam.c check.c cuts.c event_queue
             large.c load.c mixed.c net.c node.c process.c sim.c)
 target_include_directories(sim_models PUBLIC ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR}/tests)
 target_link_libraries(sim_models PUBLIC mesh_tested PRIVATE mesh_flags)
-if(MESH_PRESET STREQUAL "release") # compiles in half the time of -O3
-    target_compile_options(sim_models PRIVATE -O1)
+if(MESH_PRESET STREQUAL "release") # one unit, so that the small functions which every event calls are inlined
+    set_target_properties(sim_models PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
+    target_compile_options(sim_models PRIVATE -O2)
 endif()
 
 add_executable(mesh-sim EXCLUDE_FROM_ALL main.c)

@@ -5,11 +5,11 @@
 
 enum {
     CHANGE_MS = 1000,
-    SETTLE_MS = 5000,
+    AGREE_MS = 5000,
     HAVE_IT = 4, /* every fourth node has the capability at first */
 };
 
-static void set_up(struct sim *sim)
+static void large_set_up(struct sim *sim)
 {
     uint64_t begin_ms = sim->now_ms;
     sim->at_once = true;
@@ -20,7 +20,7 @@ static void set_up(struct sim *sim)
             net_connect_now(sim, i, j);
     for (uint16_t i = 0; i < sim->options.nodes; i++)
         node_settle(sim, &sim->nodes[i]);
-    sim_run_until(sim, begin_ms + SETTLE_MS / 2);
+    sim_run_until(sim, begin_ms + AGREE_MS / 2);
     sim->at_once = false;
     sim->result.messages = sim->result.events = 0;
 }
@@ -58,12 +58,12 @@ static void change(struct sim *sim, uint32_t number)
 
 void large_run(struct sim *sim)
 {
-    set_up(sim);
+    large_set_up(sim);
     check_large(sim);
     for (uint32_t i = 0; i < sim->options.changes; i++) {
         change(sim, i);
         sim_run_until(sim, sim->now_ms + CHANGE_MS);
     }
-    sim_run_until(sim, sim->now_ms + SETTLE_MS);
+    sim_run_until(sim, sim->now_ms + AGREE_MS);
     check_large(sim);
 }
