@@ -12,6 +12,7 @@
  * outlives its transfer until the lookup ends, so a silent name server costs one thread for each key. */
 #include "base/web/web_engine.h"
 
+#include <linux/tcp.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -437,11 +438,26 @@ static void web_engine_try_next_address(struct web_job *job)
         (void)libcurl.easy_pause(job->easy, 0);
 }
 
+/* Asks the kernel for activity without an event: libcurl also reads on its timers, and this thread may have stalled. */
+static bool web_engine_is_overdue(const struct web_engine *e, struct web_job *job)
+{
+    for (struct list *at = job->sockets.next; at != &job->sockets; at = at->next) {
+        const struct web_socket *s = container_of(at, struct web_socket, link);
+        struct tcp_info tcp = {0};
+        (void)getsockopt(s->fd, IPPROTO_TCP, TCP_INFO, &tcp, &(socklen_t){sizeof tcp});
+        if (poll(&(struct pollfd){.fd = s->fd, .events = (short)s->events}, 1, 0) > 0)
+            job->active_ns = e->now_ns;
+        else if (tcp.tcpi_bytes_received > 0)
+            job->active_ns = max_u64(job->active_ns, os_now_ns() - (uint64_t)tcp.tcpi_last_data_recv * NS_PER_MS);
+    }
+    return web_engine_deadline_ns(job) <= e->now_ns;
+}
+
 static void web_engine_expire(struct web_engine *e, struct web_job *job)
 {
     if (job->transfer == NULL) {
         web_engine_discard(e, job);
-    } else if (web_engine_deadline_ns(job) > e->now_ns) {
+    } else if (web_engine_deadline_ns(job) > e->now_ns || !web_engine_is_overdue(e, job)) {
         wheel_add(&e->wheel, &job->timer, web_engine_deadline_ns(job));
         web_engine_try_next_address(job);
     } else {

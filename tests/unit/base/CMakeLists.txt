@@ -64,7 +64,7 @@ mesh_test(unit base_wait util/wait_test.c)
 
 mesh_test(unit web_address web/web_address_test.c DETERMINISTIC)
 if(NOT CMAKE_CROSSCOMPILING) # it loads libcurl, which the root for qemu lacks
-    mesh_test(unit web_engine web/web_engine_test.c)
+    mesh_test(unit web_engine web/web_engine_test.c STATIC WRAP epoll_wait)
     set_target_properties(unit_web_engine PROPERTIES ENABLE_EXPORTS ON) # libcurl calls its getaddrinfo
 endif()
 mesh_test(unit web_stream web/web_stream_test.c DETERMINISTIC)

@@ -3,7 +3,9 @@
 
 #include <dlfcn.h>
 #include <netdb.h>
+#include <poll.h>
 #include <pthread.h>
+#include <sys/epoll.h>
 #include <sys/resource.h>
 
 #include "base/util/alloc.h"
@@ -17,7 +19,7 @@
 #include "support/net/web_server.h"
 #include "web_http2_server.h"
 
-enum { LONG_MS = 60000, INFLATED_BYTES = 20000 };
+enum { LONG_MS = 60000, SILENCE_MS = 1500, INFLATED_BYTES = 20000 };
 
 /* "ab", 10,000 times */
 static const uint8_t gzipped[] = {31,  139, 8,  0,   0,  0,  0,  0,   2,   3,   237, 194, 49, 13, 0,   0,  0,  2, 160,
@@ -150,6 +152,11 @@ static void script(struct web_peer *peer, const struct web_seen *request, void *
     } else if (strcmp(request->path, "/gate") == 0) {
         if (web_peer_await_gate(peer, 1))
             web_peer_reply(peer, 200, "", mesh_str("ok"));
+    } else if (strcmp(request->path, "/tick") == 0) {
+        web_peer_delay(peer, 400); /* so that libcurl's timer for connecting expires before that of the silence */
+        if (web_peer_begin_chunks(peer, 200, "") && web_peer_await_gate(peer, 1) &&
+            web_peer_chunk(peer, mesh_str("tick")))
+            web_peer_delay(peer, -1);
     } else if (strcmp(request->path, "/gzip") == 0) {
         web_peer_reply(peer, 200, "Content-Encoding: GZip\r\n", request->body);
     } else if (strcmp(request->path, "/endless") == 0) {
@@ -414,6 +421,60 @@ static void times_out(void **state)
     assert_non_null(strstr(silent->end.detail, "silent"));
     assert_int_equal(run(endless), WEB_ERROR_TIMEOUT);
     assert_non_null(strstr(endless->end.detail, "too long"));
+}
+
+/* After the head of `call`, the engine's thread stalls, and a chunk arrives. For the time of a silence, no wait reports
+ * it, as if it had come just after the wait. */
+static struct {
+    struct call *_Atomic call; /* publishes the other fields */
+    int ms;
+    uint64_t chunk_ns; /* 0 before the stall has ended */
+} stall;
+
+int __real_epoll_wait(int epoll, struct epoll_event *events, int capacity, int timeout_ms);
+int __wrap_epoll_wait(int epoll, struct epoll_event *events, int capacity, int timeout_ms);
+
+int __wrap_epoll_wait(int epoll, struct epoll_event *events, int capacity, int timeout_ms)
+{
+    const struct call *c = stall.call;
+    const bool awaits_chunk = c != NULL && c->heads > 0 && c->offers == 0 && c->ends == 0;
+    if (awaits_chunk && stall.chunk_ns == 0) {
+        (void)poll(NULL, 0, stall.ms);
+        stall.chunk_ns = os_now_ns();
+        web_server_open_gate(server, 1);
+        (void)__real_epoll_wait(epoll, events, capacity, LONG_MS);
+        return 0;
+    }
+    if (awaits_chunk && os_now_ns() < stall.chunk_ns + (uint64_t)SILENCE_MS * NS_PER_MS)
+        return poll(NULL, 0, 10);
+    return __real_epoll_wait(epoll, events, capacity, timeout_ms);
+}
+
+static void assert_silence_begins_after_stall(int stall_ms)
+{
+    enum { KERNEL_TICKS_MS = 20 };
+    struct call *c = call("/tick");
+    c->transfer.request.silence_ms = SILENCE_MS;
+    stall.ms = stall_ms;
+    stall.chunk_ns = 0;
+    stall.call = c;
+    const enum web_error error = run(c);
+    stall.call = NULL;
+    assert_int_equal(error, WEB_ERROR_TIMEOUT);
+    assert_body(c, mesh_str("tick"));
+    assert_in_range((os_now_ns() - stall.chunk_ns) / NS_PER_MS, SILENCE_MS - KERNEL_TICKS_MS, LONG_MS / 2);
+}
+
+static void bytes_that_a_timer_reads_end_a_silence(void **state)
+{
+    (void)state;
+    assert_silence_begins_after_stall(SILENCE_MS / 2);
+}
+
+static void unread_bytes_end_a_silence(void **state)
+{
+    (void)state;
+    assert_silence_begins_after_stall(SILENCE_MS + 100);
 }
 
 static void a_pause_is_no_silence_and_delays_nobody(void **state)
@@ -858,6 +919,8 @@ int main(void)
         TEST(loses_no_byte_in_pauses),
         TEST(decodes_gzip_at_the_pace_of_the_caller),
         TEST(times_out),
+        TEST(bytes_that_a_timer_reads_end_a_silence),
+        TEST(unread_bytes_end_a_silence),
         TEST(a_pause_is_no_silence_and_delays_nobody),
         TEST(cancels_and_resumes_at_any_time),
         TEST(destroy_cancels_open_transfers),
