@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Iterator
 
-from judge import Fetch
+from judge import Fetch, Outcome
 from provider import FAILURES, Send
 
 HALF_DRAIN_S = 2.5
@@ -96,6 +96,11 @@ class Causes:
             if not cause:
                 yield f"send {number} has failed without a cause: {send}"
 
+    def has_moved_before_send(self, crash: Exit, sends: list[Send], outcome: Outcome) -> bool:
+        """Whether a process crashed during a move while the provider had no request, and went on elsewhere."""
+        send = next((send for send in sends if send.ended >= crash.at), None)
+        return (send or outcome).host != crash.host and bool(self.during("move", crash.at, crash.at))
+
     def check_unsent(self, fetch: Fetch, sends: list[Send]) -> Iterator[str]:
         """A kill uses up one claim, and so does a crash that cuts a request on its way. Without nginx, or between two
         sides, any number may go."""
@@ -103,7 +108,8 @@ class Causes:
             return
         unsent, period = fetch.outcome.attempts - len(sends), (fetch.began - SLACK_S, fetch.outcome.at)
         is_brittle = fetch.streams or 0 in (fetch.build, fetch.outcome.build)
-        crashes = sum(is_brittle and e.process == fetch.process and period[0] <= e.at <= period[1] for e in self.exits)
+        crashes = sum(is_brittle or self.has_moved_before_send(e, sends, fetch.outcome)
+                      for e in self.exits if e.process == fetch.process and period[0] <= e.at <= period[1])
         losses = len(self.during("kill", *period)) + crashes
         if unsent <= losses or any(self.during(k, *period) for k in ("nginx", "split")):
             self.counts["not sent"] += unsent
