@@ -297,7 +297,12 @@ class Scenario:
         logs = "".join(node.log.read_text() for node in self.nodes)
         return set(re.findall(r'fetch="(\w+)" why="the row is unreadable"', logs))
 
+    def write_history(self) -> None:
+        lines = [*self.faults, *(f"{name} {send}" for name, sends in self.provider.sends.items() for send in sends)]
+        (self.folder / "history.txt").write_text("".join(f"{line}\n" for line in lines))
+
     def check(self) -> None:
+        self.write_history()
         export = self.export()
         (self.folder / "export.jsonl").write_bytes(export)
         fetches, unfinished = judge.read_export(export)

@@ -24,10 +24,11 @@ PAUSES_S = {"slow": 0.3, "long": 1.1}  # before each token
 LONG_JOB = 1 << 30  # always gets a long answer
 TOKENS = 5
 
-NGINX_CONF = """daemon off; master_process off; pid nginx.pid; error_log stderr;
-events { worker_connections 2048; }
+NGINX_CONF = """daemon off; master_process off; pid nginx.pid; error_log stderr info;
+events { worker_connections 2048; multi_accept on; }
 http {
-    log_format brief '$server_protocol $ssl_protocol $remote_addr $request_uri $status';
+    log_format brief '$server_protocol $ssl_protocol $remote_addr $request_uri $status '
+                     'ended=$msec request_s=$request_time connection=$connection connection_s=$connection_time';
     access_log access.log brief;
     client_body_temp_path tmp; proxy_temp_path tmp; fastcgi_temp_path tmp; uwsgi_temp_path tmp; scgi_temp_path tmp;
     server {
@@ -130,7 +131,10 @@ class Handler(BaseHTTPRequestHandler):
 
 
 class Nginx:
-    """Runs as `nobody` from a temporary prefix, with a certificate of a private CA."""
+    """Runs as `nobody` from a temporary prefix, with a certificate of a private CA.
+
+    On a busy machine, connections must not wait in the listener's queue until their attempts time out. So nginx
+    accepts all of them in each round of its loop."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
