@@ -25,6 +25,7 @@ mesh_test_library(test_support STATIC
 pkg_check_modules(SQLITE3 REQUIRED IMPORTED_TARGET GLOBAL sqlite3)
 mesh_test_library(faulty_disk OBJECT store/disk.c store/history.c)
 target_link_libraries(faulty_disk PUBLIC PkgConfig::SQLITE3)
+target_compile_options(faulty_disk PRIVATE -O2) # the long forms compute checksums of gigabytes
 
 # scripts/test/reap.sh compiles its own copy. This one gets the project's warnings and clang-tidy.
 add_library(reaper OBJECT reaper.c)

@@ -13,6 +13,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/util/siphash.h"
 #include "support/check.h"
 #include "support/store/folder.h"
 
@@ -99,11 +100,14 @@ static void record_entry(const char *name, const struct stat *s)
 static void record_names(void)
 {
     struct stat s;
+    bool listed[HISTORY_NAMES_MAX] = {false};
     DIR *folder = recorder.on ? opendir(recorder.folder) : NULL;
     if (folder == NULL)
         return;
     for (const struct dirent *d; (d = readdir(folder)) != NULL;) {
         struct entry *old = entry_find(d->d_name);
+        if (old != NULL)
+            listed[old - recorder.entries] = true;
         if (d->d_name[0] != 'a' || strstr(d->d_name, "-shm") != NULL || (old != NULL && old->inode == d->d_ino) ||
             stat(path_of(d->d_name), &s) != 0 || (old != NULL && old->inode == s.st_ino))
             continue;
@@ -113,7 +117,7 @@ static void record_names(void)
     }
     closedir(folder);
     for (struct entry *e = recorder.entries; e < recorder.entries + HISTORY_NAMES_MAX; e++)
-        if (e->name[0] != '\0' && access(path_of(e->name), F_OK) != 0) {
+        if (e->name[0] != '\0' && !listed[e - recorder.entries] && access(path_of(e->name), F_OK) != 0) {
             record_name(e->name, 0);
             e->name[0] = '\0';
         }
@@ -200,6 +204,12 @@ struct history disk_take_history(void)
     return h;
 }
 
+void disk_stop_recording(void)
+{
+    struct history h = disk_take_history();
+    history_fini(&h);
+}
+
 void disk_restart(const struct history *h, size_t count, uint64_t crash)
 {
     pthread_mutex_lock(&recorder.lock);
@@ -224,6 +234,34 @@ void disk_copy_crashed(uint64_t crash)
     remove_files('b');
     history_replay(&recorder.history, recorder.history.count, crash, copy_file, NULL);
     pthread_mutex_unlock(&recorder.lock);
+}
+
+/* ---- Checksums ---- */
+
+static uint64_t checksum_file(const char *name)
+{
+    uint8_t bytes[65536];
+    uint64_t sum = siphash13((struct siphash_key){0}, name, strlen(name));
+    char path[512];
+    snprintf(path, sizeof path, "%s%s", recorder.folder, name);
+    FILE *in = fopen(path, "rb");
+    assert_non_null(in);
+    for (size_t len; (len = fread(bytes, 1, sizeof bytes, in)) > 0;)
+        sum = siphash13((struct siphash_key){sum, 0}, bytes, len);
+    fclose(in);
+    return sum;
+}
+
+uint64_t disk_checksum(const char *prefix)
+{
+    uint64_t sum = 0;
+    DIR *folder = opendir(recorder.folder);
+    assert_non_null(folder);
+    for (const struct dirent *d; (d = readdir(folder)) != NULL;)
+        if (strncmp(d->d_name, prefix, strlen(prefix)) == 0)
+            sum += checksum_file(d->d_name);
+    closedir(folder);
+    return sum;
 }
 
 /* ---- Faults ---- */

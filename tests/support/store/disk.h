@@ -37,11 +37,17 @@ void disk_promise(size_t saves);
 /* Ends the recording until disk_reset or disk_restart, and returns its history, which the caller finishes. */
 struct history disk_take_history(void);
 
+/* Likewise, but discards the history. */
+void disk_stop_recording(void);
+
 /* Replaces the files by their state after `count` steps of a history and a crash, and records from there. After a
  * kill, unsynced changes remain unsynced. No store is open. */
 void disk_restart(const struct history *h, size_t count, uint64_t crash);
 
 /* Writes the state that a crash in this moment would leave to files whose names begin with "b" instead of "a". */
 void disk_copy_crashed(uint64_t crash);
+
+/* Returns a checksum of the names and contents of the files whose names have this prefix. */
+uint64_t disk_checksum(const char *prefix);
 
 #endif

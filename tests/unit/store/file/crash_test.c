@@ -41,8 +41,11 @@ static struct history run_after(const struct history *h, size_t step, size_t sav
 static void crash_once(const struct history *h, size_t step, uint64_t crash)
 {
     const size_t len = restart(h, step, crash);
-    struct history next = run_after(h, step, 0);
-    history_fini(&next);
+    if (is_new_image("a.db", history_promised(h, step))) {
+        disk_stop_recording();
+        struct history next = run_after(h, step, 0);
+        history_fini(&next);
+    }
     story[len] = '\0';
 }
 

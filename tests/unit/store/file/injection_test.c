@@ -51,6 +51,9 @@ static void run_program(struct outcome *o, bool backs_up)
 
 static void assert_saves(const char *name, size_t promised)
 {
+    if (!is_new_image(name, promised))
+        return;
+    disk_stop_recording();
     struct file *f = open_store(name);
     count_saves(f, promised);
     file_engine.close(f);

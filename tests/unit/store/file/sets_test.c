@@ -81,29 +81,6 @@ static void remove_files(void)
     closedir(folder);
 }
 
-/* Returns a checksum of the names and contents of all files. */
-static uint64_t sum_files(void)
-{
-    uint64_t sum = 0;
-    DIR *folder = opendir(folder_path(""));
-    assert_non_null(folder);
-    for (const struct dirent *d; (d = readdir(folder)) != NULL;) {
-        const struct version v = d->d_name[0] == 'a' ? read_file(d->d_name) : (struct version){0};
-        if (v.bytes != NULL)
-            sum += siphash13((struct siphash_key){siphash13((struct siphash_key){0}, d->d_name, strlen(d->d_name)), 0},
-                             v.bytes, v.len);
-        free(v.bytes);
-    }
-    closedir(folder);
-    return sum;
-}
-
-static void stop_recording(void)
-{
-    struct history h = disk_take_history();
-    history_fini(&h);
-}
-
 /* ---- Verdicts ---- */
 
 /* Rescues a.db, and opens the new store. */
@@ -124,13 +101,13 @@ static struct file *try_open(const char *words)
 {
     void *f = NULL;
     store_reason why = {0};
-    const uint64_t before = sum_files();
+    const uint64_t before = disk_checksum("a");
     if (file_engine.open(folder_path("a.db"), &f, &why) == MESH_OK)
         return f;
     if (strstr(why.text, words) == NULL ||
         (strstr(why.text, ": restore") == NULL && strstr(why.text, ": remove") == NULL))
         fail_msg("%s\"%s\" lacks \"%s\", or a remedy", story, why.text, words);
-    if (sum_files() != before)
+    if (disk_checksum("a") != before)
         fail_msg("%sthe files have changed: %s", story, why.text);
     return NULL;
 }
@@ -216,7 +193,7 @@ static void make_moments(void)
     keep_moments(run(0, FIRST_RUN), ORIGINAL | FORK);
     const struct moment closed = moments[moment_count - 1];
     continue_from(&closed, SAVES_PER_MERGE + 1, ORIGINAL);
-    stop_recording();
+    disk_stop_recording();
     struct file *f = open_store("a.db");
     assert_int_equal(file_copy(f, folder_path("backup.db"), &(store_reason){0}), MESH_OK);
     file_engine.close(f);
@@ -228,7 +205,7 @@ static void make_moments(void)
     disk_reset();
     forked_at = 0;
     keep_moments(run(0, 1), OTHER);
-    stop_recording();
+    disk_stop_recording();
 }
 
 static void free_moments(void)
@@ -350,7 +327,7 @@ static void make_killed_store(size_t more)
     file_engine.close(f);
     disk_restart(&h, h.count, HISTORY_KILL);
     history_fini(&h);
-    stop_recording();
+    disk_stop_recording();
 }
 
 static void the_two_databases_alone_are_refused(void **state)
@@ -388,7 +365,7 @@ static void a_backup_opens_only_without_the_old_files(void **state)
 static void a_backup_does_not_remove_its_source(void **state)
 {
     (void)state;
-    stop_recording();
+    disk_stop_recording();
     struct file *f = open_store("b.part");
     save_nth(f, 0);
     assert_int_equal(file_copy(f, folder_path("b"), &(store_reason){0}), MESH_EINVAL);
@@ -434,7 +411,7 @@ static void lay_out_vector(void)
 static void a_store_without_stamps_is_verified_too(void **state)
 {
     (void)state;
-    stop_recording();
+    disk_stop_recording();
     has_old_saves = true;
     lay_out_vector();
     check_integrity("a.db");
@@ -468,7 +445,7 @@ static sqlite3 *run_sql(const char *name, const char *statements)
 static void a_vacuum_does_not_hide_a_lost_wal_file(void **state)
 {
     (void)state;
-    stop_recording();
+    disk_stop_recording();
     has_old_saves = true;
     lay_out_vector();
     sqlite3_close(run_sql("a.db.journal", "VACUUM"));

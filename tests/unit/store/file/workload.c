@@ -12,7 +12,10 @@
 #include "support/store/folder.h"
 #include "support/store/steps.h"
 
+enum { IMAGE_SLOTS = 1 << 14 };
+
 static uint64_t seed;
+static uint64_t images[IMAGE_SLOTS]; /* checksums; a newer one may replace an older one; 0: unused */
 char story[256];
 bool has_old_saves, keeps_format;
 size_t forked_at;
@@ -25,6 +28,7 @@ int set_up(void **state)
     const char *given = getenv("SEED");
     seed = given != NULL ? strtoull(given, NULL, 10) : 1;
     story[0] = '\0';
+    memset(images, 0, sizeof images);
     has_old_saves = keeps_format = false;
     database_sweep_bytes = 1; /* one row */
     journal_shrink_bytes = UINT64_MAX;
@@ -205,6 +209,14 @@ size_t count_saves(struct file *f, size_t promised)
         assert_int_equal(load(f, "gone", value), 0);
     }
     return all;
+}
+
+bool is_new_image(const char *name, size_t promised)
+{
+    const uint64_t sum = disk_checksum(name) + promised;
+    const bool is_new = sum == 0 || images[sum % IMAGE_SLOTS] != sum;
+    images[sum % IMAGE_SLOTS] = sum;
+    return is_new;
 }
 
 struct history run(size_t promised, size_t saves)

@@ -32,6 +32,10 @@ void save_nth(struct file *f, size_t n);
 /* Checks that the store has the first saves without a gap, at least as many as promised. Returns how many. */
 size_t count_saves(struct file *f, size_t promised);
 
+/* Many crashes leave the same bytes. Returns false if this test case has already asked about a store with exactly these
+ * files and this promise, so that the caller need not check it again. */
+bool is_new_image(const char *name, size_t promised);
+
 /* Opens a.db, reads it, adds saves, and closes it. */
 struct history run(size_t promised, size_t saves);
 
