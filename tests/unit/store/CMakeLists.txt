@@ -17,7 +17,7 @@ mesh_test(unit store_formats file/formats_test.c SLOW_IN tsan)
 mesh_test(unit store_injection file/injection_test.c file/workload.c RELEASE_ONLY LIBRARIES faulty_disk)
 mesh_test(unit store_pace file/pace_test.c NOT_UNDER thread LIBRARIES faulty_disk)
 mesh_test(unit store_rescue file/rescue_test.c DETERMINISTIC)
-mesh_test(unit store_sets file/sets_test.c file/workload.c NOT_UNDER thread LIBRARIES faulty_disk)
+mesh_test(unit store_sets file/sets_test.c file/workload.c NOT_UNDER thread SLOW_IN release LIBRARIES faulty_disk)
 mesh_test(unit store_size file/size_test.c RELEASE_ONLY # sanitizers have memory of their own
     STATIC WRAP memcmp SLOW_IN release coverage)
 

@@ -2,7 +2,8 @@
  *
  * The files are taken from many moments of a store, of a fork of it, of another store and from a backup. A combination
  * may open only if one of these had all its files, and then with every save that was answered before the newest of them
- * was written. A refusal changes nothing, and `mesh rescue` gets past it. The long form tries a third of them. */
+ * was written. A refusal changes nothing, and `mesh rescue` gets past it. The long form tries a third of them in
+ * the release build. */
 #include <dirent.h>
 #include <malloc.h>
 #include <sched.h>
@@ -23,6 +24,13 @@
 
 enum { FILES = 4, VERSIONS_MAX = 128, MOMENTS_MAX = 256, FIRST_RUN = SAVES_PER_MERGE + 2 };
 enum { ORIGINAL = 1, FORK = 2, OTHER = 4, BACKUP = 8, ANY = 15 }; /* lineages */
+
+/* The long form tries one in so many combinations. */
+#ifdef MESH_PERTURB
+enum { LONG_STRIDE = 61 }; /* under a sanitizer */
+#else
+enum { LONG_STRIDE = 3 };
+#endif
 
 static const char *const names[FILES] = {"a.db", "a.db-wal", "a.db.journal", "a.db.journal-wal"};
 
@@ -262,7 +270,7 @@ static void every_combination_is_complete_or_refused(void **state)
         judge(&m, i % 8 == 0);
     }
     const size_t all = version_counts[0] * version_counts[1] * version_counts[2] * version_counts[3];
-    for (size_t n = 0; n < all; n += (size_t)rounds_of(4001, 3)) {
+    for (size_t n = 0; n < all; n += (size_t)rounds_of(4001, LONG_STRIDE)) {
         struct moment m;
         for (size_t i = 0, rest = n; i < FILES; rest /= version_counts[i++])
             m.of[i] = rest % version_counts[i];
