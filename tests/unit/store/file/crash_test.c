@@ -77,7 +77,7 @@ static void crash_twice(const struct history *h, size_t step, uint64_t crash)
     struct history next = run_after(h, step, draw() % 3);
     crash_once(&next, last_promise(&next), HISTORY_CUT_ALL);
     for (size_t second = next.first; second <= next.count; second++)
-        if (is_tried(400, 20))
+        if (is_tried(400, 12))
             crash_once(&next, second, draw_crash());
     history_fini(&next);
     story[len] = '\0';

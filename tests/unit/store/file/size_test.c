@@ -139,7 +139,7 @@ static void the_limit_counts_the_index_and_is_kept(void **state)
 
     store = open_store("b.db");
     store_limit_memory(store, LIMIT);
-    for (int i = 0; i < rounds_of(30000, 300000); i += 1000) {
+    for (int i = 0; i < rounds_of(30000, 1000000); i += 1000) {
         save_many(store, i, 1000);
         assert_in_range(unmerged_bytes(store), 0, LIMIT + 2 * COMMIT_BYTES);
     }
