@@ -1,14 +1,16 @@
 /* Benchmark round_trips: the queries and commits that busy processes need when their database is distant.
  *
  * Each case has ids of its own, is prepared without a delay, and then counts what passes the relay. A query is a round
- * trip that is not a commit, so the store's own polls count too. */
+ * trip that is not a commit, so the store's own polls count too.
+ *
+ * Benchmark sequential_far: the rate of one caller, which waits for each commit of that database. */
 #include "actor/runtime/crash/quarantine.h"
 #include "conditions.h"
 #include "node/core/node.h"
 
 enum { FAR_MS = 5, VERY_FAR_MS = 20, CALLERS = 100, CASE_IDS = 100000 };
 enum { OLD_SENDERS = 5000, NEW_SENDERS = 400, SAVED_KEYS = 1500, NEW_KEYS = 500, ROWS = 2000, UPDATES = 500 };
-enum { POSTS = 300, REMINDERS = 50, COLD_IDS = 10000 };
+enum { POSTS = 300, REMINDERS = 50, COLD_IDS = 10000, SEQUENTIAL_CALLS = 500 };
 
 struct trips {
     double queries, commits;
@@ -134,4 +136,23 @@ void bench_round_trips(const struct bench_options *options)
     for (uint32_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
         cases[i](&b, i * CASE_IDS);
     bench_store_node_close(&b);
+}
+
+void bench_sequential_far(const struct bench_options *options)
+{
+    const uint32_t calls = options->quick ? SEQUENTIAL_CALLS / 5 : SEQUENTIAL_CALLS;
+    char id[BENCH_ID_BYTES];
+    struct bench_store_node b;
+    bench_store_node_make_database(&b, &bench_account);
+    relay_insert(&b);
+    bench_store_node_open(&b);
+    bench_populate(b.node, SEQUENTIAL_CALLS);
+    relay_delay(FAR_MS);
+    const uint64_t from_ns = bench_now_ns();
+    for (uint32_t i = 0; i < calls; i++)
+        if (bench_increment(b.node, bench_actor_id(i, id)) != 2)
+            bench_die("the second call to %s did not answer 2", id);
+    const uint64_t took_ns = bench_now_ns() - from_ns;
+    bench_store_node_close(&b);
+    bench_report("sequential_far", calls / ((double)took_ns * 1e-9), "1/s");
 }

@@ -1,10 +1,12 @@
 /* Benchmarks durable_memory and table_memory, for both stores: the peak resident memory of a program whose node has
- * default options, while it saves 2,000,000 ids or a table of 1 GB. --verbose adds the memory once the node is idle. */
+ * default options, while it saves 2,000,000 ids or a table of 1 GB. --verbose adds the memory once the node is idle.
+ * Benchmark durable_bytes: the memory of a running durable process. */
 #include <stdio.h>
 
 #include "table_process.h"
 
 enum { IDS = 2000000, IDS_RUNNING = 20000, ROWS = 1000000, ROW_BYTES = 1000, IDLE_MS = 5000 };
+enum { MEASURED_IDS = 200000 }; /* of durable_bytes */
 
 static void memory_report(struct bench_store_node *b, const char *row, const struct bench_options *options)
 {
@@ -75,4 +77,24 @@ void bench_table_memory_pg(const struct bench_options *options)
     struct bench_store_node b;
     bench_store_node_make_database(&b, &book_module);
     measure_table(&b, options);
+}
+
+/* It uses PostgreSQL, because a file store keeps changes in this program. The first ids fill the node's pools. */
+void bench_durable_bytes(const struct bench_options *options)
+{
+    const uint32_t count = options->quick ? MEASURED_IDS / 5 : MEASURED_IDS;
+    mesh_module module = bench_moving_module();
+    module.durable = true;
+    struct bench_store_node b;
+    bench_store_node_make_database(&b, &module);
+    bench_store_node_open(&b);
+    bench_populate(b.node, IDS_RUNNING);
+    const uint64_t before = bench_resident_bytes();
+    for (uint32_t first = IDS_RUNNING; first <= count; first += IDS_RUNNING)
+        bench_run_callers(b.node, start_share, &first);
+    const uint64_t after = bench_resident_bytes();
+    if (bench_stats(b.node).processes != IDS_RUNNING + count)
+        bench_die("not all processes are running");
+    bench_store_node_close(&b);
+    bench_report("durable_bytes", ((double)after - (double)before) / count, "B");
 }

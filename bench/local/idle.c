@@ -1,4 +1,4 @@
-/* Benchmarks of the memory and CPU cost of idle processes: idle_bytes, idle_10m, idle_cpu. */
+/* Benchmarks of the memory and CPU cost of idle processes: idle_bytes, idle_10m, idle_cpu, reload. */
 #include <stdio.h>
 #include <time.h>
 
@@ -11,6 +11,7 @@ enum {
     IDLE_MS = 60000,
     CPU_MS = 10000,
     SETTLE_MS = 1000,
+    RELOAD_PATIENCE_MS = 30000,
 };
 
 static uint64_t next_random(uint64_t *seed)
@@ -85,4 +86,40 @@ void bench_idle_cpu(const struct bench_options *options)
     if (sample(node, 2 * BENCH_CALLERS) != SAMPLES)
         bench_die("the idle processes have lost their state");
     bench_stop(node);
+}
+
+/* Starts a node with `count` counters, and returns the resident bytes that each has added. */
+static double reload_populate(bool reloadable, uint32_t count, mesh_node **node)
+{
+    const mesh_node_options options = {.size = sizeof options, .log_level = MESH_LOG_ERROR, .reloadable = reloadable};
+    const mesh_module module = bench_moving_module();
+    bench_must(mesh_node_start(&options, node), "starting the node");
+    bench_must(mesh_register_module(*node, &module), "registering the module");
+    bench_must(mesh_register_capability(*node, "bench", NULL), "registering the capability");
+    const uint64_t before = bench_resident_bytes();
+    bench_populate(*node, count);
+    bench_sleep_ms(SETTLE_MS);
+    return ((double)bench_resident_bytes() - (double)before) / count;
+}
+
+/* The plain node keeps running, so that the reloadable one cannot reuse its memory. */
+void bench_reload(const struct bench_options *options)
+{
+    const uint32_t count = options->quick ? MILLION / 5 : MILLION;
+    mesh_node *plain, *node;
+    const double plain_bytes = reload_populate(false, count, &plain);
+    const double bytes = reload_populate(true, count, &node);
+    mesh_module next = bench_moving_module();
+    next.handle_cast = NULL; /* an equal definition would replace nothing */
+    mesh_reload_report report = {.size = sizeof report};
+    const uint64_t from_ns = bench_cpu_ns();
+    bench_must(mesh_replace_modules(node, (const mesh_module *[]){&next}, 1, NULL), "replacing the module");
+    bench_must(mesh_await_reload(node, RELOAD_PATIENCE_MS, &report), "waiting for the switch");
+    const uint64_t used_ns = bench_cpu_ns() - from_ns;
+    if (report.switched != count || sample(node, count) != SAMPLES)
+        bench_die("not all processes have switched with their state");
+    bench_report("reload_bytes", bytes - plain_bytes, "B");
+    bench_report("reload_cpu", (double)used_ns * 1e-3 / count, "us");
+    bench_stop(node);
+    bench_stop(plain);
 }

@@ -40,6 +40,7 @@ void bench_activate(const struct bench_options *options);
 void bench_idle_bytes(const struct bench_options *options);
 void bench_idle_10m(const struct bench_options *options);
 void bench_idle_cpu(const struct bench_options *options);
+void bench_reload(const struct bench_options *options);
 void bench_asleep_1m(const struct bench_options *options);
 void bench_ended_1m(const struct bench_options *options);
 void bench_thread_call(const struct bench_options *options);
@@ -89,6 +90,7 @@ void bench_durable_memory(const struct bench_options *options); /* store_memory.
 void bench_durable_memory_pg(const struct bench_options *options);
 void bench_table_memory(const struct bench_options *options);
 void bench_table_memory_pg(const struct bench_options *options);
+void bench_durable_bytes(const struct bench_options *options);
 
 /* The durable counter of durable_call, with 100 bytes of state. */
 extern const mesh_module bench_account;
@@ -97,7 +99,8 @@ extern const mesh_module bench_account;
 
 void bench_overload(const struct bench_options *options);
 void bench_round_trips(const struct bench_options *options);
-void bench_busy_casts(const struct bench_options *options); /* links.c */
+void bench_sequential_far(const struct bench_options *options); /* round_trips.c */
+void bench_busy_casts(const struct bench_options *options);     /* links.c */
 void bench_full_link(const struct bench_options *options);
 void bench_herd(const struct bench_options *options);
 void bench_refusal(const struct bench_options *options);
