@@ -12,8 +12,8 @@
  * outlives its transfer until the lookup ends, so a silent name server costs one thread for each key. */
 #include "base/web/web_engine.h"
 
-#include <linux/tcp.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
@@ -447,7 +447,7 @@ static bool web_engine_is_overdue(const struct web_engine *e, struct web_job *jo
         (void)getsockopt(s->fd, IPPROTO_TCP, TCP_INFO, &tcp, &(socklen_t){sizeof tcp});
         if (poll(&(struct pollfd){.fd = s->fd, .events = (short)s->events}, 1, 0) > 0)
             job->active_ns = e->now_ns;
-        else if (tcp.tcpi_bytes_received > 0)
+        else if (tcp.tcpi_state == TCP_ESTABLISHED)
             job->active_ns = max_u64(job->active_ns, os_now_ns() - (uint64_t)tcp.tcpi_last_data_recv * NS_PER_MS);
     }
     return web_engine_deadline_ns(job) <= e->now_ns;
