@@ -12,17 +12,11 @@ quick=build/runs/quick
 # Four tests for each processor: most of those that are not quick wait longer than they compute.
 parallel=$((4 * ${JOBS:-$(nproc)}))
 
-# Prints a checksum of all that the quick tests depend on.
-fingerprint() {
-    find CMakeLists.txt CMakePresets.json bench cmake docs examples include scripts src tests -type f -exec cksum {} + |
-        LC_ALL=C sort | cksum
-}
-
 run_quick() {
     scripts/deps.sh test
     mkdir -p $quick
     rm -f $quick/passed
-    sources=$(fingerprint)
+    sources=$(scripts/test/fingerprint.sh)
     TARGET=quick_tests scripts/build.sh asan
     : >$quick/signals.tsv
     MESH_TEST_SIGNALS="$PWD/$quick/signals.tsv" scripts/test/run.sh quick asan --label-regex '^quick$'
@@ -40,7 +34,7 @@ prepare() {
 run_all() {
     prepare all
     export MESH_TEST_SIGNALS="$PWD/build/signals.tsv"
-    if [ "$(cat $quick/passed 2>/dev/null)" = "$(fingerprint)" ]; then
+    if [ "$(cat $quick/passed 2>/dev/null)" = "$(scripts/test/fingerprint.sh)" ]; then
         echo "The tests of \`make test\` have passed with these sources, and are left out"
         cp $quick/signals.tsv "$MESH_TEST_SIGNALS"
         omitted='^(slow|quick)$'
