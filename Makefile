@@ -75,9 +75,8 @@ test-browser: ## Test every screen of the dashboard in a browser
 test-clients: ## Test the gateway with real clients from npm
 	@scripts/test/reap.sh scripts/test/clients.sh
 
-chaos: ## Inject faults into real clusters, and run the slow and long tests; about three hours
-	@scripts/test/reap.sh scripts/test/chaos.sh
-	@scripts/test/seeds.sh
+chaos: ## Inject faults into real clusters, and run the slow and long tests; up to 90 minutes
+	@scripts/test/chaos.sh
 
 benchmark: ## Install missing packages, build, and run the local benchmarks
 	@scripts/benchmark.sh

@@ -64,6 +64,10 @@ manual="mandoc"
 chaos="iproute2 nftables postgresql libpq5 pgbouncer libmicrohttpd-dev"
 chaos_tools="ip nft"
 
+# What the scenarios `fetches`, `servers` and `restarts` need besides.
+scenarios="debian-archive-keyring libcurl4 nginx-light openssl python3 python3-uvicorn"
+scenario_tools="chrt nginx nsenter openssl pg_dump python3 setpriv tc"
+
 # What runs the nodes in Elixir.
 beam="erlang-base elixir"
 beam_tools="erl elixir"
@@ -87,24 +91,9 @@ benchmark)
     libs="$build_libs $test_libs"
     ;;
 chaos)
-    wanted="$build $chaos $javascript"
-    tools="$build_tools $chaos_tools $javascript_tools"
-    libs="$build_libs"
-    ;;
-fetches)
-    wanted="$build $chaos libcurl4 nginx-light openssl python3"
-    tools="$build_tools $chaos_tools nginx nsenter openssl pg_dump python3 setpriv"
-    libs="$build_libs"
-    ;;
-servers)
-    wanted="$build $chaos $javascript debian-archive-keyring libcurl4 nginx-light openssl python3 python3-uvicorn"
-    tools="$build_tools $chaos_tools $javascript_tools nginx openssl python3 setpriv"
-    libs="$build_libs"
-    ;;
-restarts)
-    wanted="$build $chaos python3"
-    tools="$build_tools $chaos_tools nsenter python3 setpriv tc"
-    libs="$build_libs"
+    wanted="$build $tests $chaos $packages $manual $javascript $scenarios"
+    tools="$build_tools $test_tools $chaos_tools $packages_tools $manual $javascript_tools $scenario_tools"
+    libs="$build_libs $test_libs"
     ;;
 beam)
     wanted="$build $beam"
@@ -168,7 +157,7 @@ aarch64)
     libs=""
     ;;
 *)
-    echo "usage: deps.sh [build|test|test-all|lint|chaos|fetches|servers|restarts|beam|chat|agent|benchmark|packages|docs|browser|clients|fresh|deploy|kubernetes|oldest|aarch64]" >&2
+    echo "usage: deps.sh [build|test|test-all|lint|chaos|beam|chat|agent|benchmark|packages|docs|browser|clients|fresh|deploy|kubernetes|oldest|aarch64]" >&2
     exit 2
     ;;
 esac

@@ -30,7 +30,8 @@ list(JOIN MESH_TESTS_FIRST "|" MESH_TESTS_FIRST)
 set(MESH_TESTS_FIRST ${MESH_TESTS_FIRST} PARENT_SCOPE)
 
 add_custom_target(quick_tests) # what `make test` builds
-add_custom_target(slow_tests) # the programs of the slow tests, which `all` omits
+add_custom_target(slow_tests) # the programs of the long tests, and of the slow ones, which `all` omits
+add_custom_target(no_tests) # makes scripts/build.sh configure the tests without building one
 
 # mesh_add_test(LABEL NAME COMMAND… [OPTION…]): any command as a test. Its timeout is for what hangs: half an hour,
 # however little a test takes when nothing else runs. The exit status 77 means that it was skipped.
@@ -45,6 +46,14 @@ add_custom_target(slow_tests) # the programs of the slow tests, which `all` omit
 function(mesh_add_test label name command)
     cmake_parse_arguments(arg "QUICK" "" "LABELS;SLOW_IN" ${ARGN})
     set(test ${MESH_PRESET}.${label}.${name})
+    if(MESH_PRESET IN_LIST arg_SLOW_IN OR "long" IN_LIST arg_LABELS)
+        string(REGEX MATCHALL "TARGET_FILE:[^>]+" programs "${arg_UNPARSED_ARGUMENTS}")
+        list(TRANSFORM programs REPLACE "TARGET_FILE:" "")
+        if(TARGET ${command})
+            list(APPEND programs ${command})
+        endif()
+        add_dependencies(slow_tests mesh ${programs})
+    endif()
     set(varies "^(system|stress|chaos)\\.|^unit\\.(example_bank|join.*|distribution_net.*)$")
     set(exceptions "^system\\.(discovery_.*|distribution_(erl|services|epmd_io)|cli_usage|smoke)$|^chaos\\.brief_")
     if("${label}.${name}" MATCHES "${varies}" AND NOT "${label}.${name}" MATCHES "${exceptions}")
@@ -111,7 +120,8 @@ endfunction()
 #   DETERMINISTIC   It starts no concurrent thread or child, opens no socket, never sleeps, and does not depend on the
 #                   real clock. `make test` runs it, in asan only. deterministic.c aborts it if it breaks the rule.
 #   ONE_THREAD      It starts no thread, so it runs in asan only. one_thread.c aborts it if it does start one.
-#   RELEASE_TOO     With either: it runs in release as well, which plays more seeds in the same time.
+#   UNTIMED         No deadline decides it, so `make chaos` runs it at idle priority. Both options above imply it.
+#   RELEASE_TOO     With DETERMINISTIC or ONE_THREAD: it runs in release as well, which plays more seeds in that time.
 #   COSTLY          With DETERMINISTIC: it takes several seconds to compile or run, and is left to `make test-all`.
 #   RELEASE_ONLY    It needs a real BEAM, or cannot run under a sanitizer or an emulator. Such system tests also get the
 #                   label beam, by which scripts/test/newer-otp.sh finds them.
@@ -122,10 +132,10 @@ endfunction()
 #   LIBRARIES lib…  It links these, besides Mesh and the archive of support/.
 #   SLOW_IN is that of mesh_add_test. A preset after SLOW_IN runs it whatever the other options say.
 # A preset that does not run the program still has its target. A program with a long form (rounds.h) also gets the label
-# long, by which scripts/test/seeds.sh finds it.
+# long, by which `make chaos` finds it.
 function(mesh_test label name file)
-    cmake_parse_arguments(arg "DETERMINISTIC;COSTLY;ONE_THREAD;RELEASE_TOO;RELEASE_ONLY;STATIC;REFUSES" "NOT_UNDER"
-        "WRAP;LIBRARIES;SLOW_IN" ${ARGN})
+    cmake_parse_arguments(arg "DETERMINISTIC;COSTLY;ONE_THREAD;UNTIMED;RELEASE_TOO;RELEASE_ONLY;STATIC;REFUSES"
+        "NOT_UNDER" "WRAP;LIBRARIES;SLOW_IN" ${ARGN})
     set(skipping fuzz)
     if(arg_RELEASE_ONLY)
         list(APPEND skipping asan tsan aarch64)
@@ -167,11 +177,10 @@ function(mesh_test label name file)
     target_link_options(${target} PRIVATE ${arg_WRAP})
     mesh_compile_test(${target})
     set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-    if(MESH_PRESET IN_LIST arg_SLOW_IN)
-        add_dependencies(slow_tests ${target})
-    elseif(MESH_PRESET IN_LIST skipping)
-        return()
-    else()
+    if(NOT MESH_PRESET IN_LIST arg_SLOW_IN)
+        if(MESH_PRESET IN_LIST skipping)
+            return()
+        endif()
         set_target_properties(${target} PROPERTIES EXCLUDE_FROM_ALL OFF)
     endif()
 
@@ -182,6 +191,9 @@ function(mesh_test label name file)
     endif()
     if(arg_RELEASE_ONLY AND label STREQUAL "system")
         list(APPEND options LABELS beam)
+    endif()
+    if(arg_DETERMINISTIC OR arg_ONE_THREAD OR arg_UNTIMED)
+        list(APPEND options LABELS untimed)
     endif()
     file(STRINGS ${file} repeats REGEX "(rounds_of|rounds_scaled|random_seeds|testbed_run_seeds)\\(")
     if(repeats)

@@ -14,6 +14,7 @@ types)
     mypy --strict --no-error-summary --cache-dir build/mypy tests/support/net/machines.py tests/chaos/fetches/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/support/net/machines.py tests/chaos/restarts/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/support/net/machines.py tests/chaos/servers/*.py
+    mypy --strict --no-error-summary --cache-dir build/mypy tests/chaos/runner/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/project/deploy/counter.py \
         tests/project/deploy/kubernetes/*.py
     ;;

@@ -79,6 +79,7 @@ if(MESH_TESTS)
             ${CMAKE_BINARY_DIR}/chaos/brief_mixed --brief --untimed --seed 1 --shared-stops 0)
         mesh_add_test(chaos demo_cluster ${PROJECT_SOURCE_DIR}/tests/system/examples/demo_cluster_test.sh
             $<TARGET_FILE:mesh_demo_cluster> $<TARGET_FILE:mesh> $<TARGET_FILE:chaos_account>)
+        mesh_add_test(layers chaos_runner python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/runner/run_test.py)
         mesh_add_test(layers elixir ${CMAKE_CURRENT_SOURCE_DIR}/mixed/check.sh ${CMAKE_BINARY_DIR}/chaos/checked)
         mesh_add_test(system demo_beam ${PROJECT_SOURCE_DIR}/tests/system/examples/demo_beam_test.sh
             $<TARGET_FILE:mesh_demo_beam> $<TARGET_FILE:mesh> $<TARGET_FILE:greeter>

@@ -2,6 +2,7 @@
  *
  *    mesh_chaos --mesh PROGRAM --module FILE [--durable FILE] [--clock FILE] --out FOLDER [--brief] [--untimed]
  *               [--part N/M] [SCENARIO...]
+ *    mesh_chaos --list
  *
  * Without names it runs all scenarios that need not be named; with --part, every M-th scenario, starting with the N-th.
  *
@@ -120,6 +121,16 @@ static void play_once(const struct scenario *s, const struct run_options *option
     free(r);
 }
 
+/* Renames the scenario's folder, which its next turn would overwrite. */
+static void keep_logs(const struct scenario *s, const struct run_options *options, int turn)
+{
+    char folder[RUN_FOLDER_SIZE], kept[RUN_FOLDER_SIZE + 32];
+    snprintf(folder, sizeof folder, "%s/%s", options->folder, s->name);
+    snprintf(kept, sizeof kept, "%s.stalled_%d", folder, turn);
+    if (rename(folder, kept) != 0)
+        perror(kept);
+}
+
 /* A machine that stands still stops all nodes at once, for which nothing is promised: then it is played again. That
  * is no excuse for wrong data of durable processes. */
 static void play(const struct scenario *s, const struct run_options *options, struct report *report)
@@ -130,6 +141,7 @@ static void play(const struct scenario *s, const struct run_options *options, st
             return;
         fprintf(stderr, "chaos: %s; but the machine stood still for %.0f ms meanwhile%s\n", report->broken,
                 report->stall_ms, turn < TURNS_MAX ? ": once more" : "");
+        keep_logs(s, options, turn);
     }
 }
 
@@ -172,6 +184,11 @@ int main(int argc, char **argv)
     struct report reports[SCENARIOS_MAX];
     char path[RUN_FOLDER_SIZE + 16];
     text_use_utf8();
+    if (argc == 2 && strcmp(argv[1], "--list") == 0) {
+        for (size_t i = 0; i < scenario_count; i++)
+            puts(scenarios[i].name);
+        return 0;
+    }
     if (!read_words(&w, argc, argv))
         return 2;
     signal(SIGPIPE, SIG_IGN);

@@ -47,7 +47,12 @@ end_epmd() {
 exit_commands=""
 at_exit() { exit_commands="$1; $exit_commands"; }
 
-trap 'end_descendants; eval "$exit_commands"; end_epmd; rm -rf "$dir"' EXIT
+# keep_evidence STATUS: copies the files of a failed test to the folder that `make chaos` provides.
+keep_evidence() {
+    [ "$1" = 0 ] || [ -z "${MESH_TEST_EVIDENCE:-}" ] || cp -R "$dir" "$MESH_TEST_EVIDENCE/" || true
+}
+
+trap 'keep_evidence $?; end_descendants; eval "$exit_commands"; end_epmd; rm -rf "$dir"' EXIT
 trap 'exit 1' HUP INT TERM
 
 fail() {

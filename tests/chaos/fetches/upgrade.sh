@@ -11,4 +11,4 @@ if [ $# = 1 ]; then install_release a35e59fb; else old="$2"; fi
 run 0 cc -shared -fPIC -D FETCHER_BUILD=0 -I "$old/include" "$root/tests/chaos/modules/fetcher.c" -o "$dir/fetcher_0.so"
 PYTHONPATH="$root/tests/support/net" "$built/with_database" "$(command -v python3)" -B \
     "$root/tests/chaos/fetches/main.py" --from "$old/bin/mesh" "$dir/fetcher_0.so" "$program" "$built/fetcher_1.so" \
-    "$built/fetcher_2.so" "$root/build/chaos/fetches_upgrade"
+    "$built/fetcher_2.so" "${MESH_TEST_EVIDENCE:-$root/build/chaos}/fetches_upgrade"

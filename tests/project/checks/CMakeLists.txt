@@ -15,7 +15,7 @@ endif()
 mesh_check(names ${scripts}/check/names.sh)
 mesh_check(tidy ${scripts}/check/tidy.sh --recent 6) # make lint reads all files
 mesh_check(includes_selftest ${CMAKE_CURRENT_SOURCE_DIR}/layers_test.sh)
-mesh_check(headers ${scripts}/check/headers.sh ${uv_includes} -idirafter ${MESH_LLHTTP_INCLUDE} LABELS long)
+mesh_check(headers ${scripts}/check/headers.sh ${uv_includes} -idirafter ${MESH_LLHTTP_INCLUDE} LABELS long untimed)
 mesh_check(abi ${CMAKE_CURRENT_SOURCE_DIR}/abi_test.sh)
 mesh_check(c_macros ${CMAKE_CURRENT_SOURCE_DIR}/c_macros_test.sh)
 mesh_check(cpp_refused ${CMAKE_CURRENT_SOURCE_DIR}/cpp_refused_test.sh)

@@ -3,7 +3,7 @@
 # add_subdirectory, and by FetchContent from a git URL. The project may have targets called game and counter, and gets no
 # tests.
 #   within_test.sh FOLDER [build]    FOLDER is the test's own
-# With `build` both are built and run (scripts/test/seeds.sh). Without it the first is configured, and the compiler reads its
+# With `build` both are built and run (`make chaos`). Without it the first is configured, and the compiler reads its
 # programs and the library.
 set -eu
 root=$(cd "$(dirname "$0")/../../.." && pwd)

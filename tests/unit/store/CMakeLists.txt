@@ -9,15 +9,16 @@ mesh_test(unit store_stall stall_test.c LIBRARIES faulty_disk)
 mesh_test(unit store store_test.c ${common})
 mesh_test(unit store_tables tables_test.c tables_model.c SLOW_IN tsan)
 
-mesh_test(unit store_crash file/crash_test.c file/workload.c RELEASE_ONLY LIBRARIES faulty_disk)
-mesh_test(unit store_damage file/damage_test.c NOT_UNDER thread)
+mesh_test(unit store_crash file/crash_test.c file/workload.c UNTIMED RELEASE_ONLY LIBRARIES faulty_disk)
+mesh_test(unit store_damage file/damage_test.c UNTIMED NOT_UNDER thread)
 mesh_test(unit store_faults file/faults_test.c NOT_UNDER thread LIBRARIES faulty_disk)
 mesh_test(unit store_file file/file_test.c ${common})
 mesh_test(unit store_formats file/formats_test.c SLOW_IN tsan)
-mesh_test(unit store_injection file/injection_test.c file/workload.c RELEASE_ONLY LIBRARIES faulty_disk)
+mesh_test(unit store_injection file/injection_test.c file/workload.c UNTIMED RELEASE_ONLY LIBRARIES faulty_disk)
 mesh_test(unit store_pace file/pace_test.c NOT_UNDER thread LIBRARIES faulty_disk)
 mesh_test(unit store_rescue file/rescue_test.c DETERMINISTIC)
-mesh_test(unit store_sets file/sets_test.c file/workload.c NOT_UNDER thread SLOW_IN release LIBRARIES faulty_disk)
+mesh_test(unit store_sets file/sets_test.c file/workload.c UNTIMED NOT_UNDER thread SLOW_IN release
+    LIBRARIES faulty_disk)
 mesh_test(unit store_size file/size_test.c RELEASE_ONLY # sanitizers have memory of their own
     STATIC WRAP memcmp SLOW_IN release coverage)
 
