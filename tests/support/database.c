@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <limits.h>
 #include <pwd.h>
 #include <signal.h>
 #include <stdint.h>
@@ -66,14 +67,14 @@ static pid_t database_launch(const struct database *d, const char *program, cons
     const pid_t pid = fork();
     if (pid != 0)
         return pid;
+    if (chdir(d->folder) != 0)
+        _exit(126);
+    const int out = open("out", O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600); /* while it may still be root */
     if (user != NULL &&
         (initgroups(user->pw_name, user->pw_gid) != 0 || setgid(user->pw_gid) != 0 || setuid(user->pw_uid) != 0))
         _exit(126);
     prctl(PR_SET_PDEATHSIG, SIGQUIT);
     setpgid(0, 0); /* if this program dies, the kernel then continues a frozen server, which gets that signal */
-    if (chdir(d->folder) != 0)
-        _exit(126);
-    const int out = open("out", O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     dup2(out, STDOUT_FILENO);
     dup2(out, STDERR_FILENO);
     const char *argv[DATABASE_MAX_WORDS + 1] = {program};
@@ -198,6 +199,18 @@ void database_stop(struct database *d, int signal)
     database_kill(&d->itself, signal);
 }
 
+/* Makes "out" a link into the folder that `make chaos` provides, where the log stays however the test ends. */
+static bool database_link_log(const struct database *d)
+{
+    char log[PATH_MAX], out[128];
+    const char *evidence = getenv("MESH_TEST_EVIDENCE");
+    if (evidence == NULL || evidence[0] == '\0')
+        return true;
+    snprintf(log, sizeof log, "%s%s.log", evidence, strrchr(d->folder, '/'));
+    snprintf(out, sizeof out, "%s/out", d->folder);
+    return symlink(log, out) == 0;
+}
+
 static bool database_make_folder(struct database *d, bool synced)
 {
     const struct passwd *user = database_user();
@@ -207,7 +220,8 @@ static bool database_make_folder(struct database *d, bool synced)
         fputs("PostgreSQL is not installed: Debian's packages are postgresql and libpq5\n", stderr);
         return false;
     }
-    if (mkdtemp(d->folder) == NULL || (user != NULL && chown(d->folder, user->pw_uid, user->pw_gid) != 0)) {
+    if (mkdtemp(d->folder) == NULL || !database_link_log(d) ||
+        (user != NULL && chown(d->folder, user->pw_uid, user->pw_gid) != 0)) {
         fprintf(stderr, "%s: %s\n", d->folder, strerror(errno));
         return false;
     }
