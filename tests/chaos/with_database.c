@@ -2,7 +2,9 @@
  *
  *    with_database PROGRAM [WORD...]
  *
- * Exits with the program's exit code, or with 1 if the server cannot start or the program is killed. */
+ * Exits with the program's exit code, or with 1 if the server cannot start or the program is killed. SIGTERM,
+ * which is meant for the whole process group, removes the server without waiting for the program. */
+#include <signal.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +21,11 @@ int main(int argc, char **argv)
         fputs("usage: with_database PROGRAM [WORD...]\n", stderr);
         return 2;
     }
+    sigset_t signals, before;
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGCHLD);
+    sigaddset(&signals, SIGTERM);
+    sigprocmask(SIG_BLOCK, &signals, &before); /* the server sets its own mask */
     const char *address = database_create(&database, true) ? database_address(&database, DATABASE_DIRECT) : NULL;
     const char **words = calloc((size_t)argc + 1, sizeof *words);
     for (int i = 1; words != NULL && i < argc; i++)
@@ -27,12 +34,13 @@ int main(int argc, char **argv)
         words[argc - 1] = address;
         const pid_t pid = fork();
         if (pid == 0) {
+            sigprocmask(SIG_SETMASK, &before, NULL);
             execv(argv[1], (char *const *)(uintptr_t)words);
             perror(argv[1]);
             _exit(127);
         }
-        if (pid > 0)
-            waitpid(pid, &status, 0);
+        while (pid > 0 && waitpid(pid, &status, WNOHANG) == 0 && sigwaitinfo(&signals, NULL) != SIGTERM)
+            continue;
     }
     database_remove(&database);
     free(words);
