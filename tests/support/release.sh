@@ -5,7 +5,7 @@
 install_release() {
     tree="$root/build/chaos/$1"
     old="$tree/installed"
-    [ ! -x "$old/bin/mesh" ] || return 0
+    [ ! -e "$old/complete" ] || return 0
     git -C "$root" cat-file -e "$1" 2>/dev/null || skip "the history lacks commit $1"
     mkdir -p "$tree"
     git -C "$root" archive "$1" | tar -x -C "$tree"
@@ -13,4 +13,5 @@ install_release() {
         -D MESH_WERROR=OFF -D CMAKE_BUILD_TYPE=Debug
     run 0 cmake --build "$tree/build" --target programs
     run 0 cmake --install "$tree/build"
+    : >"$old/complete"
 }
