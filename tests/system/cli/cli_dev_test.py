@@ -12,7 +12,6 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 from collections.abc import Callable
@@ -20,6 +19,9 @@ from contextlib import closing, suppress
 from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
+
+sys.path.append(str(Path(__file__).parents[1]))
+from evidence import temporary_folder
 
 MESH, TREE = (str(Path(word).resolve()) for word in sys.argv[1:3])
 PATIENCE_S = 100
@@ -497,7 +499,7 @@ def runs_a_cmake_project() -> None:
 
 
 running: list["subprocess.Popen[str]"] = []
-with tempfile.TemporaryDirectory(suffix=" with spaces") as folder, tempfile.TemporaryDirectory() as tools:
+with temporary_folder(suffix=" with spaces") as folder, temporary_folder() as tools:
     compiler = Path(tools, "compiler")
     compiler.write_text(COMPILER)
     compiler.chmod(0o755)

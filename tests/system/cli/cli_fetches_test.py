@@ -7,7 +7,6 @@ import json
 import os
 import subprocess
 import sys
-import tempfile
 import threading
 from contextlib import ExitStack, closing
 from http.server import BaseHTTPRequestHandler, HTTPServer
@@ -17,6 +16,9 @@ from urllib.request import urlopen
 
 from collector import PATIENCE_S, Collector, Span
 from traced_node import PARENT, SAMPLED, TRACE, Node, wait_until
+
+sys.path.append(str(Path(__file__).parents[1]))
+from evidence import temporary_folder
 
 SECRET = "s3cr3t-value"
 statuses = [503, 200]
@@ -100,7 +102,7 @@ def the_trace_continues_after_a_restart(collector: Collector, call: Span) -> Non
 def main(stack: ExitStack) -> None:
     free_ports = str(Path(__file__).parents[2] / "support/free_ports.pl")
     epmd, port = subprocess.check_output([free_ports, "2", str(os.getpid())], text=True).split()
-    os.chdir(stack.enter_context(tempfile.TemporaryDirectory()))
+    os.chdir(stack.enter_context(temporary_folder()))
     os.environ.update(ERL_EPMD_PORT=epmd, ERL_EPMD_ADDRESS="127.0.0.1", HOME=os.getcwd(), no_proxy="127.0.0.1")
     os.environ.update(MESH_COOKIE="mesh", OTEL_BSP_SCHEDULE_DELAY="10")
     collector, bank = Collector(), HTTPServer(("127.0.0.1", 0), Bank)

@@ -11,7 +11,6 @@ import os
 import signal
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 from collections.abc import Callable
@@ -19,6 +18,9 @@ from contextlib import closing
 from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
+
+sys.path.append(str(Path(__file__).parents[1]))
+from evidence import temporary_folder
 
 MESH, MODULE = (str(Path(word).resolve()) for word in sys.argv[1:3])
 LONG = "LONG_TESTS" in os.environ
@@ -249,7 +251,7 @@ def main() -> None:
     os.environ.update(ERL_EPMD_PORT=epmd_port, ERL_EPMD_ADDRESS="127.0.0.1")
     if not LONG:
         os.environ["MESH_WORKERS"] = "2"  # starting many workers would take most of the time
-    with tempfile.TemporaryDirectory() as folder:
+    with temporary_folder() as folder:
         os.chdir(folder)
         mesh("certificates", "127.0.0.1")
         nodes = [Node(letter, int(port)) for letter, port in zip(LETTERS, http_ports)]

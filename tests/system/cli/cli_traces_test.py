@@ -5,12 +5,15 @@ cli_traces_test.py MESH MODULE    MODULE: tests/support/courier.c as a shared ob
 
 import os
 import subprocess
-import tempfile
+import sys
 from contextlib import ExitStack, closing
 from pathlib import Path
 
 from collector import Collector, Response
 from traced_node import PARENT, SAMPLED, TRACE, UNSAMPLED, Node, wait_until
+
+sys.path.append(str(Path(__file__).parents[1]))
+from evidence import temporary_folder
 
 
 def member(name: str, port: str, flags: str) -> Node:
@@ -76,7 +79,7 @@ def rejected_spans_are_counted_and_the_rest_is_flushed_at_exit(a: Node, collecto
 def main(stack: ExitStack) -> None:
     free_ports = str(Path(__file__).parents[2] / "support/free_ports.pl")
     epmd, port_a, port_b = subprocess.check_output([free_ports, "3", str(os.getpid())], text=True).split()
-    os.chdir(stack.enter_context(tempfile.TemporaryDirectory()))
+    os.chdir(stack.enter_context(temporary_folder()))
     os.environ.update(ERL_EPMD_PORT=epmd, ERL_EPMD_ADDRESS="127.0.0.1", HOME=os.getcwd(), no_proxy="127.0.0.1")
     collector = Collector()
     Path("b.yml").write_text(f'otlp: {collector.url}/v1/traces\notlp-one-in: 1\notlp-service: the "shop"\n')

@@ -10,7 +10,6 @@ import os
 import socket
 import subprocess
 import sys
-import tempfile
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
@@ -44,7 +43,7 @@ def written(pid: int) -> int:
 
 
 with ExitStack() as stack:
-    os.chdir(stack.enter_context(tempfile.TemporaryDirectory()))
+    os.chdir(stack.enter_context(plaza.temporary_folder()))
     listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
     listener.settimeout(plaza.PATIENCE_S)
     command = [MESH, "run", "--module", AGENT, "--capability", "agent", "--store", "agent.db", "--spin-us", "0"]

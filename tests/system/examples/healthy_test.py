@@ -10,7 +10,6 @@ import json
 import os
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -121,7 +120,7 @@ def doctor():
 
 
 with ExitStack() as cleanup:
-    os.chdir(cleanup.enter_context(tempfile.TemporaryDirectory()))
+    os.chdir(cleanup.enter_context(plaza.temporary_folder()))
     os.environ.update(ERL_EPMD_PORT=str(plaza.PROXY), ERL_EPMD_ADDRESS="127.0.0.1", HOME=os.getcwd())
     os.environ.update(MESH_COOKIE="mesh", no_proxy="127.0.0.1")
     cleanup.callback(cleanup.enter_context(subprocess.Popen([MESH, "epmd", "--address", "127.0.0.1"])).terminate)

@@ -10,13 +10,15 @@ import socket
 import struct
 import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Callable
 from contextlib import closing
 from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
+
+sys.path.append(str(Path(__file__).parents[1]))
+from evidence import temporary_folder
 
 MESH, READER, BEACON = (str(Path(word).resolve()) for word in sys.argv[1:4])
 FREE_PORTS = Path(__file__).resolve().parents[2] / "support/free_ports.pl"
@@ -200,7 +202,7 @@ def start_nodes() -> None:
 
 def main() -> None:
     os.environ.update(ERL_EPMD_PORT=str(EPMD), ERL_EPMD_ADDRESS="127.0.0.1", MESH_COOKIE="secret")
-    with tempfile.TemporaryDirectory() as folder:
+    with temporary_folder() as folder:
         os.chdir(folder)
         try:
             start_nodes()

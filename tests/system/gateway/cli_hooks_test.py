@@ -7,13 +7,15 @@ import shutil
 import socket
 import subprocess
 import sys
-import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from http.client import HTTPConnection, HTTPResponse
 from pathlib import Path
 
 from plaza import NEVER_MS, PATIENCE_S, PRIVATE, PUBLIC, metric, record_recovery, wait_until
+
+sys.path.append(str(Path(__file__).parents[1]))
+from evidence import temporary_folder
 
 MESH, WEBHOOK, PLAZA = (str(Path(path).resolve()) for path in sys.argv[1:4])
 PAY = "/hooks/pay/{id}=billing:Webhook:{id}"
@@ -27,7 +29,7 @@ MIB = 1 << 20
 @contextmanager
 def running(words: list[str], ready: str = "is ready", **variables: str) -> Iterator[Path]:
     """Runs a command in a new folder, and yields its log."""
-    with tempfile.TemporaryDirectory() as folder:
+    with temporary_folder() as folder:
         log = Path(folder, "log")
         shutil.copy(WEBHOOK, Path(folder, "billing.so"))
         Path(folder, "mesh.yml").write_text(f'public-hooks:\n  - {PAY}\n  - "{FIXED}"\n')
@@ -141,7 +143,7 @@ def the_guards_of_the_port_apply() -> None:
 
 
 def a_port_with_only_hooks_serves_them() -> None:
-    with tempfile.TemporaryDirectory() as folder:
+    with temporary_folder() as folder:
         store = ["--store", f"{folder}/store.db"]
         with running(["run", *MODULE, *PORTS, *store, "--public-hook", PAY, "--public-hook", FIXED]):
             requests_arrive_as_they_came()
@@ -206,7 +208,7 @@ def bad_settings_are_refused_with_their_cause() -> None:
         (["run", *PORTS, "--public-hook", "/pay/{a}=a:B:{b}"], "a placeholder that the path lacks"),
         (["dev", "--build", "true", "--public-hook", "/metrics=a:B:c"], "conflicts with a route of the http port"),
     ):
-        with tempfile.TemporaryDirectory() as folder:
+        with temporary_folder() as folder:
             done = subprocess.run([MESH, *words], capture_output=True, check=False, cwd=folder, timeout=PATIENCE_S)
         assert (done.returncode, cause in done.stderr.decode()) == (2, True), done
 

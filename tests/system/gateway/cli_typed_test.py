@@ -8,13 +8,15 @@ import os
 import signal
 import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Callable
 from contextlib import closing
 from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
+
+sys.path.append(str(Path(__file__).parents[1]))
+from evidence import temporary_folder
 
 MESH, MIRROR, BEACON, BEACON_NEXT = (str(Path(word).resolve()) for word in sys.argv[1:5])
 FREE_PORTS = Path(__file__).resolve().parents[2] / "support/free_ports.pl"
@@ -255,7 +257,7 @@ def test_silent_node(node: "subprocess.Popen[bytes]") -> None:
 
 def main() -> None:
     os.environ.update(ERL_EPMD_PORT=EPMD_PORT, ERL_EPMD_ADDRESS="127.0.0.1", MESH_COOKIE="secret")
-    with tempfile.TemporaryDirectory() as folder:
+    with temporary_folder() as folder:
         os.chdir(folder)
         os.environ["TMPDIR"] = folder
         try:

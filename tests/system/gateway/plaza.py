@@ -8,7 +8,7 @@ import shutil
 import signal
 import socket
 import subprocess
-import tempfile
+import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
@@ -16,6 +16,9 @@ from functools import cache
 from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
+
+sys.path.append(str(Path(__file__).parents[1]))
+from evidence import temporary_folder
 
 FREE_PORTS = Path(__file__).resolve().parents[2] / "support/free_ports.pl"
 PUBLIC, PRIVATE, PROXY = map(int, subprocess.check_output([FREE_PORTS, "3", str(os.getpid())]).split())
@@ -42,7 +45,7 @@ def wait_until(condition: Callable[[], object]) -> None:
 @contextmanager
 def node(mesh: str, module: str, settings: dict[str, int], files: int = 0) -> Iterator[Path]:
     """Runs a node, and yields its log. Its clients are closed at the end. `files` limits its descriptors."""
-    with tempfile.TemporaryDirectory() as folder:
+    with temporary_folder() as folder:
         log, key = Path(folder, "log"), Path(folder, "key")
         key.touch(0o600)
         key.write_bytes(SECRET + b"\n")
@@ -82,7 +85,7 @@ def start_proxy() -> bool:
     nginx = shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin:{SOURCES}/build/tools/usr/sbin")
     if nginx is None:
         return False
-    folder = cleanup.enter_context(tempfile.TemporaryDirectory())
+    folder = cleanup.enter_context(temporary_folder())
     site = (SOURCES / "deploy/nginx/public.conf").read_text().replace("# server 10.0.0.2", "server 127.0.0.1")
     site = site.replace(":4000", f":{PUBLIC}").replace("listen 80;", f"listen 127.0.0.1:{PROXY};")
     paths = "".join(f"{what}_temp_path {what};" for what in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))

@@ -3,7 +3,7 @@
  * With SLOW_LINK=1, the addresses for clients lead through slow_link.py. */
 import {execFileSync, spawn} from "node:child_process";
 import {once} from "node:events";
-import {mkdtempSync, openSync, readFileSync, rmSync, writeFileSync} from "node:fs";
+import {cpSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync} from "node:fs";
 import {createRequire} from "node:module";
 import {tmpdir} from "node:os";
 import {setTimeout as sleep} from "node:timers/promises";
@@ -21,8 +21,9 @@ const keyFile = `${home}/jwt.key`;
 
 const children = [];
 process.on("SIGTERM", () => process.exit(1));
-process.on("exit", () => {
+process.on("exit", (code) => {
     for (const {child, signal} of children) child.kill(signal);
+    if (code && env.MESH_TEST_EVIDENCE) cpSync(home, `${env.MESH_TEST_EVIDENCE}/nodes`, {recursive: true});
     rmSync(home, {recursive: true, maxRetries: 5});
 });
 
