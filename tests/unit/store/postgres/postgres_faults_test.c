@@ -10,6 +10,7 @@
 
 #include "store/page.h"
 #include "store/postgres/postgres_connection.h"
+#include "store/postgres/pq.h"
 #include "store/scan.h"
 #include "store/tables.h"
 #include "support/check.h"
@@ -414,6 +415,17 @@ static const struct workload reading = {load_and_list, NULL, 19};
 
 /* ---- Runs ---- */
 
+/* Stays open between the runs, because starting a backend costs more than the test's own statements. */
+static PGconn *control;
+
+static void execute(const char *statements)
+{
+    PGresult *result = pq.exec(control, statements);
+    if (pq.resultStatus(result) != PQ_COMMAND_OK)
+        fail_msg("%s", pq.errorMessage(control));
+    pq.clear(result);
+}
+
 /* A statement may outlive its connection. */
 static const char await_backends[] = "DO $$ BEGIN WHILE EXISTS(SELECT FROM pg_stat_activity WHERE backend_type='client "
                                      "backend' AND pid<>pg_backend_pid())"
@@ -423,7 +435,7 @@ static void check_database(void)
 {
     struct found found[PROCESSES] = {{0}};
     mesh_reason why = {""};
-    server_ask(await_backends);
+    execute(await_backends);
     run.operation = "at the end";
     if (store_open(address, &run.store, &why) != MESH_OK)
         fail_msg("n=%u: %s", run.plan.n, why.text);
@@ -437,7 +449,7 @@ static void check_database(void)
 static bool play(const struct workload *workload, const char *variant, struct pq_plan plan, unsigned n)
 {
     if (workload->reset != NULL) {
-        server_ask(workload->reset);
+        execute(workload->reset);
         memset(processes, 0, sizeof processes);
     }
     memset(&run, 0, sizeof run);
@@ -527,6 +539,7 @@ int main(void)
     if (!server_start())
         skip_program("PostgreSQL is not installed");
     snprintf(address, sizeof address, "%s", server_address(DATABASE_DIRECT));
+    control = pq.connectdbParams((const char *[]){"dbname", NULL}, (const char *[]){address, NULL}, 1);
     postgres_default_times.sweep_ms = UINT32_MAX; /* a sweep would take a call's number at a random moment */
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_call_may_fail_while_a_store_opens), /* first, since it creates the tables */
@@ -534,6 +547,7 @@ int main(void)
         cmocka_unit_test(any_call_may_fail_during_reads),
     };
     const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    pq.finish(control);
     server_remove();
     return failed;
 }
