@@ -1,6 +1,6 @@
 # Checks the links in Markdown documents: awk -f links.awk FILE…, from the root of the repository. A linked file must
 # exist, and a linked heading must exist in one of the given documents. Prints each broken link, and fails if there is
-# one. Code blocks and web links are not checked.
+# one. Code blocks and web links are not checked. With -v anchors=1 it prints a link to each heading instead.
 FNR == 1 { code = 0 }
 /^```/ { code = !code; next }
 code || /^    / { next }
@@ -52,6 +52,13 @@ function exists(path)
 }
 
 END {
+    if (anchors) {
+        for (place in heading) {
+            sub(SUBSEP, "#", place)
+            print "[released](" place ")"
+        }
+        exit
+    }
     for (i = 1; i <= links; i++) {
         if (to[i] ~ /^[a-z]+:/)
             continue

@@ -1,11 +1,13 @@
 #!/bin/sh
-# Checks that the documents' links resolve, that every page is listed in its index, that the pages which sources name
-# exist, that pages for users name no commit, and that scripts/docs/links.awk finds broken links.
+# Checks that the documents' links resolve, also those into the last release, that every page is listed in its index,
+# that the pages which sources name exist, that pages for users name no commit, and that scripts/docs/links.awk finds
+# broken links.
 set -eu
 export LC_ALL=C # links.awk goes through bytes
 cd "$(dirname "$0")/../../.."
 links="scripts/docs/links.awk"
-awk -f "$links" README.md CONTRIBUTING.md CHANGELOG.md bench/README.md examples/README.md docs/*.md docs/*/*.md
+set -- README.md CONTRIBUTING.md CHANGELOG.md bench/README.md examples/README.md docs/*.md docs/*/*.md
+awk -f "$links" "$@"
 
 fail() {
     echo "$@"
@@ -34,6 +36,16 @@ fi
 
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
+if git cat-file -e a35e59fb 2>/dev/null; then # 0.4
+    mkdir "$dir/released"
+    git archive a35e59fb README.md CONTRIBUTING.md docs | tar -x -C "$dir/released"
+    (cd "$dir/released" && awk -v anchors=1 -f "$OLDPWD/$links" [A-Z]*.md docs/*.md docs/*/*.md) >"$dir/links"
+    [ -s "$dir/links" ] || fail "release 0.4 has no headings"
+    awk -f "$links" - "$@" <"$dir/links"
+else
+    echo "skipped: the links of release 0.4, which the history lacks"
+fi
+
 mkdir "$dir/docs"
 printf '# A, the `b`\n## Two\n## Two\n[a](docs/b.md#c) [b](#two-1) [c](#a-the-b) [d](https://example.com/#x) `[e](f)`\n' >"$dir/a.md"
 printf '# C\n```\n[a](none.md)\n# D\n```\n[a](../a.md#two) [b](../docs)\n' >"$dir/docs/b.md"
