@@ -18,7 +18,6 @@
 #include "support/rounds.h"
 #include "support/store/folder.h"
 #include "support/store/steps.h"
-#include "unit/store/tables_model.h"
 
 enum { LONG_MS = 60000, LARGE_BYTES = 200000, NAME_BYTES = 6, EMPTY_BYTES = 64 << 10 };
 
@@ -447,7 +446,6 @@ static void a_failed_merge_is_logged_and_loses_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(layers_follow_a_model, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_query_reads_no_large_neighbour, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(reads_and_merges_do_not_pass_a_large_deleted_range, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_read_past_many_deleted_rows_starts_a_merge, set_up, folder_remove),

@@ -1,12 +1,11 @@
 /* Compares the file store's tables and tags with plain arrays, in every stage of a merge or sweep. The test takes those
  * steps itself, also in the middle of a query, which must still deliver the moment at which it began. Backups
  * must equal the arrays too. */
-#include "unit/store/tables_model.h"
-
 #include <unistd.h>
 
 #include "store/file/database/database_tables.h"
 #include "store/file/file.h"
+#include "store/file/journal.h"
 #include "support/check.h"
 #include "support/rounds.h"
 #include "support/store/folder.h"
@@ -272,7 +271,7 @@ static void check_leftovers(void)
     assert_int_equal(count_in("SELECT count(*) FROM tables"), count_in("SELECT count(*) FROM states WHERE part=12"));
 }
 
-void layers_follow_a_model(void **state)
+static void layers_follow_a_model(void **state)
 {
     (void)state;
     void *opened = NULL;
@@ -293,4 +292,14 @@ void layers_follow_a_model(void **state)
     }
     file->busy = false;
     file_engine.close(file);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(layers_follow_a_model, folder_make, folder_remove),
+    };
+    database_sweep_bytes = 4 << 20;
+    journal_preallocate_bytes = 0;
+    return cmocka_run_group_tests(tests, NULL, NULL);
 }
