@@ -19,4 +19,16 @@ static inline int rounds_scaled(int short_form, int long_form, int slowdown)
     return (rounds_of(short_form, long_form) + slowdown - 1) / slowdown;
 }
 
+/* Like rounds_of, for fixed input that one thread feeds and that asan runs too. ThreadSanitizer is four times slower,
+ * and takes a tenth of the long form. */
+static inline int rounds_sequential(int short_form, int long_form)
+{
+#ifdef __has_feature
+#if __has_feature(thread_sanitizer)
+    long_form /= 10;
+#endif
+#endif
+    return rounds_of(short_form, long_form);
+}
+
 #endif

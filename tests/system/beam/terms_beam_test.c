@@ -122,7 +122,7 @@ static void terms_round_trip_and_print_as_in_elixir(void **state)
     beam_expect(&beam, "Node.ping(:\"" C_NODE "\")", ":pong");
     beam_expect(&beam, "Code.require_file(\"" MESH_TESTS "/system/beam/elixir/terms.exs\"); :ok", ":ok");
     beam_expect(&beam, "Terms.atoms({:mesh, :\"" C_NODE "\"}, :test)", "true");
-    const int terms = rounds_of(STEP, 1000000);
+    const int terms = rounds_sequential(STEP, 1000000);
     for (int first = 0; first < terms; first += STEP) {
         char line[200], wanted[40];
         snprintf(line, sizeof line, "Terms.trip({:mesh, :\"" C_NODE "\"}, :test, %d, %d)", first, STEP);

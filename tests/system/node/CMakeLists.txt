@@ -16,6 +16,10 @@ endif()
 
 add_executable(cron_times cron_times.c)
 target_link_libraries(cron_times PRIVATE mesh_shared mesh_flags)
-mesh_script_test(cron_times cron_times_test.py cron_times LABELS long SLOW_IN tsan)
+if(MESH_PRESET STREQUAL "asan") # the model in Python takes minutes for all zones, so one preset compares them
+    mesh_script_test(cron_times cron_times_test.py cron_times LABELS long untimed)
+elseif(NOT MESH_PRESET STREQUAL "tsan") # the program has one thread
+    mesh_script_test(cron_times cron_times_test.py cron_times)
+endif()
 
 mesh_test(system fetches fetches_test.c)

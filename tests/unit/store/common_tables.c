@@ -711,7 +711,8 @@ void common_tables_follow_a_model(void **state)
     (void)state;
     begin();
     random_state = 1;
-    for (int step = 0; step < rounds_of(store_is_database(store) ? 25 : 150, 10000); step++) {
+    const int steps = store_is_database(store) ? rounds_of(25, 10000) : rounds_sequential(150, 10000);
+    for (int step = 0; step < steps; step++) {
         const int p = pick(PROCESSES), event = pick(50);
         random_save(p);
         random_queries(p);
