@@ -66,7 +66,10 @@ static void start(struct testbed *all)
     assert_int_equal(mesh_register_module(b->node, all->module), MESH_OK);
     if (all->other != NULL)
         assert_int_equal(mesh_register_module(b->node, all->other), MESH_OK);
-    assert_int_equal(mesh_register_capability(b->node, all->capability, NULL), MESH_OK);
+    /* Moving 4,096 mostly empty shards is most of a seed's cost, so the further seeds of the long form have few. */
+    const mesh_capability_options sharding = {.size = sizeof sharding,
+                                              .shards = all->seed <= 50 ? MESH_DEFAULT_SHARDS : 64};
+    assert_int_equal(mesh_register_capability(b->node, all->capability, &sharding), MESH_OK);
 }
 
 void testbed_start(struct testbed *b, uint64_t seed)
