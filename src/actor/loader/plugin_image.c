@@ -19,8 +19,10 @@
 static pthread_mutex_t plugin_image_mutex =
     PTHREAD_RECURSIVE_MUTEX_INITIALIZER_NP;    /* a constructor may load a plugin */
 static struct plugin_image *plugin_image_list; /* newest first */
-/* The images with a copy, which are never freed. plugin_image_keep_copy releases each to plugin_image_peek_copy. */
+/* The images with a copy, which are never freed. plugin_image_keep_copy releases each to plugin_image_borrow_copy. */
 static const struct plugin_image *_Atomic plugin_image_copies;
+/* Sequentially consistent with `fd`: either plugin_image_retire sees a borrower, or the borrower gets no descriptor. */
+static atomic_uint plugin_image_borrowers;
 
 void plugin_image_lock(void)
 {
@@ -75,12 +77,18 @@ static struct plugin_image *plugin_image_find_needed(const char *needed)
     return image;
 }
 
-int plugin_image_peek_copy(const char *name)
+int plugin_image_borrow_copy(const char *name)
 {
+    plugin_image_borrowers++;
     const struct plugin_image *image = atomic_load_explicit(&plugin_image_copies, memory_order_acquire);
     while (image != NULL && image->name != name)
         image = image->earlier_copy;
     return image != NULL ? image->fd : -1;
+}
+
+void plugin_image_return_copy(void)
+{
+    plugin_image_borrowers--;
 }
 
 /* ---- Loading ---- */
@@ -272,11 +280,12 @@ void plugin_image_retire(struct plugin_image *image)
 {
     struct stat now;
     const off_t from = (off_t)image->loaded_bytes;
+    const int fd = atomic_exchange(&image->fd, -1);
+    if (fd < 0 || plugin_image_borrowers > 0) /* a signal handler cannot be waited for, so the copy stays open */
+        return;
     /* A program that closes all descriptors, to become a daemon, may have reused the number. */
-    if (image->fd >= 0 && fstat(image->fd, &now) == 0 && now.st_dev == image->status.st_dev &&
-        now.st_ino == image->status.st_ino) {
-        (void)!fallocate(image->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, from, now.st_size - from);
-        close(image->fd);
+    if (fstat(fd, &now) == 0 && now.st_dev == image->status.st_dev && now.st_ino == image->status.st_ino) {
+        (void)!fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, from, now.st_size - from);
+        close(fd);
     }
-    image->fd = -1;
 }

@@ -37,9 +37,10 @@ enum plugin_image_purpose {
     PLUGIN_IMAGE_RELOAD, /* static variables start afresh, and only a copy will do */
 };
 
-/* Returns the descriptor of the copy for which dladdr gave this very pointer as dli_fname, or -1. Async-signal-safe. A
- * reload may close the descriptor at any time, so verify what it reads. */
-int plugin_image_peek_copy(const char *name);
+/* Returns the descriptor of the copy for which dladdr gave this very pointer as dli_fname, or -1. It stays open until
+ * plugin_image_return_copy, which must follow in either case. Both are async-signal-safe. */
+int plugin_image_borrow_copy(const char *name);
+void plugin_image_return_copy(void);
 
 /* One recursive lock for the program. All functions below need it. */
 void plugin_image_lock(void);

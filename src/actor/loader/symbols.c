@@ -53,7 +53,8 @@ void symbols_find(uintptr_t address, enum symbols_source source, struct symbols_
         symbols_set_function(place, info.dli_sname, address - (uintptr_t)info.dli_saddr);
         return;
     }
-    symbols_search(plugin_image_peek_copy(info.dli_fname), info.dli_fbase, place);
+    symbols_search(plugin_image_borrow_copy(info.dli_fname), info.dli_fbase, place);
+    plugin_image_return_copy();
     if (place->function[0] != '\0' || source != SYMBOLS_OF_FILES)
         return;
     const int fd = open(is_program ? "/proc/self/exe" : info.dli_fname, O_RDONLY | O_CLOEXEC | O_NONBLOCK);

@@ -222,6 +222,20 @@ static void only_the_current_copy_stays_open(void **state)
     assert_int_equal(fcntl(fd, F_GETFD), -1);
 }
 
+/* As during the report of a stuck handler. */
+static void a_reload_leaves_a_borrowed_copy_open(void **state)
+{
+    (void)state;
+    install(layouts[0], NULL, NULL, "m.so");
+    load("m.so");
+    const struct plugin_image *first = node->plugins->first->image;
+    const int fd = plugin_image_borrow_copy(first->name);
+    install(layouts[1], NULL, NULL, "m.so");
+    reload(1);
+    plugin_image_return_copy();
+    assert_int_not_equal(fcntl(fd, F_GETFD), -1);
+}
+
 static void without_memfd_the_copy_is_a_temporary_file(void **state)
 {
     (void)state;
@@ -646,6 +660,7 @@ int main(void)
         TEST(a_loaded_file_may_be_overwritten),
         TEST(a_copy_has_the_name_of_its_file),
         TEST(only_the_current_copy_stays_open),
+        TEST(a_reload_leaves_a_borrowed_copy_open),
         TEST(without_memfd_the_copy_is_a_temporary_file),
         TEST(without_any_copy_a_file_is_loaded_in_place),
         TEST(a_file_with_origin_is_loaded_in_place),
