@@ -4,8 +4,9 @@
 set -eu
 cat >"$MESH_TEST_EVIDENCE/CTestTestfile.cmake" <<END
 subdirs("$PWD/build/${1%%.*}")
-set_tests_properties($1 PROPERTIES TIMEOUT 86400) # the job has a deadline, whose signal lets a test keep its files
+# The job has its own deadline, whose signal lets a test keep its files.
+set_tests_properties($1 PROPERTIES TIMEOUT 86400)
 END
-LONG_TESTS=1 ctest --test-dir "$MESH_TEST_EVIDENCE" --tests-regex "^$1\$" --no-tests=error --no-label-summary --verbose \
-    --output-junit result.xml
+LONG_TESTS=1 ctest --test-dir "$MESH_TEST_EVIDENCE" --tests-regex "^$1\$" --no-tests=error --no-label-summary \
+    --verbose --output-junit result.xml
 ! grep -q 'status="notrun"' "$MESH_TEST_EVIDENCE/result.xml" || exit 77

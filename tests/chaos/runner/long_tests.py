@@ -6,6 +6,9 @@ from job import Job
 
 PRESETS = {"release": "programs slow_tests", "asan": "slow_tests", "tsan": "slow_tests"}  # with their targets
 TEST_LOAD = 50
+# These take several minutes each. They start first, so that no core is idle at the end.
+LONGEST = ("transfer_size", "store_postgres_faults", "store_postgres", "store_file", "seeds", "answered", "product",
+           "store_crash", "subproject", "cron_times")
 
 
 def tests_of(preset: str) -> list[Job]:
@@ -28,4 +31,5 @@ def preset_builds() -> list[Job]:
 def long_test_jobs() -> list[Job]:
     # `make test-all` only configures the library as a subproject.
     subproject = Job("subproject", 'tests/project/install/within_test.sh "$PWD/build/within" build')
-    return [job for preset in PRESETS for job in tests_of(preset)] + [subproject]
+    jobs = [job for preset in PRESETS for job in tests_of(preset)] + [subproject]
+    return sorted(jobs, key=lambda job: not any(map(job.is_named, LONGEST)))
