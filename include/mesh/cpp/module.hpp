@@ -43,6 +43,7 @@
 #include <mesh/cpp/describe.hpp>
 #include <mesh/cpp/json.hpp>
 #include <mesh/cpp/process.hpp>
+#include <mesh/messages.h>
 #include <mesh/module.h>
 
 namespace mesh
