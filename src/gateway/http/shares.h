@@ -1,5 +1,5 @@
-/* Fair shares of one resource, such as pending requests or bytes. A *tenant* is whoever uses the resource under one
- * name: a token's subject, or all anonymous clients under the empty name.
+/* Fair shares of one resource, such as pending requests or bytes. A *tenant* is the set of clients that share one name:
+ * those with the same token subject, or all anonymous clients under the empty name.
  *
  * Anybody may take from the *capacity*, so a tenant that is alone gets all of it. Beyond it lies the *reserve*, from
  * which a tenant may take only while it has less than remains free. So each greedy tenant leaves half of what it found
