@@ -15,7 +15,6 @@
 #include "store/front.h"
 #include "support/check.h"
 #include "support/logged.h"
-#include "support/rounds.h"
 #include "support/store/folder.h"
 #include "support/store/steps.h"
 
