@@ -54,7 +54,7 @@ int plugin_image_open(const char *path, const char *name, const struct module_fi
 void plugin_image_accept(struct plugin_image *image);
 void plugin_image_discard(struct plugin_image *image);
 
-/* Frees the descriptor and the debug information of an image that has been replaced. */
+/* Frees the descriptor and the debug information of a replaced image, unless a report is reading symbols. */
 void plugin_image_retire(struct plugin_image *image);
 
 #endif
