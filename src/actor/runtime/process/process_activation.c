@@ -119,7 +119,7 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
     int rc = process_may_start(rt, w, a, m);
     if (rc != MESH_OK)
         return rc;
-    const uint16_t closed_before = ACTOR_CLOSED | PHASE_RESTARTING; /* by an earlier activation's release */
+    const uint16_t closed_before = ACTOR_CLOSED | (uint16_t)PHASE_RESTARTING; /* by an earlier activation's release */
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_CLOSED | ACTOR_PHASE)) == closed_before)
         route_reopen(rt, a);
     c->refused = MESH_EINIT;
