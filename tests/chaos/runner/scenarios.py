@@ -6,6 +6,7 @@ from job import Job
 MESH = "build/release/mesh"
 BUILT = "build/release/chaos"
 OUT = '"$MESH_TEST_EVIDENCE"'
+OWN = f"{OUT}/files"  # for a scenario that first deletes the logs in its folder
 WORKERS = "tests/support/workers.sh"
 PYTHON = '"$(command -v python3)" -B'
 RELEASES = {"0_2": "0d41853", "0_3": "ac8cc1fb", "0_4": "a35e59fb"}
@@ -52,7 +53,7 @@ def others(brief: str, flags: str) -> list[Job]:
     """The scenarios that have a program of their own."""
     database = f"{BUILT}/with_database"
     mixed = f"tests/chaos/mixed/run.sh build/release {OUT} {flags}"
-    servers = f"{WORKERS} chaos.servers {PYTHON} tests/chaos/servers/main.py {brief} {MESH} {BUILT}/requester.so {OUT}"
+    servers = f"{WORKERS} chaos.servers {PYTHON} tests/chaos/servers/main.py {brief} {MESH} {BUILT}/requester.so {OWN}"
     return [
         Job("mixed.rounds", f"{mixed} --stops 0 --shared-stops 0", BURSTY),
         Job("mixed.stops", f"{mixed} --rounds 0 --shared-stops 0", HEAVY),
@@ -60,7 +61,7 @@ def others(brief: str, flags: str) -> list[Job]:
         Job("restarts", f"{WORKERS} chaos.restarts {database} {PYTHON} tests/chaos/restarts/main.py {brief} {MESH} "
             f"{BUILT}/station.so {OUT}", USUAL),
         Job("fetches.faults", f"{WORKERS} chaos.fetches {database} {PYTHON} tests/chaos/fetches/main.py {brief} {MESH} "
-            f"{BUILT}/fetcher_1.so {BUILT}/fetcher_2.so {OUT}", HEAVY),
+            f"{BUILT}/fetcher_1.so {BUILT}/fetcher_2.so {OWN}", HEAVY),
         Job("fetches.upgrade", f"{WORKERS} chaos.fetches_upgrade tests/chaos/fetches/upgrade.sh {MESH}", HEAVY,
             needs=("build.0_4",)),
         Job("servers.installed", servers, HEAVY),
