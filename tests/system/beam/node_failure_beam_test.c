@@ -26,7 +26,11 @@
 #define C_NODE "c@127.0.0.1"
 #define B_NODE "va@127.0.0.1"
 
-enum { CALLS = 1000, TICKTIME_S = 4, ROUNDS = 3, ROUNDS_PER_WORKER = 2, ROUNDS_EXTRA = 8 };
+enum { CALLS = 1000, ROUNDS = 3, ROUNDS_PER_WORKER = 2, ROUNDS_EXTRA = 8 };
+
+/* Only missing ticks reveal a pause. A kill closes the socket, so its tests use a tick time beyond their deadlines: a
+ * busy machine cannot end their link early, and a timeout cannot make up for a close that went unnoticed. */
+enum { SHORT_TICKTIME_S = 4, LONG_TICKTIME_S = 2 * BEAM_DEADLINE_MS / 1000 };
 
 /* ---- The C node ---- */
 
@@ -92,11 +96,12 @@ static void print_counts(mesh_node *node)
            descriptors(), mallinfo2().uordblks);
 }
 
-static int run_node(const char *port)
+static int run_node(const char *port, const char *ticktime_s)
 {
     static const mesh_module parker = {
         .size = sizeof parker, .name = "Parker", .handle_call = handle_call, .handle_info = handle_info};
-    const mesh_cluster_options options = {.size = sizeof options, .net_ticktime_ms = TICKTIME_S * 1000};
+    const mesh_cluster_options options = {.size = sizeof options,
+                                          .net_ticktime_ms = (uint32_t)strtoul(ticktime_s, NULL, 10) * 1000};
     char line[32];
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     nodes_use_epmd((uint16_t)strtoul(port, NULL, 10));
@@ -118,6 +123,7 @@ static int run_node(const char *port)
 
 struct pair {
     uint16_t port;
+    int ticktime_s;
     pid_t epmd;
     struct beam beam, c;
 };
@@ -125,8 +131,9 @@ struct pair {
 static void start_c(struct pair *p)
 {
     int in[2], out[2];
-    char port[16], line[16];
+    char port[16], ticktime[16], line[16];
     snprintf(port, sizeof port, "%u", (unsigned)p->port);
+    snprintf(ticktime, sizeof ticktime, "%d", p->ticktime_s);
     assert_int_equal(pipe2(in, O_CLOEXEC), 0);
     assert_int_equal(pipe2(out, O_CLOEXEC), 0);
     p->c = (struct beam){.pid = fork(), .in = in[1], .out = out[0], .end = "\n"};
@@ -134,7 +141,7 @@ static void start_c(struct pair *p)
     if (p->c.pid == 0) {
         dup2(in[0], STDIN_FILENO);
         dup2(out[1], STDOUT_FILENO);
-        execl("/proc/self/exe", "deaths", port, (char *)NULL);
+        execl("/proc/self/exe", "deaths", port, ticktime, (char *)NULL);
         _exit(127);
     }
     close(in[0]);
@@ -145,9 +152,9 @@ static void start_c(struct pair *p)
 
 static void start_beam(struct pair *p)
 {
-    char ticktime[64];
+    char ticktime[80];
     beam_start(&p->beam, "-name", B_NODE, COOKIE, p->port);
-    snprintf(ticktime, sizeof ticktime, "element(1, {ok, net_kernel:set_net_ticktime(%d, 0)})", TICKTIME_S);
+    snprintf(ticktime, sizeof ticktime, "element(1, {ok, net_kernel:set_net_ticktime(%d, 0)})", p->ticktime_s);
     beam_expect(&p->beam, ticktime, "ok");
     beam_expect(&p->beam, "logger:set_primary_config(level, none)", "ok");
 }
@@ -158,9 +165,10 @@ static void link_nodes(struct pair *p)
     beam_await(&p->beam, "net_adm:ping('" C_NODE "')", "pong");
 }
 
-static int start(void **state)
+static int start(void **state, int ticktime_s)
 {
     static struct pair p;
+    p.ticktime_s = ticktime_s;
     p.port = free_port();
     p.epmd = beam_start_epmd(p.port);
     start_beam(&p);
@@ -168,6 +176,16 @@ static int start(void **state)
     link_nodes(&p);
     *state = &p;
     return 0;
+}
+
+static int start_for_kills(void **state)
+{
+    return start(state, LONG_TICKTIME_S);
+}
+
+static int start_for_pauses(void **state)
+{
+    return start(state, SHORT_TICKTIME_S);
 }
 
 static int stop(void **state)
@@ -207,8 +225,8 @@ static struct counts await_counts(const struct pair *p, unsigned calls, unsigned
         if (c.calls == calls && c.relations == relations && c.proxies == proxies && c.waiting == 0)
             return c;
         if (beam_now_ms() > deadline)
-            fail_msg("%u calls, %u relations, %u proxies, %u waiting; wanted are %u, %u, %u, 0", c.calls, c.relations,
-                     c.proxies, c.waiting, calls, relations, proxies);
+            fail_msg("%u calls, %u relations, %u proxies, %u waiting; wanted are %u, %u, %u, 0; %u DOWNs of lost links",
+                     c.calls, c.relations, c.proxies, c.waiting, calls, relations, proxies, c.downs);
         poll(NULL, 0, 5);
     }
 }
@@ -391,12 +409,13 @@ static void c_node_cleans_up_when_a_beam_is_paused(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(calls_and_monitors_end_when_a_c_node_is_killed),
-                                       cmocka_unit_test(calls_and_monitors_end_when_a_c_node_is_paused),
-                                       cmocka_unit_test(c_node_cleans_up_when_a_beam_is_killed),
-                                       cmocka_unit_test(c_node_cleans_up_when_a_beam_is_paused)};
-    if (argc > 1)
-        return run_node(argv[1]);
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(calls_and_monitors_end_when_a_c_node_is_killed, start_for_kills, stop),
+        cmocka_unit_test_setup_teardown(calls_and_monitors_end_when_a_c_node_is_paused, start_for_pauses, stop),
+        cmocka_unit_test_setup_teardown(c_node_cleans_up_when_a_beam_is_killed, start_for_kills, stop),
+        cmocka_unit_test_setup_teardown(c_node_cleans_up_when_a_beam_is_paused, start_for_pauses, stop)};
+    if (argc > 2)
+        return run_node(argv[1], argv[2]);
     beam_require();
-    return cmocka_run_group_tests(tests, start, stop);
+    return cmocka_run_group_tests(tests, NULL, NULL);
 }
