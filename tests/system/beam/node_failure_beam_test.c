@@ -231,16 +231,17 @@ static struct counts await_counts(const struct pair *p, unsigned calls, unsigned
     }
 }
 
-/* One process for each call, and one that C watches for each. */
+/* One process for each call, and one that C watches for each. Under TSan, starting them all can take longer than a
+ * call's default timeout. */
 static void begin_calls(const struct pair *p)
 {
-    beam_expect(
-        &p->beam,
-        "T = fun(I) -> element(2, gen_server:call({mesh, '" C_NODE "'}, {call, test, 'Parker', <<I:16>>, "
-        "hello}, infinity)) end, put(callers, [begin {W, M} = spawn_monitor(fun() -> receive stop -> ok end end), "
-        "{W, M, element(2, spawn_monitor(fun() -> P = T(I), P ! {watch, W}, exit({ended, catch "
-        "gen_server:call(P, later, infinity)}) end))} end || I <- lists:seq(1, 1000)]), ok",
-        "ok");
+    beam_expect(&p->beam,
+                "T = fun(I) -> element(2, gen_server:call({mesh, '" C_NODE "'}, {call, test, 'Parker', <<I:16>>, "
+                "hello, nil, [{timeout, 120000}]}, infinity)) end, "
+                "put(callers, [begin {W, M} = spawn_monitor(fun() -> receive stop -> ok end end), "
+                "{W, M, element(2, spawn_monitor(fun() -> P = T(I), P ! {watch, W}, exit({ended, catch "
+                "gen_server:call(P, later, infinity)}) end))} end || I <- lists:seq(1, 1000)]), ok",
+                "ok");
     await_counts(p, CALLS, 2 * CALLS, 2 * CALLS);
 }
 
