@@ -75,7 +75,7 @@ defmodule Bench do
   # ---- two nodes ----
 
   @echo :"echo@127.0.0.2"
-  @port "45369"
+  @port "4381"
 
   # Nodes of different loopback addresses can have the same port: so nobody needs an epmd to find it.
   defp node_args(name, ip) do

@@ -14,7 +14,8 @@
 #define NAME "mesh@127.0.0.3"
 #define BEAM_NAME "echo@127.0.0.2"
 
-enum { PORT = 45370, PATH_BYTES = 4096, WORDS = 5, PATIENCE_MS = 20000, WARM_UP = 50, RUN_MS = 2000 };
+/* PORT is below the ephemeral range, where a closed connection of an earlier benchmark could still hold it. */
+enum { PORT = 4382, PATH_BYTES = 4096, WORDS = 5, PATIENCE_MS = 20000, WARM_UP = 50, RUN_MS = 2000 };
 
 static void ignore_log(void *context, const mesh_log_event *event)
 {

@@ -148,7 +148,7 @@ defmodule Bench do
   # ---- nodes ----
 
   @echo :"echo@127.0.0.2"
-  @port "45370"
+  @port "4382"
 
   defp node_args(name, ip) do
     erl = "-start_epmd false -erl_epmd_port #{@port} -kernel inet_dist_use_interface {#{ip}}"
