@@ -578,3 +578,13 @@ void expect_counts(uint32_t relations, uint32_t proxies)
     assert_int_equal(counts.relations, relations);
     assert_int_equal(counts.proxies, proxies);
 }
+
+void expect_no_open_calls(void)
+{
+    struct remote_counts counts;
+    const uint64_t until = now_ms() + PATIENCE_MS;
+    do
+        remote_count(remote, &counts);
+    while (counts.calls > 0 && now_ms() < until);
+    assert_int_equal(counts.calls, 0);
+}

@@ -94,5 +94,7 @@ void expect_down(int i, const mesh_ref *ref, const mesh_pid *pid, const char *re
 void expect_exit(int i, const mesh_pid *pid, const char *reason);
 
 void expect_counts(uint32_t relations, uint32_t proxies);
+/* Waits until no incoming call is open. An ending process fails its calls after its id can be activated again. */
+void expect_no_open_calls(void);
 
 #endif

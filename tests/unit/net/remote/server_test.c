@@ -204,10 +204,10 @@ static void test_monitor_reports_crash(void **state)
     assert_true(come_monitor(&b, &x, 3));
     assert_true(come_act_call(&b, &x, act_crash_boom, NULL));
     expect("beam@host down x b ref3 :boom");
-    pid_of("x"); /* once that answers, the life before it is over */
+    pid_of("x"); /* once that replies, the previous activation is removed */
     assert_false(come_act_call(&b, &x, act_ok, NULL));
     expect_counts(0, 0);
-    assert_int_equal(calls_open(), 0);
+    expect_no_open_calls();
     expect_nothing();
 }
 

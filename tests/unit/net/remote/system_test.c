@@ -4,8 +4,6 @@
 
 #include <stdio.h>
 
-#include "support/net/remote_count.h"
-
 #define WHO(text) "beam@host send " text " b "
 
 static mesh_pid caller(void)
@@ -217,7 +215,6 @@ static void test_exit_with_request_queued(void **state)
     static struct gate inside = GATE_INIT, go = GATE_INIT;
     static struct gate *gates[] = {&inside, &go};
     mesh_pid x = pid_of("x"), b = caller();
-    struct remote_counts counts;
     assert_true(come_monitor(&b, &x, 1));
     assert_int_equal(act_send(node, &x, act_hold, gates), MESH_OK);
     gate_await(&inside, 1);
@@ -226,9 +223,7 @@ static void test_exit_with_request_queued(void **state)
     gate_add(&go);
     expect("beam@host down x b ref1 :boom");
     script_await(&script.terminates, 1);
-    pid_of("x"); /* once that answers, the life before it is over */
-    remote_count(remote, &counts);
-    assert_int_equal(counts.calls, 0);
+    expect_no_open_calls();
     expect_nothing();
 }
 
