@@ -684,8 +684,10 @@ static void test_options_as_init_arg(void **state)
         assert_int_equal(logged_count("WARN options*"), 0);
         mesh_buf_fini(&init_arg);
     }
+    script.on_init = NULL; /* a failed init would drop the cast */
     come_text("{:\"$gen_cast\", {:cast, :test, :Agent, \"y\", :hi, [key: \"k\"]}}");
     assert_logged("WARN options in the place of init_arg peer=beam@host module=Agent option=key");
+    script_await(&script.strays, 1);
     assert_int_equal(node_stats().dropped, 0);
 }
 
