@@ -3,7 +3,6 @@
 #include "unit/net/remote/fake_peers.h"
 
 #include "net/remote/remote.h"
-#include "support/net/remote_count.h"
 #include "support/refuse.h"
 
 enum { TRIES_MAX = 1000, STEPS_MAX = 16 };
@@ -73,13 +72,8 @@ static void unmake(struct coming *c)
 
 static void await_nothing(void)
 {
-    struct remote_counts counts;
-    uint64_t until = now_ms() + PATIENCE_MS;
     expect_counts(0, 0);
-    do
-        remote_count(remote, &counts);
-    while (counts.calls > 0 && now_ms() < until);
-    assert_int_equal(counts.calls, 0);
+    expect_no_open_calls();
 }
 
 static mesh_pid trapping(const char *id)

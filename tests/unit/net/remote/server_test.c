@@ -334,6 +334,8 @@ static void test_failed_call_of_a_surviving_process(void **state)
     assert_true(come_monitor(&b, &x, 1));
     assert_true(come_act_call(&b, &x, read_a_bad_id, NULL));
     expect("beam@host down x b ref1 :MESH_EBADID");
+    assert_true(come_act_call(&b, &x, act_ok, NULL));
+    expect(answer("x", 1, ":ok"));
     assert_true(remote_is_alive(remote, x.number));
     expect_nothing();
 }
@@ -360,6 +362,7 @@ static void test_stop_with_queued_monitors(void **state)
     expect(answer("x", 1, ":ok"));
     expect("beam@host down x b ref1 :noproc");
     expect("beam@host down x b ref2 :normal");
+    expect_no_open_calls();
     expect_nothing();
 }
 

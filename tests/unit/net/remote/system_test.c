@@ -223,6 +223,7 @@ static void test_exit_with_request_queued(void **state)
     gate_add(&go);
     expect("beam@host down x b ref1 :boom");
     script_await(&script.terminates, 1);
+    pid_of("x"); /* the id can be activated again */
     expect_no_open_calls();
     expect_nothing();
 }
