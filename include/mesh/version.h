@@ -10,7 +10,7 @@ extern "C" {
 
 /* The release that these headers belong to. The headers of releases before 0.4 define none of these macros. */
 #define MESH_VERSION_MAJOR 0
-#define MESH_VERSION_MINOR 5
+#define MESH_VERSION_MINOR 6
 #define MESH_VERSION_PATCH 0
 
 /* The same as one number for #if: release 1.2.3 would be 1002003. */
