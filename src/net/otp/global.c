@@ -201,7 +201,7 @@ void global_peer_down(struct global *g, mesh_bytes peer, uint64_t now_ms)
     name_node_down(g, peer);
     if (!p)
         return;
-    const bool lost = !p->removing && (p->up || p->known);
+    const bool lost = p->up && !p->removing; /* after a failed dial, is_mesh is unknown */
     p->up = false;
     session_node_down(g, peer);
     request_node_down(g, peer);

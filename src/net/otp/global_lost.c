@@ -2,7 +2,8 @@
  * nodes. Each forwards the notice once and asks the lost node to disconnect; that disconnect is not announced again.
  *
  * This applies to BEAM nodes only. C nodes may overlap, because a shard has one holder in any topology. The loss of a C
- * node is not announced, and a BEAM's notice about a C node is ignored. */
+ * node is not announced, and a BEAM's notice about a C node is ignored. Nor is a failed dial announced, since it does
+ * not reveal the kind of the node; a BEAM node reports its own. */
 #include "net/otp/global_state.h"
 
 #include <stdlib.h>

@@ -244,7 +244,7 @@ void fabric_cut(struct fabric *f, size_t a, size_t b)
 static void up(struct fabric *f, size_t node, size_t peer)
 {
     struct fabric_node *n = &f->nodes[node];
-    const enum system_peer kind = f->nodes[peer].is_mesh ? SYSTEM_MESH : SYSTEM_BEAM;
+    const enum system_peer kind = n->is_mesh && f->nodes[peer].is_mesh ? SYSTEM_MESH : SYSTEM_BEAM;
     if (!n->scripted)
         system_peer_up(&n->system, mesh_str(f->nodes[peer].name), f->nodes[peer].is_hidden ? SYSTEM_HIDDEN : kind,
                        f->now_ms);

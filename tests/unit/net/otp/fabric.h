@@ -26,7 +26,7 @@ struct fabric_node {
     bool alive;
     bool scripted;
     bool is_hidden; /* set before it is linked */
-    bool is_mesh;   /* to the others it is a C node, not one of a BEAM; set before it is linked */
+    bool is_mesh;   /* a C node; otherwise it acts as a BEAM, which knows no C nodes. Set before it is linked */
     struct system system;
     bool linked[FABRIC_NODES_MAX];
     struct packet *queue[FABRIC_NODES_MAX]; /* for this node, by sender */

@@ -282,6 +282,29 @@ static void c_nodes_stay_connected(void **state)
     fabric_fini(&f);
 }
 
+/* A C node joins and cannot reach one member. It never learns that member's kind, and must not announce a loss. */
+static void a_failed_dial_disconnects_nobody(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 10; seed++) {
+        struct fabric f;
+        fabric_init(&f, seed);
+        for (size_t i = 0; i < 4; i++)
+            f.nodes[fabric_start(&f, names[i], false)].is_mesh = i != 2;
+        fabric_link(&f, 0, 1);
+        fabric_link(&f, 0, 2);
+        fabric_pass(&f, 10000);
+        f.nodes[1].refuses = f.nodes[3].refuses = true;
+        fabric_link(&f, 3, 0);
+        fabric_link(&f, 3, 2);
+        fabric_pass(&f, 30000);
+        for (size_t i = 0; i < 4; i++)
+            for (size_t j = 0; j < i; j++)
+                assert_int_equal(f.nodes[i].linked[j], i != 3 || j != 1);
+        fabric_fini(&f);
+    }
+}
+
 static void shutdown_disconnects_no_other_nodes(void **state)
 {
     struct fabric f;
@@ -956,6 +979,7 @@ int main(void)
         cmocka_unit_test(a_lost_node_is_disconnected_everywhere),
         cmocka_unit_test(partitions_may_overlap),
         cmocka_unit_test(c_nodes_stay_connected),
+        cmocka_unit_test(a_failed_dial_disconnects_nobody),
         cmocka_unit_test(shutdown_disconnects_no_other_nodes),
         cmocka_unit_test(locks_are_exclusive),
         cmocka_unit_test(requests_are_bounded),
