@@ -50,11 +50,12 @@ struct worker;
     X(NAME, "invalid, local or disallowed node name")                                                                  \
     X(FULL, "too many handshakes in progress")                                                                         \
     X(DESCRIPTORS, "this node has reached its limit of open files (ulimit -n, LimitNOFILE)")                           \
-    X(HOST, "unknown host, or " PHRASE_EPMD_UNREACHABLE)                                                               \
+    X(HOST, "the peer's host or " PHRASE_EPMD_UNREACHABLE)                                                             \
     X(UNKNOWN, PHRASE_NOT_REGISTERED " on its host")                                                                   \
     X(UNRESOLVED, PHRASE_HOST_UNRESOLVED)                                                                              \
     X(UNREACHED, PHRASE_PORT_UNREACHABLE)                                                                              \
     X(HANDSHAKE, "the peer closed the handshake; maybe " PHRASE_COOKIES_DIFFER)                                        \
+    X(CREATION, "another incarnation of the node answered")                                                            \
     X(TIMEOUT, "timed out")
 
 enum net_end_reason {
@@ -66,12 +67,20 @@ enum net_end_reason {
 struct net_reason {
     enum net_end_reason why;
     enum refusal refusal; /* details of NET_REFUSED and NET_HANDSHAKE; else REFUSAL_NONE */
-    /* For a failed dial: the peer is running, but has another cookie or does not agree on TLS. */
-    bool mismatch;
+
+    /* For a failed dial, as its last attempt found. */
+    int error;       /* a negative errno, UV_EAI_* for NET_UNRESOLVED, or 0; -ETIMEDOUT for NET_TIMEOUT */
+    bool no_route;   /* the peer's host or network is unreachable */
+    bool registered; /* epmd has answered with the node's port */
+    bool connected;  /* the node's port has accepted a connection */
+    bool other_host; /* the node that answered has the dialled name before the @, and another host */
+    bool is_self;    /* this node itself answered, under another name; other_host may be set too */
+    bool mismatch;   /* the peer is running, but has another cookie or does not agree on TLS */
     enum handshake_standing standing; /* of such a peer */
-    bool no_route;                    /* for a failed dial: the peer's host or network is unreachable */
-    bool announced;                   /* for an ended link: the peer, a C node, has said that it ends it */
-    uint64_t untaken;                 /* for an ended link: the bytes of lost messages, without housekeeping */
+
+    /* For an ended link. */
+    bool announced;   /* the peer, a C node, has said that it ends it */
+    uint64_t untaken; /* the bytes of lost messages, without housekeeping */
 };
 
 /* Returns the text of the refusal, if any, or else of `why`: a static string without a full stop. */
@@ -165,6 +174,15 @@ void net_ask_for_standing(struct net *net, bool ask);
 /* Requests a link to a node. After MESH_OK, the link is already up, or `up` or `dial_failed` follows within 15 s.
  * Returns MESH_ESTOPPED after net_stop. Thread-safe. */
 int net_dial(struct net *net, const char *name);
+
+/* Restrictions of a dial. Requests for one name share a dial, which keeps only the restrictions that all have. */
+struct net_dial_options {
+    bool untrusted;    /* anyone may have sent the name, so its lookup counts towards a limit */
+    uint32_t creation; /* if not 0, any other creation fails the dial with NET_CREATION, and sees no link */
+};
+
+/* Like net_dial, which has no restrictions. */
+int net_dial_with(struct net *net, const char *name, struct net_dial_options options);
 
 /* Returns a new reference to the link that is up to a node, or NULL. Thread-safe. The search is linear: cache it. */
 struct net_link *net_find(struct net *net, mesh_bytes name);

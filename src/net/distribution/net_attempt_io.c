@@ -98,7 +98,7 @@ static void attempt_save_offer(struct attempt *s)
     struct net_link *old = peer != NULL ? attempt_find_link(net, peer->up) : NULL;
     if (old != NULL)
         link_schedule_end(old, NET_REPLACED);
-    dial_add(net, s->name);
+    dial_add(net, s->name, (struct net_dial_options){.creation = s->handshake.peer_creation});
     struct dial_request *request = dial_find(net, s->name);
     if (request != NULL) {
         request->offered = true;
@@ -136,12 +136,29 @@ static void attempt_give_up_link(struct attempt *s)
     if (link == NULL || !link->broken || !link->address_confirmed)
         return;
     link_schedule_end(link, link->break_reason);
-    dial_add(s->net, s->name);
+    dial_add(s->net, s->name, (struct net_dial_options){0});
+}
+
+/* Whether the other end has stated this node's name and creation. */
+static bool attempt_meets_self(const struct attempt *s)
+{
+    return strcmp(s->handshake.peer, s->net->options.name) == 0 && s->handshake.peer_creation == s->config.creation;
+}
+
+static struct net_reason attempt_explain(const struct attempt *s, enum net_end_reason why, enum refusal refusal)
+{
+    const bool other_name = refusal == REFUSAL_OTHER_NAME && strcmp(s->name, s->handshake.peer) != 0;
+    return (struct net_reason){.why = why,
+                               .refusal = refusal,
+                               .error = s->error,
+                               .other_host =
+                                   other_name && strncmp(s->name, s->handshake.peer, strcspn(s->name, "@") + 1) == 0,
+                               .is_self = other_name && attempt_meets_self(s)};
 }
 
 void attempt_end(struct attempt *s, enum net_end_reason why, enum refusal refusal)
 {
-    struct net_reason reason = {.why = why, .refusal = refusal, .no_route = s->no_route};
+    struct net_reason reason = attempt_explain(s, why, refusal);
     if (s->stage == ATTEMPT_ENDED)
         return;
     if (s->checks != 0) { /* a wrong address is no refusal by the peer */
@@ -152,7 +169,7 @@ void attempt_end(struct attempt *s, enum net_end_reason why, enum refusal refusa
     bool falls_back = false;
     if (refusal == REFUSAL_SUPERSEDED) {
         attempt_save_offer(s);
-    } else if (s->dialling && s->stage == ATTEMPT_HANDSHAKE && why != NET_STOPPING) {
+    } else if (s->dialling && s->stage == ATTEMPT_HANDSHAKE && why != NET_STOPPING && why != NET_CREATION) {
         if (!resuming)
             falls_back = dial_fall_back(s, &reason);
         else if (s->resumes == 0 || refusal == REFUSAL_NO_TLS || refusal == REFUSAL_NO_OWN_TLS)
@@ -170,7 +187,7 @@ void attempt_fail(struct attempt *s, int error, enum net_end_reason why, enum re
     const bool reset = error == -ECONNRESET || error == -ECONNABORTED || error == -EPIPE;
     if (reset)
         attempt_save_offer(s);
-    s->no_route = error == -ENETUNREACH || error == -EHOSTUNREACH;
+    s->error = error;
     struct dial_request *request = reset && s->dialling && s->checks == 0 ? dial_find(s->net, s->name) : NULL;
     if (request != NULL && request->redials++ < NET_REDIALS_MAX)
         attempt_close(s, true, (struct net_reason){.why = why});
@@ -425,6 +442,8 @@ static enum handshake_event attempt_on_name(struct attempt *s)
         s->handshake.why = REFUSAL_CERTIFICATE_HOST;
         return event;
     }
+    if (attempt_meets_self(s)) /* the challenge shows that to the dial; without a name, no link can follow */
+        return handshake_answer(&s->handshake, HANDSHAKE_OK);
     memcpy(s->name, s->handshake.peer, sizeof s->name);
     const enum handshake_status status = peers_accept(&net->peers, mesh_str(s->name), s->conn, s->challenge,
                                                       attempt_is_connecting(net, s->name), &abort);
@@ -477,6 +496,10 @@ static void attempt_process_input(struct attempt *s)
     s->in.len = in.len;
     if (s->checks != 0 && s->handshake.state == HANDSHAKE_AWAITS_ACK) {
         locate_on_challenge(s);
+        return;
+    }
+    if (s->handshake.state == HANDSHAKE_AWAITS_ACK && !dial_accepts_creation(s)) {
+        attempt_end(s, NET_CREATION, REFUSAL_NONE);
         return;
     }
     if (s->handshake.any_name && strcmp(s->name, s->handshake.peer) != 0 && !attempt_adopt_name(s)) {

@@ -2,6 +2,7 @@
  * is left. It waits if its attempt loses to the peer's own, or if an old link is still ending. It also survives a few
  * attempts that are reset, remembers the link number that they offered, and holds the next transport and cookie to try
  * (fallback.h). */
+#include <errno.h>
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
@@ -41,18 +42,22 @@ static void dial_report_failure(struct net *net, const char *name, enum net_end_
     net->ops->dial_failed(net->context, name, &reason);
 }
 
-static void dial_fail_for(struct net *net, struct dial_request **at, const struct net_reason *reason)
+static void dial_fail_for(struct net *net, struct dial_request **at, struct net_reason reason)
 {
     struct dial_request *request = *at;
+    reason.error = reason.why == NET_TIMEOUT ? -ETIMEDOUT : reason.error;
+    reason.no_route = reason.error == -ENETUNREACH || reason.error == -EHOSTUNREACH;
+    reason.registered = request->registered;
+    reason.connected = request->connected;
     *at = request->next;
     net->dial_count--;
-    net->ops->dial_failed(net->context, request->name, reason);
+    net->ops->dial_failed(net->context, request->name, &reason);
     free(request);
 }
 
 static void dial_fail(struct net *net, struct dial_request **at, enum net_end_reason why)
 {
-    dial_fail_for(net, at, &(struct net_reason){.why = why});
+    dial_fail_for(net, at, (struct net_reason){.why = why});
 }
 
 static struct fallback_options dial_options_of(const struct net *net)
@@ -100,7 +105,7 @@ void dial_continue(struct net *net, const char *name, bool retry, struct net_rea
         (*at)->deadline_ms = until < (*at)->deadline_ms ? until : (*at)->deadline_ms;
         (*at)->redial_ms = clock_now_ms() + DIAL_YIELD_MS;
     } else {
-        dial_fail_for(net, at, &reason);
+        dial_fail_for(net, at, reason);
     }
 }
 
@@ -129,19 +134,35 @@ void dial_stop(struct net *net)
         dial_fail(net, &net->dials, NET_STOPPING);
 }
 
+bool dial_accepts_creation(const struct attempt *s)
+{
+    const struct dial_request *request = s->resumed_first == 0 ? dial_find(s->net, s->name) : NULL;
+    const uint32_t only = request != NULL ? request->options.creation : s->only_creation;
+    return only == 0 || only == s->handshake.peer_creation;
+}
+
+/* Ends an attempt that has not reached epmd or the node's port. `why` applies if the fault is not on this side. */
+static void dial_fail_attempt(struct attempt *s, int error, enum net_end_reason why)
+{
+    const bool is_unresolved = error <= UV_EAI_ADDRFAMILY && error >= UV_EAI_PROTOCOL; /* the range of getaddrinfo */
+    attempt_fail(s, error,
+                 descriptors_exhausted(error) ? NET_DESCRIPTORS
+                 : is_unresolved              ? NET_UNRESOLVED
+                                              : why,
+                 REFUSAL_NONE);
+}
+
 static void dial_on_connected(void *context, int fd, const union socket_address *address)
 {
     struct attempt *s = context;
     s->connector = NULL;
     if (fd < 0) {
-        const bool is_unresolved = fd <= UV_EAI_ADDRFAMILY && fd >= UV_EAI_PROTOCOL; /* the range of getaddrinfo */
-        attempt_fail(s, fd,
-                     descriptors_exhausted(fd) ? NET_DESCRIPTORS
-                     : is_unresolved           ? NET_UNRESOLVED
-                                               : NET_UNREACHED,
-                     REFUSAL_NONE);
+        dial_fail_attempt(s, fd, NET_UNREACHED);
         return;
     }
+    struct dial_request *request = dial_find(s->net, s->name);
+    if (request != NULL)
+        request->connected = true;
     s->address = *address;
     attempt_start_handshake(s, fd);
 }
@@ -156,7 +177,7 @@ static void dial_on_answered(void *context, int error, mesh_bytes reply, const u
     enum refusal why = REFUSAL_NONE;
     s->query = NULL;
     if (error != 0) {
-        attempt_fail(s, error, descriptors_exhausted(error) ? NET_DESCRIPTORS : NET_HOST, REFUSAL_NONE);
+        dial_fail_attempt(s, error, NET_HOST);
         return;
     }
     const mesh_bytes alive = {s->name, strcspn(s->name, "@")};
@@ -170,6 +191,9 @@ static void dial_on_answered(void *context, int error, mesh_bytes reply, const u
         attempt_end(s, NET_HOST, why != REFUSAL_NONE ? why : REFUSAL_LENGTH);
         return;
     }
+    struct dial_request *request = dial_find(s->net, s->name);
+    if (request != NULL)
+        request->registered = true;
     s->stage = ATTEMPT_CONNECTING;
     s->handles++;
     s->connector =
@@ -178,7 +202,7 @@ static void dial_on_answered(void *context, int error, mesh_bytes reply, const u
 
 static const struct epmd_query_fns dial_query_fns = {.answered = dial_on_answered, .closed = attempt_on_handle_closed};
 
-static void dial_begin(struct net *net, const struct dial_request *request, uint32_t challenge)
+static void dial_begin(struct net *net, struct dial_request *request, uint32_t challenge)
 {
     const char *name = request->name;
     struct attempt *s = attempt_create(net, challenge);
@@ -187,6 +211,8 @@ static void dial_begin(struct net *net, const struct dial_request *request, uint
     uv_loop_t *loop = net->deadline_timer.loop;
     s->dialling = true;
     s->plan = request->plan;
+    s->only_creation = request->options.creation;
+    request->registered = request->connected = false;
     memcpy(s->name, name, strlen(name));
     s->handles++;
     net_count(&net->dialled, 1);
@@ -234,7 +260,7 @@ static void dial_try(struct net *net, struct dial_request **at)
     }
 }
 
-void dial_add(struct net *net, const char *name)
+void dial_add(struct net *net, const char *name, struct net_dial_options options)
 {
     const mesh_bytes bytes = mesh_str(name);
     if (net_is_stopping(net)) {
@@ -245,14 +271,20 @@ void dial_add(struct net *net, const char *name)
         dial_report_failure(net, name, NET_NAME);
         return;
     }
-    if (*dial_find_entry(net, bytes) != NULL)
+    struct dial_request *request = dial_find(net, name);
+    if (request != NULL) {
+        request->options.untrusted &= options.untrusted;
+        if (request->options.creation != 0)
+            request->options.creation = options.creation;
         return;
+    }
     if (net->dial_count == NET_DIALS_MAX) {
         limit_reached(net->runtime->limits, LIMIT_CONNECTING);
         dial_report_failure(net, name, NET_FULL);
         return;
     }
-    struct dial_request *request = must_calloc(1, sizeof *request);
+    request = must_calloc(1, sizeof *request);
+    request->options = options;
     memcpy(request->name, bytes.data, bytes.len);
     request->deadline_ms = clock_now_ms() + NET_DIAL_MS;
     request->plan = fallback_first(dial_options_of(net));

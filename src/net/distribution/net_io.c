@@ -28,6 +28,8 @@ const char *net_reason_text(const struct net_reason *reason)
         NET_REASONS(NET_TEXT)
 #undef NET_TEXT
     };
+    if (reason->why == NET_UNRESOLVED && reason->error != UV_EAI_NONAME && reason->error != UV_EAI_NODATA)
+        return PHRASE_HOST_UNRESOLVED ", because the resolver fails or does not answer";
     return reason->refusal != REFUSAL_NONE ? refusal_text(reason->refusal) : texts[reason->why];
 }
 
@@ -475,6 +477,7 @@ void net_ask_for_standing(struct net *net, bool ask)
 struct net_dial_call {
     struct poll_callback deferred;
     struct net *net;
+    struct net_dial_options options;
     char name[];
 };
 
@@ -482,16 +485,22 @@ static void net_run_dial(struct worker *w, struct poll_callback *e)
 {
     struct net_dial_call *d = (struct net_dial_call *)e;
     (void)w;
-    dial_add(d->net, d->name);
+    dial_add(d->net, d->name, d->options);
     free(d);
 }
 
 int net_dial(struct net *net, const char *name)
 {
+    return net_dial_with(net, name, (struct net_dial_options){0});
+}
+
+int net_dial_with(struct net *net, const char *name, struct net_dial_options options)
+{
     const size_t len = strlen(name);
     struct net_dial_call *d = must_calloc(1, sizeof *d + len + 1);
     d->deferred.run = net_run_dial;
     d->net = net;
+    d->options = options;
     memcpy(d->name, name, len);
     pthread_mutex_lock(&net->lock); /* the dial is queued before net_stop's callback, or rejected */
     bool stopping = net_is_stopping(net);

@@ -56,6 +56,8 @@ struct dial_request {
     uint64_t deadline_ms;
     uint64_t redial_ms; /* set after losing to the peer's dial, which may fail; 0: none */
     uint32_t redials;
+    struct net_dial_options options;
+    bool registered, connected;     /* how far the latest attempt has come (net_reason) */
     struct fallback plan;           /* for the next attempt */
     struct net_reason before_probe; /* why the attempt before a probe failed */
     bool offered;                   /* an attempt ended after its link request, so the peer may have link `number` */
@@ -92,7 +94,8 @@ struct attempt {
     char alias[NAME_MAX_BYTES + 1];   /* this node's name in such a check */
     struct link_request link_request; /* sent by the dialler */
     bool request_sent;
-    bool no_route;                /* the attempt has failed for that reason */
+    uint32_t only_creation;       /* of the dial request, which may expire before the attempt ends */
+    int error;                    /* that the attempt has failed with, or 0 */
     bool heard;                   /* handshake bytes have arrived */
     union socket_address address; /* the remote address */
     struct epmd_query *query;
@@ -407,7 +410,10 @@ bool resume_redial_due(struct net *net, uint64_t now_ms);
 
 /* ---- net_dial_io.c, on worker 0 ---- */
 
-void dial_add(struct net *net, const char *name);
+void dial_add(struct net *net, const char *name, struct net_dial_options options);
+
+/* Whether a dial's attempt, which has received the challenge, may prove the cookie to that creation. */
+bool dial_accepts_creation(const struct attempt *s);
 
 /* Removes the request for a name whose link is up. */
 void dial_complete(struct net *net, const char *name);

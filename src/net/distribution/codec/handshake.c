@@ -431,15 +431,15 @@ enum handshake_event handshake_confirm(struct handshake *h, bool current)
                    : handshake_fail(h, REFUSAL_SUPERSEDED);
 }
 
-/* Whether the node that answered is the dialled one or, with any_name, has a valid name. */
+/* Records the name of the node that answered, if it is valid. Returns whether this dial accepts it. */
 static bool handshake_accept_name(struct handshake *h, mesh_bytes name)
 {
     if (handshake_is_peer(h, name))
         return true;
-    if (!h->any_name || !names_valid_node(name))
+    if (!names_valid_node(name))
         return false;
     handshake_set_peer(h, name);
-    return true;
+    return h->any_name;
 }
 
 static enum handshake_event handshake_on_challenge(struct handshake *h, struct cursor c)
@@ -453,6 +453,7 @@ static enum handshake_event handshake_on_challenge(struct handshake *h, struct c
     mesh_bytes name = handshake_read_name(&c, flags, space);
     if (c.failed)
         return handshake_fail(h, REFUSAL_MALFORMED);
+    h->peer_creation = creation;
     if (!handshake_accept_name(h, name))
         return handshake_fail(h, REFUSAL_OTHER_NAME);
     if (!flags_suffice(flags))
@@ -460,7 +461,6 @@ static enum handshake_event handshake_on_challenge(struct handshake *h, struct c
     if (handshake_reflected(h, challenge))
         return handshake_fail(h, REFUSAL_REFLECTED);
     handshake_set_flags(h, flags);
-    h->peer_creation = creation;
     if (h->old_cookie_creation != 0 && h->old_cookie_creation != creation)
         h->old_cookie = false;
     uint8_t digest[HANDSHAKE_DIGEST_BYTES];

@@ -127,7 +127,8 @@ struct handshake {
     uint32_t challenge;           /* issued by this side */
     uint64_t deadline_ms;
 
-    /* The peer's name is valid after dialling or HANDSHAKE_NAMED; the other fields after HANDSHAKE_AUTHENTICATED. */
+    /* The peer's name is valid after dialling or HANDSHAKE_NAMED; the other fields after HANDSHAKE_AUTHENTICATED.
+     * After REFUSAL_OTHER_NAME, the name and the creation are those of the node that answered. */
     char peer[NAME_MAX_BYTES + 1]; /* a C string */
     uint64_t peer_flags;           /* as received */
     uint64_t flags;                /* negotiated */

@@ -180,9 +180,9 @@ static void connect_add_family(struct connector *c, const struct addrinfo *found
 
 static int connect_translate_error(int error)
 {
+    if (errno == EMFILE || errno == ENFILE) /* glibc may report that as an unknown host */
+        return -errno;
     switch (error) {
-    case EAI_SYSTEM:
-        return errno != 0 ? -errno : UV_EAI_FAIL;
     case EAI_AGAIN:
         return UV_EAI_AGAIN;
     case EAI_NODATA:
@@ -198,6 +198,7 @@ static void *connect_run_lookup(void *arg)
 {
     const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     struct connect_lookup *lookup = arg;
+    errno = 0;
     const int error = getaddrinfo(lookup->host, NULL, &hints, &lookup->found);
     lookup->error = error != 0 ? connect_translate_error(error) : 0;
     atomic_fetch_sub(&connect_lookups, 1);
@@ -233,7 +234,7 @@ static int connect_start_lookup(struct connector *c)
     if (threads_start(&c->lookup.thread, NULL, connect_run_lookup, &c->lookup))
         return 0;
     uv_close((uv_handle_t *)&c->lookup.ended, connect_on_handle_closed);
-    return UV_EAGAIN;
+    return UV_EAI_AGAIN;
 }
 
 /* While too many lookups run, this one waits, until the caller's deadline cancels it. */

@@ -235,7 +235,7 @@ static void on_connected(void *context, int fd, const union socket_address *addr
 {
     struct dials *dials = context;
     (void)address;
-    dials->threadless += fd == UV_EAGAIN;
+    dials->threadless += fd == UV_EAI_AGAIN;
     dials->connected += fd >= 0 && close(fd) == 0;
 }
 

@@ -233,6 +233,48 @@ static void an_unregistered_client_adopts_the_actual_name(void **state)
     assert_string_equal(a.events, "ud");
 }
 
+static struct net_reason failure_of(struct party *p, const char *name, struct net_dial_options options)
+{
+    const int failures = party_count(p, &p->failures);
+    assert_int_equal(net_dial_with(p->net, name, options), MESH_OK);
+    party_await(p, &p->failures, failures + 1);
+    return party_reason(p);
+}
+
+static void a_failed_dial_tells_who_answered(void **state)
+{
+    (void)state;
+    struct party a, b;
+    const struct net_options o = on_port(free_port());
+    party_start(&a, "a@nowhere.invalid", &o);
+    party_start(&b, "b@nowhere.invalid", &o);
+    struct net_reason r = failure_of(&b, "a@127.0.0.1", (struct net_dial_options){0});
+    assert_true(r.registered && r.connected && r.other_host && !r.is_self && !r.mismatch);
+    r = failure_of(&b, "b@127.0.0.1", (struct net_dial_options){0});
+    assert_true(r.is_self && !r.mismatch);
+    r = failure_of(&b, "c@127.0.0.1", (struct net_dial_options){0});
+    assert_true(r.why == NET_UNKNOWN && r.error == 0 && !r.registered && !r.connected && !r.other_host);
+    party_stop(&b);
+    party_stop(&a);
+    assert_int_equal(a.ups + b.ups, 0);
+}
+
+static void a_dial_can_demand_a_creation(void **state)
+{
+    (void)state;
+    struct party a, b;
+    const struct net_options o = on_port(free_port());
+    party_start(&a, "a@127.0.0.1", &o);
+    party_start(&b, "b@127.0.0.1", &o);
+    const struct net_reason r = failure_of(&b, a.name, (struct net_dial_options){.creation = ~net_creation(a.net)});
+    assert_true(r.why == NET_CREATION && !r.mismatch);
+    assert_int_equal(net_dial_with(b.net, a.name, (struct net_dial_options){.creation = net_creation(a.net)}), MESH_OK);
+    party_await(&b, &b.ups, 1);
+    party_stop(&b);
+    party_stop(&a);
+    assert_string_equal(a.events, "ud");
+}
+
 static void a_duplicate_name_cannot_start(void **state)
 {
     (void)state;
@@ -419,6 +461,8 @@ int main(void)
         cmocka_unit_test(a_wrong_cookie_is_refused),
         cmocka_unit_test(a_dial_of_an_unusable_name_fails),
         cmocka_unit_test(an_unregistered_client_adopts_the_actual_name),
+        cmocka_unit_test(a_failed_dial_tells_who_answered),
+        cmocka_unit_test(a_dial_can_demand_a_creation),
         cmocka_unit_test(a_duplicate_name_cannot_start),
         cmocka_unit_test(start_errors_are_explained),
         cmocka_unit_test(nodes_connect_without_epmd),

@@ -151,7 +151,7 @@ static void a_failed_dial_is_logged(void **state)
     assert_dial_fails(NODE, "invalid, local or disallowed node name");
     node_stop();
     node_start((mesh_cluster_options){.epmd_port = free_port(), .unregistered = true, .no_epmd_start = true});
-    assert_dial_fails(PEER, "unknown host, or its epmd is unreachable");
+    assert_dial_fails(PEER, "the peer's host or its epmd is unreachable");
     node_stop();
 }
 
