@@ -154,7 +154,7 @@ spec:
             - --config=/etc/mesh/mesh.yml
             - --name=$(NODE)
             - --kubernetes-dns-srv-application-name=mesh
-            - --kubernetes-dns-srv-service=mesh
+            - --kubernetes-dns-srv-service=_dist._tcp.mesh # the port and the name of the headless Service
             - --kubernetes-dns-srv-namespace=$(POD_NAMESPACE)
           env:
             - name: POD_NAME

@@ -66,7 +66,7 @@ typedef struct mesh_kubernetes_dns_options {
  * headless service, and connects to APPLICATION_NAME@POD.SERVICE.NAMESPACE.svc.cluster.local. For another cluster
  * domain, write the namespace as NAMESPACE.svc.DOMAIN or set the environment variable CLUSTER_DOMAIN. */
 typedef struct mesh_kubernetes_dns_srv_options {
-    const char *service;          /* name of the headless service; required */
+    const char *service;          /* the headless service, as _PORT._tcp.NAME or, with CoreDNS, NAME; required */
     const char *application_name; /* the part of node names before the @; required */
     const char *in_namespace;     /* Kubernetes namespace (libcluster's `namespace`, a keyword in C++); required */
     uint32_t polling_interval_ms; /* interval in ms between DNS queries; default 5000 */

@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <string.h>
 
+#include "base/util/bytes.h"
 #include "base/util/utf8.h"
 #include "cli/text/scalar.h"
 #include "cli/text/text.h"
@@ -102,6 +103,15 @@ static bool syntax_is_domain(const char *text, size_t len)
     return good;
 }
 
+static bool syntax_is_service(const char *text, size_t len)
+{
+    static const char protocol[] = "._tcp.";
+    const size_t port = syntax_alive_length(text, len);
+    const bool has_port = text[0] == '_' && bytes_have_prefix((mesh_bytes){text + port, len - port}, protocol);
+    const size_t prefix = has_port ? port + strlen(protocol) : 0;
+    return syntax_is_label(text, port) && syntax_is_label(text + prefix, len - prefix);
+}
+
 static bool syntax_is_server(const char *text, size_t len)
 {
     uint16_t port;
@@ -183,6 +193,8 @@ bool syntax_is_valid(enum setting_syntax syntax, const char *text, size_t len)
         return syntax_is_label(text, len);
     case SYNTAX_DOMAIN:
         return syntax_is_domain(text, len);
+    case SYNTAX_SERVICE:
+        return syntax_is_service(text, len);
     case SYNTAX_SERVER:
         return syntax_is_server(text, len);
     case SYNTAX_COOKIE:
@@ -219,6 +231,8 @@ const char *syntax_expected(enum setting_syntax syntax)
         return "1 to 63 letters, digits, - and _";
     case SYNTAX_DOMAIN:
         return "a DNS name such as game.example.com";
+    case SYNTAX_SERVICE:
+        return "SERVICE or _PORT._tcp.SERVICE";
     case SYNTAX_SERVER:
         return "ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT";
     case SYNTAX_COOKIE:

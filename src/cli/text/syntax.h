@@ -18,6 +18,7 @@ enum setting_syntax {
     SYNTAX_ADDRESS, /* IPv4 or IPv6 */
     SYNTAX_LABEL,   /* one DNS label, or the part of a node name before the @ */
     SYNTAX_DOMAIN,  /* DNS name */
+    SYNTAX_SERVICE, /* of Kubernetes: SERVICE or _PORT._tcp.SERVICE */
     SYNTAX_SERVER,  /* ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT */
     SYNTAX_COOKIE,  /* printable ASCII, at most 255 characters */
     SYNTAX_ENDPOINT,

@@ -52,6 +52,15 @@ static bool dns_is_label(const char *text)
     return n > 0 && n <= 63 && text[n] == 0;
 }
 
+/* The length of _PORT._tcp. at the start of a service's name, or 0. Kubernetes' specification promises SRV records
+ * only for this form; those of the bare name are an extension of CoreDNS and kube-dns. */
+static size_t dns_port_prefix(const char *service)
+{
+    static const char protocol[] = "._tcp.";
+    const size_t n = dns_label(service);
+    return service[0] == '_' && strncmp(service + n, protocol, strlen(protocol)) == 0 ? n + strlen(protocol) : 0;
+}
+
 static int dns_refuse(const struct dns_options *o, const char *option, const char *expected, const char *got,
                       mesh_reason *reason)
 {
@@ -83,13 +92,14 @@ static const char *dns_cluster_domain(const char *cluster)
 int dns_options_check(const struct dns_options *o, mesh_reason *reason)
 {
     static const char one_label[] = "1 to 63 letters, digits, - and _";
-    if (o->srv && (o->name == NULL || !dns_is_label(o->name)))
-        return dns_refuse(o, o->name_option, one_label, o->name, reason);
+    const size_t prefix = o->srv && o->name != NULL ? dns_port_prefix(o->name) : 0;
+    if (o->srv && (o->name == NULL || !dns_is_label(o->name + prefix)))
+        return dns_refuse(o, o->name_option, "SERVICE or _PORT._tcp.SERVICE", o->name, reason);
     const bool given = o->cluster != NULL && dns_given_domain(o->cluster) != NULL;
     if (o->srv && (o->cluster == NULL || !(given ? dns_is_domain(o->cluster) : dns_is_label(o->cluster))))
         return dns_refuse(o, "namespace", one_label, o->cluster, reason);
     const char *domain = o->srv ? dns_cluster_domain(o->cluster) : NULL;
-    if (domain != NULL && (!dns_is_domain(domain) || strlen(domain) > DNS_CLUSTER_MAX_BYTES))
+    if (domain != NULL && (!dns_is_domain(domain) || prefix + strlen(domain) > DNS_CLUSTER_MAX_BYTES))
         return dns_refuse(o, given ? "cluster_domain" : "CLUSTER_DOMAIN", "a name in DNS such as cluster.local", domain,
                           reason);
     if (o->name == NULL || !dns_is_domain(o->name))

@@ -104,7 +104,9 @@ Path("mesh.yml").write_text(here)
 told = subprocess.run([mesh, "check-config", "mesh.yml", *flags], capture_output=True, text=True, timeout=100,
                       env={**env, "MESH_CONFIG": "mesh.yml", "HOME": os.getcwd()}, check=False)
 check(told.returncode == 0, f"the settings: {told.stderr}")
-for setting, value in {"wait-for-dns": "true", "kubernetes-dns-srv": "true", "kubernetes-dns-srv.service": "mesh",
+# Section 2.4.2 of Kubernetes' DNS specification promises SRV records only for the named ports of a Service.
+promised = f"_{dist['name']}._{dist.get('protocol', 'TCP').lower()}.{stateful['serviceName']}"
+for setting, value in {"wait-for-dns": "true", "kubernetes-dns-srv": "true", "kubernetes-dns-srv.service": promised,
                        "kubernetes-dns-srv.namespace": "prod", "kubernetes-dns-srv.application_name": "mesh"}.items():
     check(re.search(rf"^{re.escape(setting)} +{value} ", told.stdout, re.MULTILINE), f"{setting} is {value}")
 

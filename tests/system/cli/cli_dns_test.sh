@@ -37,12 +37,14 @@ run 2 "$program" run --name game@127.0.0.2 --cookie mesh --dns-poll
 has_error '^mesh run: --dns-poll: requires query$'
 run 2 "$program" run --name game@127.0.0.2 --cookie mesh --dns-poll-server dns.test
 has_error '^mesh run: --dns-poll-server: expected ADDRESS, ADDRESS:PORT or \[ADDRESS\]:PORT, got "dns\.test"$'
+run 2 "$program" run --name game@127.0.0.2 --cookie mesh --kubernetes-dns-srv-service _dist.game
+has_error ': expected SERVICE or _PORT\._tcp\.SERVICE, got "_dist\.game"$'
 
-# A cluster of Kubernetes may have another domain.
-start 127.0.0.5 --kubernetes-dns-srv-service game --kubernetes-dns-srv-application-name game \
+# A cluster of Kubernetes may have another domain, and SRV records only for named ports.
+start 127.0.0.5 --kubernetes-dns-srv-service _dist._tcp.game --kubernetes-dns-srv-application-name game \
     --kubernetes-dns-srv-namespace prod --kubernetes-dns-srv-cluster-domain corp.test \
     --kubernetes-dns-srv-server "127.0.0.1:$dns_port"
-await grep -qF 'DNS query failed name=game.prod.svc.corp.test. ' "$dir/127.0.0.5.err"
+await grep -qF 'DNS query failed name=_dist._tcp.game.prod.svc.corp.test. ' "$dir/127.0.0.5.err"
 
 # The nodes are there before the DNS server, and say so.
 : >"$dir/hosts"

@@ -72,9 +72,10 @@ class Installation:
 
     def is_unknown_to_dns(self) -> bool:
         """Asks for the headless Service as the pods do. The cluster's DNS then caches its answer for them too."""
-        labels = [f"{self.prefix}mesh", self.name, "svc", "cluster", "local", ""]
+        port = ["_dist", "_tcp"] if self.kind == "statefulset" else []
+        labels = [*port, f"{self.prefix}mesh", self.name, "svc", "cluster", "local", ""]
         name = b"".join(bytes([len(label)]) + label.encode() for label in labels)
-        record_type = DNS_SRV if self.kind == "statefulset" else DNS_A
+        record_type = DNS_SRV if port else DNS_A
         with socket.socket(type=socket.SOCK_DGRAM) as dns:
             dns.settimeout(PATIENCE_S)
             dns.connect(("10.99.0.1", 53))

@@ -48,5 +48,5 @@ def with_name_prefix(manifest: str, prefix: str) -> str:
 
 def discovering(manifest: str, service: str) -> str:
     """Names the Service in the places that kustomize does not know."""
-    manifest = edit(manifest, r"-service=mesh\n", f"-service={service}\n")
+    manifest = edit(manifest, r"(-service=(_dist\._tcp\.)?)mesh\b", rf"\g<1>{service}")
     return manifest.replace("$(POD_NAME).mesh.", f"$(POD_NAME).{service}.")

@@ -139,6 +139,7 @@ static void dns_options_are_validated(void **state)
     accepted(dns, SERVICE("game-headless", "game", 10, "10.96.0.10"));
     accepted(dns, SERVICE("game.prod.svc.cluster.local.", "game_1", 3600000, "[fd00::a]:53"));
     accepted(srv, PODS("game", "game", "prod"));
+    accepted(srv, PODS("_dist._tcp.game", "game", "prod"));
     accepted(poll, POLL("game.example.com", "game", 0, "127.0.0.1:5353"));
     accepted(poll, POLL("_game._tcp.example.com", "GAME-1", 0, "::1"));
     refused(dns, SERVICE(NULL, NULL, 0, NULL),
@@ -154,7 +155,9 @@ static void dns_options_are_validated(void **state)
     refused(srv, PODS("game", "game", NULL),
             "kubernetes_dns_srv: namespace: expected 1 to 63 letters, digits, - and _, got none");
     refused(srv, PODS("game.prod", "game", "prod"),
-            "kubernetes_dns_srv: service: expected 1 to 63 letters, digits, - and _, got \"game.prod\"");
+            "kubernetes_dns_srv: service: expected SERVICE or _PORT._tcp.SERVICE, got \"game.prod\"");
+    refused(srv, PODS("_dist._tcp.game.prod", "game", "prod"),
+            "kubernetes_dns_srv: service: expected SERVICE or _PORT._tcp.SERVICE, got \"_dist._tcp.game.prod\"");
     refused(poll, POLL(NULL, NULL, 0, NULL),
             "dns_poll: query: expected a name in DNS such as game.example.com, got none");
     refused(poll, POLL("game.test", NULL, 0, NULL),
