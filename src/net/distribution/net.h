@@ -41,6 +41,7 @@ struct worker;
     X(STOPPING, "this node is stopping")                                                                               \
     /* established links */                                                                                            \
     X(DISCONNECTED, "disconnected on request")                                                                         \
+    X(ABORTED, "this node ended the link after an error")                                                              \
     X(CLOSED, "the peer closed the connection")                                                                        \
     X(BROKEN, "the connection broke")                                                                                  \
     X(SILENT, "the peer was silent for too long")                                                                      \
@@ -78,8 +79,9 @@ struct net_reason {
     bool mismatch;   /* the peer is running, but has another cookie or does not agree on TLS */
     enum handshake_standing standing; /* of such a peer */
 
-    /* For an ended link. */
-    bool announced;   /* the peer, a C node, has said that it ends it */
+    /* For an ended link. The end is intended if one of the two nodes has called net_disconnect, or is stopping. That of
+     * a BEAM peer never is, and that of a C node up to 0.5 is unless it may have found this node silent. */
+    bool intended;
     uint64_t untaken; /* the bytes of lost messages, without housekeeping */
 };
 
@@ -188,8 +190,12 @@ int net_dial_with(struct net *net, const char *name, struct net_dial_options opt
 struct net_link *net_find(struct net *net, mesh_bytes name);
 
 /* Ends a link asynchronously; idempotent and thread-safe. Pending output is written only as far as the socket accepts
- * it immediately. Received messages may still be delivered before `down`. */
+ * it immediately. Received messages may still be delivered before `down`. For both nodes, the end is intended
+ * (struct net_reason). */
 void net_disconnect(struct net_link *link);
+
+/* Like net_disconnect, after an error: both nodes count the end as a loss. */
+void net_abort(struct net_link *link);
 
 /* The peer's name, creation and flags, which never change. */
 const char *net_link_peer(const struct net_link *link);

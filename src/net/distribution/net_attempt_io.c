@@ -387,7 +387,7 @@ static void attempt_on_link_request(struct attempt *s)
         attempt_resume_link(s, link);
         return;
     }
-    const mesh_bytes end_packet = {FRAME_END_BYTES, sizeof FRAME_END_BYTES - 1};
+    const mesh_bytes end_packet = frame_end_packet(net->closing || link_was_parted(net, s->link_request.link));
     (void)channel_write(&s->channel, &end_packet, 1);
     attempt_end(s, NET_HANDSHAKE, REFUSAL_NONE);
 }

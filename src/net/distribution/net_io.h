@@ -34,7 +34,8 @@ enum {
     NET_REDIALS_MAX = 4,       /* per dial request, after resets */
     NET_RESUME_STEP_MS = 1000, /* per step of a resuming handshake; shorter than the link's timeout */
     NET_PROBE_STEP_MS = 1000,  /* for the answer to a plain probe (fallback.h) */
-    NET_DIALS_MAX = 512
+    NET_DIALS_MAX = 512,
+    NET_PARTED_MAX = 128
 };
 
 /* A worker's part of the net. Only that worker accesses it. */
@@ -45,6 +46,7 @@ struct net_worker {
     uv_timer_t tick;
     uv_timer_t pause;    /* resumes reading on all paused links */
     uint64_t checked_ms; /* last run of the tick timer */
+    uint64_t woken_ms;   /* last run that followed a pause of this process, or 0 */
     struct poll_callback open, close;
     struct buffer_pool pool;
     uint8_t *buffer; /* scratch space for input being handled and output being encoded */
@@ -123,13 +125,15 @@ struct net {
     bool needs_standing;            /* worker 0 */
     mesh_limits terms;
 
-    pthread_mutex_t lock; /* a leaf lock; guards the next seven fields */
+    pthread_mutex_t lock; /* a leaf lock; guards the next nine fields */
     pthread_cond_t changed;
     bool started, stopped;
-    int start_error;        /* a negative errno; -ECANCELED: see `refused` */
-    int refused;            /* the result of ops->created */
-    struct net_link *links; /* from handshake to end of link; only worker 0 modifies the list */
-    _Atomic bool stopping;  /* written under the lock; read without it by net_is_stopping */
+    int start_error;                 /* a negative errno; -ECANCELED: see `refused` */
+    int refused;                     /* the result of ops->created */
+    struct net_link *links;          /* from handshake to end of link; only worker 0 modifies the list */
+    uint32_t parted[NET_PARTED_MAX]; /* a ring: the numbers of the last links given to net_disconnect */
+    uint64_t parted_count;
+    _Atomic bool stopping; /* written under the lock; read without it by net_is_stopping */
 
     uint64_t stop_until_ns; /* constant once `stopping` is set */
 
@@ -223,7 +227,8 @@ struct net_link {
     bool closing;      /* the node stops: net_close_io.c */
     bool output_ended; /* nothing follows the batch on this connection */
     bool ended;
-    bool out_of_memory; /* an allocation in link_create failed */
+    enum frame_cause peer_cause; /* from the peer's end packet */
+    bool out_of_memory;          /* an allocation in link_create failed */
     uint64_t received_ms;
     uint64_t busy_ms;   /* when the connection last had owed bytes, or a backlog that moved */
     uint64_t ticked_ms; /* last check of whether a tick is due */
@@ -270,6 +275,9 @@ void link_resume(struct net_link *link, struct channel channel, uint64_t conn, b
 
 /* Ends the link asynchronously, on its worker. Thread-safe. */
 void link_schedule_end(struct net_link *link, enum net_end_reason why);
+
+/* Whether this node has recently ended the link with this number on request. Thread-safe. */
+bool link_was_parted(struct net *net, uint32_t number);
 
 /* On the link's worker. link_end is idempotent. link_break handles a lost connection, and link_fail an error of it. */
 void link_end(struct net_link *link, enum net_end_reason why, enum refusal refusal);
@@ -332,6 +340,9 @@ void link_run_pack(struct worker *w, struct poll_callback *e);
 
 /* How long the link's peer may be silent before it counts as down. */
 uint32_t net_worker_silence_ms(const struct net_link *link);
+
+/* Whether this process has been paused within the link's silence limit. Call on the link's worker. */
+bool net_worker_was_paused(const struct net_link *link);
 
 /* Call on the link's worker. */
 void net_worker_arm_timer(struct net_worker *part);

@@ -198,12 +198,25 @@ static void net_link_close_channel(struct net_link *link)
 
 /* Sends the end packet, unless the peer has replaced the link or a packet is partly written. A peer that misses it gets
  * it when it redials. */
-static void net_link_send_end(struct net_link *link, enum net_end_reason why)
+static void net_link_send_end(struct net_link *link, const struct net_reason *reason)
 {
-    const mesh_bytes end = {FRAME_END_BYTES, sizeof FRAME_END_BYTES - 1};
+    const mesh_bytes end = frame_end_packet(reason->intended);
     if (link->resumable && link->poll != NULL && !link->output_ended && link->batch.at == link->batch.count &&
-        why != NET_REPLACED)
+        reason->why != NET_REPLACED)
         (void)channel_write(&link->channel, &end, 1);
+}
+
+/* An older C node states no cause, and ends a link in the same way after a timeout. That is likely if it answers a
+ * resume, if this node has been paused, or if this node's packets do not reach it. */
+static bool net_link_is_end_intended(const struct net_link *link, enum net_end_reason why)
+{
+    if (why == NET_DISCONNECTED || link->closing)
+        return true;
+    if (why != NET_CLOSED || link->poll == NULL || !(link->flags & DIST_MESH))
+        return false;
+    if (link->peer_cause != FRAME_UNSTATED)
+        return link->peer_cause == FRAME_INTENDED;
+    return !link->awaits_ack && !net_worker_was_paused(link) && !socket_is_retransmitting(link->channel.fd);
 }
 
 void link_end(struct net_link *link, enum net_end_reason why, enum refusal refusal)
@@ -215,12 +228,12 @@ void link_end(struct net_link *link, enum net_end_reason why, enum refusal refus
     const bool declined = why == NET_CLOSED && link->poll != NULL && !link->awaits_ack && !link_is_congested(link);
     const struct net_reason reason = {.why = link->closing && declined ? NET_STOPPING : why,
                                       .refusal = refusal,
-                                      .announced = why == NET_CLOSED && link->resumable && link->poll != NULL,
+                                      .intended = net_link_is_end_intended(link, why),
                                       .untaken = declined ? 0 : link_count_owed(link)};
     link->ended = true;
     atomic_store_explicit(&link->end_requested, true, memory_order_relaxed); /* suppresses later requests */
     atomic_store_explicit(&link->up, false, memory_order_release);
-    net_link_send_end(link, why);
+    net_link_send_end(link, &reason);
     spin_lock(&link->lock);
     link_close_outbox(link);
     outbox_finish(&link->outbox, &link->batch);
@@ -276,14 +289,41 @@ void link_schedule_end(struct net_link *link, enum net_end_reason why)
     worker_defer_to_poll(link->part->worker, &link->end);
 }
 
-/* A sender disconnects if a reply cannot be sent. That must not cut the last output of a link that is closing. */
-void net_disconnect(struct net_link *link)
+/* A sender aborts if a reply cannot be sent. That must not cut the last output of a link that is closing. */
+static bool net_link_is_open(struct net_link *link)
 {
     spin_lock(&link->lock);
     const bool closed = link->closed;
     spin_unlock(&link->lock);
-    if (!closed)
-        link_schedule_end(link, NET_DISCONNECTED);
+    return !closed;
+}
+
+void net_abort(struct net_link *link)
+{
+    if (net_link_is_open(link))
+        link_schedule_end(link, NET_ABORTED);
+}
+
+/* Remembers the link, since a peer that misses the end packet learns the cause when it tries to resume. */
+void net_disconnect(struct net_link *link)
+{
+    struct net *net = link->net;
+    if (!net_link_is_open(link))
+        return;
+    pthread_mutex_lock(&net->lock);
+    net->parted[net->parted_count++ % NET_PARTED_MAX] = link->number;
+    pthread_mutex_unlock(&net->lock);
+    link_schedule_end(link, NET_DISCONNECTED);
+}
+
+bool link_was_parted(struct net *net, uint32_t number)
+{
+    bool found = false;
+    pthread_mutex_lock(&net->lock);
+    for (uint64_t i = 0; i < net->parted_count && i < NET_PARTED_MAX; i++)
+        found |= net->parted[i] == number;
+    pthread_mutex_unlock(&net->lock);
+    return found;
 }
 
 /* ---- starting ---------------------------------------------------------------------------------------------------- */

@@ -136,6 +136,7 @@ size_t link_feed(struct net_link *link, mesh_bytes in)
     if (why != REFUSAL_NONE) {
         net_link_refuse(link, why);
     } else if (event == FRAME_END) {
+        link->peer_cause = frame.cause;
         link_end(link, NET_CLOSED, REFUSAL_NONE);
     } else if (net_link_needs_ack(link, large)) {
         link->ack_due = true;

@@ -51,14 +51,30 @@ static bool net_worker_link_is_silent(struct net_link *link, uint64_t now_ms)
     return !link->ended;
 }
 
-/* A late timer means that this process was paused, perhaps with the whole machine and the peers on it. That time does
- * not count as silence. */
+/* A late timer means that this process was paused, perhaps with the whole machine and the peers on it. */
+static bool net_worker_is_late(const struct net_worker *part, uint64_t now_ms)
+{
+    return now_ms - part->checked_ms >= 2 * (uint64_t)net_worker_interval_ms(part);
+}
+
+bool net_worker_was_paused(const struct net_link *link)
+{
+    const struct net_worker *part = link->part;
+    uv_update_time(&part->worker->loop);
+    const uint64_t now_ms = uv_now(&part->worker->loop);
+    return net_worker_is_late(part, now_ms) ||
+           (part->woken_ms != 0 && now_ms - part->woken_ms < net_worker_silence_ms(link));
+}
+
+/* The time of a pause does not count as silence. */
 static void net_worker_discount_pause(struct net_worker *part, uint64_t now_ms)
 {
     const uint64_t late_ms = now_ms - part->checked_ms;
+    const bool late = net_worker_is_late(part, now_ms);
     part->checked_ms = now_ms;
-    if (late_ms < 2 * (uint64_t)net_worker_interval_ms(part))
+    if (!late)
         return;
+    part->woken_ms = now_ms;
     for (struct net_link *link = part->links; link != NULL; link = link->part_next) {
         const uint64_t received_ms = link->received_ms + late_ms - net_worker_interval_ms(part);
         link->received_ms = received_ms < now_ms ? received_ms : now_ms;

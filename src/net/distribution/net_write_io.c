@@ -24,7 +24,7 @@ static bool net_link_end_output(struct net_link *link)
 {
     link->output_ended = true;
     if (link->resumable)
-        outbox_begin(&link->batch, (mesh_bytes){FRAME_END_BYTES, sizeof FRAME_END_BYTES - 1});
+        outbox_begin(&link->batch, frame_end_packet(true));
     return link->resumable;
 }
 

@@ -137,7 +137,7 @@ static void incoming_send(const struct join_peer *p, struct control *c, struct b
     if (built == MESH_OK)
         built = link_send_block(p->link, c, block, incoming_pid_of(token));
     if (built != MESH_OK && built != MESH_ENOPROCESS)
-        net_disconnect(p->link);
+        net_abort(p->link);
 }
 
 /* result is the new pid or an error atom. */

@@ -71,7 +71,7 @@ static bool join_link_is_named(const void *link, mesh_bytes name)
 static void join_link_expect(struct net_link *link)
 {
     if (join_expect(link) != MESH_OK)
-        net_disconnect(link);
+        net_abort(link);
 }
 
 static void join_link_on_up(void *context, struct net_link *link)
@@ -141,7 +141,7 @@ static void join_link_on_message(void *context, struct net_link *link, const str
     }
     const mesh_bytes bytes = {message->message.data, message->message.len};
     if (node_link_message(p->member, join_link_running_worker(), bytes) != MESH_OK)
-        net_disconnect(link);
+        net_abort(link);
 }
 
 static enum refusal join_link_on_expected(void *context, struct net_link *link, mesh_bytes message, struct block *hold)
@@ -160,7 +160,7 @@ static void join_link_on_skipped(void *context, struct net_link *link, const str
     struct control instead;
     if (p->kind == CLUSTER_C && p->member != NULL && join_link_is_to_mesh(control)) {
         if (!oversized_handle_envelope(p, join_link_running_worker(), control->message))
-            net_disconnect(link);
+            net_abort(link);
         return;
     }
     mesh_pid to;
@@ -202,7 +202,7 @@ static void join_link_on_down(void *context, struct net_link *link, const struct
     while (*at != p)
         at = &(*at)->next;
     *at = p->next;
-    if (p->visible && reason->announced) {
+    if (p->visible && reason->intended && reason->why == NET_CLOSED) {
         bytes_to_text(j->departed, mesh_str(net_link_peer(link)));
         j->departed_ms = clock_now_ms();
     }
@@ -309,7 +309,7 @@ int link_send_or_close(struct join *j, mesh_bytes peer, const struct control *me
         .block = join_link_block_of(message), .sender = sender, .rank = SEND_FORCED, .housekeeping = housekeeping};
     int rc = join_link_send(link, NULL, message, &m, 0);
     if (rc != MESH_OK && rc != MESH_ENOPROCESS) {
-        net_disconnect(link);
+        net_abort(link);
         rc = MESH_OK; /* the disconnect notifies the waiter */
     }
     net_link_release(link);
@@ -337,9 +337,12 @@ void link_dial(void *context, mesh_bytes peer)
 
 void link_disconnect(void *context, mesh_bytes peer)
 {
-    char name[NAME_MAX_BYTES + 1];
-    bytes_to_text(name, peer);
-    (void)join_disconnect(context, name);
+    const struct join *j = context;
+    struct net_link *link = net_find(j->net, peer);
+    if (link == NULL)
+        return;
+    net_abort(link);
+    net_link_release(link);
 }
 
 static int join_link_transport_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
@@ -379,7 +382,7 @@ static bool join_link_transport_has_compact(void *peer)
 
 static void join_link_transport_close(void *peer)
 {
-    net_disconnect(((struct join_peer *)peer)->link);
+    net_abort(((struct join_peer *)peer)->link);
 }
 
 static void join_link_transport_release(void *peer)

@@ -37,6 +37,8 @@ static struct result read_all(const uint8_t *data, size_t size, size_t portion, 
         enum frame_event event;
         while ((event = frame_read(&reader, &in, &f, &r.why)) != FRAME_MORE && event != FRAME_REFUSED) {
             r.ticks += event == FRAME_TICK;
+            if (event == FRAME_END && f.cause > FRAME_INTENDED)
+                abort();
             if (event == FRAME_ACK)
                 r.hash = add(r.hash, (mesh_bytes){&f.received, sizeof f.received});
             if (event == FRAME_SKIPPED) {

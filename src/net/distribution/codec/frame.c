@@ -367,8 +367,11 @@ static enum frame_event frame_read_link_packet(struct frame_reader *reader, uint
 {
     if (!reader->resumable || (type != PACKET_ACK && type != PACKET_END))
         return frame_refuse(reader, REFUSAL_HEADER);
-    if (type == PACKET_END)
+    if (type == PACKET_END) {
+        const uint8_t cause = cursor_u8(c); /* 0 if it is missing */
+        out->cause = cause <= FRAME_INTENDED ? (enum frame_cause)cause : FRAME_UNSTATED;
         return FRAME_END;
+    }
     out->received = cursor_u64(c);
     return c->failed ? frame_refuse(reader, REFUSAL_MALFORMED) : FRAME_ACK;
 }
@@ -495,7 +498,7 @@ static ON_PATH bool frame_read_fast(struct frame_reader *reader, mesh_bytes *in,
 static OFF_PATH enum frame_event frame_read_slow(struct frame_reader *reader, mesh_bytes *in, struct frame *out,
                                                  enum refusal *why)
 {
-    struct frame found = {{NULL, 0}, NULL, 0, 0};
+    struct frame found = {.block = NULL};
     enum frame_event event = FRAME_MORE;
     frame_release(reader, &reader->delivered);
     if (reader->refused)
@@ -506,7 +509,7 @@ static OFF_PATH enum frame_event frame_read_slow(struct frame_reader *reader, me
         *why = reader->refused;
     if (event == FRAME_SKIPPED)
         *why = reader->skipped;
-    if (event == FRAME_MESSAGE || event == FRAME_SKIPPED || event == FRAME_ACK)
+    if (event == FRAME_MESSAGE || event == FRAME_SKIPPED || event == FRAME_ACK || event == FRAME_END)
         *out = found;
     return event;
 }
@@ -565,6 +568,13 @@ static mesh_bytes frame_part_of(mesh_bytes bytes, size_t start, size_t from, siz
     to = to < from ? from : to > end ? end : to;
     mesh_bytes part = {to > from ? (const uint8_t *)bytes.data + (from - start) : NULL, to - from};
     return part;
+}
+
+mesh_bytes frame_end_packet(bool intended)
+{
+    static const uint8_t packets[][6] = {{0, 0, 0, 2, PACKET_END, FRAME_LOST},
+                                         {0, 0, 0, 2, PACKET_END, FRAME_INTENDED}};
+    return (mesh_bytes){packets[intended], sizeof packets[0]};
 }
 
 void frame_put_ack(uint8_t to[FRAME_ACK_BYTES], uint64_t received)

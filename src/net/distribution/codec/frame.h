@@ -13,7 +13,7 @@
  * On a resumable link between C nodes (DIST_RESUME):
  *
  *    u32 9, 1, u64 bytes                                           acknowledges this many bytes of packets
- *    u32 1, 2                                                      the sender has ended the link
+ *    u32 2, 2, u8 cause                                            the sender has ended the link; 0.5 omits the cause
  *
  * A body is a control term and an optional message term, both without the version byte 131. A body longer than
  * FRAME_PIECE_BYTES is split into pieces of that size, regardless of term boundaries. Fragments of different messages
@@ -62,17 +62,25 @@ enum frame_event {
     FRAME_MESSAGE,
     FRAME_SKIPPED, /* a message exceeded the limit in *why; out->body is its prefix */
     FRAME_ACK,     /* the peer has acknowledged out->received bytes */
-    FRAME_END,     /* the peer has ended the link */
+    FRAME_END,     /* the peer has ended the link, for out->cause */
     FRAME_REFUSED, /* close the connection; the reason is in *why */
+};
+
+/* Why the peer has ended a link. The values are those on the wire. */
+enum frame_cause {
+    FRAME_UNSTATED, /* an older node, or a cause that this one does not know */
+    FRAME_LOST,     /* a timeout or an error */
+    FRAME_INTENDED, /* on request, or because the peer stops */
 };
 
 /* A message body, possibly with 131 before the message term. The view is valid until the next call on the reader. If
  * block is set, it contains the body, and block_hold keeps that alive; otherwise the body points into the input. */
 struct frame {
     mesh_bytes body;
-    struct block *block; /* or NULL */
-    uint64_t received;   /* FRAME_ACK only */
-    size_t size;         /* FRAME_SKIPPED only: size of the whole body on the wire */
+    struct block *block;    /* or NULL */
+    uint64_t received;      /* FRAME_ACK only */
+    size_t size;            /* FRAME_SKIPPED only: size of the whole body on the wire */
+    enum frame_cause cause; /* FRAME_END only */
 };
 
 struct frame_unfinished; /* a partially received fragmented message */
@@ -117,8 +125,10 @@ enum frame_event frame_read(struct frame_reader *reader, mesh_bytes *in, struct 
 
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
 
-#define FRAME_TICK_BYTES "\0\0\0\0"  /* sent without the literal's terminating NUL */
-#define FRAME_END_BYTES "\0\0\0\1\2" /* sent without the literal's terminating NUL */
+#define FRAME_TICK_BYTES "\0\0\0\0" /* sent without the literal's terminating NUL */
+
+/* Returns the end packet, in static memory. */
+mesh_bytes frame_end_packet(bool intended);
 
 void frame_put_ack(uint8_t to[FRAME_ACK_BYTES], uint64_t received);
 

@@ -170,6 +170,13 @@ size_t socket_unacknowledged(int fd)
     return ioctl(fd, TIOCOUTQ, &bytes) == 0 ? (unsigned)bytes : 0;
 }
 
+bool socket_is_retransmitting(int fd)
+{
+    struct tcp_info info;
+    socklen_t len = sizeof info;
+    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 && info.tcpi_retransmits > 0;
+}
+
 void socket_abort(int fd)
 {
     const struct sockaddr none = {.sa_family = AF_UNSPEC};

@@ -55,6 +55,9 @@ void socket_tune(int fd, uint32_t timeout_ms);
 /* The written bytes that the peer's host has not acknowledged, also after a reset. A FIN counts as one. */
 size_t socket_unacknowledged(int fd);
 
+/* Whether the oldest of those bytes has had to be sent again, also after a reset. */
+bool socket_is_retransmitting(int fd);
+
 /* Resets the connection immediately, discarding unsent and unacknowledged data. Call before socket_close. */
 void socket_abort(int fd);
 

@@ -567,8 +567,19 @@ static void ack_and_end_packets_are_reported(void **state)
     in = (mesh_bytes){taken, sizeof taken};
     assert_int_equal(frame_read(&r.reader, &in, &f, &r.why), FRAME_ACK);
     assert_int_equal(f.received, 0x0102030405);
-    in = (mesh_bytes){FRAME_END_BYTES, sizeof FRAME_END_BYTES - 1};
-    assert_int_equal(frame_read(&r.reader, &in, &f, &r.why), FRAME_END);
+    const struct {
+        mesh_bytes packet;
+        enum frame_cause cause;
+    } ends[] = {{frame_end_packet(false), FRAME_LOST},
+                {{"\0\0\0\1\2", 5}, FRAME_UNSTATED},
+                {frame_end_packet(true), FRAME_INTENDED},
+                {{"\0\0\0\2\2\3", 6}, FRAME_UNSTATED},
+                {{"\0\0\0\3\2\2x", 7}, FRAME_INTENDED}};
+    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
+        in = ends[i].packet;
+        assert_int_equal(frame_read(&r.reader, &in, &f, &r.why), FRAME_END);
+        assert_int_equal(f.cause, ends[i].cause);
+    }
     feed_literal(&r, whole, 7); /* the connection breaks here, and it comes again */
     frame_reader_rewind(&r.reader);
     feed_literal(&r, whole, sizeof whole - 1);

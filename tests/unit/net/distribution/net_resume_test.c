@@ -107,14 +107,37 @@ static void a_disconnect_during_a_break_reaches_the_peer(void **state)
         start_both();
         struct net_link *link = party_link(i % 2 ? &a : &b, i % 2 ? b.name : a.name);
         cut_connections(0);
-        net_disconnect(link);
+        const bool intended = i % 4 < 2;
+        (intended ? net_disconnect : net_abort)(link);
         net_link_release(link);
         party_await(&a, &a.downs, 1);
         party_await(&b, &b.downs, 1);
         assert_int_not_equal(party_reason(i % 2 ? &b : &a).why, NET_SILENT);
+        assert_int_equal(party_reason(&a).intended, intended);
+        assert_int_equal(party_reason(&b).intended, intended);
         stop_both();
         assert_int_equal(a.ups + b.ups, 2);
     }
+}
+
+static void only_a_request_or_a_stop_is_intended(void **state)
+{
+    (void)state;
+    start_both();
+    for (int i = 1; i <= 2; i++) {
+        struct net_link *link = party_link(&a, b.name);
+        (i == 1 ? net_disconnect : net_abort)(link);
+        net_link_release(link);
+        party_await(&a, &a.downs, i);
+        party_await(&b, &b.downs, i);
+        assert_int_equal(party_reason(&a).intended, i == 1);
+        assert_int_equal(party_reason(&b).intended, i == 1);
+        party_connect(&b, &a);
+    }
+    party_stop(&b);
+    party_await(&a, &a.downs, 3);
+    assert_true(party_reason(&a).intended);
+    party_stop(&a);
 }
 
 static uint64_t accepted_by(struct party *p)
@@ -226,7 +249,34 @@ static void a_refused_redial_ends_the_link_immediately(void **state)
     link_close(&raw);
     party_await(&b, &b.downs, 1);
     assert_int_equal(party_reason(&b).why, NET_CLOSED);
+    assert_false(party_reason(&b).intended);
     party_stop(&b);
+}
+
+static void assert_older_end(struct link *raw, int listener, bool intended)
+{
+    assert_int_equal(send(raw->fd, "\0\0\0\1\2", 5, MSG_NOSIGNAL), 5);
+    party_await(&b, &b.downs, 1);
+    assert_int_equal(party_reason(&b).why, NET_CLOSED);
+    assert_int_equal(party_reason(&b).intended, intended);
+    close(listener);
+    link_close(raw);
+    party_stop(&b);
+}
+
+/* Up to 0.5, the end packet has no cause. */
+static void an_older_end_is_intended_unless_it_answers_a_resume(void **state)
+{
+    (void)state;
+    static struct link raw;
+    struct link_request opening;
+    silence_ms = 2 * WAIT_MS;
+    assert_older_end(&raw, be_dialled(&raw, &opening), true);
+    const int listener = be_dialled(&raw, &opening);
+    silence_ms = 1000;
+    link_close(&raw);
+    shake_hands(&raw, listener, 7, DIST_MESH | DIST_RESUME);
+    assert_older_end(&raw, listener, false);
 }
 
 /* How many sockets of this machine wait for the answer of a port. */
@@ -372,8 +422,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(everything_arrives_over_broken_connections),
         cmocka_unit_test(a_disconnect_during_a_break_reaches_the_peer),
+        cmocka_unit_test(only_a_request_or_a_stop_is_intended),
         cmocka_unit_test(the_exit_of_a_node_at_the_source_address_ends_no_link),
         cmocka_unit_test(a_refused_redial_ends_the_link_immediately),
+        cmocka_unit_test(an_older_end_is_intended_unless_it_answers_a_resume),
         cmocka_unit_test(an_unanswered_dial_gets_a_parallel_one),
         cmocka_unit_test(silence_across_connections_ends_the_link),
         cmocka_unit_test(silence_is_noticed_on_a_worker_without_sockets),

@@ -206,6 +206,11 @@ static void the_end_of_a_link_is_logged(void **state)
     link_close(&peer); /* sends a reset */
     assert_disconnected("the connection broke");
 
+    peer_connect(&peer, DIST_MESH);
+    send_packet(BYTES(WHOLE "\x68\4\x61\6" PID_OF(PEER) "\x6a\x77\4mesh\x6a")); /* [] to the name `mesh` */
+    assert_disconnected("this node ended the link after an error");
+    link_close(&peer);
+
     peer_connect(&peer, 0);
     node_stop();
     assert_logged("DEBUG disconnected peer=" PEER " why=\"this node is stopping\"");
