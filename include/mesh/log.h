@@ -2,7 +2,10 @@
  *
  * Without a callback (mesh_log_fn), a node writes one line per event to standard error. Message texts are constant and
  * all variable data is in named fields, so that lines can be counted and searched. An event logged within a trace
- * (mesh/trace.h) starts with the fields trace_id and span_id. */
+ * (mesh/trace.h) starts with the fields trace_id and span_id.
+ *
+ * Without a callback, and with mesh_log_json as the callback, a blocked standard error does not stop the node: lines
+ * wait in a bounded queue. Any other callback is called synchronously. */
 #ifndef MESH_LOG_H
 #define MESH_LOG_H
 

@@ -40,6 +40,7 @@
 #include "base/util/clock.h"
 #include "base/util/defs/defaults.h"
 #include "base/util/log/limits.h"
+#include "base/util/log/log_queue.h"
 #include "base/util/log/log_tail.h"
 #include "base/util/random.h"
 #include "base/util/threads/cpus.h"
@@ -208,6 +209,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     rt->log.wake = watchdog_on_limit;
     rt->log.wake_context = &rt->watchdog;
     rt->limits = limits_create(watchdog_on_limit, &rt->watchdog);
+    rt->log.limits = rt->limits;
     rt->log_bad_values = (struct log_limit)LOG_LIMIT(10);
     rt->log_unanswered = (struct log_limit)LOG_LIMIT(10);
     rt->log_overdue = (struct log_limit)LOG_LIMIT(10);
@@ -268,7 +270,8 @@ int runtime_start(struct runtime *rt)
         rt->simulation->begin(rt->simulation, rt);
         return MESH_OK;
     }
-    int rc = watchdog_start(&rt->watchdog, rt);
+    rt->uses_log_queue = log_queue_open(rt->log.is_json);
+    int rc = rt->uses_log_queue ? watchdog_start(&rt->watchdog, rt) : MESH_ESYSTEM;
     for (uint32_t i = 0; i < rt->worker_count && rc == MESH_OK; i++)
         rc = threads_run(&rt->worker_threads, worker_run, &rt->workers[i]);
     return rc;
@@ -430,8 +433,10 @@ void runtime_fini(struct runtime *rt)
     free(rt->class_by_index);
     limits_report(rt->limits, &rt->log, UINT64_MAX);
     log_report(&rt->log, UINT64_MAX);
+    if (rt->uses_log_queue)
+        log_queue_close();
     free(rt->limits);
-    rt->limits = NULL;
+    rt->limits = rt->log.limits = NULL;
     log_tail_destroy(rt->log.tail);
     rt->log.tail = NULL;
     pthread_cond_destroy(&rt->backgrounds.changed);

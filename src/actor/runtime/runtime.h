@@ -154,6 +154,7 @@ struct runtime {
     struct fetch_hooks fetches;
 
     struct logger log;
+    bool uses_log_queue;                      /* base/util/log/log_queue.h */
     struct limits *limits;                    /* counts refusals: base/util/log/limits.h */
     struct log_limit log_bad_values;          /* bad_value.h */
     struct log_limit log_unanswered;          /* for timeouts of handlers' calls */

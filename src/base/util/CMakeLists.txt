@@ -25,6 +25,7 @@ mesh_sources(
     literals.c
     log/log.c
     log/log_format.c
+    log/log_queue.c
     log/log_tail.c
     random.c
     threads/shortage.c

@@ -1,6 +1,7 @@
 /* mesh run: runs a node in the foreground until a signal starts a graceful shutdown. */
 #include <inttypes.h>
 #include <netdb.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
@@ -14,6 +15,7 @@
 #include <mesh/gateway.h>
 
 #include "base/term/local_buf.h"
+#include "base/util/log/log_queue.h"
 #include "cli/commands/start.h"
 #include "cli/commands/store_wait.h"
 #include "cli/commands/systemd.h"
@@ -102,15 +104,20 @@ static void cli_run_check_host(const char *node)
         pthread_detach(thread);
 }
 
-static void cli_run_print_ready(mesh_node *node)
+/* Returns false if stdout is full, or a handler is blocked on it. This thread must stay free to take the signals. */
+static bool cli_run_print_ready(mesh_node *node)
 {
     mesh_names *capabilities = NULL, *nodes = NULL;
+    if (poll(&(struct pollfd){.fd = STDOUT_FILENO, .events = POLLOUT}, 1, 0) == 0 || ftrylockfile(stdout) != 0)
+        return false;
     if (mesh_nodes(node, false, &nodes) == MESH_OK && mesh_all_capabilities(node, &capabilities) == MESH_OK)
         printf("%s is ready; connected to %zu nodes, %zu capabilities known\n", mesh_node_name(node), nodes->count,
                capabilities->count);
     fflush(stdout);
+    funlockfile(stdout);
     mesh_names_free(nodes);
     mesh_names_free(capabilities);
+    return true;
 }
 
 static int cli_run_start_gateway(mesh_node *node, const struct settings *s, mesh_gateway **gateway)
@@ -198,10 +205,10 @@ static int cli_run_serve(mesh_node *node, const struct resolved *r, mesh_gateway
         return code;
     }
     mesh_gateway_ready(*gateway);
-    cli_run_print_ready(node);
+    bool printed = cli_run_print_ready(node);
     systemd_notify("READY=1");
-    while (!shutdown_await(FOREVER_MS))
-        continue;
+    while (!shutdown_await(printed ? FOREVER_MS : CLI_RUN_POLL_MS))
+        printed = printed || cli_run_print_ready(node);
     return EXIT_DONE;
 }
 
@@ -253,7 +260,9 @@ static int cli_run_node(struct invocation *in)
     mesh_store *store = NULL;
     cli_run_raise_file_limit();
     shutdown_block_signals();
-    signal(SIGPIPE, SIG_IGN); /* stdout may be a closed pipe */
+    signal(SIGPIPE, SIG_IGN);                /* stdout may be a closed pipe */
+    if (!log_queue_open(notice_log.is_json)) /* until the program exits */
+        return start_fail(&command_run, "cannot start the node", "cannot start a thread");
     log_write(&notice_log, MESH_LOG_INFO, "node starting", log_name("version", mesh_str(mesh_version())),
               log_number("pid", getpid()));
     const bool waits =
@@ -271,6 +280,8 @@ static int cli_run_node(struct invocation *in)
     code = cli_run_serve(node, r, &gateway);
     code = start_close_store(store, &command_run, cli_run_stop(node, r, gateway, code));
     shutdown_log_end(code);
+    if (!shutdown_flush())
+        _exit(code);
     return code;
 }
 

@@ -65,7 +65,7 @@ int start_report_stop(const struct command *command, int rc, uint64_t unsaved)
     if (rc != MESH_OK) {
         /* exit would run the destructors of libraries under the code that is stuck, and might wait for it. */
         shutdown_log_end(start_fail(command, "cannot stop the node", mesh_strerror(rc)));
-        fflush(stdout);
+        (void)shutdown_flush();
         _exit(EXIT_FAILED);
     }
     snprintf(text, sizeof text, "changes and messages that are lost: %" PRIu64 "; the log names them", unsaved);

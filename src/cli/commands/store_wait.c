@@ -52,6 +52,7 @@ static _Noreturn void store_wait_exit(const struct store_wait *w, int code)
     systemd_notify("STOPPING=1");
     shutdown_log_begin();
     shutdown_log_end(code);
+    (void)shutdown_flush();
     _exit(code);
 }
 

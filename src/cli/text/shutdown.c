@@ -4,9 +4,12 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <time.h>
 
+#include "base/util/log/log_queue.h"
 #include "base/util/os/os_clock.h"
+#include "base/util/os/os_thread.h"
 #include "cli/text/notice.h"
 
 enum { SHUTDOWN_DUPLICATE_MS = 1000 };
@@ -75,6 +78,25 @@ void shutdown_log_end(int exit_code)
         log_write(&notice_log, MESH_LOG_INFO, "node stopped",
                   log_number("after_ms", (int64_t)(os_now_ms() - shutdown_first_ms)),
                   log_number("exit_code", exit_code));
+}
+
+static void *shutdown_flush_stdout(void *arg)
+{
+    fflush(stdout);
+    return arg;
+}
+
+bool shutdown_flush(void)
+{
+    pthread_t thread;
+    log_queue_flush();
+    if (!os_thread_start(&thread, NULL, "mesh-flush", shutdown_flush_stdout, NULL))
+        return true;
+    const struct timespec until = os_timespec(os_clock_ns(CLOCK_REALTIME) + LOG_QUEUE_FLUSH_MS * NS_PER_MS);
+    if (pthread_timedjoin_np(thread, NULL, &until) == 0)
+        return true;
+    pthread_detach(thread);
+    return false;
 }
 
 void shutdown_handle_signals(void (*handler)(int))

@@ -18,6 +18,9 @@ bool shutdown_await(uint32_t timeout_ms);
 void shutdown_log_begin(void);
 void shutdown_log_end(int exit_code);
 
+/* Flushes the log and stdout, each for at most a second. Returns false if stdout is blocked: exit would wait for it. */
+bool shutdown_flush(void);
+
 /* Records the first signal, or kills the program at a later one. For signal handlers. */
 void shutdown_request(int number);
 

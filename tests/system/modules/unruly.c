@@ -1,4 +1,4 @@
-/* A shared object with a module that misbehaves as its message says: "abort", "hang" or "orphan". */
+/* A shared object with a module that misbehaves as its message says: "abort", "hang", "print" or "orphan". */
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
@@ -16,6 +16,8 @@ static int unruly_call(mesh_process *self, void *state, mesh_from from, mesh_ter
         for (;;)
             pause();
     }
+    if (mesh_match(message, "\"print\"") == MESH_OK)
+        return mesh_replyf(from, "~i", puts("left in the buffer of stdout"));
     const int status = system("sleep 1000 & exit 7"); /* NOLINT(cert-env33-c): the command is constant */
     return mesh_replyf(from, "~i", WEXITSTATUS(status));
 }

@@ -17,6 +17,7 @@ if(MESH_SANITIZE STREQUAL "") # sanitizers catch signals themselves
     add_executable(aborting aborting.c)
     target_link_libraries(aborting PRIVATE mesh_shared mesh_flags)
     mesh_script_test(pid1 pid1_test.sh mesh unruly aborting)
+    mesh_script_test(unread_log unread_log_test.py mesh unruly)
 endif()
 
 add_executable(cron_times cron_times.c)

@@ -27,6 +27,7 @@
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "base/containers/stack.h"
 #include "base/util/clock.h"
+#include "base/util/log/log_queue.h"
 #include "base/util/os/journal.h"
 #include "base/util/threads/wait.h"
 
@@ -104,12 +105,7 @@ static void crash_write_line(struct crash_line *line)
     if (line->len >= sizeof line->text)
         line->len = sizeof line->text - 1;
     line->text[line->len++] = '\n';
-    for (size_t done = 0; done < line->len;) {
-        ssize_t n = write(STDERR_FILENO, line->text + done, line->len - done);
-        if (n <= 0 && errno != EINTR)
-            return;
-        done += n > 0 ? (size_t)n : 0;
-    }
+    (void)log_queue_write(line->text, line->len);
 }
 
 /* ---- Crash reports ---- */
@@ -324,6 +320,7 @@ static void crash_on_signal(int number, siginfo_t *info, void *context)
     if (culprit != NULL)
         crash_request_drain(culprit, thread, crash_signals[index].name);
     crash_await_turn(culprit, first);
+    log_queue_flush();
     crash_pass_on(number, info, &crash_installed.before[index]);
     errno = saved;
 }
@@ -348,7 +345,7 @@ static void crash_on_trace(int number, siginfo_t *info, void *context)
         trace->turn = atomic_load_explicit(&thread->turn, memory_order_relaxed);
         trace->count = backtrace(trace->frame, CRASH_FRAMES);
         atomic_store_explicit(&trace->state, TRACE_DONE, memory_order_release);
-        syscall(SYS_futex, &trace->state, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
+        wait_wake_all(&trace->state);
     }
     errno = saved;
 }

@@ -14,6 +14,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/containers/context.h"
+#include "base/util/log/log_queue.h"
 #include "base/util/os/journal.h"
 #include "base/util/threads/simulation.h"
 
@@ -104,7 +105,8 @@ static void guard_check(const struct guard_run *run, const char *when)
         "%smesh: write beyond the state of process module=\"%s\" id=\"%s\" at offset %zu (state_size is %zu), %s %s\n",
         journal_prefix(MESH_LOG_ERROR), module->name, id, module->state_size + at, module->state_size, when,
         run->callback);
-    fputs(line, stderr);
+    (void)log_queue_write(line, strlen(line));
+    log_queue_flush();
     abort();
 }
 

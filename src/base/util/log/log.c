@@ -1,8 +1,4 @@
-/* Logger, built-in sinks and rate limits: see log.h.
- *
- * The sinks write each line with a single write(2), so that lines of different threads and processes do not
- * interleave (pipes are atomic up to 4096 bytes). Write errors are ignored: logging must not stop a node. A closed pipe
- * raises SIGPIPE, which workers block; the application's threads keep their own disposition. */
+/* Logger, built-in sinks and rate limits: see log.h. The sinks write through log_queue.h. */
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
@@ -10,56 +6,54 @@
 
 #include "base/util/clock.h"
 #include "base/util/load.h"
+#include "base/util/log/limits.h"
 #include "base/util/log/log.h"
+#include "base/util/log/log_queue.h"
 #include "base/util/log/log_tail.h"
 #include "base/util/os/journal.h"
 #include "base/util/quote.h"
 
 #define LOG_SECOND_NS UINT64_C(1000000000)
 
-/* Writes a line that has JOURNAL_PREFIX_BYTES of room before it. */
-static void log_write_once(int fd, mesh_log_level level, char *line, size_t len)
+/* Puts the journal's prefix, if any, into the JOURNAL_PREFIX_BYTES before a line. Returns its length. */
+static size_t log_put_prefix(mesh_log_level level, char *line)
 {
-    const int saved = errno;
-    const char *prefix = fd == STDERR_FILENO ? journal_prefix(level) : "";
-    if (prefix[0] != '\0') {
-        line -= JOURNAL_PREFIX_BYTES;
-        len += JOURNAL_PREFIX_BYTES;
-        memcpy(line, prefix, JOURNAL_PREFIX_BYTES);
-    }
-    while (write(fd, line, len) < 0 && errno == EINTR)
-        ;
-    errno = saved;
+    const char *prefix = journal_prefix(level);
+    const size_t len = strlen(prefix);
+    memcpy(line - len, prefix, len);
+    return len;
 }
 
+/* The built-in sink, for both formats. */
 static void log_write_line(void *context, const mesh_log_event *event)
 {
     const struct logger *logger = context;
-    char room[JOURNAL_PREFIX_BYTES + LOG_LINE_MAX_BYTES], *line = room + JOURNAL_PREFIX_BYTES;
-    log_write_once(logger->fd, event->level, line, log_line(event, logger->colour, line, LOG_LINE_MAX_BYTES));
+    char room[JOURNAL_PREFIX_BYTES + LOG_JSON_MAX_BYTES], *line = room + JOURNAL_PREFIX_BYTES;
+    const size_t prefix_len = log_put_prefix(event->level, line);
+    const size_t len =
+        logger->is_json ? log_json_line(event, line) : log_line(event, logger->colour, line, LOG_LINE_MAX_BYTES);
+    if (!log_queue_write(line - prefix_len, prefix_len + len))
+        limit_reached(logger->limits, LIMIT_LOG_QUEUE);
 }
 
+/* Only a program calls it: log_init replaces it by log_write_line. */
 void mesh_log_json(void *context, const mesh_log_event *event)
 {
     char room[JOURNAL_PREFIX_BYTES + LOG_JSON_MAX_BYTES], *line = room + JOURNAL_PREFIX_BYTES;
+    const size_t prefix_len = log_put_prefix(event->level, line);
     (void)context;
-    log_write_once(STDERR_FILENO, event->level, line, log_json_line(event, line));
+    log_queue_bypass(line - prefix_len, prefix_len + log_json_line(event, line));
 }
 
 void log_init(struct logger *logger, mesh_log_level level, mesh_log_fn sink, void *context)
 {
-    log_init_fd(logger, level, STDERR_FILENO);
-    if (sink != NULL) {
-        logger->sink = sink;
-        logger->context = context;
-    }
-}
-
-void log_init_fd(struct logger *logger, mesh_log_level level, int fd)
-{
     const int saved = errno;
-    *logger = (struct logger){
-        .level = (int)level, .sink = log_write_line, .context = logger, .fd = fd, .colour = isatty(fd) == 1};
+    const bool is_json = sink == mesh_log_json, is_built_in = sink == NULL || is_json;
+    *logger = (struct logger){.level = (int)level,
+                              .sink = is_built_in ? log_write_line : sink,
+                              .context = is_built_in ? logger : context,
+                              .is_json = is_json,
+                              .colour = sink == NULL && isatty(STDERR_FILENO) == 1};
     errno = saved;
 }
 

@@ -3,7 +3,7 @@
  *    log_write(logger, MESH_LOG_WARN, "the process crashed", log_name("module", module), log_bytes("id", id));
  *
  * Each node has its own logger. All functions are thread-safe after log_init. Logging does not allocate, and takes no
- * lock except the tail's. */
+ * lock except those of the tail and the queue (log_queue.h). */
 #ifndef BASE_UTIL_LOG_LOG_H
 #define BASE_UTIL_LOG_LOG_H
 
@@ -21,6 +21,7 @@
 
 #define LOG_LIMITED_MAX 96 /* at least the number of log_limited and process_log calls in the sources */
 
+struct limits;
 struct log_tail;
 
 /* Counts the instances of one message that a rate limit has suppressed since they were last reported. */
@@ -34,12 +35,12 @@ struct logger {
     atomic_int level; /* a mesh_log_level; relaxed, since it orders nothing */
     mesh_log_fn sink; /* from here on: constant after initialization */
     void *context;
-    int fd; /* of the default sink */
-    bool colour;
+    bool is_json, colour;                    /* of the built-in sink */
     struct log_tail *tail;                   /* optional, also receives every message; set before the first one */
     const struct mesh_trace *(*trace)(void); /* optional, returns the caller's trace or NULL; set like tail */
     void (*wake)(void *context);             /* optional, called when log_report has new work; set like tail */
     void *wake_context;
+    struct limits *limits; /* optional, counts the lines that the built-in sink drops; set like tail */
 
     /* When log_report logs the counts; 0: there are none. Set after a count, and cleared before the counts are read.
      * Sequentially consistent like the counts, so that log_report sees a count or leaves this set. */
@@ -47,13 +48,9 @@ struct logger {
     struct log_suppressed suppressed[LOG_LIMITED_MAX];
 };
 
-/* Initializes a logger that passes messages up to `level` to sink. A NULL sink selects the default, which writes lines
- * to stderr. The logger must not move, and needs no teardown. */
+/* Initializes a logger that passes messages up to `level` to sink. NULL and mesh_log_json select the built-in sink,
+ * which writes text or JSON to stderr. The logger must not move, and needs no teardown. */
 void log_init(struct logger *logger, mesh_log_level level, mesh_log_fn sink, void *context);
-
-/* Initializes a logger whose default sink writes to fd, in colour if it is a terminal. The caller keeps ownership of
- * fd. */
-void log_init_fd(struct logger *logger, mesh_log_level level, int fd);
 
 void log_set_level(struct logger *logger, mesh_log_level level);
 

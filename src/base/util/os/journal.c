@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdbool.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -11,7 +12,10 @@
 static bool journal_is_stderr(void)
 {
     struct stat s;
-    if (fstat(STDERR_FILENO, &s) != 0 || !S_ISSOCK(s.st_mode))
+    int type;
+    /* Only a socket is examined: fstat of a file can wait for its file system. */
+    if (getsockopt(STDERR_FILENO, SOL_SOCKET, SO_TYPE, &type, &(socklen_t){sizeof type}) != 0 ||
+        fstat(STDERR_FILENO, &s) != 0)
         return false;
     const char *stream = getenv("JOURNAL_STREAM");
     char *end;

@@ -2,6 +2,7 @@
 #include "base/util/threads/wait.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <linux/futex.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -19,6 +20,11 @@ void wait_on_word(_Atomic uint32_t *word, uint32_t value, uint64_t until_ns)
     const struct timespec until = os_timespec(until_ns);
     syscall(SYS_futex, word, FUTEX_WAIT_BITSET_PRIVATE, value, until_ns != UINT64_MAX ? &until : NULL, NULL,
             FUTEX_BITSET_MATCH_ANY);
+}
+
+void wait_wake_all(_Atomic uint32_t *word)
+{
+    syscall(SYS_futex, word, FUTEX_WAKE_PRIVATE, INT_MAX, NULL, NULL, 0);
 }
 
 void wait_init_cond(pthread_cond_t *cond)

@@ -11,6 +11,9 @@
 /* Waits on a private futex while *word equals value. May wake spuriously. */
 void wait_on_word(_Atomic uint32_t *word, uint32_t value, uint64_t until_ns);
 
+/* Wakes the threads in wait_on_word. Async-signal-safe. */
+void wait_wake_all(_Atomic uint32_t *word);
+
 /* Initializes a condition variable for wait_for_change. Destroy it with pthread_cond_destroy. */
 void wait_init_cond(pthread_cond_t *cond);
 

@@ -151,11 +151,17 @@ static void the_default_sink_writes_a_line_at_a_time(void **state)
     (void)state;
     int ends[2];
     assert_int_equal(pipe2(ends, O_NONBLOCK | O_DIRECT), 0); /* O_DIRECT: a read gives what one write wrote */
+    const int original = dup(STDERR_FILENO);
+    dup2(ends[1], STDERR_FILENO);
     struct logger logger;
-    log_init_fd(&logger, MESH_LOG_INFO, ends[1]);
-    assert_false(logger.colour);
+    log_init(&logger, MESH_LOG_INFO, NULL, NULL);
     log_write(&logger, MESH_LOG_INFO, "one", log_number("n", 1));
     log_text(&logger, MESH_LOG_INFO, "two");
+    for (int i = 0; i < 1000; i++) /* a full pipe that does not block loses lines, and stops nobody */
+        log_text(&logger, MESH_LOG_INFO, "more than a pipe holds");
+    dup2(original, STDERR_FILENO);
+
+    assert_false(logger.colour);
     char text[LOG_LINE_MAX_BYTES + 1];
     ssize_t n = read(ends[0], text, sizeof text);
     assert_in_range(n, 30, 60);
@@ -163,10 +169,7 @@ static void the_default_sink_writes_a_line_at_a_time(void **state)
     n = read(ends[0], text, sizeof text);
     assert_memory_equal(text + 24, " INFO two\n", (size_t)n - 24);
     assert_int_equal(text[10], 'T');
-
-    /* A full pipe loses lines, and stops nobody. */
-    for (int i = 0; i < 1000; i++)
-        log_text(&logger, MESH_LOG_INFO, "more than a pipe holds");
+    close(original);
     close(ends[0]);
     close(ends[1]);
 }
