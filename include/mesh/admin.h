@@ -41,7 +41,7 @@ typedef struct mesh_epmd_options {
 MESH_API int mesh_epmd_run(const mesh_epmd_options *options, mesh_reason *reason);
 
 /* Asks a machine's epmd for its registered nodes, and returns the part of each name before the @. Entries that are not
- * valid node names are skipped. Blocks the thread for a few seconds at most.
+ * valid node names are skipped. Blocks the thread for 3 s at most, plus up to 30 s to resolve a name.
  * host: a host name or address; NULL for this machine.
  * port: epmd's port; 0 for ERL_EPMD_PORT, or else 4369.
  * names: receives the list, which the caller frees with mesh_names_free.

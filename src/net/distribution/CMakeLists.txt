@@ -17,6 +17,7 @@ mesh_sources(
     codec/frame.c
     codec/handshake.c
     codec/link_request.c
+    sockets/lookup_io.c
     codec/names.c
     net_attempt_io.c
     net_close_io.c

@@ -153,7 +153,7 @@ int net_create(struct runtime *rt, const struct net_options *options, const stru
 
 /* Stops the net. New dials and sends are rejected, pending dials fail (dial_failed), and waiting senders return. Links
  * close once their peers have taken the output, or at until_ns (clock_now_ns). On return, no callback is running or
- * will run, and all descriptors are closed; this includes waiting for host lookups in progress. Call once, before
+ * will run, and all descriptors are closed. Only the resolver may still be at work (lookup_io.h). Call once, before
  * runtime_fini, from a plain thread (else MESH_ECONTEXT). */
 int net_stop(struct net *net, uint64_t until_ns);
 
@@ -173,8 +173,8 @@ void net_set_standing(struct net *net, enum handshake_standing standing);
  * Initially it does not. Call on worker 0. */
 void net_ask_for_standing(struct net *net, bool ask);
 
-/* Requests a link to a node. After MESH_OK, the link is already up, or `up` or `dial_failed` follows within 15 s.
- * Returns MESH_ESTOPPED after net_stop. Thread-safe. */
+/* Requests a link to a node. After MESH_OK, the link is already up, or `up` or `dial_failed` follows within 15 s
+ * of the lookup of its host, which may take 30 s. Returns MESH_ESTOPPED after net_stop. Thread-safe. */
 int net_dial(struct net *net, const char *name);
 
 /* Restrictions of a dial. Requests for one name share a dial, which keeps only the restrictions that all have. */

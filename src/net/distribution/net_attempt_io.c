@@ -69,6 +69,8 @@ static void attempt_detach(struct attempt *s)
         at = &(*at)->next;
     *at = s->next;
     s->stage = ATTEMPT_ENDED;
+    if (s->lookup != NULL)
+        lookup_cancel(s->lookup);
     if (s->query != NULL)
         epmd_query_cancel(s->query);
     if (s->connector != NULL)

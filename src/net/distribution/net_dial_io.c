@@ -1,7 +1,10 @@
 /* Outgoing connections, on worker 0. A *dial request* lasts from net_dial until a link to that name is up or no attempt
  * is left. It waits if its attempt loses to the peer's own, or if an old link is still ending. It also survives a few
  * attempts that are reset, remembers the link number that they offered, and holds the next transport and cookie to try
- * (fallback.h). */
+ * (fallback.h).
+ *
+ * A request looks its host up once, before its first attempt. A slow resolver therefore uses up neither the deadlines
+ * of epmd and the handshake, nor the room for handshakes. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -26,6 +29,19 @@ struct dial_request *dial_find(struct net *net, const char *name)
     return *dial_find_entry(net, mesh_str(name));
 }
 
+static void dial_release(struct dial_request *request)
+{
+    if (--request->holds == 0)
+        free(request);
+}
+
+static void dial_cancel_lookup(struct dial_request *request)
+{
+    if (request->lookup != NULL)
+        lookup_cancel(request->lookup);
+    request->lookup = NULL;
+}
+
 static void dial_remove(struct net *net, struct dial_request **at)
 {
     struct dial_request *request = *at;
@@ -33,7 +49,8 @@ static void dial_remove(struct net *net, struct dial_request **at)
         return;
     *at = request->next;
     net->dial_count--;
-    free(request);
+    dial_cancel_lookup(request);
+    dial_release(request);
 }
 
 static void dial_report_failure(struct net *net, const char *name, enum net_end_reason why)
@@ -44,15 +61,14 @@ static void dial_report_failure(struct net *net, const char *name, enum net_end_
 
 static void dial_fail_for(struct net *net, struct dial_request **at, struct net_reason reason)
 {
-    struct dial_request *request = *at;
+    const struct dial_request *request = *at;
+    reason.why = descriptors_exhausted(reason.error) ? NET_DESCRIPTORS : reason.why;
     reason.error = reason.why == NET_TIMEOUT ? -ETIMEDOUT : reason.error;
     reason.no_route = reason.error == -ENETUNREACH || reason.error == -EHOSTUNREACH;
     reason.registered = request->registered;
     reason.connected = request->connected;
-    *at = request->next;
-    net->dial_count--;
     net->ops->dial_failed(net->context, request->name, &reason);
-    free(request);
+    dial_remove(net, at);
 }
 
 static void dial_fail(struct net *net, struct dial_request **at, enum net_end_reason why)
@@ -141,23 +157,12 @@ bool dial_accepts_creation(const struct attempt *s)
     return only == 0 || only == s->handshake.peer_creation;
 }
 
-/* Ends an attempt that has not reached epmd or the node's port. `why` applies if the fault is not on this side. */
-static void dial_fail_attempt(struct attempt *s, int error, enum net_end_reason why)
-{
-    const bool is_unresolved = error <= UV_EAI_ADDRFAMILY && error >= UV_EAI_PROTOCOL; /* the range of getaddrinfo */
-    attempt_fail(s, error,
-                 descriptors_exhausted(error) ? NET_DESCRIPTORS
-                 : is_unresolved              ? NET_UNRESOLVED
-                                              : why,
-                 REFUSAL_NONE);
-}
-
 static void dial_on_connected(void *context, int fd, const union socket_address *address)
 {
     struct attempt *s = context;
     s->connector = NULL;
     if (fd < 0) {
-        dial_fail_attempt(s, fd, NET_UNREACHED);
+        attempt_fail(s, fd, NET_UNREACHED, REFUSAL_NONE);
         return;
     }
     struct dial_request *request = dial_find(s->net, s->name);
@@ -177,7 +182,7 @@ static void dial_on_answered(void *context, int error, mesh_bytes reply, const u
     enum refusal why = REFUSAL_NONE;
     s->query = NULL;
     if (error != 0) {
-        dial_fail_attempt(s, error, NET_HOST);
+        attempt_fail(s, error, NET_HOST, REFUSAL_NONE);
         return;
     }
     const mesh_bytes alive = {s->name, strcspn(s->name, "@")};
@@ -196,8 +201,7 @@ static void dial_on_answered(void *context, int error, mesh_bytes reply, const u
         request->registered = true;
     s->stage = ATTEMPT_CONNECTING;
     s->handles++;
-    s->connector =
-        connect_start(s->net->deadline_timer.loop, strchr(s->name, '@') + 1, node.port, &dial_connect_fns, s);
+    s->connector = connect_start(s->net->deadline_timer.loop, &s->addresses, node.port, &dial_connect_fns, s);
 }
 
 static const struct epmd_query_fns dial_query_fns = {.answered = dial_on_answered, .closed = attempt_on_handle_closed};
@@ -211,6 +215,7 @@ static void dial_begin(struct net *net, struct dial_request *request, uint32_t c
     uv_loop_t *loop = net->deadline_timer.loop;
     s->dialling = true;
     s->plan = request->plan;
+    s->addresses = request->addresses;
     s->only_creation = request->options.creation;
     request->registered = request->connected = false;
     memcpy(s->name, name, strlen(name));
@@ -218,9 +223,9 @@ static void dial_begin(struct net *net, struct dial_request *request, uint32_t c
     net_count(&net->dialled, 1);
     if (o->no_epmd) {
         s->stage = ATTEMPT_CONNECTING;
-        s->connector = connect_start(loop, name + at + 1, o->dial_port, &dial_connect_fns, s);
+        s->connector = connect_start(loop, &s->addresses, o->dial_port, &dial_connect_fns, s);
     } else {
-        s->query = epmd_query_start(loop, name + at + 1, o->epmd_port, (mesh_bytes){name, at}, &dial_query_fns, s);
+        s->query = epmd_query_start_at(loop, &s->addresses, o->epmd_port, (mesh_bytes){name, at}, &dial_query_fns, s);
     }
 }
 
@@ -232,10 +237,50 @@ static bool dial_is_ending(struct net *net, const char *name)
     return link == NULL || atomic_load_explicit(&link->end_requested, memory_order_relaxed);
 }
 
+static void dial_on_found(void *context, int error, const struct lookup_addresses *addresses)
+{
+    struct dial_request *request = context;
+    struct net *net = request->net;
+    struct dial_request **at = dial_find_entry(net, mesh_str(request->name));
+    request->lookup = NULL;
+    request->addresses = *addresses;
+    request->deadline_ms = clock_now_ms() + NET_DIAL_MS;
+    if (error == 0 || peers_find(&net->peers, mesh_str(request->name)) != NULL) /* the peer may have dialled */
+        dial_try(net, at);
+    else
+        dial_fail_for(net, at, (struct net_reason){.why = NET_UNRESOLVED, .error = error});
+}
+
+static void dial_on_lookup_closed(void *context)
+{
+    struct dial_request *request = context;
+    struct net *net = request->net;
+    dial_release(request);
+    net_note_closed(net);
+}
+
+static void dial_look_up(struct net *net, struct dial_request *request)
+{
+    static const struct lookup_fns fns = {.found = dial_on_found, .closed = dial_on_lookup_closed};
+    dial_cancel_lookup(request);
+    request->holds++;
+    net->open_count++;
+    request->deadline_ms = clock_now_ms() + LOOKUP_TIMEOUT_MS + NET_DIAL_MS;
+    request->lookup = lookup_start(net->deadline_timer.loop, strchr(request->name, '@') + 1, request->options.untrusted,
+                                   &fns, request);
+}
+
 static void dial_try(struct net *net, struct dial_request **at)
 {
     const char *name = (*at)->name;
     uint32_t challenge;
+    if ((*at)->lookup != NULL)
+        return;
+    if ((*at)->addresses.count == 0 && peers_find(&net->peers, mesh_str(name)) == NULL &&
+        strcmp(name, net->options.name) != 0) {
+        dial_look_up(net, *at);
+        return;
+    }
     if (random_bytes(&challenge, sizeof challenge) != MESH_OK) {
         dial_fail(net, at, NET_BROKEN);
         return;
@@ -273,9 +318,12 @@ void dial_add(struct net *net, const char *name, struct net_dial_options options
     }
     struct dial_request *request = dial_find(net, name);
     if (request != NULL) {
+        const bool gains_trust = request->options.untrusted && !options.untrusted;
         request->options.untrusted &= options.untrusted;
         if (request->options.creation != 0)
             request->options.creation = options.creation;
+        if (gains_trust && request->lookup != NULL)
+            dial_look_up(net, request);
         return;
     }
     if (net->dial_count == NET_DIALS_MAX) {
@@ -284,7 +332,10 @@ void dial_add(struct net *net, const char *name, struct net_dial_options options
         return;
     }
     request = must_calloc(1, sizeof *request);
+    request->net = net;
+    request->holds = 1;
     request->options = options;
+    (void)lookup_parse(strchr(name, '@') + 1, &request->addresses);
     memcpy(request->name, bytes.data, bytes.len);
     request->deadline_ms = clock_now_ms() + NET_DIAL_MS;
     request->plan = fallback_first(dial_options_of(net));

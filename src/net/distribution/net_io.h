@@ -30,7 +30,7 @@ enum {
     NET_BUFFER_BYTES = OUTBOX_SCRATCH_BYTES,
     NET_DEADLINE_CHECK_MS = 50,
     NET_RELOAD_MS = 5000,
-    NET_DIAL_MS = 15000,
+    NET_DIAL_MS = 15000,       /* from the end of the lookup */
     NET_REDIALS_MAX = 4,       /* per dial request, after resets */
     NET_RESUME_STEP_MS = 1000, /* per step of a resuming handshake; shorter than the link's timeout */
     NET_PROBE_STEP_MS = 1000,  /* for the answer to a plain probe (fallback.h) */
@@ -55,6 +55,10 @@ struct net_worker {
 /* A pending request for a link to a node. */
 struct dial_request {
     struct dial_request *next;
+    struct net *net;
+    struct lookup *lookup;             /* while it runs, the request starts no attempt */
+    struct lookup_addresses addresses; /* of the host, for all attempts; none before the lookup */
+    unsigned holds;                    /* the list, and lookups that have not closed */
     uint64_t deadline_ms;
     uint64_t redial_ms; /* set after losing to the peer's dial, which may fail; 0: none */
     uint32_t redials;
@@ -96,10 +100,12 @@ struct attempt {
     char alias[NAME_MAX_BYTES + 1];   /* this node's name in such a check */
     struct link_request link_request; /* sent by the dialler */
     bool request_sent;
-    uint32_t only_creation;       /* of the dial request, which may expire before the attempt ends */
-    int error;                    /* that the attempt has failed with, or 0 */
-    bool heard;                   /* handshake bytes have arrived */
-    union socket_address address; /* the remote address */
+    struct lookup_addresses addresses; /* of the dial request, which may expire before the attempt ends */
+    uint32_t only_creation;            /* likewise */
+    int error;                         /* that the attempt has failed with, or 0 */
+    bool heard;                        /* handshake bytes have arrived */
+    union socket_address address;      /* the remote address */
+    struct lookup *lookup;             /* of a check; a dial request has its own */
     struct epmd_query *query;
     struct connector *connector;
     uv_poll_t poll;
@@ -151,7 +157,7 @@ struct net {
     struct dial_request *dials;
     uint32_t dial_count;
     uint64_t last_conn;  /* the last connection number assigned */
-    unsigned open_count; /* acceptor, registration, timers and attempts not yet closed */
+    unsigned open_count; /* acceptor, registration, timers, attempts and lookups not yet closed */
     _Atomic uint32_t open_parts;
 
     struct log_limit log_refused, log_skipped, log_accept, log_epmd;

@@ -80,26 +80,28 @@ void locate_on_challenge(struct attempt *s)
     attempt_end(s, NET_HANDSHAKE, REFUSAL_NONE);
 }
 
-static void locate_on_resolved(void *context, const union socket_address *addresses, unsigned count)
+static void locate_on_found(void *context, int error, const struct lookup_addresses *addresses)
 {
     struct attempt *s = context;
     const struct net_link *link = locate_find_link(s);
-    s->connector = NULL;
-    for (unsigned i = 0; link != NULL && i < count; i++)
-        locate_check(link, &addresses[i], false);
+    s->lookup = NULL;
+    for (unsigned i = 0; link != NULL && error == 0 && i < addresses->count; i++) {
+        union socket_address address = addresses->list[i];
+        socket_set_port(&address, socket_port_of(&link->peer_address));
+        locate_check(link, &address, false);
+    }
     attempt_end(s, NET_UNREACHED, REFUSAL_NONE);
 }
 
 static void locate_resolve(const struct net_link *link)
 {
-    static const struct connect_fns fns = {.resolved = locate_on_resolved, .closed = attempt_on_handle_closed};
+    static const struct lookup_fns fns = {.found = locate_on_found, .closed = attempt_on_handle_closed};
     struct attempt *s = resume_create_attempt(link);
     if (s == NULL)
         return;
     s->checks = link->conn;
-    s->deadline_ms = clock_now_ms() + HANDSHAKE_TIMEOUT_MS; /* a lookup may take longer than a connect */
-    s->connector = connect_start(link->net->deadline_timer.loop, locate_host_of(link->peer),
-                                 socket_port_of(&link->peer_address), &fns, s);
+    s->deadline_ms = clock_now_ms() + LOOKUP_TIMEOUT_MS;
+    s->lookup = lookup_start(link->net->deadline_timer.loop, locate_host_of(link->peer), false, &fns, s);
 }
 
 void locate_log_failure(const struct net_link *link)

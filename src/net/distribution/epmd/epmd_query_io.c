@@ -15,10 +15,12 @@ struct epmd_query {
     void *context;
     uv_timer_t timer;
     uv_poll_t poll;
+    struct lookup *lookup;       /* NULL unless looking up */
     struct connector *connector; /* NULL unless connecting */
     union socket_address address;
     mesh_buf request, reply;
     unsigned handles;
+    uint16_t port;
     int fd; /* -1: none */
     bool done;
 };
@@ -41,7 +43,7 @@ static void epmd_query_on_closed(uv_handle_t *handle)
     epmd_query_release(handle->data);
 }
 
-static void epmd_query_on_connect_closed(void *context)
+static void epmd_query_on_step_closed(void *context)
 {
     epmd_query_release(context);
 }
@@ -50,6 +52,8 @@ static void epmd_query_on_connect_closed(void *context)
 static void epmd_query_close(struct epmd_query *q)
 {
     q->done = true;
+    if (q->lookup != NULL)
+        lookup_cancel(q->lookup);
     if (q->connector != NULL)
         connect_cancel(q->connector);
     q->connector = NULL;
@@ -121,25 +125,63 @@ static void epmd_query_on_connected(void *context, int fd, const union socket_ad
 }
 
 static const struct connect_fns epmd_query_connect_fns = {.connected = epmd_query_on_connected,
-                                                          .closed = epmd_query_on_connect_closed};
+                                                          .closed = epmd_query_on_step_closed};
 
-struct epmd_query *epmd_query_start(uv_loop_t *loop, const char *host, uint16_t port, mesh_bytes alive,
-                                    const struct epmd_query_fns *fns, void *context)
+static void epmd_query_connect(struct epmd_query *q, const struct lookup_addresses *addresses)
+{
+    uv_update_time(q->timer.loop);
+    /* A request that could not be encoded fails as an immediate timeout. */
+    uv_timer_start(&q->timer, epmd_query_on_timer, q->request.len > 0 ? EPMD_QUERY_MS : 0, 0);
+    q->handles++;
+    q->connector = connect_start(q->timer.loop, addresses, q->port, &epmd_query_connect_fns, q);
+}
+
+static void epmd_query_on_found(void *context, int error, const struct lookup_addresses *addresses)
+{
+    struct epmd_query *q = context;
+    q->lookup = NULL;
+    if (error != 0)
+        epmd_query_finish(q, error);
+    else
+        epmd_query_connect(q, addresses);
+}
+
+static struct epmd_query *epmd_query_create(uv_loop_t *loop, uint16_t port, mesh_bytes alive,
+                                            const struct epmd_query_fns *fns, void *context)
 {
     struct epmd_query *q = must_calloc(1, sizeof *q);
     q->fns = fns;
     q->context = context;
+    q->port = port;
     q->fd = -1;
     q->timer.data = q->poll.data = q;
     mesh_buf_init(&q->request);
     mesh_buf_init(&q->reply);
-    int error = alive.len > 0 ? epmd_put_lookup(&q->request, alive) : epmd_put_names(&q->request);
+    if ((alive.len > 0 ? epmd_put_lookup(&q->request, alive) : epmd_put_names(&q->request)) != MESH_OK)
+        mesh_buf_clear(&q->request);
     uv_timer_init(loop, &q->timer);
-    uv_update_time(loop);
-    /* A request that could not be encoded fails as an immediate timeout. */
-    uv_timer_start(&q->timer, epmd_query_on_timer, error == MESH_OK ? EPMD_QUERY_MS : 0, 0);
-    q->handles = 2;
-    q->connector = connect_start(loop, host, port, &epmd_query_connect_fns, q);
+    q->handles = 1;
+    return q;
+}
+
+struct epmd_query *epmd_query_start_at(uv_loop_t *loop, const struct lookup_addresses *addresses, uint16_t port,
+                                       mesh_bytes alive, const struct epmd_query_fns *fns, void *context)
+{
+    struct epmd_query *q = epmd_query_create(loop, port, alive, fns, context);
+    epmd_query_connect(q, addresses);
+    return q;
+}
+
+struct epmd_query *epmd_query_start(uv_loop_t *loop, const char *host, uint16_t port, mesh_bytes alive,
+                                    const struct epmd_query_fns *fns, void *context)
+{
+    static const struct lookup_fns lookup_fns = {.found = epmd_query_on_found, .closed = epmd_query_on_step_closed};
+    struct lookup_addresses addresses;
+    if (lookup_parse(host, &addresses))
+        return epmd_query_start_at(loop, &addresses, port, alive, fns, context);
+    struct epmd_query *q = epmd_query_create(loop, port, alive, fns, context);
+    q->handles++;
+    q->lookup = lookup_start(loop, host, false, &lookup_fns, q);
     return q;
 }
 

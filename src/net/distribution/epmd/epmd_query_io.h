@@ -6,9 +6,9 @@
 #include <uv.h>
 
 #include "net/distribution/epmd/epmd.h"
-#include "net/distribution/sockets/socket_io.h"
+#include "net/distribution/sockets/lookup_io.h"
 
-/* Timeout for the whole query, however many addresses the host has. */
+/* Timeout for the whole query, however many addresses the host has. It starts after the lookup of a host name. */
 #define EPMD_QUERY_MS 3000u
 
 struct epmd_query;
@@ -26,6 +26,10 @@ struct epmd_query_fns {
  * address; fns must outlive the query. Never fails or calls back synchronously. */
 struct epmd_query *epmd_query_start(uv_loop_t *loop, const char *host, uint16_t port, mesh_bytes alive,
                                     const struct epmd_query_fns *fns, void *context);
+
+/* Like epmd_query_start, for a host that has been looked up. */
+struct epmd_query *epmd_query_start_at(uv_loop_t *loop, const struct lookup_addresses *addresses, uint16_t port,
+                                       mesh_bytes alive, const struct epmd_query_fns *fns, void *context);
 
 /* Closes the connection immediately. Must not be called after `answered`. */
 void epmd_query_cancel(struct epmd_query *q);

@@ -240,14 +240,15 @@ static void epmd_register_on_no_loopback(uv_timer_t *timer)
 static void epmd_register_attempt(struct epmd_registration *r)
 {
     const char *loopback = loopback_address();
+    struct lookup_addresses addresses;
     uv_update_time(r->loop);
-    if (loopback == NULL) {
+    if (loopback == NULL || !lookup_parse(loopback, &addresses)) {
         uv_timer_start(&r->timer, epmd_register_on_no_loopback, 0, 0);
         return;
     }
     uv_timer_start(&r->timer, epmd_register_on_timeout, EPMD_QUERY_MS, 0);
     r->handles++;
-    r->connector = connect_start(r->loop, loopback, r->epmd_port, &epmd_register_connect_fns, r);
+    r->connector = connect_start(r->loop, &addresses, r->epmd_port, &epmd_register_connect_fns, r);
 }
 
 struct epmd_registration *epmd_register_start(uv_loop_t *loop, const struct epmd_register_options *options,

@@ -1,47 +1,25 @@
 /* Asynchronous TCP connect. `handles` counts outstanding libuv handles; the struct is freed at zero. Failures during a
- * start are reported from a timer, so callbacks are never reentrant.
- *
- * A name is resolved on a thread of its own, because uv_getaddrinfo aborts if libuv cannot start its thread pool. */
+ * start are reported from a timer, so callbacks are never reentrant. */
 #include "net/distribution/sockets/connect_io.h"
 
 #include <assert.h>
-#include <errno.h>
-#include <netdb.h>
-#include <stdatomic.h>
 #include <stdlib.h>
-#include <strings.h>
-#include <unistd.h>
 
 #include "base/util/alloc.h"
-#include "base/util/os/loopback.h"
-#include "base/util/threads/threads.h"
 
-enum { ADDRESSES_MAX = 8, CONNECT_NEXT_MS = 250, CONNECT_LOOKUPS_MAX = 16, CONNECT_LOOKUP_RETRY_MS = 10 };
-
-static _Atomic unsigned connect_lookups; /* running in the whole program; it orders no other data */
-
-/* The loop reads `found` and `error` after it has joined the thread. */
-struct connect_lookup {
-    char *host;
-    pthread_t thread;
-    uv_async_t ended;
-    struct addrinfo *found;
-    int error;
-};
+enum { CONNECT_NEXT_MS = 250 };
 
 struct connector {
     const struct connect_fns *fns;
     void *context;
     uv_loop_t *loop;
     uv_timer_t start_timer;
-    struct connect_lookup lookup;
-    union socket_address addresses[ADDRESSES_MAX];
-    uv_poll_t polls[ADDRESSES_MAX]; /* one for each address */
-    int fds[ADDRESSES_MAX];         /* of the addresses tried; negative once the attempt has ended */
+    union socket_address addresses[LOOKUP_ADDRESSES_MAX];
+    uv_poll_t polls[LOOKUP_ADDRESSES_MAX]; /* one for each address */
+    int fds[LOOKUP_ADDRESSES_MAX];         /* of the addresses tried; negative once the attempt has ended */
     unsigned count, tried, pending, handles;
-    uint16_t port;
     int error; /* of the last attempt that failed */
-    bool done, is_self;
+    bool done;
 };
 
 static void connect_try_next(struct connector *c);
@@ -53,7 +31,6 @@ static void connect_release(struct connector *c)
         return;
     const struct connect_fns *fns = c->fns;
     void *context = c->context;
-    free(c->lookup.host);
     free(c);
     fns->closed(context);
 }
@@ -138,11 +115,6 @@ static void connect_try_later(struct connector *c, uint32_t delay_ms)
 
 static void connect_try_next(struct connector *c)
 {
-    if (c->fns->resolved != NULL) {
-        connect_cancel(c);
-        c->fns->resolved(c->context, c->addresses, c->count);
-        return;
-    }
     while (c->tried < c->count) {
         const unsigned index = c->tried++;
         c->fds[index] = connect_open(c, index);
@@ -156,132 +128,28 @@ static void connect_try_next(struct connector *c)
         connect_finish(c, c->error, NULL);
 }
 
-/* Whether host is this machine's name. Loopback is then tried last, because the name may have no address, or one
- * where local nodes do not listen: Debian gives it 127.0.1.1. */
-static bool connect_is_self(const char *host)
+struct connector *connect_start(uv_loop_t *loop, const struct lookup_addresses *addresses, uint16_t port,
+                                const struct connect_fns *fns, void *context)
 {
-    char self[256] = "";
-    const size_t len = strlen(host);
-    return gethostname(self, sizeof self - 1) == 0 && strncasecmp(host, self, len) == 0 &&
-           (self[len] == '\0' || self[len] == '.');
-}
-
-static void connect_add_family(struct connector *c, const struct addrinfo *found, int family, unsigned max)
-{
-    for (const struct addrinfo *a = found; a != NULL && c->count < max; a = a->ai_next) {
-        union socket_address *address = &c->addresses[c->count];
-        if (a->ai_family != family)
-            continue;
-        memcpy(address, a->ai_addr, a->ai_addrlen < sizeof *address ? a->ai_addrlen : sizeof *address);
-        socket_set_port(address, c->port);
-        c->count++;
-    }
-}
-
-static int connect_translate_error(int error)
-{
-    if (errno == EMFILE || errno == ENFILE) /* glibc may report that as an unknown host */
-        return -errno;
-    switch (error) {
-    case EAI_AGAIN:
-        return UV_EAI_AGAIN;
-    case EAI_NODATA:
-        return UV_EAI_NODATA;
-    case EAI_NONAME:
-        return UV_EAI_NONAME;
-    default:
-        return UV_EAI_FAIL;
-    }
-}
-
-static void *connect_run_lookup(void *arg)
-{
-    const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-    struct connect_lookup *lookup = arg;
-    errno = 0;
-    const int error = getaddrinfo(lookup->host, NULL, &hints, &lookup->found);
-    lookup->error = error != 0 ? connect_translate_error(error) : 0;
-    atomic_fetch_sub(&connect_lookups, 1);
-    uv_async_send(&lookup->ended);
-    return NULL;
-}
-
-static void connect_on_resolved(uv_async_t *ended)
-{
-    struct connector *c = ended->data;
-    pthread_join(c->lookup.thread, NULL);
-    uv_close((uv_handle_t *)ended, connect_on_handle_closed);
-    struct addrinfo *found = c->lookup.found;
-    connect_add_family(c, found, AF_INET, ADDRESSES_MAX / 2); /* first, because BEAM nodes listen on IPv4 */
-    connect_add_family(c, found, AF_INET6, ADDRESSES_MAX - 1);
-    uv_freeaddrinfo(found);
-    const char *loopback = c->is_self ? loopback_address() : NULL;
-    if (loopback != NULL && socket_parse(loopback, c->port, &c->addresses[c->count]))
-        c->count++;
-    if (!c->done) {
-        c->error = c->lookup.error != 0 ? c->lookup.error : UV_EAI_NONAME;
-        connect_try_next(c);
-    }
-}
-
-/* Returns 0 or an error of libuv. */
-static int connect_start_lookup(struct connector *c)
-{
-    const int error = uv_async_init(c->loop, &c->lookup.ended, connect_on_resolved);
-    if (error != 0)
-        return error;
-    c->handles++;
-    if (threads_start(&c->lookup.thread, NULL, connect_run_lookup, &c->lookup))
-        return 0;
-    uv_close((uv_handle_t *)&c->lookup.ended, connect_on_handle_closed);
-    return UV_EAI_AGAIN;
-}
-
-/* While too many lookups run, this one waits, until the caller's deadline cancels it. */
-static void connect_resolve(uv_timer_t *timer)
-{
-    struct connector *c = timer->data;
-    if (atomic_fetch_add(&connect_lookups, 1) >= CONNECT_LOOKUPS_MAX) {
-        atomic_fetch_sub(&connect_lookups, 1);
-        uv_timer_start(timer, connect_resolve, CONNECT_LOOKUP_RETRY_MS, 0);
-    } else if ((c->error = connect_start_lookup(c)) != 0) {
-        atomic_fetch_sub(&connect_lookups, 1);
-        connect_try_later(c, 0);
-    }
-}
-
-static struct connector *connect_create(uv_loop_t *loop, const struct connect_fns *fns, void *context)
-{
+    assert(addresses->count > 0);
     struct connector *c = must_calloc(1, sizeof *c);
     c->fns = fns;
     c->context = context;
     c->loop = loop;
-    c->start_timer.data = c->lookup.ended.data = c;
+    c->start_timer.data = c;
     uv_timer_init(loop, &c->start_timer);
     c->handles = 1;
+    for (; c->count < addresses->count; c->count++) {
+        c->addresses[c->count] = addresses->list[c->count];
+        socket_set_port(&c->addresses[c->count], port);
+    }
+    connect_try_later(c, 0);
     return c;
 }
 
 struct connector *connect_start_to(uv_loop_t *loop, const union socket_address *address, const struct connect_fns *fns,
                                    void *context)
 {
-    struct connector *c = connect_create(loop, fns, context);
-    c->addresses[0] = *address;
-    c->count = 1;
-    connect_try_later(c, 0);
-    return c;
-}
-
-struct connector *connect_start(uv_loop_t *loop, const char *host, uint16_t port, const struct connect_fns *fns,
-                                void *context)
-{
-    union socket_address address;
-    if (socket_parse(host, port, &address))
-        return connect_start_to(loop, &address, fns, context);
-    struct connector *c = connect_create(loop, fns, context);
-    c->port = port;
-    c->is_self = connect_is_self(host);
-    c->lookup.host = must_copy(host, strlen(host));
-    connect_resolve(&c->start_timer);
-    return c;
+    const struct lookup_addresses one = {.list = {*address}, .count = 1};
+    return connect_start(loop, &one, socket_port_of(address), fns, context);
 }

@@ -1,37 +1,35 @@
-/* Asynchronous TCP connect on a libuv loop. Resolves the host and tries its addresses, IPv4 first, until one connects.
+/* Asynchronous TCP connect on a libuv loop. Tries the addresses of a host in order, until one connects.
  * An attempt that is unanswered after 250 ms continues beside the next one (RFC 8305).
  *
- * The local host name works even if it does not resolve. The caller enforces any timeout. Runs on the loop's thread. */
+ * The caller enforces any timeout. Runs on the loop's thread. */
 #ifndef NET_DISTRIBUTION_SOCKETS_CONNECT_IO_H
 #define NET_DISTRIBUTION_SOCKETS_CONNECT_IO_H
 
 #include <uv.h>
 
-#include "net/distribution/sockets/socket_io.h"
+#include "net/distribution/sockets/lookup_io.h"
 
 struct connector;
 
 struct connect_fns {
-    /* Called once from uv_run, unless cancelled. fd is a connected socket that the callback owns, a negative errno, or
-     * libuv's error for an unknown host. address is the socket's remote address, valid during the call. */
+    /* Called once from uv_run, unless cancelled. fd is a connected socket that the callback owns, or a negative errno.
+     * address is the socket's remote address, valid during the call. */
     void (*connected)(void *context, int fd, const union socket_address *address);
-
-    /* If set, it is called instead of `connected`, with the addresses that would be tried, which may be none. */
-    void (*resolved)(void *context, const union socket_address *addresses, unsigned count);
 
     /* Always called last, after the connector has been freed. */
     void (*closed)(void *context);
 };
 
-/* Starts connecting; fns must outlive the connector. Never fails or calls back synchronously. */
-struct connector *connect_start(uv_loop_t *loop, const char *host, uint16_t port, const struct connect_fns *fns,
-                                void *context);
+/* Starts connecting to at least one address; fns must outlive the connector. Never fails or calls back synchronously.
+ */
+struct connector *connect_start(uv_loop_t *loop, const struct lookup_addresses *addresses, uint16_t port,
+                                const struct connect_fns *fns, void *context);
 
 /* Like connect_start, for a single address and port. */
 struct connector *connect_start_to(uv_loop_t *loop, const union socket_address *address, const struct connect_fns *fns,
                                    void *context);
 
-/* Must not be called after `connected` or `resolved`. */
+/* Must not be called after `connected`. */
 void connect_cancel(struct connector *c);
 
 #endif

@@ -9,7 +9,7 @@
 #include <uv.h>
 
 #include "base/util/clock.h"
-#include "net/distribution/sockets/connect_io.h"
+#include "net/distribution/sockets/lookup_io.h"
 #include "node/core/health.h"
 #include "node/core/node.h"
 #include "support/limits.h"
@@ -227,47 +227,45 @@ static void a_page_is_not_missing_during_a_shortage_of_descriptors(void **state)
     rmdir(folder);
 }
 
-struct dials {
-    int connected, threadless, closed;
+struct lookups {
+    int found, threadless, closed;
 };
 
-static void on_connected(void *context, int fd, const union socket_address *address)
+static void on_found(void *context, int error, const struct lookup_addresses *addresses)
 {
-    struct dials *dials = context;
-    (void)address;
-    dials->threadless += fd == UV_EAI_AGAIN;
-    dials->connected += fd >= 0 && close(fd) == 0;
+    struct lookups *lookups = context;
+    (void)addresses;
+    lookups->threadless += error == UV_EAI_AGAIN;
+    lookups->found += error == 0;
 }
 
 static void on_closed(void *context)
 {
-    ((struct dials *)context)->closed++;
+    ((struct lookups *)context)->closed++;
 }
 
 static void names_are_resolved_after_a_shortage_of_threads(void **state)
 {
-    enum { DIALS = 40 }; /* more than may be resolved at once */
-    static const struct connect_fns fns = {.connected = on_connected, .closed = on_closed};
+    enum { LOOKUPS = 40 }; /* more than may be resolved at once */
+    static const struct lookup_fns fns = {.found = on_found, .closed = on_closed};
     struct shortage shortage = {.kind = SHORTAGE_THREAD, .count = SHORTAGE_LASTING};
-    struct world *w = begin_with(0, (struct http_options){.max_threads = 1});
-    struct dials dials = {0};
+    struct lookups lookups = {0};
     uv_loop_t loop;
     (void)state;
     assert_int_equal(uv_loop_init(&loop), 0);
     shortage_begin(&shortage);
     for (int round = 0; round < 2; round++) {
-        for (int i = 0; i < DIALS; i++) {
-            connect_start(&loop, "localhost", w->port, &fns, &dials);
-            connect_cancel(connect_start(&loop, "localhost", w->port, &fns, &dials));
+        for (int i = 0; i < LOOKUPS; i++) {
+            lookup_start(&loop, "localhost", true, &fns, &lookups);
+            lookup_cancel(lookup_start(&loop, "localhost", true, &fns, &lookups));
         }
         uv_run(&loop, UV_RUN_DEFAULT);
         assert_true(shortage_end(&shortage));
-        assert_int_equal(dials.threadless, DIALS);
-        assert_int_equal(dials.connected, round * DIALS);
+        assert_int_equal(lookups.threadless, LOOKUPS);
+        assert_int_equal(lookups.found, round * LOOKUPS);
     }
-    assert_int_equal(dials.closed, 4 * DIALS);
+    assert_int_equal(lookups.closed, 4 * LOOKUPS);
     assert_int_equal(uv_loop_close(&loop), 0);
-    end(w);
 }
 
 static void the_operator_is_served_while_user_code_has_all_threads_and_tasks(void **state)

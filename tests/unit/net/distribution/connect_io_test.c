@@ -1,5 +1,4 @@
-/* Tests of connecting to a host with several addresses. This program replaces getaddrinfo. */
-#include <netdb.h>
+/* Tests of connecting to a host with several addresses. */
 #include <poll.h>
 
 #include "net/distribution/sockets/connect_io.h"
@@ -7,25 +6,8 @@
 
 enum { ADDRESSES = 3, DEADLINE_MS = 30000 };
 
-static union socket_address addresses[ADDRESSES];
-static struct addrinfo records[ADDRESSES];
-
-/* NOLINTBEGIN: the linker's names */
-int __wrap_getaddrinfo(const char *name, const char *service, const struct addrinfo *hints, struct addrinfo **out);
-void __wrap_uv_freeaddrinfo(struct addrinfo *found);
-
-int __wrap_getaddrinfo(const char *name, const char *service, const struct addrinfo *hints, struct addrinfo **out)
-{
-    (void)name, (void)service, (void)hints;
-    *out = records;
-    return 0;
-}
-
-void __wrap_uv_freeaddrinfo(struct addrinfo *found)
-{
-    (void)found;
-}
-/* NOLINTEND */
+static struct lookup_addresses host = {.count = ADDRESSES};
+static union socket_address *const addresses = host.list;
 
 /* Gives the host its addresses, and returns a listener on the first. The others have the same port. */
 static int listen_on_first(void)
@@ -34,13 +16,8 @@ static int listen_on_first(void)
     assert_true(socket_parse(texts[0], 0, &addresses[0]));
     const int fd = socket_listen(&addresses[0]);
     assert_true(fd >= 0);
-    for (int i = 0; i < ADDRESSES; i++) {
+    for (int i = 0; i < ADDRESSES; i++)
         assert_true(socket_parse(texts[i], socket_port(fd), &addresses[i]));
-        records[i] = (struct addrinfo){.ai_family = AF_INET,
-                                       .ai_addr = &addresses[i].any,
-                                       .ai_addrlen = sizeof addresses[i].v4,
-                                       .ai_next = i + 1 < ADDRESSES ? &records[i + 1] : NULL};
-    }
     return fd;
 }
 
@@ -91,7 +68,7 @@ static void assert_dial_reaches(const char *expected, uint64_t deadline_ms)
     uv_timer_init(&loop, &d.deadline);
     d.deadline.data = &d;
     uv_timer_start(&d.deadline, on_deadline, deadline_ms, 0);
-    d.connector = connect_start(&loop, "host.invalid", socket_port_of(&addresses[0]), &fns, &d);
+    d.connector = connect_start(&loop, &host, socket_port_of(&addresses[0]), &fns, &d);
     uv_run(&loop, UV_RUN_DEFAULT);
     assert_int_equal(uv_loop_close(&loop), 0);
     assert_string_equal(d.reached, expected);
