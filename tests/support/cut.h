@@ -1,9 +1,10 @@
-/* Fault injection that resets this program's TCP connections. Data in flight is lost, and both ends see the reset. */
+/* Fault injection into this program's TCP connections, without privileges. */
 #ifndef TESTS_UNIT_CUT_H
 #define TESTS_UNIT_CUT_H
 
 #include <arpa/inet.h>
 #include <dirent.h>
+#include <linux/filter.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -27,20 +28,39 @@ static inline int cut_is_target(int fd, uint16_t spared)
            cut_port_of(&there) != spared;
 }
 
-/* All but those of a port: of the epmd, or 0. Returns how many ends there were. */
-static inline int cut_connections(uint16_t spared)
+/* Data in flight is lost, and both ends see the reset. */
+static inline int cut_reset(int fd)
 {
     const struct sockaddr nobody = {.sa_family = AF_UNSPEC}; /* a socket that connects to nobody resets what it has */
+    return syscall(SYS_connect, fd, &nobody, sizeof nobody) == 0; /* as the kernel does, behind our back */
+}
+
+/* The socket drops every packet that arrives, without an error at the sender. */
+static inline int cut_drop_input(int fd)
+{
+    struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
+    const struct sock_fprog program = {1, &drop};
+    return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program) == 0;
+}
+
+/* Applies a fault to all connections but those of a port: of the epmd, or 0. Returns how many ends there were. */
+static inline int cut_each(int (*fault)(int fd), uint16_t spared)
+{
     int count = 0;
     DIR *d = opendir("/proc/self/fd");
     for (const struct dirent *e; d != NULL && (e = readdir(d)) != NULL;) {
         const int fd = atoi(e->d_name);
         if (cut_is_target(fd, spared))
-            count += syscall(SYS_connect, fd, &nobody, sizeof nobody) == 0; /* as the kernel does, behind our back */
+            count += fault(fd);
     }
     if (d != NULL)
         closedir(d);
     return count;
+}
+
+static inline int cut_connections(uint16_t spared)
+{
+    return cut_each(cut_reset, spared);
 }
 
 #endif

@@ -11,9 +11,9 @@
  * not wait may hold locks that the callbacks take.
  *
  * Links between C nodes are resumable (DIST_RESUME). When a connection breaks, both ends redial immediately and then
- * every 250 ms, and resend unacknowledged data; no callback reports this. Such a link ends when the peer's port refuses
- * the connection, another node answers there, the peer is silent for probe_ms, or either side ends it explicitly:
- * docs/internals/protocol.md, "A link and its connections".
+ * every 250 ms, and resend unacknowledged data; no callback reports this. A stalled connection is replaced in the same
+ * way. Such a link ends when the peer's port refuses and no relay is involved, another node answers there, the peer is
+ * silent for probe_ms, or either side ends it explicitly: docs/internals/protocol.md, "A link and its connections".
  *
  * Any thread may send. Each sender's messages arrive in order, but other senders can overtake a large message
  * (outbox.h). Messages still unwritten when a link ends are lost, and `down` is the only notification. */

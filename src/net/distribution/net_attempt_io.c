@@ -301,7 +301,7 @@ static void attempt_finish(struct attempt *s)
 static void attempt_accept_resume(struct attempt *s)
 {
     uint8_t ack[FRAME_ACK_BYTES];
-    frame_put_ack(ack, 0);
+    frame_put_ack(ack, 0, 0);
     if (mesh_buf_append(&s->out, ack, sizeof ack) != MESH_OK)
         socket_abort(s->channel.fd); /* the peer dials again */
 }
@@ -629,7 +629,7 @@ void attempt_accept(struct net *net, int fd)
 void attempt_start_handshake(struct attempt *s, int fd)
 {
     struct net *net = s->net;
-    s->deadline_ms = clock_now_ms() + (s->resumes != 0 ? NET_RESUME_STEP_MS : HANDSHAKE_TIMEOUT_MS);
+    s->deadline_ms = clock_now_ms() + (s->resumes != 0 || s->probes ? NET_RESUME_STEP_MS : HANDSHAKE_TIMEOUT_MS);
     if (s->plan.transport == HANDSHAKE_NOT_PLAIN)
         s->deadline_ms = clock_now_ms() + NET_PROBE_STEP_MS;
     s->resumed_first = s->resumes;
@@ -663,7 +663,7 @@ static struct attempt *attempt_find_resuming(struct net *net, uint64_t conn)
 
 void attempt_end_resuming(struct net *net, uint64_t conn)
 {
-    for (struct attempt *s; (s = attempt_find_resuming(net, conn)) != NULL;) /* there may be two (net_resume_io.c) */
+    for (struct attempt *s; (s = attempt_find_resuming(net, conn)) != NULL;)
         attempt_end(s, NET_HANDSHAKE, REFUSAL_NONE);
 }
 

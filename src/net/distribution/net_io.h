@@ -96,6 +96,7 @@ struct attempt {
     uint64_t resumed_first;           /* `resumes` when the handshake began; that becomes 0 if the peer has restarted */
     uint32_t creation;                /* of that link's peer */
     uint64_t checks;                  /* `conn` of the link whose peer's address this attempt checks, or 0 */
+    bool probes;                      /* the check asks who answers at the known address, for a link that is in doubt */
     bool checks_source;               /* the address is the one that the peer has dialled from */
     char alias[NAME_MAX_BYTES + 1];   /* this node's name in such a check */
     struct link_request link_request; /* sent by the dialler */
@@ -196,10 +197,12 @@ struct net_link {
     /* Worker 0 only, for a resumable link. */
     union socket_address peer_address; /* the peer's listening address */
     bool address_confirmed;            /* the peer has answered there; otherwise guessed from its connection */
-    bool reached;                      /* the peer's port has accepted a dial from here: a refusal means it is down */
-    bool broken;                       /* has no connection, and is being redialled */
+    bool reached;                      /* the peer's port has accepted a dial from here */
+    bool direct; /* the broken connection had no relay, so a refusal by a reached port means that the peer is down */
+    bool broken; /* has no connection, and is being redialled */
     enum net_end_reason break_reason;
-    uint64_t broken_at; /* bytes received before the break */
+    uint64_t broken_at;  /* bytes received before the break */
+    uint64_t stalled_ms; /* heard_ms when the link stalled, or 0; it is probed while the two are equal */
     uint64_t dialled_ms;
     bool retried;           /* the one immediate retry after this break is used */
     uint64_t assigned_conn; /* the connection last handed to the link's worker */
@@ -227,23 +230,28 @@ struct net_link {
     uv_poll_t *poll; /* NULL while there is no connection */
     struct reply_stream stream;
     struct channel channel;
-    X509 *certificate; /* the peer's, from the first connection; NULL without TLS */
-    int polled;        /* the events being polled */
-    bool paused;       /* not read until part->pause fires */
-    bool closing;      /* the node stops: net_close_io.c */
-    bool output_ended; /* nothing follows the batch on this connection */
+    struct channel stalled; /* a connection that is being replaced: open, but not read (link_retire) */
+    X509 *certificate;      /* the peer's, from the first connection; NULL without TLS */
+    int polled;             /* the events being polled */
+    bool paused;            /* not read until part->pause fires */
+    bool closing;           /* the node stops: net_close_io.c */
+    bool output_ended;      /* nothing follows the batch on this connection */
     bool ended;
     enum frame_cause peer_cause; /* from the peer's end packet */
     bool out_of_memory;          /* an allocation in link_create failed */
-    uint64_t received_ms;
-    uint64_t busy_ms;   /* when the connection last had owed bytes, or a backlog that moved */
-    uint64_t ticked_ms; /* last check of whether a tick is due */
+    uint64_t received_ms;        /* the start of the silence: heard_ms, plus the pauses of this process since then */
+    _Atomic uint64_t heard_ms;   /* the last input. Worker 0 also reads it; relaxed, since it orders nothing */
+    uint64_t resumed_ms;         /* when the connection replaced another, or 0 */
+    uint64_t busy_ms;            /* when the connection last had owed bytes, or a backlog that moved */
+    uint64_t ticked_ms;          /* last check of whether a tick is due */
     struct frame_reader reader;
     struct outbox_batch batch;
     struct atoms_out *atoms; /* NULL: the cache is not negotiated */
     uint64_t connection;     /* number of the current or last connection */
     uint64_t broken_ms;      /* when that connection broke */
     uint64_t acked;          /* bytes acknowledged to the peer */
+    uint16_t dialler_port;   /* of the connection's dialling end, as this node sees it; 0: unknown */
+    bool relayed;            /* the peer sees another one */
     bool ack_due;
     bool awaits_ack;                    /* output waits for the peer's first ack on a new connection */
     uint8_t first_ack[FRAME_ACK_BYTES]; /* sent first on an accepted resuming connection */
@@ -259,6 +267,17 @@ struct net_link {
 static inline void net_count(_Atomic uint64_t *n, uint64_t by)
 {
     atomic_fetch_add_explicit(n, by, memory_order_relaxed);
+}
+
+static inline uint64_t link_heard_ms(const struct net_link *link)
+{
+    return atomic_load_explicit(&link->heard_ms, memory_order_relaxed);
+}
+
+static inline void link_note_heard(struct net_link *link, uint64_t now_ms)
+{
+    link->received_ms = now_ms;
+    atomic_store_explicit(&link->heard_ms, now_ms, memory_order_relaxed);
 }
 
 uint32_t net_hash(mesh_bytes name);
@@ -289,6 +308,11 @@ bool link_was_parted(struct net *net, uint32_t number);
 void link_end(struct net_link *link, enum net_end_reason why, enum refusal refusal);
 void link_break(struct net_link *link, enum net_end_reason why);
 void link_fail(struct net_link *link, int error);
+
+/* On the link's worker. link_retire has the link resume, unless it has had input since heard_ms. link_close_stalled
+ * closes the connection that it has set aside, if there is one. */
+void link_retire(struct net_link *link, uint64_t heard_ms);
+void link_close_stalled(struct net_link *link);
 
 /* Sets the events of libuv that a connected link waits for. On the link's worker. */
 void link_set_polled(struct net_link *link, int events);
@@ -397,6 +421,9 @@ bool locate_is_named(const struct net_link *link);
 /* Starts the search for the listening address of a peer that has dialled this node. */
 void locate_start(struct net_link *link);
 
+/* Starts a *probe*: a check of link->peer_address, which calls resume_on_probe_answered if that name answers. */
+void locate_probe(const struct net_link *link);
+
 /* Ends a check that has received a challenge with the peer's name. */
 void locate_on_challenge(struct attempt *s);
 
@@ -410,8 +437,12 @@ void locate_on_check_ended(const struct attempt *s);
 /* Creates an attempt to dial the link's peer, for which the caller starts the connector. NULL: none may start now. */
 struct attempt *resume_create_attempt(const struct net_link *link);
 
-/* Reports a broken connection to worker 0. Called on the link's worker; the following functions run on worker 0. */
+/* Report a broken or stalled connection to worker 0. Called on the link's worker; the following functions run on
+ * worker 0. */
 void resume_notify_broken(struct net_link *link, enum net_end_reason why);
+void resume_notify_stalled(struct net_link *link);
+
+void resume_on_probe_answered(const struct attempt *s);
 
 /* Dials a resumable link's peer: to resume the link if it is broken, otherwise to probe reachability. */
 void resume_dial(struct net_link *link);
@@ -422,7 +453,7 @@ void resume_on_other_node(struct attempt *s);
 /* Called when an attempt to resume the link `conn` has ended. */
 void resume_on_attempt_ended(struct net *net, uint64_t conn);
 
-/* Redials the broken links that are due. Returns whether any link is broken. */
+/* Dials for the broken and stalled links that are due. Returns whether there is any such link. */
 bool resume_redial_due(struct net *net, uint64_t now_ms);
 
 /* ---- net_dial_io.c, on worker 0 ---- */

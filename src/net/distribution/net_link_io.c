@@ -17,6 +17,15 @@
 
 static void net_link_start(struct worker *w, struct poll_callback *e);
 
+/* Returns 0 if the connection has been reset. */
+static uint16_t net_link_dialler_port_of(int fd, bool dialled)
+{
+    union socket_address peer;
+    if (dialled)
+        return socket_port(fd);
+    return socket_peer(fd, &peer) ? socket_port_of(&peer) : 0;
+}
+
 struct net_link *link_create(struct net *net, struct channel channel, const struct handshake *h, uint64_t conn,
                              mesh_bytes early, mesh_bytes unsent)
 {
@@ -40,6 +49,9 @@ struct net_link *link_create(struct net *net, struct channel channel, const stru
     if (unsent.len > 0)
         outbox_put_raw(&link->outbox, unsent);
     link->channel = channel;
+    link->stalled = CHANNEL_NONE;
+    link->dialler_port = net_link_dialler_port_of(channel.fd, h->dialling);
+    link->ack_due = link->resumable && unsent.len == 0; /* tells the peer that port; it would overtake `unsent` */
     link->certificate = channel.tls != NULL ? tls_certificate(channel.tls) : NULL;
     frame_reader_init(&link->reader, &net->options.receive);
     link->reader.pool = link->outbox.pool = &link->part->pool;
@@ -194,6 +206,13 @@ static void net_link_close_channel(struct net_link *link)
     link->paused = link->output_ended = false;
 }
 
+void link_close_stalled(struct net_link *link)
+{
+    if (channel_is_open(&link->stalled))
+        socket_abort(link->stalled.fd);
+    channel_close(&link->stalled);
+}
+
 /* ---- ending ------------------------------------------------------------------------------------------------------ */
 
 /* Sends the end packet, unless the peer has replaced the link or a packet is partly written. A peer that misses it gets
@@ -244,6 +263,7 @@ void link_end(struct net_link *link, enum net_end_reason why, enum refusal refus
     if (why == NET_SILENT && channel_is_open(&link->channel))
         socket_abort(link->channel.fd); /* reset: a FIN would queue behind data that the peer may never acknowledge */
     net_link_close_channel(link);
+    link_close_stalled(link);
     frame_reader_fini(&link->reader);
     if (link->part->links == NULL)
         buffer_pool_fini(&link->part->pool);
@@ -253,19 +273,34 @@ void link_end(struct net_link *link, enum net_end_reason why, enum refusal refus
     worker_defer_to_poll(&net->runtime->workers[0], &link->unlist);
 }
 
-/* Handles a lost connection. A resumable link survives, unless the peer has been silent for
- * half its limit. In that case the peer has probably ended the link itself, and is unreachable from here. */
+static void net_link_await_resume(struct net_link *link, enum net_end_reason why)
+{
+    net_link_close_channel(link);
+    link->broken_ms = uv_now(&link->part->worker->loop);
+    resume_notify_broken(link, why);
+}
+
 void link_break(struct net_link *link, enum net_end_reason why)
 {
-    const uint64_t silent_ms = uv_now(&link->part->worker->loop) - link->received_ms;
-    if (!link->resumable || silent_ms >= net_worker_silence_ms(link) / 2) {
+    if (!link->resumable) {
         link_end(link, why, REFUSAL_NONE);
         return;
     }
     link_measure_taken(link);
-    net_link_close_channel(link);
-    link->broken_ms = uv_now(&link->part->worker->loop);
-    resume_notify_broken(link, why);
+    net_link_await_resume(link, why);
+}
+
+/* The connection is read no further, since a resume states how much has arrived. It stays open until the peer uses the
+ * next one, because a node up to 0.5 ends the link if a silent connection breaks. */
+void link_retire(struct net_link *link, uint64_t heard_ms)
+{
+    if (link_read_some(link) || link->poll == NULL || link_heard_ms(link) != heard_ms)
+        return;
+    link_measure_taken(link);
+    link_close_stalled(link);
+    link->stalled = link->channel;
+    link->channel = CHANNEL_NONE;
+    net_link_await_resume(link, NET_SILENT);
 }
 
 /* Handles an error of the connection. Input that arrived before it is delivered first, unless it would overtake the
@@ -344,7 +379,8 @@ static void net_link_start(struct worker *w, struct poll_callback *e)
     struct net_link *link = container_of(e, struct net_link, start);
     struct net *net = link->net;
     uv_update_time(&w->loop);
-    link->received_ms = link->ticked_ms = uv_now(&w->loop);
+    link->ticked_ms = uv_now(&w->loop);
+    link_note_heard(link, link->ticked_ms);
     net_worker_add_link(link);
     net_count(&net->ups, 1);
     atomic_store_explicit(&link->up, true, memory_order_release);
@@ -379,9 +415,11 @@ static void net_link_switch_channel(struct net_link *link, const struct net_link
     const uint64_t now_ms = uv_now(loop), since_ms = channel_is_open(&link->channel) ? 0 : now_ms - link->broken_ms;
     net_link_close_channel(link); /* the peer may have noticed the break first */
     link->channel = c->channel;
+    link->dialler_port = net_link_dialler_port_of(c->channel.fd, c->dialled);
     link->connection = c->conn;
     link->awaits_ack = c->dialled;
-    link->received_ms = now_ms;
+    link->resumed_ms = now_ms;
+    link_note_heard(link, now_ms);
     frame_reader_rewind(&link->reader);
     spin_lock(&link->lock);
     outbox_finish(&link->outbox, &link->batch);
@@ -396,7 +434,7 @@ static void net_link_switch_channel(struct net_link *link, const struct net_link
               log_name("peer", mesh_str(link->peer)), log_number("ms", (int64_t)since_ms));
     link->acked = link->reader.received; /* acknowledged by the link request, or below */
     if (!c->dialled) {
-        frame_put_ack(link->first_ack, link->acked);
+        frame_put_ack(link->first_ack, link->acked, link->dialler_port);
         outbox_begin(&link->batch, (mesh_bytes){link->first_ack, sizeof link->first_ack});
     }
     net_link_begin_traffic(link, mesh_buf_bytes(&c->early));

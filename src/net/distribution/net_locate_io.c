@@ -46,15 +46,24 @@ static void locate_on_connected(void *context, int fd, const union socket_addres
     attempt_start_handshake(s, fd);
 }
 
-static void locate_check(const struct net_link *link, const union socket_address *address, bool is_source)
+/* Returns NULL if no attempt may start now. */
+static struct attempt *locate_check(const struct net_link *link, const union socket_address *address, bool is_source)
 {
     static const struct connect_fns fns = {.connected = locate_on_connected, .closed = attempt_on_handle_closed};
     struct attempt *s = resume_create_attempt(link);
     if (s == NULL)
-        return;
+        return NULL;
     s->checks = link->conn;
     s->checks_source = is_source;
     s->connector = connect_start_to(link->net->deadline_timer.loop, address, &fns, s);
+    return s;
+}
+
+void locate_probe(const struct net_link *link)
+{
+    struct attempt *s = locate_check(link, &link->peer_address, false);
+    if (s != NULL)
+        s->probes = true;
 }
 
 void locate_start(struct net_link *link)
@@ -69,7 +78,9 @@ void locate_on_challenge(struct attempt *s)
 {
     char text[SOCKET_TEXT_BYTES];
     struct net_link *link = locate_find_link(s);
-    if (link != NULL && link->creation == s->handshake.peer_creation) {
+    if (s->probes) {
+        resume_on_probe_answered(s);
+    } else if (link != NULL && link->creation == s->handshake.peer_creation) {
         attempt_end_resuming(s->net, link->conn); /* they dial the guess, whose refusal proves nothing */
         link->peer_address = s->address;
         link->reached = link->address_confirmed = true;
@@ -113,7 +124,7 @@ void locate_log_failure(const struct net_link *link)
 
 void locate_on_check_ended(const struct attempt *s)
 {
-    const struct net_link *link = locate_find_link(s);
+    const struct net_link *link = s->probes ? NULL : locate_find_link(s);
     if (link != NULL && s->checks_source)
         locate_resolve(link);
     const struct attempt *other = s->net->attempts;

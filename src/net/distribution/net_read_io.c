@@ -74,19 +74,22 @@ static ON_PATH enum refusal net_link_deliver(struct net_link *link, const struct
 }
 
 /* Handles an acknowledgement. The first on a new connection sets the offset from which output is resent. */
-static enum refusal net_link_on_ack(struct net_link *link, uint64_t received)
+static enum refusal net_link_on_ack(struct net_link *link, const struct frame *ack)
 {
     const bool first = link->awaits_ack;
     bool valid = true;
     spin_lock(&link->lock);
     if (first)
-        valid = outbox_rewind(&link->outbox, received);
+        valid = outbox_rewind(&link->outbox, ack->received);
     else
-        outbox_acknowledge(&link->outbox, received);
+        outbox_acknowledge(&link->outbox, ack->received);
     link_update_takes_packs(link);
     spin_unlock(&link->lock);
     link_notify_room(link);
     link->awaits_ack = false;
+    link_close_stalled(link);
+    if (ack->port != 0 && link->dialler_port != 0)
+        link->relayed = ack->port != link->dialler_port;
     if (first)
         link_schedule_flush(link);
     return valid ? REFUSAL_NONE : REFUSAL_MALFORMED;
@@ -114,7 +117,7 @@ size_t link_feed(struct net_link *link, mesh_bytes in)
         if (why == REFUSAL_UNFINISHED)
             limit_reached(link->net->runtime->limits, LIMIT_UNFINISHED_MESSAGES);
         if (event == FRAME_ACK)
-            why = net_link_on_ack(link, frame.received);
+            why = net_link_on_ack(link, &frame);
         if (event != FRAME_MESSAGE && event != FRAME_SKIPPED)
             continue; /* a tick, an ack, or an event that ends the loop */
         large |= event == FRAME_SKIPPED || frame.body.len > FRAME_PIECE_BYTES;
@@ -205,7 +208,7 @@ bool link_read_some(struct net_link *link)
             break;
         }
         any = true;
-        link->received_ms = uv_now(&w->loop);
+        link_note_heard(link, uv_now(&w->loop));
         net_count(&link->net->bytes_in, (uint64_t)n);
         const size_t messages = link_feed(link, (mesh_bytes){buffer, (size_t)n});
         read_pace_note(&link->pace, worker_clock(w), (size_t)n, messages);

@@ -2,9 +2,12 @@
  * listening port until one succeeds or the peer is known to be down.
  *
  * A refused connection means that the peer has exited, but only if this node has reached that port before: some
- * networks never allow it. The accepting side therefore looks for the port while the link is healthy
- * (net_locate_io.c). epmd is not queried, because it may have exited with the peer or restarted empty. Unanswered
- * dials are repeated until the link times out (net_worker_io.c). */
+ * networks never allow it. Behind a relay it means nothing, since the relay may be restarting. The accepting side
+ * therefore looks for the port while the link is healthy (net_locate_io.c). epmd is not queried, because it may have
+ * exited with the peer or restarted empty. Unanswered dials are repeated until the link times out (net_worker_io.c).
+ *
+ * A link whose connection is open but delivers nothing has *stalled*. It is probed in the same rhythm, and gives up
+ * that connection only when the peer has answered on a new one. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -19,12 +22,13 @@ enum {
     RESUME_CONNECT_MS = 1000, /* connect timeout: the kernel's own SYN retransmission delay */
 };
 
-/* Notice of a broken connection, from the link's worker to worker 0. */
+/* Notice about a link's connection, between the link's worker and worker 0. */
 struct resume_notice {
     struct poll_callback deferred;
     struct net_link *link; /* a counted reference */
-    uint64_t connection, received;
+    uint64_t connection, received, heard_ms;
     enum net_end_reason why;
+    bool relayed;
 };
 
 void resume_on_other_node(struct attempt *s)
@@ -48,7 +52,7 @@ static void resume_on_connected(void *context, int fd, const union socket_addres
     struct net_link *link = attempt_find_link(s->net, s->resumes);
     s->connector = NULL;
     if (fd < 0) {
-        if (fd == -ECONNREFUSED && link != NULL && link->broken && link->reached)
+        if (fd == -ECONNREFUSED && link != NULL && link->broken && link->reached && link->direct)
             link_schedule_end(link, link->break_reason);
         attempt_end(s, NET_UNREACHED, REFUSAL_NONE);
         return;
@@ -71,16 +75,19 @@ static void resume_on_connected(void *context, int fd, const union socket_addres
 static const struct connect_fns resume_connect_fns = {.connected = resume_on_connected,
                                                       .closed = attempt_on_handle_closed};
 
-/* A closing port may drop a SYN instead of refusing it, and the kernel retransmits only after a second. An unanswered
- * attempt therefore gets a parallel one. The first continues, because the route may just be slow. */
-enum resume_attempts { RESUME_NONE, RESUME_ONE_UNANSWERED, RESUME_ENOUGH };
+/* The attempts in progress to resume a link. */
+struct resume_attempts {
+    unsigned unanswered;
+    bool connected;
+};
 
-static enum resume_attempts resume_attempts_of(const struct net_link *link)
+static struct resume_attempts resume_attempts_of(const struct net_link *link)
 {
-    enum resume_attempts found = RESUME_NONE;
-    for (const struct attempt *s = link->net->attempts; s != NULL; s = s->next)
-        if (s->resumes == link->conn)
-            found = found == RESUME_NONE && s->stage == ATTEMPT_CONNECTING ? RESUME_ONE_UNANSWERED : RESUME_ENOUGH;
+    struct resume_attempts found = {0, false};
+    for (const struct attempt *s = link->net->attempts; s != NULL; s = s->next) {
+        found.unanswered += s->resumes == link->conn && s->stage == ATTEMPT_CONNECTING;
+        found.connected |= s->resumes == link->conn && s->stage != ATTEMPT_CONNECTING;
+    }
     return found;
 }
 
@@ -106,7 +113,7 @@ struct attempt *resume_create_attempt(const struct net_link *link)
 void resume_dial(struct net_link *link)
 {
     link->dialled_ms = clock_now_ms();
-    struct attempt *s = resume_attempts_of(link) != RESUME_ENOUGH ? resume_create_attempt(link) : NULL;
+    struct attempt *s = resume_attempts_of(link).connected ? NULL : resume_create_attempt(link);
     if (s == NULL)
         return;
     s->resumes = link->conn;
@@ -125,46 +132,122 @@ void resume_on_attempt_ended(struct net *net, uint64_t conn)
     resume_dial(link);
 }
 
+/* The kernel repeats a lost SYN only after a second, so unanswered attempts get parallel ones. They continue, because
+ * the route may just be slow. The first parallel one comes early: a closing port may drop a SYN instead of refusing it.
+ * Probes and further attempts leave half of the room for handshakes to others. */
+static void resume_dial_if_due(struct net_link *link, uint64_t now_ms)
+{
+    const struct peers *peers = &link->net->peers;
+    const unsigned unanswered = link->broken ? resume_attempts_of(link).unanswered : 0;
+    if (now_ms < link->dialled_ms + (unanswered == 1 ? RESUME_PARALLEL_MS : RESUME_EVERY_MS) ||
+        ((!link->broken || unanswered > 1) && peers->half_open >= peers->half_open_max / 2))
+        return;
+    link->dialled_ms = now_ms;
+    if (link->broken)
+        resume_dial(link);
+    else
+        locate_probe(link);
+}
+
+static bool resume_is_stalled(const struct net_link *link)
+{
+    return link->stalled_ms != 0 && link->stalled_ms == link_heard_ms(link);
+}
+
 bool resume_redial_due(struct net *net, uint64_t now_ms)
 {
     bool any = false;
     for (struct net_link *link = net->links; link != NULL; link = link->next) {
-        if (!link->broken || atomic_load_explicit(&link->end_requested, memory_order_relaxed))
+        if ((!link->broken && !resume_is_stalled(link)) ||
+            atomic_load_explicit(&link->end_requested, memory_order_relaxed))
             continue;
         any = true;
-        const uint64_t pause_ms =
-            resume_attempts_of(link) == RESUME_ONE_UNANSWERED ? RESUME_PARALLEL_MS : RESUME_EVERY_MS;
-        if (now_ms >= link->dialled_ms + pause_ms)
-            resume_dial(link);
+        resume_dial_if_due(link, now_ms);
     }
     return any;
 }
 
-static void resume_on_notice(struct worker *w, struct poll_callback *e)
+/* ---- notices ----------------------------------------------------------------------------------------------------- */
+
+static void resume_post(struct worker *to, void (*run)(struct worker *, struct poll_callback *),
+                        struct resume_notice notice)
+{
+    struct resume_notice *copy = must_calloc(1, sizeof *copy);
+    *copy = notice;
+    copy->deferred.run = run;
+    net_link_hold(copy->link);
+    worker_defer_to_poll(to, &copy->deferred);
+}
+
+static void resume_free_notice(struct resume_notice *notice)
+{
+    net_link_release(notice->link);
+    free(notice);
+}
+
+static bool resume_is_current(const struct resume_notice *notice)
+{
+    const struct net_link *link = notice->link;
+    return notice->connection == link->assigned_conn && attempt_find_link(link->net, link->conn) != NULL;
+}
+
+static void resume_on_broken(struct worker *w, struct poll_callback *e)
 {
     struct resume_notice *notice = (struct resume_notice *)e;
     struct net_link *link = notice->link;
     (void)w;
-    if (notice->connection == link->assigned_conn &&
-        attempt_find_link(link->net, link->conn) != NULL) { /* not a stale notice */
+    if (resume_is_current(notice)) {
         link->broken = true;
         link->retried = false;
+        link->direct = !notice->relayed;
         link->break_reason = notice->why;
         link->broken_at = notice->received;
         resume_dial(link);
         net_start_deadline_timer(link->net);
     }
-    net_link_release(link);
-    free(notice);
+    resume_free_notice(notice);
 }
 
 void resume_notify_broken(struct net_link *link, enum net_end_reason why)
 {
-    struct resume_notice *notice = must_calloc(1, sizeof *notice);
-    notice->deferred.run = resume_on_notice;
-    notice->link = net_link_hold(link);
-    notice->connection = link->connection;
-    notice->received = link->reader.received;
-    notice->why = why;
-    worker_defer_to_poll(&link->net->runtime->workers[0], &notice->deferred);
+    resume_post(&link->net->runtime->workers[0], resume_on_broken,
+                (struct resume_notice){.link = link,
+                                       .connection = link->connection,
+                                       .received = link->reader.received,
+                                       .why = why,
+                                       .relayed = link->relayed});
+}
+
+static void resume_on_stalled(struct worker *w, struct poll_callback *e)
+{
+    struct resume_notice *notice = (struct resume_notice *)e;
+    (void)w;
+    if (resume_is_current(notice)) {
+        notice->link->stalled_ms = notice->heard_ms;
+        net_start_deadline_timer(notice->link->net);
+    }
+    resume_free_notice(notice);
+}
+
+void resume_notify_stalled(struct net_link *link)
+{
+    resume_post(&link->net->runtime->workers[0], resume_on_stalled,
+                (struct resume_notice){.link = link, .connection = link->connection, .heard_ms = link_heard_ms(link)});
+}
+
+/* Runs on the link's worker. */
+static void resume_on_reachable(struct worker *w, struct poll_callback *e)
+{
+    struct resume_notice *notice = (struct resume_notice *)e;
+    (void)w;
+    link_retire(notice->link, notice->heard_ms);
+    resume_free_notice(notice);
+}
+
+void resume_on_probe_answered(const struct attempt *s)
+{
+    struct net_link *link = attempt_find_link(s->net, s->checks);
+    if (link != NULL && link->creation == s->handshake.peer_creation && resume_is_stalled(link))
+        resume_post(link->part->worker, resume_on_reachable,
+                    (struct resume_notice){.link = link, .heard_ms = link->stalled_ms});
 }

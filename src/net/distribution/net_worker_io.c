@@ -10,7 +10,10 @@
 #include "net/distribution/codec/flags.h"
 #include "net/distribution/net_io.h"
 
-enum { NET_CLOSE_CHECK_MS = 10 };
+enum {
+    NET_CLOSE_CHECK_MS = 10,
+    NET_STALL_TWELFTHS = 5, /* of the silence limit: 1.25 s of 3 s */
+};
 
 /* C nodes have the shorter limit, because a failed node's shards are unavailable until the failure is detected. */
 uint32_t net_worker_silence_ms(const struct net_link *link)
@@ -26,7 +29,7 @@ static uint32_t net_worker_interval_ms(const struct net_worker *part)
 }
 
 /* Four times per silence limit, sends a tick, or an acknowledgement on a resumable link. A busy link skips none: a
- * program built on ei only answers ticks, and a C node treats a reset after half the limit as the link's end. */
+ * program built on ei only answers ticks, and a node up to 0.5 ends a link that breaks after half the limit. */
 static void net_worker_tick_link(struct net_link *link, uint64_t now_ms)
 {
     if (now_ms + net_worker_interval_ms(link->part) / 2 < link->ticked_ms + net_worker_silence_ms(link) / 4)
@@ -49,6 +52,18 @@ static bool net_worker_link_is_silent(struct net_link *link, uint64_t now_ms)
     if (link_read_some(link))
         return false;
     return !link->ended;
+}
+
+/* Whether a new connection may help a link that has missed a tick. TCP doubles its wait between retransmissions, and so
+ * prolongs an outage. If the peer's host acknowledges everything, the peer is slow or paused, and dials would only add
+ * to its load; a relay hides that difference. A connection that stalls right after a resume is not replaced again: the
+ * path carries handshakes but no data, as with a wrong MTU, and the link must end. */
+static bool net_worker_link_is_stalled(const struct net_link *link, uint64_t now_ms)
+{
+    return link->resumable && link->poll != NULL &&
+           now_ms - link->received_ms >= (uint64_t)net_worker_silence_ms(link) * NET_STALL_TWELFTHS / 12 &&
+           link_heard_ms(link) >= link->resumed_ms + net_worker_interval_ms(link->part) / 2 &&
+           (link->relayed || socket_is_retransmitting(link->channel.fd));
 }
 
 /* A late timer means that this process was paused, perhaps with the whole machine and the peers on it. */
@@ -108,6 +123,8 @@ static void net_worker_on_tick(uv_timer_t *timer)
             link_end(link, NET_STOPPING, REFUSAL_NONE);
         else if (!link->ended)
             net_worker_tick_link(link, now_ms);
+        if (!link->ended && net_worker_link_is_stalled(link, now_ms))
+            resume_notify_stalled(link);
     }
 }
 

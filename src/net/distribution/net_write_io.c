@@ -15,7 +15,7 @@ static void net_link_put_ack(struct net_link *link)
     uint8_t packet[FRAME_ACK_BYTES];
     link->ack_due = false;
     link->acked = link->reader.received;
-    frame_put_ack(packet, link->acked);
+    frame_put_ack(packet, link->acked, link->dialler_port);
     outbox_put_raw(&link->outbox, (mesh_bytes){packet, sizeof packet});
 }
 

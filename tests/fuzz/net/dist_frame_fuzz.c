@@ -40,7 +40,8 @@ static struct result read_all(const uint8_t *data, size_t size, size_t portion, 
             if (event == FRAME_END && f.cause > FRAME_INTENDED)
                 abort();
             if (event == FRAME_ACK)
-                r.hash = add(r.hash, (mesh_bytes){&f.received, sizeof f.received});
+                r.hash = add(add(r.hash, (mesh_bytes){&f.received, sizeof f.received}),
+                             (mesh_bytes){&f.port, sizeof f.port});
             if (event == FRAME_SKIPPED) {
                 if (f.body.len > FRAME_PREFIX_BYTES || f.size <= f.body.len / 2)
                     abort();

@@ -373,7 +373,10 @@ static enum frame_event frame_read_link_packet(struct frame_reader *reader, uint
         return FRAME_END;
     }
     out->received = cursor_u64(c);
-    return c->failed ? frame_refuse(reader, REFUSAL_MALFORMED) : FRAME_ACK;
+    if (c->failed)
+        return frame_refuse(reader, REFUSAL_MALFORMED);
+    out->port = cursor_u16(c); /* 0 if it is missing */
+    return FRAME_ACK;
 }
 
 static enum frame_event frame_parse_packet(struct frame_reader *reader, mesh_bytes bytes, struct frame *out)
@@ -577,11 +580,12 @@ mesh_bytes frame_end_packet(bool intended)
     return (mesh_bytes){packets[intended], sizeof packets[0]};
 }
 
-void frame_put_ack(uint8_t to[FRAME_ACK_BYTES], uint64_t received)
+void frame_put_ack(uint8_t to[FRAME_ACK_BYTES], uint64_t received, uint16_t port)
 {
     store_be32(to, FRAME_ACK_BYTES - 4);
     to[4] = PACKET_ACK;
     store_be64(to + 5, received);
+    store_be16(to + 13, port);
 }
 
 static size_t frame_put_header(uint8_t *p, const struct frame_writer *writer)

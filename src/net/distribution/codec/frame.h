@@ -12,8 +12,11 @@
  *
  * On a resumable link between C nodes (DIST_RESUME):
  *
- *    u32 9, 1, u64 bytes                                           acknowledges this many bytes of packets
+ *    u32 11, 1, u64 bytes, u16 port                                acknowledges this many bytes; 0.5 omits the port
  *    u32 2, 2, u8 cause                                            the sender has ended the link; 0.5 omits the cause
+ *
+ * `port` is that of the connection's dialling end, as the sender sees it. The two ends differ on it if a relay joins
+ * them.
  *
  * A body is a control term and an optional message term, both without the version byte 131. A body longer than
  * FRAME_PIECE_BYTES is split into pieces of that size, regardless of term boundaries. Fragments of different messages
@@ -44,7 +47,7 @@
 #define FRAME_UNFINISHED_MESSAGES 16u /* default of frame_limits.unfinished_bytes, in units of max_message */
 #define FRAME_OVERHEAD_BYTES 19u      /* the longest header, without length and references */
 #define FRAME_WHOLE_BYTES 7u          /* length and header of an unfragmented message without references */
-#define FRAME_ACK_BYTES 13u           /* size of an acknowledgement packet */
+#define FRAME_ACK_BYTES 15u           /* size of an acknowledgement packet */
 #define FRAME_PREFIX_BYTES 8192u      /* retained prefix of a skipped message; holds a control term and an id */
 
 /* Limits on the memory used for one peer. 0 selects the default. */
@@ -79,6 +82,7 @@ struct frame {
     mesh_bytes body;
     struct block *block;    /* or NULL */
     uint64_t received;      /* FRAME_ACK only */
+    uint16_t port;          /* FRAME_ACK only; 0: not stated */
     size_t size;            /* FRAME_SKIPPED only: size of the whole body on the wire */
     enum frame_cause cause; /* FRAME_END only */
 };
@@ -130,7 +134,7 @@ enum frame_event frame_read(struct frame_reader *reader, mesh_bytes *in, struct 
 /* Returns the end packet, in static memory. */
 mesh_bytes frame_end_packet(bool intended);
 
-void frame_put_ack(uint8_t to[FRAME_ACK_BYTES], uint64_t received);
+void frame_put_ack(uint8_t to[FRAME_ACK_BYTES], uint64_t received, uint16_t port);
 
 /* Encodes an unfragmented packet, which is FRAME_WHOLE_BYTES longer than control and message together. */
 void frame_put_whole(uint8_t *to, mesh_bytes control, mesh_bytes message);

@@ -554,7 +554,7 @@ static void ack_and_end_packets_are_reported(void **state)
     struct reading r;
     struct frame f = {.received = 0};
     setup(&r, NULL);
-    frame_put_ack(taken, 0x0102030405);
+    frame_put_ack(taken, 0x0102030405, 4370);
     mesh_bytes in = {taken, sizeof taken};
     assert_int_equal(frame_read(&r.reader, &in, &f, &r.why), FRAME_REFUSED);
     assert_int_equal(r.why, REFUSAL_HEADER);
@@ -567,6 +567,10 @@ static void ack_and_end_packets_are_reported(void **state)
     in = (mesh_bytes){taken, sizeof taken};
     assert_int_equal(frame_read(&r.reader, &in, &f, &r.why), FRAME_ACK);
     assert_int_equal(f.received, 0x0102030405);
+    assert_int_equal(f.port, 4370);
+    in = (mesh_bytes){"\0\0\0\11\1\0\0\0\0\0\0\0\7", 13}; /* up to 0.5 */
+    assert_int_equal(frame_read(&r.reader, &in, &f, &r.why), FRAME_ACK);
+    assert_true(f.received == 7 && f.port == 0);
     const struct {
         mesh_bytes packet;
         enum frame_cause cause;

@@ -212,14 +212,31 @@ static void another_node_at_a_guessed_address_ends_no_link(void **state)
     party_stop(&other);
 }
 
-/* A reset after half the time of silence ends a link. So a node skips no tick, not even after it has written. */
+/* A relay's port refuses while the relay restarts, which says nothing about the node behind it. */
+static void a_refusal_by_a_relay_ends_no_link(void **state)
+{
+    (void)state;
+    start(greater, 2000);
+    party_connect(&dialler, &listener);
+    exchange();
+    relay_stop(&relay);
+    party_await(&dialler, &dialler.downs, 1);
+    party_await(&listener, &listener.downs, 1);
+    assert_int_equal(party_reason(&dialler).why, NET_SILENT);
+    assert_int_equal(party_reason(&listener).why, NET_SILENT);
+    party_stop(&dialler);
+    party_stop(&listener);
+}
+
+/* Up to 0.5, a reset after half the time of silence ends a link. So a node skips no tick, not even after it has
+ * written. Its first acknowledgement is no tick. */
 static void a_sending_node_skips_no_tick(void **state)
 {
     enum { SILENCE_MS = 2000 };
     (void)state;
     start(greater, SILENCE_MS);
     party_connect(&dialler, &listener);
-    for (const uint64_t until_ms = party_now_ms() + 10 * (uint64_t)SILENCE_MS; relay_acknowledgements(&relay) == 0;) {
+    for (const uint64_t until_ms = party_now_ms() + 10 * (uint64_t)SILENCE_MS; relay_acknowledgements(&relay) < 2;) {
         assert_true(party_now_ms() < until_ms);
         send_burst(&dialler, &listener);
         sent += BURST;
@@ -238,6 +255,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_resuming_handshake_survives_a_reset),
         cmocka_unit_test(a_reset_that_the_dialler_misses_is_survived),
         cmocka_unit_test(another_node_at_a_guessed_address_ends_no_link),
+        cmocka_unit_test(a_refusal_by_a_relay_ends_no_link),
         cmocka_unit_test(a_sending_node_skips_no_tick),
     };
     if (argc > 1)

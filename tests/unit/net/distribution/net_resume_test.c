@@ -1,4 +1,6 @@
 /* Tests of resuming links between C nodes: repeated connection breaks, breaks under load, and a peer that is down. */
+#include <errno.h>
+#include <poll.h>
 #include <sched.h>
 #include <stdio.h>
 #include <string.h>
@@ -17,11 +19,12 @@ enum { WAIT_MS = PARTY_TIMEOUT_MS };
 
 static struct party a, b;
 static struct net_options options;
+static uint32_t probe_ms; /* of start_both */
 
 /* Two nodes without epmd: b knows where a listens. */
 static void start_both(void)
 {
-    options = (struct net_options){.no_epmd = true, .listen = "127.0.0.1"};
+    options = (struct net_options){.no_epmd = true, .listen = "127.0.0.1", .probe_ms = probe_ms};
     party_start(&a, "a@127.0.0.1", &options);
     options.dial_port = net_port(a.net);
     party_start(&b, "b@127.0.0.1", &options);
@@ -66,21 +69,20 @@ static void *send_all(void *arg)
     return NULL;
 }
 
-static void everything_arrives_over_broken_connections(void **state)
+static void send_all_despite(int (*fault)(int fd), int cuts)
 {
     enum { ALL = PARTY_SENDERS * NUMBERS + LARGE };
     pthread_t threads[SENDERS];
     struct sender senders[SENDERS];
-    (void)state;
     start_both();
     for (int i = 0; i < SENDERS; i++) {
         struct party *from = i % 2 ? &a : &b;
         senders[i] = (struct sender){from, party_link(from, i % 2 ? b.name : a.name), i / 2, 0};
         assert_int_equal(pthread_create(&threads[i], NULL, send_all, &senders[i]), 0);
     }
-    for (int i = 1; i <= CUTS; i++) { /* while so much has come */
-        party_await_messages(i % 2 ? &a : &b, (uint64_t)i * ALL / (CUTS + 1));
-        cut_connections(0);
+    for (int i = 1; i <= cuts; i++) { /* while so much has come */
+        party_await_messages(i % 2 ? &a : &b, (uint64_t)i * ALL / (uint64_t)(cuts + 1));
+        cut_each(fault, 0);
     }
     for (int i = 0; i < SENDERS; i++) {
         pthread_join(threads[i], NULL);
@@ -89,12 +91,27 @@ static void everything_arrives_over_broken_connections(void **state)
     }
     party_await_messages(&a, ALL);
     party_await_messages(&b, ALL);
-    print_message("%u new connections for %u cuts\n", (unsigned)agains_of(&a), CUTS);
+    print_message("%u new connections for %d cuts\n", (unsigned)agains_of(&a), cuts);
     assert_true(agains_of(&a) > 0 && agains_of(&b) > 0);
     assert_int_equal(party_count(&a, &a.downs) + party_count(&b, &b.downs), 0);
     stop_both();
     assert_int_equal(a.messages + b.messages, 2 * ALL); /* none twice */
     assert_int_equal(a.disorder + b.disorder, 0);
+}
+
+static void everything_arrives_over_broken_connections(void **state)
+{
+    (void)state;
+    send_all_despite(cut_reset, CUTS);
+}
+
+/* To the nodes, this is an outage that has ended while TCP still waits to retransmit. */
+static void everything_arrives_over_a_stalled_connection(void **state)
+{
+    (void)state;
+    probe_ms = 6000;
+    send_all_despite(cut_drop_input, 1);
+    probe_ms = 0;
 }
 
 /* ---- the end ----------------------------------------------------------------------------------------------------- */
@@ -184,7 +201,7 @@ static bool none_outstanding(void *context, uint32_t challenge)
 
 static struct handshake_config raw_config;
 
-static void shake_hands(struct link *raw, int listener, uint32_t creation, uint64_t flags)
+static bool try_to_shake_hands(struct link *raw, int listener, uint32_t creation, uint64_t flags)
 {
     raw_config = (struct handshake_config){.name = mesh_str("raw@127.0.0.1"),
                                            .cookie = mesh_str("mesh"),
@@ -193,7 +210,30 @@ static void shake_hands(struct link *raw, int listener, uint32_t creation, uint6
                                            .outstanding = none_outstanding};
     link_accept(raw, listener);
     handshake_accept(&raw->handshake, &raw_config, 0x01020304, party_now_ms());
-    assert_int_equal(link_run_handshake(raw), HANDSHAKE_DONE);
+    return link_run_handshake(raw) == HANDSHAKE_DONE;
+}
+
+static void shake_hands(struct link *raw, int listener, uint32_t creation, uint64_t flags)
+{
+    assert_true(try_to_shake_hands(raw, listener, creation, flags));
+}
+
+/* Acknowledges nothing, and states the port that a dial comes from: the true one, or as if through a relay. */
+static void state_port(const struct link *raw, bool relayed)
+{
+    uint8_t ack[FRAME_ACK_BYTES];
+    struct sockaddr_storage peer = {.ss_family = AF_UNSPEC};
+    socklen_t len = sizeof peer;
+    assert_int_equal(getpeername(raw->fd, (struct sockaddr *)&peer, &len), 0);
+    frame_put_ack(ack, 0, (uint16_t)(cut_port_of(&peer) ^ relayed));
+    assert_int_equal(send(raw->fd, ack, sizeof ack, MSG_NOSIGNAL), (ssize_t)sizeof ack);
+}
+
+static uint64_t dials_of(struct party *p)
+{
+    struct net_stats stats;
+    net_read_stats(p->net, &stats);
+    return stats.dialled;
 }
 
 /* What a node says first on a connection that it has dialled. */
@@ -245,11 +285,13 @@ static void a_refused_redial_ends_the_link_immediately(void **state)
     static struct link raw;
     struct link_request opening;
     const int listener = be_dialled(&raw, &opening);
+    state_port(&raw, false);
     close(listener);
-    link_close(&raw);
+    assert_int_equal(shutdown(raw.fd, SHUT_WR), 0);
     party_await(&b, &b.downs, 1);
     assert_int_equal(party_reason(&b).why, NET_CLOSED);
     assert_false(party_reason(&b).intended);
+    link_close(&raw);
     party_stop(&b);
 }
 
@@ -279,6 +321,38 @@ static void an_older_end_is_intended_unless_it_answers_a_resume(void **state)
     assert_older_end(&raw, listener, false);
 }
 
+static bool is_retransmitting_to(uint16_t port)
+{
+    char line[256], wanted[16];
+    bool found = false;
+    FILE *sockets = fopen("/proc/net/tcp", "r");
+    assert_non_null(sockets);
+    snprintf(wanted, sizeof wanted, ":%04X 01 ", port); /* ESTABLISHED; then the queues, the timer and the count */
+    while (fgets(line, sizeof line, sockets) != NULL) {
+        const char *at = strstr(line, wanted);
+        found |= at != NULL && strtoul(at + strlen(":PORT 01 00000000:00000000 00:00000000 "), NULL, 16) > 0;
+    }
+    fclose(sockets);
+    return found;
+}
+
+/* The peer cannot hear this node, and has timed out. */
+static void an_older_end_after_a_one_way_cut_is_a_loss(void **state)
+{
+    (void)state;
+    static struct link raw;
+    struct link_request opening;
+    silence_ms = 6000;
+    const int listener = be_dialled(&raw, &opening);
+    silence_ms = 1000;
+    assert_int_equal(poll(&(struct pollfd){.fd = raw.fd, .events = POLLIN}, 1, WAIT_MS), 1); /* nothing is in flight */
+    assert_true(cut_drop_input(raw.fd));
+    for (const uint64_t until_ms = party_now_ms() + WAIT_MS; !is_retransmitting_to(options.dial_port);
+         poll(NULL, 0, 20))
+        assert_true(party_now_ms() < until_ms);
+    assert_older_end(&raw, listener, false);
+}
+
 /* How many sockets of this machine wait for the answer of a port. */
 static int unanswered_at(uint16_t port)
 {
@@ -294,7 +368,7 @@ static int unanswered_at(uint16_t port)
 }
 
 /* A port with a full queue drops requests, as one may that is being closed. */
-static void an_unanswered_dial_gets_a_parallel_one(void **state)
+static void an_unanswered_dial_gets_parallel_ones(void **state)
 {
     (void)state;
     static struct link raw, filler;
@@ -305,7 +379,7 @@ static void an_unanswered_dial_gets_a_parallel_one(void **state)
     assert_int_equal(listen(listener, 0), 0);
     link_connect(&filler, options.dial_port);
     link_close(&raw);
-    for (const uint64_t until_ms = party_now_ms() + WAIT_MS; unanswered_at(options.dial_port) < 2;)
+    for (const uint64_t until_ms = party_now_ms() + WAIT_MS; unanswered_at(options.dial_port) < 3; poll(NULL, 0, 10))
         assert_true(party_now_ms() < until_ms);
     close(listener);
     party_await(&b, &b.downs, 1);
@@ -338,23 +412,86 @@ static void silence_is_noticed_on_a_worker_without_sockets(void **state)
     party_workers = 0;
 }
 
-/* A peer that has said nothing for long, and then closes, has given up a node that it cannot hear: it is not dialled.
- */
-static void a_break_after_silence_ends_the_link(void **state)
+static void a_break_after_silence_is_resumed(void **state)
 {
-    enum { TICKS = 3 }; /* a quarter of the time each */
     (void)state;
     static struct link raw;
     struct link_request opening;
-    struct net_stats stats;
-    uint8_t ticks[TICKS * FRAME_ACK_BYTES];
+    silence_ms = 6000;
     const int listener = be_dialled(&raw, &opening);
-    assert_int_equal(recv(raw.fd, ticks, sizeof ticks, MSG_WAITALL), (ssize_t)sizeof ticks);
+    silence_ms = 1000;
+    poll(NULL, 0, 3100); /* the silence itself: over half the limit */
     link_close(&raw);
-    party_await(&b, &b.downs, 1);
-    net_read_stats(b.net, &stats);
-    assert_int_equal(stats.dialled, 1);
+    shake_hands(&raw, listener, 7, DIST_MESH | DIST_RESUME);
+    assert_false(hear_opening(&raw).is_new);
     close(listener);
+    link_close(&raw);
+    party_stop(&b);
+}
+
+/* Its host acknowledges every packet, so the connection is not at fault, and dials would add to its load. */
+static void a_slow_peer_is_not_dialled(void **state)
+{
+    (void)state;
+    static struct link raw;
+    struct link_request opening;
+    const int listener = be_dialled(&raw, &opening);
+    state_port(&raw, false);
+    party_await(&b, &b.downs, 1);
+    assert_int_equal(party_reason(&b).why, NET_SILENT);
+    assert_int_equal(dials_of(&b), 1);
+    close(listener);
+    link_close(&raw);
+    party_stop(&b);
+}
+
+/* A node up to 0.5 would end the link if the silent connection broke before it has the new one. */
+static void a_stalled_connection_stays_open_until_it_is_replaced(void **state)
+{
+    (void)state;
+    static struct link old, raw;
+    struct link_request opening;
+    uint8_t bytes[256];
+    silence_ms = 6000;
+    const int listener = be_dialled(&old, &opening);
+    silence_ms = 1000;
+    state_port(&old, true);
+    while (!try_to_shake_hands(&raw, listener, 7, DIST_MESH | DIST_RESUME))
+        link_close(&raw); /* a probe */
+    assert_false(hear_opening(&raw).is_new);
+    while (recv(old.fd, bytes, sizeof bytes, MSG_DONTWAIT) > 0)
+        continue;
+    assert_true(recv(old.fd, bytes, sizeof bytes, MSG_DONTWAIT) < 0 && errno == EAGAIN);
+    state_port(&raw, true);
+    assert_int_equal(poll(&(struct pollfd){.fd = old.fd, .events = POLLIN}, 1, WAIT_MS), 1);
+    assert_int_equal(party_count(&b, &b.downs), 0);
+    close(listener);
+    link_close(&old);
+    link_close(&raw);
+    party_stop(&b);
+}
+
+/* As with a wrong MTU: handshakes pass, and nothing else. */
+static void a_resume_that_delivers_nothing_is_the_last(void **state)
+{
+    (void)state;
+    static struct link old, raw;
+    struct link_request opening;
+    silence_ms = 2000;
+    const int listener = be_dialled(&old, &opening);
+    silence_ms = 1000;
+    state_port(&old, true);
+    assert_int_equal(shutdown(old.fd, SHUT_WR), 0);
+    shake_hands(&raw, listener, 7, DIST_MESH | DIST_RESUME);
+    while (agains_of(&b) == 0 && party_count(&b, &b.downs) == 0)
+        poll(NULL, 0, 1);
+    const uint64_t dials = dials_of(&b);
+    party_await(&b, &b.downs, 1);
+    assert_int_equal(party_reason(&b).why, NET_SILENT);
+    assert_int_equal(dials_of(&b), dials);
+    close(listener);
+    link_close(&old);
+    link_close(&raw);
     party_stop(&b);
 }
 
@@ -390,7 +527,7 @@ static void invalid_input_ends_the_link(void **state)
     shake_hands(&raw, listener, 7, DIST_MESH | DIST_RESUME);
     second = hear_opening(&raw);
     assert_true(!second.is_new && second.link == first.link && second.received == 0);
-    frame_put_ack(taken, 1000);
+    frame_put_ack(taken, 1000, 0);
     assert_int_equal(send(raw.fd, taken, sizeof taken, MSG_NOSIGNAL), (ssize_t)sizeof taken);
     party_await(&b, &b.downs, 1);
     assert_int_equal(party_reason(&b).why, NET_REFUSED);
@@ -417,22 +554,29 @@ static void a_link_without_resumption_ends_with_its_connection(void **state)
     party_stop(&b);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(everything_arrives_over_broken_connections),
+        cmocka_unit_test(everything_arrives_over_a_stalled_connection),
         cmocka_unit_test(a_disconnect_during_a_break_reaches_the_peer),
         cmocka_unit_test(only_a_request_or_a_stop_is_intended),
         cmocka_unit_test(the_exit_of_a_node_at_the_source_address_ends_no_link),
         cmocka_unit_test(a_refused_redial_ends_the_link_immediately),
         cmocka_unit_test(an_older_end_is_intended_unless_it_answers_a_resume),
-        cmocka_unit_test(an_unanswered_dial_gets_a_parallel_one),
+        cmocka_unit_test(an_older_end_after_a_one_way_cut_is_a_loss),
+        cmocka_unit_test(an_unanswered_dial_gets_parallel_ones),
         cmocka_unit_test(silence_across_connections_ends_the_link),
         cmocka_unit_test(silence_is_noticed_on_a_worker_without_sockets),
-        cmocka_unit_test(a_break_after_silence_ends_the_link),
+        cmocka_unit_test(a_break_after_silence_is_resumed),
+        cmocka_unit_test(a_slow_peer_is_not_dialled),
+        cmocka_unit_test(a_stalled_connection_stays_open_until_it_is_replaced),
+        cmocka_unit_test(a_resume_that_delivers_nothing_is_the_last),
         cmocka_unit_test(a_new_creation_gets_a_new_link),
         cmocka_unit_test(invalid_input_ends_the_link),
         cmocka_unit_test(a_link_without_resumption_ends_with_its_connection),
     };
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
