@@ -75,8 +75,10 @@ static void attempt_detach(struct attempt *s)
         epmd_query_cancel(s->query);
     if (s->connector != NULL)
         connect_cancel(s->connector);
-    if (s->polls)
+    if (s->polls) {
+        socket_keep_alive(s->channel.fd, false); /* a link has ticks */
         uv_close((uv_handle_t *)&s->poll, attempt_on_poll_closed);
+    }
 }
 
 /* Logs a refusal with the peer's name or, if that is unknown, its address. */
@@ -591,6 +593,7 @@ static bool attempt_watch(struct attempt *s, int fd)
     struct net *net = s->net;
     s->channel.fd = fd;
     socket_tune(fd, net->options.ticktime_ms);
+    socket_keep_alive(fd, true); /* a reset may be lost in an outage */
     if (uv_poll_init(net->deadline_timer.loop, &s->poll, fd) != 0)
         return false;
     s->poll.data = s;
@@ -680,20 +683,26 @@ void attempt_on_link_ended(struct net *net, const char *name, uint64_t conn)
         dial_continue(net, name, true, (struct net_reason){.why = NET_BROKEN});
 }
 
-/* Returns the first expired attempt. Ending one can end others, so each search starts from the head. */
+/* Returns the first attempt that has expired, or whose connection has stalled. Ending one can end others, so each
+ * search starts from the head. */
 static struct attempt *attempt_find_expired(struct net *net, uint64_t now_ms)
 {
     struct attempt *s = net->attempts;
     /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): an attempt that has ended is not in the list */
-    while (s != NULL && s->deadline_ms > now_ms)
+    while (s != NULL && s->deadline_ms > now_ms && !(s->polls && socket_is_stalled(s->channel.fd)))
         s = s->next;
     return s;
 }
 
 void attempt_check_deadlines(struct net *net, uint64_t now_ms)
 {
-    for (struct attempt *s; (s = attempt_find_expired(net, now_ms)) != NULL;)
-        attempt_end(s, NET_TIMEOUT, s->dialling ? REFUSAL_NONE : REFUSAL_TIMEOUT);
+    for (struct attempt *s; (s = attempt_find_expired(net, now_ms)) != NULL;) {
+        const bool stalled = s->deadline_ms > now_ms;
+        if (stalled) /* TCP would wait ever longer, so a dial starts again, as after a reset */
+            socket_abort(s->channel.fd);
+        attempt_fail(s, stalled ? -ECONNABORTED : -ETIMEDOUT, NET_TIMEOUT,
+                     s->dialling ? REFUSAL_NONE : REFUSAL_TIMEOUT);
+    }
 }
 
 void attempt_end_all(struct net *net)

@@ -6,17 +6,32 @@
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
+#include "base/util/container_of.h"
 
-enum { CONNECT_NEXT_MS = 250 };
+enum {
+    CONNECT_NEXT_MS = 250,
+    CONNECT_RENEW_MS = 2000, /* the kernel repeats a SYN after 1 s, and then waits ever longer */
+};
+
+/* A socket that is connecting. */
+struct connect_socket {
+    uv_poll_t poll;
+    struct connect_target *target;
+    int fd;
+};
+
+/* An address. `first` is NULL unless it is being tried, and stays open beside `fresh` in case the route is just slow.
+ */
+struct connect_target {
+    union socket_address address;
+    struct connect_socket *first, *fresh;
+};
 
 struct connector {
     const struct connect_fns *fns;
     void *context;
-    uv_loop_t *loop;
-    uv_timer_t start_timer;
-    union socket_address addresses[LOOKUP_ADDRESSES_MAX];
-    uv_poll_t polls[LOOKUP_ADDRESSES_MAX]; /* one for each address */
-    int fds[LOOKUP_ADDRESSES_MAX];         /* of the addresses tried; negative once the attempt has ended */
+    uv_timer_t timer;
+    struct connect_target targets[LOOKUP_ADDRESSES_MAX];
     unsigned count, tried, pending, handles;
     int error; /* of the last attempt that failed */
     bool done;
@@ -35,19 +50,34 @@ static void connect_release(struct connector *c)
     fns->closed(context);
 }
 
-static void connect_on_handle_closed(uv_handle_t *handle)
+static void connect_on_timer_closed(uv_handle_t *handle)
 {
     connect_release(handle->data);
 }
 
-/* Stops polling the attempt for an address, and returns its descriptor, still open. */
-static int connect_detach(struct connector *c, size_t index)
+static void connect_on_socket_closed(uv_handle_t *handle)
 {
-    const int fd = c->fds[index];
-    uv_close((uv_handle_t *)&c->polls[index], connect_on_handle_closed);
-    c->fds[index] = -1;
-    c->pending--;
-    return fd;
+    connect_release(handle->data);
+    free(container_of((uv_poll_t *)handle, struct connect_socket, poll));
+}
+
+/* Stops polling *at, if there is one, and closes its descriptor unless that is `keep`. */
+static void connect_drop(struct connect_socket **at, int keep)
+{
+    struct connect_socket *s = *at;
+    if (s == NULL)
+        return;
+    uv_close((uv_handle_t *)&s->poll, connect_on_socket_closed);
+    if (s->fd != keep)
+        socket_close(s->fd);
+    *at = NULL;
+}
+
+static void connect_end_target(struct connector *c, struct connect_target *target, int keep)
+{
+    c->pending -= target->first != NULL;
+    connect_drop(&target->first, keep);
+    connect_drop(&target->fresh, keep);
 }
 
 void connect_cancel(struct connector *c)
@@ -55,9 +85,8 @@ void connect_cancel(struct connector *c)
     assert(!c->done);
     c->done = true;
     for (unsigned i = 0; i < c->tried; i++)
-        if (c->fds[i] >= 0)
-            socket_close(connect_detach(c, i));
-    uv_close((uv_handle_t *)&c->start_timer, connect_on_handle_closed);
+        connect_end_target(c, &c->targets[i], -1);
+    uv_close((uv_handle_t *)&c->timer, connect_on_timer_closed);
 }
 
 static void connect_finish(struct connector *c, int fd, const union socket_address *address)
@@ -74,58 +103,70 @@ static void connect_on_timer(uv_timer_t *timer)
 static void connect_on_writable(uv_poll_t *poll, int status, int events)
 {
     struct connector *c = poll->data;
-    const size_t index = (size_t)(poll - c->polls);
+    const struct connect_socket *s = container_of(poll, struct connect_socket, poll);
     (void)events;
-    int error = socket_error(c->fds[index]);
-    if (error == 0 && status < 0)
-        error = status;
-    int fd = connect_detach(c, index);
-    if (error == 0) {
-        connect_finish(c, fd, &c->addresses[index]);
-        return;
-    }
-    socket_close(fd);
-    c->error = error;
-    connect_try_next(c);
+    c->error = socket_error(s->fd);
+    if (c->error == 0 && status < 0)
+        c->error = status;
+    connect_end_target(c, s->target, c->error == 0 ? s->fd : -1);
+    if (c->error == 0)
+        connect_finish(c, s->fd, &s->target->address);
+    else
+        connect_try_next(c);
 }
 
-/* Starts the attempt for an address. Returns its socket, or a negative errno. */
-static int connect_open(struct connector *c, unsigned index)
+/* Returns NULL after setting c->error. */
+static struct connect_socket *connect_open(struct connector *c, struct connect_target *target)
 {
-    const int fd = socket_connect(&c->addresses[index]);
-    if (fd < 0)
-        return fd;
-    const int error = uv_poll_init(c->loop, &c->polls[index], fd);
+    struct connect_socket *s = must_calloc(1, sizeof *s);
+    s->target = target;
+    s->fd = socket_connect(&target->address);
+    const int error = s->fd < 0 ? s->fd : uv_poll_init(c->timer.loop, &s->poll, s->fd);
     if (error != 0) {
-        socket_close(fd);
-        return error;
+        if (s->fd >= 0)
+            socket_close(s->fd);
+        free(s);
+        c->error = error;
+        return NULL;
     }
-    c->polls[index].data = c;
+    s->poll.data = c;
     c->handles++;
-    c->pending++;
-    uv_poll_start(&c->polls[index], UV_WRITABLE, connect_on_writable);
-    return fd;
+    uv_poll_start(&s->poll, UV_WRITABLE, connect_on_writable);
+    return s;
 }
 
-static void connect_try_later(struct connector *c, uint32_t delay_ms)
+static void connect_schedule(struct connector *c, uv_timer_cb step, uint32_t delay_ms)
 {
-    uv_update_time(c->loop);
-    uv_timer_start(&c->start_timer, connect_on_timer, delay_ms, 0);
+    uv_update_time(c->timer.loop);
+    uv_timer_start(&c->timer, step, delay_ms, 0);
+}
+
+static void connect_renew(uv_timer_t *timer)
+{
+    struct connector *c = timer->data;
+    for (struct connect_target *target = c->targets; target < c->targets + c->count; target++) {
+        connect_drop(&target->fresh, -1);
+        if (target->first != NULL)
+            target->fresh = connect_open(c, target);
+    }
+    connect_schedule(c, connect_renew, CONNECT_RENEW_MS);
 }
 
 static void connect_try_next(struct connector *c)
 {
     while (c->tried < c->count) {
-        const unsigned index = c->tried++;
-        c->fds[index] = connect_open(c, index);
-        if (c->fds[index] >= 0) {
-            connect_try_later(c, CONNECT_NEXT_MS);
+        struct connect_target *target = &c->targets[c->tried++];
+        target->first = connect_open(c, target);
+        if (target->first != NULL) {
+            c->pending++;
+            connect_schedule(c, connect_on_timer, CONNECT_NEXT_MS);
             return;
         }
-        c->error = c->fds[index];
     }
     if (c->pending == 0)
         connect_finish(c, c->error, NULL);
+    else
+        connect_schedule(c, connect_renew, CONNECT_RENEW_MS - CONNECT_NEXT_MS);
 }
 
 struct connector *connect_start(uv_loop_t *loop, const struct lookup_addresses *addresses, uint16_t port,
@@ -135,15 +176,14 @@ struct connector *connect_start(uv_loop_t *loop, const struct lookup_addresses *
     struct connector *c = must_calloc(1, sizeof *c);
     c->fns = fns;
     c->context = context;
-    c->loop = loop;
-    c->start_timer.data = c;
-    uv_timer_init(loop, &c->start_timer);
+    c->timer.data = c;
+    uv_timer_init(loop, &c->timer);
     c->handles = 1;
     for (; c->count < addresses->count; c->count++) {
-        c->addresses[c->count] = addresses->list[c->count];
-        socket_set_port(&c->addresses[c->count], port);
+        c->targets[c->count].address = addresses->list[c->count];
+        socket_set_port(&c->targets[c->count].address, port);
     }
-    connect_try_later(c, 0);
+    connect_schedule(c, connect_on_timer, 0);
     return c;
 }
 

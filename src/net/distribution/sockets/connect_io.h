@@ -1,5 +1,6 @@
 /* Asynchronous TCP connect on a libuv loop. Tries the addresses of a host in order, until one connects.
- * An attempt that is unanswered after 250 ms continues beside the next one (RFC 8305).
+ * An attempt that is unanswered after 250 ms continues beside the next one (RFC 8305). Every 2 s it gets a fresh
+ * socket beside it, so that the end of an outage is noticed within a second.
  *
  * The caller enforces any timeout. Runs on the loop's thread. */
 #ifndef NET_DISTRIBUTION_SOCKETS_CONNECT_IO_H

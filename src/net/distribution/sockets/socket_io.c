@@ -9,7 +9,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum { SOCKET_BACKLOG = 1024, UNSENT_BYTES = 262144, SEGMENTS_MAX = 64 };
+enum { SOCKET_BACKLOG = 1024, UNSENT_BYTES = 262144, SEGMENTS_MAX = 64, STALLED_RETRANSMITS = 3 };
 
 bool socket_parse(const char *text, uint16_t port, union socket_address *out)
 {
@@ -175,6 +175,22 @@ bool socket_is_retransmitting(int fd)
     struct tcp_info info;
     socklen_t len = sizeof info;
     return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 && info.tcpi_retransmits > 0;
+}
+
+bool socket_is_stalled(int fd)
+{
+    struct tcp_info info = {0};
+    socklen_t len = sizeof info;
+    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 && info.tcpi_retransmits >= STALLED_RETRANSMITS;
+}
+
+void socket_keep_alive(int fd, bool on)
+{
+    if (on) {
+        socket_set(fd, IPPROTO_TCP, TCP_KEEPIDLE, 1);
+        socket_set(fd, IPPROTO_TCP, TCP_KEEPINTVL, 1);
+    }
+    socket_set(fd, SOL_SOCKET, SO_KEEPALIVE, on);
 }
 
 void socket_abort(int fd)

@@ -58,6 +58,13 @@ size_t socket_unacknowledged(int fd);
 /* Whether the oldest of those bytes has had to be sent again, also after a reset. */
 bool socket_is_retransmitting(int fd);
 
+/* Whether the kernel has resent data three times without an acknowledgement. That takes about 1.5 s, and longer on a
+ * slow route. A program that is merely paused or busy does not cause it. */
+bool socket_is_stalled(int fd);
+
+/* Sets whether the kernel probes an idle connection every second, which reveals that the other end has dropped it. */
+void socket_keep_alive(int fd, bool on);
+
 /* Resets the connection immediately, discarding unsent and unacknowledged data. Call before socket_close. */
 void socket_abort(int fd);
 

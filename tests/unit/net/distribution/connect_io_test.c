@@ -3,6 +3,7 @@
 
 #include "net/distribution/sockets/connect_io.h"
 #include "support/check.h"
+#include "support/net/loss.h"
 
 enum { ADDRESSES = 3, DEADLINE_MS = 30000 };
 
@@ -32,7 +33,7 @@ static int silence(int listener)
 }
 
 struct dial {
-    uv_timer_t deadline;
+    uv_timer_t deadline, tick;
     struct connector *connector;
     char reached[SOCKET_TEXT_BYTES];
 };
@@ -50,12 +51,22 @@ static void on_closed(void *context)
 {
     struct dial *d = context;
     uv_close((uv_handle_t *)&d->deadline, NULL);
+    uv_close((uv_handle_t *)&d->tick, NULL);
 }
 
 static void on_deadline(uv_timer_t *timer)
 {
     const struct dial *d = timer->data;
     connect_cancel(d->connector);
+}
+
+/* If not NULL, it is called every 10 ms for each handle of a dial's loop. */
+static uv_walk_cb inspect;
+
+static void on_tick(uv_timer_t *timer)
+{
+    if (inspect != NULL)
+        uv_walk(timer->loop, inspect, NULL);
 }
 
 /* expected is empty for a dial that is still waiting at its deadline. */
@@ -66,6 +77,8 @@ static void assert_dial_reaches(const char *expected, uint64_t deadline_ms)
     uv_loop_t loop;
     assert_int_equal(uv_loop_init(&loop), 0);
     uv_timer_init(&loop, &d.deadline);
+    uv_timer_init(&loop, &d.tick);
+    uv_timer_start(&d.tick, on_tick, 10, 10);
     d.deadline.data = &d;
     uv_timer_start(&d.deadline, on_deadline, deadline_ms, 0);
     d.connector = connect_start(&loop, &host, socket_port_of(&addresses[0]), &fns, &d);
@@ -94,11 +107,59 @@ static void a_silent_address_is_awaited_after_the_others_refuse(void **state)
     socket_close(first);
 }
 
+static struct {
+    int listener;
+    int first_fd;       /* the dial's first socket; -1: not seen yet */
+    bool first_is_lost; /* otherwise the later ones are */
+} outage;
+
+/* Makes the lost sockets deaf, and ends the listener's silence once there is a second socket. */
+static void stage_outage(uv_handle_t *handle, void *context)
+{
+    int fd;
+    (void)context;
+    if (handle->type != UV_POLL || uv_fileno(handle, &fd) != 0)
+        return;
+    outage.first_fd = outage.first_fd < 0 ? fd : outage.first_fd;
+    if ((fd == outage.first_fd) == outage.first_is_lost)
+        loss_begin(fd, LOSS_ALL);
+    if (fd != outage.first_fd)
+        assert_int_equal(listen(outage.listener, 16), 0);
+}
+
+static void assert_dial_survives_outage(bool first_is_lost)
+{
+    loss_require();
+    outage.listener = listen_on_first();
+    outage.first_fd = -1;
+    outage.first_is_lost = first_is_lost;
+    const int filler = silence(outage.listener);
+    inspect = stage_outage;
+    assert_dial_reaches("127.0.0.2", DEADLINE_MS);
+    inspect = NULL;
+    socket_close(filler);
+    socket_close(outage.listener);
+}
+
+static void an_unanswered_connect_gets_a_fresh_one(void **state)
+{
+    (void)state;
+    assert_dial_survives_outage(true);
+}
+
+static void a_slow_connect_continues_beside_the_fresh_one(void **state)
+{
+    (void)state;
+    assert_dial_survives_outage(false);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_silent_address_does_not_hide_the_others),
         cmocka_unit_test(a_silent_address_is_awaited_after_the_others_refuse),
+        cmocka_unit_test(an_unanswered_connect_gets_a_fresh_one),
+        cmocka_unit_test(a_slow_connect_continues_beside_the_fresh_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,7 @@
 /* Tests of connecting nodes, from start to stop: with and without epmd, with wrong cookies, and with simultaneous and
  * repeated dials. */
+#include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,11 +10,13 @@
 #include <unistd.h>
 
 #include "base/util/threads/perturb.h"
+#include "net/distribution/sockets/socket_io.h"
 #include "support/check.h"
 #include "support/logged.h"
 #include "support/net/beam.h"
 #include "support/net/epmd_loop.h"
 #include "support/net/link.h"
+#include "support/net/loss.h"
 #include "support/net/party.h"
 
 static struct net_options on_port(uint16_t epmd_port)
@@ -388,6 +392,61 @@ static void epmd_is_taken_over(void **state)
     party_stop(&d);
 }
 
+/* Returns the other end of a connection within this program. */
+static int other_end_of(int fd)
+{
+    union socket_address address;
+    assert_true(socket_peer(fd, &address));
+    for (int other = 0; other < 1024; other++)
+        if (socket_port(other) == socket_port_of(&address))
+            return other;
+    fail();
+    return -1;
+}
+
+static void assert_dial_replaces_connection(bool loses_data)
+{
+    struct party b;
+    uint16_t port;
+    uint8_t name[256];
+    loss_require();
+    const int listener = link_listen(&port);
+    if (loses_data)
+        loss_begin(listener, LOSS_DATA);
+    party_start(&b, "b@127.0.0.1", &(struct net_options){.no_epmd = true, .dial_port = port, .listen = "127.0.0.1"});
+    assert_int_equal(net_dial(b.net, "x@127.0.0.1"), MESH_OK);
+    const int first = accept(listener, NULL, NULL);
+    assert_true(first >= 0);
+    if (!loses_data) {
+        const int dialler = other_end_of(first);
+        assert_true(read(first, name, sizeof name) > 0);
+        for (const uint64_t until_ms = party_now_ms() + PARTY_TIMEOUT_MS; socket_unacknowledged(dialler) > 0;)
+            assert_true(party_now_ms() < until_ms);
+        loss_begin(dialler, LOSS_ALL);
+        socket_abort(first);
+        loss_end(dialler);
+    }
+    assert_int_equal(poll(&(struct pollfd){.fd = listener, .events = POLLIN}, 1, PARTY_TIMEOUT_MS), 1);
+    close(listener);
+    party_await(&b, &b.failures, 1);
+    const struct net_reason reason = party_reason(&b);
+    assert_true(reason.error == -ECONNREFUSED && !reason.connected && !reason.mismatch);
+    party_stop(&b);
+    close(first);
+}
+
+static void a_dial_replaces_a_connection_that_loses_its_data(void **state)
+{
+    (void)state;
+    assert_dial_replaces_connection(true);
+}
+
+static void a_dial_replaces_a_connection_whose_reset_was_lost(void **state)
+{
+    (void)state;
+    assert_dial_replaces_connection(false);
+}
+
 /* The peer accepts, and says nothing. */
 static void pending_dials_fail_when_the_node_stops(void **state)
 {
@@ -469,6 +528,8 @@ int main(void)
         cmocka_unit_test(a_node_restarts_with_the_same_name),
         cmocka_unit_test(nodes_survive_an_epmd_restart),
         cmocka_unit_test(epmd_is_taken_over),
+        cmocka_unit_test(a_dial_replaces_a_connection_that_loses_its_data),
+        cmocka_unit_test(a_dial_replaces_a_connection_whose_reset_was_lost),
         cmocka_unit_test(pending_dials_fail_when_the_node_stops),
         cmocka_unit_test(a_node_stops_beside_a_forked_process),
     };
