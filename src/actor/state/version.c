@@ -55,7 +55,7 @@ uint64_t state_age_ms(uint32_t changed)
 {
     if (changed <= STATE_LONG_AGO)
         return changed == STATE_UNCHANGED ? STATE_AGE_UNCHANGED : STATE_AGE_LONG_AGO;
-    return ((uint64_t)(tick_now() - changed) << TICK_SHIFT) / 1000000;
+    return ((uint64_t)ticks_between(changed, tick_now()) << TICK_SHIFT) / 1000000;
 }
 
 uint32_t state_changed_of_age(uint64_t age_ms)

@@ -7,6 +7,7 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "base/util/alloc.h"
+#include "base/util/minmax.h"
 #include "base/util/os/os_clock.h"
 
 void samples_init(struct samples *s)
@@ -33,7 +34,7 @@ static void samples_begin(struct sample_window *w, uint64_t now_ns)
 
 static void samples_end_if_due(struct samples *s, uint64_t now_ns)
 {
-    if (s->now.count < SAMPLES_MAX && now_ns - s->now.began_ns < SAMPLES_WINDOW_NS)
+    if (s->now.count < SAMPLES_MAX && now_ns < s->now.began_ns + SAMPLES_WINDOW_NS)
         return;
     struct sample_window last = s->last;
     s->last = s->now;
@@ -59,7 +60,7 @@ uint64_t samples_request(struct samples *s, uint64_t now_ns)
         samples_begin(&s->now, now_ns);
     }
     atomic_store_explicit(&s->until_ns, now_ns + SAMPLES_DURATION_NS, memory_order_relaxed);
-    uint64_t since_ns = s->last.began_ns;
+    const uint64_t since_ns = min_u64(s->last.began_ns, now_ns); /* another reader may have a later time */
     pthread_mutex_unlock(&s->lock);
     return since_ns;
 }

@@ -22,7 +22,7 @@ struct overdue_scan {
 
 static bool overdue_is_late(const struct overdue_scan *scan, const struct shard_member *p)
 {
-    return (p->busy || p->has_deferred) && tick_now() - p->last_use >= scan->patience_ticks;
+    return (p->busy || p->has_deferred) && ticks_between(p->last_use, tick_now()) >= scan->patience_ticks;
 }
 
 static void overdue_mark(void *context, const struct shard_member *p)

@@ -245,7 +245,7 @@ void shard_close(struct runtime *rt, struct capability *cap, uint32_t shard, str
 static void shard_visit_to_passivate(struct runtime *rt, struct worker *w, const struct shard_scan *scan,
                                      const struct shard_member *p)
 {
-    if (!p->busy && scan->now_tick - p->idle_since >= scan->idle_ticks)
+    if (!p->busy && ticks_between(p->idle_since, scan->now_tick) >= scan->idle_ticks)
         shard_request_end(rt, w, p->number, (struct signal){.kind = MESSAGE_PASSIVATE, .ref = p->last_use},
                           scan->group);
 }

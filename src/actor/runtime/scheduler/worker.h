@@ -61,6 +61,12 @@ static inline uint32_t tick_now(void)
     return (uint32_t)(clock_now_ns() >> TICK_SHIFT);
 }
 
+/* Returns 0 if `then` is later: another thread may have set it after `now` was read, or by a clock that is ahead. */
+static inline uint32_t ticks_between(uint32_t then, uint32_t now)
+{
+    return now > then ? now - then : 0;
+}
+
 /* A deferred callback that runs in the worker's poll, on the thread's own stack, where it may use the loop's handles.
  * The caller owns the memory, and must keep it valid and not resubmit it until `run` is called. */
 struct poll_callback {

@@ -1,0 +1,99 @@
+/* A thread may read the clock before another thread records a later time. That time must count as now, and not as long
+ * ago. The tests set the kit's clock back for the first thread. */
+#include "support/check.h"
+
+#include <stdlib.h>
+
+#include <mesh.h>
+#include <mesh_test.h>
+
+#include "actor/runtime/metrics/samples.h"
+#include "actor/runtime/routing/shard.h"
+#include "actor/runtime/scheduler/worker.h"
+#include "actor/state/version.h"
+#include "base/util/threads/simulation.h"
+#include "node/core/node.h"
+
+#define SECOND_NS UINT64_C(1000000000)
+
+enum { HOUR_MS = 3600000 };
+
+static int begin(void **state)
+{
+    (void)state;
+    mesh_test_begin(1);
+    return 0;
+}
+
+static int end(void **state)
+{
+    (void)state;
+    mesh_test_end();
+    return 0;
+}
+
+static int count_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self, (void)message;
+    return mesh_replyf(from, "~i", ++*(int64_t *)state);
+}
+
+static void passivate_a_second_ago(mesh_node *node, uint32_t idle_ms)
+{
+    simulation_here()->now_ns -= SECOND_NS;
+    shard_passivate(&node->runtime, runtime_capability(&node->runtime, "c"), 0, idle_ms, NULL);
+    simulation_here()->now_ns += SECOND_NS;
+    mesh_test_settle();
+}
+
+static void a_process_that_runs_during_a_passivation_is_not_idle(void **state)
+{
+    static const mesh_module counter = {
+        .size = sizeof counter, .name = "Counter", .state_size = sizeof(int64_t), .handle_call = count_call};
+    const mesh_capability_options one_shard = {.size = sizeof one_shard, .shards = 1};
+    mesh_node *node = NULL;
+    (void)state;
+    assert_int_equal(mesh_node_start(NULL, &node), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &counter), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, "c", &one_shard), MESH_OK);
+    assert_string_equal(mesh_test_call(node, "c", "Counter", "a", "nil"), "1");
+    passivate_a_second_ago(node, HOUR_MS);
+    assert_string_equal(mesh_test_call(node, "c", "Counter", "a", "nil"), "2");
+    passivate_a_second_ago(node, 0);
+    assert_string_equal(mesh_test_call(node, "c", "Counter", "a", "nil"), "1");
+}
+
+/* A worker's clock is extrapolated, so it may be in the next tick. The age decides which state survives a heal. */
+static void a_state_of_the_next_tick_is_new(void **state)
+{
+    (void)state;
+    assert_int_equal(state_age_ms(tick_now() + 1), 0);
+}
+
+static void an_early_reader_keeps_the_windows_of_samples(void **state)
+{
+    struct samples samples = {0};
+    struct sample *all;
+    size_t count;
+    uint64_t since_ns;
+    (void)state;
+    samples_init(&samples);
+    assert_int_equal(samples_request(&samples, SECOND_NS), SECOND_NS);
+    assert_int_equal(samples_request(&samples, SECOND_NS - 1), SECOND_NS - 1); /* so it waits for samples */
+    for (int i = 0; i < 3; i++) {
+        assert_true(samples_read(&samples, SECOND_NS - 1, &all, &count, &since_ns));
+        free(all);
+        assert_int_equal(since_ns, SECOND_NS);
+    }
+    samples_fini(&samples);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_process_that_runs_during_a_passivation_is_not_idle, begin, end),
+        cmocka_unit_test_setup_teardown(a_state_of_the_next_tick_is_new, begin, end),
+        cmocka_unit_test(an_early_reader_keeps_the_windows_of_samples),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
