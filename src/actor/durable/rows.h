@@ -66,6 +66,7 @@ struct rows {
     bool incomplete;                     /* the store has more rows: evicted marks, or parts unknown to this release */
     bool keys_incomplete;                /* the store may have more keys */
     bool affects_agenda;                 /* a due time may have changed since agenda_settle */
+    bool has_renewal;                    /* a step that may be unsaved has set a reminder without changing its row */
     uint32_t due_letters;                /* the dead letters whose retry is requested */
     uint32_t waiting;                    /* the fetches that rows_set_waiting has marked */
     uint32_t reservations;               /* of posts, among the attempts in the table */

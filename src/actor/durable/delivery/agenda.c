@@ -72,10 +72,12 @@ enum fate agenda_handle(struct step *s, struct message *m)
     const struct agenda_item next = agenda_next(s->gate, s->woken_ms);
     if (next.source == NULL || next.at_ms > s->woken_ms) /* a poll may have found keys that are not in memory */
         return keys_expire(s, m, NULL);
-    /* A handler may act outside Mesh, so it must not run for a row that may never be saved. Skipping the row instead of
-     * waiting would starve a reminder that every message sets again. */
-    if (next.row != NULL && rows_is_unsaved(next.row))
+    /* A handler may act outside Mesh, so it must not run before the step that has set its row is saved. Skipping the
+     * row instead of waiting would starve a reminder that every message sets again. */
+    if (next.row != NULL && (rows_is_unsaved(next.row) || s->gate->rows->has_renewal)) {
         gate_wait(s->gate, c->worker, c);
+        s->gate->rows->has_renewal = false;
+    }
     if (gate_is_stale(s->gate))
         return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
     return next.source->run(s, m, next.row);

@@ -144,8 +144,10 @@ static int reminders_schedule(struct coroutine *c, mesh_bytes name, uint64_t at_
     const bool fires_first =
         callback_is_start(&c->self) && pending->due_ms <= now_ms && !rows_is_of_step(rows, pending);
     const bool has_same_time = pending->due_ms == due_ms || (fires_first && due_ms <= now_ms);
-    if (has_same_time && reminders_row_has(pending, every, message)) /* it keeps its attempts and its key */
+    if (has_same_time && reminders_row_has(pending, every, message)) { /* it keeps its attempts and its key */
+        rows->has_renewal |= !callback_is_start(&c->self);             /* a start has only saved state */
         return delivery_drop_row(rows, LETTER_SUCCESSOR, name);
+    }
     if (callback_is_start(&c->self) && !fires_first && due_ms > pending->due_ms && mesh_match(every, "0") != MESH_OK &&
         reminders_row_has(pending, every, message) && !rows_is_of_step(rows, pending))
         hazard_report_in(c, HAZARD_POSTPONED_REMINDER, log_name("method", mesh_str("restore")), NULL);

@@ -393,6 +393,63 @@ static void a_repeat_waits_for_the_save_of_the_previous_one(void **state)
     shelf_close(&s);
 }
 
+/* Each order sets the same reminder again, whose handler charges the orders in the state. */
+static struct {
+    struct fake *fake;
+    uint64_t at_ms, every_ms;
+    uint64_t charged, unsaved; /* orders */
+} shop;
+
+static int shop_order(mesh_process *self, void *state, mesh_term message)
+{
+    (void)message;
+    ++*(uint64_t *)state;
+    return mesh_remindf(self, "charge", shop.at_ms, shop.every_ms, "nil");
+}
+
+static int shop_charge(mesh_process *self, void *state, mesh_term message)
+{
+    static const struct store_id of = {{"home", 4}, {"Shop", 4}, {"a", 1}};
+    (void)self, (void)message;
+    const char *saved = fake_state(shop.fake, &of, &(struct store_version){0}); /* a tag and one byte */
+    shop.charged = *(uint64_t *)state;
+    shop.unsaved += shop.charged - (saved[0] != '\0' ? (uint8_t)saved[1] : 0u);
+    return MESH_OK;
+}
+
+static void a_reminder_that_is_set_again_fires_after_that_save(void **state)
+{
+    enum { ORDERS = 200 };
+    const mesh_module module = {.size = sizeof module,
+                                .name = "Shop",
+                                .state_size = sizeof(uint64_t),
+                                .handle_cast = shop_order,
+                                .handle_info = shop_charge,
+                                .snapshot = burst_snapshot,
+                                .restore = burst_restore,
+                                .durable = true};
+    const mesh_request to = {.capability = "home", .module = "Shop", .id = mesh_str("a")};
+    (void)state;
+    for (int i = 0; i < 8; i++) {
+        struct shelf s = {.apart = false};
+        shelf_open(&s, (i & 1) != 0);
+        assert_int_equal(mesh_register_module(s.node, &module), MESH_OK);
+        shop.fake = &s.fake;
+        shop.at_ms = (i & 2) != 0 ? clock_wall_ms() + ORDERS / 2 : 0;
+        shop.every_ms = (i & 4) != 0 ? 3600000 : 0;
+        shop.charged = shop.unsaved = 0;
+        for (int n = 0; n < ORDERS; n++) {
+            assert_int_equal(mesh_castf(s.node, &to, ":order"), MESH_OK);
+            simulation_here()->now_ns += 1000000;
+            mesh_test_step();
+        }
+        mesh_test_advance(1000);
+        assert_int_equal(shop.unsaved, 0);
+        assert_int_equal(shop.charged, ORDERS);
+        shelf_close(&s);
+    }
+}
+
 /* A backlog of three pages. Most of it is of a module that no node has, which costs no activations. */
 enum { BACKLOG = 2 * STORE_DUE_MAX + 100, SERVED = 600 };
 
@@ -699,6 +756,7 @@ int main(void)
         cmocka_unit_test_setup(a_failed_reminder_keeps_the_unsaved_steps_before_it, burst_reset),
         cmocka_unit_test_setup(only_one_outside_effect_is_repeated_after_a_refused_save, burst_reset),
         cmocka_unit_test_setup(a_repeat_waits_for_the_save_of_the_previous_one, burst_reset),
+        cmocka_unit_test(a_reminder_that_is_set_again_fires_after_that_save),
         cmocka_unit_test(a_poll_that_pauses_lists_each_page_once),
         cmocka_unit_test(reminders_wake_a_passivated_process),
         cmocka_unit_test(reminders_survive_a_node_restart),
