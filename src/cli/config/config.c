@@ -17,6 +17,7 @@
 #include "base/util/reason.h"
 #include "cli/config/env.h"
 #include "cli/config/items.h"
+#include "cli/config/libcluster.h"
 #include "cli/config/outside.h"
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"
@@ -112,12 +113,12 @@ static bool config_fail_syntax(struct config_reader *r)
     const char *at = r->text.data, *end = at + r->text.len;
     char got[QUOTE_SIZE] = "";
     int width;
-    if (p->error == YAML_SCANNER_ERROR && p->problem_mark.index < r->text.len) { /* counts characters */
-        for (size_t i = 0; i < p->problem_mark.index && at < end; i++)
-            at += text_next_char(at, (size_t)(end - at), &width);
-        if (at < end && (unsigned char)*at > ' ')
-            text_quote(at, text_next_char(at, (size_t)(end - at), &width), got, sizeof got);
-    }
+    for (size_t i = 0; i < p->problem_mark.index && at < end; i++) /* it counts characters */
+        at += text_next_char(at, (size_t)(end - at), &width);
+    if (p->error == YAML_PARSER_ERROR && end - at > 1 && at[0] == ':' && (unsigned char)at[1] > ' ')
+        return config_fail_in(r, line, "invalid YAML: within brackets, write an atom without its colon");
+    if (p->error == YAML_SCANNER_ERROR && at < end && (unsigned char)*at > ' ')
+        text_quote(at, text_next_char(at, (size_t)(end - at), &width), got, sizeof got);
     return config_fail_in(r, line, "invalid YAML: %s%s%s", p->problem ? p->problem : "out of memory",
                           got[0] != '\0' ? ": " : "", got);
 }
@@ -452,6 +453,22 @@ static bool config_read_outside(struct config_reader *r, enum setting which)
     return !r->failed;
 }
 
+/* Parses an address as an Elixir tuple, {10, 0, 0, 1}, which YAML reads as a mapping without values. */
+static bool config_read_tuple(struct config_reader *r, enum setting which)
+{
+    char address[32] = "", part[4], path[64];
+    mesh_reason why;
+    size_t len = 0, parts = 0;
+    for (; parts < 4 && config_next(r) && config_copy_key(r, part, sizeof part) && config_next(r) && config_is_null(r);
+         parts++)
+        len += (size_t)snprintf(address + len, sizeof address - len, "%s%s", parts > 0 ? "." : "", part);
+    if (parts == 4 && config_next(r) && r->event.type == YAML_MAPPING_END_EVENT &&
+        settings_put(r->s, which, address, len, &why))
+        return true;
+    return !r->failed && config_fail_in(r, config_line_of(r), "%s: expected an IPv4 address, or its four numbers",
+                                        setting_path(which, path, sizeof path));
+}
+
 /* A null value selects the default. An empty secret does not, so that it fails instead of using another secret. */
 static bool config_selects_default(const struct config_reader *r, enum setting which)
 {
@@ -467,6 +484,8 @@ static bool config_read_value(struct config_reader *r, enum setting which)
     }
     if ((which == SETTING_SECRETS || which == SETTING_SERVICES) && r->event.type == YAML_MAPPING_START_EVENT)
         return config_read_outside(r, which);
+    if (setting_defs[which].syntax == SYNTAX_IPV4 && r->event.type == YAML_MAPPING_START_EVENT)
+        return config_read_tuple(r, which);
     switch (setting_defs[which].kind) {
     case SETTING_KIND_LIST:
         return config_read_list(r, which);
@@ -483,7 +502,8 @@ static bool config_read_value(struct config_reader *r, enum setting which)
 
 static bool config_unknown_key(struct config_reader *r, const char *section, const char *key)
 {
-    char got[QUOTE_SIZE];
+    const char *cause = libcluster_explain_key(section, key);
+    char got[QUOTE_SIZE], hint[128] = "";
     struct suggestion suggestion;
     suggestion_init(&suggestion, key);
     for (enum setting i = 0; i < SETTING_COUNT; i++) {
@@ -491,10 +511,12 @@ static bool config_unknown_key(struct config_reader *r, const char *section, con
         if (in == section || (in && section && strcmp(in, section) == 0))
             suggestion_consider(&suggestion, setting_defs[i].key);
     }
-    return config_fail_in(r, config_line_of(r), "%s%sexpected a setting, got %s%s%s%s", section ? section : "",
-                          section ? ": " : "", config_describe(r, got, sizeof got),
-                          suggestion.best ? "; did you mean " : "", suggestion.best ? suggestion.best : "",
-                          suggestion.best ? "?" : "");
+    if (cause != NULL)
+        snprintf(hint, sizeof hint, "; %s", cause);
+    else if (suggestion.best != NULL)
+        snprintf(hint, sizeof hint, "; did you mean %s?", suggestion.best);
+    return config_fail_in(r, config_line_of(r), "%s%sexpected a setting, got %s%s", section ? section : "",
+                          section ? ": " : "", config_describe(r, got, sizeof got), hint);
 }
 
 /* Looks up the setting for the current key and calls settings_begin. */
@@ -519,6 +541,18 @@ static bool config_read_section(struct config_reader *r, const char *section)
     return !r->failed;
 }
 
+/* Parses them as an Elixir keyword list, [port: 45892], which YAML reads as a list of mappings. */
+static bool config_read_keywords(struct config_reader *r, enum setting section)
+{
+    while (config_next(r) && r->event.type != YAML_SEQUENCE_END_EVENT) {
+        if (r->event.type != YAML_MAPPING_START_EVENT)
+            return config_unexpected(r, section, "OPTION: VALUE");
+        if (!config_read_section(r, setting_defs[section].key))
+            return false;
+    }
+    return !r->failed;
+}
+
 static bool config_is_section(const char *key)
 {
     bool found = false;
@@ -540,6 +574,9 @@ static bool config_read_top(struct config_reader *r)
                 return false;
         } else if (r->event.type == YAML_MAPPING_START_EVENT) {
             if (!settings_put(r->s, which, "true", 4, r->reason) || !config_read_section(r, key))
+                return false;
+        } else if (r->event.type == YAML_SEQUENCE_START_EVENT) {
+            if (!settings_put(r->s, which, "true", 4, r->reason) || !config_read_keywords(r, which))
                 return false;
         } else if (!config_is_scalar(r) ||
                    (!config_has_variable(r) &&

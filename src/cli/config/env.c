@@ -13,13 +13,17 @@
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"
 
-const char *env_name(enum setting which, char *out, size_t size)
+static const char *env_name_of_key(const struct setting_def *def, const char *key, char *out, size_t size)
 {
-    const struct setting_def *def = &setting_defs[which];
-    snprintf(out, size, "MESH_%s%s%s", def->section ? def->section : "", def->section ? "_" : "", def->key);
+    snprintf(out, size, "MESH_%s%s%s", def->section ? def->section : "", def->section ? "_" : "", key);
     for (char *c = out; *c != '\0'; c++)
         *c = (char)(*c == '-' ? '_' : toupper((unsigned char)*c));
     return out;
+}
+
+const char *env_name(enum setting which, char *out, size_t size)
+{
+    return env_name_of_key(&setting_defs[which], setting_defs[which].key, out, size);
 }
 
 static bool env_parse_value(struct settings *s, enum setting which, mesh_bytes value, mesh_reason *reason)
@@ -44,28 +48,38 @@ static mesh_bytes env_trim(enum setting which, const char *text)
     return (mesh_bytes){text, len};
 }
 
+/* key: the setting's key or its alias, which may be NULL. */
+static bool env_read_key(struct settings *s, enum setting which, const char *key, mesh_reason *reason)
+{
+    char name[64];
+    mesh_reason why;
+    const char *text = key != NULL ? getenv(env_name_of_key(&setting_defs[which], key, name, sizeof name)) : NULL;
+    if (text == NULL)
+        return true;
+    const mesh_bytes value = env_trim(which, text);
+    if (value.len == 0 || (setting_defs[which].kind == SETTING_KIND_NUMBER && strstr(text, "://")))
+        return true;
+    return env_parse_value(s, which, value, &why) || reason_fail(reason, "%s: %.400s", name, why.text);
+}
+
 bool env_read(struct settings *s, mesh_reason *reason)
 {
-    for (enum setting which = 0; which < SETTING_COUNT; which++) {
-        char name[64];
-        mesh_reason why;
-        const char *text = getenv(env_name(which, name, sizeof name));
-        if (text == NULL)
-            continue;
-        const mesh_bytes value = env_trim(which, text);
-        if (value.len == 0 || (setting_defs[which].kind == SETTING_KIND_NUMBER && strstr(text, "://")))
-            continue;
-        if (!env_parse_value(s, which, value, &why))
-            return reason_fail(reason, "%s: %.400s", name, why.text);
-    }
+    for (enum setting which = 0; which < SETTING_COUNT; which++)
+        if (!env_read_key(s, which, setting_defs[which].key, reason) ||
+            !env_read_key(s, which, setting_defs[which].alias.key, reason))
+            return false;
     return true;
 }
 
 void env_unset_settings(void)
 {
     char name[64];
-    for (enum setting which = 0; which < SETTING_COUNT; which++)
+    for (enum setting which = 0; which < SETTING_COUNT; which++) {
+        const struct setting_def *def = &setting_defs[which];
         unsetenv(env_name(which, name, sizeof name));
+        if (def->alias.key != NULL)
+            unsetenv(env_name_of_key(def, def->alias.key, name, sizeof name));
+    }
 }
 
 void env_warn_typos(const char *command, FILE *to)

@@ -44,10 +44,16 @@ const char *setting_path(enum setting which, char *out, size_t size)
     return out;
 }
 
+static bool setting_same_name(const char *a, const char *b)
+{
+    return a == b || (a != NULL && b != NULL && strcmp(a, b) == 0);
+}
+
 enum setting setting_by_flag(const char *flag)
 {
     enum setting i = 0;
-    while (i < SETTING_COUNT && strcmp(setting_defs[i].flag, flag) != 0)
+    while (i < SETTING_COUNT && !setting_same_name(setting_defs[i].flag, flag) &&
+           !setting_same_name(setting_defs[i].alias.flag, flag))
         i++;
     return i;
 }
@@ -61,19 +67,20 @@ bool setting_is_key(const char *key, const char *text)
     return *key == *text;
 }
 
-static bool setting_same_section(const char *a, const char *b)
+/* alias may be NULL. */
+static bool setting_is_either(const char *key, const char *alias, const char *text)
 {
-    return a == b || (a != NULL && b != NULL && strcmp(a, b) == 0);
+    return setting_is_key(key, text) || (alias != NULL && setting_is_key(alias, text));
 }
 
 enum setting setting_by_key(const char *section, const char *key)
 {
-    enum setting i = 0;
-    while (i < SETTING_COUNT &&
-           !(setting_same_section(setting_defs[i].section, section) && setting_is_key(setting_defs[i].key, key)))
-        i++;
-    for (enum setting j = 0; section == NULL && i == SETTING_COUNT && j < SETTING_COUNT; j++)
-        if (setting_is_key(setting_defs[j].flag, key))
-            return j;
-    return i;
+    for (enum setting i = 0; i < SETTING_COUNT; i++)
+        if (setting_same_name(setting_defs[i].section, section) &&
+            setting_is_either(setting_defs[i].key, setting_defs[i].alias.key, key))
+            return i;
+    for (enum setting i = 0; section == NULL && i < SETTING_COUNT; i++)
+        if (setting_is_either(setting_defs[i].flag, setting_defs[i].alias.flag, key))
+            return i;
+    return SETTING_COUNT;
 }

@@ -51,6 +51,9 @@ struct setting_def {
     const char *section; /* section in the file; NULL at the top level */
     const char *key;     /* key within the section */
     const char *flag;    /* without dashes */
+    struct {
+        const char *flag, *key;
+    } alias; /* libcluster's name, if it differs; else NULL */
     enum setting_subject subject;
     enum setting_kind kind;
     enum setting_syntax syntax;
@@ -73,8 +76,8 @@ struct setting_def {
 
 extern const struct setting_def setting_defs[SETTING_COUNT];
 
-/* Look up a setting; return SETTING_COUNT if there is none. A NULL section is the top level, where flag names are valid
- * keys too. Keys ignore case and treat _ as -. */
+/* Look up a setting by its name or alias; return SETTING_COUNT if there is none. A NULL section is the top level, where
+ * flag names are valid keys too. Keys ignore case and treat _ as -. */
 enum setting setting_by_flag(const char *flag);
 enum setting setting_by_key(const char *section, const char *key);
 

@@ -10,6 +10,7 @@
 #include "base/util/alloc.h"
 #include "base/util/array.h"
 #include "base/util/reason.h"
+#include "cli/config/libcluster.h"
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"
 #include "gateway/http/listen_address.h"
@@ -200,7 +201,9 @@ bool settings_put(struct settings *s, enum setting which, const char *text, size
     const struct setting_def *def = &setting_defs[which];
     struct setting_value *v = &s->values[which];
     bool on;
-    if (def->kind != SETTING_KIND_LIST && settings_spells_default(def, text, len)) {
+    libcluster_unwrap(def, &text, &len);
+    if (def->kind != SETTING_KIND_LIST &&
+        (settings_spells_default(def, text, len) || libcluster_spells_default(def, text, len))) {
         v->number = def->default_value;
         return true;
     }
