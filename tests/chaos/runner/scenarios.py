@@ -9,7 +9,7 @@ OUT = '"$MESH_TEST_EVIDENCE"'
 OWN = f"{OUT}/files"  # for a scenario that first deletes the logs in its folder
 WORKERS = "tests/support/workers.sh"
 PYTHON = '"$(command -v python3)" -B'
-RELEASES = {"0_2": "0d41853", "0_3": "ac8cc1fb", "0_4": "a35e59fb"}
+RELEASES = {"0_2": "0d41853", "0_3": "ac8cc1fb", "0_4": "a35e59fb", "0_5": "f918bad7"}
 
 # A load is about twice what the scenario uses on average, which leaves room for its bursts.
 LIGHT, USUAL, HEAVY, BURSTY = 50, 66, 100, 200
@@ -44,7 +44,7 @@ def release_builds() -> list[Job]:
 def upgrades() -> list[Job]:
     """Runs nodes of earlier releases beside those of this build."""
     scripts = [("tables", "0_2"), ("hooks", "0_3"), ("outside", "0_3"), ("types", "0_3"), ("posts", "0_3"),
-               ("awake", "0_4"), ("types", "0_4"), ("posts", "0_4")]
+               ("awake", "0_4"), ("types", "0_4"), ("posts", "0_4"), ("types", "0_5"), ("posts", "0_5")]
     return [Job(f"upgrade.{name}_{release}", f"release={RELEASES[release]} tests/chaos/upgrade_{name}.sh {MESH}", LIGHT,
                 needs=(f"build.{release}",)) for name, release in scripts]
 

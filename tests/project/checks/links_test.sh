@@ -36,15 +36,17 @@ fi
 
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-if git cat-file -e a35e59fb 2>/dev/null; then # 0.4
-    mkdir "$dir/released"
-    git archive a35e59fb README.md CONTRIBUTING.md docs | tar -x -C "$dir/released"
-    (cd "$dir/released" && awk -v anchors=1 -f "$OLDPWD/$links" [A-Z]*.md docs/*.md docs/*/*.md) >"$dir/links"
-    [ -s "$dir/links" ] || fail "release 0.4 has no headings"
+for release in a35e59fb f918bad7; do # 0.4 and 0.5
+    if ! git cat-file -e $release 2>/dev/null; then
+        echo "skipped: the links of commit $release, which the history lacks"
+        continue
+    fi
+    mkdir "$dir/$release"
+    git archive $release README.md CONTRIBUTING.md docs | tar -x -C "$dir/$release"
+    (cd "$dir/$release" && awk -v anchors=1 -f "$OLDPWD/$links" [A-Z]*.md docs/*.md docs/*/*.md) >"$dir/links"
+    [ -s "$dir/links" ] || fail "commit $release has no headings"
     awk -f "$links" - "$@" <"$dir/links"
-else
-    echo "skipped: the links of release 0.4, which the history lacks"
-fi
+done
 
 mkdir "$dir/docs"
 printf '# A, the `b`\n## Two\n## Two\n[a](docs/b.md#c) [b](#two-1) [c](#a-the-b) [d](https://example.com/#x) `[e](f)`\n' >"$dir/a.md"
