@@ -1,4 +1,4 @@
-"""The network and the nodes of the chaos scenarios `fetches`, `restarts` and `servers`.
+"""The network and the nodes of the chaos scenarios `fetches`, `membership`, `restarts` and `servers`.
 
 This program enters a network namespace of its own, with a bridge. Each node has another one. The namespaces are
 anonymous and have no route to the outside, and the kernel kills all children when this program exits.
@@ -27,11 +27,15 @@ def until(what: str, holds: Callable[[], object], every_s: float = 0.05, patienc
         time.sleep(every_s)
 
 
-def run(*words: object) -> bytes:
-    done = subprocess.run([str(word) for word in words], capture_output=True, timeout=PATIENCE_S)
+def run(*words: object, stdin: bytes | None = None) -> bytes:
+    done = subprocess.run([str(word) for word in words], input=stdin, capture_output=True, timeout=PATIENCE_S)
     if done.returncode != 0:
         raise RuntimeError(f"{done.args} has failed: {(done.stdout[-2000:] + done.stderr).decode()}")
     return done.stdout
+
+
+def ip(enter: list[str], *commands: str) -> None:
+    run(*enter, "ip", "-batch", "-", stdin="\n".join([*commands, ""]).encode())
 
 
 def launch(log: Path, *words: object) -> "subprocess.Popen[bytes]":
@@ -44,29 +48,73 @@ def enter_private_network() -> None:
     """Call it before the program has threads."""
     if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) != 0:
         raise OSError(ctypes.get_errno(), "cannot create a network namespace, which needs root")
-    for command in ("link set lo up", "link add switch up type bridge", f"addr add {HUB}/24 dev switch"):
-        run("ip", *command.split())
+    # By default, a bridge's hardware address changes with its ports.
+    ip([], "link set lo up", "link add switch address 02:00:00:00:01:00 up type bridge mcast_snooping 0",
+       f"addr add {HUB}/24 dev switch")
 
 
-class Node:
+def request(host: str, port: int, token: str, path: str, message: object, timeout_ms: int) -> tuple[int, str]:
+    """Posts a message, or gets the path if it is None. Returns the status and the body, or 0 and the reason."""
+    connection = http.client.HTTPConnection(host, port, timeout=timeout_ms / 1000 + 0.5)
+    headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json",
+               "Mesh-Timeout-Ms": str(timeout_ms)}
+    try:
+        method, body = ("GET", None) if message is None else ("POST", json.dumps(message).encode())
+        connection.request(method, path, body, headers)
+        response = connection.getresponse()
+        return response.status, response.read().decode()
+    except (OSError, http.client.HTTPException) as error:
+        return 0, repr(error)
+    finally:
+        connection.close()
+
+
+class Machine:
+    """A network namespace on the bridge. `enter` is the beginning of a command that runs in it."""
+
+    def __init__(self, index: int, log: Path) -> None:
+        self.index = index
+        self.host = f"10.77.0.{11 + index}"
+        self.port = f"port{index}"  # of the bridge
+        self.holder = launch(log, "unshare", "--net", "sleep", "infinity").pid
+        self.namespace = f"/proc/{self.holder}/ns/net"
+        until("a namespace exists", lambda: os.readlink(self.namespace) != os.readlink("/proc/self/ns/net"), 0.005)
+        self.enter = ["nsenter", f"--net={self.namespace}"]
+        self.plug()
+        run(*self.enter, "nft", "add table inet chaos; add chain inet chaos in { type filter hook input priority 0; }")
+
+    def plug(self) -> None:
+        """Creates the interface, always with the same hardware address."""
+        peer = f"name eth0 address 02:00:00:00:00:{self.index:02x} netns {self.holder}"
+        ip([], f"link add {self.port} type veth peer {peer}", f"link set {self.port} master switch up")
+        ip(self.enter, "link set lo up", f"addr add {self.host}/24 dev eth0", "link set eth0 up")
+
+    def unplug(self) -> None:
+        """Deletes the interface, with its addresses, routes and multicast groups."""
+        ip([], f"link delete {self.port}")
+
+    def filter(self, rules: list[str]) -> None:
+        """Replaces the rules of nft for incoming packets."""
+        added = [f"add rule inet chaos in {rule}" for rule in rules]
+        run(*self.enter, "nft", ";".join(["flush chain inet chaos in", *added]))
+
+    def limit_rate(self, rate: str) -> None:
+        """Limits what the machine sends, and what it receives."""
+        bucket = f"root tbf rate {rate} burst 128k latency 50ms"
+        run(*self.enter, "tc", *f"qdisc add dev eth0 {bucket}".split())
+        run("tc", *f"qdisc add dev {self.port} {bucket}".split())
+
+
+class Node(Machine):
     """A machine and its `mesh run`."""
 
     def __init__(self, index: int, mesh: str, folder: Path, flags: list[str], token: str) -> None:
-        self.host = f"10.77.0.{11 + index}"
-        self.name = f"n{index}@{self.host}"
-        self.port = f"port{index}"  # of the bridge
-        self.mesh, self.flags, self.token = mesh, flags, token
         self.log, self.module = folder / f"n{index}.log", folder / f"n{index}.so"
+        super().__init__(index, self.log)
+        self.name = f"n{index}@{self.host}"
+        self.mesh, self.flags, self.token = mesh, flags, token
         self.build = 0
         self.process: "subprocess.Popen[bytes] | None" = None
-        holder = launch(self.log, "unshare", "--net", "sleep", "infinity").pid
-        until("a namespace exists", lambda: os.readlink(f"/proc/{holder}/ns/net") != os.readlink("/proc/self/ns/net"))
-        self.enter = ["nsenter", f"--net=/proc/{holder}/ns/net"]
-        run("ip", *f"link add {self.port} type veth peer name eth0 netns {holder}".split())
-        run("ip", *f"link set {self.port} master switch up".split())
-        for command in ("link set lo up", f"addr add {self.host}/24 dev eth0", "link set eth0 up"):
-            run(*self.enter, "ip", *command.split())
-        run(*self.enter, "nft", "add table inet chaos; add chain inet chaos in { type filter hook input priority 0; }")
 
     def install(self, builds: list[str]) -> None:
         """Puts the other build in the place of the module."""
@@ -101,29 +149,12 @@ class Node:
 
     def cut(self, others: "list[Node]") -> None:
         """Drops the packets from these nodes, and only from these."""
-        rules = [f"add rule inet chaos in ip saddr {node.host} drop" for node in others]
-        run(*self.enter, "nft", ";".join(["flush chain inet chaos in", *rules]))
-
-    def limit_rate(self, rate: str) -> None:
-        """Limits what the machine sends, and what it receives."""
-        bucket = f"root tbf rate {rate} burst 128k latency 50ms"
-        run(*self.enter, "tc", *f"qdisc add dev eth0 {bucket}".split())
-        run("tc", *f"qdisc add dev {self.port} {bucket}".split())
+        self.filter([f"ip saddr {node.host} drop" for node in others])
 
     def ask(self, path: str, message: object = None, timeout_ms: int = 1500) -> tuple[int, Any]:
         """Returns the status and the JSON of a response. Without one, it returns 0 and the reason."""
-        connection = http.client.HTTPConnection(self.host, 8080, timeout=timeout_ms / 1000 + 0.5)
-        headers = {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json",
-                   "Mesh-Timeout-Ms": str(timeout_ms)}
-        try:
-            method, body = ("GET", None) if message is None else ("POST", json.dumps(message))
-            connection.request(method, path, body, headers)
-            response = connection.getresponse()
-            return response.status, json.load(response)
-        except (OSError, http.client.HTTPException) as error:
-            return 0, repr(error)
-        finally:
-            connection.close()
+        status, body = request(self.host, 8080, self.token, path, message, timeout_ms)
+        return status, json.loads(body) if status else body
 
     def ring_size(self, capability: str) -> int:
         """Returns how many nodes share the shards in this node's view, or 0 if it does not say."""
