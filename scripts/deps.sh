@@ -61,12 +61,12 @@ manual="mandoc"
 
 # The network namespaces of the scenarios.
 # libmicrohttpd-dev: commit 0d41853, which the scenario upgrade builds
-chaos="iproute2 nftables postgresql libpq5 pgbouncer libmicrohttpd-dev"
-chaos_tools="ip nft"
+chaos="iproute2 nftables python3 postgresql libpq5 pgbouncer libmicrohttpd-dev"
+chaos_tools="ip nft nsenter python3 setpriv ss unshare"
 
 # What the scenarios `fetches`, `servers` and `restarts` need besides.
-scenarios="debian-archive-keyring libcurl4 nginx-light openssl python3 python3-uvicorn"
-scenario_tools="chrt nginx nsenter openssl pg_dump python3 setpriv tc"
+scenarios="debian-archive-keyring libcurl4 nginx-light openssl python3-uvicorn"
+scenario_tools="chrt nginx openssl pg_dump tc"
 
 # What runs the nodes in Elixir.
 beam="erlang-base elixir"

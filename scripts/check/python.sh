@@ -13,6 +13,7 @@ types)
         tests/system/node/unread_log_test.py
     mypy --strict --no-error-summary --cache-dir build/mypy examples/agent/demo.py examples/support/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/support/net/machines.py tests/chaos/fetches/*.py
+    mypy --strict --no-error-summary --cache-dir build/mypy tests/support/net/machines.py tests/chaos/membership/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/support/net/machines.py tests/chaos/restarts/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/support/net/machines.py tests/chaos/servers/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/chaos/runner/*.py

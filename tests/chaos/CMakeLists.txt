@@ -29,6 +29,9 @@ add_dependencies(chaos_programs chaos_station)
 mesh_module(chaos_sleeper modules/sleeper.c AS chaos/sleeper)
 add_dependencies(chaos_programs chaos_sleeper)
 
+mesh_module(chaos_witness modules/witness.c AS chaos/witness)
+add_dependencies(chaos_programs chaos_witness)
+
 mesh_module(chaos_wall_clock modules/wall_clock.c AS chaos/wall_clock)
 
 add_library(chaos_kit STATIC direct.c fleet.c history.c history_durable.c history_order.c load.c load_durable.c router.c

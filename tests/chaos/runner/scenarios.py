@@ -49,6 +49,15 @@ def upgrades() -> list[Job]:
                 needs=(f"build.{release}",)) for name, release in scripts]
 
 
+def memberships(is_brief: bool, is_untimed: bool) -> list[Job]:
+    """Plays the matrix with two seeds, and once more beside older nodes."""
+    flags = "--sample 40 " * is_brief + "--untimed " * is_untimed
+    main = f"{PYTHON} tests/chaos/membership/main.py {flags}{MESH} {BUILT}/witness.so {OUT}"
+    return [Job("membership.first", main, HEAVY),
+            Job("membership.second", f"{main} --seed $((${{MESH_TEST_SEED:-0}} + 1000))", HEAVY),
+            Job("membership.mixed", f"tests/chaos/membership/mixed.sh {MESH} {flags}", BURSTY, needs=("build.0_5",))]
+
+
 def others(brief: str, flags: str) -> list[Job]:
     """The scenarios that have a program of their own."""
     database = f"{BUILT}/with_database"
@@ -75,5 +84,5 @@ def others(brief: str, flags: str) -> list[Job]:
 def scenario_jobs(is_brief: bool, is_untimed: bool) -> list[Job]:
     brief = "--brief" if is_brief else ""
     flags = f"{brief} --untimed" if is_untimed else brief
-    jobs = others(brief, flags) + plays(flags) + banks(is_brief) + upgrades()
+    jobs = memberships(is_brief, is_untimed) + others(brief, flags) + plays(flags) + banks(is_brief) + upgrades()
     return sorted(jobs, key=lambda job: -job.load)  # equal loads leave no gaps

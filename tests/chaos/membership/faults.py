@@ -1,0 +1,307 @@
+"""The faults of the environment: the other axis of the matrix. Each returns when it has ended.
+
+Faults hit the nodes of this build, since those of an earlier release keep their own defects. Such nodes also end a
+link early, and let a twin replace it, so beside them a short outage or a twin excuses as much as a partition.
+"""
+import contextlib
+import re
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from functools import partial
+from signal import SIGCONT, SIGKILL, SIGSTOP, SIGTERM, Signals
+
+from cluster import EPMD_PORT, Cluster, Host, Member, sleep_until, tell
+from machines import run
+from name_server import ADDRESSES, NO_SUCH_NAME, SERVER_FAILURE
+from oracle import Excuse
+from surroundings import cpu_limited, hung
+from ways import Way
+
+SILENCE_S = 3  # after which a node counts as down
+OVERRUN_S = 0.4
+
+
+class Disturbed(Exception):
+    """The machine was too busy to stage the fault as planned."""
+
+
+@contextlib.contextmanager
+def lasting(seconds: float) -> Iterator[None]:
+    """The block begins a fault, which the caller ends next."""
+    began = time.monotonic()
+    yield
+    sleep_until(began + seconds)
+    if seconds < SILENCE_S and time.monotonic() > began + seconds + OVERRUN_S:
+        raise Disturbed(f"a fault of {seconds} s has lasted {time.monotonic() - began:.1f} s")
+
+
+class Stage:
+    """The seed chooses the victim, and a second one."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster, self.choose, self.dns = cluster, cluster.site.choose, cluster.site.dns
+        self.victim, self.second = self.choose.sample([each for each in cluster.members if not each.is_old], 2)
+        self.conditions = contextlib.ExitStack()  # what must not matter at all, and so lasts until the verdict
+
+    @property
+    def partition(self) -> Excuse:
+        return Excuse(lost=self.cluster.members, alone=[self.victim])
+
+    def choose_pair(self) -> Member:
+        """Chooses the victim anew, and returns a partner. If any two nodes do not list each other, these two do not."""
+        members, listed = self.cluster.members, self.cluster.listed_by
+        pairs = [(a, b) for a in members for b in members if a is not b and not a.is_old]
+        self.victim, partner = self.choose.choice(
+            [(a, b) for a, b in pairs if a not in listed(b) and b not in listed(a)] or pairs)
+        return partner
+
+    def after_outage(self, seconds: float) -> Excuse:
+        """The excuse for an outage of all links of the victim."""
+        return self.partition if seconds >= SILENCE_S or self.cluster.is_mixed else Excuse()
+
+    # ---- Cuts ----
+
+    @contextlib.contextmanager
+    def cut(self, others: list[Host], is_inward: bool = True, is_outward: bool = True) -> Iterator[None]:
+        """Drops the packets between the victim and other machines."""
+        own = self.victim.machine
+        drops = [(own, others)] * is_inward + [(other, [own]) for other in others] * is_outward
+        for machine, senders in drops:
+            tell(f"{machine.address} drops the packets from {', '.join(sender.address for sender in senders)}")
+            machine.drop_from(senders)
+        yield
+        for machine, _ in drops:
+            machine.drop_from([])
+        tell("the cut ends")
+
+    def isolated(self, is_inward: bool = True, is_outward: bool = True) -> contextlib.AbstractContextManager[None]:
+        others = [machine for machine in self.cluster.machines if machine is not self.victim.machine]
+        return self.cut(others, is_inward, is_outward)
+
+    def cut_pair(self, seconds: float, is_outward: bool = True) -> Excuse:
+        """The other nodes reach both, so every process stays where it is."""
+        with self.cut([self.choose_pair().machine], is_outward=is_outward), lasting(seconds):
+            pass
+        return Excuse()
+
+    def cut_node(self, seconds: float, is_inward: bool = True, is_outward: bool = True) -> Excuse:
+        began = time.monotonic()
+        with self.isolated(is_inward, is_outward), lasting(seconds - (time.monotonic() - began)):
+            pass
+        return self.after_outage(seconds)
+
+    def cut_connection(self, seconds: float, verdict: str = "drop") -> Excuse:
+        """Hits one TCP connection of the victim, as when a firewall forgets it."""
+        listing = run(*self.victim.machine.enter, "ss", "-Htnp", "state", "established").decode()
+        ports = re.findall(rf":(\d+) +\S+:(\d+) .*pid={self.victim.pid},", listing)
+        own, other = self.choose.choice([(own, other) for own, other in sorted(ports)
+                                         if int(own) != self.victim.http_port and int(other) != EPMD_PORT])
+        tell(f"the connection of {self.victim} from port {own} to {other}: {verdict}")
+        with lasting(seconds):
+            for machine in self.cluster.machines:
+                machine.filter([f"tcp sport {a} tcp dport {b} {verdict}" for a, b in [(own, other), (other, own)]])
+        for machine in self.cluster.machines:
+            machine.filter([])
+        return Excuse()
+
+    # ---- Pauses and restarts ----
+
+    def pause(self, seconds: float, is_whole_machine: bool = False) -> Excuse:
+        with lasting(seconds):
+            self.victim.send(SIGSTOP)
+            if is_whole_machine:
+                with self.isolated():
+                    time.sleep(seconds)
+        self.victim.send(SIGCONT)
+        return Excuse(lost=self.after_outage(seconds).lost and [self.victim])
+
+    def end(self, victims: list[Member], number: Signals) -> None:
+        for victim in victims:
+            victim.send(number)
+        for victim in victims:
+            victim.await_exit()
+
+    def restart(self, victims: list[Member], number: Signals = SIGTERM, longest_s: float = 6) -> Excuse:
+        """The time until the start varies, and with it the phase of the peers' retries."""
+        self.end(victims, number)
+        time.sleep(self.choose.uniform(0, longest_s))
+        for victim in victims:
+            victim.start()
+        others = [member for member in self.cluster.members if member not in victims]
+        return Excuse(lost=victims if number == SIGKILL else [], alone=others if len(others) == 1 else [])
+
+    def restart_some(self, count: int, number: Signals) -> Excuse:
+        return self.restart([self.victim, self.second][:count], number)
+
+    def power_loss(self) -> Excuse:
+        """The peers are not told that the connections have ended."""
+        with self.isolated():
+            self.end([self.victim], SIGKILL)
+            run(*self.victim.machine.enter, "ss", "--kill", "--tcp", "state", "connected", f"sport != {EPMD_PORT}")
+            time.sleep(self.choose.uniform(0, 4))
+        self.victim.start()
+        return Excuse(lost=[self.victim])
+
+    def start_in_cut(self) -> Excuse:
+        """A node of an earlier release dials too rarely to keep the victim from serving alone."""
+        partner = self.choose_pair()
+        self.end([self.victim], SIGTERM)
+        with self.cut([partner.machine]), lasting(6):
+            self.victim.start()
+        listed = self.cluster.listed_by
+        would_answer = any(peer in listed(self.victim) or (self.victim in listed(peer) and not peer.is_old)
+                           for peer in self.cluster.members if peer not in (self.victim, partner))
+        return Excuse(has_strangers=True) if would_answer else Excuse(self.cluster.members, [self.victim], True)
+
+    # ---- DNS. Links need no lookups, so nodes restart meanwhile ----
+
+    def restart_during_dns_fault(self, count: int = 1) -> Excuse:
+        time.sleep(self.choose.uniform(0, 3))
+        excuse = self.restart([self.victim, self.second][:count], longest_s=2)
+        time.sleep(9)
+        tell("DNS is repaired")
+        self.dns.repair()
+        return excuse
+
+    def dns_slow(self, count: int) -> Excuse:
+        self.dns.delay_s = partial(self.choose.uniform, 0.1, 2)
+        return self.restart_during_dns_fault(count)
+
+    def dns_dead(self, count: int) -> Excuse:
+        self.dns.dead = ADDRESSES[:count]
+        return self.restart_during_dns_fault()
+
+    def dns_failing(self) -> Excuse:
+        self.dns.error = SERVER_FAILURE
+        return self.restart_during_dns_fault()
+
+    def dns_empty(self) -> Excuse:
+        """The victim is told that it has no peers, like a true first node."""
+        self.dns.error = NO_SUCH_NAME
+        self.restart_during_dns_fault()
+        return Excuse(self.cluster.members, [self.victim], has_strangers=self.cluster.way.polls_dns)
+
+    # ---- The victim's machine ----
+
+    def restart_epmd(self) -> Excuse:
+        """Afterwards, a restarted peer must find the victim again."""
+        machine = self.victim.machine
+        assert machine.epmd is not None
+        tell(f"the epmd of {self.victim} is killed")
+        machine.epmd.kill()
+        time.sleep(2)
+        machine.start_epmd()
+        return self.restart([self.second], longest_s=2)
+
+    def restart_relay(self, seconds: float) -> Excuse:
+        assert self.victim.relay is not None
+        tell(f"the relay of {self.victim} stops")
+        with lasting(seconds):
+            self.victim.relay.stop()
+        self.victim.relay.start()
+        return self.after_outage(seconds)
+
+    def restart_network(self, seconds: float) -> Excuse:
+        tell(f"the interface of {self.victim} is deleted")
+        with lasting(seconds):
+            self.victim.machine.unplug()
+        self.victim.machine.plug()
+        return self.after_outage(seconds)
+
+    def cast(self, count: int, message: object) -> None:
+        """Uses other ids than the oracle."""
+        for number in range(count):
+            self.second.ask(f"/cast/game/Witness/other{number}", message)
+
+    def unread_log(self) -> Excuse:
+        """Crashes and a peer's restart give the victim something to log. The log stays unread."""
+        assert self.victim.log_reader is not None
+        tell(f"the log of {self.victim} is not read")
+        self.conditions.enter_context(self.victim.log_reader.stopped())
+        self.cast(30, ["crash"])
+        return self.restart([self.second])
+
+    def hung_files(self) -> Excuse:
+        """The victim checks its TLS files every 10 s, and for the handshake of a restarted peer. They keep hanging."""
+        tell(f"the TLS files of {self.victim} hang")
+        self.conditions.enter_context(hung(self.victim.tls_folder))
+        with lasting(10):
+            return self.restart([self.second])
+
+    def cpu_limit(self) -> Excuse:
+        """About 200 handlers compute on a tenth of a core."""
+        tell(f"{self.victim} computes under a CPU limit")
+        with cpu_limited(self.victim.pid, 10), lasting(20):
+            until_ms = int(time.monotonic() + 20) * 1000
+            self.cast(200 * len(self.cluster.members), ["compute", self.victim.name, until_ms])
+        return Excuse()
+
+    def twin(self) -> Excuse:
+        """Another machine runs with a copy of the victim's settings."""
+        twin = Member(self.cluster, self.victim.index, Host(self.cluster.site, self.cluster.way), is_old=False)
+        twin.name, twin.label, twin.log = self.victim.name, "the twin", twin.log.with_name("twin.log")
+        twin.start()
+        time.sleep(8)
+        self.end([twin], SIGKILL)
+        return self.after_outage(0)
+
+
+def always(way: Way) -> bool:
+    return True
+
+
+def has_network(way: Way) -> bool:
+    return not way.is_local
+
+
+def uses_dns(way: Way) -> bool:
+    return way.uses_dns
+
+
+@dataclass(frozen=True)
+class Fault:
+    play: Callable[[Stage], Excuse]
+    applies: Callable[[Way], bool] = always
+    equip: Callable[[Cluster], None] = lambda cluster: None
+
+
+def outages(seconds: int) -> dict[str, Fault]:
+    """A link must survive the short form, and may end in the long one."""
+    faults = {
+        "cut_pair": Fault(partial(Stage.cut_pair, seconds=seconds), has_network),
+        "cut_direction": Fault(partial(Stage.cut_pair, seconds=seconds, is_outward=False), has_network),
+        "cut_node": Fault(partial(Stage.cut_node, seconds=seconds), has_network),
+        "cut_inward": Fault(partial(Stage.cut_node, seconds=seconds, is_outward=False), has_network),
+        "cut_outward": Fault(partial(Stage.cut_node, seconds=seconds, is_inward=False), has_network),
+        "cut_connection": Fault(partial(Stage.cut_connection, seconds=seconds)),
+        "pause": Fault(partial(Stage.pause, seconds=seconds)),
+        "relay": Fault(partial(Stage.restart_relay, seconds=seconds), has_network, Cluster.add_relays),
+    }
+    return {f"{name}_{seconds}s": fault for name, fault in faults.items()}
+
+
+FAULTS = outages(2) | outages(6) | {
+    "reset_connection": Fault(partial(Stage.cut_connection, seconds=2, verdict="reject with tcp reset")),
+    "pause_machine": Fault(partial(Stage.pause, seconds=6, is_whole_machine=True), has_network),
+    "restart_one": Fault(partial(Stage.restart_some, count=1, number=SIGTERM)),
+    "restart_two": Fault(partial(Stage.restart_some, count=2, number=SIGTERM)),
+    "kill_one": Fault(partial(Stage.restart_some, count=1, number=SIGKILL)),
+    "kill_two": Fault(partial(Stage.restart_some, count=2, number=SIGKILL)),
+    "power_loss": Fault(Stage.power_loss, has_network),
+    "start_in_cut": Fault(Stage.start_in_cut, has_network),
+    "dns_slow_one": Fault(partial(Stage.dns_slow, count=1), uses_dns),
+    "dns_slow_two": Fault(partial(Stage.dns_slow, count=2), uses_dns),
+    "dns_first_dead": Fault(partial(Stage.dns_dead, count=1), uses_dns),
+    "dns_silent": Fault(partial(Stage.dns_dead, count=2), uses_dns),
+    "dns_failing": Fault(Stage.dns_failing, uses_dns),
+    "dns_empty": Fault(Stage.dns_empty, uses_dns),
+    "epmd_restart": Fault(Stage.restart_epmd, lambda way: way.has_epmd),
+    # Finding a neighbour's hardware address again can add a second to an outage.
+    "network_1s": Fault(partial(Stage.restart_network, seconds=1), has_network),
+    "network_6s": Fault(partial(Stage.restart_network, seconds=6), has_network),
+    "unread_log": Fault(Stage.unread_log, equip=Cluster.add_log_readers),
+    "hung_files": Fault(Stage.hung_files, equip=Cluster.add_tls),
+    "cpu_limit": Fault(Stage.cpu_limit),
+    "twin": Fault(Stage.twin, has_network),
+}
