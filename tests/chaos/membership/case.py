@@ -45,7 +45,6 @@ def play_fault(site: Site, way: Way, fault: Fault) -> None:
     cluster.start()
     oracle = Oracle(cluster)
     oracle.start_calls()
-    time.sleep(site.choose.uniform(0.5, 4))  # varies the phase of the polls
     stage = Stage(cluster)
     with stage.conditions:
         oracle.judge(fault.play(stage))

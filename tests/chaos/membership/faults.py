@@ -37,11 +37,13 @@ def lasting(seconds: float) -> Iterator[None]:
 
 
 class Stage:
-    """The seed chooses the victim, and a second one."""
+    """The victim, and a second one, are random among the nodes that list the fewest peers."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster, self.choose, self.dns = cluster, cluster.site.choose, cluster.site.dns
-        self.victim, self.second = self.choose.sample([each for each in cluster.members if not each.is_old], 2)
+        candidates = [member for member in cluster.members if not member.is_old]
+        self.choose.shuffle(candidates)
+        self.victim, self.second = sorted(candidates, key=lambda each: len({*cluster.listed_by(each)} - {each}))[:2]
         self.conditions = contextlib.ExitStack()  # what must not matter at all, and so lasts until the verdict
 
     @property
@@ -153,6 +155,14 @@ class Stage:
         would_answer = any(peer in listed(self.victim) or (self.victim in listed(peer) and not peer.is_old)
                            for peer in self.cluster.members if peer not in (self.victim, partner))
         return Excuse(has_strangers=True) if would_answer else Excuse(self.cluster.members, [self.victim], True)
+
+    def start_before_network(self) -> Excuse:
+        self.end([self.victim], SIGTERM)
+        self.victim.machine.unplug()
+        with lasting(1):
+            self.victim.start()
+        self.victim.machine.plug()
+        return Excuse()
 
     # ---- DNS. Links need no lookups, so nodes restart meanwhile ----
 
@@ -290,6 +300,7 @@ FAULTS = outages(2) | outages(6) | {
     "kill_two": Fault(partial(Stage.restart_some, count=2, number=SIGKILL)),
     "power_loss": Fault(Stage.power_loss, has_network),
     "start_in_cut": Fault(Stage.start_in_cut, has_network),
+    "start_before_network": Fault(Stage.start_before_network, has_network),
     "dns_slow_one": Fault(partial(Stage.dns_slow, count=1), uses_dns),
     "dns_slow_two": Fault(partial(Stage.dns_slow, count=2), uses_dns),
     "dns_first_dead": Fault(partial(Stage.dns_dead, count=1), uses_dns),

@@ -11,7 +11,6 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from cluster import Cluster, Member, Violation, tell
-from ways import POLL_S
 
 RECOVERY_S = 5
 FORMATION_S = 30
@@ -67,6 +66,8 @@ class Oracle:
         self.replies: list[Reply] = []
         self.is_calling = False
         try:
+            insist(self.check_whole, FORMATION_S + cluster.site.slack_s)
+            time.sleep(cluster.site.choose.uniform(0.5, 4))  # varies the phase of the polls
             insist(self.check_at_rest, FORMATION_S + cluster.site.slack_s)
         except Violation as violation:
             raise Violation(f"before the fault, {violation}") from None
@@ -137,7 +138,7 @@ class Oracle:
     def judge(self, excuse: Excuse) -> None:
         """Call it when the fault has ended."""
         tell("the fault has ended")
-        time.sleep(RECOVERY_S + POLL_S * excuse.has_strangers)
+        time.sleep(RECOVERY_S + self.cluster.way.poll_s * excuse.has_strangers)
         self.is_calling = False
         tell("the cluster must be whole")
         insist(self.check_whole, self.cluster.site.slack_s)

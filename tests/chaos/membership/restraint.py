@@ -9,7 +9,7 @@ from cluster import EPMD_PORT, LINK_PORT, Cluster, Member, Site, Violation, tell
 from faults import Stage
 from machines import run
 from oracle import RECOVERY_S, Excuse, Oracle, check_links, insist
-from ways import POLL_S, Way
+from ways import Way
 
 WATCH_S = 12  # more than two polls
 DEAD_NAMES = LIVE_NODES = 10
@@ -57,7 +57,7 @@ def reused_address(site: Site, way: Way) -> None:
     ours, theirs = formed(site, way).cluster, formed(site, way, 2, "other").cluster
     lost = ours.members.pop()
     ours.publish()
-    time.sleep(POLL_S + 1)
+    time.sleep(way.poll_s + 1)
     lost.send(SIGKILL)
     lost.await_exit()
     time.sleep(site.choose.uniform(0, 3))

@@ -1,8 +1,7 @@
-"""The ways of discovery: one axis of the matrix. Nodes are numbered from 0, and all settings have their defaults."""
+"""The ways of discovery: one axis of the matrix. Nodes are numbered from 0."""
 from dataclasses import dataclass
 from typing import Callable
 
-POLL_S = 5
 NAMESPACE = "default"
 DOMAIN = f"{NAMESPACE}.svc.cluster.local"
 
@@ -13,6 +12,10 @@ def everyone(index: int, size: int) -> list[int]:
 
 def the_next(index: int, size: int) -> list[int]:
     return [(index + 1) % size]
+
+
+def the_first(index: int, size: int) -> list[int]:
+    return [0]
 
 
 def the_seed(index: int, size: int) -> list[int]:
@@ -31,6 +34,7 @@ class Way:
     is_ipv6: bool = False
     is_local: bool = False  # all nodes share a machine
     polls_dns: bool = False
+    poll_s: int = 5
 
     @property
     def uses_dns(self) -> bool:
@@ -43,6 +47,7 @@ WAYS = {way.name: way for way in [
     Way("epmd", ("--epmd-host={peer}",), has_host_names=True),
     Way("epmd_ring", ("--epmd-host={peer}",), the_next, has_host_names=True, has_epmd=False),
     Way("seed", ("--connect={peer}",), the_seed),
+    Way("same_seed", ("--connect={peer}",), the_first, has_host_names=True, has_epmd=False),
     Way("local_epmd", ("--local-epmd",), is_local=True),
     Way("erlang_hosts", ("--erlang-hosts-file={hosts_file}",), has_host_names=True),
     Way("gossip", ("--gossip-secret={service}",)),
@@ -52,5 +57,6 @@ WAYS = {way.name: way for way in [
                                f"--kubernetes-dns-srv-namespace={NAMESPACE}"),
         has_host_names=True, has_epmd=False, polls_dns=True),
     Way("dns_poll", DNS_POLL, polls_dns=True),
-    Way("dns_poll_ipv6", DNS_POLL, has_epmd=False, is_ipv6=True, polls_dns=True),
+    Way("dns_poll_ipv6", (*DNS_POLL, "--dns-poll-poll-interval=20000"), has_epmd=False, is_ipv6=True, polls_dns=True,
+        poll_s=20),
 ]}
