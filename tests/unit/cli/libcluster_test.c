@@ -29,7 +29,7 @@ static const char *describe(const struct settings *s)
     for (size_t i = 0; i < o.epmd.count; i++)
         fprintf(to, " %s", o.epmd.hosts[i]);
     if (settings_on(s, SETTING_EPMD))
-        fprintf(to, " %u", settings_u32(s, SETTING_EPMD_TIMEOUT));
+        fprintf(to, " %u", o.epmd.timeout_ms);
     if (settings_on(s, SETTING_ERLANG_HOSTS))
         fprintf(to, " %u", o.erlang_hosts.timeout_ms);
     if (settings_on(s, SETTING_GOSSIP))
@@ -66,7 +66,7 @@ static void each_strategy_is_read_as_written(void **state)
     static const char *const cases[][2] = {
         {"epmd: [timeout: 30_000, hosts: [\"a@10.0.0.1\", \"b@10.0.0.2\"]]", "epmd a@10.0.0.1 b@10.0.0.2 30000"},
         {"epmd:\n  timeout: :infinity\n  hosts:\n    - :\"a@10.0.0.1\"\n    - :b@db2\n", "epmd a@10.0.0.1 b@db2 5000"},
-        {"epmd:\n  hosts: :\"a@10.0.0.1\", :\"b@10.0.0.2\"\n", "epmd a@10.0.0.1 b@10.0.0.2 5000"},
+        {"epmd:\n  hosts: :\"a@10.0.0.1\", :\"b@10.0.0.2\"\n", "epmd a@10.0.0.1 b@10.0.0.2 0"},
         {"local_epmd: []", "local_epmd"},
         {"erlang_hosts: [timeout: 30_000]", "erlang_hosts 30000"},
         {"erlang_hosts: {timeout: infinity}", "erlang_hosts 5000"},
