@@ -16,17 +16,17 @@
 
 enum { DIAL_YIELD_MS = 500 }; /* time for the peer's dial to arrive before this node redials */
 
-static struct dial_request **dial_find_entry(struct net *net, mesh_bytes name)
+static struct dial_request **dial_find_entry(struct net *net, const char *name)
 {
     struct dial_request **at = &net->dials;
-    while (*at != NULL && (strlen((*at)->name) != name.len || memcmp((*at)->name, name.data, name.len) != 0))
+    while (*at != NULL && strcmp((*at)->name, name) != 0)
         at = &(*at)->next;
     return at;
 }
 
 struct dial_request *dial_find(struct net *net, const char *name)
 {
-    return *dial_find_entry(net, mesh_str(name));
+    return *dial_find_entry(net, name);
 }
 
 static void dial_release(struct dial_request *request)
@@ -109,7 +109,7 @@ static void dial_try(struct net *net, struct dial_request **at);
 
 void dial_continue(struct net *net, const char *name, bool retry, struct net_reason reason)
 {
-    struct dial_request **at = dial_find_entry(net, mesh_str(name));
+    struct dial_request **at = dial_find_entry(net, name);
     if (*at == NULL || peers_find(&net->peers, mesh_str(name)) != NULL)
         return; /* another attempt is in progress, and its end calls this again */
     if (net_is_stopping(net)) {
@@ -127,7 +127,7 @@ void dial_continue(struct net *net, const char *name, bool retry, struct net_rea
 
 void dial_complete(struct net *net, const char *name)
 {
-    dial_remove(net, dial_find_entry(net, mesh_str(name)));
+    dial_remove(net, dial_find_entry(net, name));
 }
 
 void dial_check_deadlines(struct net *net, uint64_t now_ms)
@@ -241,7 +241,7 @@ static void dial_on_found(void *context, int error, const struct lookup_addresse
 {
     struct dial_request *request = context;
     struct net *net = request->net;
-    struct dial_request **at = dial_find_entry(net, mesh_str(request->name));
+    struct dial_request **at = dial_find_entry(net, request->name);
     request->lookup = NULL;
     request->addresses = *addresses;
     request->deadline_ms = clock_now_ms() + NET_DIAL_MS;
