@@ -24,8 +24,9 @@ static bool fallback_is_certificate(enum refusal refusal)
 /* Whether a refusal proves that the two nodes' settings do not fit. */
 static bool fallback_is_mismatch(enum refusal refusal)
 {
-    return refusal == REFUSAL_DIGEST || refusal == REFUSAL_PEER_NOT_ALLOWED || refusal == REFUSAL_NO_TLS ||
-           refusal == REFUSAL_NO_OWN_TLS || refusal == REFUSAL_TLS || fallback_is_certificate(refusal);
+    return refusal == REFUSAL_DIGEST || refusal == REFUSAL_PEER_NOT_ALLOWED || refusal == REFUSAL_OWN_NAME_IN_USE ||
+           refusal == REFUSAL_NO_TLS || refusal == REFUSAL_NO_OWN_TLS || refusal == REFUSAL_TLS ||
+           fallback_is_certificate(refusal);
 }
 
 static enum fallback_verdict fallback_retry(struct fallback *plan, enum handshake_transport transport, bool old_cookie)

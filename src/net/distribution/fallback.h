@@ -38,7 +38,7 @@ struct fallback_failure {
 
 enum fallback_verdict {
     FALLBACK_RETRY,    /* dial again, with the changed plan */
-    FALLBACK_MISMATCH, /* the peer is running, but has another cookie or does not agree on TLS */
+    FALLBACK_MISMATCH, /* the peer is running, but has another cookie, disagrees on TLS, or rejects this name */
     FALLBACK_FAILED,   /* for another or an unknown reason */
 };
 

@@ -28,6 +28,7 @@
 #include "net/distribution/codec/handshake.h"
 #include "net/distribution/outbox.h"
 #include "net/distribution/sockets/expiry_io.h"
+#include "net/distribution/sockets/socket_io.h"
 
 struct net;
 struct net_link;
@@ -76,7 +77,7 @@ struct net_reason {
     bool connected;  /* the node's port has accepted a connection */
     bool other_host; /* the node that answered has the dialled name before the @, and another host */
     bool is_self;    /* this node itself answered, under another name; other_host may be set too */
-    bool mismatch;   /* the peer is running, but has another cookie or does not agree on TLS */
+    bool mismatch;   /* the peer is running, but has another cookie, disagrees on TLS, or rejects this name */
     enum handshake_standing standing; /* of such a peer */
 
     /* For an ended link. The end is intended if one of the two nodes has called net_disconnect, or is stopping. That of
@@ -253,6 +254,13 @@ void net_note_slow_reply(struct net_link *link);
  * read less often (read_delay.h). Thread-safe. */
 void net_note_reply_sent(struct net_link *link, mesh_term alias);
 
+/* A node that was refused because a linked node has its name. It has not proved the cookie. */
+struct net_twin {
+    char name[NAME_MAX_BYTES + 1];
+    char address[SOCKET_TEXT_BYTES]; /* that it dialled from */
+    uint64_t refused_ms;             /* clock_now_ms; 0: there has been no twin */
+};
+
 struct net_stats {
     uint64_t accepted, dialled;
     uint64_t rejected; /* connections over the half-open limit */
@@ -262,6 +270,7 @@ struct net_stats {
     uint64_t refusals[REFUSAL_KINDS];  /* by kind, in handshakes and on links */
     uint64_t expires_ms[EXPIRY_PARTS]; /* of the TLS certificates, since 1970; 0: there is none */
     bool tls_files_refused;
+    struct net_twin twin; /* the last one; a twin that waits dials again every few seconds */
 };
 
 /* Thread-safe. The counters are read one by one, not as a consistent snapshot. */

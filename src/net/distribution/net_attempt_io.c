@@ -81,11 +81,16 @@ static void attempt_detach(struct attempt *s)
     }
 }
 
-/* Logs a refusal with the peer's name or, if that is unknown, its address. */
+/* Logs a refusal with the peer's name or, if that is unknown, its address. A twin dials for as long as it runs, so
+ * those refusals are only counted here: net_twin_io.c and the failed dial report them. */
 static void attempt_log_refusal(struct attempt *s, enum refusal refusal)
 {
     const char *name = s->name[0] != '\0' ? s->name : s->handshake.peer;
     char text[SOCKET_TEXT_BYTES] = "";
+    if (refusal == REFUSAL_NAME_IN_USE || refusal == REFUSAL_OWN_NAME_IN_USE) {
+        net_count(&s->net->refusals[refusal], 1);
+        return;
+    }
     if (name[0] == '\0')
         socket_text(&s->address, text);
     net_refused(s->net, mesh_str(name[0] != '\0' ? name : text), refusal);
@@ -436,7 +441,8 @@ static bool attempt_is_connecting(const struct net *net, const char *name)
     return out != NULL && (out->stage == ATTEMPT_LOOKUP || out->stage == ATTEMPT_CONNECTING);
 }
 
-/* Chooses the status for a peer that has sent its name, and ends any attempt that loses to this one. */
+/* Chooses the status for a peer that has sent its name, and ends any attempt that loses to this one. Returns
+ * HANDSHAKE_NAMED if the status has to wait. */
 static enum handshake_event attempt_on_name(struct attempt *s)
 {
     struct net *net = s->net;
@@ -448,6 +454,9 @@ static enum handshake_event attempt_on_name(struct attempt *s)
     }
     if (attempt_meets_self(s)) /* the challenge shows that to the dial; without a name, no link can follow */
         return handshake_answer(&s->handshake, HANDSHAKE_OK);
+    const enum peers_verdict verdict = twin_judge(s);
+    if (verdict != PEERS_REPLACE)
+        return verdict == PEERS_WAIT ? HANDSHAKE_NAMED : handshake_answer(&s->handshake, HANDSHAKE_NAME_IN_USE);
     memcpy(s->name, s->handshake.peer, sizeof s->name);
     const enum handshake_status status = peers_accept(&net->peers, mesh_str(s->name), s->conn, s->challenge,
                                                       attempt_is_connecting(net, s->name), &abort);
@@ -498,11 +507,17 @@ static void attempt_process_input(struct attempt *s)
     if (in.len > 0)
         memmove(s->in.data, in.data, in.len);
     s->in.len = in.len;
+    if (event == HANDSHAKE_NAMED) {
+        s->stage = ATTEMPT_AWAITS_NAME;
+        s->deadline_ms = clock_now_ms() + 1; /* the next run of the timer */
+        uv_poll_stop(&s->poll);
+        return;
+    }
     if (s->checks != 0 && s->handshake.state == HANDSHAKE_AWAITS_ACK) {
         locate_on_challenge(s);
         return;
     }
-    if (s->handshake.state == HANDSHAKE_AWAITS_ACK && !dial_accepts_creation(s)) {
+    if (s->handshake.state == HANDSHAKE_AWAITS_ACK && (!dial_accepts_creation(s) || twin_is_at_guess(s))) {
         attempt_end(s, NET_CREATION, REFUSAL_NONE);
         return;
     }
@@ -698,6 +713,12 @@ void attempt_check_deadlines(struct net *net, uint64_t now_ms)
 {
     for (struct attempt *s; (s = attempt_find_expired(net, now_ms)) != NULL;) {
         const bool stalled = s->deadline_ms > now_ms;
+        if (s->stage == ATTEMPT_AWAITS_NAME && !stalled) {
+            s->stage = ATTEMPT_HANDSHAKE;
+            s->deadline_ms = s->handshake.deadline_ms;
+            attempt_process_input(s);
+            continue;
+        }
         if (stalled) /* TCP would wait ever longer, so a dial starts again, as after a reset */
             socket_abort(s->channel.fd);
         attempt_fail(s, stalled ? -ECONNABORTED : -ETIMEDOUT, NET_TIMEOUT,

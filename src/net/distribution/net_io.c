@@ -544,6 +544,9 @@ void net_read_stats(struct net *net, struct net_stats *out)
                               .bytes_in = net_load_counter(&net->bytes_in),
                               .bytes_out = net_load_counter(&net->bytes_out),
                               .messages_in = net_load_counter(&net->messages_in)};
+    pthread_mutex_lock(&net->lock);
+    out->twin = net->twin;
+    pthread_mutex_unlock(&net->lock);
     for (size_t i = 0; i < REFUSAL_KINDS; i++)
         out->refusals[i] = net_load_counter(&net->refusals[i]);
     if (net->credentials == NULL)

@@ -1,8 +1,8 @@
 /* Internal types and functions of the net, a node's connections to other nodes (overview in net.h).
  *
- * Worker 0 runs start and stop (net_io.c), dialling (net_dial_io.c), handshakes (net_attempt_io.c) and reconnection
- * (net_resume_io.c, net_locate_io.c). Each worker runs its links (net_link_io.c, net_read_io.c, net_write_io.c,
- * net_close_io.c, net_worker_io.c). Any thread sends (net_send_io.c). */
+ * Worker 0 runs start and stop (net_io.c), dialling (net_dial_io.c), handshakes (net_attempt_io.c, net_twin_io.c) and
+ * reconnection (net_resume_io.c, net_locate_io.c). Each worker runs its links (net_link_io.c, net_read_io.c,
+ * net_write_io.c, net_close_io.c, net_worker_io.c). Any thread sends (net_send_io.c). */
 #ifndef NET_DISTRIBUTION_NET_IO_H
 #define NET_DISTRIBUTION_NET_IO_H
 
@@ -76,6 +76,7 @@ enum attempt_stage {
     ATTEMPT_CONNECTING,
     ATTEMPT_DETECTING, /* accepted by a node with TLS; the first byte tells whether the peer uses it */
     ATTEMPT_HANDSHAKE,
+    ATTEMPT_AWAITS_NAME,    /* accepted; a link to another creation has the peer's name (net_twin_io.c) */
     ATTEMPT_AWAITS_REQUEST, /* accepted and authenticated; waiting for the link request */
     ATTEMPT_AWAITS_OLD,     /* waiting for an older link to the same peer to end */
     ATTEMPT_ENDED,
@@ -101,6 +102,8 @@ struct attempt {
     char alias[NAME_MAX_BYTES + 1];   /* this node's name in such a check */
     struct link_request link_request; /* sent by the dialler */
     bool request_sent;
+    uint64_t claimed_ms;               /* when it began to wait for its name, or 0 */
+    bool probed;                       /* it has had the link with that name probed */
     struct lookup_addresses addresses; /* of the dial request, which may expire before the attempt ends */
     uint32_t only_creation;            /* likewise */
     int error;                         /* that the attempt has failed with, or 0 */
@@ -132,7 +135,7 @@ struct net {
     bool needs_standing;            /* worker 0 */
     mesh_limits terms;
 
-    pthread_mutex_t lock; /* a leaf lock; guards the next nine fields */
+    pthread_mutex_t lock; /* a leaf lock; guards the next ten fields */
     pthread_cond_t changed;
     bool started, stopped;
     int start_error;                 /* a negative errno; -ECANCELED: see `refused` */
@@ -140,6 +143,7 @@ struct net {
     struct net_link *links;          /* from handshake to end of link; only worker 0 modifies the list */
     uint32_t parted[NET_PARTED_MAX]; /* a ring: the numbers of the last links given to net_disconnect */
     uint64_t parted_count;
+    struct net_twin twin;
     _Atomic bool stopping; /* written under the lock; read without it by net_is_stopping */
 
     uint64_t stop_until_ns; /* constant once `stopping` is set */
@@ -194,15 +198,17 @@ struct net_link {
     struct net_pack *packs;   /* one per worker, used only by that worker */
     _Atomic bool takes_packs; /* written under the lock; senders read it without */
 
-    /* Worker 0 only, for a resumable link. */
+    /* Worker 0 only, for a link to a C node. */
     union socket_address peer_address; /* the peer's listening address */
     bool address_confirmed;            /* the peer has answered there; otherwise guessed from its connection */
     bool reached;                      /* the peer's port has accepted a dial from here */
     bool direct; /* the broken connection had no relay, so a refusal by a reached port means that the peer is down */
     bool broken; /* has no connection, and is being redialled */
     enum net_end_reason break_reason;
+    uint64_t noticed_ms; /* when worker 0 learned of the break */
     uint64_t broken_at;  /* bytes received before the break */
     uint64_t stalled_ms; /* heard_ms when the link stalled, or 0; it is probed while the two are equal */
+    uint64_t twin_log_due_ms;
     uint64_t dialled_ms;
     bool retried;           /* the one immediate retry after this break is used */
     uint64_t assigned_conn; /* the connection last handed to the link's worker */
@@ -412,6 +418,15 @@ struct net_link *attempt_find_link(struct net *net, uint64_t conn);
 
 /* Ends the attempts to resume a link. */
 void attempt_end_resuming(struct net *net, uint64_t conn);
+
+/* ---- net_twin_io.c, on worker 0 ---- */
+
+/* Judges an accepted attempt whose peer has sent its name, and reports a twin. PEERS_REPLACE also if the name is free.
+ */
+enum peers_verdict twin_judge(struct attempt *s);
+
+/* Whether an attempt to resume a link has found another creation at an address that is only a guess. */
+bool twin_is_at_guess(const struct attempt *s);
 
 /* ---- net_locate_io.c, on worker 0 ---- */
 

@@ -198,6 +198,7 @@ static void resume_on_broken(struct worker *w, struct poll_callback *e)
     (void)w;
     if (resume_is_current(notice)) {
         link->broken = true;
+        link->noticed_ms = clock_now_ms();
         link->retried = false;
         link->direct = !notice->relayed;
         link->break_reason = notice->why;
@@ -247,7 +248,10 @@ static void resume_on_reachable(struct worker *w, struct poll_callback *e)
 void resume_on_probe_answered(const struct attempt *s)
 {
     struct net_link *link = attempt_find_link(s->net, s->checks);
-    if (link != NULL && link->creation == s->handshake.peer_creation && resume_is_stalled(link))
+    const bool same = link != NULL && link->creation == s->handshake.peer_creation;
+    if (link != NULL && !same && link->broken && link->reached)
+        link_schedule_end(link, NET_REPLACED);
+    else if (same && resume_is_stalled(link))
         resume_post(link->part->worker, resume_on_reachable,
                     (struct resume_notice){.link = link, .heard_ms = link->stalled_ms});
 }

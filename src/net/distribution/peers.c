@@ -7,6 +7,11 @@
 #include "base/util/array.h"
 #include "base/util/bytes.h"
 
+enum {
+    PEERS_CLAIM_MS = 1500, /* two ticks of a C node, and half of a starting node's wait for its peers */
+    PEERS_RESUME_MS = 250, /* for a running peer to resume a broken link */
+};
+
 static const struct peers_attempt peers_no_attempt = {0, 0};
 
 void peers_init(struct peers *peers, mesh_bytes self, uint32_t half_open_max)
@@ -120,6 +125,19 @@ enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_
     }
     p->in = (struct peers_attempt){conn, challenge};
     return status;
+}
+
+enum peers_verdict peers_judge_claim(const struct peers_claim *claim)
+{
+    /* The twin has taken the name while the original was away, or was quicker when this node started. */
+    if (claim->holder == HANDSHAKE_OUTCAST && claim->standing == HANDSHAKE_ESTABLISHED)
+        return PEERS_REPLACE;
+    /* The end of a killed peer does not show in a refused dial if its address has gone with it, or cannot be dialled.
+     */
+    if (claim->broken)
+        return !claim->behind_relay && claim->broken_ms >= PEERS_RESUME_MS ? PEERS_REPLACE : PEERS_WAIT;
+    const uint32_t half_ms = claim->silence_limit_ms / 2, wait_ms = half_ms < PEERS_CLAIM_MS ? half_ms : PEERS_CLAIM_MS;
+    return claim->waited_ms >= wait_ms && claim->silent_ms < wait_ms ? PEERS_TWIN : PEERS_WAIT;
 }
 
 bool peers_is_current(const struct peers *peers, mesh_bytes name, uint64_t conn)

@@ -90,6 +90,29 @@ bool peers_admit(struct peers *peers);
 enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_t conn, uint32_t challenge,
                                    bool out_unconnected, uint64_t *abort);
 
+/* Another creation of a linked C node has dialled: that node has restarted, or a *twin* runs under its name. */
+struct peers_claim {
+    uint64_t waited_ms;               /* since the dial's name arrived */
+    enum handshake_standing standing; /* of the dialler */
+    /* The link: */
+    enum handshake_standing holder; /* the standing with which its peer connected */
+    uint32_t silence_limit_ms;
+    uint64_t silent_ms;
+    bool broken;        /* it has no connection */
+    uint64_t broken_ms; /* for how long; 0 while a handshake may resume it */
+    bool behind_relay;  /* this node dials its peer through a relay */
+};
+
+enum peers_verdict {
+    PEERS_WAIT,    /* ask again; the link ends within its silence limit if its peer is down */
+    PEERS_REPLACE, /* continue with peers_accept */
+    PEERS_TWIN,    /* answer HANDSHAKE_NAME_IN_USE */
+};
+
+/* A name belongs to the link that answers. Call before peers_accept: a dial that waits is not in the table, and so
+ * cannot supersede the attempts that resume the link. */
+enum peers_verdict peers_judge_claim(const struct peers_claim *claim);
+
 /* Whether conn is still this node's outgoing attempt (HANDSHAKE_MUST_CONFIRM). */
 bool peers_is_current(const struct peers *peers, mesh_bytes name, uint64_t conn);
 

@@ -16,7 +16,7 @@ static enum handshake_event answer(struct handshake *h, enum handshake_event eve
 {
     switch (event) {
     case HANDSHAKE_NAMED:
-        return handshake_answer(h, (enum handshake_status)(choice >> 1 & 3));
+        return handshake_answer(h, choice & 128 ? HANDSHAKE_NAME_IN_USE : (enum handshake_status)(choice >> 1 & 3));
     case HANDSHAKE_MUST_CONFIRM:
         return handshake_confirm(h, !(choice & 8));
     case HANDSHAKE_AUTHENTICATED:

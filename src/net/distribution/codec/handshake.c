@@ -16,8 +16,12 @@
 #include "net/distribution/codec/flags.h"
 
 static const char *const handshake_statuses[] = {
-    [HANDSHAKE_OK] = "ok",       [HANDSHAKE_OK_SIMULTANEOUS] = "ok_simultaneous", [HANDSHAKE_NOK] = "nok",
-    [HANDSHAKE_ALIVE] = "alive", [HANDSHAKE_NOT_ALLOWED] = "not_allowed",
+    [HANDSHAKE_OK] = "ok",
+    [HANDSHAKE_OK_SIMULTANEOUS] = "ok_simultaneous",
+    [HANDSHAKE_NOK] = "nok",
+    [HANDSHAKE_ALIVE] = "alive",
+    [HANDSHAKE_NOT_ALLOWED] = "not_allowed",
+    [HANDSHAKE_NAME_IN_USE] = "not_allowed",
 };
 
 /* The message that ends a rejection, without its last byte, which is the standing. */
@@ -342,6 +346,10 @@ enum handshake_event handshake_answer(struct handshake *h, enum handshake_status
         return handshake_await(h, HANDSHAKE_AWAITS_CONFIRMATION, HANDSHAKE_MORE);
     case HANDSHAKE_NOK:
         return handshake_fail(h, REFUSAL_SUPERSEDED);
+    case HANDSHAKE_NAME_IN_USE:
+        handshake_put_status(h, "in_use");
+        handshake_put_standing(h);
+        return handshake_fail(h, REFUSAL_NAME_IN_USE);
     default:
         return handshake_fail(h, REFUSAL_FORBIDDEN);
     }
@@ -575,13 +583,18 @@ static enum handshake_event handshake_refuse_tls(struct handshake *h)
     return handshake_fail(h, REFUSAL_NO_OWN_TLS);
 }
 
-/* A C node that requires TLS adds that reason after its not_allowed status. */
+/* A C node may add a reason and its standing after the status not_allowed. */
 static void handshake_read_reason(struct handshake *h, mesh_bytes rest)
 {
-    const mesh_bytes tls = {HANDSHAKE_TLS_REASON_BYTES, sizeof HANDSHAKE_TLS_REASON_BYTES - 1};
-    if (h->why != REFUSAL_PEER_NOT_ALLOWED || rest.len < tls.len || memcmp(rest.data, tls.data, tls.len) != 0)
+    struct cursor c = cursor_of(rest);
+    const size_t len = handshake_length_bytes(h) == 4 ? cursor_u32(&c) : cursor_u16(&c);
+    const mesh_bytes reason = cursor_bytes(&c, len);
+    if (h->why != REFUSAL_PEER_NOT_ALLOWED || c.failed)
         return;
-    h->why = REFUSAL_NO_OWN_TLS;
+    if (bytes_equal_text(reason, "stls"))
+        h->why = REFUSAL_NO_OWN_TLS;
+    else if (bytes_equal_text(reason, "sin_use"))
+        h->why = REFUSAL_OWN_NAME_IN_USE;
     h->peer_standing = handshake_read_standing(rest);
 }
 

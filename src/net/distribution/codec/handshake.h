@@ -20,6 +20,8 @@
  * If only one node uses TLS, the first bytes reveal that, and each rejects the other in the other's protocol: with
  * HANDSHAKE_ONLY_TLS_BYTES, or the TLS alert `protocol version`. The message 'm' u8 standing may follow either.
  *
+ * A node whose name is in use gets not_allowed, the status "in_use" and that message.
+ *
  * Names are UTF-8 between C nodes and Latin-1 with a BEAM. The dialler cannot know which it has reached, and always
  * sends UTF-8. A node without a name (`erl -sname undefined`) sets NAME_ME, sends only its host, and is assigned a
  * random name by "named:". C nodes never request one.
@@ -45,8 +47,7 @@
 
 /* The reply to a peer that lacks the required TLS, sent without the terminating NUL: the standard status not_allowed,
  * then a status that gives C nodes the reason. */
-#define HANDSHAKE_ONLY_TLS_BYTES "\0\014snot_allowed" HANDSHAKE_TLS_REASON_BYTES
-#define HANDSHAKE_TLS_REASON_BYTES "\0\004stls"
+#define HANDSHAKE_ONLY_TLS_BYTES "\0\014snot_allowed\0\004stls"
 
 /* First bytes of a TLS record. */
 enum { HANDSHAKE_TLS_ALERT = 21, HANDSHAKE_TLS_HELLO = 22, HANDSHAKE_TLS_VERSION = 3 };
@@ -90,6 +91,7 @@ enum handshake_status {
     HANDSHAKE_NOK,             /* this node's own attempt takes precedence */
     HANDSHAKE_ALIVE,           /* a connection is already up; the peer must confirm the new one */
     HANDSHAKE_NOT_ALLOWED,
+    HANDSHAKE_NAME_IN_USE, /* not_allowed, with the reason that another running node has the peer's name */
 };
 
 enum handshake_event {
@@ -165,7 +167,7 @@ enum handshake_event handshake_finish(struct handshake *h);
 /* Returns HANDSHAKE_FAILED (REFUSAL_TIMEOUT) if an unfinished handshake is past its deadline, else HANDSHAKE_MORE. */
 enum handshake_event handshake_tick(struct handshake *h, uint64_t now_ms);
 
-/* Returns the standing at the end of a rejection for using or lacking TLS, which may be any bytes. */
+/* Returns the standing at the end of a rejection, which may be any bytes. */
 enum handshake_standing handshake_read_standing(mesh_bytes rejection);
 
 /* Takes the pending output. The view is valid until the next call on this handshake. */

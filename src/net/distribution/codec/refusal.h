@@ -21,6 +21,8 @@
     X(STATUS, "unknown handshake status")                                                                              \
     X(PEER_NOK, "superseded by the peer's connection attempt") /* not logged */                                        \
     X(PEER_NOT_ALLOWED, "the peer does not allow this node; maybe it is this node, or has its name")                   \
+    X(NAME_IN_USE, "another running node has the peer's name") /* not logged */                                        \
+    X(OWN_NAME_IN_USE, "this node's name is in use by another running node")                                           \
     X(PEER_GAVE_UP, "the peer abandoned this attempt")                                                                 \
     X(SUPERSEDED, "superseded by another connection to this peer") /* not logged */                                    \
     X(REFLECTED, "the peer reflected this node's challenge")                                                           \

@@ -251,10 +251,12 @@ static void a_refusing_status_fails_both_sides(void **state)
     } cases[] = {
         {HANDSHAKE_NOK, REFUSAL_SUPERSEDED, REFUSAL_PEER_NOK},
         {HANDSHAKE_NOT_ALLOWED, REFUSAL_FORBIDDEN, REFUSAL_PEER_NOT_ALLOWED},
+        {HANDSHAKE_NAME_IN_USE, REFUSAL_NAME_IN_USE, REFUSAL_OWN_NAME_IN_USE},
     };
-    for (unsigned i = 0; i < 2; i++) {
+    for (unsigned j = 0; j < 6; j++) {
+        const unsigned i = j % 3;
         struct pair p;
-        setup(&p, "c", "c");
+        setup_within(j >= 3, &p, "c", "c");
         say(&p.a, &p.b);
         assert_int_equal(handshake_answer(&p.b, cases[i].status), HANDSHAKE_FAILED);
         assert_int_equal(p.b.why, cases[i].here);

@@ -163,6 +163,31 @@ static void a_second_attempt_of_a_peer_replaces_the_first(void **state)
     peers_fini(&p);
 }
 
+static void a_name_belongs_to_the_link_that_answers(void **state)
+{
+    static const struct {
+        struct peers_claim claim;
+        enum peers_verdict verdict;
+    } cases[] = {
+        {{.waited_ms = 1499}, PEERS_WAIT},
+        {{.waited_ms = 1500, .silent_ms = 1499}, PEERS_TWIN},
+        {{.waited_ms = 1500, .silent_ms = 1500}, PEERS_WAIT}, /* nothing has come since the dial */
+        {{.waited_ms = 2900, .silent_ms = 2950}, PEERS_WAIT},
+        {{.waited_ms = 2000, .broken = true, .broken_ms = 249}, PEERS_WAIT},
+        {{.broken = true, .broken_ms = 250}, PEERS_REPLACE},
+        {{.waited_ms = 2000, .broken = true, .broken_ms = 2000, .behind_relay = true}, PEERS_WAIT},
+        {{.holder = HANDSHAKE_OUTCAST, .standing = HANDSHAKE_ESTABLISHED}, PEERS_REPLACE},
+        {{.holder = HANDSHAKE_OUTCAST, .standing = HANDSHAKE_OUTCAST, .waited_ms = 1500}, PEERS_TWIN},
+        {{.holder = HANDSHAKE_NEWCOMER, .standing = HANDSHAKE_ESTABLISHED, .waited_ms = 1500}, PEERS_TWIN},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct peers_claim claim = cases[i].claim;
+        claim.silence_limit_ms = 3000;
+        assert_int_equal(peers_judge_claim(&claim), cases[i].verdict);
+    }
+}
+
 static void half_open_connections_are_counted(void **state)
 {
     (void)state;
@@ -483,6 +508,7 @@ int main(void)
         cmocka_unit_test(names_compare_by_bytes),
         cmocka_unit_test(an_old_connection_ends_before_a_new_one_is_up),
         cmocka_unit_test(a_second_attempt_of_a_peer_replaces_the_first),
+        cmocka_unit_test(a_name_belongs_to_the_link_that_answers),
         cmocka_unit_test(half_open_connections_are_counted),
         cmocka_unit_test(simultaneous_connects_leave_one_in_every_order),
         cmocka_unit_test(broken_connections_are_reestablished),

@@ -161,6 +161,7 @@ static void an_unusable_answer_is_logged(void **state)
         {BYTES(""), "the peer closed the handshake; maybe the cookies differ"},
         {BYTES("\0\6smaybe"), "unknown handshake status"},
         {BYTES("\0\x0csnot_allowed"), "the peer does not allow this node; maybe it is this node, or has its name"},
+        {BYTES("\0\x0csnot_allowed\0\7sin_use"), "this node's name is in use by another running node"},
         {BYTES("\0\3sok\0\x16N\0\0\0\0\0\0\0\0\0\0\0\1\0\0\0\7\0\3c@h"), "a node with a different name answered"},
     };
     uint8_t message[256];
