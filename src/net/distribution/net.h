@@ -60,6 +60,9 @@ struct worker;
     X(CREATION, "another incarnation of the node answered")                                                            \
     X(TIMEOUT, "timed out")
 
+/* The text of NET_UNRESOLVED if the host may well exist. */
+#define NET_RESOLVER_TEXT PHRASE_HOST_UNRESOLVED ", because the resolver fails or does not answer"
+
 enum net_end_reason {
 #define NET_REASON_ENUM(name, text) NET_##name,
     NET_REASONS(NET_REASON_ENUM)

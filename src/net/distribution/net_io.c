@@ -29,7 +29,7 @@ const char *net_reason_text(const struct net_reason *reason)
 #undef NET_TEXT
     };
     if (reason->why == NET_UNRESOLVED && reason->error != UV_EAI_NONAME && reason->error != UV_EAI_NODATA)
-        return PHRASE_HOST_UNRESOLVED ", because the resolver fails or does not answer";
+        return NET_RESOLVER_TEXT;
     return reason->refusal != REFUSAL_NONE ? refusal_text(reason->refusal) : texts[reason->why];
 }
 

@@ -45,5 +45,6 @@ reading {
 }
 /\{MESH_LOG_[A-Z]+, "/ { print message($0) }
 /^    X\([A-Z_0-9]+, ".*"\)/ && !/not logged/ && FILENAME ~ /distribution\/(net|codec\/refusal)\.h$/ { print message($0) }
+/^#define NET_RESOLVER_TEXT / { print message($0) }
 /^HAZARD\(/ && sub(/"[^"]*"/, "") { print message($0) }
 END { exit failed }

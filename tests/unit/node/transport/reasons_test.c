@@ -5,6 +5,9 @@
 
 #include "base/util/bytes.h"
 #include "base/util/load.h"
+#include "node/transport/join.h"
+#include "support/net/party.h"
+#include "support/shortage.h"
 #include "unit/node/transport/mock_peer.h"
 
 #define BYTES(literal) literal, sizeof(literal) - 1
@@ -148,6 +151,12 @@ static void a_failed_dial_is_logged(void **state)
     assert_dial_fails("b@a..b", "the peer's host name does not resolve"); /* refused without a query */
     node_stop();
     node_start((mesh_cluster_options){0});
+    struct shortage shortage = {.kind = SHORTAGE_THREAD, .count = SHORTAGE_LASTING};
+    shortage_begin(&shortage);
+    assert_dial_fails("b@b..c", "the peer's host name does not resolve, because the resolver fails or does not answer");
+    assert_true(shortage_end(&shortage));
+    node_stop();
+    node_start((mesh_cluster_options){0});
     assert_dial_fails(NODE, "invalid, local or disallowed node name");
     node_stop();
     node_start((mesh_cluster_options){.epmd_port = free_port(), .unregistered = true, .no_epmd_start = true});
@@ -179,6 +188,19 @@ static void an_unusable_answer_is_logged(void **state)
         finish();
     }
     close(listener);
+}
+
+static void another_creation_is_logged(void **state)
+{
+    struct party other;
+    (void)state;
+    party_start(&other, PEER, &(struct net_options){.no_epmd = true, .listen = "127.0.0.1"});
+    node_start((mesh_cluster_options){.dial_port = net_port(other.net)});
+    const struct net_dial_options options = {.creation = ~net_creation(other.net)};
+    assert_int_equal(net_dial_with(join_of(node)->net, PEER, options), MESH_OK);
+    assert_logged("WARN cannot connect to node peer=" PEER " why=\"another incarnation of the node answered\"");
+    node_stop();
+    party_stop(&other);
 }
 
 /* ---- Links ---- */
@@ -389,6 +411,7 @@ int main(void)
         cmocka_unit_test(a_second_connection_is_abandoned_or_replaces_the_link),
         cmocka_unit_test(a_failed_dial_is_logged),
         cmocka_unit_test(an_unusable_answer_is_logged),
+        cmocka_unit_test(another_creation_is_logged),
         cmocka_unit_test(the_end_of_a_link_is_logged),
         cmocka_unit_test(an_invalid_packet_ends_the_link),
         cmocka_unit_test(too_many_unfinished_messages_end_the_link),
