@@ -76,7 +76,7 @@ typedef struct mesh_kubernetes_dns_srv_options {
 
 /* Options of the "dns_poll" strategy, which connects to NODE_BASENAME@ADDRESS for each address of a DNS name. */
 typedef struct mesh_dns_poll_options {
-    const char *query;         /* the fully qualified DNS name to resolve; required */
+    const char *query;         /* the DNS name to resolve, as given or else with the search list; required */
     const char *node_basename; /* the part of node names before the @: 1 to 63 letters, digits, - and _; required */
     uint32_t poll_interval_ms; /* interval in ms between DNS queries; default 5000 */
     const char *server;        /* DNS server as ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT; default: the system's */

@@ -14,6 +14,13 @@ enum dns_type { DNS_A = 1, DNS_AAAA = 28, DNS_SRV = 33 };
 #define DNS_NAME_MAX_BYTES 253u
 #define DNS_BASE_MAX_BYTES 63u /* for the part of a node name before the @ */
 
+/* How the system's search list applies to a name without a final dot. */
+enum dns_search_order {
+    DNS_SEARCH_NEVER,
+    DNS_SEARCH_BY_NDOTS, /* before or after the name as given, as resolv.conf says */
+    DNS_SEARCH_LAST,     /* only if the name as given does not exist, or its query fails */
+};
+
 /* The options of all three strategies. Each *_option field has an option's name, for error messages. */
 struct dns_options {
     const char *strategy;
@@ -21,7 +28,7 @@ struct dns_options {
     const char *base_option, *base; /* application_name or node_basename */
     const char *cluster;            /* the namespace, for Kubernetes.DNSSRV; else NULL */
     bool srv;                       /* query SRV records of a name built from service and namespace */
-    bool search;                    /* apply the system's search list to a name without a final dot */
+    enum dns_search_order search;
     const char *interval_option;
     uint32_t interval_ms;
     const char *server;

@@ -116,7 +116,7 @@ static bool dns_query_is_unknown(const struct dns_query *q)
     for (size_t i = 0; i < q->search.count; i++)
         if (q->lookups[i].exists)
             return false;
-    return q->question->search && name[strlen(name) - 1] != '.';
+    return q->question->search == DNS_SEARCH_BY_NDOTS && name[strlen(name) - 1] != '.';
 }
 
 /* Reports the first lookup with records, and the first failure before it. Unfinished lookups have timed out. */
@@ -160,11 +160,14 @@ static const char *dns_query_read_reply(struct dns_lookup *l, int status, mesh_b
 static void dns_query_on_reply(void *context, int status, int timeouts, unsigned char *reply, int len)
 {
     struct dns_lookup *l = context;
+    struct dns_query *q = l->query;
     (void)timeouts;
-    if (l->query->done) /* the channel is being destroyed */
+    if (q->done) /* the channel is being destroyed */
         return;
     l->finished = true;
     l->error = dns_query_read_reply(l, status, (mesh_bytes){reply, reply != NULL ? (size_t)len : 0});
+    if (l == q->lookups && l->exists && q->question->search == DNS_SEARCH_LAST)
+        q->search.count = 1; /* a wildcard in a search domain must not supply the other address family */
 }
 
 static struct dns_socket **dns_query_find(struct dns_query *q, ares_socket_t fd)
@@ -216,7 +219,7 @@ static void dns_query_on_timer(uv_timer_t *timer);
 static size_t dns_query_decisive(const struct dns_query *q)
 {
     size_t i = 0;
-    while (i < q->asked && q->lookups[i].finished && q->lookups[i].hosts.len == 0)
+    while (i < q->asked && i < q->search.count && q->lookups[i].finished && q->lookups[i].hosts.len == 0)
         i++;
     return i;
 }
@@ -282,11 +285,12 @@ static void dns_query_list_names(struct dns_query *q)
 {
     struct dns_search_sources sources = {.file = NULL};
     char host[256] = "", *file = NULL;
-    if (q->question->search) {
+    if (q->question->search != DNS_SEARCH_NEVER) {
         file = must_calloc(1, DNS_QUERY_FILE_MAX_BYTES + 1);
         (void)os_file_read("/etc/resolv.conf", file, DNS_QUERY_FILE_MAX_BYTES);
         (void)gethostname(host, sizeof host - 1);
-        sources = (struct dns_search_sources){file, getenv("LOCALDOMAIN"), getenv("RES_OPTIONS"), host};
+        sources = (struct dns_search_sources){file, getenv("LOCALDOMAIN"), getenv("RES_OPTIONS"), host,
+                                              q->question->search == DNS_SEARCH_LAST};
     }
     dns_search_expand(&sources, q->question->name, &q->search);
     free(file);

@@ -15,7 +15,7 @@ struct dns_query;
 struct dns_question {
     const char *name;
     enum dns_type type;
-    bool search;        /* apply the system's search list to a name without a final dot */
+    enum dns_search_order search;
     const char *server; /* must satisfy dns_server_valid; NULL: the system's servers */
 };
 

@@ -73,7 +73,7 @@ void dns_search_expand(const struct dns_search_sources *sources, const char *nam
     for (const char *c = name; *c != '\0'; c++)
         dots += *c == '.';
 
-    const bool itself_first = dots >= ndots || dots >= DNS_SEARCH_NDOTS_MAX;
+    const bool itself_first = sources->is_last || dots >= ndots || dots >= DNS_SEARCH_NDOTS_MAX;
     out->count = 0;
     if (itself_first)
         dns_search_add(out, name, "", 0);

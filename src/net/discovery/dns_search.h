@@ -14,6 +14,7 @@ struct dns_search_sources {
     const char *local_domain; /* LOCALDOMAIN, which replaces the file's list */
     const char *options;      /* RES_OPTIONS, which follows the file's options */
     const char *host;         /* this machine's name, whose domain is the default list */
+    bool is_last;             /* the name as given comes first, whatever ndots says */
 };
 
 struct dns_search_names {

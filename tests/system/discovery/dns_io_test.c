@@ -206,6 +206,27 @@ static void the_first_domain_with_records_decides(void **state)
     close_scene(&c);
 }
 
+/* A query of Elixir's dns_cluster relies on the search list. A name that exists as given keeps its answer. */
+static void dns_poll_searches_after_the_name_as_given(void **state)
+{
+    (void)state;
+    struct scene c;
+    open_scene(&c);
+    world_watch(&c.stage.world, 3, "game@fd00::3");
+    dnsmasq_hosts(&c.dns, "127.0.0.2 game.test.b.test\n");
+    dnsmasq_start(&c.dns, local);
+    begin(&c, &discovery_dns_poll, "game@somewhere.test",
+          &(mesh_dns_poll_options){
+              .query = "game.test", .node_basename = "game", .poll_interval_ms = 20, .server = c.dns.server});
+    await_seen(&c, 0);
+    dnsmasq_hosts(&c.dns, SECOND_LINE "127.0.0.2 game.test.b.test\nfd00::3 game.test.b.test\n");
+    await_seen(&c, 1);
+    await_gone(&c, 0);
+    await_answers(&c, 3);
+    assert_int_equal(c.stage.world.seen[3], 0);
+    close_scene(&c);
+}
+
 /* A headless service has no name while none of its pods is ready. */
 static void nxdomain_for_a_search_domain_name_removes_nothing(void **state)
 {
@@ -315,7 +336,8 @@ static void a_silent_first_server_does_not_use_up_the_time(void **state)
     begin_poll(&c, "game.test");
     await_seen(&c, 0);
     snprintf(servers, sizeof servers, "127.0.0.1:%d,%s", port, c.dns.server);
-    const struct dns_question question = {.name = "game", .type = DNS_A, .search = true, .server = servers};
+    const struct dns_question question = {
+        .name = "game", .type = DNS_A, .search = DNS_SEARCH_BY_NDOTS, .server = servers};
     dns_query_start(&c.stage.loop, &question, &fns, &outcome);
     while (!outcome.closed)
         stage_step(&c.stage);
@@ -616,6 +638,7 @@ int main(void)
         cmocka_unit_test(added_and_removed_records_are_followed),
         cmocka_unit_test(connected_node_without_a_record_stays_connected),
         cmocka_unit_test(the_first_domain_with_records_decides),
+        cmocka_unit_test(dns_poll_searches_after_the_name_as_given),
         cmocka_unit_test(nxdomain_for_a_search_domain_name_removes_nothing),
         cmocka_unit_test(a_failing_domain_removes_nothing_and_hides_nothing),
         cmocka_unit_test(a_missing_address_family_is_no_failure),

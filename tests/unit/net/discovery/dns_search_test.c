@@ -50,7 +50,7 @@ static void the_environment_overrides_the_file_which_overrides_the_host(void **s
     assert_expands((struct dns_search_sources){.host = "box.h.org"}, "x", "x.h.org x");
     assert_expands((struct dns_search_sources){.host = "box"}, "x", "x");
     assert_expands((struct dns_search_sources){.file = "search a", .host = "box.h"}, "x", "x.a x");
-    assert_expands((struct dns_search_sources){"search a\noptions ndots:1", "b c", "ndots:2", "box.h"}, "x.y",
+    assert_expands((struct dns_search_sources){"search a\noptions ndots:1", "b c", "ndots:2", "box.h", false}, "x.y",
                    "x.y.b x.y.c x.y");
     assert_expands((struct dns_search_sources){.file = "search a", .local_domain = ""}, "x", "x");
 }
