@@ -677,7 +677,8 @@ void members_suspect(struct cluster *c, uint64_t gap_ms)
     claims_extend_timeouts(c, gap_ms);
     heal_extend_timeouts(c, gap_ms);
     c->dirty = true;
-    c->expects_peers = c->probes > 0 || (c->config.discovery && c->ever_linked) || (was_suspect && c->expects_peers);
+    c->expected_peers = (uint32_t)max_u64(max_u64(c->probes, c->config.discovery && c->ever_linked),
+                                          was_suspect ? c->expected_peers : 0);
     if (c->probes > 0 || c->config.discovery)
         action_note(c, CLUSTER_NOTE_SUSPECT, 0, NULL, gap_ms, "");
 }
@@ -704,12 +705,13 @@ static bool members_awaits_states(const struct cluster *c)
 }
 
 /* Suspicion ends when every link has answered or ended. A lost peer may have taken this node's shards, so the node also
- * waits up to boot_ms until it is synced again, and then for the snapshots of pending heals. */
+ * waits up to boot_ms until it has as many peers as before and is synced again, and then for the snapshots of pending
+ * heals. */
 static void members_check_suspect(struct cluster *c)
 {
     if (!c->suspect || c->probes > 0)
         return;
-    if (((c->ready == 0 && c->expects_peers) || c->open > 0 || !c->synced) && c->now_ms < c->alone_ms) {
+    if ((c->ready < c->expected_peers || c->open > 0 || !c->synced) && c->now_ms < c->alone_ms) {
         wake_by(c, c->alone_ms);
         return;
     }

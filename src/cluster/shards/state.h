@@ -398,8 +398,8 @@ struct cluster {
     bool suspect;
     uint32_t probes; /* unanswered */
     uint64_t nonce;
-    uint64_t alone_ms;  /* until then a suspect node waits for its lost links */
-    bool expects_peers; /* it had some before the pause */
+    uint64_t alone_ms;       /* until then a suspect node waits for its lost links */
+    uint32_t expected_peers; /* the C peers that a suspect node waits for, until alone_ms */
     bool quorum;
 
     struct proofs proofs;
