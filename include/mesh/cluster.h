@@ -48,8 +48,9 @@ typedef struct mesh_cluster_options {
     /* Milliseconds after which a node that peers can reach, but this node cannot, counts as down; default 3,000. */
     uint32_t join_ms;
     uint32_t claim_ms; /* time in ms that a connected node may leave a claim unanswered; default 2,000 */
-    /* Startup delay in ms; default 3,000. A node with discovery serves nothing until its first link is up, or until
-     * this time has passed since discovery's first result. */
+    /* Startup delay in ms; default 3,000. A node with discovery serves nothing until it has found a serving peer, or
+     * this time has passed since it tried every listed node. If set, it also replaces the 30 s for which the node waits
+     * while DNS fails or a peer hangs. See docs/reference/starting.md. */
     uint32_t boot_ms;
     uint32_t quiet_ms; /* time in ms without membership changes before shards are rebalanced; default 1,000 */
     /* Length in ms of a pause (such as SIGSTOP) after which this node checks with its peers before it serves again;
@@ -114,15 +115,15 @@ typedef struct mesh_cluster_options {
 MESH_API int mesh_cluster_join(mesh_node *node, const mesh_cluster_options *options, mesh_reason *reason);
 
 /* Makes one attempt to connect to the named node, and waits up to timeout_ms for the connection; with 0 it does not
- * wait. To keep nodes connected, use discovery instead.
+ * wait. A link between C nodes that fails is restored; to find nodes that restart, use discovery.
  * Errors: MESH_EINVAL (NULL, or this node is not in a cluster), MESH_EBADNAME, MESH_ETIMEOUT, MESH_ELOST (the peer is
  * unreachable or rejects the connection; the log says why), MESH_ESTOPPING, and those of mesh_blocking.
  * In Elixir: Node.connect/1. */
 MESH_API int mesh_connect(mesh_node *node, const char *name, uint32_t timeout_ms);
 
-/* Starts closing the connection to the named node, without waiting. Discovery may reconnect it.
- * Errors: MESH_EINVAL (NULL, or this node is not in a cluster), MESH_EBADNAME, MESH_ENOPROCESS (not connected).
- * In Elixir: Node.disconnect/1. */
+/* Starts closing the connection to the named node, without waiting. The two nodes stay apart unless the discovery of
+ * either lists the other. Errors: MESH_EINVAL (NULL, or this node is not in a cluster), MESH_EBADNAME, MESH_ENOPROCESS
+ * (not connected). In Elixir: Node.disconnect/1. */
 MESH_API int mesh_disconnect(mesh_node *node, const char *name);
 
 /* Lists the currently connected nodes, excluding this one. The list is empty outside a cluster.

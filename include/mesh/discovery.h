@@ -31,7 +31,7 @@ typedef struct mesh_gossip_options {
 typedef struct mesh_epmd_list_options {
     const char *const *hosts; /* full node names (name@host), despite libcluster's word "hosts"; required */
     size_t count;             /* number of entries in hosts, 1 to 1024 */
-    uint32_t timeout_ms;      /* maximum interval in ms between attempts to connect to a node; default 5000 */
+    uint32_t timeout_ms;      /* maximum interval in ms between attempts to connect to a node; default 1000 */
     uint32_t per_second;      /* maximum node names tried per second, 1 to 10,000; default 32 */
 } mesh_epmd_list_options;
 

@@ -40,8 +40,6 @@ static void options_derive_discovery(struct settings_options *o, const struct se
         o->kubernetes_dns_srv.in_namespace = o->in_namespace;
     }
     o->local_epmd.epmd_port = o->erlang_hosts.epmd_port = o->cluster.epmd_port;
-    if (s->values[SETTING_EPMD_TIMEOUT].origin == FROM_DEFAULT)
-        o->epmd.timeout_ms = 0; /* as for `connect`, the library chooses */
     o->old_gossip = o->gossip;
     o->old_gossip.secret = settings_text(s, SETTING_GOSSIP_OLD_SECRET);
     options_add_strategy(o, o->connect.count > 0, "epmd", &o->connect);

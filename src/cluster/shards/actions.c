@@ -149,6 +149,14 @@ void action_note(struct cluster *c, enum cluster_note note, uint16_t peer, const
     a->is.text = bytes_pack(&at, mesh_str(text));
 }
 
+void action_dial(struct cluster *c, const struct unlinked_node *node)
+{
+    struct block *block = action_block_of(strlen(node->name));
+    uint8_t *at = block->bytes;
+    action_add(c, block)->is = (struct cluster_action){
+        .kind = CLUSTER_DIAL, .number = node->creation, .text = bytes_pack(&at, mesh_str(node->name))};
+}
+
 void action_plain(struct cluster *c, enum cluster_action_kind kind, uint16_t peer)
 {
     struct action_queued *a = action_add(c, NULL);

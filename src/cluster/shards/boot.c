@@ -5,22 +5,28 @@
  * it is not, and the node then waits for as long as that lasts. A node that has booted and has had a link is never
  * stopped.
  *
- * Two starting nodes that have found each other may both have missed the cluster. With needs_discovered, they wait for
- * the end of discovery all the same. */
+ * Starting nodes that have found each other may all have missed the cluster. So a link ends the wait only if a peer
+ * holds or claims a shard. Otherwise the node waits until its own dials have ended without a doubt, and until any
+ * running node that lists one of them has had time to dial. */
+#include "base/util/minmax.h"
 #include "cluster/shards/state.h"
 
 enum {
-    BOOT_SETTLE_MS = 100, /* the first links have settled when none is new for this time */
-    BOOT_BAR_MS = 200,    /* requests wait this long after a refusal, because another peer may accept this node */
+    BOOT_SETTLE_MS = 100,  /* the first links have settled when none is new for this time */
+    BOOT_REDIAL_MS = 1200, /* a running node dials the nodes that it lists at least once a second */
+    BOOT_BAR_MS = 200,     /* requests wait this long after a refusal, because another peer may accept this node */
 };
 
 /* Returns when the first claim is allowed, as far as is known now, or UINT64_MAX. */
 static uint64_t boot_deadline(const struct cluster *c)
 {
-    const uint64_t settled_ms = c->last_link_ms + BOOT_SETTLE_MS, late_ms = c->first_link_ms + c->config.boot_ms;
-    if (c->ever_linked && (!c->config.needs_discovered || c->discovered || c->peer_claims || c->peer_holds))
-        return settled_ms < late_ms ? settled_ms : late_ms;
-    return c->discovered ? c->discovered_ms + c->config.boot_ms : UINT64_MAX;
+    const uint64_t settled_ms = min_u64(c->last_link_ms + BOOT_SETTLE_MS, c->first_link_ms + c->config.boot_ms);
+    const uint64_t alone_ms = c->discovered_ms + c->config.boot_ms;
+    if (c->peer_claims || c->peer_holds)
+        return settled_ms;
+    if (!c->discovered || c->in_doubt)
+        return UINT64_MAX;
+    return c->ever_linked ? max_u64(settled_ms, min_u64(c->first_link_ms + BOOT_REDIAL_MS, alone_ms)) : alone_ms;
 }
 
 static bool boot_has_link(const struct cluster *c)
@@ -117,7 +123,14 @@ void cluster_all_linked(struct cluster *c)
 void cluster_discovered(struct cluster *c)
 {
     c->discovered_ms = c->discovered ? c->discovered_ms : c->now_ms;
-    c->discovered = c->dirty = true;
+    c->dirty |= !c->discovered;
+    c->discovered = true;
+}
+
+void cluster_set_doubt(struct cluster *c, bool is_in_doubt)
+{
+    c->dirty |= is_in_doubt != c->in_doubt;
+    c->in_doubt = is_in_doubt;
 }
 
 void cluster_set_refusal(struct cluster *c, enum cluster_refusal refusal)

@@ -46,8 +46,8 @@ struct limits;
 struct cluster_config {
     mesh_bytes name; /* the full node name */
     uint32_t creation;
-    bool discovery;         /* claim nothing before the first link, or boot_ms after cluster_discovered */
-    bool needs_discovered;  /* before cluster_discovered, a link counts only once a peer has or claims a shard */
+    bool discovery;         /* claim nothing until the cluster is found, or boot_ms after cluster_discovered */
+    bool needs_discovered;  /* until it may claim, the node counts as starting even without a capability */
     uint32_t join_ms;       /* a node that peers reach and this node does not counts as down after this time */
     uint32_t claim_ms;      /* timeout of a claim, after which the policy decides */
     uint32_t boot_ms;       /* see discovery */
@@ -76,8 +76,12 @@ void cluster_set_backlog(struct cluster *c, uint64_t age_ms);
 /* Returns the deadline for the next cluster_run, or UINT64_MAX. */
 uint64_t cluster_wake_ms(const struct cluster *c);
 
-/* Discovery has delivered its first result, and those nodes are being dialled. */
+/* Discovery has delivered its first result, and each of those nodes has been dialled once. */
 void cluster_discovered(struct cluster *c);
+
+/* Whether a node that has not been reached may well be running. Until this node may first claim, it then waits for a
+ * peer that holds or claims a shard (rule 8). */
+void cluster_set_doubt(struct cluster *c, bool is_in_doubt);
 
 /* After cluster_discovered: this node is linked to all nodes that its peers know. If none is a C node, claims may start
  * at once (rule 8). */
@@ -278,6 +282,7 @@ enum cluster_action_kind {
     CLUSTER_STAMP,          /* read all nodes' stamps; unless number is 0, atomically make it this node's stamp */
     CLUSTER_TRUST,          /* a result of cluster_trust_of has changed */
     CLUSTER_CLOSE,          /* close the link to peer */
+    CLUSTER_DIAL,           /* connect to the node named `text`, of the creation `number`, to which a peer is linked */
     CLUSTER_LOG,            /* log note, about peer, capability or both */
     CLUSTER_DRAINED,        /* the drain is complete; requests in flight may still be forwarded */
 };
@@ -320,8 +325,8 @@ struct cluster_action {
     struct cluster_key key;
     struct cluster_state state; /* ADOPT, CONFLICT */
     enum cluster_note note;
-    uint64_t number; /* STAMP, LOG; RELEASE: the shard count, which may not be this node's own */
-    mesh_bytes text; /* LOG: an explanation, or empty */
+    uint64_t number; /* STAMP, DIAL, LOG; RELEASE: the shard count, which may not be this node's own */
+    mesh_bytes text; /* DIAL; LOG: an explanation, or empty */
 };
 
 /* Takes the next action. Returns false if there is none. */

@@ -28,7 +28,9 @@ enum {
     LIST_DELAY_MS = 100,   /* digests may differ this long before a list is requested */
     LIST_RETRY_MS = 500,   /* between two requests for a peer's list */
     LIST_REQUESTS_MAX = 8, /* consecutive peers asked for the same list in one check */
-    FLAP_MS = 60000,       /* older link failures are forgotten */
+    DIAL_DELAY_MS = 500,   /* `global` normally makes the link within this time, but tries only once */
+    DIAL_EVERY_MS = 1000,
+    FLAP_MS = 60000, /* older link failures are forgotten */
     DAMPING_MAX_MS = 30000,
     INDEX_SIZE = 4096,
 };
@@ -299,14 +301,14 @@ const struct unlinked_node *members_find_unlinked(const struct cluster *c, uint6
     return NULL;
 }
 
-static void members_add_unlinked(struct cluster *c, uint64_t identity, mesh_bytes name)
+static void members_add_unlinked(struct cluster *c, uint64_t identity, mesh_bytes name, uint32_t creation)
 {
     if (members_find_unlinked(c, identity) != NULL || c->unlinked_count == CLUSTER_MEMBERS_MAX)
         return;
     if (c->unlinked == NULL)
         c->unlinked = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *c->unlinked);
-    c->unlinked[c->unlinked_count++] =
-        (struct unlinked_node){identity, must_copy(name.data, name.len), c->now_ms, false};
+    c->unlinked[c->unlinked_count++] = (struct unlinked_node){identity,  must_copy(name.data, name.len), creation,
+                                                              c->now_ms, c->now_ms + DIAL_DELAY_MS,      false};
 }
 
 /* Removes the nodes that are linked by now, or that no peer lists any more. An outdated list counts until the next
@@ -350,7 +352,7 @@ int members_receive_list(struct cluster *c, uint16_t slot, const struct cluster_
                        identity = members_identity_of(hash, creation);
         if (!members_hash_linked(c, hash, identity)) {
             missing[count++] = identity;
-            members_add_unlinked(c, identity, name);
+            members_add_unlinked(c, identity, name, creation);
         }
     }
     free(m->missing);
@@ -427,10 +429,14 @@ static bool members_is_synced_with(struct cluster *c, uint16_t slot, struct memb
     return true;
 }
 
-static void members_log_unlinked(struct cluster *c)
+static void members_report_unlinked(struct cluster *c)
 {
     for (uint32_t i = 0; i < c->unlinked_count; i++) {
         struct unlinked_node *s = &c->unlinked[i];
+        if (c->now_ms >= s->dial_ms) {
+            s->dial_ms = c->now_ms + DIAL_EVERY_MS;
+            action_dial(c, s);
+        }
         if (s->reported || c->now_ms < s->since_ms + c->config.join_ms)
             continue;
         s->reported = true;
@@ -449,7 +455,7 @@ static void members_check_synced(struct cluster *c)
     for (uint16_t slot = 1; c->differing > 0 && slot < c->member_count; slot++)
         if (is_ready(c, slot) && !members_is_synced_with(c, slot, &requested))
             synced = false;
-    members_log_unlinked(c);
+    members_report_unlinked(c);
     synced = synced || rule_off(c, RULE_SYNCED);
     if (synced && !c->synced)
         for (uint32_t i = 0; i < c->capability_count; i++)

@@ -176,7 +176,9 @@ struct member {
 struct unlinked_node {
     uint64_t identity;
     char *name;
+    uint32_t creation;
     uint64_t since_ms;
+    uint64_t dial_ms; /* when CLUSTER_DIAL is next due */
     bool reported;
 };
 
@@ -369,6 +371,7 @@ struct cluster {
     uint64_t first_link_ms, last_link_ms; /* when the first and the latest link came up */
     bool booted;                          /* rule 8 is satisfied */
     bool discovered;                      /* discovery has delivered a result */
+    bool in_doubt;                        /* see cluster_set_doubt */
     uint64_t discovered_ms;
     bool knows_cluster; /* the first discovery has ended, and its nodes have announced their capabilities */
     enum cluster_refusal refusal;
@@ -475,6 +478,7 @@ void action_snapshot(struct cluster *c, enum cluster_action_kind kind, uint16_t 
                      const struct cluster_state *state);
 void action_note(struct cluster *c, enum cluster_note note, uint16_t peer, const struct cluster_cap *cap,
                  uint64_t number, const char *text);
+void action_dial(struct cluster *c, const struct unlinked_node *node);
 void action_plain(struct cluster *c, enum cluster_action_kind kind, uint16_t peer);
 void action_stamp(struct cluster *c, uint64_t stamp);
 void actions_fini(struct cluster *c);

@@ -20,4 +20,5 @@ mesh_sources(
     poller.c
     roster.c
     source.c
-    strategy.c)
+    strategy.c
+    verdict.c)

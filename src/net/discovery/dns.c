@@ -119,36 +119,31 @@ void dns_options_name(const struct dns_options *o, char out[DNS_NAME_MAX_BYTES +
         snprintf(out, DNS_NAME_MAX_BYTES + 2, "%s", o->name);
 }
 
-static const struct source_ops dns_ops = {.next = poller_next, .next_ms = poller_next_ms, .ready = poller_is_ready};
+static const struct source_ops dns_ops = {.next = poller_next, .next_ms = poller_next_ms};
 
-int dns_create(const struct discovery_env *env, const struct dns_options *o, size_t count, struct source **out)
+struct source *dns_create(struct roster *roster, const struct dns_options *o, size_t count)
 {
     assert(count > 0 && count <= DNS_TYPES_MAX);
     struct dns *d = must_calloc(1, sizeof *d);
-    int error = poller_init(&d->poller, &dns_ops, env, o->interval_ms, o->per_second, d->queries, count);
-    if (error != MESH_OK) {
-        free(d);
-        return error;
-    }
+    const struct roster_policy policy = {.is_configured = true, .per_second = o->per_second};
+    poller_init(&d->poller, &dns_ops, roster, policy, o->interval_ms, d->queries, count);
     snprintf(d->base, sizeof d->base, "%s", o->base);
-    *out = &d->poller.source;
-    return MESH_OK;
+    return &d->poller.source;
 }
 
 void dns_answer(struct source *s, size_t index, mesh_bytes hosts, bool complete, uint64_t now_ms)
 {
     struct dns *d = (struct dns *)s;
     const char *host = hosts.data;
-    poller_finish(&d->poller, index, now_ms);
-    d->queries[index].answered = true;
+    bool has_listed = false;
     if (complete)
-        roster_unlist(&s->roster, (uint16_t)index);
+        roster_unlist(s->roster, s->status.source, (uint8_t)index, now_ms);
     for (size_t at = 0; at < hosts.len; at += strlen(host + at) + 1)
-        poller_list(&d->poller, index, mesh_str(d->base), host + at, now_ms, ROSTER_FOREVER);
+        has_listed |= poller_list(&d->poller, index, mesh_str(d->base), host + at, now_ms, ROSTER_FOREVER);
+    poller_finish(&d->poller, index, DIAL_NO_FAILURE, has_listed, now_ms);
 }
 
 void dns_failed(struct source *s, size_t index, uint64_t now_ms)
 {
-    struct dns *d = (struct dns *)s;
-    poller_finish(&d->poller, index, now_ms);
+    poller_finish((struct poller *)s, index, DIAL_UNASKED, false, now_ms);
 }

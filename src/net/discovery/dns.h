@@ -42,10 +42,10 @@ int dns_options_check(const struct dns_options *o, mesh_reason *reason);
 void dns_options_name(const struct dns_options *o, char out[DNS_NAME_MAX_BYTES + 2]);
 
 /* Creates a source that queries 1 to DNS_TYPES_MAX record types, and lists BASE@HOST for the address or host name in
- * each record. The options must be validated. Free it with source_destroy. May return MESH_EBADNAME. */
-int dns_create(const struct discovery_env *env, const struct dns_options *o, size_t count, struct source **out);
+ * each record. The options must be validated. Free it with source_destroy. */
+struct source *dns_create(struct roster *roster, const struct dns_options *o, size_t count);
 
-/* Call exactly one of these for each ACTION_QUERY. hosts has zero or more NUL-terminated strings, one per record. Names
+/* Call exactly one of these for each action. hosts has zero or more NUL-terminated strings, one per record. Names
  * missing from it are unlisted only if the answer is `complete`. */
 void dns_answer(struct source *s, size_t index, mesh_bytes hosts, bool complete, uint64_t now_ms);
 void dns_failed(struct source *s, size_t index, uint64_t now_ms);

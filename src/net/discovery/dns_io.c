@@ -21,7 +21,6 @@ struct dns_io_slot {
     struct dns_question question;
     struct dns_query *query;   /* in flight, or NULL */
     enum dns_io_health health; /* as last logged */
-    bool empty;                /* the last answer had no records */
 };
 
 struct dns_io {
@@ -29,7 +28,6 @@ struct dns_io {
     char name[DNS_NAME_MAX_BYTES + 2];
     char server[SERVER_MAX_BYTES + 1];
     size_t count;
-    bool empty; /* all slots are, and that was logged */
     struct dns_io_slot slots[DNS_TYPES_MAX];
 };
 
@@ -55,34 +53,23 @@ static void dns_io_log_health(struct dns_io_slot *slot, enum dns_io_health healt
         log_write(logger, MESH_LOG_INFO, "DNS recovered", log_name("name", name), record);
 }
 
-/* A name usually has addresses of only one family, so only the absence of all records is logged. */
-static void dns_io_log_absence(struct dns_io *io)
-{
-    bool empty = true;
-    for (size_t i = 0; i < io->count; i++)
-        empty &= io->slots[i].empty;
-    if (empty && !io->empty && io->base.env.logger != NULL)
-        log_write(io->base.env.logger, MESH_LOG_INFO, "DNS name has no records", log_name("name", mesh_str(io->name)));
-    io->empty = empty;
-}
-
 static void dns_io_answered(void *context, const char *error, mesh_bytes hosts, bool complete)
 {
     struct dns_io_slot *slot = context;
     struct discovery *d = &slot->io->base;
     slot->query = NULL;
-    if (error == NULL || hosts.len > 0) {
-        dns_answer(d->source, slot->index, hosts, complete, driver_now_ms(d));
-        slot->empty = hosts.len == 0;
-    } else {
-        dns_failed(d->source, slot->index, driver_now_ms(d));
-    }
+    const bool was_empty = d->source->status.empty_ms != 0;
+    if (error == NULL || hosts.len > 0)
+        dns_answer(d->source, slot->index, hosts, complete, clock_now_ms());
+    else
+        dns_failed(d->source, slot->index, clock_now_ms());
     dns_io_log_health(slot,
                       error != NULL                ? HEALTH_FAILING
                       : complete || hosts.len == 0 ? HEALTH_GOOD
                                                    : HEALTH_TRUNCATED,
                       error);
-    dns_io_log_absence(slot->io);
+    if (!was_empty && d->source->status.empty_ms != 0 && d->env.logger != NULL)
+        log_write(d->env.logger, MESH_LOG_INFO, "DNS name has no records", log_name("name", mesh_str(slot->io->name)));
     driver_schedule(d);
 }
 
@@ -140,21 +127,14 @@ static size_t dns_io_types_for(const struct dns_options *o, const char *node, en
     return count;
 }
 
-static int dns_io_start(const struct discovery_env *given, const struct dns_options *o, struct discovery **out,
+static int dns_io_start(const struct discovery_env *env, const struct dns_options *o, struct discovery **out,
                         mesh_reason *reason)
 {
-    struct discovery_env env = driver_env(given);
     enum dns_type types[DNS_TYPES_MAX];
-    struct source *source;
-    int error = dns_io_check(o, reason);
+    const int error = dns_io_check(o, reason);
     if (error != MESH_OK)
         return error;
-    if (!node_name_valid(mesh_str(env.node)))
-        return driver_fail(o->strategy, given, MESH_EBADNAME, reason);
-    size_t count = dns_io_types_for(o, env.node, types);
-    error = dns_create(&env, o, count, &source);
-    if (error != MESH_OK)
-        return driver_fail(o->strategy, given, error, reason);
+    const size_t count = dns_io_types_for(o, env->roster->options.own, types);
     struct dns_io *io = must_calloc(1, sizeof *io);
     dns_options_name(o, io->name);
     if (o->server != NULL)
@@ -167,8 +147,8 @@ static int dns_io_start(const struct discovery_env *given, const struct dns_opti
                                                          .type = types[i],
                                                          .search = o->search,
                                                          .server = o->server != NULL ? io->server : NULL}};
-    io->base.dns_name = io->name;
-    driver_open(&io->base, &dns_io_ops, &env, source);
+    driver_open(&io->base, &dns_io_ops, env, dns_create(env->roster, o, count));
+    io->base.source->status.dns_name = io->name;
     *out = &io->base;
     return MESH_OK;
 }

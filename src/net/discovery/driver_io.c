@@ -1,65 +1,18 @@
-/* Runs a discovery source on a libuv loop. Source and timer both use uv_now, so the timer never fires early. */
+/* Runs a discovery source on a libuv loop. */
 #include <assert.h>
 #include <stdlib.h>
 
-#include <mesh/error.h>
-
-#include "base/util/clock.h"
-#include "base/util/random.h"
-#include "base/util/reason.h"
 #include "net/discovery/driver_io.h"
-
-static uint64_t driver_kernel_random(void *context)
-{
-    (void)context;
-    uint64_t value;
-    return random_bytes(&value, sizeof value) == 0 ? value : clock_now_ns();
-}
-
-struct discovery_env driver_env(const struct discovery_env *env)
-{
-    struct discovery_env filled = *env;
-    if (filled.random == NULL)
-        filled.random = driver_kernel_random;
-    return filled;
-}
-
-int driver_fail(const char *strategy, const struct discovery_env *env, int error, mesh_reason *reason)
-{
-    if (error == MESH_EBADNAME)
-        return reason_set(reason, error, "%s: node: expected a name such as game@127.0.0.1, got \"%s\"", strategy,
-                          env->node != NULL ? env->node : "");
-    return reason_set(reason, error, "%s: %s", strategy, mesh_strerror(error));
-}
-
-uint64_t driver_now_ms(const struct discovery *d)
-{
-    return uv_now(d->timer.loop);
-}
-
-static void driver_perform(struct discovery *d, const struct source_action *action)
-{
-    if (action->kind == ACTION_SEEN)
-        d->env.seen(d->env.context, action->name);
-    else if (action->kind != ACTION_GONE)
-        d->ops->perform(d, action);
-    else if (d->env.gone != NULL)
-        d->env.gone(d->env.context, action->name);
-}
 
 /* Performs all due actions, and arms the timer for the next. */
 static void driver_on_timer(uv_timer_t *timer)
 {
     struct discovery *d = timer->data;
     struct source_action action;
-    uint64_t now_ms = driver_now_ms(d);
-    while (!d->stopping && source_next(d->source, now_ms, &action))
-        driver_perform(d, &action);
-    if (!d->stopping && !d->ready && source_is_ready(d->source)) {
-        d->ready = true;
-        if (d->env.ready != NULL)
-            d->env.ready(d->env.context);
-    }
+    uint64_t now_ms = clock_now_ms();
+    while (source_next(d->source, now_ms, &action))
+        d->ops->perform(d, &action);
+    d->env.changed(d->env.context);
     if (d->stopping)
         return;
     uint64_t next_ms = source_next_ms(d->source);
@@ -72,7 +25,6 @@ void driver_open(struct discovery *d, const struct driver_ops *ops, const struct
 {
     d->ops = ops;
     d->env = *env;
-    d->env.node = NULL;
     d->source = source;
     d->timer.data = d;
     uv_update_time(env->loop);
@@ -105,19 +57,9 @@ static void driver_on_timer_closed(uv_handle_t *handle)
     driver_release(handle->data);
 }
 
-void discovery_note_failure(struct discovery *d, const char *name, struct roster_failure failure)
+const struct discovery_status *discovery_status_of(const struct discovery *d)
 {
-    roster_note_failure(&d->source->roster, mesh_str(name), failure);
-}
-
-bool discovery_next_absent(struct discovery *d, size_t *cursor, struct roster_absence *out)
-{
-    return roster_next_absent(&d->source->roster, cursor, driver_now_ms(d), out);
-}
-
-const char *discovery_dns_without_own(const struct discovery *d)
-{
-    return d->source->roster.has_listed_own ? NULL : d->dns_name;
+    return &d->source->status;
 }
 
 void discovery_stop(struct discovery *d, void (*stopped)(void *context), void *context)

@@ -8,12 +8,13 @@
 
 #include <uv.h>
 
+#include "base/util/clock.h"
 #include "base/util/log/log.h"
 #include "net/discovery/source.h"
 #include "net/discovery/strategy.h"
 
 struct driver_ops {
-    /* Performs ACTION_SEND or ACTION_QUERY. NULL if the source produces neither. */
+    /* Performs an action. NULL if the source has none. */
     void (*perform)(struct discovery *d, const struct source_action *action);
 
     /* Closes the strategy's handles. NULL if it has none. */
@@ -23,29 +24,18 @@ struct driver_ops {
 /* The first member of each running strategy, which is a single heap allocation. */
 struct discovery {
     const struct driver_ops *ops;
-    struct discovery_env env; /* env.node is NULL */
+    struct discovery_env env;
     struct source *source;
-    const char *dns_name; /* NULL unless the strategy queries DNS */
     uv_timer_t timer;
     unsigned handles; /* not closed yet */
     bool stopping;
-    bool ready; /* env.ready has been called */
     void (*stopped)(void *context);
     void *stopped_context;
 };
 
-/* Returns a copy of env with the default random source filled in. */
-struct discovery_env driver_env(const struct discovery_env *env);
-
-/* Describes an error from creating a source in *reason, and returns it. */
-int driver_fail(const char *strategy, const struct discovery_env *env, int error, mesh_reason *reason);
-
 /* Initializes a zeroed d on env's loop, and takes ownership of the source, which first runs in the next iteration. */
 void driver_open(struct discovery *d, const struct driver_ops *ops, const struct discovery_env *env,
                  struct source *source);
-
-/* The loop's time, which is the source's clock. */
-uint64_t driver_now_ms(const struct discovery *d);
 
 /* Schedules the source for the next loop iteration, after it was given input. Repeated calls are coalesced. */
 void driver_schedule(struct discovery *d);

@@ -1,4 +1,4 @@
-/* The environment that a discovery strategy gets from its owner (loop, logger and callbacks). */
+/* The environment that a discovery strategy gets from its owner, and the status that it reports back. */
 #ifndef NET_DISCOVERY_ENV_H
 #define NET_DISCOVERY_ENV_H
 
@@ -6,41 +6,36 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct limits;
 struct logger;
+struct roster;
 struct uv_loop_s;
 
-/* Default and maximum for the names that one strategy reports per second. */
-enum { DISCOVERY_PER_SECOND = 32, DISCOVERY_PER_SECOND_MAX = 10000 };
+/* Maximum of the option per_second. */
+enum { DISCOVERY_PER_SECOND_MAX = 10000 };
 
 /* The range of the intervals in options, unless an option documents its own. */
 enum { DISCOVERY_INTERVAL_MIN_MS = 10, DISCOVERY_INTERVAL_MAX_MS = 3600000 };
 
-/* The callbacks run on the loop's thread, from uv_run, and never after `stop`; seen and gone may call `stop`. Names are
- * valid node names (node_name.h), and live until the callback returns. */
 struct discovery_env {
     struct uv_loop_s *loop; /* must stay valid until `stopped` */
     struct logger *logger;  /* NULL: nothing is logged */
-    struct limits *limits;  /* NULL: nothing is counted */
-    const char *node;       /* this node's full name; copied; never reported */
-    void *context;          /* first argument of the callbacks */
+    struct roster *roster;  /* receives the names with times from clock_now_ms, and supplies this node's name and random
+                               numbers; valid until `stop` */
+    void *context;
 
-    /* Whether the node is linked. May be called with any name. */
-    bool (*connected)(void *context, const char *node);
+    /* The roster or the status may have changed. Runs from uv_run and never after `stop`, which it may call. */
+    void (*changed)(void *context);
+};
 
-    /* The node should be dialled. Repeated with back-off while it is not connected. */
-    void (*seen)(void *context, const char *node);
-
-    /* The node is neither listed nor connected, and is not reported until it is listed again. A node that was connected
-     * may never have been reported by `seen`. May be NULL. */
-    void (*gone)(void *context, const char *node);
-
-    /* Called once, when the first round of queries is answered and its nodes are reported, or immediately for a source
-     * without queries. May be NULL. */
-    void (*ready)(void *context);
-
-    /* 64 random bits, for jitter and intervals (not for keys). NULL: the kernel's generator. */
-    uint64_t (*random)(void *context);
+struct discovery_status {
+    size_t source;        /* its index in the roster */
+    const char *dns_name; /* NULL unless the strategy queries DNS */
+    bool is_pending;      /* a query of the first round has not ended */
+    bool is_doubtful;     /* the latest attempt of a query has proved nothing (verdict_is_doubtful) */
+    bool has_listed_own;  /* ever */
+    uint64_t empty_ms;    /* since when all queries have been answered without any name; 0: they have not */
+    uint64_t twin_ms;     /* when another machine last announced this node's name; 0: never */
+    char twin[16];        /* its IPv4 address */
 };
 
 #endif

@@ -1,6 +1,4 @@
 /* Discovery source with a fixed list of nodes. It only fills the roster, and has no packets or queries. */
-#include <stdlib.h>
-
 #include <mesh/error.h>
 
 #include "base/util/alloc.h"
@@ -27,20 +25,12 @@ int epmd_list_check(const mesh_epmd_list_options *o, mesh_reason *reason)
 
 static const struct source_ops epmd_list_ops = {0};
 
-int epmd_list_create(const struct discovery_env *env, const mesh_epmd_list_options *o, struct source **out)
+struct source *epmd_list_create(struct roster *roster, const mesh_epmd_list_options *o, uint64_t now_ms)
 {
     struct source *s = must_calloc(1, sizeof *s);
-    int error = source_init(s, &epmd_list_ops, env, o->timeout_ms, o->per_second);
-    if (error != MESH_OK) {
-        free(s);
-        return error;
-    }
-    for (size_t i = 0; i < o->count && error == MESH_OK; i++)
-        if (roster_list_fixed(&s->roster, mesh_str(o->hosts[i]), 0) == ROSTER_FULL)
-            error = MESH_ENOMEM;
-    if (error == MESH_OK)
-        *out = s;
-    else
-        source_destroy(s);
-    return error;
+    const struct roster_policy policy = {.is_configured = true, .retry_ms = o->timeout_ms, .per_second = o->per_second};
+    source_init(s, &epmd_list_ops, roster, policy);
+    for (size_t i = 0; i < o->count; i++)
+        (void)source_list(s, mesh_str(o->hosts[i]), (struct roster_listing){.until_ms = ROSTER_FOREVER}, now_ms);
+    return s;
 }

@@ -9,7 +9,7 @@
 int epmd_list_check(const mesh_epmd_list_options *options, mesh_reason *reason);
 
 /* Creates a source from validated options, with all names due immediately. Duplicates and this node's name are ignored.
- * Free it with source_destroy. May return MESH_EBADNAME or MESH_ENOMEM. */
-int epmd_list_create(const struct discovery_env *env, const mesh_epmd_list_options *options, struct source **out);
+ * Free it with source_destroy. */
+struct source *epmd_list_create(struct roster *roster, const mesh_epmd_list_options *options, uint64_t now_ms);
 
 #endif

@@ -1,4 +1,4 @@
-/* The `epmd` discovery strategy, as libcluster names it: a fixed list of nodes and a timer, without sockets. */
+/* The `epmd` discovery strategy, as libcluster names it: a fixed list of nodes, without sockets. */
 #include <mesh/error.h>
 
 #include "base/util/alloc.h"
@@ -12,19 +12,14 @@ static int epmd_list_check_options(const void *options, mesh_reason *reason)
     return epmd_list_check(options, reason);
 }
 
-static int epmd_list_start(const struct discovery_env *given, const void *options, struct discovery **out,
+static int epmd_list_start(const struct discovery_env *env, const void *options, struct discovery **out,
                            mesh_reason *reason)
 {
-    struct discovery_env env = driver_env(given);
-    struct source *source;
-    int error = epmd_list_check(options, reason);
+    const int error = epmd_list_check(options, reason);
     if (error != MESH_OK)
         return error;
-    error = epmd_list_create(&env, options, &source);
-    if (error != MESH_OK)
-        return driver_fail("epmd", given, error, reason);
     *out = must_calloc(1, sizeof **out);
-    driver_open(*out, &epmd_list_drive_ops, &env, source);
+    driver_open(*out, &epmd_list_drive_ops, env, epmd_list_create(env->roster, options, clock_now_ms()));
     return MESH_OK;
 }
 

@@ -2,8 +2,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include <mesh/error.h>
-
 #include "base/util/alloc.h"
 #include "net/discovery/epmd_poll.h"
 #include "net/discovery/poller.h"
@@ -24,35 +22,24 @@ static void epmd_poll_destroy(struct source *s)
 }
 
 static const struct source_ops epmd_poll_ops = {
-    .next = poller_next, .next_ms = poller_next_ms, .ready = poller_is_ready, .destroy = epmd_poll_destroy};
+    .next = poller_next, .next_ms = poller_next_ms, .destroy = epmd_poll_destroy};
 
-int epmd_poll_create(const struct discovery_env *env, const mesh_bytes *hosts, size_t count, uint32_t timeout_ms,
-                     uint32_t per_second, struct source **out)
+struct source *epmd_poll_create(struct roster *roster, const mesh_bytes *hosts, size_t count, uint32_t timeout_ms,
+                                uint32_t per_second)
 {
+    _Static_assert(HOSTS_MAX <= UINT8_MAX, "the index of a host is a group of the roster");
     assert(count > 0 && count <= HOSTS_MAX);
     struct epmd_poll *a = must_calloc(1, sizeof *a + count * sizeof a->hosts[0]);
-    int error = poller_init(&a->poller, &epmd_poll_ops, env, timeout_ms, per_second,
-                            must_calloc(count, sizeof(struct poller_query)), count);
-    if (error != MESH_OK) {
-        free(a->poller.queries);
-        free(a);
-        return error;
-    }
+    poller_init(&a->poller, &epmd_poll_ops, roster, (struct roster_policy){.per_second = per_second}, timeout_ms,
+                must_calloc(count, sizeof(struct poller_query)), count);
     for (size_t i = 0; i < count; i++)
         a->hosts[i] = must_copy(hosts[i].data, hosts[i].len);
-    *out = &a->poller.source;
-    return MESH_OK;
+    return &a->poller.source;
 }
 
 const char *epmd_poll_host(const struct source *s, size_t host)
 {
     return ((const struct epmd_poll *)s)->hosts[host];
-}
-
-static void epmd_poll_finish(struct epmd_poll *a, size_t host, uint64_t now_ms)
-{
-    poller_finish(&a->poller, host, now_ms);
-    a->poller.queries[host].answered = true; /* a refusal or timeout counts too: the host has no epmd */
 }
 
 void epmd_poll_answer(struct source *s, size_t host, mesh_bytes reply, uint64_t now_ms)
@@ -61,16 +48,19 @@ void epmd_poll_answer(struct source *s, size_t host, mesh_bytes reply, uint64_t 
     enum refusal why;
     mesh_bytes text, name;
     uint16_t port;
-    epmd_poll_finish(a, host, now_ms);
-    if (epmd_read_names(reply, &text, &why) != EPMD_COMPLETE)
+    bool has_listed = false;
+    if (epmd_read_names(reply, &text, &why) != EPMD_COMPLETE) {
+        epmd_poll_failed(s, host, DIAL_CLOSED, now_ms);
         return;
-    roster_unlist(&s->roster, (uint16_t)host);
+    }
+    roster_unlist(s->roster, s->status.source, (uint8_t)host, now_ms);
     while (epmd_next_name(&text, &name, &port))
-        poller_list(&a->poller, host, name, a->hosts[host], now_ms,
-                    now_ms + (uint64_t)EPMD_POLL_GRACE_INTERVALS * a->poller.interval_ms);
+        has_listed |= poller_list(&a->poller, host, name, a->hosts[host], now_ms,
+                                  now_ms + (uint64_t)EPMD_POLL_GRACE_INTERVALS * a->poller.interval_ms);
+    poller_finish(&a->poller, host, DIAL_NO_FAILURE, has_listed, now_ms);
 }
 
-void epmd_poll_failed(struct source *s, size_t host, uint64_t now_ms)
+void epmd_poll_failed(struct source *s, size_t host, enum dial_verdict verdict, uint64_t now_ms)
 {
-    epmd_poll_finish((struct epmd_poll *)s, host, now_ms);
+    poller_finish((struct poller *)s, host, verdict, false, now_ms);
 }

@@ -10,15 +10,15 @@
 #define EPMD_POLL_GRACE_INTERVALS 3u
 
 /* Creates a source for 1 to HOSTS_MAX valid hosts, which are copied and all due immediately. It lists NAME@HOST with
- * the host as given. The options must be validated. Free it with source_destroy. May return MESH_EBADNAME. */
-int epmd_poll_create(const struct discovery_env *env, const mesh_bytes *hosts, size_t count, uint32_t timeout_ms,
-                     uint32_t per_second, struct source **out);
+ * the host as given. The options must be validated. Free it with source_destroy. */
+struct source *epmd_poll_create(struct roster *roster, const mesh_bytes *hosts, size_t count, uint32_t timeout_ms,
+                                uint32_t per_second);
 
-/* Returns the host for the index of an ACTION_QUERY. Valid as long as the source. */
+/* Returns the host for the index of an action. Valid as long as the source. */
 const char *epmd_poll_host(const struct source *s, size_t host);
 
-/* Call exactly one of these for each ACTION_QUERY. reply is everything that epmd sent, unvalidated. */
+/* Call exactly one of these for each action. reply is everything that epmd sent, unvalidated. */
 void epmd_poll_answer(struct source *s, size_t host, mesh_bytes reply, uint64_t now_ms);
-void epmd_poll_failed(struct source *s, size_t host, uint64_t now_ms);
+void epmd_poll_failed(struct source *s, size_t host, enum dial_verdict verdict, uint64_t now_ms);
 
 #endif

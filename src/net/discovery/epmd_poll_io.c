@@ -56,10 +56,11 @@ static void epmd_poll_io_answered(void *context, int error, mesh_bytes reply, co
     struct epmd_poll_io_slot *slot = context;
     struct discovery *d = &slot->io->base;
     slot->query = NULL;
+    const struct net_reason reason = net_reason_of_error(error, NET_HOST);
     if (error == 0)
-        epmd_poll_answer(d->source, slot->host, reply, driver_now_ms(d));
+        epmd_poll_answer(d->source, slot->host, reply, clock_now_ms());
     else
-        epmd_poll_failed(d->source, slot->host, driver_now_ms(d));
+        epmd_poll_failed(d->source, slot->host, verdict_of(&reason), clock_now_ms());
     epmd_poll_io_log_health(slot, error);
     driver_schedule(d);
 }
@@ -117,25 +118,21 @@ static int epmd_poll_io_check(const struct epmd_poll_options *a, mesh_reason *re
                             : error;
 }
 
-static int epmd_poll_io_start(const struct discovery_env *given, const struct epmd_poll_options *a,
+static int epmd_poll_io_start(const struct discovery_env *env, const struct epmd_poll_options *a,
                               const mesh_bytes *hosts, size_t count, struct discovery **out, mesh_reason *reason)
 {
-    struct discovery_env env = driver_env(given);
-    struct source *source;
     uint16_t port;
-    int error = epmd_poll_io_port_of(a->strategy, a->epmd_port, &port, reason);
+    const int error = epmd_poll_io_port_of(a->strategy, a->epmd_port, &port, reason);
     if (error != MESH_OK)
         return error;
-    error = epmd_poll_create(&env, hosts, count, a->timeout_ms, a->per_second, &source);
-    if (error != MESH_OK)
-        return driver_fail(a->strategy, given, error, reason);
     struct epmd_poll_io *io = must_calloc(1, sizeof *io + count * sizeof io->slots[0]);
     io->port = port;
     io->local = a->local;
     io->count = count;
     for (size_t i = 0; i < count; i++)
         io->slots[i] = (struct epmd_poll_io_slot){.io = io, .host = i};
-    driver_open(&io->base, &epmd_poll_io_ops, &env, source);
+    driver_open(&io->base, &epmd_poll_io_ops, env,
+                epmd_poll_create(env->roster, hosts, count, a->timeout_ms, a->per_second));
     *out = &io->base;
     return MESH_OK;
 }
@@ -157,12 +154,10 @@ static int epmd_poll_io_local_start(const struct discovery_env *env, const void 
                                     mesh_reason *reason)
 {
     struct epmd_poll_options a = epmd_poll_io_local_options(options);
-    int error = epmd_poll_io_check(&a, reason);
-    if (error == MESH_OK && !node_name_valid(mesh_str(env->node)))
-        error = driver_fail(a.strategy, env, MESH_EBADNAME, reason);
+    const int error = epmd_poll_io_check(&a, reason);
     if (error != MESH_OK)
         return error;
-    mesh_bytes host = mesh_str(node_name_host(env->node));
+    mesh_bytes host = mesh_str(node_name_host(env->roster->options.own));
     return epmd_poll_io_start(env, &a, &host, 1, out, reason);
 }
 

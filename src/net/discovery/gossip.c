@@ -1,10 +1,12 @@
-/* Discovery source for libcluster's Gossip protocol. It sends a heartbeat at the start and then every 1 to 5,000 ms. A
+/* Discovery source for libcluster's Gossip protocol. It sends heartbeats at random intervals, and a
  * valid packet lists its sender for GOSSIP_SILENCE_MS. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include <mesh/error.h>
 
 #include "base/util/alloc.h"
+#include "base/util/minmax.h"
 #include "base/util/random.h"
 #include "net/discovery/gossip.h"
 
@@ -12,6 +14,7 @@ struct gossip {
     struct source source;
     struct gossip_codec codec;
     uint64_t send_ms;                        /* when the next packet is due */
+    uint64_t bound_ms;                       /* of the delay after that one */
     uint8_t packet[GOSSIP_PACKET_MAX_BYTES]; /* the last one sent */
 };
 
@@ -21,10 +24,11 @@ static bool gossip_next(struct source *s, uint64_t now_ms, struct source_action 
     uint8_t iv[GOSSIP_IV_BYTES] = {0};
     if (now_ms < g->send_ms)
         return false;
-    g->send_ms = now_ms + 1 + s->roster.options.random(s->roster.options.context) % GOSSIP_EVERY_MS;
+    g->send_ms = now_ms + 1 + source_random(s) % g->bound_ms;
+    g->bound_ms = min_u64(2 * g->bound_ms, GOSSIP_EVERY_MS);
     bool ready = g->codec.encrypt == NULL || random_bytes(iv, sizeof iv) == 0;
-    size_t len = ready ? gossip_encode(&g->codec, s->own, iv, g->packet) : 0;
-    *out = (struct source_action){.kind = ACTION_SEND, .packet = {g->packet, len}};
+    size_t len = ready ? gossip_encode(&g->codec, s->roster->options.own, iv, g->packet) : 0;
+    *out = (struct source_action){.packet = {g->packet, len}};
     return len != 0;
 }
 
@@ -42,27 +46,42 @@ static void gossip_destroy(struct source *s)
 
 static const struct source_ops gossip_ops = {.next = gossip_next, .next_ms = gossip_next_ms, .destroy = gossip_destroy};
 
-int gossip_create(const struct discovery_env *env, const mesh_gossip_options *options, struct source **out)
+int gossip_create(struct roster *roster, const mesh_gossip_options *options, struct source **out)
 {
     struct gossip *g = must_calloc(1, sizeof *g);
-    int error = source_init(&g->source, &gossip_ops, env, GOSSIP_EVERY_MS, options->per_second);
+    const int error = gossip_codec_init(&g->codec, options->secret);
     if (error != MESH_OK) {
         free(g);
         return error;
     }
-    error = gossip_codec_init(&g->codec, options->secret);
-    if (error != MESH_OK) {
-        source_destroy(&g->source);
-        return error;
-    }
+    source_init(&g->source, &gossip_ops, roster, (struct roster_policy){.per_second = options->per_second});
+    g->bound_ms = GOSSIP_FIRST_MS;
     *out = &g->source;
     return MESH_OK;
 }
 
-void gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms)
+bool gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms)
 {
     struct gossip *g = (struct gossip *)s;
     char name[NODE_NAME_MAX_BYTES + 1];
-    if (gossip_decode(&g->codec, packet, name) == GOSSIP_GOOD)
-        roster_list(&s->roster, mesh_str(name), 0, now_ms, now_ms + GOSSIP_SILENCE_MS);
+    const struct roster_listing listing = {.until_ms = now_ms + GOSSIP_SILENCE_MS, .is_alive = true};
+    return gossip_decode(&g->codec, packet, name) == GOSSIP_GOOD && source_list(s, mesh_str(name), listing, now_ms);
+}
+
+/* Peers do not dial a name that is linked, so a starting twin learns of the cluster from this node's prompt answer. */
+void gossip_note_twin(struct source *s, const char *address, uint64_t now_ms)
+{
+    struct gossip *g = (struct gossip *)s;
+    if (s->status.twin_ms == 0 || now_ms >= s->status.twin_ms + GOSSIP_SILENCE_MS) {
+        g->send_ms = now_ms;
+        g->bound_ms = GOSSIP_FIRST_MS;
+    }
+    s->status.twin_ms = now_ms;
+    snprintf(s->status.twin, sizeof s->status.twin, "%s", address);
+}
+
+void gossip_note_failure(struct source *s, uint64_t now_ms)
+{
+    struct gossip *g = (struct gossip *)s;
+    g->send_ms = min_u64(g->send_ms, now_ms + ROSTER_RETRY_MS);
 }

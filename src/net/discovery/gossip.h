@@ -6,7 +6,9 @@
 #include "net/discovery/options.h"
 #include "net/discovery/source.h"
 
-/* The delay between heartbeats is uniformly distributed from 1 ms to this. */
+/* The delay between heartbeats is uniformly distributed from 1 ms to a bound, which doubles from the first value to the
+ * second. So a starting node is heard before it serves, even if some packets are lost. */
+#define GOSSIP_FIRST_MS 250u
 #define GOSSIP_EVERY_MS 5000u
 
 /* A node is unlisted after this much silence: about twelve lost heartbeats in a row. */
@@ -22,11 +24,18 @@ struct gossip_addresses {
 /* Validates the options; see `check` in strategy.h. out may be NULL. */
 int gossip_options_check(const mesh_gossip_options *options, struct gossip_addresses *out, mesh_reason *reason);
 
-/* Creates a source whose first packet is due immediately. Free it with source_destroy. Ignores env's loop, logger, seen
- * and gone. Errors: MESH_EBADNAME, and those of gossip_codec_init. */
-int gossip_create(const struct discovery_env *env, const mesh_gossip_options *options, struct source **out);
+/* Creates a source whose first packet is due immediately. Free it with source_destroy. Errors: those of
+ * gossip_codec_init. */
+int gossip_create(struct roster *roster, const mesh_gossip_options *options, struct source **out);
 
-/* Handles a received packet, which may be any bytes. An invalid one is ignored: other programs may share the port. */
-void gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms);
+/* Handles a received packet, which may be any bytes. An invalid one is ignored: other programs may share the port.
+ * Returns whether it has this node's name, as its own packets do when they are looped back. */
+bool gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms);
+
+/* Such a packet has come from another machine, whose IPv4 address is given. */
+void gossip_note_twin(struct source *s, const char *address, uint64_t now_ms);
+
+/* The last packet could not be sent, so the next follows within ROSTER_RETRY_MS. */
+void gossip_note_failure(struct source *s, uint64_t now_ms);
 
 #endif

@@ -7,10 +7,13 @@
  *   multicast_addr or multicast_if would find each other.
  * - Broadcast is allowed, as in libcluster. With broadcast_only, no group is joined.
  *
- * Sending never blocks or queues: if the kernel rejects a packet, that is logged, and the next follows in seconds. */
+ * Each heartbeat gets a new socket, because the kernel drops a group's membership when its interface is removed, and
+ * tells nobody. The old socket stays until the new one has joined. Sending never blocks or queues: if the kernel
+ * rejects a packet, that is logged, and the next follows in a second. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <mesh/error.h>
 
@@ -20,10 +23,15 @@
 #include "net/discovery/driver_io.h"
 #include "net/discovery/gossip.h"
 
+enum { GOSSIP_IO_DRAIN_MAX = 256 }; /* about what the kernel buffers */
+
 struct gossip_io {
     struct discovery base;
-    uv_udp_t socket;
-    struct sockaddr_in target;
+    uv_udp_t *socket; /* NULL only during a start that fails */
+    struct gossip_addresses addresses;
+    char group[INET_ADDRSTRLEN];
+    char interface[INET_ADDRSTRLEN]; /* multicast_if, or "" */
+    bool broadcast_only;
     bool failing;                               /* the last packet could not be sent */
     char received[GOSSIP_PACKET_MAX_BYTES + 1]; /* one extra byte detects an oversized packet */
 };
@@ -35,40 +43,61 @@ static void gossip_io_on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *
     *buf = uv_buf_init(io->received, sizeof io->received);
 }
 
+/* Whether no interface of this machine has the address: only then does binding to it fail in this way. */
+static bool gossip_io_is_foreign(struct sockaddr_in address)
+{
+    const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    address.sin_port = 0;
+    const bool is_foreign =
+        fd >= 0 && bind(fd, (const struct sockaddr *)&address, sizeof address) != 0 && errno == EADDRNOTAVAIL;
+    if (fd >= 0)
+        close(fd);
+    return is_foreign;
+}
+
 static void gossip_io_on_packet(uv_udp_t *socket, ssize_t n, const uv_buf_t *buf, const struct sockaddr *from,
                                 unsigned flags)
 {
     struct gossip_io *io = socket->data;
+    const uint64_t now_ms = clock_now_ms();
+    struct sockaddr_in sender;
+    char text[INET_ADDRSTRLEN];
     (void)flags;               /* a truncated packet fills the buffer, and so counts as too long */
     if (from == NULL || n < 0) /* nothing more to read, or an error of an earlier send (ICMP) */
         return;
-    gossip_receive(io->base.source, (mesh_bytes){buf->base, (size_t)n}, driver_now_ms(&io->base));
+    memcpy(&sender, from, sizeof sender);
+    if (gossip_receive(io->base.source, (mesh_bytes){buf->base, (size_t)n}, now_ms) && gossip_io_is_foreign(sender) &&
+        uv_ip4_name(&sender, text, sizeof text) == 0)
+        gossip_note_twin(io->base.source, text, now_ms);
     driver_schedule(&io->base);
 }
 
-static void gossip_io_perform(struct discovery *d, const struct source_action *action)
+/* Handles the packets that wait in a socket that is about to be replaced. */
+static void gossip_io_drain(struct gossip_io *io)
 {
-    struct gossip_io *io = (struct gossip_io *)d;
-    uv_buf_t buf = uv_buf_init((char *)(uintptr_t)action->packet.data, (unsigned)action->packet.len);
-    int n = uv_udp_try_send(&io->socket, &buf, 1, (const struct sockaddr *)&io->target);
-    if (n < 0 && !io->failing && d->env.logger != NULL) /* log only the first failure in a row */
-        log_write(d->env.logger, MESH_LOG_WARN, "cannot send gossip heartbeat",
-                  log_bytes("why", mesh_str(uv_strerror(n))));
-    io->failing = n < 0;
+    const uv_buf_t buf = uv_buf_init(io->received, sizeof io->received);
+    uv_os_fd_t fd;
+    if (io->socket == NULL || uv_fileno((const uv_handle_t *)io->socket, &fd) != 0)
+        return;
+    for (ssize_t i = 0, n = 0; i < GOSSIP_IO_DRAIN_MAX && n >= 0; i++) {
+        struct sockaddr from;
+        n = recvfrom(fd, buf.base, buf.len, MSG_DONTWAIT, &from, &(socklen_t){sizeof from});
+        gossip_io_on_packet(io->socket, n, &buf, &from, 0);
+    }
 }
 
 static void gossip_io_on_socket_closed(uv_handle_t *handle)
 {
     struct gossip_io *io = handle->data;
+    free(handle);
     driver_release(&io->base);
 }
 
-static void gossip_io_close_socket(struct discovery *d)
+static void gossip_io_close_socket(uv_udp_t *socket)
 {
-    uv_close((uv_handle_t *)&((struct gossip_io *)d)->socket, gossip_io_on_socket_closed);
+    if (socket != NULL)
+        uv_close((uv_handle_t *)socket, gossip_io_on_socket_closed);
 }
-
-static const struct driver_ops gossip_io_ops = {.perform = gossip_io_perform, .close = gossip_io_close_socket};
 
 static struct sockaddr_in gossip_io_address_of(const uint8_t ip[4], uint16_t port)
 {
@@ -108,65 +137,92 @@ static int gossip_io_join_group(uv_udp_t *socket, const char *group, const char 
         "gossip: there is no route to %s: expected multicast_if, which is 127.0.0.1 for nodes of one machine", group);
 }
 
-static int gossip_io_join(struct gossip_io *io, const mesh_gossip_options *o, uint8_t ttl, mesh_reason *reason)
+static int gossip_io_join(const struct gossip_io *io, uv_udp_t *socket, mesh_reason *reason)
 {
-    const char *group = o->multicast_addr != NULL ? o->multicast_addr : DEFAULT_GOSSIP_MULTICAST_ADDR;
-    int error = gossip_io_step(gossip_io_refuse_other_groups(&io->socket), "multicast", "", reason);
+    const char *interface = io->interface[0] != '\0' ? io->interface : NULL;
+    int error = gossip_io_step(gossip_io_refuse_other_groups(socket), "multicast", "", reason);
     if (error == MESH_OK)
-        error = gossip_io_join_group(&io->socket, group, o->multicast_if, reason);
-    if (error == MESH_OK && o->multicast_if != NULL)
-        error = gossip_io_step(uv_udp_set_multicast_interface(&io->socket, o->multicast_if), "multicast_if",
-                               o->multicast_if, reason);
+        error = gossip_io_join_group(socket, io->group, interface, reason);
+    if (error == MESH_OK && interface != NULL)
+        error = gossip_io_step(uv_udp_set_multicast_interface(socket, interface), "multicast_if", interface, reason);
     if (error == MESH_OK)
-        error = gossip_io_step(uv_udp_set_multicast_ttl(&io->socket, ttl), "multicast_ttl", "", reason);
-    return error == MESH_OK
-               ? gossip_io_step(uv_udp_set_multicast_loop(&io->socket, 1), "multicast loopback", "", reason)
-               : error;
+        error = gossip_io_step(uv_udp_set_multicast_ttl(socket, io->addresses.ttl), "multicast_ttl", "", reason);
+    return error == MESH_OK ? gossip_io_step(uv_udp_set_multicast_loop(socket, 1), "multicast loopback", "", reason)
+                            : error;
 }
 
-static int gossip_io_open_socket(struct gossip_io *io, const mesh_gossip_options *o, const struct gossip_addresses *a,
-                                 mesh_reason *reason)
+/* Replaces the socket, or keeps the old one after an error. */
+static int gossip_io_renew_socket(struct gossip_io *io, mesh_reason *reason)
 {
-    struct sockaddr_in local = gossip_io_address_of(a->if_addr, a->port);
+    const struct sockaddr_in local = gossip_io_address_of(io->addresses.if_addr, io->addresses.port);
+    uv_udp_t *socket = must_calloc(1, sizeof *socket);
     char port[16];
-    snprintf(port, sizeof port, "%u", (unsigned)a->port);
-    int error = gossip_io_step(uv_udp_bind(&io->socket, (const struct sockaddr *)&local, UV_UDP_REUSEADDR), "port",
-                               port, reason);
+    snprintf(port, sizeof port, "%u", (unsigned)io->addresses.port);
+    socket->data = io;
+    driver_hold(&io->base);
+    uv_udp_init(io->base.env.loop, socket); /* opens nothing yet, and so cannot fail */
+    int error =
+        gossip_io_step(uv_udp_bind(socket, (const struct sockaddr *)&local, UV_UDP_REUSEADDR), "port", port, reason);
     if (error == MESH_OK)
-        error = gossip_io_step(uv_udp_set_broadcast(&io->socket, 1), "broadcast", "", reason);
-    if (error == MESH_OK && !o->broadcast_only)
-        error = gossip_io_join(io, o, a->ttl, reason);
+        error = gossip_io_step(uv_udp_set_broadcast(socket, 1), "broadcast", "", reason);
+    if (error == MESH_OK && !io->broadcast_only)
+        error = gossip_io_join(io, socket, reason);
     if (error == MESH_OK)
-        error = gossip_io_step(uv_udp_recv_start(&io->socket, gossip_io_on_alloc, gossip_io_on_packet), "port", port,
-                               reason);
+        error =
+            gossip_io_step(uv_udp_recv_start(socket, gossip_io_on_alloc, gossip_io_on_packet), "port", port, reason);
+    gossip_io_drain(io);
+    gossip_io_close_socket(error == MESH_OK ? io->socket : socket);
+    io->socket = error == MESH_OK ? socket : io->socket;
     return error;
 }
+
+static void gossip_io_perform(struct discovery *d, const struct source_action *action)
+{
+    struct gossip_io *io = (struct gossip_io *)d;
+    const struct sockaddr_in target = gossip_io_address_of(io->addresses.multicast_addr, io->addresses.port);
+    const uv_buf_t buf = uv_buf_init((char *)(uintptr_t)action->packet.data, (unsigned)action->packet.len);
+    (void)gossip_io_renew_socket(io, NULL); /* if the network is away, the send fails too */
+    const int n = uv_udp_try_send(io->socket, &buf, 1, (const struct sockaddr *)&target);
+    if (n < 0 && !io->failing && d->env.logger != NULL) /* log only the first failure in a row */
+        log_write(d->env.logger, MESH_LOG_WARN, "cannot send gossip heartbeat",
+                  log_bytes("why", mesh_str(uv_strerror(n))));
+    io->failing = n < 0;
+    if (io->failing)
+        gossip_note_failure(d->source, clock_now_ms());
+}
+
+static void gossip_io_close(struct discovery *d)
+{
+    gossip_io_close_socket(((struct gossip_io *)d)->socket);
+}
+
+static const struct driver_ops gossip_io_ops = {.perform = gossip_io_perform, .close = gossip_io_close};
 
 static int gossip_io_check(const void *options, mesh_reason *reason)
 {
     return gossip_options_check(options, NULL, reason);
 }
 
-static int gossip_io_start(const struct discovery_env *given, const void *options, struct discovery **out,
+static int gossip_io_start(const struct discovery_env *env, const void *options, struct discovery **out,
                            mesh_reason *reason)
 {
     const mesh_gossip_options *o = options;
-    struct discovery_env env = driver_env(given);
     struct gossip_addresses addresses;
     struct source *source;
     int error = gossip_options_check(o, &addresses, reason);
     if (error != MESH_OK)
         return error;
-    error = gossip_create(&env, o, &source);
+    error = gossip_create(env->roster, o, &source);
     if (error != MESH_OK)
-        return driver_fail("gossip", given, error, reason);
+        return reason_set(reason, error, "gossip: %s", mesh_strerror(error));
     struct gossip_io *io = must_calloc(1, sizeof *io);
-    io->target = gossip_io_address_of(addresses.multicast_addr, addresses.port);
-    io->socket.data = io;
-    driver_open(&io->base, &gossip_io_ops, &env, source);
-    driver_hold(&io->base);
-    uv_udp_init(env.loop, &io->socket); /* opens nothing yet, and so cannot fail */
-    error = gossip_io_open_socket(io, o, &addresses, reason);
+    io->addresses = addresses;
+    io->broadcast_only = o->broadcast_only;
+    snprintf(io->group, sizeof io->group, "%s",
+             o->multicast_addr != NULL ? o->multicast_addr : DEFAULT_GOSSIP_MULTICAST_ADDR);
+    snprintf(io->interface, sizeof io->interface, "%s", o->multicast_if != NULL ? o->multicast_if : "");
+    driver_open(&io->base, &gossip_io_ops, env, source);
+    error = gossip_io_renew_socket(io, reason);
     if (error != MESH_OK) {
         discovery_stop(&io->base, NULL, NULL);
         return error;

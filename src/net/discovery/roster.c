@@ -1,298 +1,403 @@
-/* Table of discovered node names. It is an unsorted array with a parallel array of hashes: at ROSTER_MAX names a linear
- * search takes a microsecond or two, and crafted names cannot slow it down. A full table evicts from a sample, as Redis
- * does, and nothing is scanned once the rate limit is reached, so a flood of names costs little. */
+/* Table of node names: see roster.h. It is an unsorted array with a parallel array of hashes: at ROSTER_MAX names a
+ * linear search takes a microsecond or two, and crafted names cannot slow it down. A full table evicts from a sample,
+ * as Redis does, and a source that has reached its rate causes no scan, so a flood of names costs little. */
+#include "net/discovery/roster.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/util/alloc.h"
 #include "base/util/array.h"
 #include "base/util/bytes.h"
 #include "base/util/log/limits.h"
+#include "base/util/minmax.h"
 #include "base/util/retry_policy.h"
 #include "base/util/siphash.h"
-#include "net/discovery/roster.h"
 
-struct roster_peer {
-    char *name;
-    uint64_t due_ms;
-    uint64_t until_ms;
-    struct roster_failure failure;
-    size_t len;
-    uint16_t group;
-    uint8_t attempts; /* reports since the node was last connected; saturates */
-    bool trusted;     /* has been connected, or is configured */
+enum {
+    ROSTER_SAMPLE = 32,
+    ROSTER_WINDOW_MS = 1000,
+    ROSTER_FIRST_RETRY_MS = 250,
+    ROSTER_DIAL_MS = 60000, /* longer than any dial, so that a name cannot wait for an answer for ever */
 };
-
-#define WINDOW_MS 1000u
-
-enum { ROSTER_SAMPLE = 32 };
 
 void roster_init(struct roster *r, const struct roster_options *options)
 {
-    assert(options->first_ms > 0 && options->first_ms <= options->max_ms && options->per_second > 0);
-    memset(r, 0, sizeof *r);
-    r->options = *options;
+    *r = (struct roster){.options = *options, .next_ms = ROSTER_FOREVER};
+    (void)roster_add_source(r, (struct roster_policy){.is_configured = false}); /* ROSTER_MEMORY */
 }
 
 void roster_fini(struct roster *r)
 {
     for (size_t i = 0; i < r->count; i++)
-        free(r->peer[i].name);
-    free(r->peer);
+        free(r->peers[i].name);
+    free(r->peers);
     free(r->hashes);
-    free(r->removed);
     memset(r, 0, sizeof *r);
 }
+
+size_t roster_add_source(struct roster *r, struct roster_policy policy)
+{
+    assert(r->source_count <= ROSTER_SOURCES_MAX);
+    policy.retry_ms = policy.retry_ms != 0 ? policy.retry_ms : ROSTER_RETRY_MS;
+    policy.slow_retry_ms = policy.slow_retry_ms != 0 ? policy.slow_retry_ms : ROSTER_SLOW_RETRY_MS;
+    policy.per_second = policy.per_second != 0 ? policy.per_second : ROSTER_PER_SECOND;
+    r->sources[r->source_count].policy = policy;
+    return r->source_count++;
+}
+
+/* ---- listings ---- */
+
+/* Returns when the last listing by a source of discovery ends. */
+static uint64_t roster_listed_until(const struct roster *r, const struct roster_peer *peer)
+{
+    uint64_t until_ms = 0;
+    for (size_t source = ROSTER_MEMORY + 1; source < r->source_count; source++)
+        until_ms = max_u64(until_ms, peer->until_ms[source]);
+    return until_ms;
+}
+
+bool roster_is_absent(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms)
+{
+    return (peer->state == ROSTER_WAITING || peer->state == ROSTER_DIALLING) && roster_listed_until(r, peer) > now_ms;
+}
+
+bool roster_is_expected(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms)
+{
+    for (size_t source = 0; source < r->source_count; source++)
+        if (r->sources[source].policy.is_configured && roster_is_listed_by(peer, source, now_ms))
+            return roster_is_absent(r, peer, now_ms);
+    return false;
+}
+
+/* Whether the entry has no further use. */
+static bool roster_has_expired(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms)
+{
+    return (peer->state == ROSTER_WAITING || peer->state == ROSTER_SELF) && !peer->is_parted &&
+           roster_listed_until(r, peer) <= now_ms && !roster_is_listed_by(peer, ROSTER_MEMORY, now_ms);
+}
+
+/* ---- the table ---- */
 
 static uint32_t roster_hash_of(mesh_bytes name)
 {
     return (uint32_t)siphash13((struct siphash_key){0, 0}, name.data, name.len);
 }
 
-/* Returns the index of name, or r->count if it is absent. */
-static size_t roster_find(const struct roster *r, mesh_bytes name, uint32_t hash)
+static struct roster_peer *roster_find(const struct roster *r, mesh_bytes name)
 {
-    size_t i = 0;
-    while (i < r->count &&
-           (r->hashes[i] != hash || r->peer[i].len != name.len || memcmp(r->peer[i].name, name.data, name.len) != 0))
-        i++;
-    return i;
+    const uint32_t hash = roster_hash_of(name);
+    for (size_t i = 0; i < r->count; i++)
+        if (r->hashes[i] == hash && bytes_equal_text(name, r->peers[i].name))
+            return &r->peers[i];
+    return NULL;
 }
 
-static bool roster_grow(struct roster *r)
+static struct roster_peer *roster_find_or_add(struct roster *r, mesh_bytes name)
 {
-    size_t cap = r->cap;
-    return ARRAY_GROW(r->hashes, cap, 16) && ARRAY_GROW(r->peer, r->cap, 16);
+    struct roster_peer *peer = roster_find(r, name);
+    if (peer != NULL)
+        return peer;
+    if (r->count == r->cap) {
+        size_t cap = r->cap;
+        ARRAY_MUST_GROW(r->hashes, cap, 16);
+        ARRAY_MUST_GROW(r->peers, r->cap, 16);
+    }
+    r->hashes[r->count] = roster_hash_of(name);
+    r->peers[r->count] = (struct roster_peer){.name = must_copy(name.data, name.len)};
+    return &r->peers[r->count++];
 }
 
-/* Samples untrusted entries, and returns the one whose listing expires first, or r->count if there is none. */
-static size_t roster_choose_victim(struct roster *r)
+static void roster_remove(struct roster *r, size_t i)
+{
+    free(r->peers[i].name);
+    r->count--;
+    r->peers[i] = r->peers[r->count];
+    r->hashes[i] = r->hashes[r->count];
+}
+
+/* Samples the untrusted and the expired entries, and removes the one whose listing ends first, if there is any. */
+static bool roster_evict(struct roster *r, uint64_t now_ms)
 {
     size_t found = r->count;
     unsigned sampled = 0;
     for (size_t scanned = 0; scanned < r->count && sampled < ROSTER_SAMPLE; scanned++) {
-        size_t i = r->evict_cursor < r->count ? r->evict_cursor : 0;
+        const size_t i = r->evict_cursor < r->count ? r->evict_cursor : 0;
+        const struct roster_peer *peer = &r->peers[i];
         r->evict_cursor = i + 1;
-        if (r->peer[i].trusted)
+        if (peer->state != ROSTER_WAITING || (peer->is_trusted && !roster_has_expired(r, peer, now_ms)))
             continue;
         sampled++;
-        if (found == r->count || r->peer[i].until_ms < r->peer[found].until_ms)
+        if (found == r->count || roster_listed_until(r, peer) < roster_listed_until(r, &r->peers[found]))
             found = i;
     }
-    return found;
+    if (sampled > 0)
+        roster_remove(r, found);
+    return sampled > 0;
 }
 
-/* Chooses the index for a new name. */
-static enum roster_outcome roster_find_index(struct roster *r, size_t *index)
+/* Among the parted or the remembered nodes that no source lists, forgets the oldest until `max` remain. */
+static void roster_forget_beyond(struct roster *r, bool is_parted, size_t max, uint64_t now_ms)
 {
-    if (r->count < ROSTER_MAX) {
-        if (r->count == r->cap && !roster_grow(r))
-            return ROSTER_FULL;
-        *index = r->count;
-        return ROSTER_LISTED;
+    for (;;) {
+        size_t count = 0, oldest = 0;
+        for (size_t i = 0; i < r->count; i++) {
+            const struct roster_peer *peer = &r->peers[i];
+            const bool is_kept = is_parted ? peer->is_parted : roster_is_listed_by(peer, ROSTER_MEMORY, now_ms);
+            if (is_kept && roster_listed_until(r, peer) <= now_ms &&
+                (count++ == 0 || peer->since_ms < r->peers[oldest].since_ms))
+                oldest = i;
+        }
+        if (count <= max)
+            return;
+        if (!is_parted) /* parted nodes have nearly always stopped, so nothing is given up with them */
+            limit_reached(r->options.limits, LIMIT_DISCOVERED_NAMES);
+        roster_remove(r, oldest);
     }
-    limit_reached(r->options.limits, LIMIT_DISCOVERED_NAMES);
-    *index = roster_choose_victim(r);
-    return *index == r->count ? ROSTER_FULL : ROSTER_EVICTED;
 }
 
-/* Maintains trusted_ms after an entry's due time has changed. */
-static void roster_track_trusted(struct roster *r, const struct roster_peer *peer)
+/* ---- the schedule ---- */
+
+/* Returns the longest delay between the dials of a name: the shortest that one of its listings asks for. */
+static uint32_t roster_retry_ms(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms)
 {
-    if (peer->trusted && peer->due_ms < r->trusted_ms)
-        r->trusted_ms = peer->due_ms;
+    uint32_t retry_ms = UINT32_MAX;
+    for (size_t source = 0; source < r->source_count; source++) {
+        const struct roster_policy *policy = &r->sources[source].policy;
+        const bool is_slow = source == ROSTER_MEMORY ? now_ms >= peer->since_ms + ROSTER_RECENT_MS : !peer->is_trusted;
+        if (roster_is_listed_by(peer, source, now_ms))
+            retry_ms = (uint32_t)min_u64(retry_ms, is_slow ? policy->slow_retry_ms : policy->retry_ms);
+    }
+    return retry_ms != UINT32_MAX ? retry_ms : ROSTER_RETRY_MS;
 }
 
-static enum roster_outcome roster_add(struct roster *r, mesh_bytes name, uint32_t hash,
-                                      const struct roster_peer *values)
+/* The delay counts from the start of the failed dial, so that one which has timed out is repeated at once. */
+static void roster_back_off(struct roster *r, struct roster_peer *peer, uint64_t now_ms)
 {
-    size_t index;
-    enum roster_outcome outcome = roster_find_index(r, &index);
-    char *copy = outcome == ROSTER_FULL ? NULL : malloc(name.len + 1);
-    if (copy == NULL)
-        return ROSTER_FULL;
-    bytes_to_text(copy, name);
-    if (outcome == ROSTER_EVICTED)
-        free(r->peer[index].name);
-    else
-        r->count++;
-    r->hashes[index] = hash;
-    r->peer[index] = *values;
-    r->peer[index].name = copy;
-    roster_track_trusted(r, &r->peer[index]);
-    return outcome;
+    const uint32_t max_ms = roster_retry_ms(r, peer, now_ms);
+    const struct retry_policy retry = {(uint32_t)min_u64(ROSTER_FIRST_RETRY_MS, max_ms), max_ms, .jitter_percent = 25};
+    peer->state = ROSTER_WAITING;
+    peer->due_ms = peer->dialled_ms + retry_delay_ms(&retry, peer->dials, r->options.random(r->options.context));
+    r->next_ms = min_u64(r->next_ms, now_ms);
 }
 
-static enum roster_outcome roster_list_peer(struct roster *r, mesh_bytes name, uint64_t now_ms,
-                                            const struct roster_peer *values)
+/* Returns the earliest time from now on at which a source's rate allows a dial. */
+static uint64_t roster_allowed_ms(const struct roster_source *s, uint64_t now_ms)
 {
-    if (name.len == strlen(r->options.own) && memcmp(name.data, r->options.own, name.len) == 0) {
-        r->has_listed_own = true;
+    return s->dials < s->policy.per_second ? now_ms : max_u64(now_ms, s->window_ms + ROSTER_WINDOW_MS);
+}
+
+/* Returns the source that lists a name and allows a dial first, or NULL if there is none. */
+static struct roster_source *roster_choose_source(struct roster *r, const struct roster_peer *peer, uint64_t now_ms)
+{
+    struct roster_source *best = NULL;
+    for (size_t source = r->source_count; source-- > 0;)
+        if (roster_is_listed_by(peer, source, now_ms) &&
+            (best == NULL || roster_allowed_ms(&r->sources[source], now_ms) < roster_allowed_ms(best, now_ms)))
+            best = &r->sources[source];
+    return best;
+}
+
+static void roster_dial(struct roster *r, struct roster_peer *peer, struct roster_source *s, uint64_t now_ms)
+{
+    if (now_ms >= s->window_ms + ROSTER_WINDOW_MS)
+        *s = (struct roster_source){s->policy, now_ms, 0};
+    s->dials++;
+    peer->state = ROSTER_DIALLING;
+    peer->dials += peer->dials < UINT8_MAX;
+    peer->dialled_ms = now_ms;
+    peer->due_ms = now_ms + ROSTER_DIAL_MS;
+    const struct net_dial_options options = {.untrusted = !peer->is_trusted,
+                                             .creation = roster_is_absent(r, peer, now_ms) ? 0 : peer->creation};
+    r->options.dial(r->options.context, peer->name, options);
+}
+
+/* Dials at most `max` of the trusted or the untrusted names that are due, and notes when the others are. */
+static void roster_scan(struct roster *r, bool is_trusted, size_t max, uint64_t now_ms)
+{
+    const size_t start = r->cursors[is_trusted];
+    for (size_t k = 0; k < r->count; k++) {
+        const size_t i = (start + k) % r->count;
+        struct roster_peer *peer = &r->peers[i];
+        if (peer->is_trusted != is_trusted || peer->state == ROSTER_LINKED || peer->state == ROSTER_SELF)
+            continue;
+        struct roster_source *s = peer->state == ROSTER_WAITING ? roster_choose_source(r, peer, now_ms) : NULL;
+        if (peer->state == ROSTER_WAITING && (s == NULL || max == 0))
+            continue; /* input makes it due: a listing, or the end of another dial */
+        if (s != NULL && max_u64(peer->due_ms, roster_allowed_ms(s, now_ms)) == now_ms) {
+            roster_dial(r, peer, s, now_ms);
+            r->cursors[is_trusted] = i + 1;
+            max--;
+        }
+        r->next_ms = min_u64(r->next_ms, max_u64(peer->due_ms, s != NULL ? roster_allowed_ms(s, now_ms) : 0));
+    }
+}
+
+void roster_run(struct roster *r, uint64_t now_ms)
+{
+    if (now_ms < r->next_ms)
+        return;
+    r->next_ms = ROSTER_FOREVER;
+    size_t strangers = 0;
+    for (size_t i = r->count; i-- > 0;) {
+        struct roster_peer *peer = &r->peers[i];
+        if (peer->state == ROSTER_DIALLING && peer->due_ms <= now_ms)
+            peer->state = ROSTER_WAITING;
+        strangers += peer->state == ROSTER_DIALLING && !peer->is_trusted;
+        if (roster_has_expired(r, peer, now_ms))
+            roster_remove(r, i);
+    }
+    assert(strangers <= ROSTER_STRANGERS_MAX);
+    roster_forget_beyond(r, false, ROSTER_REMEMBERED_MAX, now_ms);
+    roster_forget_beyond(r, true, ROSTER_PARTED_MAX, now_ms);
+    roster_scan(r, true, SIZE_MAX, now_ms);
+    roster_scan(r, false, ROSTER_STRANGERS_MAX - strangers, now_ms);
+    assert(r->next_ms > now_ms);
+}
+
+/* ---- input from the sources ---- */
+
+/* Forgets the failures of a name that had no listing or has been linked, and makes it due. */
+static void roster_renew(struct roster_peer *peer, uint64_t due_ms)
+{
+    peer->dials = 0;
+    peer->failure = (struct roster_failure){DIAL_NO_FAILURE, NULL, 0};
+    peer->refusal = (struct roster_refusal){.why = NULL};
+    if (peer->state == ROSTER_WAITING)
+        peer->due_ms = due_ms;
+}
+
+enum roster_outcome roster_list(struct roster *r, mesh_bytes name, const struct roster_listing *listing,
+                                uint64_t now_ms)
+{
+    assert(listing->source != ROSTER_MEMORY && listing->source < r->source_count);
+    if (bytes_equal_text(name, r->options.own))
         return ROSTER_OWN;
-    }
-    uint32_t hash = roster_hash_of(name);
-    size_t i = roster_find(r, name, hash);
-    if (i == r->count)
-        return roster_add(r, name, hash, values);
-    struct roster_peer *peer = &r->peer[i];
-    if (values->until_ms > peer->until_ms)
-        peer->until_ms = values->until_ms;
-    peer->group = values->group;
-    if (!peer->trusted)
-        peer->trusted = r->options.connected(r->options.context, peer->name);
-    if (peer->attempts == 0)
-        peer->due_ms = now_ms;
-    roster_track_trusted(r, peer);
-    return ROSTER_LISTED;
+    struct roster_peer *peer = roster_find(r, name);
+    const bool evicts = peer == NULL && r->count >= ROSTER_MAX;
+    if (evicts)
+        limit_reached(r->options.limits, LIMIT_DISCOVERED_NAMES);
+    if (evicts && !roster_evict(r, now_ms))
+        return ROSTER_FULL;
+    if (peer == NULL)
+        peer = roster_find_or_add(r, name);
+    const struct roster_source *s = &r->sources[listing->source];
+    if (roster_listed_until(r, peer) < now_ms)
+        roster_renew(peer, now_ms);
+    peer->until_ms[listing->source] = listing->until_ms;
+    peer->group[listing->source] = listing->group;
+    peer->is_trusted |= s->policy.is_configured;
+    if (peer->state == ROSTER_WAITING && peer->is_trusted && listing->is_alive)
+        peer->due_ms = min_u64(peer->due_ms, peer->dialled_ms + ROSTER_FIRST_RETRY_MS);
+    if (peer->state == ROSTER_WAITING)
+        r->next_ms = min_u64(r->next_ms, max_u64(peer->due_ms, roster_allowed_ms(s, now_ms)));
+    return evicts ? ROSTER_EVICTED : ROSTER_LISTED;
 }
 
-enum roster_outcome roster_list(struct roster *r, mesh_bytes name, uint16_t group, uint64_t now_ms, uint64_t until_ms)
-{
-    return roster_list_peer(
-        r, name, now_ms,
-        &(struct roster_peer){.due_ms = now_ms, .until_ms = until_ms, .len = name.len, .group = group});
-}
-
-enum roster_outcome roster_list_fixed(struct roster *r, mesh_bytes name, uint64_t now_ms)
-{
-    return roster_list_peer(
-        r, name, now_ms,
-        &(struct roster_peer){.due_ms = now_ms, .until_ms = ROSTER_FOREVER, .len = name.len, .trusted = true});
-}
-
-void roster_unlist(struct roster *r, uint16_t group)
+void roster_unlist(struct roster *r, size_t source, uint8_t group, uint64_t now_ms)
 {
     for (size_t i = 0; i < r->count; i++)
-        if (r->peer[i].group == group)
-            r->peer[i].until_ms = 0;
+        if (r->peers[i].group[source] == group)
+            r->peers[i].until_ms[source] = min_u64(r->peers[i].until_ms[source], now_ms);
 }
 
-/* Asks whether a node is connected, and if so ends its back-off and its failure. */
-static bool roster_check_link(struct roster *r, struct roster_peer *peer)
+/* ---- input from the net and the cluster ---- */
+
+/* Remembers or parts one creation of a node, or does neither. */
+static void roster_set_memory(struct roster *r, struct roster_peer *peer, uint32_t creation, enum roster_end end,
+                              uint64_t now_ms)
 {
-    if (!r->options.connected(r->options.context, peer->name))
+    peer->is_trusted = true;
+    peer->is_parted = end == ROSTER_END_INTENDED;
+    peer->until_ms[ROSTER_MEMORY] = end == ROSTER_END_LOST ? now_ms + ROSTER_REMEMBER_MS : 0;
+    peer->creation = creation;
+    peer->since_ms = now_ms;
+    r->next_ms = min_u64(r->next_ms, now_ms);
+}
+
+void roster_link_up(struct roster *r, const char *name, uint64_t now_ms)
+{
+    struct roster_peer *peer = roster_find_or_add(r, mesh_str(name));
+    peer->state = ROSTER_LINKED;
+    peer->has_answered = true;
+    roster_set_memory(r, peer, 0, ROSTER_END_OTHER, now_ms);
+    roster_renew(peer, now_ms);
+}
+
+void roster_link_down(struct roster *r, const char *name, uint32_t creation, enum roster_end end, uint64_t now_ms)
+{
+    struct roster_peer *peer = roster_find(r, mesh_str(name));
+    assert(peer != NULL && peer->state == ROSTER_LINKED);
+    /* A link that fails as soon as it is up must not be dialled in a loop. */
+    peer->dialled_ms = end == ROSTER_END_LOST ? peer->since_ms : now_ms;
+    peer->state = ROSTER_WAITING;
+    roster_set_memory(r, peer, creation, end, now_ms);
+    peer->due_ms = peer->dialled_ms + roster_retry_ms(r, peer, now_ms);
+    /* A peer that has stopped is expected to be away for a while, as in a rolling restart. */
+    peer->log_ms = end == ROSTER_END_INTENDED ? now_ms + ROSTER_LOG_MS : now_ms;
+}
+
+void roster_introduce(struct roster *r, const char *name, uint32_t creation, uint64_t now_ms)
+{
+    if (strcmp(name, r->options.own) == 0)
+        return;
+    struct roster_peer *peer = roster_find_or_add(r, mesh_str(name));
+    const bool is_known = peer->is_parted || roster_is_listed_by(peer, ROSTER_MEMORY, now_ms);
+    if (peer->state == ROSTER_LINKED || (is_known && peer->creation == creation))
+        return;
+    roster_set_memory(r, peer, creation, ROSTER_END_LOST, now_ms);
+    if (peer->state == ROSTER_WAITING)
+        peer->due_ms = min_u64(peer->due_ms, peer->dialled_ms + ROSTER_RETRY_MS);
+}
+
+static void roster_update_refusal(const struct roster *r, struct roster_peer *peer, const struct net_reason *reason,
+                                  uint64_t now_ms)
+{
+    struct roster_refusal *refusal = &peer->refusal;
+    const enum dial_verdict verdict = peer->failure.verdict;
+    /* A node that has itself been refused must not keep a right one from starting. */
+    if (verdict == DIAL_REFUSED && (refusal->why != NULL || reason->standing != HANDSHAKE_OUTCAST)) {
+        const bool overrules = refusal->overrules || (!peer->has_answered && reason->standing == HANDSHAKE_ESTABLISHED);
+        *refusal = (struct roster_refusal){peer->failure.why, reason->standing,
+                                           reason->refusal == REFUSAL_OWN_NAME_IN_USE, overrules, 0};
+    } else if (refusal->why != NULL && verdict_is_down(verdict)) {
+        refusal->down_ms = refusal->down_ms != 0 ? refusal->down_ms : now_ms;
+        if (now_ms - refusal->down_ms >= r->options.refusal_ms)
+            *refusal = (struct roster_refusal){.why = NULL};
+    }
+    peer->has_answered |= verdict == DIAL_REFUSED || verdict == DIAL_DOWN || verdict == DIAL_NO_HOST;
+}
+
+/* A listed name is logged once a minute, and when it begins to refuse. A remembered one is logged once, unless the
+ * node is down, which the end of its link has said already. */
+static bool roster_is_news(const struct roster *r, struct roster_peer *peer, enum dial_verdict verdict, uint64_t now_ms)
+{
+    const bool is_listed = roster_is_absent(r, peer, now_ms);
+    const bool begins_to_refuse = verdict == DIAL_REFUSED && peer->failure.verdict != DIAL_REFUSED;
+    const bool is_due =
+        is_listed ? now_ms >= peer->log_ms : peer->log_ms <= peer->since_ms && !verdict_is_down(verdict);
+    if (verdict == DIAL_SELF || !(is_due || begins_to_refuse))
         return false;
-    peer->trusted = true;
-    peer->attempts = 0;
-    peer->failure.why = NULL;
-    roster_track_trusted(r, peer);
+    peer->log_ms = now_ms + ROSTER_LOG_MS;
     return true;
 }
 
-void roster_note_failure(struct roster *r, mesh_bytes name, struct roster_failure failure)
+bool roster_dial_failed(struct roster *r, const char *name, const struct net_reason *reason, uint64_t now_ms)
 {
-    const size_t i = roster_find(r, name, roster_hash_of(name));
-    if (i == r->count)
-        return;
-    if (r->peer[i].failure.why != NULL)
-        failure.at_ms = r->peer[i].failure.at_ms;
-    r->peer[i].failure = failure;
-}
-
-bool roster_next_absent(struct roster *r, size_t *cursor, uint64_t now_ms, struct roster_absence *out)
-{
-    while (*cursor < r->count) {
-        struct roster_peer *peer = &r->peer[(*cursor)++];
-        if (peer->until_ms <= now_ms || roster_check_link(r, peer))
-            continue;
-        *out = (struct roster_absence){peer->name, peer->trusted, peer->failure};
+    struct roster_peer *peer = roster_find(r, mesh_str(name));
+    if (peer == NULL || peer->state == ROSTER_LINKED || peer->state == ROSTER_SELF)
         return true;
-    }
-    return false;
-}
-
-/* Returns a random time between delay_ms / 2 and delay_ms from now. */
-static uint64_t roster_later(struct roster *r, uint64_t now_ms, uint32_t attempts)
-{
-    const struct retry_policy retry = {r->options.first_ms, r->options.max_ms, .jitter_percent = 50};
-    return now_ms + retry_delay_ms(&retry, attempts, r->options.random(r->options.context));
-}
-
-/* Removes entry i, and returns its name, which is valid until the next roster_next. */
-static const char *roster_remove(struct roster *r, size_t i)
-{
-    r->removed = r->peer[i].name;
-    r->count--;
-    r->peer[i] = r->peer[r->count];
-    r->hashes[i] = r->hashes[r->count];
-    return r->removed;
-}
-
-/* Returns the event for entry i, which is due, and reschedules or removes it. */
-static enum roster_event roster_process(struct roster *r, size_t i, uint64_t now_ms, const char **name)
-{
-    struct roster_peer *peer = &r->peer[i];
-    if (roster_check_link(r, peer)) {
-        if (r->round_ms <= now_ms)
-            r->round_ms = roster_later(r, now_ms, UINT32_MAX); /* the longest delay */
-        peer->due_ms = r->round_ms;
-        roster_track_trusted(r, peer);
-        return ROSTER_NOTHING;
-    }
-    if (peer->until_ms <= now_ms) {
-        *name = roster_remove(r, i);
-        return ROSTER_GONE;
-    }
-    r->reported++;
-    peer->due_ms = roster_later(r, now_ms, peer->attempts + 1U);
-    peer->attempts = (uint8_t)(peer->attempts < UINT8_MAX ? peer->attempts + 1 : UINT8_MAX);
-    *name = peer->name;
-    return ROSTER_SEEN;
-}
-
-/* Returns the first event among the trusted or the untrusted entries. */
-static enum roster_event roster_scan(struct roster *r, uint64_t now_ms, bool trusted, const char **name)
-{
-    for (size_t left = r->count; left > 0; left--) {
-        size_t i = r->cursor < r->count ? r->cursor : 0;
-        r->cursor = i + 1;
-        if (r->peer[i].due_ms > now_ms || r->peer[i].trusted != trusted)
-            continue;
-        enum roster_event event = roster_process(r, i, now_ms, name);
-        if (event != ROSTER_NOTHING)
-            return event;
-    }
-    return ROSTER_NOTHING;
-}
-
-/* Trusted entries are few or rarely due, so trusted_ms avoids scanning for them on every call. */
-static enum roster_event roster_scan_trusted(struct roster *r, uint64_t now_ms, const char **name)
-{
-    if (now_ms < r->trusted_ms)
-        return ROSTER_NOTHING;
-    enum roster_event event = roster_scan(r, now_ms, true, name);
-    if (event != ROSTER_NOTHING)
-        return event;
-    r->trusted_ms = ROSTER_FOREVER;
-    for (size_t i = 0; i < r->count; i++)
-        roster_track_trusted(r, &r->peer[i]);
-    return ROSTER_NOTHING;
-}
-
-static bool roster_may_report(const struct roster *r)
-{
-    return r->reported < r->options.per_second;
-}
-
-enum roster_event roster_next(struct roster *r, uint64_t now_ms, const char **name)
-{
-    free(r->removed);
-    r->removed = NULL;
-    if (now_ms >= r->window_ms + WINDOW_MS) {
-        r->window_ms = now_ms;
-        r->reported = 0;
-    }
-    if (!roster_may_report(r))
-        return ROSTER_NOTHING;
-    enum roster_event event = roster_scan_trusted(r, now_ms, name);
-    return event != ROSTER_NOTHING ? event : roster_scan(r, now_ms, false, name);
-}
-
-uint64_t roster_next_ms(const struct roster *r)
-{
-    uint64_t next_ms = ROSTER_FOREVER;
-    for (size_t i = 0; i < r->count; i++)
-        next_ms = r->peer[i].due_ms < next_ms ? r->peer[i].due_ms : next_ms;
-    uint64_t window_end_ms = r->window_ms + WINDOW_MS;
-    return roster_may_report(r) || next_ms > window_end_ms ? next_ms : window_end_ms;
+    const enum dial_verdict verdict = verdict_of(reason);
+    const bool is_own = peer->state == ROSTER_DIALLING, is_news = roster_is_news(r, peer, verdict, now_ms);
+    peer->failure = (struct roster_failure){verdict, net_reason_text(reason),
+                                            peer->failure.verdict != DIAL_NO_FAILURE ? peer->failure.since_ms : now_ms};
+    roster_update_refusal(r, peer, reason, now_ms);
+    if (reason->why == NET_CREATION) /* the remembered node has ended for good */
+        roster_set_memory(r, peer, peer->creation, ROSTER_END_INTENDED, now_ms);
+    if (is_own)
+        roster_back_off(r, peer, now_ms);
+    if (verdict == DIAL_SELF)
+        peer->state = ROSTER_SELF;
+    return is_news || !is_own;
 }

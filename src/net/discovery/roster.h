@@ -1,16 +1,18 @@
-/* Roster: the node names that a discovery source lists, and the schedule for reporting them. No I/O and no clock.
+/* Roster: the nodes that this node should be linked to, and the schedule for dialling them. A node has one, for all of
+ * its discovery sources. No I/O and no clock; times are monotonic milliseconds, and never 0. Not thread-safe.
  *
- * A new name is due immediately. When a name is due:
- * - If it is connected, it is checked again within max_ms, together with all connected names, to limit wake-ups.
- * - Otherwise, if its listing has expired, it is removed and reported as gone.
- * - Otherwise it is reported as seen, and backs off exponentially from first_ms to max_ms. Up to half of the delay is
- *   subtracted at random, so that nodes do not dial in step.
+ * A name is dialled while it is not linked, and
+ * - a source lists it; or
+ * - it is *remembered*: a C node whose link was lost, or to which a peer is linked. This lasts for a day, and only that
+ *   creation is accepted, because another cluster may reuse the address.
  *
- * The roster also keeps the outcome of the dials, so that its owner can tell which nodes are absent and why.
+ * A new name is due at once, and so is a C node whose link was lost. Failures back off to ROSTER_RETRY_MS. A starting
+ * node waits longer than that, so it never serves before the nodes that list it have dialled. A link that was ended on
+ * purpose *parts* the two nodes: that creation is not remembered until it has been linked again.
  *
- * Some sources accept names from untrusted senders, so the number of names and the reports per second are bounded.
- * *Trusted* names (configured, or connected once) have priority and are never evicted. A flood of forged names
- * therefore delays new nodes, but cannot displace known ones. */
+ * Some sources accept names from any sender, so the number of names and the dials per second are bounded. *Trusted*
+ * names (configured, remembered, or linked once) have priority and are never evicted. A flood of forged names therefore
+ * delays new nodes, but cannot displace known ones. */
 #ifndef NET_DISCOVERY_ROSTER_H
 #define NET_DISCOVERY_ROSTER_H
 
@@ -20,37 +22,84 @@
 
 #include <mesh/bytes.h>
 
-#define ROSTER_MAX 4096u
+#include "base/util/defs/defaults.h"
+#include "net/discovery/verdict.h"
+#include "net/distribution/net.h"
+
+enum {
+    ROSTER_MAX = 4096,                   /* names; those of links and remembered nodes are added regardless */
+    ROSTER_SOURCES_MAX = 16,             /* of discovery */
+    ROSTER_MEMORY = 0,                   /* the index under which remembered names are listed; sources follow it */
+    ROSTER_REMEMBERED_MAX = 64,          /* names that are only remembered; the newest stay */
+    ROSTER_PARTED_MAX = 1024,            /* likewise, for parted nodes that no source lists */
+    ROSTER_STRANGERS_MAX = 128,          /* concurrent dials of untrusted names */
+    ROSTER_PER_SECOND = 32,              /* default of a source's dials per second */
+    ROSTER_RETRY_MS = DEFAULT_REDIAL_MS, /* longest delay between the dials of a trusted name */
+    ROSTER_SLOW_RETRY_MS = 5000,         /* of an untrusted one, and of a remembered one after ROSTER_RECENT_MS */
+    ROSTER_RECENT_MS = 60000,
+    ROSTER_REMEMBER_MS = 86400000,
+    ROSTER_LOG_MS = 60000, /* interval at which the failures of a listed name are logged */
+};
+
 #define ROSTER_FOREVER UINT64_MAX
 
 struct limits;
-struct roster_peer;
 
-/* The response of the peer to a failed dial. */
-enum roster_answer {
-    ROSTER_SILENCE,  /* the host is unknown, unreachable or silent */
-    ROSTER_NO_NODE,  /* the host answers, but the node does not */
-    ROSTER_MISMATCH, /* the node runs, with another cookie or use of TLS */
+/* How the names of one source are dialled. */
+struct roster_policy {
+    bool is_configured;     /* all of its names are meant to be in this cluster, so they are trusted */
+    uint32_t retry_ms;      /* longest delay between the dials of a trusted name; 0: ROSTER_RETRY_MS */
+    uint32_t per_second;    /* dials; 0: ROSTER_PER_SECOND */
+    uint32_t slow_retry_ms; /* like retry_ms, for an untrusted name; 0: ROSTER_SLOW_RETRY_MS */
 };
 
+struct roster_source {
+    struct roster_policy policy;
+    uint64_t window_ms; /* start of the current one-second rate window */
+    uint32_t dials;     /* in that window */
+};
+
+enum roster_state { ROSTER_WAITING, ROSTER_DIALLING, ROSTER_LINKED, ROSTER_SELF };
+
+/* The dials that have failed since the node was last listed anew or linked. */
 struct roster_failure {
-    const char *why; /* a static text; NULL: no dial has failed since the node was last connected */
-    enum roster_answer answer;
-    uint64_t at_ms; /* by any clock */
+    enum dial_verdict verdict; /* of the latest; DIAL_NO_FAILURE: there is none */
+    const char *why;           /* of the latest; a static text */
+    uint64_t since_ms;         /* when the first ended */
 };
 
-/* A node that is listed and not connected. */
-struct roster_absence {
-    const char *name;
-    bool is_trusted;
-    struct roster_failure failure; /* the latest, with the time of the first */
+/* It lasts until the node is linked, or has been down for roster_options.refusal_ms. */
+struct roster_refusal {
+    const char *why; /* a static text; NULL: the node does not refuse this one */
+    enum handshake_standing standing;
+    bool is_twin;     /* the reason is that it is linked to another node of this one's name */
+    bool overrules;   /* its first answer was this refusal, as a member of an established cluster */
+    uint64_t down_ms; /* the first dial since then that found it down; 0: none */
+};
+
+/* Others may read the fields. */
+struct roster_peer {
+    char *name;
+    uint64_t until_ms[1 + ROSTER_SOURCES_MAX]; /* when each listing ends */
+    uint8_t group[1 + ROSTER_SOURCES_MAX];     /* of each listing, for roster_unlist */
+    enum roster_state state;
+    bool is_trusted, is_parted;
+    bool has_answered; /* a dial has shown whether the node is running */
+    uint8_t dials;     /* since the last link; saturates */
+    uint32_t creation; /* that is remembered or parted */
+    uint64_t since_ms; /* when it was last linked, remembered or parted */
+    uint64_t dialled_ms, due_ms;
+    uint64_t log_ms; /* a failure before this time is not logged */
+    struct roster_failure failure;
+    struct roster_refusal refusal;
 };
 
 struct roster_options {
-    const char *own; /* this node's name, which is never reported; must outlive the roster */
-    uint32_t first_ms, max_ms;
-    uint32_t per_second;
-    bool (*connected)(void *context, const char *name);
+    const char *own; /* this node's name, which is never dialled; must outlive the roster */
+    uint32_t refusal_ms;
+
+    /* Starts a dial, which ends in roster_link_up or roster_dial_failed. It must not call the roster. */
+    void (*dial)(void *context, const char *name, struct net_dial_options options);
     uint64_t (*random)(void *context);
     void *context;
     struct limits *limits; /* counts evicted and dropped names; may be NULL */
@@ -58,53 +107,75 @@ struct roster_options {
 
 struct roster {
     struct roster_options options;
-    uint32_t *hashes; /* hashes[i] belongs to peer[i]; separate, for a compact search */
-    struct roster_peer *peer;
+    struct roster_source sources[1 + ROSTER_SOURCES_MAX];
+    size_t source_count;
+    uint32_t *hashes; /* hashes[i] belongs to peers[i]; separate, for a compact search */
+    struct roster_peer *peers;
     size_t count, cap;
     size_t evict_cursor; /* start of the next eviction sample */
-    size_t cursor;       /* start of the next scan, for fairness */
-    uint64_t trusted_ms; /* no trusted name is due before this */
-    uint64_t round_ms;   /* next check of the connected names */
-    uint64_t window_ms;  /* start of the current one-second rate window */
-    uint32_t reported;   /* names reported in that window */
-    char *removed;       /* the name last reported as gone */
-    bool has_listed_own; /* ever */
+    size_t cursors[2];   /* start of the next scan of the untrusted and the trusted names, for fairness */
+    uint64_t next_ms;    /* roster_run has nothing to do before this time, which may be ROSTER_FOREVER */
 };
 
 void roster_init(struct roster *r, const struct roster_options *options);
 void roster_fini(struct roster *r);
 
+/* Returns the index of the new source. */
+size_t roster_add_source(struct roster *r, struct roster_policy policy);
+
+/* ---- input from the sources ---- */
+
+struct roster_listing {
+    size_t source;
+    uint8_t group; /* any number, for roster_unlist */
+    uint64_t until_ms;
+    bool is_alive; /* the node itself has just sent the name; if it is trusted, that ends its back-off */
+};
+
 enum roster_outcome {
     ROSTER_LISTED,  /* added or refreshed */
     ROSTER_OWN,     /* this node's name: ignored */
     ROSTER_EVICTED, /* added, by evicting another name */
-    ROSTER_FULL,    /* not added: no name can be evicted, or out of memory */
+    ROSTER_FULL,    /* not added: no name can be evicted */
 };
 
-/* Lists a valid node name, which is copied, until until_ms. group is any number, for roster_unlist. A name that is not
- * backing off becomes due now. A known name is checked with `connected`, so that a connected node becomes trusted with
- * its next packet, even during a flood. */
-enum roster_outcome roster_list(struct roster *r, mesh_bytes name, uint16_t group, uint64_t now_ms, uint64_t until_ms);
+/* Lists a valid node name, which is copied. */
+enum roster_outcome roster_list(struct roster *r, mesh_bytes name, const struct roster_listing *listing,
+                                uint64_t now_ms);
 
-/* Lists a configured name, which is trusted and never expires. */
-enum roster_outcome roster_list_fixed(struct roster *r, mesh_bytes name, uint64_t now_ms);
+/* Ends the listings of a group. A name that is listed again with the same now_ms is unaffected. */
+void roster_unlist(struct roster *r, size_t source, uint8_t group, uint64_t now_ms);
 
-/* Expires all names in a group. Names that are listed again before they are due are unaffected. */
-void roster_unlist(struct roster *r, uint16_t group);
+/* ---- input from the net and the cluster ---- */
 
-/* Records a failed dial, if the name is listed. */
-void roster_note_failure(struct roster *r, mesh_bytes name, struct roster_failure failure);
+enum roster_end {
+    ROSTER_END_LOST,     /* of a link to a C node, by a failure */
+    ROSTER_END_INTENDED, /* by a stop, or on request */
+    ROSTER_END_OTHER,    /* of any other link: BEAM nodes and clients part on purpose, and do not say so */
+};
 
-/* Finds the next absent node, or returns false. *cursor begins at 0. The name is valid until the roster changes. */
-bool roster_next_absent(struct roster *r, size_t *cursor, uint64_t now_ms, struct roster_absence *out);
+void roster_link_up(struct roster *r, const char *name, uint64_t now_ms);
+void roster_link_down(struct roster *r, const char *name, uint32_t creation, enum roster_end end, uint64_t now_ms);
 
-enum roster_event { ROSTER_NOTHING, ROSTER_SEEN, ROSTER_GONE };
+/* Remembers a C node to which a peer is linked, unless it is linked here or parted. */
+void roster_introduce(struct roster *r, const char *name, uint32_t creation, uint64_t now_ms);
 
-/* Returns the next event, with *name valid until the next call on the roster. Call it until ROSTER_NOTHING. After
- * per_second ROSTER_SEEN events, it returns ROSTER_NOTHING for the rest of that second. */
-enum roster_event roster_next(struct roster *r, uint64_t now_ms, const char **name);
+/* Records the failure of any dial. Returns whether it should be logged: it is not the roster's own dial, or is news. */
+bool roster_dial_failed(struct roster *r, const char *name, const struct net_reason *reason, uint64_t now_ms);
 
-/* When roster_next is next due; ROSTER_FOREVER if the roster is empty. */
-uint64_t roster_next_ms(const struct roster *r);
+/* ---- output ---- */
+
+/* Dials the names that are due, and removes those that have expired. Call it after input, and at r->next_ms. */
+void roster_run(struct roster *r, uint64_t now_ms);
+
+static inline bool roster_is_listed_by(const struct roster_peer *peer, size_t source, uint64_t now_ms)
+{
+    return peer->until_ms[source] > now_ms;
+}
+
+/* Whether a source of discovery lists the name, and it is neither linked nor an alias of this node. The second function
+ * considers only the sources whose policy is_configured. */
+bool roster_is_absent(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms);
+bool roster_is_expected(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms);
 
 #endif

@@ -1,7 +1,6 @@
 /* Interface of a discovery strategy, which finds the names of nodes to connect to.
  *
- * A strategy never dials; its owner does. It keeps reporting a name while that is not `connected`, so a node that
- * returns is found again. Each name backs off, and each strategy has a rate limit (roster.h).
+ * A strategy only lists names. The owner's roster (roster.h) decides when each is dialled.
  *
  *    const struct discovery_strategy *gossip = discovery_strategy_of("gossip");
  *    mesh_gossip_options options = {.secret = "s3cret"};
@@ -26,9 +25,9 @@ struct discovery_strategy {
      * *reason (may be NULL) names the option and the expected value. */
     int (*check)(const void *options, mesh_reason *reason);
 
-    /* Validates the options, which are not retained, and starts the strategy. Nothing is reported before the loop runs.
-     * Errors, described in *reason (may be NULL): MESH_EINVAL (an option), MESH_EBADNAME (env->node), MESH_ESYSTEM (a
-     * socket or file), MESH_ENOMEM. After an error, any remaining handles close in the next loop iteration. */
+    /* Validates the options, which are not retained, and starts the strategy. `changed` is first called when the loop
+     * runs. Errors, described in *reason (may be NULL): MESH_EINVAL (an option), MESH_ESYSTEM (a socket or file),
+     * MESH_ENOMEM. After an error, any remaining handles close in the next loop iteration. */
     int (*start)(const struct discovery_env *env, const void *options, struct discovery **out, mesh_reason *reason);
 };
 
@@ -37,12 +36,8 @@ struct discovery_strategy {
  * Call exactly once per successful start. */
 void discovery_stop(struct discovery *d, void (*stopped)(void *context), void *context);
 
-/* Like roster_note_failure and roster_next_absent, for the strategy's roster. */
-void discovery_note_failure(struct discovery *d, const char *name, struct roster_failure failure);
-bool discovery_next_absent(struct discovery *d, size_t *cursor, struct roster_absence *out);
-
-/* Returns the name that a DNS strategy queries, if no answer has listed this node yet. Otherwise returns NULL. */
-const char *discovery_dns_without_own(const struct discovery *d);
+/* Valid until discovery_stop. */
+const struct discovery_status *discovery_status_of(const struct discovery *d);
 
 extern const struct discovery_strategy discovery_gossip, discovery_epmd, discovery_local_epmd, discovery_erlang_hosts,
     discovery_kubernetes_dns, discovery_kubernetes_dns_srv, discovery_dns_poll;

@@ -75,7 +75,6 @@ struct net_reason {
 
     /* For a failed dial, as its last attempt found. */
     int error;       /* a negative errno, UV_EAI_* for NET_UNRESOLVED, or 0; -ETIMEDOUT for NET_TIMEOUT */
-    bool no_route;   /* the peer's host or network is unreachable */
     bool registered; /* epmd has answered with the node's port */
     bool connected;  /* the node's port has accepted a connection */
     bool other_host; /* the node that answered has the dialled name before the @, and another host */
@@ -91,6 +90,12 @@ struct net_reason {
 
 /* Returns the text of the refusal, if any, or else of `why`: a static string without a full stop. */
 const char *net_reason_text(const struct net_reason *reason);
+
+/* Returns the reason for an error in reaching a host: NET_DESCRIPTORS, NET_UNRESOLVED, or else `otherwise`. */
+struct net_reason net_reason_of_error(int error, enum net_end_reason otherwise);
+
+/* Whether a dial has failed because DNS says that there is no such host, as opposed to a failure of the resolver. */
+bool net_reason_lacks_host(const struct net_reason *reason);
 
 struct net_ops {
     /* The first callback: runs once on worker 0, when the creation is known and before any peer connects. An error

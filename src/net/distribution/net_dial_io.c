@@ -64,7 +64,6 @@ static void dial_fail_for(struct net *net, struct dial_request **at, struct net_
     const struct dial_request *request = *at;
     reason.why = descriptors_exhausted(reason.error) ? NET_DESCRIPTORS : reason.why;
     reason.error = reason.why == NET_TIMEOUT ? -ETIMEDOUT : reason.error;
-    reason.no_route = reason.error == -ENETUNREACH || reason.error == -EHOSTUNREACH;
     reason.registered = request->registered;
     reason.connected = request->connected;
     net->ops->dial_failed(net->context, request->name, &reason);

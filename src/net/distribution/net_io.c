@@ -21,6 +21,18 @@
 
 enum { LOGS_PER_SECOND = 5, NET_TICKTIME_MIN_MS = 1000, CREATION_MIN = 4 };
 
+struct net_reason net_reason_of_error(int error, enum net_end_reason otherwise)
+{
+    const bool is_unresolved = error <= UV_EAI_ADDRFAMILY && error >= UV_EAI_PROTOCOL; /* the range of getaddrinfo */
+    const enum net_end_reason why = is_unresolved ? NET_UNRESOLVED : otherwise;
+    return (struct net_reason){.why = descriptors_exhausted(error) ? NET_DESCRIPTORS : why, .error = error};
+}
+
+bool net_reason_lacks_host(const struct net_reason *reason)
+{
+    return reason->why == NET_UNRESOLVED && (reason->error == UV_EAI_NONAME || reason->error == UV_EAI_NODATA);
+}
+
 const char *net_reason_text(const struct net_reason *reason)
 {
     static const char *const texts[] = {
@@ -28,7 +40,7 @@ const char *net_reason_text(const struct net_reason *reason)
         NET_REASONS(NET_TEXT)
 #undef NET_TEXT
     };
-    if (reason->why == NET_UNRESOLVED && reason->error != UV_EAI_NONAME && reason->error != UV_EAI_NODATA)
+    if (reason->why == NET_UNRESOLVED && !net_reason_lacks_host(reason))
         return NET_RESOLVER_TEXT;
     return reason->refusal != REFUSAL_NONE ? refusal_text(reason->refusal) : texts[reason->why];
 }

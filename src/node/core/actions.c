@@ -379,6 +379,10 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
         if (link != NULL)
             m->transport.ops->close(link->peer);
         break;
+    case CLUSTER_DIAL:
+        if (m->transport.ops->introduce != NULL)
+            m->transport.ops->introduce(m->transport.context, a->text, (uint32_t)a->number);
+        break;
     case CLUSTER_LOG:
         action_log(m, a, link);
         if (a->note == CLUSTER_NOTE_PARTIAL || a->note == CLUSTER_NOTE_HEALED)

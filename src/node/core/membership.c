@@ -12,6 +12,7 @@
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "base/util/minmax.h"
+#include "base/util/reason.h"
 #include "base/util/siphash.h"
 #include "base/util/threads/wait.h"
 #include "node/core/adoption.h"
@@ -140,20 +141,15 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     return m;
 }
 
-void membership_on_discovered(struct membership *m)
+void membership_set_discovery(struct membership *m, bool is_discovered, bool is_in_doubt, const char *why)
 {
     pthread_mutex_lock(&m->lock);
-    m->start_wait.text[0] = '\0';
+    reason_fail(&m->start_wait, "%s", why);
     membership_refresh(m);
-    cluster_discovered(m->cluster);
+    cluster_set_doubt(m->cluster, is_in_doubt);
+    if (is_discovered)
+        cluster_discovered(m->cluster);
     runner_wake_for_cluster(m);
-    pthread_mutex_unlock(&m->lock);
-}
-
-void membership_explain_start(struct membership *m, const mesh_reason *why)
-{
-    pthread_mutex_lock(&m->lock);
-    m->start_wait = *why;
     pthread_mutex_unlock(&m->lock);
 }
 

@@ -114,7 +114,7 @@ struct membership {
     bool closed;                                  /* accepts no more events or requests */
     bool draining;
     struct membership_refusal refusal;
-    mesh_reason start_wait; /* from membership_explain_start, or "" */
+    mesh_reason start_wait; /* from membership_set_discovery, or "" */
     _Atomic bool drained;   /* all shards and states have left; also read without the lock */
     uint64_t updated_ns;    /* last update of the cluster's clock */
     uint64_t last_number;   /* for syncs and recalls */
@@ -155,11 +155,9 @@ int membership_register(struct membership *m, const char *name, const mesh_capab
  * processes have ended. Until the last batch begins, the time counts from the last progress. */
 void membership_unregister(struct membership *m, const char *name, uint32_t timeout_ms);
 
-/* Reports discovery's first result. Any thread. */
-void membership_on_discovered(struct membership *m);
-
-/* Says what discovery waits for until then, for the node's health. */
-void membership_explain_start(struct membership *m, const mesh_reason *why);
+/* Calls cluster_set_doubt, and cluster_discovered if is_discovered. `why` tells the node's health what discovery waits
+ * for, and may be "". Any thread. */
+void membership_set_discovery(struct membership *m, bool is_discovered, bool is_in_doubt, const char *why);
 
 /* Calls cluster_all_linked. Any thread. */
 void membership_notify_all_linked(struct membership *m);

@@ -77,6 +77,9 @@ struct transport_ops {
     /* Returns the bytes that connected peers, hidden ones too, must still take to have all messages before the last
      * mark_output. Unless that is 0, it names one such peer. NULL means 0. */
     uint64_t (*count_untaken)(void *context, char peer[MESH_NAME_SIZE]);
+    /* Reports a C node to which a peer is linked and this node is not, so that it is dialled. Repeated every second
+     * while that lasts. name is not validated. May be NULL. */
+    void (*introduce)(void *context, mesh_bytes name, uint32_t creation);
     /* Calls a function of a peer's mesh_admin, and blocks as mesh_rpc does. MESH_ENOPROCESS: the peer is not linked.
      * May be NULL. */
     int (*ask)(void *context, const char *peer, const char *function, mesh_term args, uint32_t timeout_ms,

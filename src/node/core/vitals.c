@@ -53,7 +53,7 @@ struct vitals {
         uint64_t at_ns;
         bool is_back;
     } losses[VITALS_LOSSES];
-    mesh_buf missing; /* empty, or a list */
+    mesh_buf missing, apart; /* each empty, or a list */
     struct vitals_report {
         char name[MESH_NAME_SIZE]; /* "": unused */
         mesh_buf term;
@@ -69,6 +69,7 @@ struct vitals *vitals_create(struct mesh_node *node)
     for (size_t i = 0; i < VITALS_SAMPLES; i++)
         v->samples[i].at_ns = clock_now_ns();
     mesh_buf_init(&v->missing);
+    mesh_buf_init(&v->apart);
     for (size_t i = 0; i < MESH_REPORTS_MAX; i++)
         mesh_buf_init(&v->reports[i].term);
     return v;
@@ -81,6 +82,7 @@ void vitals_destroy(struct vitals *v)
     for (size_t i = 0; i < MESH_REPORTS_MAX; i++)
         mesh_buf_fini(&v->reports[i].term);
     mesh_buf_fini(&v->missing);
+    mesh_buf_fini(&v->apart);
     pthread_mutex_destroy(&v->samples_lock);
     pthread_mutex_destroy(&v->lock);
     free(v);
@@ -158,11 +160,13 @@ void vitals_note_link(struct vitals *v, const char *node)
     pthread_mutex_unlock(&v->lock);
 }
 
-void vitals_note_missing(struct vitals *v, mesh_term list)
+void vitals_note_separation(struct vitals *v, mesh_term missing, mesh_term apart)
 {
     pthread_mutex_lock(&v->lock);
     mesh_buf_clear(&v->missing);
-    (void)mesh_put_term(&v->missing, list); /* without memory, it is empty until the next call */
+    mesh_buf_clear(&v->apart);
+    (void)mesh_put_term(&v->missing, missing); /* without memory, each is empty until the next call */
+    (void)mesh_put_term(&v->apart, apart);
     pthread_mutex_unlock(&v->lock);
 }
 
@@ -294,7 +298,7 @@ static int vitals_put_logged(struct log_tail *tail, mesh_buf *out)
     (mesh_buf_clear(&value), rc = rc ? rc : mesh_build(&value, __VA_ARGS__),                                           \
      VITALS_PUT(key, mesh_put_term(out, mesh_buf_term(&value))))
 
-enum { VITALS_RECENT_KEYS = 8, VITALS_CURRENT_KEYS = 12 };
+enum { VITALS_RECENT_KEYS = 8, VITALS_CURRENT_KEYS = 13 };
 
 /* Appends the keys that compare samples. Requires samples_lock. */
 static int vitals_put_recent(struct vitals *v, uint64_t now_ns, mesh_buf *out)
@@ -337,6 +341,7 @@ static int vitals_put_current(struct vitals *v, uint64_t now_ns, mesh_buf *out)
     pthread_mutex_lock(&v->lock);
     VITALS_PUT("losses", vitals_put_losses(v, now_ns, out));
     VITALS_PUT("missing", mesh_put_term(out, v->missing.len > 0 ? mesh_buf_term(&v->missing) : mesh_constant("[]")));
+    VITALS_PUT("apart", mesh_put_term(out, v->apart.len > 0 ? mesh_buf_term(&v->apart) : mesh_constant("[]")));
     VITALS_PUT("reports", vitals_put_reports(v, out));
     pthread_mutex_unlock(&v->lock);
     return rc;

@@ -14,6 +14,7 @@
  *    left_open                  the previous run of the node has not closed its file store
  *    losses                     [%{node, creation, ago_ms, is_back}]: the latest peers that have crashed or vanished
  *    missing                    [%{node, since_ms, why}]: nodes that discovery lists, and that dials fail to reach
+ *    apart                      [%{kind, name, detail}]: other reasons why nodes stay apart (transport/separation.h)
  *    partial_partition          for some time, peers have had other links than this node
  *    fetches                    the servers whose attempts fail: actor/fetch/report.h
  *    logged                     [%{number, message, fields}]: the latest retained line of each warning and error
@@ -44,8 +45,8 @@ void vitals_tick(struct vitals *v, uint64_t now_ns);
 void vitals_note_loss(struct vitals *v, const char *node, uint32_t creation);
 void vitals_note_link(struct vitals *v, const char *node);
 
-/* Replaces the list `missing` with a copy. */
-void vitals_note_missing(struct vitals *v, mesh_term list);
+/* Replaces these two lists with copies. */
+void vitals_note_separation(struct vitals *v, mesh_term missing, mesh_term apart);
 
 /* Records that a partial partition has begun or has healed. May be called under any lock. */
 void vitals_note_partition(struct vitals *v, bool is_partial);

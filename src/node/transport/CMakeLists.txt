@@ -12,4 +12,6 @@ mesh_sources(
     processes.c
     rotation.c
     rpc.c
-    services.c)
+    separation.c
+    services.c
+    start_wait.c)

@@ -1,24 +1,11 @@
 /* Tracks which configured peers refuse a starting node, and reports that to the membership, the log and the peers. */
 #include "node/transport/admission.h"
 
-#include <stdlib.h>
-#include <string.h>
-
-#include "base/util/alloc.h"
 #include "base/util/reason.h"
 #include "node/core/membership.h"
 #include "node/transport/join.h"
 
 enum { ADMISSION_LOG_MS = 60000 };
-
-struct admission_peer {
-    struct admission_peer *next;
-    bool refuses;
-    bool known;               /* a dial has shown whether it is running */
-    struct net_reason reason; /* of the last refusal */
-    uint64_t down_ms;         /* the first dial since then that found the peer down; 0: none */
-    char name[];
-};
 
 void admission_init(struct admission *a, const mesh_cluster_options *options)
 {
@@ -26,66 +13,34 @@ void admission_init(struct admission *a, const mesh_cluster_options *options)
                             .boot_ms = options->boot_ms != 0 ? options->boot_ms : CLUSTER_BOOT_MS};
 }
 
-void admission_fini(struct admission *a)
+void admission_begin(struct join *j)
 {
-    while (a->peers != NULL) {
-        struct admission_peer *next = a->peers->next;
-        free(a->peers);
-        a->peers = next;
-    }
-}
-
-static bool admission_is_pending(const struct admission *a)
-{
-    return a->state == CLUSTER_BOOTING || a->state == CLUSTER_BARRED;
-}
-
-static struct admission_peer **admission_find(struct admission *a, const char *name)
-{
-    struct admission_peer **at = &a->peers;
-    while (*at != NULL && strcmp((*at)->name, name) != 0)
-        at = &(*at)->next;
-    return at;
-}
-
-void admission_add_peer(struct join *j, const char *name)
-{
-    struct admission *a = &j->admission;
-    struct admission_peer **at = admission_find(a, name);
-    if (*at != NULL || a->ignores_refusals || !admission_is_pending(a))
-        return;
-    const size_t size = strlen(name) + 1;
-    *at = must_calloc(1, sizeof **at + size);
-    memcpy((*at)->name, name, size);
-    net_ask_for_standing(j->net, true);
-}
-
-void admission_remove_peer(struct join *j, const char *name)
-{
-    struct admission_peer **at = admission_find(&j->admission, name), *peer = *at;
-    if (peer == NULL)
-        return;
-    *at = peer->next;
-    free(peer);
+    const struct roster *r = &j->discovery.roster;
+    for (size_t source = 0; source < r->source_count; source++)
+        if (r->sources[source].policy.is_configured && !j->admission.ignores_refusals)
+            net_ask_for_standing(j->net, true);
 }
 
 /* The current refusals. */
 struct admission_summary {
     uint64_t count;
-    const struct admission_peer *worst; /* an established peer if there is one; NULL if count is 0 */
+    const struct roster_peer *worst; /* an established peer if there is one; NULL if count is 0 */
+    bool overrules;
 };
 
-static struct admission_summary admission_summarize(struct join *j)
+static struct admission_summary admission_summarize(const struct join *j)
 {
-    struct admission_summary s = {0, NULL};
-    for (struct admission_peer *peer = j->admission.peers; peer != NULL; peer = peer->next) {
-        struct net_link *link = peer->refuses ? net_find(j->net, mesh_str(peer->name)) : NULL;
-        if (link != NULL) {
-            peer->refuses = false;
-            net_link_release(link);
-        }
-        s.count += peer->refuses;
-        if (peer->refuses && (s.worst == NULL || peer->reason.standing == HANDSHAKE_ESTABLISHED))
+    const struct roster *r = &j->discovery.roster;
+    const uint64_t now_ms = clock_now_ms();
+    struct admission_summary s = {0, NULL, false};
+    for (size_t i = 0; i < r->count && !j->admission.ignores_refusals; i++) {
+        const struct roster_peer *peer = &r->peers[i];
+        if (peer->refusal.why == NULL ||
+            !(peer->refusal.is_twin ? roster_is_absent : roster_is_expected)(r, peer, now_ms))
+            continue;
+        s.count++;
+        s.overrules |= peer->refusal.overrules;
+        if (s.worst == NULL || peer->refusal.standing == HANDSHAKE_ESTABLISHED)
             s.worst = peer;
     }
     return s;
@@ -103,11 +58,11 @@ static bool admission_has_established_link(struct join *j)
 
 static enum cluster_refusal admission_refusal_of(struct join *j, struct admission_summary s)
 {
-    if (!j->discovered && atomic_load_explicit(&j->admission.met_outcast, memory_order_relaxed))
+    if (!j->start.is_discovered && atomic_load_explicit(&j->admission.met_outcast, memory_order_relaxed))
         return CLUSTER_REFUSED_BY_CLUSTER;
     if (s.worst == NULL)
         return CLUSTER_NOT_REFUSED;
-    return s.worst->reason.standing == HANDSHAKE_ESTABLISHED && !admission_has_established_link(j)
+    return s.worst->refusal.standing == HANDSHAKE_ESTABLISHED && !admission_has_established_link(j)
                ? CLUSTER_REFUSED_BY_CLUSTER
                : CLUSTER_REFUSED_BY_NODE;
 }
@@ -116,7 +71,7 @@ static enum cluster_admission admission_report(struct join *j, struct admission_
 {
     struct membership_refusal cause = {.peers = s.count};
     if (s.worst != NULL)
-        reason_fail(&cause.why, "%s refuses this node: %s", s.worst->name, net_reason_text(&s.worst->reason));
+        reason_fail(&cause.why, "%s refuses this node: %s", s.worst->name, s.worst->refusal.why);
     return membership_set_refusal(j->node->membership, admission_refusal_of(j, s), &cause);
 }
 
@@ -133,8 +88,7 @@ static void admission_on_barred(struct join *j, struct admission_summary s, uint
     if (now_ms >= a->log_due_ms) {
         a->log_due_ms = now_ms + ADMISSION_LOG_MS;
         log_write(&j->node->runtime.log, MESH_LOG_ERROR, "refused by a configured peer; not serving",
-                  log_name("peer", mesh_str(s.worst->name)),
-                  log_bytes("why", mesh_str(net_reason_text(&s.worst->reason))));
+                  log_name("peer", mesh_str(s.worst->name)), log_bytes("why", mesh_str(s.worst->refusal.why)));
     }
 }
 
@@ -152,6 +106,8 @@ void admission_tick(struct join *j)
         return;
     const uint64_t now_ms = clock_now_ms();
     const struct admission_summary s = admission_summarize(j);
+    if (s.overrules && a->state != CLUSTER_BARRED)
+        membership_revoke_boot(j->node->membership);
     const enum cluster_admission state = admission_report(j, s);
     if (state == CLUSTER_BARRED)
         admission_on_barred(j, s, now_ms);
@@ -159,10 +115,8 @@ void admission_tick(struct join *j)
         log_text(&j->node->runtime.log, MESH_LOG_INFO, "refusal ended; starting to serve");
     a->state = state;
     net_set_standing(j->net, admission_standing_of(a, now_ms));
-    if (state == CLUSTER_ESTABLISHED) {
-        admission_fini(a);
+    if (state == CLUSTER_ESTABLISHED)
         net_ask_for_standing(j->net, false);
-    }
 }
 
 void admission_on_link_up(struct join *j, const struct net_link *link)
@@ -171,34 +125,4 @@ void admission_on_link_up(struct join *j, const struct net_link *link)
         return;
     atomic_store_explicit(&j->admission.met_outcast, true, memory_order_relaxed);
     (void)membership_set_refusal(j->node->membership, CLUSTER_REFUSED_BY_CLUSTER, NULL); /* until the next tick */
-}
-
-/* Whether a dial shows that the peer is not running. Silence does not: the peer may be serving behind a partition. */
-static bool admission_shows_down(const struct net_reason *reason)
-{
-    return reason->why == NET_HOST || reason->why == NET_UNKNOWN || reason->why == NET_UNRESOLVED ||
-           reason->why == NET_UNREACHED || (reason->why == NET_HANDSHAKE && !reason->mismatch);
-}
-
-void admission_on_dial_failed(struct join *j, const char *name, const struct net_reason *reason)
-{
-    struct admission *a = &j->admission;
-    struct admission_peer *peer = *admission_find(a, name);
-    if (peer == NULL)
-        return;
-    if (!peer->known && reason->mismatch && reason->standing == HANDSHAKE_ESTABLISHED && j->node->membership != NULL)
-        membership_revoke_boot(j->node->membership);
-    peer->known |=
-        reason->mismatch || (admission_shows_down(reason) && reason->why != NET_HANDSHAKE && !reason->no_route);
-    if (reason->mismatch) {
-        peer->refuses |= reason->standing != HANDSHAKE_OUTCAST;
-        peer->reason = *reason;
-        peer->down_ms = 0;
-    } else if (peer->refuses && admission_shows_down(reason)) {
-        const uint64_t now_ms = clock_now_ms();
-        peer->down_ms = peer->down_ms != 0 ? peer->down_ms : now_ms;
-        peer->refuses = now_ms - peer->down_ms < a->boot_ms;
-    }
-    if (reason->mismatch) /* at once, because the node may be about to boot */
-        admission_tick(j);
 }

@@ -1,8 +1,9 @@
 /* Keeps a starting node from serving while its configured peers refuse it. Runs on worker 0.
  *
  * A *configured* peer is one from a fixed list or from DNS. Gossip and epmd listings also find the nodes of other
- * clusters, so their refusals mean nothing. Only this node's own dials count, never a stranger's. The cluster state
- * machine applies the result until the node first serves (cluster/shards/boot.c).
+ * clusters, so their refusals mean nothing, unless they say that this node's name is in use. Only this node's own dials
+ * count, never a stranger's. The roster records the refusals, and the cluster state machine applies the result until
+ * the node first serves (cluster/shards/boot.c).
  *
  * Two nodes with different cookies refuse each other alike, so each states its standing in the handshake:
  *
@@ -29,8 +30,6 @@
 struct join;
 
 struct admission {
-    struct admission_peer
-        *peers;            /* the configured peers, until the node is established; bounded by the strategies' rosters */
     bool ignores_refusals; /* the option serve_when_refused */
     uint32_t boot_ms;
     enum cluster_admission state;
@@ -40,20 +39,21 @@ struct admission {
 };
 
 void admission_init(struct admission *a, const mesh_cluster_options *options);
-void admission_fini(struct admission *a);
 
-/* Discovery has listed a configured peer, or has stopped listing it. */
-void admission_add_peer(struct join *j, const char *name);
-void admission_remove_peer(struct join *j, const char *name);
+/* Call after join_discovery_start, before the first dial. */
+void admission_begin(struct join *j);
 
-/* A dial to any node has failed. Call it before discovery counts the node as tried. */
-void admission_on_dial_failed(struct join *j, const char *name, const struct net_reason *reason);
+/* Whether the node had yet to serve at the last tick. */
+static inline bool admission_is_pending(const struct admission *a)
+{
+    return a->state == CLUSTER_BOOTING || a->state == CLUSTER_BARRED;
+}
 
 /* Call on the link's worker, before the membership gets the link. A link to a refused node must not let this one boot
  * before it has dialled its own peers. */
 void admission_on_link_up(struct join *j, const struct net_link *link);
 
-/* Call every JOIN_TICK_MS. */
+/* Call every JOIN_TICK_MS, and after a refusal. */
 void admission_tick(struct join *j);
 
 #endif

@@ -65,7 +65,8 @@ static void join_on_tick(uv_timer_t *timer)
     const uint64_t now_ns = clock_now_ns();
     services_tick(timer->data);
     admission_tick(timer->data);
-    join_discovery_tick(timer->data);
+    start_wait_tick(timer->data);
+    separation_tick(timer->data);
     rotation_tick(timer->data, now_ns / 1000000);
     incoming_expire(timer->data, now_ns);
     stats_history_tick(j->node->history, now_ns);
@@ -150,7 +151,7 @@ static void join_become_member(struct join *j, const mesh_cluster_options *o)
 {
     const struct transport transport = {&join_transport_ops, j};
     const struct membership_options membership = {.discovery = o->discovery_count > 0,
-                                                  .needs_discovered = j->waits_for_dns,
+                                                  .needs_discovered = j->start.needs_own_name,
                                                   .join_ms = o->join_ms,
                                                   .claim_ms = o->claim_ms,
                                                   .boot_ms = o->boot_ms,
@@ -177,9 +178,11 @@ int join_created(void *context, struct net *net, uint32_t creation)
     j->net = net;
     rights_set_self(j->node->rights, join_is_named, net);
     join_open_parts(j);
-    b->error = join_discovery_start(j, b->options->discovery, b->options->discovery_count, b->reason);
+    b->error = join_discovery_start(j, b->options, b->reason);
     if (b->error != MESH_OK)
         return b->error;
+    start_wait_begin(j, b->options);
+    admission_begin(j);
     j->node->runtime.creation = creation; /* no pid exists yet */
     if (join_put_to_mesh(&j->to_mesh, j->node->runtime.name, j->node->runtime.name_size, creation) != MESH_OK)
         abort(); /* out of memory, as in must_calloc */
@@ -263,13 +266,12 @@ int join_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh
     j->node = node;
     j->hidden = options->hidden;
     j->overlapping = options->overlapping_partitions;
-    j->waits_for_dns = options->wait_for_dns;
     j->allow_plain = options->allow_plain;
     j->has_old_cookie = join_has_old_cookie(options);
     admission_init(&j->admission, options);
     j->startup = &b;
     j->close.run = join_run_close;
-    j->log_elixir = j->log_old_cookie = (struct log_limit)LOG_LIMIT(DIAL_LOGS_PER_SECOND);
+    j->log_redial = j->log_elixir = j->log_old_cookie = (struct log_limit)LOG_LIMIT(DIAL_LOGS_PER_SECOND);
     const bool is_tool = options->hidden && options->unregistered && options->discovery_count == 0;
     j->log_dial = (struct log_limit)LOG_LIMIT(is_tool ? TOOL_DIAL_LOGS_PER_SECOND : DIAL_LOGS_PER_SECOND);
     mesh_buf_init(&j->to_mesh);
@@ -324,7 +326,6 @@ void join_destroy(void *context)
         net_destroy(j->net);
     }
     assert(j->peers == NULL && j->calls == NULL);
-    admission_fini(&j->admission);
     mesh_buf_fini(&j->to_mesh);
     pthread_mutex_destroy(&j->lock);
     pthread_mutex_destroy(&j->services_lock);

@@ -5,7 +5,7 @@
  *    membership (node/core/)           receives the links to members and their messages to the name `mesh`
  *    processes (net/remote/remote.h)   receive messages for user processes
  *    services (net/otp/system.h)       receive all other messages, and peer up and down events
- *    discovery                         reports nodes to dial
+ *    discovery (discovery.h)           receives the links and the failed dials, and dials
  *
  * A struct join_peer represents a link from `up` until it is down and the membership has released it. Membership
  * messages and calls to unlocked functions (incoming_calls.h) take no lock here. The services share one lock and make
@@ -21,17 +21,19 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/clock.h"
 #include "base/util/log/log.h"
-#include "net/discovery/strategy.h"
 #include "net/distribution/codec/flags.h"
 #include "net/distribution/net.h"
 #include "net/otp/system.h"
 #include "node/core/node.h"
 #include "node/transport/admission.h"
+#include "node/transport/discovery.h"
 #include "node/transport/incoming_calls.h"
+#include "node/transport/separation.h"
+#include "node/transport/start_wait.h"
 
 enum { JOIN_REF_SERVICES = 1 }; /* third word of the services' references; processes use 0 */
 
-enum { JOIN_TICK_MS = 100, JOIN_STRATEGIES_MAX = 16 };
+enum { JOIN_TICK_MS = 100 };
 
 struct join;
 struct elixir;
@@ -65,19 +67,13 @@ struct waiter {
 struct rpc_call;         /* an outgoing call: rpc.c */
 struct join_name_waiter; /* a pending change of a global name: names.c */
 
-/* A running discovery strategy. */
-struct join_strategy {
-    const struct discovery_strategy *ops;
-    struct discovery *running;
-};
-
 struct join {
     /* Constant after join_begin. */
     struct mesh_node *node;
     struct net *net;
     bool hidden;
     bool overlapping; /* the option overlapping_partitions */
-    bool allow_plain, has_old_cookie, waits_for_dns;
+    bool allow_plain, has_old_cookie;
     struct join_startup *startup; /* set only during join_begin */
     mesh_buf to_mesh;             /* the control tuple of all membership messages */
 
@@ -104,29 +100,21 @@ struct join {
     uint64_t elixir_seen; /* the last membership view passed to `elixir` */
 
     /* Owned by worker 0, except during startup and shutdown. */
-    struct join_strategy strategies[JOIN_STRATEGIES_MAX];
-    size_t ready_count; /* strategies that have reported at least once */
-    size_t strategy_count;
+    struct join_discovery discovery;
+    struct start_wait start;
     struct admission admission;
-    uint64_t plain_warning_ms;            /* when allow_plain is next logged */
-    uint64_t began_ms, listed_ms;         /* the start of discovery, and of its timeout */
-    uint64_t wait_log_ms, missing_due_ms; /* when the wait is next logged, and the missing nodes are next reported */
-    bool discovered;                      /* initial discovery is complete */
-    bool stopped_discovery;               /* the strategies may have been freed */
-    uint32_t connected_ticks;             /* consecutive ticks connected to all nodes that the peers know */
+    struct separation separation;
+    uint64_t plain_warning_ms; /* when allow_plain is next logged */
     uv_timer_t tick;
     struct poll_callback close;
-    uint32_t parts; /* number of open handles: the tick and the strategies */
+    uint32_t parts; /* number of open parts: the tick, and those of discovery */
     bool closed;    /* under lock */
 
     _Atomic bool has_deadlines; /* incoming calls with a deadline may exist */
 
     _Atomic uint64_t old_cookie_connections; /* a counter: relaxed */
 
-    char departed[MESH_NAME_SIZE]; /* under lock: the last peer that has ended its link in order, until it returns */
-    uint64_t departed_ms;
-
-    struct log_limit log_dial, log_elixir, log_old_cookie;
+    struct log_limit log_dial, log_redial, log_elixir, log_old_cookie;
 };
 
 /* Implements mesh_cluster_join. The caller validates the options, except those of net_create and the strategies. */
@@ -174,6 +162,9 @@ int link_send_block(struct net_link *link, const struct control *message, struct
 int link_send_or_close(struct join *j, mesh_bytes peer, const struct control *message, uint64_t sender,
                        bool housekeeping);
 
+/* Takes join->lock. */
+bool join_has_visible_peer(struct join *j);
+
 /* Returns a counted reference to the membership's link to a peer, or NULL. */
 struct node_link *link_member(struct join *j, mesh_bytes peer);
 
@@ -187,6 +178,9 @@ int join_created(void *context, struct net *net, uint32_t creation);
 /* Lets a member's link recognize membership messages without parsing their control tuple. Call from `up`. May return
  * MESH_ENOMEM. */
 int join_expect(struct net_link *link);
+
+/* Call when one of join->parts has closed. context is the struct join. */
+void join_part_closed(void *context);
 
 /* transport_ops callbacks. */
 uint64_t join_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE]);
@@ -233,15 +227,6 @@ bool oversized_handle_envelope(struct join_peer *p, struct worker *w, mesh_term 
 /* Notifies a remote caller that its call was too large. Returns true if *instead is to be delivered in place of the
  * message; its terms may point into buf, which must be empty on entry. */
 bool oversized_replace(struct join_peer *p, const struct control *c, struct control *instead, mesh_buf *buf);
-
-/* discovery.c; runs on worker 0. The strategy names must be valid. On MESH_EINVAL or MESH_ESYSTEM the strategies before
- * the failed one are running and must be stopped. */
-int join_discovery_start(struct join *j, const mesh_discovery *discovery, size_t count, mesh_reason *reason);
-const void *join_discovery_options(const mesh_discovery *d); /* returns zeroed options if d has none */
-void join_discovery_failed(struct join *j, const char *name, const struct net_reason *reason); /* a dial */
-void join_discovery_tick(struct join *j);                                                      /* every JOIN_TICK_MS */
-void join_discovery_stop(struct join *j); /* calls join_part_closed for each strategy */
-void join_part_closed(void *context);
 
 /* rotation.c */
 void rotation_on_link_up(struct join *j, const struct net_link *link);

@@ -16,8 +16,6 @@
 #include "node/core/services/rights.h"
 #include "node/transport/join.h"
 
-enum { JOIN_LINK_ABSENCE_MS = 60000 };
-
 /* ---- peers ------------------------------------------------------------------------------------------------------- */
 
 struct join_peer *peer_hold(struct join_peer *p)
@@ -42,6 +40,16 @@ static enum cluster_kind join_link_kind_of(const struct net_link *link)
     if (!(flags & DIST_PUBLISHED))
         return CLUSTER_HIDDEN;
     return flags & DIST_MESH ? CLUSTER_C : CLUSTER_BEAM;
+}
+
+bool join_has_visible_peer(struct join *j)
+{
+    pthread_mutex_lock(&j->lock);
+    const struct join_peer *p = j->peers;
+    while (p != NULL && !p->visible)
+        p = p->next;
+    pthread_mutex_unlock(&j->lock);
+    return p != NULL;
 }
 
 static struct worker *join_link_running_worker(void)
@@ -99,10 +107,9 @@ static void join_link_on_up(void *context, struct net_link *link)
     pthread_mutex_lock(&j->lock);
     p->next = j->peers;
     j->peers = p;
-    if (strcmp(j->departed, net_link_peer(link)) == 0)
-        j->departed[0] = '\0';
     join_link_notify_waiters(j, net_link_peer(link), true);
     pthread_mutex_unlock(&j->lock);
+    join_discovery_on_link_up(j, link);
 }
 
 /* Returns whether a message is for the membership. Excludes an application's gen_server messages to the name `mesh`,
@@ -202,10 +209,6 @@ static void join_link_on_down(void *context, struct net_link *link, const struct
     while (*at != p)
         at = &(*at)->next;
     *at = p->next;
-    if (p->visible && reason->intended && reason->why == NET_CLOSED) {
-        bytes_to_text(j->departed, mesh_str(net_link_peer(link)));
-        j->departed_ms = clock_now_ms();
-    }
     pthread_cond_broadcast(&j->changed);
     pthread_mutex_unlock(&j->lock);
     incoming_close(p);
@@ -214,31 +217,31 @@ static void join_link_on_down(void *context, struct net_link *link, const struct
     remote_peer_down(j->node->remote, join_link_running_worker(), mesh_str(net_link_peer(link)));
     rpc_fail(j, net_link_peer(link), MESH_ELOST);
     rights_peer_down(j->node->rights, mesh_str(net_link_peer(link)));
+    join_discovery_on_link_down(j, link, reason, p->kind == CLUSTER_C && !j->hidden);
     peer_release(p);
 }
 
-/* A peer that has stopped in order is expected to be away for a while, as in a rolling restart. */
-static bool join_link_is_absence_expected(struct join *j, const char *name)
+static bool join_link_is_awaited(struct join *j, const char *name)
 {
     pthread_mutex_lock(&j->lock);
-    const bool expected = strcmp(j->departed, name) == 0 && clock_now_ms() < j->departed_ms + JOIN_LINK_ABSENCE_MS;
+    const struct waiter *w = j->waiters;
+    while (w != NULL && strcmp(w->name, name) != 0)
+        w = w->next;
     pthread_mutex_unlock(&j->lock);
-    return expected;
+    return w != NULL;
 }
 
 static void join_link_on_dial_failed(void *context, const char *name, const struct net_reason *reason)
 {
     struct join *j = context;
-    const bool is_absent = reason->why == NET_HOST || reason->why == NET_UNKNOWN || reason->why == NET_UNREACHED ||
-                           reason->why == NET_TIMEOUT;
-    const mesh_log_level level = is_absent && join_link_is_absence_expected(j, name) ? MESH_LOG_DEBUG : MESH_LOG_WARN;
+    const bool is_news = join_discovery_on_dial_failed(j, name, reason) || join_link_is_awaited(j, name);
+    const mesh_log_level level = is_news ? MESH_LOG_WARN : MESH_LOG_DEBUG;
     if (reason->why != NET_STOPPING)
-        log_limited(&j->node->runtime.log, &j->log_dial, clock_now_ns(), level, "cannot connect to node",
-                    log_name("peer", mesh_str(name)), log_bytes("why", mesh_str(net_reason_text(reason))));
+        log_limited(&j->node->runtime.log, is_news ? &j->log_dial : &j->log_redial, clock_now_ns(), level,
+                    "cannot connect to node", log_name("peer", mesh_str(name)),
+                    log_bytes("why", mesh_str(net_reason_text(reason))));
     if (reason->why == NET_STOPPING || reason->why == NET_TIMEOUT) /* otherwise there is no such recipient */
         join_link_note_lost(j, name, remote_count_queued(j->node->remote, mesh_str(name)));
-    admission_on_dial_failed(j, name, reason);
-    join_discovery_failed(j, name, reason);
     services_down(j, name);
     remote_peer_down(j->node->remote, join_link_running_worker(), mesh_str(name));
     pthread_mutex_lock(&j->lock);
@@ -448,6 +451,7 @@ const struct transport_ops join_transport_ops = {.send = join_link_transport_sen
                                                  .last_fragment_ns = join_link_transport_last_fragment_ns,
                                                  .mark_output = join_link_transport_mark_output,
                                                  .count_untaken = join_link_transport_count_untaken,
+                                                 .introduce = join_discovery_introduce,
                                                  .ask = join_link_transport_ask,
                                                  .stop = join_stop,
                                                  .destroy = join_destroy};

@@ -1,5 +1,5 @@
 /* Fuzz target for gossip without a secret. The input is a series of datagrams, each preceded by a delay (one byte, in
- * 100 ms) and a two-byte length. Reported names must be valid, the roster must stay bounded, and an accepted packet
+ * 100 ms) and a two-byte length. Dialled names must be valid, the roster must stay bounded, and an accepted packet
  * must be Mesh's encoding of that name or an older form of it. */
 #include <stdlib.h>
 
@@ -9,10 +9,11 @@
 #include "net/discovery/gossip.h"
 #include "net/discovery/node_name.h"
 
-static bool connected(void *context, const char *node)
+static void on_dial(void *context, const char *node, struct net_dial_options options)
 {
     (void)context;
-    return node[0] == 'c';
+    if (!node_name_valid(mesh_str(node)) || strcmp(node, "c@h") == 0 || !options.untrusted)
+        abort();
 }
 
 static uint64_t next_random(void *context)
@@ -42,34 +43,35 @@ static void judge_alone(mesh_bytes packet)
 static void turn(struct source *s, uint64_t now_ms)
 {
     struct source_action action;
-    for (unsigned actions = 0; source_next(s, now_ms, &action); actions++) {
-        if (actions > DISCOVERY_PER_SECOND + ROSTER_MAX)
+    for (unsigned actions = 0; source_next(s, now_ms, &action); actions++)
+        if (actions > 0)
             abort();
-        if (action.kind != ACTION_SEND && (!node_name_valid(mesh_str(action.name)) || action.name[0] == 'c'))
-            abort();
-    }
-    if (s->roster.count > ROSTER_MAX || source_next_ms(s) <= now_ms)
+    roster_run(s->roster, now_ms);
+    if (s->roster->count > ROSTER_MAX || source_next_ms(s) <= now_ms)
         abort();
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    uint64_t random = 1, now_ms = 0;
+    uint64_t random = 1, now_ms = 1;
     struct source *s;
-    const struct discovery_env env = {
-        .node = "own@127.0.0.1", .context = &random, .connected = connected, .random = next_random};
+    struct roster roster;
+    roster_init(&roster, &(struct roster_options){
+                             .own = "own@127.0.0.1", .dial = on_dial, .random = next_random, .context = &random});
+    roster_link_up(&roster, "c@h", now_ms);
     judge_alone((mesh_bytes){data, size});
-    if (gossip_create(&env, &(mesh_gossip_options){0}, &s) != MESH_OK)
+    if (gossip_create(&roster, &(mesh_gossip_options){0}, &s) != MESH_OK)
         abort();
     for (size_t i = 0; size - i >= 3;) {
         size_t len = (size_t)data[i + 1] << 8 | data[i + 2];
         now_ms += 100 * (uint64_t)data[i];
         i += 3;
         len = len < size - i ? len : size - i;
-        gossip_receive(s, (mesh_bytes){data + i, len}, now_ms);
+        (void)gossip_receive(s, (mesh_bytes){data + i, len}, now_ms);
         turn(s, now_ms);
         i += len;
     }
     source_destroy(s);
+    roster_fini(&roster);
     return 0;
 }

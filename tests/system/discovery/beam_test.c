@@ -139,7 +139,7 @@ static void gossip_both_ways(const mesh_gossip_options *given, const char *minor
         stage_step(&s);
     await_text(&s, &beam, "connect " OURS);
     assert_int_equal(s.world.all_seen, s.world.seen[0]);
-    assert_true(d->source->roster.has_listed_own);
+    assert_true(d->source->status.has_listed_own);
     discovery_stop(d, NULL, NULL);
     end(&s, &beam);
     stage_close(&s);
@@ -181,8 +181,8 @@ static void follow_a_node(const struct discovery_strategy *strategy, struct stag
             stage_step(s);
         world_connect(&s->world, BEAM);
         stage_await_valid_answer(s, d);
-        unsigned asked = s->world.asked;
-        while (s->world.asked < asked + 3)
+        const unsigned runs = s->world.runs;
+        while (s->world.runs < runs + 3)
             stage_step(s);
         assert_int_equal(s->world.all_gone, 0);
         end(s, &beam);

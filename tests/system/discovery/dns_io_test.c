@@ -490,7 +490,7 @@ static void srv_records_name_pods(void **state)
                                              .polling_interval_ms = 20,
                                              .server = c.dns.server});
     await_seen(&c, 3);
-    assert_true(c.running->source->roster.has_listed_own && c.running->source->roster.count == 1);
+    assert_true(c.running->source->status.has_listed_own && c.running->source->roster->count == 1);
     assert_int_equal(c.stage.world.all_seen, c.stage.world.seen[3]); /* twice in DNS, once here */
     dnsmasq_stop(&c.dns);
     dnsmasq_start(&c.dns, local);
@@ -573,7 +573,7 @@ static void a_thousand_records_come_by_tcp(void **state)
     while (c.stage.world.seen[3] == 0 || c.stage.world.seen[4] == 0)
         stage_step(&c.stage);
     assert_null(strstr(logged, "truncated"));
-    assert_int_equal(c.running->source->roster.count, 1000);
+    assert_int_equal(c.running->source->roster->count, 1000);
     close_scene(&c);
 }
 
@@ -598,7 +598,7 @@ static size_t survive_truncation(struct truncating_dns_answer truncated, const c
         stage_step(&c.stage);
     stage_await_rounds(&c.stage, c.running, 1);
     assert_int_equal(c.stage.world.all_gone, 0);
-    const size_t records = c.running->source->roster.count - 1;
+    const size_t records = c.running->source->roster->count - 1;
     await_seen(&c, 0);
     server.answer = (struct truncating_dns_answer){.first = INADDR_LOOPBACK + 2, .records = 1};
     await_seen(&c, 1);

@@ -69,7 +69,7 @@ static void expect_outcome(enum fake_epmd_mode mode, const char *answer, enum ou
     else
         stage_list_stale(&s, d);
     stage_await_rounds(&s, d, 3);
-    assert_int_equal(d->source->roster.count, names + (outcome != VALID));
+    assert_int_equal(d->source->roster->count, names + (outcome != VALID));
     assert_int_equal(s.world.gone[STAGE_STALE], 0);
     assert_int_equal(messages[0] - messages[1], outcome == FAILED);
     assert_true(epmd.requests >= 3);

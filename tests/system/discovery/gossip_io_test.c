@@ -18,10 +18,9 @@ static uint32_t port_of_this_process(void)
 
 static struct discovery *start(struct stage *s, struct world *w, const char *node, const mesh_gossip_options *options)
 {
-    struct discovery_env env = world_env(w, node);
+    struct discovery_env env = stage_env_of(s, w, node);
     mesh_reason reason = {""};
     struct discovery *d = NULL;
-    env.loop = &s->loop;
     if (discovery_gossip.start(&env, options, &d, &reason) != MESH_OK)
         fail_msg("%s", reason.text);
     return d;
@@ -30,7 +29,7 @@ static struct discovery *start(struct stage *s, struct world *w, const char *nod
 /* Runs until one more of the node's own heartbeats has come back. */
 static void await_own_heartbeat(struct stage *s, struct discovery *d)
 {
-    for (d->source->roster.has_listed_own = false; !d->source->roster.has_listed_own;)
+    for (d->source->status.has_listed_own = false; !d->source->status.has_listed_own;)
         stage_step(s);
 }
 
@@ -43,7 +42,7 @@ static void find_each_other(const mesh_gossip_options *options)
     world_watch(&s.world, 0, TWO);
     world_watch(&two, 0, ONE);
     struct discovery *first = start(&s, &s.world, ONE, options), *second = start(&s, &two, TWO, options);
-    while (s.world.seen[0] == 0 || two.seen[0] == 0 || !first->source->roster.has_listed_own)
+    while (s.world.seen[0] == 0 || two.seen[0] == 0 || !first->source->status.has_listed_own)
         stage_step(&s);
     assert_int_equal(s.world.all_seen, s.world.seen[0]);
     assert_int_equal(two.all_seen, two.seen[0]);
@@ -87,7 +86,7 @@ static void nodes_with_different_secrets_do_not_see_each_other(void **state)
     static const char *const secrets[] = {NULL, "s3cret", "another"};
     static const char *const names[] = {"a@h", "b@h", "c@h", "a2@h", "b2@h", "c2@h"};
     struct stage s;
-    struct world worlds[6] = {{0}};
+    static struct world worlds[6];
     struct discovery *nodes[6];
     stage_open(&s);
     /* Each of the first three gets the others' heartbeats before that of the later node with its own secret. */
@@ -102,7 +101,7 @@ static void nodes_with_different_secrets_do_not_see_each_other(void **state)
         while (worlds[i].seen[0] == 0)
             stage_step(&s);
         assert_int_equal(worlds[i].all_seen, worlds[i].seen[0]);
-        assert_int_equal(nodes[i]->source->roster.count, 1);
+        assert_int_equal(nodes[i]->source->roster->count, 1);
     }
     for (int i = 0; i < 6; i++)
         discovery_stop(nodes[i], NULL, NULL);
@@ -121,10 +120,10 @@ static void nodes_of_different_groups_do_not_see_each_other(void **state)
     other.multicast_addr = "239.7.7.8";
     stage_open(&s);
     struct discovery *a = start(&s, &s.world, ONE, &options), *b = start(&s, &others, TWO, &other);
-    while (!a->source->roster.has_listed_own || !b->source->roster.has_listed_own)
+    while (!a->source->status.has_listed_own || !b->source->status.has_listed_own)
         stage_step(&s);
-    a->source->roster.has_listed_own = b->source->roster.has_listed_own = false; /* and their second heartbeats */
-    while (!a->source->roster.has_listed_own || !b->source->roster.has_listed_own)
+    a->source->status.has_listed_own = b->source->status.has_listed_own = false; /* and their second heartbeats */
+    while (!a->source->status.has_listed_own || !b->source->status.has_listed_own)
         stage_step(&s);
     assert_int_equal(s.world.all_seen, 0);
     assert_int_equal(others.all_seen, 0);
@@ -176,7 +175,7 @@ static void invalid_packet_is_skipped(void **state)
     while (s.world.seen[0] == 0)
         stage_step(&s);
     assert_int_equal(s.world.all_seen, s.world.seen[0]);
-    assert_int_equal(d->source->roster.count, 1);
+    assert_int_equal(d->source->roster->count, 1);
     discovery_stop(d, NULL, NULL);
     close(fd);
     stage_close(&s);

@@ -1,4 +1,4 @@
-/* Fixture for the discovery system tests: an event loop with a deadline, and a recorder of the strategies' reports. */
+/* Fixture for the discovery system tests: an event loop with a deadline, and owners of the strategies (world.h). */
 #ifndef TESTS_SYSTEM_DISCOVERY_STAGE_H
 #define TESTS_SYSTEM_DISCOVERY_STAGE_H
 
@@ -15,10 +15,19 @@
 /* The deadline of a whole test, and so of each of its waits. */
 enum { STAGE_DEADLINE_MS = 60000 };
 
+/* A world on the loop. */
+struct stage_owner {
+    struct world *world;
+    uv_timer_t timer;
+};
+
+enum { STAGE_OWNERS = 8 };
+
 struct stage {
     uv_loop_t loop;
     uv_timer_t deadline;
     struct world world;
+    struct stage_owner owners[STAGE_OWNERS];
     unsigned deadline_ms;
     bool late;
     unsigned stopped;
@@ -67,11 +76,40 @@ static inline void stage_open(struct stage *s)
     stage_set_deadline(s, STAGE_DEADLINE_MS);
 }
 
+static inline void stage_on_timer(uv_timer_t *timer);
+
+static inline void stage_on_changed(void *context)
+{
+    struct stage_owner *o = context;
+    const uint64_t now_ms = clock_now_ms();
+    world_run(o->world, now_ms);
+    if (o->world->roster.next_ms != ROSTER_FOREVER)
+        assert_int_equal(uv_timer_start(&o->timer, stage_on_timer, o->world->roster.next_ms - now_ms, 0), 0);
+    uv_stop(o->timer.loop); /* so that the test sees the result before the loop waits again */
+}
+
+static inline void stage_on_timer(uv_timer_t *timer)
+{
+    stage_on_changed(timer->data);
+}
+
+/* Returns the environment for a strategy of a world, which must live until stage_close. */
+static inline struct discovery_env stage_env_of(struct stage *s, struct world *w, const char *node)
+{
+    struct stage_owner *o = s->owners;
+    while (o->world != NULL && o->world != w)
+        assert_true(++o < s->owners + STAGE_OWNERS);
+    if (o->world == NULL)
+        assert_int_equal(uv_timer_init(&s->loop, &o->timer), 0);
+    o->world = w;
+    o->timer.data = o;
+    return (struct discovery_env){
+        .loop = &s->loop, .roster = world_open(w, node), .context = o, .changed = stage_on_changed};
+}
+
 static inline struct discovery_env stage_env(struct stage *s, const char *node)
 {
-    struct discovery_env env = world_env(&s->world, node);
-    env.loop = &s->loop;
-    return env;
+    return stage_env_of(s, &s->world, node);
 }
 
 /* Runs the loop for one more event; the deadline ends the test. */
@@ -85,6 +123,10 @@ static inline void stage_step(struct stage *s)
 /* Ends the loop: nothing may be left on it, nor any descriptor. */
 static inline void stage_close(struct stage *s)
 {
+    for (struct stage_owner *o = s->owners; o < s->owners + STAGE_OWNERS && o->world != NULL; o++) {
+        roster_fini(&o->world->roster);
+        uv_close((uv_handle_t *)&o->timer, NULL);
+    }
     uv_close((uv_handle_t *)&s->deadline, NULL);
     assert_int_equal(uv_run(&s->loop, UV_RUN_DEFAULT), 0);
     assert_int_equal(uv_loop_close(&s->loop), 0);
@@ -108,7 +150,8 @@ enum { STAGE_STALE = WORLD_NAMES - 1 };
 static inline void stage_list_stale(struct stage *s, struct discovery *d)
 {
     world_watch(&s->world, STAGE_STALE, "stale@127.0.0.1");
-    assert_int_equal(roster_list(&d->source->roster, mesh_str("stale@127.0.0.1"), 0, driver_now_ms(d), ROSTER_FOREVER),
+    const struct roster_listing listing = {.source = d->source->status.source, .until_ms = ROSTER_FOREVER};
+    assert_int_equal(roster_list(&s->world.roster, mesh_str("stale@127.0.0.1"), &listing, clock_now_ms()),
                      ROSTER_LISTED);
 }
 

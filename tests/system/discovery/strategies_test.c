@@ -33,6 +33,7 @@ struct sources {
     mesh_local_epmd_options local;
     mesh_erlang_hosts_options hosts;
     struct discovery *speaker;
+    struct world speaker_world;
     struct dnsmasq dns;
     mesh_kubernetes_dns_options service;
     mesh_kubernetes_dns_srv_options pods;
@@ -52,12 +53,6 @@ static void write_file(const char *path, const char *text)
 static mesh_gossip_options loopback_gossip(void)
 {
     return (mesh_gossip_options){.port = 10000 + (uint32_t)getpid() % 10000, .multicast_if = "127.0.0.1"};
-}
-
-static void never_seen(void *context, const char *node)
-{
-    (void)context;
-    (void)node;
 }
 
 /* Names in DNS differ in what follows the @: OWN is not among them. */
@@ -95,8 +90,7 @@ static void open_sources(struct stage *s, struct sources *c)
     c->subjects[2] = (struct subject){&discovery_local_epmd, &c->local};
     c->subjects[3] = (struct subject){&discovery_erlang_hosts, &c->hosts};
     open_dns(c);
-    struct discovery_env speaker = stage_env(s, PEER);
-    speaker.seen = never_seen;
+    struct discovery_env speaker = stage_env_of(s, &c->speaker_world, PEER);
     assert_int_equal(discovery_gossip.start(&speaker, &c->gossip, &c->speaker, NULL), MESH_OK);
 }
 
@@ -133,11 +127,12 @@ static void strategy_reports_a_node_until_it_is_connected(struct stage *s, const
         stage_step(s);
     world_connect(&s->world, PEER);
     unsigned before = s->world.seen[0];
-    s->world.asked = 0;
-    while (s->world.asked < 2) /* it goes on asking whether it is */
+    const uint64_t until_ms = uv_now(&s->loop) + 50;
+    while (uv_now(&s->loop) < until_ms) /* the speaker wakes the loop, if nothing else does */
         stage_step(s);
     assert_int_equal(s->world.seen[0], before);
     world_connect(&s->world, NULL);
+    stage_on_changed(stage_env(s, OWN).context);
     while (s->world.seen[0] == before)
         stage_step(s);
     assert_int_equal(s->world.seen[1], 0);
@@ -152,67 +147,47 @@ static void strategy_can_stop_before_its_first_poll(struct stage *s, const struc
     discovery_stop(d, stage_on_stopped, s);
     while (s->stopped == 0)
         stage_step(s);
-    assert_int_equal(s->world.all_seen + s->world.all_gone + s->world.asked, 0);
+    assert_int_equal(s->world.all_seen + s->world.all_gone + s->world.runs, 0);
 }
 
-/* Nothing is called after stop, although there is something to report every few milliseconds. */
+/* Nothing is called after stop, although most strategies poll every few milliseconds. */
 static void stopped_strategy_reports_nothing(struct stage *s, const struct subject *subject)
 {
     struct discovery *d = start(s, subject);
     while (s->world.all_seen == 0)
         stage_step(s);
     discovery_stop(d, NULL, NULL);
-    unsigned before = s->world.all_seen + s->world.asked;
+    assert_int_equal(uv_timer_stop(&((struct stage_owner *)stage_env(s, OWN).context)->timer), 0);
+    const unsigned before = s->world.runs;
     for (int i = 0; i < 3; i++)
         uv_run(&s->loop, UV_RUN_NOWAIT);
-    assert_int_equal(s->world.all_seen + s->world.asked, before);
+    assert_int_equal(s->world.runs, before);
 }
 
 struct stopper {
     struct stage *stage;
-    const struct discovery_strategy *strategy;
     struct discovery *running;
     unsigned calls;
 };
 
-static void stop_at_once(void *context, const char *node)
+static void stop_at_once(void *context)
 {
     struct stopper *stopper = context;
-    (void)node;
     stopper->calls++;
     discovery_stop(stopper->running, stage_on_stopped, stopper->stage);
 }
 
-static bool nobody(void *context, const char *node)
-{
-    (void)context;
-    (void)node;
-    return false;
-}
-
-/* Most sources have a second node to report by then. */
+/* Most sources have a query in flight by then. */
 static void strategy_can_stop_from_its_callback(struct stage *s, const struct subject *subject)
 {
-    struct stopper stopper = {.stage = s, .strategy = subject->strategy};
-    struct discovery_env env = {
-        .loop = &s->loop, .node = OWN, .context = &stopper, .connected = nobody, .seen = stop_at_once};
+    struct stopper stopper = {.stage = s};
+    struct discovery_env env = stage_env(s, OWN);
+    env.context = &stopper;
+    env.changed = stop_at_once;
     assert_int_equal(subject->strategy->start(&env, subject->options, &stopper.running, NULL), MESH_OK);
     while (s->stopped == 0)
         stage_step(s);
     assert_int_equal(stopper.calls, 1);
-}
-
-static void strategy_rejects_an_invalid_local_name(struct stage *s, const struct subject *subject)
-{
-    struct discovery_env env = stage_env(s, "nohost");
-    mesh_reason reason = {""};
-    struct discovery *d = NULL;
-    char expected[128];
-    snprintf(expected, sizeof expected, "%s: node: expected a name such as game@127.0.0.1, got \"nohost\"",
-             subject->strategy->name);
-    assert_int_equal(subject->strategy->start(&env, subject->options, &d, &reason), MESH_EBADNAME);
-    assert_string_equal(reason.text, expected);
-    assert_null(d);
 }
 
 static void over_all(void (*test)(struct stage *s, const struct subject *subject))
@@ -241,7 +216,6 @@ OVER_ALL(strategy_reports_a_node_until_it_is_connected)
 OVER_ALL(strategy_can_stop_before_its_first_poll)
 OVER_ALL(stopped_strategy_reports_nothing)
 OVER_ALL(strategy_can_stop_from_its_callback)
-OVER_ALL(strategy_rejects_an_invalid_local_name)
 
 int main(void)
 {
@@ -250,7 +224,6 @@ int main(void)
         cmocka_unit_test(strategy_can_stop_before_its_first_poll_all),
         cmocka_unit_test(stopped_strategy_reports_nothing_all),
         cmocka_unit_test(strategy_can_stop_from_its_callback_all),
-        cmocka_unit_test(strategy_rejects_an_invalid_local_name_all),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,6 +18,7 @@ enum {
     DEFAULT_QUARANTINE_MS = 30000,
     DEFAULT_NET_TICKTIME_MS = 60000,
     DEFAULT_DISCOVERY_MS = 5000,
+    DEFAULT_REDIAL_MS = 1000,
     DEFAULT_GOSSIP_PORT = 45892,
     DEFAULT_GOSSIP_MULTICAST_TTL = 1,
     DEFAULT_HTTP_IDLE_S = 90, /* longer than the keep-alive timeout of common proxies */

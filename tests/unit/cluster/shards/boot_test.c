@@ -145,6 +145,43 @@ static void two_unlisted_nodes_wait_until_one_has_ended_discovery(void **state)
     pair_fini(&p);
 }
 
+/* A third node, which has all states, may list one of them, or be about to answer a dial. */
+static void two_starting_nodes_wait_for_a_redial_and_for_the_end_of_a_doubt(void **state)
+{
+    (void)state;
+    for (int is_in_doubt = 0; is_in_doubt < 2; is_in_doubt++) {
+        struct pair p;
+        pair_init(&p, 2);
+        for (uint32_t i = 0; i < 2; i++) {
+            boot(&p, i, CLUSTER_NOT_REFUSED);
+            cluster_set_doubt(p.node[i].cluster, is_in_doubt);
+        }
+        pair_link(&p, 0, 1);
+        pair_wait(&p, is_in_doubt ? LONG_MS : 1100);
+        assert_int_equal(pair_stats(&p, 0).claims + pair_stats(&p, 1).claims, 0);
+        cluster_set_doubt(p.node[0].cluster, false);
+        pair_wait(&p, 200);
+        assert_true(pair_stats(&p, 0).held > 0 && pair_stats(&p, 1).held > 0);
+        pair_fini(&p);
+    }
+}
+
+static void a_node_in_doubt_waits_alone_but_joins_one_that_serves_at_once(void **state)
+{
+    struct pair p;
+    (void)state;
+    pair_init(&p, 2);
+    pair_register(&p, 0);
+    boot(&p, 1, CLUSTER_NOT_REFUSED);
+    cluster_set_doubt(p.node[1].cluster, true);
+    pair_wait(&p, LONG_MS);
+    assert_int_equal(cluster_admission_of(p.node[1].cluster), CLUSTER_BOOTING);
+    pair_link(&p, 0, 1);
+    pair_wait(&p, 150);
+    assert_int_equal(cluster_admission_of(p.node[1].cluster), CLUSTER_ESTABLISHED);
+    pair_fini(&p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -152,6 +189,8 @@ int main(void)
         cmocka_unit_test(a_serving_node_ignores_refusals),
         cmocka_unit_test(a_revoked_boot_releases_the_shards_until_the_refusal_ends),
         cmocka_unit_test(two_linked_nodes_overrule_a_node_but_not_a_cluster),
+        cmocka_unit_test(two_starting_nodes_wait_for_a_redial_and_for_the_end_of_a_doubt),
+        cmocka_unit_test(a_node_in_doubt_waits_alone_but_joins_one_that_serves_at_once),
         cmocka_unit_test(an_unlisted_node_joins_one_that_serves),
         cmocka_unit_test(two_unlisted_nodes_wait_until_one_has_ended_discovery),
     };

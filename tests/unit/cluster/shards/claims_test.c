@@ -351,6 +351,57 @@ static void a_paused_node_probes_before_serving(void **state)
     pair_fini(&p);
 }
 
+/* a and b are paused together. c has taken their shards, and ended its links. */
+static void nodes_that_were_paused_together_wait_for_the_peer_that_they_have_lost(void **state)
+{
+    (void)state;
+    for (int returns = 0; returns < 2; returns++) {
+        struct pair p;
+        pair_init(&p, 3);
+        for (uint32_t i = 0; i < 3; i++)
+            pair_link(&p, i, (i + 1) % 3);
+        p.now_ms += 5000;
+        for (uint32_t i = 0; i < 2; i++)
+            cluster_begin(p.node[i].cluster, p.now_ms, p.now_ms);
+        pair_hold_back(&p, 0, 2);
+        pair_hold_back(&p, 1, 2);
+        pair_hold_back(&p, 2, 1);
+        pair_unlink(&p, 0, 2);
+        pair_unlink(&p, 1, 2);
+        for (uint32_t i = 0; i < 9; i++) { /* what was sent on those links is lost */
+            mesh_buf_fini(&p.node[i / 3].held_back[i % 3]);
+            p.node[i / 3].holds_back[i % 3] = false;
+        }
+        pair_wait(&p, 1000);
+        assert_false(cluster_is_serving(p.node[0].cluster) || cluster_is_serving(p.node[1].cluster));
+        for (uint32_t i = 0; returns && i < 2; i++)
+            pair_link(&p, i, 2);
+        pair_wait(&p, returns ? 200 : CLUSTER_BOOT_MS);
+        assert_true(cluster_is_serving(p.node[0].cluster) && cluster_is_serving(p.node[1].cluster));
+        pair_fini(&p);
+    }
+}
+
+static void a_node_that_only_a_peer_reaches_is_dialled_until_it_is_linked(void **state)
+{
+    (void)state;
+    struct pair p;
+    pair_init(&p, 3);
+    pair_link(&p, 0, 1);
+    pair_link(&p, 1, 2);
+    for (int round = 0; round < 5; round++) {
+        p.node[0].count = 0;
+        pair_wait(&p, 1100);
+        const struct seen *dial = pair_saw(&p, 0, CLUSTER_DIAL);
+        assert_true(dial != NULL && strcmp(dial->text, "c@h") == 0 && dial->number == 3);
+    }
+    pair_link(&p, 0, 2);
+    p.node[0].count = 0;
+    pair_wait(&p, 3000);
+    assert_null(pair_saw(&p, 0, CLUSTER_DIAL));
+    pair_fini(&p);
+}
+
 static uint32_t count_refused(const struct pair *p, uint32_t i)
 {
     uint32_t count = 0;
@@ -402,6 +453,8 @@ int main(void)
         cmocka_unit_test(beam_nodes_have_settings),
         cmocka_unit_test(nothing_is_claimed_before_boot),
         cmocka_unit_test(a_paused_node_probes_before_serving),
+        cmocka_unit_test(nodes_that_were_paused_together_wait_for_the_peer_that_they_have_lost),
+        cmocka_unit_test(a_node_that_only_a_peer_reaches_is_dialled_until_it_is_linked),
         cmocka_unit_test(a_late_answer_ends_the_refusals_of_a_claim),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,348 +1,598 @@
-/* Tests of the roster of discovered names, on a logical clock: the reporting schedule and its limits. */
+/* Tests of the roster, on a logical clock: which names it dials and when, its limits, and its record of failures. */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "net/discovery/roster.h"
+#include <uv.h>
+
+#include "base/util/minmax.h"
 #include "support/check.h"
 #include "support/limits.h"
 #include "unit/net/discovery/world.h"
 
-enum { FIRST_MS = 500, MOST_MS = 5000, PER_SECOND = 10 };
+/* The sources, after ROSTER_MEMORY. */
+enum { GOSSIP = 1, CONFIGURED, PATIENT };
+enum { PER_SECOND = 10, START_MS = 100000, SECOND_MS = 1000, MINUTE_MS = 60000, DAY_MS = 86400000 };
 
-static void start(struct roster *r, struct world *w)
+static struct world world;
+static struct roster *const roster = &world.roster;
+static struct net_dial_options last_options;
+
+static void on_dial(void *context, const char *name, struct net_dial_options options)
 {
-    *w = (struct world){.random = 1};
-    roster_init(r, &(struct roster_options){.own = "own@host",
-                                            .first_ms = FIRST_MS,
-                                            .max_ms = MOST_MS,
-                                            .per_second = PER_SECOND,
-                                            .connected = world_connected,
-                                            .random = world_random,
-                                            .context = w});
+    last_options = options;
+    world_on_dial(context, name, options);
 }
 
-static enum roster_outcome list(struct roster *r, const char *name, uint64_t now_ms, uint64_t until_ms)
+static int set_up(void **state)
 {
-    return roster_list(r, mesh_str(name), 0, now_ms, until_ms);
+    (void)state;
+    world = (struct world){.random = 1, .now_ms = START_MS};
+    world_open(&world, "own@host");
+    world_watch(&world, 0, "a@h");
+    world_watch(&world, 1, "b@h");
+    roster->options.dial = on_dial;
+    roster->options.refusal_ms = 3000;
+    roster->options.limits = limits_create(limits_ignore_wake, NULL);
+    (void)roster_add_source(roster, (struct roster_policy){.per_second = PER_SECOND});
+    (void)roster_add_source(roster, (struct roster_policy){.is_configured = true});
+    (void)roster_add_source(roster, (struct roster_policy){.is_configured = true, .retry_ms = MINUTE_MS});
+    return 0;
 }
 
-/* All that is to be said now; the number of names seen. */
-static unsigned take(struct roster *r, struct world *w, uint64_t now_ms)
+static int tear_down(void **state)
 {
-    const char *name;
-    enum roster_event news;
-    unsigned seen = 0;
-    while ((news = roster_next(r, now_ms, &name)) != ROSTER_NOTHING) {
-        seen += news == ROSTER_SEEN;
-        (news == ROSTER_SEEN ? world_seen : world_gone)(w, name);
+    (void)state;
+    free(roster->options.limits);
+    roster_fini(roster);
+    return 0;
+}
+
+static enum roster_outcome list_until(size_t source, const char *name, uint64_t until_ms)
+{
+    const struct roster_listing listing = {.source = source, .until_ms = until_ms, .is_alive = source == GOSSIP};
+    return roster_list(roster, mesh_str(name), &listing, world.now_ms);
+}
+
+static enum roster_outcome list(size_t source, const char *name)
+{
+    return list_until(source, name, ROSTER_FOREVER);
+}
+
+static const char *numbered(const char *prefix, unsigned number)
+{
+    static char name[32];
+    snprintf(name, sizeof name, "%s%u@h", prefix, number);
+    return name;
+}
+
+/* Lets time pass, and returns the number of dials, which all fail at once. */
+static unsigned pass(uint64_t ms)
+{
+    const unsigned before = world.all_seen;
+    const uint64_t end_ms = world.now_ms + ms;
+    world_run(&world, world.now_ms);
+    while (world.now_ms < end_ms)
+        world_run(&world, min_u64(roster->next_ms, end_ms));
+    return world.all_seen - before;
+}
+
+/* Links a node for a minute, and ends the link. */
+static void link_and_end(const char *name, uint32_t creation, enum roster_end end)
+{
+    roster_link_up(roster, name, world.now_ms);
+    world.now_ms += MINUTE_MS;
+    roster_link_down(roster, name, creation, end, world.now_ms);
+}
+
+/* Waits for the next dial of a@h, and fails it. Returns whether that is to be logged. */
+static bool fail_next(struct net_reason reason)
+{
+    while (world_find(&world, "a@h")->state != ROSTER_DIALLING) {
+        world.now_ms = max_u64(world.now_ms, roster->next_ms);
+        roster_run(roster, world.now_ms);
     }
-    return seen;
+    return roster_dial_failed(roster, "a@h", &reason, world.now_ms);
 }
 
-static void an_empty_table_reports_nothing(void **state)
+/* ---- listed names ---- */
+
+static void an_empty_table_dials_nothing(void **state)
 {
     (void)state;
-    struct world w;
-    struct roster r;
-    start(&r, &w);
-    assert_int_equal(take(&r, &w, 0), 0);
-    assert_true(roster_next_ms(&r) == ROSTER_FOREVER);
-    roster_fini(&r);
+    assert_int_equal(pass(MINUTE_MS), 0);
+    assert_true(roster->next_ms == ROSTER_FOREVER);
 }
 
-static void a_new_name_is_due_at_once_and_then_backs_off(void **state)
+static void check_back_off(size_t source, uint64_t longest_ms)
 {
-    (void)state;
-    struct world w;
-    struct roster r;
-    start(&r, &w);
-    assert_int_equal(list(&r, "a@h", 1000, ROSTER_FOREVER), ROSTER_LISTED);
-    assert_true(roster_next_ms(&r) == 1000);
-    assert_int_equal(take(&r, &w, 999), 0);
-    uint64_t now_ms = 1000, delay_ms = FIRST_MS;
-    for (int i = 0; i < 40; i++) {
-        assert_int_equal(take(&r, &w, now_ms), 1);
-        uint64_t next_ms = roster_next_ms(&r);
-        assert_in_range(next_ms - now_ms, delay_ms / 2, delay_ms);
-        assert_int_equal(take(&r, &w, next_ms - 1), 0);
-        list(&r, "a@h", now_ms, ROSTER_FOREVER); /* listing it again hurries nothing */
-        assert_true(roster_next_ms(&r) == next_ms);
-        delay_ms = 2 * delay_ms < MOST_MS ? 2 * delay_ms : MOST_MS;
-        now_ms = next_ms;
+    assert_int_equal(list(source, "a@h"), ROSTER_LISTED);
+    assert_int_equal(pass(0), 1);
+    assert_int_equal(last_options.untrusted, source == GOSSIP);
+    assert_int_equal(last_options.creation, 0);
+    for (uint64_t i = 0, delay_ms = 250; i < 40; i++, delay_ms = min_u64(2 * delay_ms, longest_ms)) {
+        const uint64_t next_ms = roster->next_ms;
+        assert_in_range(next_ms - world.now_ms, delay_ms * 3 / 4, delay_ms);
+        list(source, "a@h"); /* listing it again hurries nothing */
+        assert_int_equal(pass(next_ms - 1 - world.now_ms), 0);
+        assert_int_equal(pass(1), 1);
     }
-    roster_fini(&r);
 }
 
-static void a_connected_name_is_reported_only_after_its_loss(void **state)
+static void a_stranger_backs_off_to_five_seconds(void **state)
 {
     (void)state;
-    struct world w;
-    struct roster r;
-    start(&r, &w);
-    list(&r, "a@h", 0, ROSTER_FOREVER);
-    assert_int_equal(take(&r, &w, 0), 1);
-    world_connect(&w, "a@h");
-    uint64_t now_ms = 0;
-    for (int i = 0; i < 20; i++) {
-        now_ms = roster_next_ms(&r);
-        assert_int_equal(take(&r, &w, now_ms), 0);
-        assert_in_range(roster_next_ms(&r) - now_ms, MOST_MS / 2, MOST_MS);
+    check_back_off(GOSSIP, 5000);
+}
+
+static void a_configured_name_backs_off_to_a_second(void **state)
+{
+    (void)state;
+    check_back_off(CONFIGURED, SECOND_MS);
+}
+
+static void an_explicit_interval_holds(void **state)
+{
+    (void)state;
+    check_back_off(PATIENT, MINUTE_MS);
+}
+
+static void a_name_has_one_dial_at_a_time_and_a_slow_one_is_repeated_at_once(void **state)
+{
+    (void)state;
+    list(CONFIGURED, "a@h");
+    list(GOSSIP, "a@h");
+    for (uint64_t now_ms = START_MS; now_ms <= START_MS + 7000; now_ms += 100)
+        roster_run(roster, now_ms);
+    assert_int_equal(world.seen[0], 1);
+    (void)roster_dial_failed(roster, "a@h", &(struct net_reason){.why = NET_TIMEOUT}, START_MS + 7000);
+    roster_run(roster, START_MS + 7000);
+    assert_int_equal(world.seen[0], 2);
+    roster_run(roster, roster->next_ms); /* the net has not answered at all */
+    assert_int_equal(world.seen[0], 3);
+}
+
+static void a_packet_hurries_a_trusted_name_within_bounds(void **state)
+{
+    (void)state;
+    link_and_end("a@h", 7, ROSTER_END_INTENDED);
+    list(GOSSIP, "a@h");
+    pass(MINUTE_MS);
+    (void)fail_next((struct net_reason){.why = NET_UNKNOWN});
+    assert_int_equal(pass(300), 0);
+    list(GOSSIP, "a@h");
+    assert_int_equal(pass(0), 1);
+    unsigned dials = 0;
+    for (int i = 0; i < 10 * SECOND_MS; i++) {
+        list(GOSSIP, "a@h");
+        dials += pass(1);
     }
-    world_connect(&w, NULL);
-    assert_int_equal(take(&r, &w, now_ms + 1), 0); /* not looked at yet */
-    list(&r, "a@h", now_ms + 2, ROSTER_FOREVER);   /* the source speaks of it */
-    assert_int_equal(take(&r, &w, now_ms + 2), 1);
-    assert_in_range(roster_next_ms(&r) - now_ms - 2, FIRST_MS / 2, FIRST_MS);
-    roster_fini(&r);
+    assert_int_equal(dials, 40);
 }
 
-static void our_own_name_is_ignored(void **state)
+static void this_node_is_never_dialled_under_any_name(void **state)
 {
     (void)state;
-    struct world w;
-    struct roster r;
-    start(&r, &w);
-    assert_int_equal(list(&r, "own@host", 0, ROSTER_FOREVER), ROSTER_OWN);
-    assert_int_equal(roster_list_fixed(&r, mesh_str("own@host"), 0), ROSTER_OWN);
-    assert_int_equal(list(&r, "own@hos", 0, ROSTER_FOREVER), ROSTER_LISTED);
-    assert_int_equal(r.count, 1);
-    roster_fini(&r);
+    assert_int_equal(list(GOSSIP, "own@host"), ROSTER_OWN);
+    roster_introduce(roster, "own@host", 7, world.now_ms);
+    assert_int_equal(roster->count, 0);
+    list(CONFIGURED, "a@h");
+    assert_false(fail_next((struct net_reason){.why = NET_HANDSHAKE, .other_host = true, .is_self = true}));
+    list(CONFIGURED, "a@h");
+    assert_int_equal(pass(MINUTE_MS), 0);
+    assert_false(roster_is_absent(roster, world_find(&world, "a@h"), world.now_ms));
 }
 
-static void a_name_whose_listing_ends_is_gone_unless_connected(void **state)
+static void a_name_stays_until_its_last_listing_and_its_link_have_ended(void **state)
 {
     (void)state;
-    struct world w;
-    struct roster r;
-    start(&r, &w);
-    world_watch(&w, 0, "a@h");
-    world_watch(&w, 1, "b@h");
-    world_connect(&w, "b@h");
-    list(&r, "a@h", 0, 2000);
-    list(&r, "b@h", 0, 2000);
-    for (uint64_t now_ms = 0; now_ms < 60000; now_ms = roster_next_ms(&r)) {
-        assert_true(roster_next_ms(&r) >= now_ms);
-        take(&r, &w, now_ms);
-    }
-    assert_int_equal(w.gone[0], 1);
-    assert_int_equal(w.gone[1] + w.seen[1], 0);
-    assert_int_equal(r.count, 1);
-    world_connect(&w, NULL);
-    take(&r, &w, 100000);
-    assert_int_equal(w.gone[1], 1);
-    assert_int_equal(r.count, 0);
-    assert_true(roster_next_ms(&r) == ROSTER_FOREVER);
-    list(&r, "a@h", 100000, ROSTER_FOREVER); /* back again: as new */
-    assert_int_equal(take(&r, &w, 100000), 1);
-    roster_fini(&r);
+    world_connect(&world, "b@h");
+    list_until(GOSSIP, "a@h", START_MS + 2000);
+    list_until(GOSSIP, "b@h", START_MS + 2000);
+    list(CONFIGURED, "a@h");
+    pass(MINUTE_MS);
+    assert_int_equal(world.all_gone + world.seen[1], 0);
+    roster_unlist(roster, CONFIGURED, 0, world.now_ms);
+    world_connect(&world, NULL);
+    assert_int_equal(pass(SECOND_MS), 0);
+    assert_int_equal(roster->count, 0);
+    assert_true(roster->next_ms == ROSTER_FOREVER);
+    list(GOSSIP, "a@h"); /* back again: as new */
+    assert_int_equal(pass(0), 1);
 }
 
 static void unlisting_a_group_leaves_the_others(void **state)
 {
     (void)state;
-    struct world w;
-    struct roster r;
-    start(&r, &w);
-    world_watch(&w, 0, "a@h");
-    roster_list(&r, mesh_str("a@h"), 1, 0, ROSTER_FOREVER);
-    roster_list(&r, mesh_str("b@h"), 1, 0, ROSTER_FOREVER);
-    roster_list(&r, mesh_str("c@h"), 2, 0, ROSTER_FOREVER);
-    take(&r, &w, 0);
-    roster_unlist(&r, 1);
-    roster_list(&r, mesh_str("b@h"), 1, 10, ROSTER_FOREVER);
-    take(&r, &w, 10000);
-    assert_int_equal(w.all_gone, 1);
-    assert_int_equal(w.gone[0], 1);
-    assert_int_equal(r.count, 2);
-    roster_fini(&r);
+    static const char *const names[] = {"a@h", "b@h", "c@h"};
+    for (size_t i = 0; i < 3; i++) {
+        const struct roster_listing listing = {CONFIGURED, (uint8_t)(i / 2), ROSTER_FOREVER, false};
+        roster_list(roster, mesh_str(names[i]), &listing, world.now_ms);
+    }
+    pass(MINUTE_MS);
+    roster_unlist(roster, CONFIGURED, 0, world.now_ms);
+    list(CONFIGURED, "b@h");
+    pass(10000);
+    assert_int_equal(world.all_gone, 1);
+    assert_int_equal(world.gone[0], 1);
+    assert_int_equal(world_find(&world, "b@h")->failure.since_ms, START_MS);
 }
 
-static void reports_are_rate_limited_and_fair(void **state)
+/* ---- remembered names ---- */
+
+static void a_lost_node_is_dialled_at_once_and_for_a_day(void **state)
+{
+    (void)state;
+    link_and_end("a@h", 7, ROSTER_END_LOST);
+    assert_int_equal(pass(0), 1);
+    assert_int_equal(last_options.creation, 7);
+    assert_false(last_options.untrusted);
+    assert_in_range(pass(MINUTE_MS), 60, 82);
+    assert_in_range(pass(DAY_MS - MINUTE_MS - 10000), DAY_MS / 5000 - 20, DAY_MS / 3750);
+    assert_true(pass(10000) > 0);
+    assert_int_equal(pass(MINUTE_MS), 0);
+    assert_int_equal(roster->count, 0);
+}
+
+static void a_listed_name_may_have_any_creation(void **state)
+{
+    (void)state;
+    list(PATIENT, "a@h");
+    link_and_end("a@h", 7, ROSTER_END_LOST);
+    assert_in_range(pass(MINUTE_MS), 60, 83);
+    assert_int_equal(last_options.creation, 0);
+}
+
+static void another_creation_at_the_address_ends_the_dials(void **state)
+{
+    (void)state;
+    link_and_end("a@h", 7, ROSTER_END_LOST);
+    (void)fail_next((struct net_reason){.why = NET_CREATION});
+    roster_introduce(roster, "a@h", 7, world.now_ms);
+    assert_int_equal(pass(MINUTE_MS), 0);
+}
+
+static void a_link_that_fails_at_once_is_not_dialled_in_a_loop(void **state)
+{
+    (void)state;
+    link_and_end("a@h", 7, ROSTER_END_LOST);
+    for (uint64_t end_ms = world.now_ms + MINUTE_MS; world.now_ms < end_ms; world.now_ms += 10) {
+        roster_run(roster, world.now_ms);
+        if (world_find(&world, "a@h")->state != ROSTER_DIALLING)
+            continue;
+        roster_link_up(roster, "a@h", world.now_ms);
+        roster_link_down(roster, "a@h", 7, ROSTER_END_LOST, world.now_ms);
+    }
+    assert_int_equal(world.seen[0], 60);
+}
+
+static void an_intended_end_parts_two_nodes_until_they_are_linked_again(void **state)
+{
+    (void)state;
+    link_and_end("a@h", 7, ROSTER_END_INTENDED);
+    link_and_end("b@h", 8, ROSTER_END_OTHER);
+    assert_int_equal(pass(DAY_MS), 0);
+    roster_introduce(roster, "a@h", 7, world.now_ms);
+    assert_int_equal(pass(MINUTE_MS), 0);
+    roster_introduce(roster, "a@h", 9, world.now_ms); /* its next run */
+    assert_int_equal(pass(0), 1);
+    assert_int_equal(last_options.creation, 9);
+    link_and_end("a@h", 9, ROSTER_END_INTENDED);
+    link_and_end("a@h", 9, ROSTER_END_LOST);
+    assert_int_equal(pass(0), 1);
+}
+
+static void a_source_dials_a_parted_node_after_its_interval(void **state)
+{
+    (void)state;
+    list(CONFIGURED, "a@h");
+    link_and_end("a@h", 7, ROSTER_END_INTENDED);
+    assert_int_equal(pass(SECOND_MS - 1), 0);
+    assert_int_equal(pass(1), 1);
+}
+
+static void the_newest_remembered_and_parted_names_stay(void **state)
+{
+    (void)state;
+    list(CONFIGURED, "a@h");
+    link_and_end("a@h", 7, ROSTER_END_LOST); /* listed names do not count */
+    for (unsigned i = 0; i < ROSTER_REMEMBERED_MAX + 3; i++)
+        link_and_end(numbered("lost", i), 7, ROSTER_END_LOST);
+    for (unsigned i = 0; i < ROSTER_PARTED_MAX + 3; i++)
+        link_and_end(numbered("parted", i), 7, ROSTER_END_INTENDED);
+    pass(0);
+    assert_int_equal(roster->count, 1 + ROSTER_REMEMBERED_MAX + ROSTER_PARTED_MAX);
+    assert_int_equal(times_reached_in(roster->options.limits, "discovered_names"), 3);
+    for (unsigned i = 0; i < 4; i++) {
+        assert_int_equal(world_find(&world, numbered("lost", i)) != NULL, i == 3);
+        assert_int_equal(world_find(&world, numbered("parted", i)) != NULL, i == 3);
+    }
+}
+
+/* ---- floods ---- */
+
+static void dials_are_rate_limited_and_fair(void **state)
 {
     (void)state;
     enum { NAMES = 95 };
-    struct world w;
-    struct roster r;
-    char names[NAMES][32];
-    const char *name;
-    bool told[NAMES] = {false};
-    unsigned left = NAMES;
-    start(&r, &w);
-    for (int i = 0; i < NAMES; i++) {
-        snprintf(names[i], sizeof names[i], "n%d@h", i);
-        list(&r, names[i], 5000, ROSTER_FOREVER);
-    }
-    /* Names that were told come due again meanwhile, so it takes longer than NAMES / PER_SECOND. */
-    for (uint64_t now_ms = 5000; left > 0; now_ms = roster_next_ms(&r)) {
-        unsigned in_this_turn = 0;
-        assert_true(now_ms < 60000);
-        while (roster_next(&r, now_ms, &name) == ROSTER_SEEN) {
-            int i = (int)strtol(name + 1, NULL, 10);
-            left -= !told[i];
-            told[i] = true;
-            in_this_turn++;
-        }
-        assert_true(in_this_turn <= PER_SECOND);
-    }
-    roster_fini(&r);
+    for (unsigned i = 0; i < NAMES; i++)
+        list(GOSSIP, numbered("n", i));
+    assert_int_equal(pass(SECOND_MS - 1), PER_SECOND);
+    for (int second = 0; second < NAMES / PER_SECOND; second++)
+        assert_int_equal(pass(SECOND_MS), PER_SECOND);
+    for (unsigned i = 0; i < NAMES; i++)
+        assert_true(world_find(&world, numbered("n", i))->dials > 0);
 }
 
-/* With three times more due than may be said, those that were connected once come before all others. */
-static void names_that_were_connected_come_first(void **state)
+static void names_that_were_linked_come_first(void **state)
 {
     (void)state;
-    struct world w;
-    struct roster r;
-    char name[32];
-    start(&r, &w);
-    world_watch(&w, 0, "old@h");
-    world_connect(&w, "old@h");
-    list(&r, "old@h", 0, ROSTER_FOREVER);
-    take(&r, &w, 0);
-    world_connect(&w, NULL);
-    for (int i = 0; i < 3 * PER_SECOND; i++) {
-        snprintf(name, sizeof name, "forged%d@h", i);
-        list(&r, name, 0, ROSTER_FOREVER);
-    }
-    list(&r, "old@h", 2000, ROSTER_FOREVER);
-    assert_int_equal(take(&r, &w, 2000), PER_SECOND);
-    assert_int_equal(w.seen[0], 1);
-    roster_fini(&r);
+    for (unsigned i = 0; i < 3 * PER_SECOND; i++)
+        list(GOSSIP, numbered("forged", i));
+    list(GOSSIP, "a@h");
+    assert_int_equal(pass(0), PER_SECOND);
+    assert_int_equal(world.seen[0], 0);
+    world_connect(&world, "a@h"); /* it has dialled this node */
+    world_connect(&world, NULL);
+    assert_int_equal(pass(SECOND_MS), PER_SECOND);
+    assert_int_equal(world.seen[0], 1);
 }
 
-/* A node that joined during a flood, so that its turn has not come since: its next packet shows that it is connected.
- */
-static void a_packet_of_a_connected_node_is_enough_to_come_first(void **state)
+static void strangers_that_never_answer_leave_dials_for_the_others(void **state)
 {
     (void)state;
-    struct world w;
-    struct roster r;
-    char name[32];
-    start(&r, &w);
-    world_watch(&w, 0, "new@h");
-    for (int i = 0; i < 3 * PER_SECOND; i++) {
-        snprintf(name, sizeof name, "forged%d@h", i);
-        list(&r, name, 1000, ROSTER_FOREVER);
-    }
-    list(&r, "new@h", 1000, ROSTER_FOREVER);
-    assert_int_equal(take(&r, &w, 1000), PER_SECOND);
-    assert_int_equal(w.seen[0], 0);
-    world_connect(&w, "new@h");
-    list(&r, "new@h", 1500, ROSTER_FOREVER);
-    world_connect(&w, NULL);
-    assert_int_equal(take(&r, &w, 2000), PER_SECOND);
-    assert_int_equal(w.seen[0], 1);
-    roster_fini(&r);
+    for (unsigned i = 0; i < 1000; i++)
+        list(GOSSIP, numbered("forged", i));
+    for (; world.now_ms < START_MS + 30000; world.now_ms += SECOND_MS)
+        roster_run(roster, world.now_ms);
+    assert_int_equal(world.all_seen, ROSTER_STRANGERS_MAX);
+    list(CONFIGURED, "a@h");
+    (void)roster_dial_failed(roster, "forged0@h", &(struct net_reason){.why = NET_TIMEOUT}, world.now_ms);
+    roster_run(roster, world.now_ms);
+    assert_int_equal(world.all_seen, ROSTER_STRANGERS_MAX + 2);
 }
 
-static void a_full_table_evicts_the_oldest_untrusted_name(void **state)
+static void a_full_table_evicts_only_untrusted_names(void **state)
 {
     (void)state;
-    struct world w;
-    struct roster r;
-    char name[32];
-    start(&r, &w);
-    world_connect(&w, "old@h");
-    world_watch(&w, 0, "old@h");
-    list(&r, "old@h", 0, 1);
-    assert_int_equal(roster_list_fixed(&r, mesh_str("fixed@h"), 0), ROSTER_LISTED);
-    take(&r, &w, 0);
-    for (unsigned i = 0; i < ROSTER_MAX - 2; i++) {
-        snprintf(name, sizeof name, "forged%u@h", i);
-        assert_int_equal(list(&r, name, 0, 1000 + i), ROSTER_LISTED);
-    }
-    for (unsigned i = 0; i < 2 * ROSTER_MAX; i++) {
-        snprintf(name, sizeof name, "more%u@h", i);
-        assert_int_equal(list(&r, name, 0, 10000 + i), ROSTER_EVICTED);
-    }
-    assert_int_equal(r.count, ROSTER_MAX);
-    world_connect(&w, NULL);
-    list(&r, "old@h", 2000, ROSTER_FOREVER);
-    world_forget(&w);
-    take(&r, &w, 2000);
-    assert_int_equal(w.seen[0], 1);
-    roster_fini(&r);
+    link_and_end("a@h", 7, ROSTER_END_LOST);
+    assert_int_equal(list(CONFIGURED, "b@h"), ROSTER_LISTED);
+    for (unsigned i = 0; i < ROSTER_MAX - 2; i++)
+        assert_int_equal(list_until(GOSSIP, numbered("forged", i), world.now_ms + 1000 + i), ROSTER_LISTED);
+    for (unsigned i = 0; i < 2 * ROSTER_MAX; i++)
+        assert_int_equal(list_until(GOSSIP, numbered("more", i), world.now_ms + 10000 + i), ROSTER_EVICTED);
+    assert_int_equal(roster->count, ROSTER_MAX);
+    pass(0);
+    assert_int_equal(world.seen[0] + world.seen[1], 2);
 }
 
 static void a_full_table_counts_its_evictions(void **state)
 {
     (void)state;
-    struct world w;
-    struct roster r;
-    char name[32];
-    struct limits *limits = limits_create(limits_ignore_wake, NULL);
-    start(&r, &w);
-    r.options.limits = limits;
-    for (unsigned i = 0; i <= ROSTER_MAX; i++) {
-        snprintf(name, sizeof name, "n%u@h", i);
-        list(&r, name, 0, i < ROSTER_MAX ? ROSTER_FOREVER : 1);
-    }
-    assert_int_equal(times_reached_in(limits, "discovered_names"), 1);
-    take(&r, &w, 1); /* removes the name that has expired */
-    assert_int_equal(list(&r, "more@h", 1, ROSTER_FOREVER), ROSTER_LISTED);
-    assert_int_equal(times_reached_in(limits, "discovered_names"), 1);
+    for (unsigned i = 0; i <= ROSTER_MAX; i++)
+        list_until(GOSSIP, numbered("n", i), i < ROSTER_MAX ? ROSTER_FOREVER : START_MS + 1);
+    assert_int_equal(times_reached_in(roster->options.limits, "discovered_names"), 1);
+    pass(SECOND_MS); /* removes the name that has expired */
+    assert_int_equal(list(GOSSIP, "more@h"), ROSTER_LISTED);
+    assert_int_equal(times_reached_in(roster->options.limits, "discovered_names"), 1);
     record_recovery("discovered_names");
-    roster_fini(&r);
-    free(limits);
 }
 
-static void a_table_of_fixed_names_takes_no_more(void **state)
+static void a_table_of_configured_names_takes_others_only_in_their_place(void **state)
 {
     (void)state;
-    struct world w;
-    struct roster r;
-    char name[32];
-    start(&r, &w);
-    for (unsigned i = 0; i < ROSTER_MAX; i++) {
-        snprintf(name, sizeof name, "n%u@h", i);
-        assert_int_equal(roster_list_fixed(&r, mesh_str(name), 0), ROSTER_LISTED);
+    for (unsigned i = 0; i < ROSTER_MAX; i++)
+        assert_int_equal(list(CONFIGURED, numbered("n", i)), ROSTER_LISTED);
+    assert_int_equal(list(GOSSIP, "more@h"), ROSTER_FULL);
+    assert_int_equal(list(GOSSIP, "n7@h"), ROSTER_LISTED);
+    roster_unlist(roster, CONFIGURED, 0, world.now_ms);
+    assert_int_equal(list(CONFIGURED, "more@h"), ROSTER_EVICTED);
+}
+
+/* ---- failures ---- */
+
+static const struct net_reason silence = {.why = NET_HOST, .error = -ETIMEDOUT};
+static const struct net_reason down = {.why = NET_UNKNOWN};
+static const struct net_reason refusal = {.why = NET_HANDSHAKE, .mismatch = true, .standing = HANDSHAKE_ESTABLISHED};
+
+static void each_failure_has_one_verdict(void **state)
+{
+    static const struct {
+        struct net_reason reason;
+        enum dial_verdict verdict;
+    } cases[] = {
+        {{.why = NET_UNRESOLVED, .error = UV_EAI_NONAME}, DIAL_NO_HOST},
+        {{.why = NET_UNRESOLVED, .error = UV_EAI_NODATA}, DIAL_NO_HOST},
+        {{.why = NET_UNKNOWN}, DIAL_DOWN},
+        {{.why = NET_HOST, .error = -ECONNREFUSED}, DIAL_DOWN},
+        {{.why = NET_UNREACHED, .error = -ECONNREFUSED, .registered = true}, DIAL_DOWN},
+        {{.why = NET_HANDSHAKE, .connected = true}, DIAL_CLOSED},
+        {{.why = NET_HOST, .error = -ETIMEDOUT}, DIAL_SILENT},
+        {{.why = NET_HOST, .error = -EHOSTUNREACH}, DIAL_SILENT},
+        {{.why = NET_UNREACHED, .error = -ENETUNREACH}, DIAL_SILENT},
+        {{.why = NET_TIMEOUT, .error = -ETIMEDOUT}, DIAL_SILENT},
+        {{.why = NET_UNRESOLVED, .error = UV_EAI_AGAIN}, DIAL_UNASKED},
+        {{.why = NET_DESCRIPTORS, .error = -EMFILE}, DIAL_UNASKED},
+        {{.why = NET_FULL}, DIAL_UNASKED},
+        {{.why = NET_TIMEOUT, .registered = true}, DIAL_HUNG},
+        {{.why = NET_TIMEOUT, .connected = true}, DIAL_HUNG},
+        {{.why = NET_UNREACHED, .error = -EHOSTUNREACH, .registered = true}, DIAL_HUNG},
+        {{.why = NET_HANDSHAKE, .mismatch = true}, DIAL_REFUSED},
+        {{.why = NET_HANDSHAKE, .other_host = true}, DIAL_REFUSED},
+        {{.why = NET_HANDSHAKE, .other_host = true, .is_self = true}, DIAL_SELF},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        if (verdict_of(&cases[i].reason) != cases[i].verdict)
+            fail_msg("case %zu has the verdict %d", i, verdict_of(&cases[i].reason));
+}
+
+static void a_name_is_absent_since_its_first_failure_until_it_is_linked(void **state)
+{
+    (void)state;
+    list(GOSSIP, "a@h");
+    const struct roster_peer *a = world_find(&world, "a@h");
+    assert_true(roster_dial_failed(roster, "stranger@h", &down, world.now_ms));
+    assert_true(roster_is_absent(roster, a, world.now_ms) && !roster_is_expected(roster, a, world.now_ms));
+    assert_int_equal(a->failure.verdict, DIAL_NO_FAILURE);
+    (void)fail_next(silence);
+    (void)fail_next(refusal);
+    assert_string_equal(a->failure.why, net_reason_text(&refusal));
+    assert_true(a->failure.since_ms == START_MS && a->failure.verdict == DIAL_REFUSED && !a->is_trusted);
+    world_connect(&world, "a@h");
+    assert_false(roster_is_absent(roster, a, world.now_ms));
+    world_connect(&world, NULL);
+    assert_true(roster_is_absent(roster, a, world.now_ms));
+    assert_true(a->failure.verdict == DIAL_NO_FAILURE && a->refusal.why == NULL && a->is_trusted);
+}
+
+static void only_a_node_that_stays_down_ends_its_refusal(void **state)
+{
+    static const struct net_reason unproven[] = {{.why = NET_HOST, .error = -ETIMEDOUT},
+                                                 {.why = NET_UNREACHED, .error = -EHOSTUNREACH},
+                                                 {.why = NET_UNRESOLVED, .error = UV_EAI_AGAIN},
+                                                 {.why = NET_TIMEOUT, .registered = true}};
+    (void)state;
+    list(CONFIGURED, "a@h");
+    const struct roster_peer *a = world_find(&world, "a@h");
+    (void)fail_next(silence);
+    (void)fail_next(refusal);
+    assert_true(a->refusal.overrules);
+    for (size_t i = 0; i < 100; i++)
+        (void)fail_next(unproven[i % 4]);
+    (void)fail_next(down);
+    const uint64_t down_ms = world.now_ms;
+    while (a->refusal.why != NULL)
+        (void)fail_next(down);
+    assert_in_range(world.now_ms - down_ms, 3000, 4000);
+    (void)fail_next(refusal);
+    assert_true(a->refusal.why != NULL && !a->refusal.overrules); /* that cluster is younger than this node */
+}
+
+static void repeated_failures_are_logged_once_a_minute(void **state)
+{
+    (void)state;
+    unsigned lines = 0;
+    list(CONFIGURED, "a@h");
+    while (world.now_ms < START_MS + 10 * MINUTE_MS)
+        lines += fail_next(world.now_ms % 2 ? down : silence);
+    assert_in_range(lines, 10, 11);
+    assert_true(fail_next(refusal));
+    assert_false(fail_next(refusal));
+    assert_true(roster_dial_failed(roster, "a@h", &refusal, world.now_ms)); /* that of mesh_connect */
+    link_and_end("a@h", 7, ROSTER_END_INTENDED);
+    assert_false(fail_next(down));
+    roster_unlist(roster, CONFIGURED, 0, world.now_ms);
+    link_and_end("a@h", 7, ROSTER_END_LOST);
+    lines = 0;
+    for (int i = 0; i < 1000; i++)
+        lines += fail_next(silence);
+    assert_int_equal(lines, 1);
+}
+
+/* ---- random events ---- */
+
+enum { MODEL_NAMES = 6 };
+
+/* What the test itself knows about a name. */
+struct model {
+    bool is_linked, is_listed, is_lost;
+    uint64_t dial_ends_ms; /* 0: no dial is in flight */
+    uint64_t idle_ms;      /* since when the name has been wanted without a dial */
+};
+
+static struct model models[MODEL_NAMES];
+
+static void on_model_dial(void *context, const char *name, struct net_dial_options options)
+{
+    struct model *m = &models[name[1] - '0'];
+    assert_true(!m->is_linked && m->dial_ends_ms == 0 && (m->is_listed || m->is_lost));
+    assert_int_equal(options.creation, m->is_listed ? 0 : 7);
+    m->dial_ends_ms = world.now_ms + 1 + world_random(context) % 2 * (world_random(context) % 7000);
+}
+
+static void change_at_random(struct model *m, unsigned i)
+{
+    const char *name = numbered("n", i);
+    const struct roster_listing listing = {CONFIGURED, (uint8_t)i, ROSTER_FOREVER, false};
+    if (world_random(&world) % 2) {
+        m->is_listed = !m->is_listed;
+        if (m->is_listed)
+            roster_list(roster, mesh_str(name), &listing, world.now_ms);
+        else
+            roster_unlist(roster, CONFIGURED, listing.group, world.now_ms);
+    } else if (m->is_linked) {
+        const enum roster_end end = (enum roster_end)(world_random(&world) % 3);
+        *m = (struct model){.is_listed = m->is_listed, .is_lost = end == ROSTER_END_LOST, .idle_ms = world.now_ms};
+        roster_link_down(roster, name, 7, end, world.now_ms);
+    } else {
+        *m = (struct model){.is_linked = true, .is_listed = m->is_listed};
+        roster_link_up(roster, name, world.now_ms);
     }
-    assert_int_equal(list(&r, "more@h", 0, ROSTER_FOREVER), ROSTER_FULL);
-    assert_int_equal(list(&r, "n7@h", 0, ROSTER_FOREVER), ROSTER_LISTED);
-    roster_fini(&r);
 }
 
-static void a_name_is_absent_since_its_first_failure_until_it_is_connected_or_unlisted(void **state)
+/* Only listed and lost names are dialled, one dial at a time. A listed one never waits for more than a second, and a
+ * lost one never for more than five. */
+static void wanted_names_never_wait_long(void **state)
 {
-    (void)state;
-    struct world w;
-    struct roster r;
-    struct roster_absence absent;
-    start(&r, &w);
-    list(&r, "a@h", 0, 9000);
-    roster_note_failure(&r, mesh_str("stranger@h"), (struct roster_failure){"unknown", ROSTER_SILENCE, 1});
-    assert_true(roster_next_absent(&r, &(size_t){0}, 0, &absent));
-    assert_null(absent.failure.why);
-    roster_note_failure(&r, mesh_str("a@h"), (struct roster_failure){"silent", ROSTER_SILENCE, 5});
-    roster_note_failure(&r, mesh_str("a@h"), (struct roster_failure){"cookie", ROSTER_MISMATCH, 7});
-    assert_true(roster_next_absent(&r, &(size_t){0}, 10, &absent));
-    assert_string_equal(absent.failure.why, "cookie");
-    assert_true(absent.failure.at_ms == 5 && absent.failure.answer == ROSTER_MISMATCH && !absent.is_trusted);
-    world_connect(&w, "a@h");
-    assert_false(roster_next_absent(&r, &(size_t){0}, 20, &absent));
-    world_connect(&w, NULL);
-    assert_true(roster_next_absent(&r, &(size_t){0}, 30, &absent));
-    assert_true(absent.failure.why == NULL && absent.is_trusted);
-    assert_false(roster_next_absent(&r, &(size_t){0}, 9000, &absent));
-    roster_fini(&r);
+    for (uint64_t seed = 1; seed <= random_seeds(20); seed++) {
+        tear_down(state);
+        set_up(state);
+        memset(models, 0, sizeof models);
+        world.random = seed;
+        roster->options.dial = on_model_dial;
+        for (; world.now_ms < START_MS + 10 * MINUTE_MS; world.now_ms += 10) {
+            for (unsigned i = 0; i < MODEL_NAMES; i++) {
+                struct model *m = &models[i];
+                const bool was_listed = m->is_listed;
+                if (world_random(&world) % 3000 == 0)
+                    change_at_random(m, i);
+                if (m->is_linked || m->dial_ends_ms != 0 || !(m->is_listed || m->is_lost) || was_listed != m->is_listed)
+                    m->idle_ms = world.now_ms;
+                if (m->dial_ends_ms != 0 && m->dial_ends_ms <= world.now_ms) {
+                    m->dial_ends_ms = 0;
+                    (void)roster_dial_failed(roster, numbered("n", i), &silence, world.now_ms);
+                }
+                if (world.now_ms - m->idle_ms > (m->is_listed ? SECOND_MS : 5 * SECOND_MS) + 10)
+                    fail_msg("seed %u: n%u is not dialled", (unsigned)seed, i);
+            }
+            roster_run(roster, world.now_ms);
+        }
+    }
 }
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_empty_table_reports_nothing),
-        cmocka_unit_test(a_new_name_is_due_at_once_and_then_backs_off),
-        cmocka_unit_test(a_connected_name_is_reported_only_after_its_loss),
-        cmocka_unit_test(our_own_name_is_ignored),
-        cmocka_unit_test(a_name_whose_listing_ends_is_gone_unless_connected),
-        cmocka_unit_test(unlisting_a_group_leaves_the_others),
-        cmocka_unit_test(reports_are_rate_limited_and_fair),
-        cmocka_unit_test(names_that_were_connected_come_first),
-        cmocka_unit_test(a_packet_of_a_connected_node_is_enough_to_come_first),
-        cmocka_unit_test(a_full_table_evicts_the_oldest_untrusted_name),
-        cmocka_unit_test(a_full_table_counts_its_evictions),
-        cmocka_unit_test(a_table_of_fixed_names_takes_no_more),
-        cmocka_unit_test(a_name_is_absent_since_its_first_failure_until_it_is_connected_or_unlisted),
+        TEST(an_empty_table_dials_nothing),
+        TEST(a_stranger_backs_off_to_five_seconds),
+        TEST(a_configured_name_backs_off_to_a_second),
+        TEST(an_explicit_interval_holds),
+        TEST(a_name_has_one_dial_at_a_time_and_a_slow_one_is_repeated_at_once),
+        TEST(a_packet_hurries_a_trusted_name_within_bounds),
+        TEST(this_node_is_never_dialled_under_any_name),
+        TEST(a_name_stays_until_its_last_listing_and_its_link_have_ended),
+        TEST(unlisting_a_group_leaves_the_others),
+        TEST(a_lost_node_is_dialled_at_once_and_for_a_day),
+        TEST(a_listed_name_may_have_any_creation),
+        TEST(another_creation_at_the_address_ends_the_dials),
+        TEST(a_link_that_fails_at_once_is_not_dialled_in_a_loop),
+        TEST(an_intended_end_parts_two_nodes_until_they_are_linked_again),
+        TEST(a_source_dials_a_parted_node_after_its_interval),
+        TEST(the_newest_remembered_and_parted_names_stay),
+        TEST(dials_are_rate_limited_and_fair),
+        TEST(names_that_were_linked_come_first),
+        TEST(strangers_that_never_answer_leave_dials_for_the_others),
+        TEST(a_full_table_evicts_only_untrusted_names),
+        TEST(a_full_table_counts_its_evictions),
+        TEST(a_table_of_configured_names_takes_others_only_in_their_place),
+        TEST(each_failure_has_one_verdict),
+        TEST(a_name_is_absent_since_its_first_failure_until_it_is_linked),
+        TEST(only_a_node_that_stays_down_ends_its_refusal),
+        TEST(repeated_failures_are_logged_once_a_minute),
+        TEST(wanted_names_never_wait_long),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

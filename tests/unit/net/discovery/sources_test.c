@@ -8,6 +8,7 @@
 #include <mesh/error.h>
 
 #include "base/util/defs/defaults.h"
+#include "base/util/minmax.h"
 #include "net/discovery/dns.h"
 #include "net/discovery/epmd_list.h"
 #include "net/discovery/epmd_poll.h"
@@ -16,8 +17,9 @@
 #include "support/check.h"
 #include "unit/net/discovery/world.h"
 
-#define OWN "own@127.0.0.1"
-#define PEER "peer@127.0.0.1"
+/* The nodes of one DNS source differ only in what follows the @. */
+#define OWN "game@127.0.0.9"
+#define PEER "game@127.0.0.1"
 
 #define HEARTBEAT_MS UINT64_C(2500)
 #define SECOND_MS UINT64_C(1000)
@@ -33,6 +35,7 @@ struct run {
     struct source *source;
     const char *const *alive; /* names of the nodes that can be found */
     size_t alive_count;
+    uint32_t interval_ms; /* of polls; 0: the default */
     uint64_t now_ms, heartbeat_ms;
     uint64_t last_seen_ms, longest_gap_ms; /* of PEER */
     unsigned most_in_a_second, in_this_second;
@@ -42,92 +45,53 @@ struct run {
 
 struct subject {
     const char *name;
-    struct source *(*make)(struct run *r, const struct discovery_env *env);
+    struct source *(*make)(struct run *r, struct roster *roster);
     void (*show)(struct run *r);                /* the living nodes send something; NULL: they do not */
     void (*answer)(struct run *r, size_t host); /* what is asked for is told; NULL: nothing is */
     bool fixed;                                 /* the names are configured, so they are never gone */
 };
 
-static struct source *make_gossip(struct run *r, const struct discovery_env *env)
+static struct source *make_gossip(struct run *r, struct roster *roster)
 {
     struct source *s = NULL;
     (void)r;
-    assert_int_equal(gossip_create(env, &(mesh_gossip_options){0}, &s), MESH_OK);
+    assert_int_equal(gossip_create(roster, &(mesh_gossip_options){0}, &s), MESH_OK);
     return s;
 }
 
-static struct source *make_secret_gossip(struct run *r, const struct discovery_env *env)
+static struct source *make_secret_gossip(struct run *r, struct roster *roster)
 {
     struct source *s = NULL;
     (void)r;
-    assert_int_equal(gossip_create(env, &(mesh_gossip_options){.secret = "s3cret"}, &s), MESH_OK);
+    assert_int_equal(gossip_create(roster, &(mesh_gossip_options){.secret = "s3cret"}, &s), MESH_OK);
     return s;
 }
 
-static struct source *make_list(struct run *r, const struct discovery_env *env)
+static struct source *make_list(struct run *r, struct roster *roster)
 {
-    struct source *s = NULL;
-    const mesh_epmd_list_options options = {.hosts = r->alive, .count = r->alive_count};
-    assert_int_equal(epmd_list_create(env, &options, &s), MESH_OK);
-    return s;
+    return epmd_list_create(roster, &(mesh_epmd_list_options){.hosts = r->alive, .count = r->alive_count}, r->now_ms);
 }
 
-static struct source *make_local(struct run *r, const struct discovery_env *env)
+static struct source *make_local(struct run *r, struct roster *roster)
 {
-    struct source *s = NULL;
     const mesh_bytes host = mesh_str("127.0.0.1");
-    (void)r;
-    assert_int_equal(epmd_poll_create(env, &host, 1, 0, 0, &s), MESH_OK);
-    return s;
+    return epmd_poll_create(roster, &host, 1, r->interval_ms, 0);
 }
 
-static struct source *make_hosts(struct run *r, const struct discovery_env *env)
+static struct source *make_hosts(struct run *r, struct roster *roster)
 {
-    struct source *s = NULL;
-    const mesh_bytes hosts[] = {mesh_str("db1.example.com"), mesh_str("127.0.0.1"), mesh_str("db2.example.com")};
-    (void)r;
-    assert_int_equal(epmd_poll_create(env, hosts, 3, 0, 0, &s), MESH_OK);
-    return s;
+    const mesh_bytes hosts[] = {mesh_str("db1.example.com"), mesh_str("127.0.0.1"), mesh_str("127.0.0.9")};
+    return epmd_poll_create(roster, hosts, 3, r->interval_ms, 0);
 }
 
-/* Nodes of one DNS source differ in what follows the @ only: so own@127.0.0.1 is game@own.127.0.0.1 to it. */
-static const char *plain_name(const char *name, char out[256])
+static struct source *make_addresses(struct run *r, struct roster *roster)
 {
-    static const char base[] = "game@";
-    world_copy(out, name);
-    if (strncmp(name, base, sizeof base - 1) == 0) {
-        world_copy(out, name + sizeof base - 1);
-        *strchr(out, '.') = '@';
-    }
-    return out;
+    return dns_create(roster, &(struct dns_options){.base = "game", .interval_ms = r->interval_ms}, 2);
 }
 
-static bool dns_connected(void *context, const char *name)
+static struct source *make_services(struct run *r, struct roster *roster)
 {
-    char plain[256];
-    return world_connected(context, plain_name(name, plain));
-}
-
-static struct source *make_dns(const struct discovery_env *env, size_t count)
-{
-    struct source *s = NULL;
-    struct discovery_env own = *env;
-    own.node = "game@own.127.0.0.1";
-    own.connected = dns_connected;
-    assert_int_equal(dns_create(&own, &(struct dns_options){.base = "game"}, count, &s), MESH_OK);
-    return s;
-}
-
-static struct source *make_addresses(struct run *r, const struct discovery_env *env)
-{
-    (void)r;
-    return make_dns(env, 2);
-}
-
-static struct source *make_services(struct run *r, const struct discovery_env *env)
-{
-    (void)r;
-    return make_dns(env, 1);
+    return dns_create(roster, &(struct dns_options){.base = "game", .interval_ms = r->interval_ms}, 1);
 }
 
 static void send_heartbeats(struct run *r, const char *secret)
@@ -138,7 +102,7 @@ static void send_heartbeats(struct run *r, const char *secret)
     assert_int_equal(gossip_codec_init(&codec, secret), MESH_OK);
     for (size_t i = 0; i < r->alive_count; i++) {
         size_t len = gossip_encode(&codec, r->alive[i], iv, packet);
-        gossip_receive(r->source, (mesh_bytes){packet, len}, r->now_ms);
+        (void)gossip_receive(r->source, (mesh_bytes){packet, len}, r->now_ms);
     }
     gossip_codec_fini(&codec);
 }
@@ -174,11 +138,8 @@ static void dns_answers(struct run *r, size_t question)
     static char hosts[MANY * 64];
     size_t len = 0;
     bool has_none = question == 0 && ((const struct poller *)r->source)->count == 2;
-    for (size_t i = 0; i < r->alive_count && !has_none; i++) {
-        const char *at = strchr(r->alive[i], '@');
-        len += 1 + (size_t)snprintf(hosts + len, sizeof hosts - len, "%.*s.%s", (int)(at - r->alive[i]), r->alive[i],
-                                    at + 1);
-    }
+    for (size_t i = 0; i < r->alive_count && !has_none; i++)
+        len += 1 + (size_t)snprintf(hosts + len, sizeof hosts - len, "%s", strchr(r->alive[i], '@') + 1);
     dns_answer(r->source, question, (mesh_bytes){hosts, len}, true, r->now_ms);
 }
 
@@ -192,58 +153,66 @@ static const struct subject subjects[] = {
     {"kubernetes_dns_srv", make_services, NULL, dns_answers, false},
 };
 
-static void begin(struct run *r, const struct subject *subject, const char *const *alive, size_t alive_count)
+static void begin_polling(struct run *r, const struct subject *subject, const char *const *alive, size_t alive_count,
+                          uint32_t interval_ms)
 {
-    *r = (struct run){
-        .subject = subject, .world.random = 7, .alive = alive, .alive_count = alive_count, .now_ms = 1000000};
+    *r = (struct run){.subject = subject,
+                      .world.random = 7,
+                      .alive = alive,
+                      .alive_count = alive_count,
+                      .interval_ms = interval_ms,
+                      .now_ms = 1000000};
     world_watch(&r->world, 0, PEER);
     world_watch(&r->world, 1, OWN);
-    struct discovery_env env = world_env(&r->world, OWN);
-    r->source = subject->make(r, &env);
+    r->source = subject->make(r, world_open(&r->world, OWN));
     r->heartbeat_ms = subject->show != NULL ? r->now_ms : UINT64_MAX;
     r->last_seen_ms = r->now_ms;
+}
+
+static void begin(struct run *r, const struct subject *subject, const char *const *alive, size_t alive_count)
+{
+    begin_polling(r, subject, alive, alive_count, 0);
 }
 
 static void end(struct run *r)
 {
     if (r->world.seen[1] != 0)
-        fail_msg("%s reported its own name", r->subject->name);
+        fail_msg("%s dialled its own name", r->subject->name);
     source_destroy(r->source);
+    roster_fini(&r->world.roster);
 }
 
-static void note_seen(struct run *r, const char *name)
+static void dial(struct run *r)
 {
-    char plain[256];
-    name = plain_name(name, plain);
-    world_seen(&r->world, name);
-    r->in_this_second = r->now_ms / SECOND_MS == r->second ? r->in_this_second + 1 : 1;
+    const unsigned all_before = r->world.all_seen, before = r->world.seen[0];
+    world_run(&r->world, r->now_ms);
+    r->in_this_second = (r->now_ms / SECOND_MS == r->second ? r->in_this_second : 0) + r->world.all_seen - all_before;
     r->second = r->now_ms / SECOND_MS;
     r->most_in_a_second = r->in_this_second > r->most_in_a_second ? r->in_this_second : r->most_in_a_second;
-    if (strcmp(name, PEER) != 0)
+    if (r->world.seen[0] == before)
         return;
-    uint64_t gap_ms = r->now_ms - r->last_seen_ms;
-    r->longest_gap_ms = gap_ms > r->longest_gap_ms ? gap_ms : r->longest_gap_ms;
+    r->longest_gap_ms = max_u64(r->longest_gap_ms, r->now_ms - r->last_seen_ms);
     r->last_seen_ms = r->now_ms;
 }
 
 static void turn(struct run *r)
 {
     struct source_action action;
-    char plain[256];
     for (unsigned actions = 0; source_next(r->source, r->now_ms, &action); actions++) {
         if (actions > 2 * MANY)
             fail_msg("%s never rests", r->subject->name);
-        if (action.kind == ACTION_SEEN)
-            note_seen(r, action.name);
-        else if (action.kind == ACTION_GONE)
-            world_gone(&r->world, plain_name(action.name, plain));
-        else if (action.kind == ACTION_QUERY)
+        if (r->subject->answer != NULL)
             r->subject->answer(r, action.host);
-        else
-            r->sent++;
+        r->sent++;
     }
     if (source_next_ms(r->source) <= r->now_ms)
         fail_msg("%s wants a turn at once, but has nothing to do", r->subject->name);
+    dial(r);
+}
+
+static uint64_t next_ms_of(const struct run *r)
+{
+    return min_u64(source_next_ms(r->source), r->world.roster.next_ms);
 }
 
 /* Lets so much time pass. */
@@ -256,10 +225,9 @@ static void pass(struct run *r, uint64_t ms)
             r->heartbeat_ms = r->now_ms + HEARTBEAT_MS;
         }
         turn(r);
-        uint64_t next_ms = source_next_ms(r->source);
-        r->now_ms = next_ms < r->heartbeat_ms ? next_ms : r->heartbeat_ms;
+        r->now_ms = min_u64(next_ms_of(r), r->heartbeat_ms);
     }
-    r->now_ms = end_ms;
+    r->now_ms = r->world.now_ms = end_ms;
 }
 
 static const char *const peer_alive[] = {PEER, OWN};
@@ -278,8 +246,9 @@ static void keeps_reporting_while_not_connected(const struct subject *subject)
     struct run r;
     begin(&r, subject, peer_alive, 2);
     pass(&r, 10 * MINUTE_MS);
-    assert_in_range(r.world.seen[0], 10 * MINUTE_MS / DEFAULT_DISCOVERY_MS, 10 * MINUTE_MS / SECOND_MS);
-    assert_in_range(r.longest_gap_ms, 1, DEFAULT_DISCOVERY_MS);
+    const uint64_t gap_ms = subject->fixed || subject->answer == dns_answers ? SECOND_MS : DEFAULT_DISCOVERY_MS;
+    assert_in_range(r.world.seen[0], 10 * MINUTE_MS / gap_ms, 15 * MINUTE_MS / gap_ms);
+    assert_in_range(r.longest_gap_ms, 1, gap_ms);
     assert_int_equal(r.world.all_gone, 0);
     end(&r);
 }
@@ -293,9 +262,8 @@ static void is_silent_while_connected_and_reports_again_after_a_loss(const struc
     world_forget(&r.world);
     pass(&r, 10 * MINUTE_MS);
     assert_int_equal(r.world.all_seen + r.world.all_gone, 0);
-    assert_true(r.world.asked > 0);
     world_connect(&r.world, NULL);
-    pass(&r, DEFAULT_DISCOVERY_MS);
+    pass(&r, SECOND_MS);
     assert_true(r.world.seen[0] >= 1);
     end(&r);
 }
@@ -345,39 +313,34 @@ static void many_nodes_are_all_reported_but_not_at_once(const struct subject *su
     static const char *names[MANY];
     struct run r;
     for (int i = 0; i < MANY; i++) {
-        snprintf(text[i], sizeof text[i], "n%d@127.0.0.1", i);
+        snprintf(text[i], sizeof text[i], subject->answer == dns_answers ? "game@n%d" : "n%d@127.0.0.1", i);
         names[i] = text[i];
     }
     begin(&r, subject, names, MANY);
     for (size_t i = 0; i < WATCHED; i++)
         world_watch(&r.world, 2 + i, text[i * (MANY / WATCHED)]);
     pass(&r, 0);
-    assert_int_equal(r.world.all_seen, DISCOVERY_PER_SECOND);
+    assert_int_equal(r.world.all_seen, ROSTER_PER_SECOND);
     pass(&r, 2 * MINUTE_MS);
-    assert_in_range(r.most_in_a_second, DISCOVERY_PER_SECOND, 2 * DISCOVERY_PER_SECOND);
-    assert_true(r.world.all_seen <= DISCOVERY_PER_SECOND * (2 * MINUTE_MS / SECOND_MS + 2));
+    assert_in_range(r.most_in_a_second, ROSTER_PER_SECOND, 2 * ROSTER_PER_SECOND);
+    assert_true(r.world.all_seen <= ROSTER_PER_SECOND * (2 * MINUTE_MS / SECOND_MS + 2));
     for (size_t i = 0; i < WATCHED; i++)
         assert_true(r.world.seen[2 + i] > 0);
     end(&r);
 }
 
-static void rejects_an_invalid_own_name(const struct subject *subject)
+static void a_long_interval_does_not_delay_a_known_node(const struct subject *subject)
 {
-    struct world w = {.random = 1};
-    struct discovery_env env = world_env(&w, "nonode");
-    const char *const hosts[] = {PEER};
-    const mesh_bytes host = mesh_str("127.0.0.1");
-    struct source *s = NULL;
-    if (subject->fixed)
-        assert_int_equal(epmd_list_create(&env, &(mesh_epmd_list_options){.hosts = hosts, .count = 1}, &s),
-                         MESH_EBADNAME);
-    else if (subject->show != NULL)
-        assert_int_equal(gossip_create(&env, &(mesh_gossip_options){0}, &s), MESH_EBADNAME);
-    else if (subject->answer == dns_answers)
-        assert_int_equal(dns_create(&env, &(struct dns_options){.base = "game"}, 1, &s), MESH_EBADNAME);
-    else
-        assert_int_equal(epmd_poll_create(&env, &host, 1, 0, 0, &s), MESH_EBADNAME);
-    assert_null(s);
+    struct run r;
+    begin_polling(&r, subject, peer_alive, 2, DISCOVERY_INTERVAL_MAX_MS);
+    pass(&r, 0);
+    world_connect(&r.world, PEER);
+    pass(&r, MINUTE_MS);
+    world_connect(&r.world, NULL);
+    r.last_seen_ms = r.now_ms;
+    pass(&r, 10 * MINUTE_MS);
+    assert_in_range(r.longest_gap_ms, 1, SECOND_MS);
+    end(&r);
 }
 
 /* ---- what only some of them do -------------------------------------------------------------------------------------
@@ -419,9 +382,8 @@ static void a_flood_of_forged_names_is_bounded_and_blocks_no_real_node(void **st
     for (unsigned i = 0; i < 30000; i++) {
         snprintf(name, sizeof name, "forged%u@10.0.0.1", i);
         size_t len = gossip_encode(&codec, name, NULL, packet);
-        gossip_receive(r.source, (mesh_bytes){packet, len}, r.now_ms);
-        admitted +=
-            roster_list(&r.source->roster, mesh_str(name), 0, r.now_ms, r.now_ms + GOSSIP_SILENCE_MS) == ROSTER_LISTED;
+        (void)gossip_receive(r.source, (mesh_bytes){packet, len}, r.now_ms);
+        admitted += strcmp(r.world.roster.peers[r.world.roster.count - 1].name, name) == 0;
         r.now_ms += i % 10 == 0;
         if (i % 100 == 0)
             turn(&r);
@@ -431,8 +393,8 @@ static void a_flood_of_forged_names_is_bounded_and_blocks_no_real_node(void **st
         }
         r.heartbeat_ms = r.now_ms;
     }
-    assert_true(r.source->roster.count <= ROSTER_MAX);
-    assert_in_range(r.most_in_a_second, 1, 2 * DISCOVERY_PER_SECOND);
+    assert_true(r.world.roster.count <= ROSTER_MAX);
+    assert_in_range(r.most_in_a_second, 1, 2 * ROSTER_PER_SECOND);
     pass(&r, DEFAULT_DISCOVERY_MS);
     assert_true(r.world.seen[0] >= 1);
     assert_true(admitted > ROSTER_MAX + 20000); /* by evicting others */
@@ -453,7 +415,7 @@ static void a_replayed_packet_is_one_name_that_backs_off(void **state)
         turn(&r);
     }
     assert_in_range(r.world.seen[0], 20, 60);
-    assert_int_equal(r.source->roster.count, 1);
+    assert_int_equal(r.world.roster.count, 1);
     end(&r);
 }
 
@@ -464,27 +426,21 @@ static void invalid_epmd_replies_are_ignored(void **state)
     struct source_action action;
     begin(&r, &subjects[3], NULL, 0);
     assert_true(source_next(r.source, r.now_ms, &action));
-    assert_int_equal(action.kind, ACTION_QUERY);
     assert_false(source_next(r.source, r.now_ms, &action)); /* not again before it is answered */
     assert_true(source_next_ms(r.source) == ROSTER_FOREVER);
-    assert_false(source_is_ready(r.source));
+    assert_true(r.source->status.is_pending);
     static const char reply[] = "\0\0\x11\x11name good at port 1\nname b d at port 1\nnonsense\n";
     epmd_poll_answer(r.source, 0, (mesh_bytes){reply, sizeof reply - 1}, r.now_ms);
-    assert_true(source_next(r.source, r.now_ms, &action));
-    assert_string_equal(action.name, "good@127.0.0.1");
+    assert_non_null(world_find(&r.world, "good@127.0.0.1"));
     assert_false(source_next(r.source, r.now_ms, &action));
-    assert_true(source_is_ready(r.source));
+    assert_false(r.source->status.is_pending);
     r.now_ms += DEFAULT_DISCOVERY_MS;
-    while (source_next(r.source, r.now_ms, &action))
-        if (action.kind == ACTION_QUERY)
-            break;
-    assert_int_equal(action.kind, ACTION_QUERY);
+    assert_true(source_next(r.source, r.now_ms, &action));
     epmd_poll_answer(r.source, 0, (mesh_bytes){"cut", 3}, r.now_ms);
-    r.now_ms += DEFAULT_DISCOVERY_MS;
-    while (source_next(r.source, r.now_ms, &action))
-        assert_int_not_equal(action.kind, ACTION_GONE);
-    assert_int_equal(r.source->roster.count, 1);
-    source_destroy(r.source);
+    world_run(&r.world, r.now_ms + DEFAULT_DISCOVERY_MS);
+    assert_int_equal(r.world.all_gone, 0);
+    assert_int_equal(r.world.roster.count, 1);
+    end(&r);
 }
 
 /* An answer without a name ends its listing at once: it is gone within two intervals, not three. */
@@ -501,28 +457,22 @@ static void a_name_that_epmd_no_longer_lists_is_gone_soon(void **state)
 }
 
 /* An epmd that does not answer any more says nothing about its nodes; after three intervals they are gone. */
-static void names_outlive_three_failures_of_their_epmd(void **state)
+static void names_outlive_three_intervals_without_their_epmd(void **state)
 {
     (void)state;
     struct run r;
     struct source_action action;
     begin(&r, &subjects[3], peer_alive, 1);
     pass(&r, 0);
-    uint64_t start_ms = r.now_ms;
-    unsigned failures = 0;
-    while (r.world.gone[0] == 0 && failures < 100) {
-        r.now_ms = source_next_ms(r.source);
-        while (source_next(r.source, r.now_ms, &action)) {
-            if (action.kind == ACTION_GONE)
-                world_gone(&r.world, action.name);
-            if (action.kind == ACTION_QUERY)
-                epmd_poll_failed(r.source, action.host, r.now_ms);
-            failures += action.kind == ACTION_QUERY;
-        }
+    const uint64_t start_ms = r.now_ms;
+    while (r.world.gone[0] == 0 && r.now_ms < start_ms + MINUTE_MS) {
+        r.now_ms = next_ms_of(&r);
+        while (source_next(r.source, r.now_ms, &action))
+            epmd_poll_failed(r.source, action.host, DIAL_DOWN, r.now_ms);
+        world_run(&r.world, r.now_ms);
     }
-    assert_in_range(failures, 3, 5);
     assert_in_range(r.now_ms - start_ms, 3 * DEFAULT_DISCOVERY_MS, 4 * DEFAULT_DISCOVERY_MS);
-    source_destroy(r.source);
+    end(&r);
 }
 
 /* An hour of failures says nothing about any node; nor does an answer that has not all. */
@@ -535,22 +485,91 @@ static void names_outlive_all_failures_of_dns(void **state)
     pass(&r, 0);
     world_forget(&r.world);
     unsigned queries[2] = {0, 0}; /* failed, and incomplete */
-    for (uint64_t end_ms = r.now_ms + 60 * MINUTE_MS; r.now_ms < end_ms; r.now_ms = source_next_ms(r.source))
+    for (uint64_t end_ms = r.now_ms + 60 * MINUTE_MS; r.now_ms < end_ms; r.now_ms = next_ms_of(&r)) {
         while (source_next(r.source, r.now_ms, &action)) {
-            assert_int_not_equal(action.kind, ACTION_GONE);
-            r.world.all_seen += action.kind == ACTION_SEEN;
-            queries[r.now_ms % 2] += action.kind == ACTION_QUERY;
-            if (action.kind == ACTION_QUERY && r.now_ms % 2 == 0)
+            queries[r.now_ms % 2]++;
+            if (r.now_ms % 2 == 0)
                 dns_failed(r.source, action.host, r.now_ms);
-            else if (action.kind == ACTION_QUERY)
+            else
                 dns_answer(r.source, action.host, (mesh_bytes){"a.b", 4}, false, r.now_ms);
         }
-    assert_true(r.world.all_seen > 60 * MINUTE_MS / DEFAULT_DISCOVERY_MS);
+        world_run(&r.world, r.now_ms);
+    }
+    assert_int_equal(r.world.all_gone, 0);
+    assert_true(r.world.seen[0] > 60 * MINUTE_MS / SECOND_MS);
     assert_in_range(queries[0], 100, 1000);
     assert_in_range(queries[1], 100, 1000);
-    pass(&r, DEFAULT_DISCOVERY_MS); /* a whole answer, that has PEER, and not the other */
+    pass(&r, DEFAULT_DISCOVERY_MS + SECOND_MS); /* a whole answer, that has PEER, and not the other */
     assert_int_equal(r.world.gone[0], 0);
     assert_int_equal(r.world.all_gone, 1);
+    end(&r);
+}
+
+/* Whatever the interval. The node is in doubt only if the failure has proved nothing. */
+static void a_failed_poll_is_repeated_within_a_second(void **state)
+{
+    static const enum dial_verdict verdicts[] = {DIAL_NO_HOST, DIAL_DOWN, DIAL_SILENT, DIAL_UNASKED};
+    (void)state;
+    for (size_t i = 0; i < sizeof verdicts / sizeof *verdicts; i++) {
+        struct run r;
+        struct source_action action;
+        begin_polling(&r, &subjects[3], peer_alive, 1, DISCOVERY_INTERVAL_MAX_MS);
+        for (int failures = 0; failures < 100; failures++) {
+            assert_true(source_next(r.source, r.now_ms, &action));
+            epmd_poll_failed(r.source, action.host, verdicts[i], r.now_ms);
+            assert_in_range(source_next_ms(r.source) - r.now_ms, failures < 2 ? 100 : 750, SECOND_MS);
+            assert_false(r.source->status.is_pending);
+            assert_int_equal(r.source->status.is_doubtful, verdicts[i] == DIAL_UNASKED);
+            r.now_ms = source_next_ms(r.source);
+        }
+        pass(&r, 10 * MINUTE_MS);
+        assert_int_equal(r.sent, 1);
+        assert_false(r.source->status.is_doubtful);
+        end(&r);
+    }
+}
+
+/* DNS may list the pods a moment after the first one has asked, which must find them before it serves. */
+static void an_empty_answer_is_checked_again_soon(void **state)
+{
+    (void)state;
+    struct run r;
+    begin_polling(&r, &subjects[6], peer_alive, 0, MINUTE_MS);
+    const uint64_t start_ms = r.now_ms;
+    pass(&r, 2 * SECOND_MS);
+    assert_in_range(r.sent, 4, 5);
+    pass(&r, 10 * MINUTE_MS);
+    assert_in_range(r.sent, 15, 25);
+    assert_int_equal(r.source->status.empty_ms, start_ms);
+    r.alive = &peer_alive[1]; /* only this node, as in a cluster of one */
+    r.alive_count = 1;
+    pass(&r, MINUTE_MS);
+    assert_int_equal(r.source->status.empty_ms, 0);
+    end(&r);
+}
+
+static void gossip_is_eager_at_the_start_after_a_failure_and_towards_a_twin(void **state)
+{
+    (void)state;
+    struct run r;
+    begin(&r, &subjects[0], NULL, 0);
+    pass(&r, 2 * SECOND_MS);
+    assert_true(r.sent >= 4);
+    pass(&r, MINUTE_MS);
+    for (int i = 0; i < 20; i++) {
+        gossip_note_failure(r.source, r.now_ms);
+        assert_true(source_next_ms(r.source) <= r.now_ms + SECOND_MS);
+        pass(&r, SECOND_MS);
+    }
+    gossip_note_twin(r.source, "10.0.0.3", r.now_ms);
+    assert_int_equal(source_next_ms(r.source), r.now_ms);
+    assert_string_equal(r.source->status.twin, "10.0.0.3");
+    r.sent = 0;
+    for (int i = 0; i < 600; i++) { /* two twins must not answer each other for ever */
+        gossip_note_twin(r.source, "10.0.0.3", r.now_ms);
+        pass(&r, 100);
+    }
+    assert_in_range(r.sent, 12, 50);
     end(&r);
 }
 
@@ -558,25 +577,21 @@ static void names_outlive_all_failures_of_dns(void **state)
 static void an_answer_affects_only_its_record_type(void **state)
 {
     (void)state;
-    struct world w = {.random = 1};
-    struct discovery_env env = world_env(&w, OWN);
-    struct source *s = NULL;
+    struct run r;
     struct source_action action;
-    uint64_t now_ms = 1000;
-    assert_int_equal(dns_create(&env, &(struct dns_options){.base = "game"}, 2, &s), MESH_OK);
-    world_watch(&w, 0, "game@10.0.0.1");
-    world_watch(&w, 1, "game@fd00::1");
-    for (int round = 0; round < 3; round++, now_ms += DEFAULT_DISCOVERY_MS)
-        while (source_next(s, now_ms, &action))
-            if (action.kind == ACTION_GONE)
-                world_gone(&w, action.name);
-            else if (action.kind == ACTION_QUERY && action.host == 1)
-                dns_answer(s, 1, (mesh_bytes){"fd00::1", 8}, true, now_ms);
-            else if (action.kind == ACTION_QUERY)
-                dns_answer(s, 0, (mesh_bytes){"10.0.0.1", round == 0 ? 9 : 0}, true, now_ms);
-    assert_int_equal(w.gone[0], 1);
-    assert_int_equal(w.gone[1], 0);
-    source_destroy(s);
+    begin(&r, &subjects[5], NULL, 0);
+    world_watch(&r.world, 2, "game@fd00::1");
+    for (int round = 0; round < 3; round++, r.now_ms += DEFAULT_DISCOVERY_MS) {
+        while (source_next(r.source, r.now_ms, &action))
+            if (action.host == 1)
+                dns_answer(r.source, 1, (mesh_bytes){"fd00::1", 8}, true, r.now_ms);
+            else
+                dns_answer(r.source, 0, (mesh_bytes){"127.0.0.1", round == 0 ? 10 : 0}, true, r.now_ms);
+        world_run(&r.world, r.now_ms);
+    }
+    assert_int_equal(r.world.gone[0], 1);
+    assert_int_equal(r.world.gone[2], 0);
+    end(&r);
 }
 
 /* A target of a dot, and one that is too long. */
@@ -590,12 +605,11 @@ static void invalid_dns_records_are_ignored(void **state)
     memset(hosts, 'a', sizeof hosts);
     hosts[0] = hosts[sizeof hosts - 1] = 0;
     assert_true(source_next(r.source, r.now_ms, &action));
-    assert_int_equal(action.kind, ACTION_QUERY);
     dns_answer(r.source, 0, (mesh_bytes){hosts, sizeof hosts}, true, r.now_ms);
     assert_false(source_next(r.source, r.now_ms, &action));
-    assert_int_equal(r.source->roster.count, 0);
-    assert_true(source_is_ready(r.source));
-    source_destroy(r.source);
+    assert_int_equal(r.world.roster.count, 0);
+    assert_false(r.source->status.is_pending);
+    end(&r);
 }
 
 #define OVER_ALL(test)                                                                                                 \
@@ -614,7 +628,7 @@ OVER_ALL(is_silent_while_connected_and_reports_again_after_a_loss)
 OVER_ALL(a_node_that_went_away_is_found_when_it_is_back)
 OVER_ALL(a_connected_node_that_the_source_forgets_is_gone_after_its_loss)
 OVER_ALL(many_nodes_are_all_reported_but_not_at_once)
-OVER_ALL(rejects_an_invalid_own_name)
+OVER_ALL(a_long_interval_does_not_delay_a_known_node)
 
 int main(void)
 {
@@ -625,13 +639,16 @@ int main(void)
         cmocka_unit_test(a_node_that_went_away_is_found_when_it_is_back_all),
         cmocka_unit_test(a_connected_node_that_the_source_forgets_is_gone_after_its_loss_all),
         cmocka_unit_test(many_nodes_are_all_reported_but_not_at_once_all),
-        cmocka_unit_test(rejects_an_invalid_own_name_all),
+        cmocka_unit_test(a_long_interval_does_not_delay_a_known_node_all),
         cmocka_unit_test(gossip_sends_at_start_and_then_every_2_5_seconds_on_average),
         cmocka_unit_test(a_flood_of_forged_names_is_bounded_and_blocks_no_real_node),
         cmocka_unit_test(a_replayed_packet_is_one_name_that_backs_off),
         cmocka_unit_test(invalid_epmd_replies_are_ignored),
         cmocka_unit_test(a_name_that_epmd_no_longer_lists_is_gone_soon),
-        cmocka_unit_test(names_outlive_three_failures_of_their_epmd),
+        cmocka_unit_test(names_outlive_three_intervals_without_their_epmd),
+        cmocka_unit_test(a_failed_poll_is_repeated_within_a_second),
+        cmocka_unit_test(an_empty_answer_is_checked_again_soon),
+        cmocka_unit_test(gossip_is_eager_at_the_start_after_a_failure_and_towards_a_twin),
         cmocka_unit_test(names_outlive_all_failures_of_dns),
         cmocka_unit_test(an_answer_affects_only_its_record_type),
         cmocka_unit_test(invalid_dns_records_are_ignored),

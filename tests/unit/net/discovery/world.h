@@ -1,4 +1,5 @@
-/* Simulated environment for discovery strategies: the connected nodes, a record of reports, and seeded randomness. */
+/* Simulated owner of discovery strategies: a roster whose dials fail at once, a record of them, at most one linked
+ * node, and seeded randomness. */
 #ifndef TESTS_UNIT_DISCOVERY_WORLD_H
 #define TESTS_UNIT_DISCOVERY_WORLD_H
 
@@ -7,32 +8,24 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "net/discovery/env.h"
+#include "net/discovery/roster.h"
+#include "support/random.h"
 
 enum { WORLD_NAMES = 8 };
 
 struct world {
+    struct roster roster; /* zeroed until world_open */
     uint64_t random;
+    uint64_t now_ms;                /* of the last world_run */
     char connected[256];            /* the one node that is; "": none */
-    char watched[WORLD_NAMES][256]; /* names whose reports are counted */
+    char watched[WORLD_NAMES][256]; /* names whose dials and removals are counted */
     unsigned seen[WORLD_NAMES], gone[WORLD_NAMES];
-    unsigned all_seen, all_gone, asked; /* reports of any name; calls of connected */
+    unsigned all_seen, all_gone, runs; /* dials and removals of any name; calls of world_run */
 };
 
 static inline uint64_t world_random(void *context)
 {
-    struct world *w = context;
-    uint64_t z = w->random += UINT64_C(0x9E3779B97F4A7C15);
-    z = (z ^ (z >> 30)) * UINT64_C(0xBF58476D1CE4E5B9);
-    z = (z ^ (z >> 27)) * UINT64_C(0x94D049BB133111EB);
-    return z ^ (z >> 31);
-}
-
-static inline bool world_connected(void *context, const char *name)
-{
-    struct world *w = context;
-    w->asked++;
-    return strcmp(w->connected, name) == 0;
+    return random_next(&((struct world *)context)->random);
 }
 
 static inline void world_copy(char out[256], const char *name)
@@ -43,50 +36,75 @@ static inline void world_copy(char out[256], const char *name)
     memcpy(out, name, len + 1);
 }
 
-/* Connects to name, and to no other; NULL: to nobody. */
+/* Links to name, and to no other; NULL: to nobody. The link is that of a BEAM node, which is not remembered. */
 static inline void world_connect(struct world *w, const char *name)
 {
+    if (w->connected[0] != '\0')
+        roster_link_down(&w->roster, w->connected, 1, ROSTER_END_OTHER, w->now_ms);
     world_copy(w->connected, name != NULL ? name : "");
+    if (name != NULL)
+        roster_link_up(&w->roster, name, w->now_ms);
 }
 
-/* Counts the reports of this name from here on at this place. */
+/* Counts the dials and removals of this name from here on at this place. */
 static inline void world_watch(struct world *w, size_t place, const char *name)
 {
     world_copy(w->watched[place], name);
 }
 
-static inline void world_seen(void *context, const char *name)
+static inline void world_on_dial(void *context, const char *name, struct net_dial_options options)
 {
     struct world *w = context;
+    (void)options;
     w->all_seen++;
     for (int i = 0; i < WORLD_NAMES; i++)
         w->seen[i] += strcmp(w->watched[i], name) == 0;
 }
 
-static inline void world_gone(void *context, const char *name)
+static inline const struct roster_peer *world_find(const struct world *w, const char *name)
 {
-    struct world *w = context;
-    w->all_gone++;
-    for (int i = 0; i < WORLD_NAMES; i++)
-        w->gone[i] += strcmp(w->watched[i], name) == 0;
+    for (size_t i = 0; i < w->roster.count; i++)
+        if (strcmp(w->roster.peers[i].name, name) == 0)
+            return &w->roster.peers[i];
+    return NULL;
 }
 
-/* Forgets what was reported. */
+/* Runs the roster, and fails its dials. Afterwards it has nothing to do before roster.next_ms. */
+static inline void world_run(struct world *w, uint64_t now_ms)
+{
+    struct roster *r = &w->roster;
+    w->now_ms = now_ms;
+    w->runs++;
+    while (r->next_ms <= now_ms) {
+        bool was_known[WORLD_NAMES];
+        const size_t count = r->count;
+        for (int i = 0; i < WORLD_NAMES; i++)
+            was_known[i] = w->watched[i][0] != '\0' && world_find(w, w->watched[i]) != NULL;
+        roster_run(r, now_ms);
+        w->all_gone += (unsigned)(count - r->count);
+        for (int i = 0; i < WORLD_NAMES; i++)
+            w->gone[i] += was_known[i] && world_find(w, w->watched[i]) == NULL;
+        for (size_t i = 0; i < r->count; i++)
+            if (r->peers[i].state == ROSTER_DIALLING)
+                (void)roster_dial_failed(r, r->peers[i].name, &(struct net_reason){.why = NET_UNKNOWN}, now_ms);
+    }
+}
+
+/* Forgets what was counted. */
 static inline void world_forget(struct world *w)
 {
     memset(w->seen, 0, sizeof w->seen);
     memset(w->gone, 0, sizeof w->gone);
-    w->all_seen = w->all_gone = w->asked = 0;
+    w->all_seen = w->all_gone = w->runs = 0;
 }
 
-static inline struct discovery_env world_env(struct world *w, const char *node)
+/* Gives the world its roster, unless it has one. node must outlive it. Free it with roster_fini. */
+static inline struct roster *world_open(struct world *w, const char *node)
 {
-    return (struct discovery_env){.node = node,
-                                  .context = w,
-                                  .connected = world_connected,
-                                  .seen = world_seen,
-                                  .gone = world_gone,
-                                  .random = world_random};
+    if (w->roster.source_count == 0)
+        roster_init(&w->roster,
+                    &(struct roster_options){.own = node, .dial = world_on_dial, .random = world_random, .context = w});
+    return &w->roster;
 }
 
 #endif

@@ -275,6 +275,28 @@ static void refusals_by_nodes_in_an_epmd_listing_do_not_count(void **state)
     stop(a);
 }
 
+/* Each node lists both under another host than they have. */
+static void a_peer_with_another_host_name_refuses_but_an_alias_of_this_node_does_not(void **state)
+{
+    (void)state;
+    nodes_begin();
+    const mesh_epmd_list_options list = {.hosts = (const char *[]){"a@localhost", "b@localhost"}, .count = 2};
+    const mesh_discovery discovery = {"epmd", &list};
+    const mesh_cluster_options o = {
+        .size = sizeof o, .boot_ms = QUICK_BOOT_MS, .discovery = &discovery, .discovery_count = 1};
+    mesh_node *a = nodes_start("a@127.0.0.1", &o, NULL);
+    assert_int_equal(mesh_register_capability(a, "test", NULL), MESH_OK);
+    assert_int_equal(add(a), 1);
+    mesh_node *b = nodes_start("b@127.0.0.1", &o, NULL);
+    assert_int_equal(mesh_register_capability(b, "test", NULL), MESH_OK);
+    assert_refused(b, "a@localhost refuses this node");
+    assert_int_equal(mesh_connect(b, "a@127.0.0.1", PATIENCE_MS), MESH_OK);
+    await_refusing_peers(b, 0);
+    assert_int_equal(add(b), 2);
+    stop(b);
+    stop(a);
+}
+
 /* The dashboard gets the statistics from mesh_admin:health. */
 static void assert_health_matches(mesh_node *from, mesh_node *of, const mesh_cluster_stats *stats)
 {
@@ -356,6 +378,7 @@ int main(void)
         cmocka_unit_test(a_misconfigured_node_stops_nobody),
         cmocka_unit_test(a_later_cluster_does_not_stop_the_first_node),
         cmocka_unit_test(refusals_by_nodes_in_an_epmd_listing_do_not_count),
+        cmocka_unit_test(a_peer_with_another_host_name_refuses_but_an_alias_of_this_node_does_not),
         cmocka_unit_test(statistics_show_the_links_that_have_not_changed),
         cmocka_unit_test(options_are_checked_and_earlier_sizes_are_accepted),
     };

@@ -1,8 +1,9 @@
 /* Tests what a node logs when its surroundings fail: epmd, discovery, descriptors, memory and deadlines.
  *
- * The linker redirects four functions of the library to this file, for conditions that loopback cannot offer or that
+ * The linker redirects five functions of the library to this file, for conditions that loopback cannot offer or that
  * would take too long. */
 #include <errno.h>
+#include <poll.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <sys/resource.h>
@@ -13,9 +14,11 @@
 #include "actor/runtime/message/signals.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
+#include "net/discovery/gossip_codec.h"
 #include "net/distribution/epmd/epmd_server.h"
 #include "net/distribution/outbox.h"
 #include "net/distribution/peers.h"
+#include "net/distribution/sockets/socket_io.h"
 #include "node/core/node.h"
 #include "node/core/vitals.h"
 #include "support/net/epmd_loop.h"
@@ -24,7 +27,7 @@
 enum { LARGE_BYTES = 2000 };
 
 static atomic_int skipped_s;
-static atomic_bool starved, disguised, resets, was_reset;
+static atomic_bool starved, disguised, resets, was_reset, lacks_loopback;
 static struct link peer;
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
@@ -34,6 +37,8 @@ void *__real_malloc(size_t size);
 void *__wrap_malloc(size_t size);
 int __real_getpeername(int fd, struct sockaddr *address, socklen_t *len);
 int __wrap_getpeername(int fd, struct sockaddr *address, socklen_t *len);
+int __real_bind(int fd, const struct sockaddr *address, socklen_t len);
+int __wrap_bind(int fd, const struct sockaddr *address, socklen_t len);
 int __wrap_uv_udp_try_send(uv_udp_t *socket, const uv_buf_t parts[], unsigned count, const struct sockaddr *to);
 
 int __wrap_clock_gettime(clockid_t clock, struct timespec *now)
@@ -59,6 +64,15 @@ int __wrap_getpeername(int fd, struct sockaddr *address, socklen_t *len)
     if (rc == 0 && disguised)
         ((struct sockaddr_in *)address)->sin_addr.s_addr = inet_addr("192.0.2.1");
     return rc;
+}
+
+/* Makes a loopback address look like that of another machine. */
+int __wrap_bind(int fd, const struct sockaddr *address, socklen_t len)
+{
+    if (!lacks_loopback)
+        return __real_bind(fd, address, len);
+    errno = EADDRNOTAVAIL;
+    return -1;
 }
 
 int __wrap_uv_udp_try_send(uv_udp_t *socket, const uv_buf_t parts[], unsigned count, const struct sockaddr *to)
@@ -453,7 +467,8 @@ static void a_listed_node_is_missing_until_it_connects(void **state)
         .discovery = &(mesh_discovery){"epmd", &list}, .discovery_count = 1, .dial_port = free_port()});
     assert_logged("WARN cannot connect to node peer=" PEER " *");
     AWAIT_VITALS("%{missing: [], logged: [%{message: \"cannot connect to node\"}]}")
-    assert_logged("WARN cannot connect to node peer=" PEER " *"); /* the first failure is recorded by now */
+    assert_logged("DEBUG cannot connect to node peer=" PEER " *");
+    assert_int_equal(logged_count("WARN cannot connect to node*"), 0);
     skipped_s += 20;
     AWAIT_VITALS("%{missing: [%{node: \"" PEER "\", why: \"" PHRASE_PORT_UNREACHABLE "\"}]}")
     peer_connect(&peer, 0);
@@ -479,6 +494,80 @@ static void a_wait_for_discovery_is_logged_and_ends(void **state)
     close(silent);
 }
 
+static void a_dns_name_without_records_is_reported(void **state)
+{
+    (void)state;
+    char server[32];
+    const int fd = open_dns(server);
+    const mesh_dns_poll_options dns = {.query = "nodes.test.", .node_basename = "a", .server = server};
+    node_start((mesh_cluster_options){.discovery = &(mesh_discovery){"dns_poll", &dns}, .discovery_count = 1});
+    answer_dns(fd, 0);
+    assert_logged("INFO DNS name has no records *");
+    AWAIT_VITALS("%{apart: []}")
+    skipped_s += 20;
+    assert_logged("WARN DNS lists no nodes name=nodes.test. strategy=\"dns_poll\"");
+    AWAIT_VITALS("%{apart: [%{kind: :no_records, name: \"nodes.test.\"}]}")
+    node_stop();
+    close(fd);
+}
+
+/* The peer's port accepts connections, as that of a paused node does. */
+static void a_hung_peer_delays_the_start_and_is_reported_afterwards(void **state)
+{
+    (void)state;
+    union socket_address address;
+    assert_true(socket_parse("127.0.0.1", 0, &address));
+    const int listener = socket_listen(&address);
+    const mesh_epmd_list_options list = {.hosts = (const char *[]){PEER}, .count = 1};
+    node_start((mesh_cluster_options){
+        .discovery = &(mesh_discovery){"epmd", &list}, .discovery_count = 1, .dial_port = socket_port(listener)});
+    assert_int_equal(mesh_register_capability(node, "game", NULL), MESH_OK);
+    struct pollfd pending = {.fd = listener, .events = POLLIN};
+    assert_int_equal(poll(&pending, 1, 60000), 1);
+    while (logged_count("WARN cannot connect to node*") == 0) {
+        skipped_s += 1;
+        usleep(100000);
+    }
+    skipped_s += 4;
+    while (strstr(read_health().why.text, "waits for " PEER ", which may be running") == NULL)
+        assert_int_equal(mesh_wait_for(node, 1, 10), MESH_ETIMEOUT);
+    skipped_s += 30;
+    assert_logged("WARN discovery timed out; serving without it");
+    assert_logged("WARN serving alone although a listed node may be running name=" PEER " why=\"timed out\"");
+    AWAIT_VITALS("%{apart: [%{kind: :alone, name: \"" PEER "\"}]}")
+    peer_connect(&peer, DIST_PUBLISHED);
+    AWAIT_VITALS("%{apart: []}")
+    link_close(&peer);
+    node_stop();
+    close(listener);
+}
+
+static void a_twin_that_gossips_is_reported_and_delays_the_start(void **state)
+{
+    (void)state;
+    struct gossip_codec codec;
+    uint8_t packet[GOSSIP_PACKET_MAX_BYTES];
+    const mesh_gossip_options gossip = {
+        .port = free_port(), .broadcast_only = true, .multicast_addr = "127.255.255.255"};
+    const struct sockaddr_in to = {
+        .sin_family = AF_INET, .sin_port = htons((uint16_t)gossip.port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    assert_int_equal(gossip_codec_init(&codec, NULL), MESH_OK);
+    const size_t len = gossip_encode(&codec, NODE, NULL, packet);
+    gossip_codec_fini(&codec);
+    node_start((mesh_cluster_options){.discovery = &(mesh_discovery){"gossip", &gossip}, .discovery_count = 1});
+    assert_int_equal(mesh_register_capability(node, "game", NULL), MESH_OK);
+    lacks_loopback = true;
+    for (int tries = 0; logged_count("WARN another machine announces*") == 0; tries++, usleep(10000))
+        assert_true(tries < 6000 && sendto(fd, packet, len, 0, (const struct sockaddr *)&to, sizeof to) > 0);
+    lacks_loopback = false;
+    assert_logged("WARN another machine announces this node's name name=" NODE " address=\"127.0.0.1\"");
+    AWAIT_VITALS("%{apart: [%{kind: :twin, name: \"" NODE "\"}]}")
+    assert_non_null(strstr(read_health().why.text, "127.0.0.1 announces this node's name"));
+    node_stop();
+    close(fd);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -500,6 +589,9 @@ int main(void)
         cmocka_unit_test(a_pod_serves_only_once_dns_lists_it),
         cmocka_unit_test(a_service_of_ready_pods_lets_the_first_one_serve),
         cmocka_unit_test(a_listed_node_is_missing_until_it_connects),
+        cmocka_unit_test(a_dns_name_without_records_is_reported),
+        cmocka_unit_test(a_hung_peer_delays_the_start_and_is_reported_afterwards),
+        cmocka_unit_test(a_twin_that_gossips_is_reported_and_delays_the_start),
     };
     setenv("ERL_EPMD_ADDRESS", "127.0.0.1", 1);
     setenv("PATH", "/nowhere", 1); /* so that the node serves epmd itself */

@@ -1,0 +1,69 @@
+/* Node discovery: runs the strategies and the roster (net/discovery/roster.h) on worker 0's loop, tells the roster of
+ * every link and every failed dial, and dials for it. The roster also runs without any strategy, to restore lost links.
+ *
+ * start_wait.h, admission.h and separation.h read the roster and the strategies, and draw their conclusions.
+ *
+ * Functions run on worker 0 unless noted. */
+#ifndef NODE_TRANSPORT_DISCOVERY_H
+#define NODE_TRANSPORT_DISCOVERY_H
+
+#include <uv.h>
+
+#include <mesh/cluster.h>
+
+#include "net/discovery/strategy.h"
+
+struct join;
+struct join_discovery_event;
+
+enum { JOIN_STRATEGIES_MAX = ROSTER_SOURCES_MAX };
+
+/* A running discovery strategy. */
+struct join_strategy {
+    const struct discovery_strategy *ops;
+    struct discovery *running;
+    const struct discovery_status *status;
+};
+
+struct join_discovery {
+    struct roster roster;
+    struct join_strategy strategies[JOIN_STRATEGIES_MAX];
+    size_t strategy_count;
+    uv_timer_t timer; /* for the roster */
+    uv_async_t wake;  /* for the events */
+
+    /* Under join->lock. Worker 0 makes every link, so the events of links cannot pile up while it is busy. */
+    struct join_discovery_event *events, **events_end;
+    bool is_running; /* only worker 0 writes it */
+};
+
+/* The strategy names must be valid. Call join_discovery_stop also after MESH_EINVAL or MESH_ESYSTEM. */
+int join_discovery_start(struct join *j, const mesh_cluster_options *options, mesh_reason *reason);
+
+/* Calls join_part_closed for each strategy and handle. Later events are ignored. */
+void join_discovery_stop(struct join *j);
+
+/* Returns zeroed options if d has none. Any thread. */
+const void *join_discovery_options(const mesh_discovery *d);
+
+static inline bool join_discovery_is_kubernetes(const struct join_strategy *s)
+{
+    return s->ops == &discovery_kubernetes_dns || s->ops == &discovery_kubernetes_dns_srv;
+}
+
+/* Whether a strategy lists a node that is not linked. */
+bool join_discovery_lacks(const struct join *j, const struct join_strategy *s, const struct roster_peer *peer);
+
+/* Report the events of a link, on its worker and without join->lock. is_member: both ends are C nodes, and neither is
+ * hidden. */
+void join_discovery_on_link_up(struct join *j, const struct net_link *link);
+void join_discovery_on_link_down(struct join *j, const struct net_link *link, const struct net_reason *reason,
+                                 bool is_member);
+
+/* For transport_ops. Any thread. */
+void join_discovery_introduce(void *context, mesh_bytes name, uint32_t creation);
+
+/* Returns whether the failure should be logged. */
+bool join_discovery_on_dial_failed(struct join *j, const char *name, const struct net_reason *reason);
+
+#endif

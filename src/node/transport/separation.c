@@ -1,0 +1,138 @@
+/* Derives the vitals `missing` and `apart` from the roster and the strategies, once a second: see separation.h. */
+#include "node/transport/separation.h"
+
+#include "base/term/items.h"
+#include "base/term/local_buf.h"
+#include "node/core/membership.h"
+#include "node/core/membership_view.h"
+#include "node/core/vitals.h"
+#include "node/transport/join.h"
+
+enum {
+    SEPARATION_EVERY_MS = 1000,
+    SEPARATION_LOG_MS = 60000,
+    SEPARATION_RESTART_MS = 20000, /* an ordinary restart is shorter, and so is a first pod's time to get ready */
+    SEPARATION_STALE_MS = 45000,   /* DNS and gossip list a node for 30 s after it has gone, and are polled every 5 s */
+    SEPARATION_ALONE_MS = 5000,    /* leaves time for a lost link to return */
+    SEPARATION_TWIN_MS = 30000,    /* a twin that has been quiet for this long has gone */
+};
+
+/* ---- missing nodes ---- */
+
+/* Whether an absent node should be in the cluster. Gossip and the listings of epmd also find other clusters' nodes. */
+static bool separation_is_missing(const struct join *j, const struct join_strategy *s, const struct roster_peer *peer)
+{
+    const bool is_configured = j->discovery.roster.sources[s->status->source].policy.is_configured;
+    const enum dial_verdict verdict = peer->failure.verdict;
+    if (!join_discovery_lacks(j, s, peer) || verdict == DIAL_NO_FAILURE)
+        return false;
+    if (!peer->is_trusted && (verdict == DIAL_REFUSED || s->ops != &discovery_gossip))
+        return false;
+    const bool host_answers = verdict == DIAL_DOWN || verdict == DIAL_CLOSED || verdict == DIAL_HUNG;
+    const bool is_current = s->ops == &discovery_epmd || verdict == DIAL_REFUSED || (is_configured && host_answers);
+    return clock_now_ms() - peer->failure.since_ms >= (is_current ? SEPARATION_RESTART_MS : SEPARATION_STALE_MS);
+}
+
+static void separation_list_missing(const struct join *j, struct item_list *missing)
+{
+    const struct join_discovery *d = &j->discovery;
+    for (size_t i = 0; i < d->roster.count && missing->count < VITALS_MISSING; i++) {
+        const struct roster_peer *peer = &d->roster.peers[i];
+        size_t k = 0;
+        while (k < d->strategy_count && !separation_is_missing(j, &d->strategies[k], peer))
+            k++;
+        if (k < d->strategy_count)
+            ITEMS_ADD(missing, "%{node: ~s, since_ms: ~u, why: ~s}", peer->name,
+                      clock_now_ms() - peer->failure.since_ms, peer->failure.why);
+    }
+}
+
+/* ---- other causes ---- */
+
+static void separation_report(struct join *j, struct item_list *apart, enum separation_kind kind, const char *name,
+                              const char *detail)
+{
+    static const struct {
+        const char *atom, *message, *detail_key;
+    } kinds[SEPARATION_KINDS] = {
+        [SEPARATION_NO_RECORDS] = {"no_records", "DNS lists no nodes", "strategy"},
+        [SEPARATION_ANNOUNCED_TWIN] = {"twin", "another machine announces this node's name", "address"},
+        [SEPARATION_ALONE] = {"alone", "serving alone although a listed node may be running", "why"},
+    };
+    const uint64_t now_ms = clock_now_ms();
+    ITEMS_ADD(apart, "%{kind: ~a, name: ~s, detail: ~s}", mesh_str(kinds[kind].atom), name, detail);
+    if (now_ms < j->separation.log_ms[kind])
+        return;
+    j->separation.log_ms[kind] = now_ms + SEPARATION_LOG_MS;
+    log_write(&j->node->runtime.log, MESH_LOG_WARN, kinds[kind].message, log_name("name", mesh_str(name)),
+              log_bytes(kinds[kind].detail_key, mesh_str(detail)));
+}
+
+/* Whether a configured node may be serving too. One that has been refused itself says that it does not. */
+static bool separation_may_serve(const struct join *j, const struct roster_peer *peer)
+{
+    const uint64_t now_ms = clock_now_ms();
+    const enum dial_verdict verdict = peer->failure.verdict;
+    return roster_is_expected(&j->discovery.roster, peer, now_ms) && verdict != DIAL_NO_FAILURE &&
+           !verdict_is_down(verdict) && now_ms - peer->failure.since_ms >= SEPARATION_ALONE_MS &&
+           (verdict != DIAL_REFUSED || (peer->refusal.why != NULL && peer->refusal.standing != HANDSHAKE_OUTCAST));
+}
+
+static bool separation_serves_alone(struct join *j)
+{
+    struct membership_stats stats;
+    if (join_has_visible_peer(j))
+        return false;
+    membership_read_stats(j->node->membership, &stats);
+    return stats.cluster.held > 0;
+}
+
+static void separation_list_causes(struct join *j, struct item_list *apart)
+{
+    const struct join_discovery *d = &j->discovery;
+    const uint64_t now_ms = clock_now_ms();
+    const char *name = NULL, *why = NULL; /* of a source or a node that is not proven to be empty or down */
+    for (const struct join_strategy *s = d->strategies; s < d->strategies + d->strategy_count; s++) {
+        const struct discovery_status *status = s->status;
+        if (status->dns_name != NULL && status->empty_ms != 0 && now_ms - status->empty_ms >= SEPARATION_RESTART_MS)
+            separation_report(j, apart, SEPARATION_NO_RECORDS, status->dns_name, s->ops->name);
+        if (status->twin_ms != 0 && now_ms - status->twin_ms < SEPARATION_TWIN_MS)
+            separation_report(j, apart, SEPARATION_ANNOUNCED_TWIN, d->roster.options.own, status->twin);
+        if (status->dns_name != NULL && status->is_doubtful && !status->has_listed_own) {
+            name = status->dns_name;
+            why = "DNS does not answer";
+        }
+    }
+    for (size_t i = 0; i < d->roster.count; i++)
+        if (separation_may_serve(j, &d->roster.peers[i])) {
+            name = d->roster.peers[i].name;
+            why = d->roster.peers[i].failure.why;
+        }
+    if (name != NULL && separation_serves_alone(j))
+        separation_report(j, apart, SEPARATION_ALONE, name, why);
+}
+
+/* The net logs this itself. */
+static void separation_list_refused_twin(struct join *j, struct item_list *apart)
+{
+    struct net_stats stats;
+    net_read_stats(j->net, &stats);
+    if (stats.twin.refused_ms != 0 && clock_now_ms() - stats.twin.refused_ms < SEPARATION_TWIN_MS)
+        ITEMS_ADD(apart, "%{kind: :twin, name: ~s, detail: ~s}", stats.twin.name, stats.twin.address);
+}
+
+void separation_tick(struct join *j)
+{
+    const uint64_t now_ms = clock_now_ms();
+    if (j->node->membership == NULL || now_ms < j->separation.due_ms)
+        return;
+    j->separation.due_ms = now_ms + SEPARATION_EVERY_MS;
+    mesh_term missing_list, apart_list;
+    LOCAL_ITEMS(missing);
+    LOCAL_ITEMS(apart);
+    separation_list_missing(j, &missing);
+    separation_list_causes(j, &apart);
+    separation_list_refused_twin(j, &apart);
+    if (items_list(&missing, &missing_list) == MESH_OK && items_list(&apart, &apart_list) == MESH_OK)
+        vitals_note_separation(j->node->vitals, missing_list, apart_list); /* otherwise the next report follows */
+}

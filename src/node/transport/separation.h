@@ -1,0 +1,26 @@
+/* Reports what keeps this node apart from others, in the log and in the vitals that `mesh doctor` reads
+ * (node/core/vitals.h). It only observes. Runs on worker 0. */
+#ifndef NODE_TRANSPORT_SEPARATION_H
+#define NODE_TRANSPORT_SEPARATION_H
+
+#include <stdint.h>
+
+struct join;
+
+enum separation_kind {
+    SEPARATION_NO_RECORDS,     /* a DNS strategy lists nobody, not even this node */
+    SEPARATION_ANNOUNCED_TWIN, /* another machine announces this node's name */
+    SEPARATION_ALONE,          /* the node serves alone, although a listed node may be running */
+    SEPARATION_KINDS
+};
+
+/* Initially zeroed. */
+struct separation {
+    uint64_t due_ms;                   /* of the next report */
+    uint64_t log_ms[SEPARATION_KINDS]; /* when each may next be logged */
+};
+
+/* Call every JOIN_TICK_MS. */
+void separation_tick(struct join *j);
+
+#endif

@@ -1,0 +1,37 @@
+/* Tells the cluster (cluster/shards/boot.c) what a starting node knows about its peers. Runs on worker 0.
+ *
+ * A node without peers may claim shards only if no other node holds them. The *first round* has ended when every
+ * strategy has had an answer or a failure, and every listed node has been dialled once. The node is in *doubt* while a
+ * dial or a query has proved nothing (verdict_is_doubtful), or a name that was listed later awaits its first dial. Both
+ * time out, because this may be the only node that can serve.
+ *
+ * In Kubernetes a failed dial proves nothing: a pod that restarts has a new address, and DNS caches the old one, or its
+ * absence, for 30 s. So a pod that cannot reach a listed one waits until those answers have expired. The list itself
+ * may be as old. With wait_for_dns, a node therefore trusts no list that lacks its own name, and has no timeout for
+ * that: the name of a service that does not exist never resolves. */
+#ifndef NODE_TRANSPORT_START_WAIT_H
+#define NODE_TRANSPORT_START_WAIT_H
+
+#include <mesh/cluster.h>
+
+struct join;
+
+struct start_wait {
+    uint32_t timeout_ms;          /* of a doubt */
+    bool needs_own_name;          /* wait_for_dns, with a DNS strategy; constant */
+    bool is_discovered;           /* the first round has ended */
+    bool is_in_doubt;             /* as last reported */
+    uint64_t began_ms, listed_ms; /* the start of discovery, and of its timeout */
+    uint64_t doubted_ms;          /* when a dial or query was last seen to have proved nothing; 0: never */
+    uint64_t log_ms;              /* when the wait is next logged */
+    uint32_t connected_ticks;     /* consecutive ticks connected to all nodes that the peers know */
+};
+
+/* Call after join_discovery_start. */
+void start_wait_begin(struct join *j, const mesh_cluster_options *options);
+
+/* Call the first after each change of the roster, and the second every JOIN_TICK_MS. */
+void start_wait_check(struct join *j);
+void start_wait_tick(struct join *j);
+
+#endif

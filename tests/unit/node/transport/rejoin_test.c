@@ -1,0 +1,82 @@
+/* Tests of which links return among whole nodes that do not list each other. */
+#include "node/transport/join.h"
+#include "support/net/nodes.h"
+
+enum { A, B, C, NODES };
+
+static mesh_node *nodes[NODES];
+
+/* b and c know only a, and meet through it. */
+static int start_nodes(void **state)
+{
+    static const char *const names[NODES] = {"a@127.0.0.1", "b@127.0.0.1", "c@127.0.0.1"};
+    (void)state;
+    nodes_begin();
+    for (int i = 0; i < NODES; i++)
+        nodes[i] = nodes_start(names[i], NULL, NULL);
+    for (int i = B; i < NODES; i++)
+        assert_int_equal(mesh_connect(nodes[i], names[A], PATIENCE_MS), MESH_OK);
+    for (int i = 0; i < NODES; i++)
+        assert_int_equal(mesh_wait_for(nodes[i], NODES, PATIENCE_MS), MESH_OK);
+    return 0;
+}
+
+static int stop_nodes(void **state)
+{
+    (void)state;
+    for (int i = NODES; i-- > 0;)
+        agent_stop(nodes[i]);
+    return 0;
+}
+
+static uint64_t count_connections(int i)
+{
+    mesh_cluster_stats stats = {.size = sizeof stats};
+    assert_int_equal(mesh_cluster_stats_read(nodes[i], &stats), MESH_OK);
+    return stats.connections;
+}
+
+/* Ends a link as after an error, and waits until it has been replaced. */
+static void lose_link(int from, int to)
+{
+    const uint64_t before = count_connections(from), until_ms = now_ms() + PATIENCE_MS;
+    struct net_link *link = net_find(join_of(nodes[from])->net, mesh_str(mesh_node_name(nodes[to])));
+    assert_non_null(link);
+    net_abort(link);
+    net_link_release(link);
+    while (count_connections(from) == before) {
+        assert_true(now_ms() < until_ms);
+        (void)mesh_wait_for(nodes[from], NODES + 1, 10);
+    }
+}
+
+static void a_lost_link_returns(void **state)
+{
+    (void)state;
+    lose_link(B, C);
+    for (int i = 0; i < NODES; i++)
+        assert_int_equal(mesh_wait_for(nodes[i], NODES, PATIENCE_MS), MESH_OK);
+}
+
+/* a keeps telling each of the other, which would cause a dial within a second. */
+static void disconnected_nodes_stay_apart_until_they_are_connected(void **state)
+{
+    (void)state;
+    assert_int_equal(mesh_disconnect(nodes[B], mesh_node_name(nodes[C])), MESH_OK);
+    nodes_await(nodes[C], 1);
+    const uint64_t before = count_connections(C);
+    assert_int_equal(mesh_wait_for(nodes[C], NODES, 2000), MESH_ETIMEOUT);
+    assert_int_equal(count_connections(C), before);
+    assert_int_equal(mesh_connect(nodes[C], mesh_node_name(nodes[B]), PATIENCE_MS), MESH_OK);
+    lose_link(C, B);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_lost_link_returns, start_nodes, stop_nodes),
+        cmocka_unit_test_setup_teardown(disconnected_nodes_stay_apart_until_they_are_connected, start_nodes,
+                                        stop_nodes),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
