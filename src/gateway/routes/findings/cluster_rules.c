@@ -142,6 +142,27 @@ static void rules_missing(struct findings *f, const struct survey *s, size_t i)
                          findings_time(since_ms).text, FINDINGS_TEXT(why));
 }
 
+/* Reports the other causes that keep nodes apart. A node that is alone is explained by a finding about its peer. */
+static void rules_apart(struct findings *f, const struct survey *s, size_t i)
+{
+    const struct culprit node = {.node = s->info.nodes[i].name};
+    struct culprit c = node;
+    mesh_bytes kind, detail;
+    struct item_cursor apart = findings_list(survey_reply(&s->vitals, i), "apart");
+    for (mesh_term item; items_next(&apart, &item) &&
+                         mesh_match(item, "%{kind: ~a, name: ~b, detail: ~b}", &kind, &c.name, &detail) == MESH_OK;)
+        if (bytes_equal_text(kind, "twin"))
+            findings_add(f, FINDING_DUPLICATE_NAME, FINDINGS_CAUSE(c, c.name), "Is also the name of a node at %.*s.",
+                         FINDINGS_TEXT(detail));
+        else if (bytes_equal_text(kind, "no_records"))
+            findings_add(f, FINDING_EMPTY_DNS, FINDINGS_CAUSE(c, c.name),
+                         "Has no records, so %.*s finds no nodes, and each may serve alone.", FINDINGS_TEXT(detail));
+        else if (bytes_equal_text(kind, "alone") && !findings_have(f, FINDING_LOST_NODE, c.name) &&
+                 !findings_have(f, FINDING_MISSING_NODE, c.name))
+            findings_add(f, FINDING_ALONE, node, "Serves without a peer, so a process may run twice. %.*s: %.*s.",
+                         FINDINGS_TEXT(c.name), FINDINGS_TEXT(detail));
+}
+
 /* ---- Clocks ---- */
 
 struct rules_clock {
@@ -276,8 +297,10 @@ void rules_of_cluster(struct findings *f, const struct survey *s)
         rules_note_builds(&facts, s->info.nodes[i].name, survey_reply(&s->builds, i));
         rules_note_settings(&facts, s->info.nodes[i].name, survey_reply(&s->vitals, i));
     }
-    for (size_t i = 0; i < s->info.count; i++)
+    for (size_t i = 0; i < s->info.count; i++) {
         rules_missing(f, s, i);
+        rules_apart(f, s, i);
+    }
     rules_clocks(f, s);
     if (facts.count > 1)
         qsort(facts.at, facts.count, sizeof *facts.at, rules_compare_facts);

@@ -63,6 +63,7 @@
 #define SPEED(commits, sum, calls, slow)                                                                               \
     "%{span_ms: 35000, commits: %{count: " #commits ", sum_ms: " #sum "}, calls: %{count: " #calls ", slow: " #slow "}}"
 #define MISSING(node) "missing: [%{node: \"" node "\", since_ms: 25000, why: \"the cookies differ\"}]"
+#define APART(kind, name, detail) "apart: [%{kind: :" kind ", name: \"" name "\", detail: \"" detail "\"}]"
 #define WATERMARK(set) "%{store: \"s\", census: %{counted_ms: 1000000, last_set_ms: " #set "}}"
 #define LINE(number, message, fields) "%{number: " #number ", message: \"" message "\", fields: \"" fields "\"}"
 
@@ -89,6 +90,14 @@ static const struct example {
     {"vitals", "%{" MISSING("c@h") ", losses: [" LOSS("c@h", 1, 30000) "]}", NULL,
      "lost node|c@h|Left 30 s ago without a stop: it has crashed or was killed, or a@h cannot reach it. Attempts to "
      "connect fail: the cookies differ.\n"},
+    {"vitals", "%{" APART("twin", "c@h", "10.0.0.3") "}", "%{" APART("twin", "c@h", "10.0.0.3") "}",
+     "duplicate name|c@h|Is also the name of a node at 10.0.0.3. Also reported by b@h.\n"},
+    {"vitals", "%{" APART("no_records", "game.shop", "dns_poll") "}", "%{" APART("newer", "x", "y") "}",
+     "empty DNS|game.shop|Has no records, so dns_poll finds no nodes, and each may serve alone.\n"},
+    {"vitals", "%{" APART("alone", "c@h", "timed out") "}", NULL,
+     "alone|a@h|Serves without a peer, so a process may run twice. c@h: timed out.\n"},
+    {"vitals", "%{" MISSING("c@h") ", " APART("alone", "c@h", "timed out") "}", NULL,
+     "missing node|c@h|Is listed by discovery, but a@h has failed to connect to it for 25 s: the cookies differ.\n"},
     {"health", STATE("no_majority"), STATE("refused"),
      "refused|b@h|Is not ready: no way.\nno majority|a@h|Is not ready: no way.\n"},
     {"health", STATE("excluded"), STATE("lease_expired"),
