@@ -161,18 +161,22 @@ static void members_count_differing(struct cluster *c)
     }
 }
 
-/* Returns the last batching delay while link changes keep coming, otherwise 0. */
+static uint64_t members_longest_batch_ms(const struct cluster *c)
+{
+    return max_u64(ANNOUNCE_MS, min_u64((uint64_t)ANNOUNCE_PEER_MS * (c->open + c->ready), ANNOUNCE_MAX_MS));
+}
+
+/* Returns the last batching delay while link changes keep coming, otherwise 0. The window does not depend on that
+ * delay: a large cluster takes longer than a short delay to process one announcement of each node. */
 static uint64_t members_churn_ms(const struct cluster *c)
 {
-    return c->now_ms < c->announced_ms + 2 * (uint64_t)c->batch_ms ? c->batch_ms : 0;
+    return c->now_ms < c->announced_ms + 2 * members_longest_batch_ms(c) ? c->batch_ms : 0;
 }
 
 /* When N nodes start at once, each has N changes to announce to N peers. So the delay doubles under churn. */
 static uint32_t members_batch_ms(const struct cluster *c)
 {
-    const uint64_t longer_ms = 2 * members_churn_ms(c), max_ms = (uint64_t)ANNOUNCE_PEER_MS * (c->open + c->ready);
-    const uint64_t ms = longer_ms < max_ms ? longer_ms : max_ms;
-    return ms < ANNOUNCE_MS ? ANNOUNCE_MS : ms < ANNOUNCE_MAX_MS ? (uint32_t)ms : ANNOUNCE_MAX_MS;
+    return (uint32_t)max_u64(ANNOUNCE_MS, min_u64(2 * members_churn_ms(c), members_longest_batch_ms(c)));
 }
 
 static void members_schedule_announce(struct cluster *c)

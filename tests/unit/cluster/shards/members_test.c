@@ -84,6 +84,25 @@ static void link_changes_are_announced_in_batches(void **state)
     }
 }
 
+/* Under load, joins are further apart than the shortest delay, since each makes every node tell every other. */
+static void slow_joins_are_announced_in_batches(void **state)
+{
+    (void)state;
+    enum { PEERS_BEFORE = 80, JOINS = 30, JOIN_MS = 100 };
+    struct alone a;
+    alone_init(&a, false);
+    for (uint32_t i = 1; i <= PEERS_BEFORE; i++)
+        alone_link(&a, i + 1);
+    alone_pass(&a, 3000);
+    a.links = 0;
+    for (uint32_t i = 1; i <= JOINS; i++) {
+        alone_link(&a, PEERS_BEFORE + i + 1);
+        alone_pass(&a, JOIN_MS);
+    }
+    assert_in_range(a.links, PEERS_BEFORE, JOINS / 3 * (PEERS_BEFORE + JOINS));
+    cluster_destroy(a.cluster);
+}
+
 /* A node that starts claims once, when its links are up, and not after each of them. */
 static void a_node_that_starts_waits_for_its_links(void **state)
 {
@@ -185,6 +204,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(link_changes_are_announced_in_batches),
+        cmocka_unit_test(slow_joins_are_announced_in_batches),
         cmocka_unit_test(a_node_that_starts_waits_for_its_links),
         cmocka_unit_test(few_peers_are_asked_for_the_same_list),
         cmocka_unit_test(capabilities_beyond_the_limit),
