@@ -13,6 +13,7 @@
 #include "base/term/head.h"
 #include "base/util/bytes.h"
 #include "base/util/log/limits.h"
+#include "base/util/minmax.h"
 #include "cluster/shards/state.h"
 
 static bool capabilities_valid_name(mesh_bytes name)
@@ -75,12 +76,13 @@ static bool capabilities_is_unused(const struct cluster_cap *cap)
            cap->claims == NULL && cap->busy_remote + cap->busy_local + cap->queued == 0;
 }
 
-static struct cluster_cap *capabilities_make_capability(mesh_bytes name)
+static struct cluster_cap *capabilities_make_capability(mesh_bytes name, uint32_t place)
 {
     struct cluster_cap *cap = must_calloc(1, sizeof *cap);
     cap->name = must_copy(name.data, name.len);
     cap->name_hash = capped_hash(name);
     cap->len = (uint32_t)name.len;
+    cap->place = place;
     cap->seniority = SENIORITY_NONE;
     cap->move_ms = UINT64_MAX;
     cap->my_index = UINT32_MAX;
@@ -98,7 +100,7 @@ static struct cluster_cap *capabilities_capability_get(struct cluster *c, mesh_b
         c->capability_index = must_calloc(CAPABILITY_INDEX_SIZE, sizeof *c->capability_index);
     }
     if (c->capability_count < CLUSTER_CAPABILITIES_MAX) {
-        cap = capabilities_make_capability(name);
+        cap = capabilities_make_capability(name, c->capability_count);
         uint16_t *at = capabilities_index_cell(c, name, cap->name_hash);
         c->capabilities[c->capability_count++] = cap;
         *at = (uint16_t)c->capability_count;
@@ -112,7 +114,7 @@ static struct cluster_cap *capabilities_capability_get(struct cluster *c, mesh_b
         return NULL;
     }
     capabilities_free_capability(c->capabilities[place]);
-    c->capabilities[place] = cap = capabilities_make_capability(name);
+    c->capabilities[place] = cap = capabilities_make_capability(name, place);
     capabilities_reindex(c);
     return cap;
 }
@@ -125,28 +127,51 @@ void capabilities_free_all(struct cluster *c)
     free(c->capabilities);
 }
 
-static void capabilities_touch(struct cluster *c, struct cluster_cap *cap)
+/* Inserts an entry in the order of places, and counts its reference at once, so that the capability is not reused while
+ * other entries are read. Returns false for a duplicate. */
+static bool capabilities_add_entry(struct cluster_entry *entries, uint32_t *count, struct cluster_entry entry)
 {
-    cap->stale = true;
-    c->dirty = true;
+    uint32_t at = *count;
+    while (at > 0 && entries[at - 1].capability->place > entry.capability->place)
+        at--;
+    if (at > 0 && entries[at - 1].capability == entry.capability)
+        return false;
+    memmove(&entries[at + 1], &entries[at], (*count - at) * sizeof *entries);
+    entries[at] = entry;
+    entry.capability->entries++;
+    ++*count;
+    return true;
 }
 
 /* Drops the entries' references, and frees the array. */
-static void capabilities_drop_entries(struct cluster *c, struct cluster_entry *entries, uint32_t count)
+static void capabilities_drop_entries(struct cluster_entry *entries, uint32_t count)
 {
-    for (uint32_t i = 0; i < count; i++) {
+    for (uint32_t i = 0; i < count; i++)
         entries[i].capability->entries--;
-        capabilities_touch(c, entries[i].capability);
-    }
     free(entries);
 }
 
-/* The caller has already counted the new entries' references, so that none was reused while the others were read. */
+static bool capabilities_same_entry(const struct cluster_entry *a, const struct cluster_entry *b)
+{
+    return a->capability == b->capability && a->shards == b->shards && a->strategy == b->strategy &&
+           a->weight == b->weight && a->leaving == b->leaving && a->store == b->store && a->since_ms == b->since_ms &&
+           a->standing.group == b->standing.group && a->standing.term == b->standing.term &&
+           a->standing.state == b->standing.state && a->durable == b->durable && a->seniority == b->seniority;
+}
+
+/* Replaces a member's table. Only the views of changed entries become stale, because each costs a pass over all shards,
+ * and a node sends a table for each capability that it registers or finishes draining. */
 static void capabilities_set_entries(struct cluster *c, struct member *m, struct cluster_entry *entries, uint32_t count)
 {
-    for (uint32_t i = 0; i < count; i++)
-        capabilities_touch(c, entries[i].capability);
-    capabilities_drop_entries(c, m->entries, m->entry_count);
+    for (uint32_t old = 0, next = 0; old < m->entry_count || next < count;) {
+        const uint32_t old_place = old < m->entry_count ? m->entries[old].capability->place : UINT32_MAX;
+        const uint32_t next_place = next < count ? entries[next].capability->place : UINT32_MAX;
+        if (old_place != next_place || !capabilities_same_entry(&m->entries[old], &entries[next]))
+            c->capabilities[min_u64(old_place, next_place)]->stale = true;
+        old += old_place <= next_place;
+        next += next_place <= old_place;
+    }
+    capabilities_drop_entries(m->entries, m->entry_count);
     m->entries = entries;
     m->entry_count = count;
     standings_touch(c);
@@ -194,9 +219,8 @@ void capabilities_announce_own(struct cluster *c)
         struct cluster_cap *cap = c->capabilities[i];
         if (!cap->registered)
             continue;
-        cap->entries++;
         cap->announced_view = cap->view;
-        entries[count++] = capabilities_own_entry(cap);
+        capabilities_add_entry(entries, &count, capabilities_own_entry(cap));
     }
     capabilities_set_entries(c, &c->members[SELF], entries, count);
     c->members[SELF].counter++;
@@ -241,7 +265,7 @@ int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_ca
         cap->standing = (struct standing){.group = own->store != 0 ? c->members[SELF].proof.session : 0};
     }
     cap->own = *own;
-    cap->registered = true;
+    cap->registered = cap->stale = true;
     cap->leaving = false;
     views_free_departed(c);
     capabilities_announce_own(c);
@@ -468,19 +492,10 @@ static int capabilities_read_entry(struct cluster *c, struct items *it, uint32_t
     struct cluster_cap *cap = capabilities_capability_get(c, name);
     if (cap == NULL)
         return MESH_ELIMIT;
-    cap->entries++;
     entry->capability = cap;
     entry->weight = (uint8_t)weight;
     entry->leaving = !bytes_equal_text(state, "active") && !bytes_equal_text(state, "excluded");
     return MESH_OK;
-}
-
-static bool capabilities_has_duplicate(const struct cluster_entry *entries, uint32_t count)
-{
-    for (uint32_t i = 0; i + 1 < count; i++)
-        if (entries[i].capability == entries[count - 1].capability)
-            return true;
-    return false;
 }
 
 /* Entries beyond CLUSTER_CAPABILITIES_MAX known capabilities are ignored. */
@@ -495,14 +510,15 @@ int capabilities_receive_table(struct cluster *c, uint16_t slot, const struct cl
         return MESH_EBADTERM;
     struct cluster_entry *entries = must_calloc(it.remaining + 1, sizeof *entries);
     while (message_items_next(&it, ENTRY_PLAIN, &arity, &error)) {
-        error = capabilities_read_entry(c, &it, arity, &entries[count]);
-        if (error == MESH_OK && capabilities_has_duplicate(entries, ++count))
+        struct cluster_entry entry;
+        error = capabilities_read_entry(c, &it, arity, &entry);
+        if (error == MESH_OK && !capabilities_add_entry(entries, &count, entry))
             error = MESH_EBADTERM;
         if (error == MESH_ELIMIT)
             error = MESH_OK;
     }
     if (error) {
-        capabilities_drop_entries(c, entries, count);
+        capabilities_drop_entries(entries, count);
         return error;
     }
     c->members[slot].counter = message_number(m, F_COUNTER);
@@ -525,14 +541,10 @@ void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_byte
             break;
         }
         struct cluster_cap *cap = capabilities_valid_name(names[i]) ? capabilities_capability_get(c, names[i]) : NULL;
-        if (cap == NULL)
-            continue;
-        entries[kept++] = (struct cluster_entry){
+        const struct cluster_entry entry = {
             .capability = cap, .shards = shards != 0 ? shards : BEAM_SHARDS, .strategy = strategy, .weight = 1};
-        if (capabilities_has_duplicate(entries, kept))
-            kept--;
-        else
-            cap->entries++;
+        if (cap != NULL)
+            capabilities_add_entry(entries, &kept, entry);
     }
     capabilities_set_entries(c, &c->members[peer], entries, kept);
     yield_end_all(c);

@@ -65,8 +65,11 @@ static const char *check_references(const struct cluster *c, const struct cluste
 {
     uint32_t entries = 0, queued = 0, active = 0;
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
-        for (uint32_t i = 0; i < c->members[slot].entry_count; i++)
-            entries += c->members[slot].entries[i].capability == cap;
+        const struct cluster_entry *e = c->members[slot].entries;
+        for (uint32_t i = 0; i < c->members[slot].entry_count; i++) {
+            INVARIANT(i == 0 || e[i - 1].capability->place < e[i].capability->place, "a table is sorted");
+            entries += e[i].capability == cap;
+        }
         for (const struct migration *p = c->members[slot].out.first; p != NULL; p = p->next)
             queued += p->cap == cap;
         active += bit_get(cap->active, slot);

@@ -778,7 +778,7 @@ bool handoff_has_orphans(struct cluster *c, struct cluster_cap *cap)
     views_refresh(c, cap);
     if (cap->unmapped_orphans && cap->node_count > 0)
         views_records(cap);
-    for (uint32_t s = 0; cap->node_count > 0 && s < cap->record_count; s++)
+    for (uint32_t s = 0; cap->has_orphans && cap->node_count > 0 && s < cap->record_count; s++)
         if (cap->records[s].state == SHARD_FREE && cap->records[s].flags & SHARD_ORPHANS &&
             handoff_takes_snapshots(c, cap, s))
             return true;

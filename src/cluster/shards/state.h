@@ -43,7 +43,7 @@ struct standing {
     uint8_t state;  /* enum standing_state */
 };
 
-/* A capability in a node's table. */
+/* A capability in a node's table. capabilities_same_entry compares all fields. */
 struct cluster_entry {
     struct cluster_cap *capability;
     uint32_t shards;
@@ -139,8 +139,8 @@ struct member {
     uint64_t name_hash; /* SipHash-2-4 of the name */
     uint64_t identity;  /* of name and creation */
 
-    uint64_t counter; /* version of its table */
-    struct cluster_entry *entries;
+    uint64_t counter;              /* version of its table */
+    struct cluster_entry *entries; /* sorted by their capability's place */
     uint32_t entry_count;
     char *store; /* its store's name for error messages, or NULL */
     struct member_proof proof;
@@ -271,6 +271,7 @@ struct cluster_cap {
     char *name;
     uint64_t name_hash;
     uint32_t len;
+    uint32_t place;   /* in the cluster's `capabilities` */
     uint32_t entries; /* references from all members' tables */
 
     bool registered, leaving;
@@ -289,7 +290,7 @@ struct cluster_cap {
     uint64_t announced_view; /* as of the last `table` */
 
     /* The view, set by views_refresh. */
-    bool stale;        /* a table has changed since */
+    bool stale;        /* an entry has changed since */
     bool any;          /* some node has it, even as leaving */
     bool disagree;     /* some nodes have other options, and are excluded */
     bool excluded;     /* this node is excluded */

@@ -79,12 +79,17 @@ void views_release_ring(struct cluster_cap *cap)
 
 /* ---- agreement ---- */
 
+static int views_compare_place(const void *cap, const void *entry)
+{
+    const uint32_t a = ((const struct cluster_cap *)cap)->place;
+    const uint32_t b = ((const struct cluster_entry *)entry)->capability->place;
+    return (a > b) - (a < b);
+}
+
 static const struct cluster_entry *views_entry_of(const struct member *m, const struct cluster_cap *cap)
 {
-    for (uint32_t i = 0; i < m->entry_count; i++)
-        if (m->entries[i].capability == cap)
-            return &m->entries[i];
-    return NULL;
+    return m->entry_count > 0 ? bsearch(cap, m->entries, m->entry_count, sizeof *m->entries, views_compare_place)
+                              : NULL;
 }
 
 const struct cluster_entry *views_visible(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)

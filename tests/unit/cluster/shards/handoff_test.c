@@ -256,6 +256,30 @@ static void a_finished_drain_is_reported(void **state)
     pair_fini(&p);
 }
 
+/* A drain runs many times for each capability. Any access to the hidden records would crash. */
+static void a_drain_does_not_scan_finished_capabilities(void **state)
+{
+    (void)state;
+    struct pair p;
+    pair_init(&p, 2);
+    pair_link(&p, 0, 1);
+    pair_register(&p, 0);
+    pair_register(&p, 1);
+    pair_wait(&p, 2000);
+    struct cluster *c = p.node[0].cluster;
+    cluster_drain(c);
+    pair_wait(&p, 100);
+    struct cluster_cap *cap = capability_find(c, mesh_str("game"));
+    struct shard_record *records = cap->records;
+    cap->records = NULL;
+    c->dirty = true;
+    cluster_run(c);
+    assert_true(cluster_is_drained(c));
+    assert_null(cap->records);
+    cap->records = records;
+    pair_fini(&p);
+}
+
 static void an_unknown_capability_is_refused(void **state)
 {
     (void)state;
@@ -379,6 +403,7 @@ int main(void)
         cmocka_unit_test(a_paused_node_forces_no_claim),
         cmocka_unit_test(a_full_window_forces_no_claim),
         cmocka_unit_test(a_finished_drain_is_reported),
+        cmocka_unit_test(a_drain_does_not_scan_finished_capabilities),
         cmocka_unit_test(an_unknown_capability_is_refused),
         cmocka_unit_test(no_message_exceeds_the_room_of_its_receiver),
         cmocka_unit_test(pieces_are_bounded_and_end_with_their_link),
