@@ -29,6 +29,8 @@
  * each thread still lets the queue shrink. */
 enum { RUNNER_PATIENCE_MS = 1 };
 
+enum { RUNNER_BATCH_NS = 2000000 }; /* how long after a run of the cluster queued messages may delay the next one */
+
 /* ---- one step ---- */
 
 enum runner_step_kind { RUNNER_STEP_ACTION, RUNNER_STEP_EVENT, RUNNER_STEP_REQUEST };
@@ -95,15 +97,28 @@ static void runner_check_cluster(const struct membership *m)
     }
 }
 
+/* A run visits every capability, and each capability causes messages. So queued messages share one run. */
+static bool runner_defers_run(const struct membership *m)
+{
+    const struct runner_item *item = (const struct runner_item *)m->runner.queue.next;
+    return !list_is_empty(&m->runner.queue) && item->kind == RUNNER_EVENT &&
+           ((const struct link_event *)item)->kind == EVENT_MESSAGE &&
+           m->updated_ns < m->runner.ran_ns + RUNNER_BATCH_NS;
+}
+
 static void runner_run_cluster(struct membership *m)
 {
     runner_check_cluster(m);
     m->runner.needs_run = false;
     m->runner.changed = true;
-    m->actions.cluster_ran = true;
     membership_refresh(m);
     store_proof_before_run(m);
-    cluster_run(m->cluster);
+    if (!runner_defers_run(m)) {
+        m->runner.ran_ns = m->updated_ns;
+        m->runner.runs++;
+        m->actions.cluster_ran = true;
+        cluster_run(m->cluster);
+    }
     store_proof_after_run(m);
     if (m->requests.awaits_discovery && !cluster_is_discovering(m->cluster)) {
         m->requests.awaits_discovery = false;
@@ -120,7 +135,8 @@ static bool runner_decide(struct membership *m, struct runner_step *step)
 {
     assert(m->runner.running);
     while (!step->acting || !cluster_next(m->cluster, &step->action)) {
-        step->acting = !m->closed && (m->runner.needs_run || cluster_wake_ms(m->cluster) <= clock_boot_ms());
+        const bool is_due = !runner_defers_run(m) && cluster_wake_ms(m->cluster) <= clock_boot_ms();
+        step->acting = !m->closed && (m->runner.needs_run || is_due);
         if (!step->acting)
             return runner_take_item(m, step);
         runner_run_cluster(m);

@@ -1,5 +1,5 @@
 /* The runner: the single task that feeds events to the cluster state machine, and executes all resulting actions before
- * the next event.
+ * the next event. Consecutive messages from peers share one cluster_run.
  *
  * Events (events.h) and requests (requests.h) share one queue. The thread that enqueues the first item starts the
  * runner, which ends when the queue is empty and the cluster has no more actions. Actions are executed one at a time
@@ -32,6 +32,7 @@ struct runner {
     bool running;
     bool needs_run;                   /* the cluster has new input, and needs cluster_run */
     bool changed;                     /* the cluster may have changed since the route cache last opened */
+    uint64_t runs, ran_ns;            /* the calls of cluster_run, and the time of the last one */
     struct list queue;                /* of struct runner_item */
     size_t events;                    /* link events in the queue */
     uint64_t events_since_ms;         /* none of them was queued before this time */
