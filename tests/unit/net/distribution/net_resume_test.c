@@ -222,10 +222,9 @@ static void shake_hands(struct link *raw, int listener, uint32_t creation, uint6
 static void state_port(const struct link *raw, bool relayed)
 {
     uint8_t ack[FRAME_ACK_BYTES];
-    struct sockaddr_storage peer = {.ss_family = AF_UNSPEC};
-    socklen_t len = sizeof peer;
-    assert_int_equal(getpeername(raw->fd, (struct sockaddr *)&peer, &len), 0);
-    frame_put_ack(ack, 0, (uint16_t)(cut_port_of(&peer) ^ relayed));
+    union socket_address peer;
+    assert_true(socket_peer(raw->fd, &peer));
+    frame_put_ack(ack, 0, (uint16_t)(socket_port_of(&peer) ^ relayed));
     assert_int_equal(send(raw->fd, ack, sizeof ack, MSG_NOSIGNAL), (ssize_t)sizeof ack);
 }
 

@@ -499,6 +499,34 @@ static void broken_connections_are_reestablished(void **state)
     assert_true(torn_down > 0); /* `alive` has been seen, too */
 }
 
+/* A dial arrives at DIAL_MS and is judged every 50 ms. The linked peer sends a tick every 750 ms. It has either lost
+ * power before the dial, or runs and has one reset, which takes it up to 200 ms to repair. */
+static void only_a_running_peer_keeps_its_name(void **state)
+{
+    enum { DIAL_MS = 2000, TICK_MS = 750, LIMIT_MS = 3000 };
+    (void)state;
+    for (uint64_t seed = 0; seed < 3000; seed++) {
+        uint64_t random = seed;
+        const bool runs = seed % 2 == 0;
+        const uint64_t phase_ms = random_next(&random) % TICK_MS, died_ms = DIAL_MS - random_next(&random) % 1000;
+        const uint64_t reset_ms = DIAL_MS + random_next(&random) % 2000, repair_ms = random_next(&random) % 200;
+        enum peers_verdict verdict = PEERS_WAIT;
+        uint64_t now_ms = DIAL_MS;
+        for (; verdict == PEERS_WAIT && now_ms < died_ms + LIMIT_MS; now_ms += 50) {
+            const uint64_t last_ms = runs ? now_ms : died_ms, heard_ms = last_ms - (last_ms - phase_ms) % TICK_MS;
+            const bool broken = runs && now_ms >= reset_ms && now_ms < reset_ms + repair_ms;
+            verdict = peers_judge_claim(&(struct peers_claim){.waited_ms = now_ms - DIAL_MS,
+                                                              .standing = (enum handshake_standing)(seed / 2 % 4),
+                                                              .holder = HANDSHAKE_NEWCOMER,
+                                                              .silence_limit_ms = LIMIT_MS,
+                                                              .silent_ms = now_ms - heard_ms,
+                                                              .broken = broken,
+                                                              .broken_ms = broken ? now_ms - reset_ms : 0});
+        }
+        assert_int_equal(verdict, runs ? PEERS_TWIN : PEERS_WAIT);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -512,6 +540,7 @@ int main(void)
         cmocka_unit_test(half_open_connections_are_counted),
         cmocka_unit_test(simultaneous_connects_leave_one_in_every_order),
         cmocka_unit_test(broken_connections_are_reestablished),
+        cmocka_unit_test(only_a_running_peer_keeps_its_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
