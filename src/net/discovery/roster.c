@@ -205,7 +205,8 @@ static void roster_dial(struct roster *r, struct roster_peer *peer, struct roste
         *s = (struct roster_source){s->policy, now_ms, 0};
     s->dials++;
     peer->state = ROSTER_DIALLING;
-    peer->dials += peer->dials < UINT8_MAX;
+    if (peer->dials < UINT8_MAX)
+        peer->dials++;
     peer->dialled_ms = now_ms;
     peer->due_ms = now_ms + ROSTER_DIAL_MS;
     const struct net_dial_options options = {.untrusted = !peer->is_trusted,

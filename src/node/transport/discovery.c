@@ -16,7 +16,7 @@ struct join_discovery_event {
     enum { JOIN_DISCOVERY_UP, JOIN_DISCOVERY_DOWN, JOIN_DISCOVERY_INTRODUCED } kind;
     enum roster_end end;
     uint32_t creation;
-    char name[];
+    char *name; /* follows the struct */
 };
 
 bool join_discovery_lacks(const struct join *j, const struct join_strategy *s, const struct roster_peer *peer)
@@ -98,6 +98,7 @@ static void join_discovery_post(struct join *j, struct join_discovery_event valu
     struct join_discovery *d = &j->discovery;
     struct join_discovery_event *e = must_calloc(1, sizeof *e + name.len + 1);
     *e = values;
+    e->name = (char *)(e + 1);
     bytes_to_text(e->name, name);
     pthread_mutex_lock(&j->lock);
     if (d->is_running) {
@@ -122,7 +123,8 @@ void join_discovery_on_link_down(struct join *j, const struct net_link *link, co
     const enum roster_end end = reason->intended && !is_client ? ROSTER_END_INTENDED
                                 : is_member                    ? ROSTER_END_LOST
                                                                : ROSTER_END_OTHER;
-    const struct join_discovery_event e = {NULL, JOIN_DISCOVERY_DOWN, end, net_link_creation(link)};
+    const struct join_discovery_event e = {
+        .kind = JOIN_DISCOVERY_DOWN, .end = end, .creation = net_link_creation(link)};
     join_discovery_post(j, e, mesh_str(net_link_peer(link)));
 }
 
