@@ -173,10 +173,10 @@ static uint64_t members_churn_ms(const struct cluster *c)
     return c->now_ms < c->announced_ms + 2 * members_longest_batch_ms(c) ? c->batch_ms : 0;
 }
 
-/* When N nodes start at once, each has N changes to announce to N peers. So the delay doubles under churn. */
+/* When N nodes start at once, each has N changes to announce to N peers. So the delay quadruples under churn. */
 static uint32_t members_batch_ms(const struct cluster *c)
 {
-    return (uint32_t)max_u64(ANNOUNCE_MS, min_u64(2 * members_churn_ms(c), members_longest_batch_ms(c)));
+    return (uint32_t)max_u64(ANNOUNCE_MS, min_u64(4 * members_churn_ms(c), members_longest_batch_ms(c)));
 }
 
 static void members_schedule_announce(struct cluster *c)
