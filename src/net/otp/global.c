@@ -7,7 +7,9 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/util/container_of.h"
 #include "base/util/log/limits.h"
+#include "base/util/siphash.h"
 
 /* ---- helpers ----------------------------------------------------------------------------------------------------- */
 
@@ -65,11 +67,16 @@ void global_send_call(struct global *g, mesh_bytes node, const char *name, uint6
 
 /* ---- peers ------------------------------------------------------------------------------------------------------- */
 
+static uint64_t global_hash_name(const struct global *g, mesh_bytes name)
+{
+    return siphash24((struct siphash_key){g->config.seed, 0}, name.data, name.len);
+}
+
 struct peer_state *peer_find(const struct global *g, mesh_bytes name)
 {
-    for (struct peer_state *p = g->peers; p; p = p->next)
-        if (name_equals(p->name, name))
-            return p;
+    for (struct hash_node *n = hash_table_find(&g->by_name, global_hash_name(g, name)); n; n = hash_table_find_next(n))
+        if (name_equals(container_of(n, struct peer_state, by_name)->name, name))
+            return container_of(n, struct peer_state, by_name);
     return NULL;
 }
 
@@ -84,7 +91,7 @@ struct peer_state *peer_get(struct global *g, mesh_bytes name)
     struct peer_state *p = peer_find(g, name);
     if (p || !names_valid_node(name) || global_is_self(g, name))
         return p;
-    if (g->peer_count >= GLOBAL_PEERS_MAX) {
+    if (g->by_name.count >= GLOBAL_PEERS_MAX) {
         limit_reached(g->service->limits, LIMIT_GLOBAL);
         return NULL;
     }
@@ -94,7 +101,8 @@ struct peer_state *peer_get(struct global *g, mesh_bytes name)
     items_init(&p->res);
     p->next = g->peers;
     g->peers = p;
-    g->peer_count++;
+    p->by_name.hash = global_hash_name(g, name);
+    hash_table_must_add(&g->by_name, &p->by_name);
     return p;
 }
 
@@ -104,7 +112,7 @@ static void global_peer_remove(struct global *g, struct peer_state *p)
     while (*at != p)
         at = &(*at)->next;
     *at = p->next;
-    g->peer_count--;
+    hash_table_remove(&g->by_name, &p->by_name);
     session_clear(p);
     names_clear_signals(p);
     items_fini(&p->ops);
@@ -330,7 +338,7 @@ static bool global_is_idle(const struct global *g)
     if (g->locking || g->requests || g->lost)
         return false;
     for (const struct peer_state *p = g->peers; p; p = p->next)
-        if (p->my_tag != 0 || p->pending || p->clash_ref != 0 || p->lock_set != PEER_LOCK_NONE)
+        if (p->my_tag != 0 || p->pending || p->lock_set != PEER_LOCK_NONE)
             return false;
     return true;
 }
@@ -374,6 +382,7 @@ void global_destroy(struct global *g)
     names_fini(g);
     while (g->peers)
         global_peer_remove(g, g->peers);
+    hash_table_fini(&g->by_name, NULL);
     lost_fini(g);
     free(g);
 }

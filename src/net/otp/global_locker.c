@@ -134,12 +134,14 @@ static void locker_begin(struct global *g, struct peer_state *p, bool active)
 /* Starts the passive side for a peer that has set its lock. */
 void locker_poll(struct global *g)
 {
-    for (struct peer_state *p = g->peers; p && g->locker == LOCKER_IDLE; p = p->next) {
+    struct peer_state *p = g->has_lock_sets ? g->peers : NULL;
+    for (; p && g->locker == LOCKER_IDLE; p = p->next) {
         const enum peer_lock state = p->lock_set;
         p->lock_set = PEER_LOCK_NONE;
         if (state == PEER_LOCK_SET && p->pending)
             locker_begin(g, p, false);
     }
+    g->has_lock_sets = p != NULL;
 }
 
 /* Picks a random peer with a pending session. */
@@ -158,6 +160,7 @@ void locker_on_lock_set(struct global *g, struct peer_state *p, bool set, int64_
     if (tag != p->my_tag)
         return;
     p->lock_set = set ? PEER_LOCK_SET : PEER_LOCK_FAILED;
+    g->has_lock_sets = true;
     if (g->locker == LOCKER_WAITS_PEER && g->locking == p)
         locker_handle_peer_lock(g, p);
     locker_poll(g);

@@ -2,6 +2,7 @@
  * same name for two processes. */
 #include "net/otp/global_state.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/term/items.h"
@@ -360,6 +361,7 @@ static bool global_names_request_resolution(struct global *g, struct peer_state 
     bool built = mesh_build(&request, "{:call, :global, :resolve_it, [~t, ~t, ~t, ~t], :user}", ours->method, name, pid,
                             ours->pid) == MESH_OK;
     if (built) {
+        assert(p == g->locking);
         p->clash_ref = ++g->last_ref;
         p->clash_ms = g->now_ms;
         memcpy(p->clash_node, owner->name, sizeof owner->name);

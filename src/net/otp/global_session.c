@@ -279,6 +279,12 @@ bool session_info(struct global *g, struct peer_state *p, mesh_term message)
     return true;
 }
 
+/* Returns the peer whose name comparison awaits a remote resolution, or NULL. Names are compared under the lock. */
+static struct peer_state *session_find_clash(const struct global *g)
+{
+    return g->locking && g->locking->clash_ref != 0 ? g->locking : NULL;
+}
+
 /* Returns whether the reply belonged to the locker or to a name comparison. */
 bool session_on_reply(struct global *g, struct peer_state *p, uint64_t ref, mesh_term value)
 {
@@ -287,14 +293,13 @@ bool session_on_reply(struct global *g, struct peer_state *p, uint64_t ref, mesh
         return false;
     if (locker_on_reply(g, node, ref, value))
         return true;
-    for (struct peer_state *q = g->peers; q; q = q->next)
-        if (q->clash_ref == ref && name_equals(q->clash_node, node)) {
-            if (names_on_clash_reply(g, q, value))
-                session_compared(g, q);
-            locker_poll(g);
-            return true;
-        }
-    return false;
+    struct peer_state *q = session_find_clash(g);
+    if (!q || q->clash_ref != ref || !name_equals(q->clash_node, node))
+        return false;
+    if (names_on_clash_reply(g, q, value))
+        session_compared(g, q);
+    locker_poll(g);
+    return true;
 }
 
 static void session_on_clash_timeout(struct global *g, struct peer_state *p)
@@ -308,16 +313,16 @@ static void session_on_clash_timeout(struct global *g, struct peer_state *p)
 
 void session_node_down(struct global *g, mesh_bytes node)
 {
-    for (struct peer_state *p = g->peers; p; p = p->next)
-        if (p->clash_ref != 0 && name_equals(p->clash_node, node))
-            session_on_clash_timeout(g, p);
+    struct peer_state *p = session_find_clash(g);
+    if (p && name_equals(p->clash_node, node))
+        session_on_clash_timeout(g, p);
     locker_node_down(g, node);
 }
 
 void session_tick(struct global *g)
 {
-    for (struct peer_state *p = g->peers; p; p = p->next)
-        if (p->clash_ref != 0 && g->now_ms >= p->clash_ms + GLOBAL_CLASH_MS)
-            session_on_clash_timeout(g, p);
+    struct peer_state *p = session_find_clash(g);
+    if (p && g->now_ms >= p->clash_ms + GLOBAL_CLASH_MS)
+        session_on_clash_timeout(g, p);
     locker_tick(g);
 }

@@ -13,6 +13,7 @@
 
 #include "base/term/items.h"
 #include "base/util/bytes.h"
+#include "base/util/hash_table.h"
 #include "net/otp/global.h"
 
 /* ---- peers ------------------------------------------------------------------------------------------------------- */
@@ -23,6 +24,7 @@ enum peer_lock { PEER_LOCK_NONE, PEER_LOCK_SET, PEER_LOCK_FAILED };
 
 struct peer_state {
     struct peer_state *next;
+    struct hash_node by_name;
     bool up;
     uint64_t up_ms;
     bool is_mesh;                        /* a C node: stays connected when a third node loses it */
@@ -106,7 +108,7 @@ struct global {
     struct global_config config;
     const struct service *service;
     struct peer_state *peers;
-    uint32_t peer_count;
+    struct hash_table by_name; /* the same peers */
     uint64_t now_ms;
     uint64_t random;
     uint64_t last_ref;
@@ -127,6 +129,7 @@ struct global {
 
     struct peer_state *locking; /* the peer of the locker's session; NULL when idle */
     enum locker_step locker;
+    bool has_lock_sets; /* some peer may have an unprocessed lock_set */
     struct multilock locker_lock;
     uint64_t locker_since_ms;
     uint64_t locker_due_ms; /* when the locker next picks a peer */

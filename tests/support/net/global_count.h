@@ -10,8 +10,10 @@ struct global_summary {
 
 static inline struct global_summary global_count(const struct global *g)
 {
-    struct global_summary c = {
-        .peers = g->peer_count, .names = (uint32_t)g->name_count, .locks = g->lock_count, .requests = g->request_count};
+    struct global_summary c = {.peers = g->by_name.count,
+                               .names = (uint32_t)g->name_count,
+                               .locks = g->lock_count,
+                               .requests = g->request_count};
     for (const struct peer_state *p = g->peers; p; p = p->next) {
         c.known += p->known;
         c.synced += p->synced;
