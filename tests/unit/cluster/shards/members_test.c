@@ -109,6 +109,7 @@ static void a_node_that_starts_waits_for_its_links(void **state)
     (void)state;
     struct alone a;
     alone_init(&a, true);
+    cluster_discovered(a.cluster);
     for (uint32_t i = 1; i <= 30; i++) {
         alone_link(&a, i + 1);
         alone_pass(&a, 50);
