@@ -167,12 +167,8 @@ class Stage:
     # ---- DNS. Links need no lookups, so nodes restart meanwhile ----
 
     def restart_during_dns_fault(self, count: int = 1) -> Excuse:
-        """A lone seed asks nothing, and the others cannot find it in time, so it is like a true first node."""
-        victims = [self.victim, self.second][:count]
         time.sleep(self.choose.uniform(0, 3))
-        excuse = self.restart(victims, longest_s=2)
-        if all(peer in victims for victim in victims for peer in self.cluster.listed_by(victim)):
-            excuse = Excuse(lost=self.cluster.members, alone=[*victims, *excuse.alone])
+        excuse = self.restart([self.victim, self.second][:count], longest_s=2)
         time.sleep(9)
         tell("DNS is repaired")
         self.dns.repair()
