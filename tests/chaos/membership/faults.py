@@ -300,7 +300,8 @@ FAULTS = outages(2) | outages(6) | {
     "kill_two": Fault(partial(Stage.restart_some, count=2, number=SIGKILL)),
     "power_loss": Fault(Stage.power_loss, has_network),
     "start_in_cut": Fault(Stage.start_in_cut, has_network),
-    "start_before_network": Fault(Stage.start_before_network, has_network),
+    # Without a route for multicast, a node with gossip refuses to start.
+    "start_before_network": Fault(Stage.start_before_network, lambda way: has_network(way) and way.name != "gossip"),
     "dns_slow_one": Fault(partial(Stage.dns_slow, count=1), uses_dns),
     "dns_slow_two": Fault(partial(Stage.dns_slow, count=2), uses_dns),
     "dns_first_dead": Fault(partial(Stage.dns_dead, count=1), uses_dns),
