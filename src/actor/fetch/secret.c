@@ -1,6 +1,6 @@
 /* One secret of a node: see secret.h.
  *
- * The thread that uses a secret rereads its file, so a rarely used one is current too and needs no timer. Reading by
+ * A use of a secret rereads its file, so a rarely used one is current too and needs no timer. Reading by
  * the path notices a write in place, a rename and a replaced symbolic link alike. Unlike a token file, the file may be
  * readable by others, as the secrets of Docker and Kubernetes are by default. */
 #include "actor/fetch/secret.h"
@@ -13,16 +13,21 @@
 #include "base/util/clock.h"
 #include "base/util/log/log.h"
 #include "base/util/os/secret_file.h"
+#include "base/util/os/wait_budget.h"
 #include "base/util/reason.h"
+#include "base/util/threads/simulation.h"
 #include "base/web/web_url.h"
 
 #define SECRET_NOT_FOR_HEADER "has a line break or a control character, and cannot be sent in a header"
 
-enum { SECRET_REREAD_MS = 1000 };
+enum { SECRET_REREAD_MS = 1000, SECRET_USE_WAIT_MS = 200 };
+
+static struct wait_budget secret_budget; /* for the files of all secrets */
 
 struct secret {
     char *name, *path;    /* constant; path may be NULL */
-    pthread_mutex_t lock; /* guards the rest; a leaf lock, which is held while the file is read */
+    pthread_mutex_t lock; /* guards the rest; a leaf lock, which is held during the wait for the file */
+    struct secret_reader reader;
     char *value;
     size_t len;
     bool is_in_header;
@@ -49,9 +54,9 @@ static int secret_adopt(struct secret *s, mesh_bytes value, mesh_reason *why)
     return MESH_OK;
 }
 
-static int secret_load(struct secret *s, mesh_reason *why)
+/* Takes ownership of r. */
+static int secret_load(struct secret *s, struct secret_reading *r, mesh_reason *why)
 {
-    struct secret_reading *r = secret_read(s->path, SECRET_OWNER_OR_MOUNTED);
     const mesh_bytes all = {r->bytes, r->len};
     const size_t start = bytes_have_prefix(all, "\xEF\xBB\xBF") ? 3 : 0;
     size_t end = r->len;
@@ -75,7 +80,8 @@ int secret_create(const char *name, const char *path, mesh_bytes value, struct s
     s->name = must_strdup(name);
     s->path = must_strdup(path);
     pthread_mutex_init(&s->lock, NULL);
-    const int rc = path != NULL ? secret_load(s, why) : secret_adopt(s, value, why);
+    const int rc =
+        path != NULL ? secret_load(s, secret_read(path, SECRET_OWNER_OR_MOUNTED), why) : secret_adopt(s, value, why);
     if (rc == MESH_OK)
         *secret = s;
     else
@@ -88,6 +94,7 @@ void secret_destroy(struct secret *s)
     if (s == NULL)
         return;
     secret_wipe(s);
+    secret_reader_fini(&s->reader);
     pthread_mutex_destroy(&s->lock);
     free(s->name);
     free(s->path);
@@ -112,14 +119,27 @@ int secret_use_in_header(struct secret *s, mesh_reason *why)
     return is_valid ? MESH_OK : reason_set(why, MESH_EBADHEADER, "the secret %s " SECRET_NOT_FOR_HEADER, s->name);
 }
 
+/* Returns NULL while the file does not answer. Other threads must not block either: a worker may need the lock. */
+static struct secret_reading *secret_reread(struct secret *s)
+{
+    if (simulation_here() != NULL)
+        return secret_read(s->path, SECRET_OWNER_OR_MOUNTED);
+    const uint64_t start_ns = os_now_ns();
+    const uint32_t wait_ms = wait_budget_allows(&secret_budget, start_ns) ? SECRET_USE_WAIT_MS : 0;
+    struct secret_reading *r = secret_reader_read(&s->reader, s->path, wait_ms);
+    wait_budget_spend(&secret_budget, start_ns);
+    return r;
+}
+
 int secret_append(struct secret *s, struct logger *log, mesh_buf *out)
 {
     const uint64_t now_ms = clock_now_ms();
     mesh_reason why;
     bool warns = false;
     pthread_mutex_lock(&s->lock);
-    if (s->path != NULL && now_ms >= s->reread_ms) {
-        const bool is_kept = secret_load(s, &why) != MESH_OK;
+    struct secret_reading *r = s->path != NULL && now_ms >= s->reread_ms ? secret_reread(s) : NULL;
+    if (r != NULL) {
+        const bool is_kept = secret_load(s, r, &why) != MESH_OK;
         warns = is_kept && now_ms >= s->warn_ms;
         if (warns || !is_kept)
             s->warn_ms = warns ? now_ms + SECRET_REMIND_MS : 0;

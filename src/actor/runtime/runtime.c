@@ -168,7 +168,7 @@ static int runtime_init_workers(struct runtime *rt)
 static int runtime_init_threads(struct runtime *rt)
 {
     struct threads_options options = {
-        .name = "mesh", .max = rt->options.max_threads + rt->options.workers, .keep = rt->options.workers};
+        .name = "mesh-worker", .max = rt->options.max_threads + rt->options.workers, .keep = rt->options.workers};
     return threads_init(&rt->worker_threads, &options);
 }
 

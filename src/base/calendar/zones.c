@@ -4,19 +4,25 @@
 #include "base/calendar/zones.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/calendar/civil.h"
 #include "base/calendar/zone_links.h"
+#include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/container_of.h"
+#include "base/util/os/offload.h"
 #include "base/util/os/os_file.h"
 #include "base/util/reason.h"
 #include "base/util/siphash.h"
 #include "base/util/threads/lock.h"
+#include "base/util/threads/threads.h"
 
 enum { ZONES_SLOTS = 1024, ZONES_PATH_SIZE = 1024, ZONES_SOURCE_MAX = 1 << 20 /* of tzdata.zi */, ZONES_HOPS_MAX = 8 };
+enum { ZONES_WAIT_MS = 1000 };
 
 struct zones_entry {
     uint64_t read_ms;
@@ -26,6 +32,7 @@ struct zones_entry {
 
 static struct spin zones_lock; /* no other lock is taken under it */
 static struct zones_entry *zones_cache[ZONES_SLOTS], *zones_links;
+static atomic_uint zones_abandoned; /* reads that hang */
 
 /* A name has no dot, so it cannot leave the directory. "localtime" is a link out of it, and differs between nodes. */
 static bool zones_is_name(mesh_bytes name)
@@ -40,13 +47,14 @@ static bool zones_is_name(mesh_bytes name)
 /* ---- The cache ---- */
 
 /* Copies the slot's file and returns its length, or -1 if it is another one or too old. */
-static ssize_t zones_recall(struct zones_entry *const *slot, const char *path, char file[ZONES_FILE_MAX])
+static ssize_t zones_recall(struct zones_entry *const *slot, const char *path, uint64_t max_age_ms,
+                            char file[ZONES_FILE_MAX])
 {
     const uint64_t now_ms = clock_now_ms();
     ssize_t len = -1;
     spin_lock(&zones_lock);
     const struct zones_entry *e = *slot;
-    if (e != NULL && now_ms - e->read_ms < ZONES_FRESH_MS && strcmp(e->path, path) == 0) {
+    if (e != NULL && now_ms - e->read_ms < max_age_ms && strcmp(e->path, path) == 0) {
         memcpy(file, e->path + strlen(path) + 1, e->len);
         len = (ssize_t)e->len;
     }
@@ -86,7 +94,7 @@ static ssize_t zones_read_links(const char *directory, char links[ZONES_FILE_MAX
 {
     char path[ZONES_PATH_SIZE];
     zones_path(directory, mesh_str("tzdata.zi"), path);
-    const ssize_t known = zones_recall(&zones_links, path, links);
+    const ssize_t known = zones_recall(&zones_links, path, ZONES_FRESH_MS, links);
     char *source = known < 0 ? malloc(ZONES_SOURCE_MAX) : NULL;
     if (source == NULL)
         return known;
@@ -122,13 +130,61 @@ static ssize_t zones_follow(const char *directory, mesh_bytes name, char file[ZO
     }
 }
 
+struct zones_call {
+    struct offload offload;
+    char directory[ZONES_PATH_SIZE], name[ZONES_NAME_MAX + 1], file[ZONES_FILE_MAX];
+    ssize_t len;
+    int error;
+};
+
+static void zones_call_run(struct offload *offload)
+{
+    struct zones_call *call = container_of(offload, struct zones_call, offload);
+    call->len = zones_follow(call->directory, mesh_str(call->name), call->file);
+    call->error = errno;
+}
+
+static void zones_call_discard(struct offload *offload)
+{
+    free(container_of(offload, struct zones_call, offload));
+    zones_abandoned--;
+}
+
+/* zones_follow for a worker. Fails with ETIMEDOUT after ZONES_WAIT_MS, and at once while such a read still hangs. */
+static ssize_t zones_follow_elsewhere(const char *directory, mesh_bytes name, char file[ZONES_FILE_MAX])
+{
+    struct zones_call *call = zones_abandoned == 0 ? must_calloc(1, sizeof *call) : NULL;
+    if (call != NULL) {
+        call->offload = (struct offload){.run = zones_call_run, .discard = zones_call_discard};
+        snprintf(call->directory, sizeof call->directory, "%s", directory);
+        bytes_to_text(call->name, name);
+        offload_start(&call->offload);
+        if (offload_await(&call->offload, ZONES_WAIT_MS)) {
+            const ssize_t len = call->len;
+            memcpy(file, call->file, len > 0 ? (size_t)len : 0);
+            errno = call->error;
+            free(call);
+            return len;
+        }
+        zones_abandoned++;
+        offload_abandon(&call->offload);
+    }
+    errno = ETIMEDOUT;
+    return -1;
+}
+
 static ssize_t zones_read_file(const char *directory, mesh_bytes name, char file[ZONES_FILE_MAX])
 {
     char path[ZONES_PATH_SIZE];
     zones_path(directory, name, path);
     struct zones_entry **slot = &zones_cache[siphash13((struct siphash_key){0, 0}, path, strlen(path)) % ZONES_SLOTS];
-    ssize_t len = zones_recall(slot, path, file);
-    if (len < 0 && (len = zones_follow(directory, name, file)) >= 0)
+    ssize_t len = zones_recall(slot, path, ZONES_FRESH_MS, file);
+    if (len >= 0)
+        return len;
+    len = (threads_is_worker() ? zones_follow_elsewhere : zones_follow)(directory, name, file);
+    if (len < 0 && errno == ETIMEDOUT)
+        return zones_recall(slot, path, UINT64_MAX, file);
+    if (len >= 0)
         zones_keep(slot, path, file, (size_t)len);
     return len;
 }

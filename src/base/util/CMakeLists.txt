@@ -4,6 +4,7 @@ mesh_helper_sources(
     os/acceptor.c
     os/journal.c
     os/loopback.c
+    os/offload.c
     os/os_file.c
     os/os_usage.c
     os/secret_file.c

@@ -147,6 +147,7 @@ struct net_options {
     const char *tls_key;
     const char *tls_ca;
     uint32_t tls_reload_ms;      /* interval of checks of these files; 0: NET_RELOAD_MS */
+    uint32_t tls_wait_ms;        /* how long a handshake waits for such a check; 0: NET_RELOAD_WAIT_MS */
     bool allow_plain;            /* with TLS: also link to peers that have none */
     struct frame_limits receive; /* per peer */
     struct outbox_limits send;   /* per peer */

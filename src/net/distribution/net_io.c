@@ -90,7 +90,11 @@ static int64_t net_wall_s(void)
 
 void net_reload_credentials(struct net *net)
 {
-    credentials_refresh(net->credentials, net_wall_s());
+    const uint64_t start_ns = os_now_ns();
+    const uint32_t usual_ms = wait_budget_allows(&net->reload_budget, start_ns) ? NET_RELOAD_WAIT_MS : 0;
+    credentials_refresh(net->credentials, net_wall_s(),
+                        net->options.tls_wait_ms != 0 ? net->options.tls_wait_ms : usual_ms);
+    wait_budget_spend(&net->reload_budget, start_ns);
 }
 
 static void net_on_reload_timer(uv_timer_t *timer)

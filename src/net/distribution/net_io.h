@@ -13,6 +13,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/clock.h"
 #include "base/util/os/acceptor.h"
+#include "base/util/os/wait_budget.h"
 #include "base/util/threads/lock.h"
 #include "net/distribution/codec/link_request.h"
 #include "net/distribution/epmd/epmd_query_io.h"
@@ -30,7 +31,8 @@ enum {
     NET_BUFFER_BYTES = OUTBOX_SCRATCH_BYTES,
     NET_DEADLINE_CHECK_MS = 50,
     NET_RELOAD_MS = 5000,
-    NET_DIAL_MS = 15000,       /* from the end of the lookup */
+    NET_DIAL_MS = 15000, /* from the end of the lookup */
+    NET_RELOAD_WAIT_MS = 50,
     NET_REDIALS_MAX = 4,       /* per dial request, after resets */
     NET_RESUME_STEP_MS = 1000, /* per step of a resuming handshake; shorter than the link's timeout */
     NET_PROBE_STEP_MS = 1000,  /* for the answer to a plain probe (fallback.h) */
@@ -156,7 +158,8 @@ struct net {
     struct epmd_registration *registration;
     uv_timer_t deadline_timer;       /* for attempts and dial requests */
     struct credentials *credentials; /* NULL: without TLS */
-    uv_timer_t reload_timer;         /* checks the credential files for changes */
+    struct wait_budget reload_budget;
+    uv_timer_t reload_timer; /* checks the credential files for changes */
     struct peers peers;
     struct attempt *attempts;
     struct dial_request *dials;

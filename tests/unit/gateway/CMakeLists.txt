@@ -6,11 +6,11 @@ mesh_test(unit http_shares http/shares_test.c DETERMINISTIC LIBRARIES mesh_http)
 mesh_test(unit http_shortage http/shortage_test.c LIBRARIES mesh_http WRAP pthread_create accept4 uv_loop_init
     SLOW_IN tsan)
 mesh_test(unit http_subjects http/subjects_test.c DETERMINISTIC LIBRARIES mesh_http)
-mesh_test(unit http_tokens http/tokens_test.c DETERMINISTIC LIBRARIES mesh_http)
+mesh_test(unit http_tokens http/tokens_test.c LIBRARIES mesh_http)
 
 mesh_test(unit gateway_address_rule ports/address_rule_test.c DETERMINISTIC LIBRARIES mesh_http)
 mesh_test(unit gateway_hook_rule ports/hook_rule_test.c DETERMINISTIC LIBRARIES mesh_http)
-mesh_test(unit gateway_jwt ports/jwt_test.c DETERMINISTIC LIBRARIES mesh_http)
+mesh_test(unit gateway_jwt ports/jwt_test.c LIBRARIES mesh_http)
 mesh_test(unit gateway_oidc ports/oidc_test.c LIBRARIES mesh_http
     WRAP web_client_load web_client_create web_client_get web_client_destroy)
 mesh_test(unit gateway_public ports/public_test.c LIBRARIES mesh_http SLOW_IN tsan)

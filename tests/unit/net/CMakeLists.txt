@@ -13,7 +13,7 @@ mesh_test(unit distribution_atoms distribution/atoms_test.c DETERMINISTIC COSTLY
 mesh_test(unit distribution_buffer_pool distribution/buffer_pool_test.c DETERMINISTIC)
 mesh_test(unit distribution_connect_io distribution/connect_io_test.c ONE_THREAD)
 mesh_test(unit distribution_control distribution/control_test.c DETERMINISTIC)
-mesh_test(unit distribution_credentials distribution/credentials_test.c ONE_THREAD)
+mesh_test(unit distribution_credentials distribution/credentials_test.c UNTIMED)
 mesh_test(unit distribution_epmd_names distribution/epmd_names_test.c DETERMINISTIC)
 mesh_test(unit distribution_epmd_register_io distribution/epmd_register_io_test.c SLOW_IN tsan)
 mesh_test(unit distribution_epmd distribution/epmd_test.c DETERMINISTIC)

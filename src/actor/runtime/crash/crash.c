@@ -13,6 +13,7 @@
 #include <setjmp.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
@@ -26,9 +27,12 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "base/containers/stack.h"
+#include "base/util/alloc.h"
 #include "base/util/clock.h"
+#include "base/util/container_of.h"
 #include "base/util/log/log_queue.h"
 #include "base/util/os/journal.h"
+#include "base/util/os/offload.h"
 #include "base/util/threads/wait.h"
 
 enum { TRACE_IDLE, TRACE_WANTED, TRACE_WRITING, TRACE_DONE };
@@ -391,21 +395,55 @@ static size_t crash_frame_text(uintptr_t address, char *text, size_t size)
     return n > 0 ? (size_t)n : 0;
 }
 
-size_t crash_trace_text(struct thread_slot *thread, uint32_t turn, char *text, size_t size)
+/* Naming the frames takes the loader's lock, which dlopen holds while it reads files and runs constructors. */
+struct crash_naming {
+    struct offload call;
+    void *frame[CRASH_FRAMES];
+    int count;
+    size_t len;
+    char text[CRASH_TEXT_BYTES];
+};
+
+static void crash_name_frames(struct offload *call)
 {
-    size_t len = 0;
-    if (!crash_get_trace(thread) || thread->trace.turn != turn)
-        return 0;
-    for (int i = HANDLER_FRAMES; i < thread->trace.count; i++) {
+    struct crash_naming *n = container_of(call, struct crash_naming, call);
+    for (int i = HANDLER_FRAMES; i < n->count; i++) {
         char frame[256];
-        size_t n = crash_frame_text((uintptr_t)thread->trace.frame[i] - (i > HANDLER_FRAMES), frame, sizeof frame);
-        size_t between = len > 0 ? 3 : 0;
-        if (n >= sizeof frame || len + between + n > size)
+        size_t len = crash_frame_text((uintptr_t)n->frame[i] - (i > HANDLER_FRAMES), frame, sizeof frame);
+        size_t between = n->len > 0 ? 3 : 0;
+        if (len >= sizeof frame || n->len + between + len > sizeof n->text)
             break;
-        memcpy(text + len, " < ", between);
-        memcpy(text + len + between, frame, n);
-        len += between + n;
+        memcpy(n->text + n->len, " < ", between);
+        memcpy(n->text + n->len + between, frame, len);
+        n->len += between + len;
     }
+}
+
+static atomic_uint crash_namings_abandoned; /* they still wait for that lock */
+
+static void crash_discard_naming(struct offload *call)
+{
+    free(container_of(call, struct crash_naming, call));
+    crash_namings_abandoned--;
+}
+
+size_t crash_trace_text(struct thread_slot *thread, uint32_t turn, char text[CRASH_TEXT_BYTES])
+{
+    if (crash_namings_abandoned > 0 || !crash_get_trace(thread) || thread->trace.turn != turn)
+        return 0;
+    struct crash_naming *n = must_calloc(1, sizeof *n);
+    n->call = (struct offload){.run = crash_name_frames, .discard = crash_discard_naming};
+    n->count = thread->trace.count;
+    memcpy(n->frame, thread->trace.frame, sizeof n->frame);
+    offload_start(&n->call);
+    if (!offload_await(&n->call, CRASH_NAMING_MS)) {
+        crash_namings_abandoned++;
+        offload_abandon(&n->call);
+        return 0;
+    }
+    const size_t len = n->len;
+    memcpy(text, n->text, len);
+    free(n);
     return len;
 }
 

@@ -21,6 +21,7 @@
 #define CRASH_TRACE_SIGNAL (SIGRTMIN + 7)
 
 enum { CRASH_FRAMES = 32, CRASH_STACK_BYTES = 64 * 1024, CRASH_TRACE_MS = 100 };
+enum { CRASH_TEXT_BYTES = 1024, CRASH_NAMING_MS = 1000 };
 
 struct coroutine;
 struct thread_slot;
@@ -54,7 +55,8 @@ void crash_thread_fini(struct thread_slot *thread);
 void crash_run_blocking(struct coroutine *c, void (*fn)(void *arg), void *arg);
 
 /* Formats the stack of the handler that a slot's thread has run since `turn`, innermost first, as "name+0x12 <
- * name+0x34". Returns the length, or 0 if the handler has ended or CRASH_TRACE_MS have passed. Watchdog only. */
-size_t crash_trace_text(struct thread_slot *thread, uint32_t turn, char *text, size_t size);
+ * name+0x34". Returns the length, or 0 if the handler has ended, or after CRASH_TRACE_MS without the stack or
+ * CRASH_NAMING_MS without its names. Watchdog only. */
+size_t crash_trace_text(struct thread_slot *thread, uint32_t turn, char text[CRASH_TEXT_BYTES]);
 
 #endif

@@ -21,8 +21,6 @@
 #include "base/util/threads/threads.h"
 #include "base/util/threads/wait.h"
 
-enum { STACK_TEXT = 1024 };
-
 /* Every thread of the program runs a full memory barrier before this returns. */
 static bool watchdog_barrier_everywhere(void)
 {
@@ -70,8 +68,8 @@ static void watchdog_report(struct runtime *rt, struct thread_slot *thread, uint
     if (thread->stuck_module != NULL)
         stats_note(rt, NULL, thread->stuck_class, COUNT_STUCK);
     const char *nameless = rt->watchdog.only_reports ? "(unknown)" : "(task)";
-    char stack[STACK_TEXT];
-    size_t len = rt->options.crash_reports ? crash_trace_text(thread, thread->watched_turn, stack, sizeof stack) : 0;
+    char stack[CRASH_TEXT_BYTES];
+    size_t len = rt->options.crash_reports ? crash_trace_text(thread, thread->watched_turn, stack) : 0;
     const mesh_log_field fields[] = {
         log_name("module", mesh_str(thread->stuck_module != NULL ? thread->stuck_module : nameless)),
         log_bytes("id", (mesh_bytes){thread->stuck_id, thread->stuck_id_len}),

@@ -351,6 +351,7 @@ void worker_run(void *arg)
     struct runtime *rt = w->runtime;
     struct thread_slot *thread = thread_slot_acquire(rt, w);
     bool own = true;
+    threads_set_worker(true);
     while (own && !atomic_load_explicit(&rt->ending, memory_order_acquire)) {
         worker_poll_once(w);
         worker_trim_stacks(w);
@@ -367,6 +368,7 @@ void worker_run(void *arg)
         atomic_fetch_add_explicit(&thread->turn, 1, memory_order_relaxed);
         own = worker_run_coroutines(w, thread);
     }
+    threads_set_worker(false);
     thread_slot_release(thread);
 }
 

@@ -19,13 +19,11 @@
 #include "base/util/log/log.h"
 #include "base/util/minmax.h"
 #include "base/util/os/os_clock.h"
+#include "base/util/os/wait_budget.h"
 #include "base/util/threads/lock.h"
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/threads.h"
 #include "base/util/threads/wait.h"
-
-/* A slow reader must not stop a thread that logs many lines. So waits of a millisecond or more have a shared budget. */
-enum { LOG_QUEUE_WAIT_MS_PER_SECOND = 250 };
 
 static struct {
     _Atomic pid_t pid; /* of the process that has the writer, or 0; cleared under the lock */
@@ -33,11 +31,10 @@ static struct {
 
     /* Counts of bytes, which wrap. Sequentially consistent: a waiter that sees its count also sees the write. */
     _Atomic uint32_t queued, written;
-    _Atomic uint32_t wakes;     /* the writer waits for it to change */
-    _Atomic bool is_behind;     /* a wait has failed since the queue was last empty */
-    _Atomic bool is_abandoned;  /* a flush has failed since the last write */
-    _Atomic uint64_t second;    /* of the clock */
-    _Atomic uint64_t waited_ms; /* in that second; a race only loses one wait */
+    _Atomic uint32_t wakes;    /* the writer waits for it to change */
+    _Atomic bool is_behind;    /* a wait has failed since the queue was last empty */
+    _Atomic bool is_abandoned; /* a flush has failed since the last write */
+    struct wait_budget budget;
 
     struct spin lock; /* leaf lock for the fields below */
     size_t filling;   /* the index of the callers' buffer */
@@ -154,16 +151,14 @@ static bool log_queue_await(uint32_t count, uint64_t until_ns)
 
 static void log_queue_await_line(uint32_t count)
 {
-    const uint64_t start_ns = os_now_ns(), second = start_ns / (1000 * NS_PER_MS);
-    if (atomic_exchange(&log_queue.second, second) != second)
-        log_queue.waited_ms = 0;
-    if (log_queue.is_behind || log_queue.waited_ms >= LOG_QUEUE_WAIT_MS_PER_SECOND)
+    const uint64_t start_ns = os_now_ns();
+    if (log_queue.is_behind || !wait_budget_allows(&log_queue.budget, start_ns))
         return;
     if (!log_queue_await(count, start_ns + LOG_QUEUE_WAIT_MS * NS_PER_MS)) {
         log_queue.is_behind = true;
         log_queue_wake_writer(); /* it may have just caught up, and then clears the flag */
     }
-    log_queue.waited_ms += (os_now_ns() - start_ns) / NS_PER_MS;
+    wait_budget_spend(&log_queue.budget, start_ns);
 }
 
 enum log_queue_outcome { LOG_QUEUE_ADDED, LOG_QUEUE_FULL, LOG_QUEUE_UNUSED };

@@ -9,6 +9,8 @@
 #include <unistd.h>
 
 #include "base/util/alloc.h"
+#include "base/util/container_of.h"
+#include "base/util/os/offload.h"
 #include "base/util/os/os_file.h"
 #include "base/util/reason.h"
 
@@ -78,13 +80,73 @@ static bool secret_reading_equal(const struct secret_reading *a, const struct se
            strcmp(a->failure.text, b->failure.text) == 0 && strcmp(a->exposed.text, b->exposed.text) == 0;
 }
 
+struct secret_call {
+    struct offload offload;
+    char *path;
+    struct secret_reading *reading;
+};
+
+static void secret_call_run(struct offload *offload)
+{
+    struct secret_call *call = container_of(offload, struct secret_call, offload);
+    call->reading = secret_read(call->path, SECRET_OWNER_OR_MOUNTED);
+}
+
+static void secret_call_discard(struct offload *offload)
+{
+    struct secret_call *call = container_of(offload, struct secret_call, offload);
+    secret_reading_destroy(call->reading);
+    free(call->path);
+    free(call);
+}
+
+/* Returns the result of the read in progress, or NULL if it does not end within wait_ms of its start. */
+static struct secret_reading *secret_reader_take(struct secret_reader *reader, uint32_t wait_ms)
+{
+    struct secret_call *call = reader->call;
+    if (call == NULL || !offload_await(&call->offload, wait_ms))
+        return NULL;
+    struct secret_reading *reading = call->reading;
+    call->reading = NULL;
+    secret_call_discard(&call->offload);
+    reader->call = NULL;
+    return reading;
+}
+
+struct secret_reading *secret_reader_read(struct secret_reader *reader, const char *path, uint32_t wait_ms)
+{
+    struct secret_reading *late = secret_reader_take(reader, 0), *fresh = NULL;
+    if (reader->call == NULL) {
+        reader->call = must_malloc(sizeof *reader->call);
+        *reader->call = (struct secret_call){.offload = {.run = secret_call_run, .discard = secret_call_discard},
+                                             .path = must_strdup(path)};
+        offload_start(&reader->call->offload);
+        fresh = secret_reader_take(reader, wait_ms);
+    } else if (offload_is_stalled(&reader->call->offload)) {
+        fresh = must_calloc(1, sizeof *fresh);
+        reason_fail(&fresh->failure, "%.300s: " OFFLOAD_STALLED_TEXT, path);
+    }
+    if (fresh == NULL)
+        return late;
+    secret_reading_destroy(late);
+    return fresh;
+}
+
+void secret_reader_fini(struct secret_reader *reader)
+{
+    if (reader->call != NULL)
+        offload_abandon(&reader->call->offload);
+}
+
 void secret_file_init(struct secret_file *file, const char *path)
 {
-    *file = (struct secret_file){must_strdup(path), secret_read(path, SECRET_OWNER_OR_MOUNTED), UINT64_MAX};
+    *file = (struct secret_file){
+        .path = must_strdup(path), .last = secret_read(path, SECRET_OWNER_OR_MOUNTED), .due_ms = UINT64_MAX};
 }
 
 void secret_file_fini(struct secret_file *file)
 {
+    secret_reader_fini(&file->reader);
     secret_reading_destroy(file->last);
     free(file->path);
 }
@@ -93,7 +155,9 @@ enum secret_change secret_file_refresh(struct secret_file *file, uint64_t now_ms
                                        bool (*adopt)(struct secret_file *file, mesh_reason *reason),
                                        mesh_reason *reason)
 {
-    struct secret_reading *reading = secret_read(file->path, SECRET_OWNER_OR_MOUNTED);
+    struct secret_reading *reading = secret_reader_read(&file->reader, file->path, SECRET_WAIT_MS);
+    if (reading == NULL)
+        return SECRET_UNCHANGED;
     if (!secret_reading_equal(reading, file->last))
         file->due_ms = now_ms + SECRET_SETTLE_MS;
     secret_reading_destroy(file->last);

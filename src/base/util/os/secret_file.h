@@ -12,6 +12,7 @@
 
 enum {
     SECRET_FILE_MAX_BYTES = 65536,
+    SECRET_WAIT_MS = 2000,    /* of secret_file_refresh, for a file that hangs */
     SECRET_SETTLE_MS = 500,   /* a changed file is used once it has stayed the same for this time */
     SECRET_REMIND_MS = 60000, /* interval at which the same unusable file is reported again */
 };
@@ -40,8 +41,19 @@ void secret_reading_destroy(struct secret_reading *r);
 /* Whether the file was read and is not exposed. Otherwise sets *reason. */
 bool secret_reading_is_private(const struct secret_reading *r, mesh_reason *reason);
 
+/* Reads a file again on another thread (offload.h). A zeroed struct is ready. */
+struct secret_reader {
+    struct secret_call *call; /* the read in progress, or NULL */
+};
+
+/* Like secret_read with SECRET_OWNER_OR_MOUNTED, but waits at most wait_ms. A later call then gets the result.
+ * Meanwhile it returns NULL at once, or a failure once the read has stalled. */
+struct secret_reading *secret_reader_read(struct secret_reader *reader, const char *path, uint32_t wait_ms);
+void secret_reader_fini(struct secret_reader *reader);
+
 struct secret_file {
     char *path;
+    struct secret_reader reader;
     struct secret_reading *last;
     uint64_t due_ms; /* when `last` is used or reported; UINT64_MAX: it is in use */
 };

@@ -30,6 +30,19 @@ struct threads_thread {
 /* A large frame of a blocking function would step over the default guard of one page, into another thread's stack. */
 enum { THREADS_GUARD_BYTES = (1024 + 64) * 1024 };
 
+static _Thread_local bool threads_runs_worker;
+
+/* Not inlined: a coroutine may resume on another thread, so the address of a thread-local must not be cached. */
+__attribute__((noinline)) bool threads_is_worker(void)
+{
+    return threads_runs_worker;
+}
+
+__attribute__((noinline)) void threads_set_worker(bool is_worker)
+{
+    threads_runs_worker = is_worker;
+}
+
 int threads_init(struct threads *pool, const struct threads_options *options)
 {
     if (options->max == 0)

@@ -60,6 +60,10 @@ MUST_CHECK int threads_run(struct threads *pool, void (*fn)(void *arg), void *ar
  * can be created. */
 void threads_call(void (*fn)(void *arg), void *arg);
 
+/* Whether the calling thread runs a worker, and so must not wait for a file (base/util/os/offload.h). */
+bool threads_is_worker(void);
+void threads_set_worker(bool is_worker);
+
 /* Creates a thread outside any pool, with the same signals blocked, even in a simulation. attr may be NULL. The caller
  * joins or detaches it. False: the system has no thread. */
 MUST_CHECK bool threads_start(pthread_t *id, const pthread_attr_t *attr, void *(*run)(void *arg), void *arg);

@@ -1,4 +1,5 @@
-/* Loading of a node's TLS files. Each load builds a new SSL_CTX, which replaces the old one only if it is valid. */
+/* Loading of a node's TLS files. Each load builds a new SSL_CTX, which replaces the old one only if it is valid.
+ * After the first load, the files are read on another thread (base/util/os/offload.h), which does not log. */
 #include "net/distribution/sockets/credentials_io.h"
 
 #include <errno.h>
@@ -18,6 +19,8 @@
 
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/util/container_of.h"
+#include "base/util/os/offload.h"
 #include "base/util/os/secret_file.h"
 #include "base/util/reason.h"
 #include "net/distribution/codec/names.h"
@@ -33,12 +36,23 @@ struct credentials_stamp {
     dev_t device;
 };
 
-struct credentials {
+/* The files, and one check of them. While that runs, the other thread owns all but the paths, which are constant. */
+struct credentials_check {
+    struct offload call;
     char *paths[CREDENTIALS_FILES];
     char host[NAME_MAX_BYTES + 1];
+    struct credentials_stamp stamps[CREDENTIALS_FILES]; /* at the last check */
+    int64_t now_s;
+    bool must_load, has_changed; /* the files are loaded if either is set */
+    SSL_CTX *loaded;             /* or NULL, and then `error` says why a load has failed */
+    mesh_reason error;
+};
+
+struct credentials {
+    struct credentials_check *check;
+    bool is_checking;
     struct logger *logger;
-    struct credentials_stamp stamps[CREDENTIALS_FILES]; /* at the last attempt */
-    int64_t tried_s;                                    /* time of the last attempt */
+    int64_t tried_s; /* time of the last load */
     SSL_CTX *context;
     struct expiry expiry[EXPIRY_PARTS];
     mesh_reason refusal; /* as last logged, at refusal_logged_s */
@@ -101,7 +115,7 @@ static SSL_CTX *credentials_make_context(void)
     return context;
 }
 
-static int credentials_load_certificate(const struct credentials *c, SSL_CTX *context, int64_t now_s,
+static int credentials_load_certificate(const struct credentials_check *c, SSL_CTX *context, int64_t now_s,
                                         mesh_reason *error)
 {
     const char *path = c->paths[CREDENTIALS_CERT];
@@ -124,7 +138,7 @@ static int credentials_load_certificate(const struct credentials *c, SSL_CTX *co
 
 /* OpenSSL keeps a certificate and a key for each type of key. It would accept a key of another type without comparing
  * it, and then have no certificate for it. */
-static int credentials_load_key(const struct credentials *c, SSL_CTX *context, mesh_reason *error)
+static int credentials_load_key(const struct credentials_check *c, SSL_CTX *context, mesh_reason *error)
 {
     const char *path = c->paths[CREDENTIALS_KEY], *why = NULL;
     bool encrypted = false;
@@ -143,7 +157,7 @@ static int credentials_load_key(const struct credentials *c, SSL_CTX *context, m
 }
 
 /* Returns a new context with the contents of the files, or NULL. */
-static SSL_CTX *credentials_load(const struct credentials *c, int64_t now_s, mesh_reason *error)
+static SSL_CTX *credentials_load(const struct credentials_check *c, int64_t now_s, mesh_reason *error)
 {
     ERR_clear_error();
     SSL_CTX *context = credentials_make_context();
@@ -162,7 +176,8 @@ static SSL_CTX *credentials_load(const struct credentials *c, int64_t now_s, mes
 /* ---- Changes of the files ---- */
 
 /* Reads the stamps of all files. Also reports why a file cannot be opened, which OpenSSL does not. */
-static int credentials_read_stamps(const struct credentials *c, struct credentials_stamp *stamps, mesh_reason *error)
+static int credentials_read_stamps(const struct credentials_check *c, struct credentials_stamp *stamps,
+                                   mesh_reason *error)
 {
     int rc = MESH_OK;
     for (int i = 0; i < CREDENTIALS_FILES; i++) {
@@ -187,7 +202,7 @@ static bool credentials_same_time(struct timespec a, struct timespec b)
     return a.tv_sec == b.tv_sec && a.tv_nsec == b.tv_nsec;
 }
 
-static bool credentials_have_changed(const struct credentials *c, const struct credentials_stamp *now)
+static bool credentials_have_changed(const struct credentials_check *c, const struct credentials_stamp *now)
 {
     for (int i = 0; i < CREDENTIALS_FILES; i++) {
         const struct credentials_stamp *a = &c->stamps[i], *b = &now[i];
@@ -198,12 +213,32 @@ static bool credentials_have_changed(const struct credentials *c, const struct c
     return false;
 }
 
+static void credentials_run_check(struct offload *call)
+{
+    struct credentials_check *c = container_of(call, struct credentials_check, call);
+    struct credentials_stamp stamps[CREDENTIALS_FILES];
+    const int rc = credentials_read_stamps(c, stamps, &c->error);
+    c->has_changed = credentials_have_changed(c, stamps);
+    memcpy(c->stamps, stamps, sizeof stamps);
+    if (rc == MESH_OK && (c->has_changed || c->must_load))
+        c->loaded = credentials_load(c, c->now_s, &c->error);
+}
+
+static void credentials_discard_check(struct offload *call)
+{
+    struct credentials_check *c = container_of(call, struct credentials_check, call);
+    for (int i = 0; i < CREDENTIALS_FILES; i++)
+        free(c->paths[i]);
+    SSL_CTX_free(c->loaded);
+    free(c);
+}
+
 /* ---- Replacing the credentials ---- */
 
 static void credentials_warn(const struct credentials *c, int file, const char *why)
 {
     mesh_reason warning;
-    credentials_fail(&warning, c->paths[file], why);
+    credentials_fail(&warning, c->check->paths[file], why);
     log_write(c->logger, MESH_LOG_WARN, "peers may reject this node's TLS certificate",
               log_bytes("why", mesh_str(warning.text)));
 }
@@ -249,11 +284,9 @@ static void credentials_warn_of_lost_names(const struct credentials *c, SSL_CTX 
     GENERAL_NAMES_free(names);
 }
 
-static int credentials_reload(struct credentials *c, int64_t now_s, mesh_reason *error)
+/* Takes ownership of a loaded context, and adopts it if it passes the self-test. */
+static int credentials_replace(struct credentials *c, SSL_CTX *context, int64_t now_s, mesh_reason *error)
 {
-    SSL_CTX *context = credentials_load(c, now_s, error);
-    if (context == NULL)
-        return MESH_EINVAL;
     struct tls_selftest t = {.now_s = now_s}, old = t;
     tls_selftest_run(&t, context);
     if (t.faults != 0)
@@ -264,7 +297,7 @@ static int credentials_reload(struct credentials *c, int64_t now_s, mesh_reason 
     }
     if ((t.faults & ~t.tolerated) != 0) {
         SSL_CTX_free(context);
-        return credentials_fail(error, c->paths[CREDENTIALS_CERT], t.why);
+        return credentials_fail(error, c->check->paths[CREDENTIALS_CERT], t.why);
     }
     if (t.faults == 0 && !credentials_old_ca_trusts(c, context, now_s))
         credentials_warn(c, CREDENTIALS_CA, "the previous CA file, which peers may still have, lacks the new CA");
@@ -287,17 +320,33 @@ static void credentials_refuse(struct credentials *c, const mesh_reason *error, 
               log_bytes("why", mesh_str(error->text)));
 }
 
-void credentials_refresh(struct credentials *c, int64_t now_s)
+/* Acts on the result of the running check, if it ends within wait_ms of its start. */
+static void credentials_finish_check(struct credentials *c, uint32_t wait_ms)
 {
-    struct credentials_stamp stamps[CREDENTIALS_FILES];
-    mesh_reason error;
-    const int rc = credentials_read_stamps(c, stamps, &error);
-    const bool changed = credentials_have_changed(c, stamps);
-    if (changed || (atomic_load_explicit(&c->refused, memory_order_relaxed) && now_s != c->tried_s)) {
-        memcpy(c->stamps, stamps, sizeof stamps);
-        c->tried_s = now_s;
-        if (rc != MESH_OK || credentials_reload(c, now_s, &error) != MESH_OK)
-            credentials_refuse(c, &error, changed, now_s);
+    struct credentials_check *check = c->check;
+    c->is_checking = !offload_await(&check->call, wait_ms);
+    if (c->is_checking || !(check->has_changed || check->must_load))
+        return;
+    SSL_CTX *context = check->loaded;
+    check->loaded = NULL;
+    c->tried_s = check->now_s;
+    if (context == NULL || credentials_replace(c, context, check->now_s, &check->error) != MESH_OK)
+        credentials_refuse(c, &check->error, check->has_changed, check->now_s);
+}
+
+void credentials_refresh(struct credentials *c, int64_t now_s, uint32_t wait_ms)
+{
+    if (c->is_checking)
+        credentials_finish_check(c, 0);
+    if (!c->is_checking) {
+        c->check->now_s = now_s;
+        c->check->must_load = atomic_load_explicit(&c->refused, memory_order_relaxed) && now_s != c->tried_s;
+        offload_start(&c->check->call);
+        credentials_finish_check(c, wait_ms);
+    } else if (offload_is_stalled(&c->check->call)) {
+        mesh_reason error;
+        credentials_fail(&error, c->check->paths[CREDENTIALS_CERT], OFFLOAD_STALLED_TEXT);
+        credentials_refuse(c, &error, false, now_s);
     }
     expiry_announce(c->expiry, c->logger, now_s);
 }
@@ -307,12 +356,14 @@ int credentials_create(const struct credentials_files *files, mesh_bytes host, s
 {
     const char *const paths[CREDENTIALS_FILES] = {files->cert, files->key, files->ca};
     struct credentials *c = must_calloc(1, sizeof *c);
+    struct credentials_check *check = c->check = must_calloc(1, sizeof *check);
     c->logger = logger;
-    memcpy(c->host, host.data, host.len < NAME_MAX_BYTES ? host.len : NAME_MAX_BYTES);
+    check->call = (struct offload){.run = credentials_run_check, .discard = credentials_discard_check};
+    memcpy(check->host, host.data, host.len < NAME_MAX_BYTES ? host.len : NAME_MAX_BYTES);
     for (int i = 0; i < CREDENTIALS_FILES; i++)
-        c->paths[i] = must_copy(paths[i], strlen(paths[i]));
+        check->paths[i] = must_copy(paths[i], strlen(paths[i]));
     SSL_CTX *context =
-        credentials_read_stamps(c, c->stamps, error) == MESH_OK ? credentials_load(c, now_s, error) : NULL;
+        credentials_read_stamps(check, check->stamps, error) == MESH_OK ? credentials_load(check, now_s, error) : NULL;
     if (context == NULL) {
         credentials_destroy(c);
         return MESH_EINVAL;
@@ -329,8 +380,10 @@ void credentials_destroy(struct credentials *c)
 {
     if (c == NULL)
         return;
-    for (int i = 0; i < CREDENTIALS_FILES; i++)
-        free(c->paths[i]);
+    if (c->is_checking)
+        offload_abandon(&c->check->call);
+    else
+        credentials_discard_check(&c->check->call);
     SSL_CTX_free(c->context);
     free(c);
 }

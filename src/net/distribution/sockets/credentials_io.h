@@ -35,8 +35,9 @@ int credentials_create(const struct credentials_files *files, mesh_bytes host, s
 void credentials_destroy(struct credentials *c);
 
 /* Reloads the files if they have changed, and logs the outcome and the expiries that are due. Refused files are tried
- * again, at most once a second, because they may become valid. Call it every few seconds. */
-void credentials_refresh(struct credentials *c, int64_t now_s);
+ * again, at most once a second, because they may become valid. Call it every few seconds. It waits for the files at
+ * most wait_ms, and a later call then takes their result. Files that hang count as refused. */
+void credentials_refresh(struct credentials *c, int64_t now_s, uint32_t wait_ms);
 
 /* The context for new connections, and its certificate. Both are valid until the next credentials_refresh. */
 SSL_CTX *credentials_context(const struct credentials *c);

@@ -98,7 +98,7 @@ static void start(struct files files)
 static void refresh_at(int64_t time_s)
 {
     now_s = time_s;
-    credentials_refresh(credentials, now_s);
+    credentials_refresh(credentials, now_s, UINT32_MAX);
 }
 
 static void assert_refused(struct files files, const char *why)

@@ -28,6 +28,7 @@ static struct net_options with(const char *name, const char *authority)
     struct net_options options = {.no_epmd = true, .listen = "127.0.0.1"};
     if (name != NULL)
         certificates_use(&options, name, authority);
+    options.tls_wait_ms = WAIT_MS;
     return options;
 }
 
