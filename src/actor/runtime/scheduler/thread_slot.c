@@ -12,6 +12,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/containers/context.h"
 #include "base/util/alloc.h"
+#include "base/util/threads/threads.h"
 
 __attribute__((used)) _Thread_local struct thread_slot *thread_slot_tls;
 
@@ -31,6 +32,8 @@ bool thread_slot_enter_slow(struct thread_slot *thread)
 {
     for (;;) {
         uint32_t taken = atomic_load_explicit(&thread->taken, memory_order_acquire);
+        if (taken == SLOT_TAKEN)
+            atomic_store_explicit(&thread->has_entered, true, memory_order_relaxed);
         if (taken != SLOT_CONTENDED)
             return taken != SLOT_TAKEN; /* SLOT_SAMPLING is answered when the handler ends */
         sched_yield();                  /* the watchdog decides shortly */
@@ -82,6 +85,8 @@ void thread_slot_release(struct thread_slot *thread)
 {
     if (thread->worker->runtime->options.crash_reports)
         crash_leave(thread);
+    if (atomic_exchange_explicit(&thread->priority, SLOT_NORMAL, memory_order_relaxed) == SLOT_LOWERED)
+        threads_retire();
     thread_slot_set_current(NULL);
     context_fini(&thread->base);
     atomic_store_explicit(&thread->tid, 0, memory_order_relaxed);

@@ -31,6 +31,9 @@ enum { SLOT_IN_RUNTIME, SLOT_IN_HANDLER };
 /* Values of thread_slot->taken. The watchdog writes it, but the thread resets SLOT_SAMPLING (samples.h). */
 enum { SLOT_OWNED, SLOT_CONTENDED, SLOT_TAKEN, SLOT_SAMPLING };
 
+/* Values of thread_slot->priority, which the watchdog sets during an overrun, and the thread resets after it. */
+enum { SLOT_NORMAL, SLOT_LOWERABLE, SLOT_LOWERED };
+
 /* A slot lives as long as the runtime, and is reused by later threads. */
 struct thread_slot {
     struct worker *worker; /* constant while the slot is occupied */
@@ -44,13 +47,16 @@ struct thread_slot {
     _Atomic long tid;
     _Atomic clockid_t cpu_clock; /* the thread's CPU-time clock */
     _Atomic uint64_t found;      /* the answer to SLOT_SAMPLING: a process number + 1; 0: none yet */
+    _Atomic uint32_t priority;   /* relaxed, like the next field: they order no other data */
+    _Atomic bool has_entered;    /* the thread has entered the runtime without its worker; the watchdog clears it */
 
     /* Watchdog only. */
     uint32_t watched_turn; /* the turn that it saw last */
     uint64_t watched_since_ns;
     bool watched_reported;
-    uint64_t sampled_ns; /* time to charge to the process that is reported next */
-    uint64_t cpu_ns;     /* the last reading of cpu_clock during an overrun, or 0 */
+    uint64_t sampled_ns;     /* time to charge to the process that is reported next */
+    uint64_t cpu_ns;         /* the last reading of cpu_clock during an overrun, or 0 */
+    uint64_t entered_cpu_ns; /* cpu_clock when has_entered was last cleared */
 
     /* The overrunning handler; written before SLOT_TAKEN. */
     _Atomic uint64_t late_number, late_since_ns; /* number 0: a task */

@@ -3,6 +3,7 @@
 
 #include <linux/membarrier.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -18,6 +19,8 @@
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
+#include "base/util/os/os_clock.h"
+#include "base/util/threads/cpus.h"
 #include "base/util/threads/threads.h"
 #include "base/util/threads/wait.h"
 
@@ -43,6 +46,35 @@ static void watchdog_note_handler(struct thread_slot *thread)
     }
 }
 
+void watchdog_note_takeover(struct watchdog *dog, const struct worker *w)
+{
+    const uint64_t polled_ns = atomic_load_explicit(&w->busy_ns, memory_order_relaxed), now_ns = clock_now_ns();
+    if (polled_ns != 0 && now_ns >= polled_ns + WATCHDOG_STARVED_NS)
+        atomic_store_explicit(&dog->starved_until_ns, now_ns + WATCHDOG_STARVED_FOR_NS, memory_order_relaxed);
+}
+
+/* Counts a thread that has lost its worker. */
+static bool watchdog_is_surplus(struct watchdog *dog)
+{
+    return ++dog->overrunning > dog->cpus &&
+           dog->turn_ns < atomic_load_explicit(&dog->starved_until_ns, memory_order_relaxed);
+}
+
+/* Lowers the priority of a surplus thread once it has computed without calling the runtime. */
+static void watchdog_lower_if_due(struct thread_slot *thread)
+{
+    uint32_t normal = SLOT_LOWERABLE;
+    if (atomic_load_explicit(&thread->priority, memory_order_relaxed) != normal)
+        return;
+    const long tid = atomic_load_explicit(&thread->tid, memory_order_relaxed);
+    const uint64_t cpu_ns = os_clock_ns(atomic_load_explicit(&thread->cpu_clock, memory_order_relaxed));
+    if (atomic_exchange_explicit(&thread->has_entered, false, memory_order_relaxed))
+        thread->entered_cpu_ns = cpu_ns;
+    else if (cpu_ns >= thread->entered_cpu_ns + WATCHDOG_COMPUTED_NS && tid != 0 &&
+             atomic_compare_exchange_strong(&thread->priority, &normal, SLOT_LOWERED))
+        (void)setpriority(PRIO_PROCESS, (id_t)tid, THREADS_LOWEST_NICE);
+}
+
 /* Gives a slot's worker to another thread, if the same user code is still running. */
 static void watchdog_take(struct runtime *rt, struct thread_slot *thread)
 {
@@ -55,10 +87,12 @@ static void watchdog_take(struct runtime *rt, struct thread_slot *thread)
                 atomic_load_explicit(&thread->turn, memory_order_relaxed) == thread->watched_turn;
     if (sure)
         watchdog_note_handler(thread);
-    if (sure && threads_run(&rt->worker_threads, worker_run, w) == MESH_OK)
-        atomic_store_explicit(&thread->taken, SLOT_TAKEN, memory_order_release);
-    else
-        atomic_store_explicit(&thread->taken, SLOT_OWNED, memory_order_release);
+    const bool taken = sure && threads_run(&rt->worker_threads, worker_run, w) == MESH_OK;
+    if (taken) {
+        atomic_store_explicit(&thread->has_entered, true, memory_order_relaxed);
+        atomic_store_explicit(&thread->priority, SLOT_LOWERABLE, memory_order_relaxed);
+    }
+    atomic_store_explicit(&thread->taken, taken ? SLOT_TAKEN : SLOT_OWNED, memory_order_release);
 }
 
 static void watchdog_report(struct runtime *rt, struct thread_slot *thread, uint64_t now_ns)
@@ -96,6 +130,8 @@ static bool watchdog_watch(struct runtime *rt, struct thread_slot *thread, uint6
         return false;
     uint32_t taken = atomic_load_explicit(&thread->taken, memory_order_acquire);
     if (taken == SLOT_TAKEN) {
+        if (watchdog_is_surplus(&rt->watchdog))
+            watchdog_lower_if_due(thread);
         watchdog_report_if_due(rt, thread, now_ns);
         return true;
     }
@@ -130,6 +166,7 @@ static bool watchdog_watch_all(struct runtime *rt)
     bool sampled = samples_are_requested(&rt->samples, now_ns);
     bool busy = atomic_load_explicit(&rt->sleepers, memory_order_relaxed) < rt->worker_count;
     rt->watchdog.turn_ns = now_ns;
+    rt->watchdog.overrunning = 0;
     spin_lock(&rt->thread_slots_lock);
     struct thread_slot *thread = rt->thread_slots;
     spin_unlock(&rt->thread_slots_lock);
@@ -184,6 +221,7 @@ static void *watchdog_run(void *arg)
 int watchdog_start(struct watchdog *dog, struct runtime *rt)
 {
     dog->runtime = rt;
+    dog->cpus = cpus_usable();
     dog->turn_ns = clock_now_ns();
     dog->only_reports = syscall(SYS_membarrier, MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED, 0, 0) != 0;
     if (dog->only_reports)

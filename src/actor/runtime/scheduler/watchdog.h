@@ -4,7 +4,11 @@
  * thread (thread_slot.h). After stuck_ms, it is logged once with its module and id. Without membarrier, as in some
  * emulators and sandboxes, the watchdog warns at start and then only logs, without module and id. It parks while no
  * handlers run, takes samples on request (samples.h), and logs the limits that were reached (base/util/log/limits.h).
- */
+ *
+ * Each computing thread lengthens a worker's wait for the CPU, until its links miss their heartbeats. So after a
+ * takeover that has kept a worker from polling for WATCHDOG_STARVED_NS, the overrunning threads beyond the number of
+ * CPUs are surplus. They get the lowest priority, which they cannot leave, and exit after their handlers. A thread that
+ * keeps calling the runtime is exempt: preempted in one of its locks, it would stall the workers. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_WATCHDOG_H
 #define ACTOR_RUNTIME_SCHEDULER_WATCHDOG_H
 
@@ -16,11 +20,15 @@
 #include "base/util/threads/shortage.h"
 
 struct runtime;
+struct worker;
 
 #define WATCHDOG_TURN_NS UINT64_C(4000000)
 #define WATCHDOG_TAKE_NS UINT64_C(5000000)
 #define WATCHDOG_PAUSED_NS UINT64_C(50000000) /* a longer gap between turns means that the program was paused */
-#define WATCHDOG_IDLE_TURNS 5                 /* idle turns before it parks */
+#define WATCHDOG_STARVED_NS UINT64_C(500000000)
+#define WATCHDOG_STARVED_FOR_NS UINT64_C(10000000000) /* how long such a takeover counts as recent */
+#define WATCHDOG_COMPUTED_NS UINT64_C(3000000)        /* CPU time without a call of the runtime */
+#define WATCHDOG_IDLE_TURNS 5                         /* idle turns before it parks */
 
 struct watchdog {
     struct runtime *runtime;
@@ -31,9 +39,11 @@ struct watchdog {
     bool only_reports; /* no membarrier; constant once started */
     bool stop;
     _Atomic bool parked;
-    uint64_t turn_ns;            /* the time of the last turn; watchdog only */
-    _Atomic uint64_t blocked_ns; /* the longest that a running handler has kept its worker; relaxed */
-    _Atomic uint32_t stuck;      /* handlers that were reported, and still ran at the last turn; relaxed */
+    uint64_t turn_ns;                  /* the time of the last turn; watchdog only */
+    uint32_t cpus, overrunning;        /* usable ones; threads without their worker in this turn; watchdog only */
+    _Atomic uint64_t starved_until_ns; /* relaxed */
+    _Atomic uint64_t blocked_ns;       /* the longest that a running handler has kept its worker; relaxed */
+    _Atomic uint32_t stuck;            /* handlers that were reported, and still ran at the last turn; relaxed */
 };
 
 /* Start the thread (MESH_ESYSTEM on failure), and stop it if it was started. */
@@ -42,6 +52,9 @@ void watchdog_stop(struct watchdog *dog);
 
 /* Frees the watchdog, if it was started. Call it only after all workers have stopped, because they may wake it. */
 void watchdog_fini(struct watchdog *dog);
+
+/* Called by a thread that begins to run w, before its first poll. */
+void watchdog_note_takeover(struct watchdog *dog, const struct worker *w);
 
 /* Wakes a parked watchdog. Thread-safe. */
 void watchdog_wake(struct watchdog *dog);

@@ -352,6 +352,7 @@ void worker_run(void *arg)
     struct thread_slot *thread = thread_slot_acquire(rt, w);
     bool own = true;
     threads_set_worker(true);
+    watchdog_note_takeover(&rt->watchdog, w);
     while (own && !atomic_load_explicit(&rt->ending, memory_order_acquire)) {
         worker_poll_once(w);
         worker_trim_stacks(w);

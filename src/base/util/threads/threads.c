@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 
 #include <mesh/error.h>
 
@@ -30,7 +31,7 @@ struct threads_thread {
 /* A large frame of a blocking function would step over the default guard of one page, into another thread's stack. */
 enum { THREADS_GUARD_BYTES = (1024 + 64) * 1024 };
 
-static _Thread_local bool threads_runs_worker;
+static _Thread_local bool threads_runs_worker, threads_is_retiring;
 
 /* Not inlined: a coroutine may resume on another thread, so the address of a thread-local must not be cached. */
 __attribute__((noinline)) bool threads_is_worker(void)
@@ -43,6 +44,11 @@ __attribute__((noinline)) void threads_set_worker(bool is_worker)
     threads_runs_worker = is_worker;
 }
 
+void threads_retire(void)
+{
+    threads_is_retiring = true;
+}
+
 int threads_init(struct threads *pool, const struct threads_options *options)
 {
     if (options->max == 0)
@@ -51,6 +57,7 @@ int threads_init(struct threads *pool, const struct threads_options *options)
         .max = options->max,
         .keep = options->keep,
         .idle_ms = options->idle_ms != 0 ? options->idle_ms : THREADS_DEFAULT_IDLE_MS,
+        .nice = getpriority(PRIO_PROCESS, 0),
     };
     pthread_attr_init(&pool->attr);
     pthread_attr_setguardsize(&pool->attr, THREADS_GUARD_BYTES);
@@ -131,6 +138,8 @@ static void *threads_main(void *arg)
     self->id = pthread_self();
     if (pool->name[0] != '\0')
         pthread_setname_np(self->id, pool->name);
+    if (pool->nice != THREADS_LOWEST_NICE && getpriority(PRIO_PROCESS, 0) == THREADS_LOWEST_NICE)
+        threads_retire(); /* it has inherited the priority of a surplus thread */
 
     pthread_mutex_lock(&pool->lock);
     do {
@@ -138,7 +147,7 @@ static void *threads_main(void *arg)
         self->fn(self->arg);
         self->fn = NULL;
         pthread_mutex_lock(&pool->lock);
-    } while (threads_park(pool, self));
+    } while (!threads_is_retiring && threads_park(pool, self));
 
     struct threads_thread *before = pool->ended;
     pool->ended = self;

@@ -13,7 +13,7 @@
 
 #include "base/util/threads/shortage.h"
 
-enum { THREADS_NAME_BYTES = 16, THREADS_DEFAULT_IDLE_MS = 10000 };
+enum { THREADS_NAME_BYTES = 16, THREADS_DEFAULT_IDLE_MS = 10000, THREADS_LOWEST_NICE = 19 };
 
 struct threads_options {
     const char *name;   /* thread name, copied and cut to 15 bytes; NULL to inherit */
@@ -31,6 +31,7 @@ struct threads {
     size_t max;
     size_t keep;
     unsigned idle_ms;
+    int nice;
     pthread_attr_t attr;
 
     pthread_mutex_t lock;      /* leaf lock for the fields below; not held to run jobs or create threads */
@@ -59,6 +60,9 @@ MUST_CHECK int threads_run(struct threads *pool, void (*fn)(void *arg), void *ar
 /* Runs fn(arg) on a temporary thread and waits for it, even in a simulation. Falls back to the calling thread if none
  * can be created. */
 void threads_call(void (*fn)(void *arg), void *arg);
+
+/* Makes the calling pool thread exit after its job. */
+void threads_retire(void);
 
 /* Whether the calling thread runs a worker, and so must not wait for a file (base/util/os/offload.h). */
 bool threads_is_worker(void);

@@ -1,5 +1,13 @@
 /* Tests of overrunning handlers: other processes are served meanwhile, and the handler's later operations still
  * work. */
+#include <signal.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "actor/runtime/scheduler/worker.h"
+#include "base/util/threads/cpus.h"
+#include "base/util/threads/wait.h"
+#include "node/core/node.h"
 #include "unit/node/api/fixture.h"
 
 /* What a handler does after it kept its thread for so long that others were served. */
@@ -196,6 +204,74 @@ static void test_delay(void **state)
     assert_true(took < 150);
 }
 
+/* ---- Surplus threads ---- */
+
+enum habit { SLEEPS, CALLS_RUNTIME, COMPUTES };
+
+struct computer {
+    struct gate in;
+    enum habit habit;
+    atomic_bool must_end;
+    pid_t tid;
+};
+
+static int compute(struct scene *s)
+{
+    struct computer *c = s->arg;
+    c->tid = gettid();
+    gate_add(&c->in);
+    for (uint64_t until = now_ms() + PATIENCE_MS; !c->must_end && now_ms() < until;) {
+        if (c->habit == SLEEPS)
+            wait_ns(10000000);
+        else if (c->habit == CALLS_RUNTIME)
+            worker_leave(worker_enter());
+    }
+    return MESH_OK;
+}
+
+static void start_computer(struct computer *c, unsigned number, enum habit habit)
+{
+    char id[16];
+    snprintf(id, sizeof id, "c%u", number);
+    *c = (struct computer){.in = GATE_INIT, .habit = habit};
+    assert_int_equal(act_cast(node, id, compute, c), MESH_OK);
+    gate_await(&c->in, 1);
+}
+
+static int nice_of(const struct computer *c)
+{
+    return getpriority(PRIO_PROCESS, (id_t)c->tid);
+}
+
+#define AWAIT(condition)                                                                                               \
+    for (const uint64_t until = now_ms() + PATIENCE_MS; !(condition); wait_ns(1000000))                                \
+    assert_true(now_ms() < until)
+
+/* The lack of a spare thread keeps the worker from polling, as a crowded processor would. The watchdog counts the
+ * newest threads first, so the oldest three are beyond the number of CPUs. */
+static void test_surplus_thread_is_lowered_and_exits(void **state)
+{
+    (void)state;
+    const unsigned spares = cpus_usable() + 3;
+    const int usual = getpriority(PRIO_PROCESS, 0);
+    if (usual == THREADS_LOWEST_NICE)
+        skip();
+    restart(&(mesh_node_options){.size = sizeof(mesh_node_options), .workers = 1, .max_threads = spares});
+    struct computer *all = calloc(spares + 1, sizeof *all);
+    for (unsigned i = 0; i <= spares; i++)
+        start_computer(&all[i], i, i <= COMPUTES ? (enum habit)i : SLEEPS);
+    AWAIT(node->runtime.watchdog.blocked_ns > WATCHDOG_STARVED_NS + WATCHDOG_TAKE_NS);
+    all[spares - 1].must_end = true;
+    AWAIT(nice_of(&all[COMPUTES]) == THREADS_LOWEST_NICE);
+    assert_int_equal(nice_of(&all[SLEEPS]), usual);
+    assert_int_equal(nice_of(&all[CALLS_RUNTIME]), usual);
+    for (unsigned i = 0; i <= spares; i++)
+        all[i].must_end = true;
+    AWAIT(tgkill(getpid(), all[COMPUTES].tid, 0) != 0);
+    restart(&node_options);
+    free(all);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -206,6 +282,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_return_after_overrun, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_blocking_and_await_after_overrun, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_delay, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_surplus_thread_is_lowered_and_exits, set_up, tear_down),
     };
     node_options.workers = 1;
     return cmocka_run_group_tests(tests, NULL, NULL);
