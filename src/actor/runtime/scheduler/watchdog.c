@@ -53,11 +53,9 @@ void watchdog_note_takeover(struct watchdog *dog, const struct worker *w)
         atomic_store_explicit(&dog->starved_until_ns, now_ns + WATCHDOG_STARVED_FOR_NS, memory_order_relaxed);
 }
 
-/* Counts a thread that has lost its worker. */
-static bool watchdog_is_surplus(struct watchdog *dog)
+static bool watchdog_is_starved(const struct watchdog *dog)
 {
-    return ++dog->overrunning > dog->cpus &&
-           dog->turn_ns < atomic_load_explicit(&dog->starved_until_ns, memory_order_relaxed);
+    return dog->turn_ns < atomic_load_explicit(&dog->starved_until_ns, memory_order_relaxed);
 }
 
 /* Lowers the priority of a surplus thread once it has computed without calling the runtime. */
@@ -103,7 +101,9 @@ static void watchdog_report(struct runtime *rt, struct thread_slot *thread, uint
         stats_note(rt, NULL, thread->stuck_class, COUNT_STUCK);
     const char *nameless = rt->watchdog.only_reports ? "(unknown)" : "(task)";
     char stack[CRASH_TEXT_BYTES];
-    size_t len = rt->options.crash_reports ? crash_trace_text(thread, thread->watched_turn, stack) : 0;
+    /* Waiting for the stacks of many threads that get no CPU would delay the next takeover. */
+    const bool is_crowded = rt->watchdog.overrunning > rt->watchdog.cpus && watchdog_is_starved(&rt->watchdog);
+    size_t len = rt->options.crash_reports && !is_crowded ? crash_trace_text(thread, thread->watched_turn, stack) : 0;
     const mesh_log_field fields[] = {
         log_name("module", mesh_str(thread->stuck_module != NULL ? thread->stuck_module : nameless)),
         log_bytes("id", (mesh_bytes){thread->stuck_id, thread->stuck_id_len}),
@@ -130,7 +130,7 @@ static bool watchdog_watch(struct runtime *rt, struct thread_slot *thread, uint6
         return false;
     uint32_t taken = atomic_load_explicit(&thread->taken, memory_order_acquire);
     if (taken == SLOT_TAKEN) {
-        if (watchdog_is_surplus(&rt->watchdog))
+        if (++rt->watchdog.overrunning > rt->watchdog.cpus && watchdog_is_starved(&rt->watchdog))
             watchdog_lower_if_due(thread);
         watchdog_report_if_due(rt, thread, now_ns);
         return true;
