@@ -19,6 +19,7 @@ mesh_sources(
     orphans.c
     pacing.c
     partial.c
+    partition.c
     plan.c
     progress.c
     query.c

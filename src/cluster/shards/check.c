@@ -38,17 +38,19 @@ static const char *check_queue(const struct handoff *out)
 
 static const char *check_members(const struct cluster *c)
 {
-    uint32_t links[LINK_READY + 1] = {0}, lost = 0, probes = 0, differing = 0;
+    uint32_t links[LINK_READY + 1] = {0}, lost = 0, causes = 0, probes = 0, differing = 0;
     uint64_t digest = c->members[SELF].identity;
     const char *violated = NULL;
     for (uint16_t slot = 1; violated == NULL && slot < c->member_count; slot++) {
         const struct member *m = &c->members[slot];
         INVARIANT(linked(c, slot) || (m->entry_count == 0 && !m->probed), "a lost peer has no table and no probe");
+        INVARIANT(linked(c, slot) || (!m->overdue && !m->has_lost), "only a linked peer is overdue or reports a loss");
         INVARIANT(is_ready(c, slot) || m->out.first == NULL, "snapshots are queued only for ready peers");
         links[m->link] += m->kind == CLUSTER_C;
         digest += linked(c, slot) && m->kind == CLUSTER_C ? m->identity : 0;
         differing += is_ready(c, slot) && m->digest != c->digest;
         lost += m->lost;
+        causes += (uint32_t)m->overdue + m->has_lost;
         probes += m->probed;
         violated = check_queue(&m->out);
     }
@@ -56,7 +58,7 @@ static const char *check_members(const struct cluster *c)
     INVARIANT(links[LINK_OPEN] == c->open && links[LINK_READY] == c->ready, "open and ready links are counted");
     INVARIANT(digest == c->digest, "the digest is the sum of the linked C nodes");
     INVARIANT(c->recount || differing == c->differing, "peers with another digest are counted");
-    INVARIANT(lost == c->lost, "partitioned peers are counted");
+    INVARIANT(lost == c->lost && causes == c->partition_causes, "partitioned peers are counted");
     INVARIANT(probes == c->probes && (probes == 0 || c->suspect), "open probes are counted, and make the node suspect");
     return NULL;
 }

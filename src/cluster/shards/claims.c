@@ -578,6 +578,7 @@ static void claims_time_out(struct cluster *c, struct cluster_cap *cap, struct c
     handoff_take_back(c, cap, &taken, request->peer);
     shards_fini(&taken);
     c->claims_forced += forced;
+    partition_note_overdue(c, request->peer);
     action_note(c, CLUSTER_NOTE_FORCED, request->peer, cap, forced, "");
 }
 

@@ -163,6 +163,7 @@ int cluster_receive(struct cluster *c, uint16_t peer, mesh_bytes bytes)
         return MESH_EBADTERM;
     if (!c->peer_claims && (m.op == OP_CLAIM || m.op == OP_HOLD))
         c->peer_claims = c->dirty = true;
+    partition_receive(c, peer, &m);
     return cluster_handlers[m.op](c, peer, &m);
 }
 

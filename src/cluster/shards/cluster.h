@@ -371,9 +371,12 @@ bool cluster_needs_relay(const struct cluster *c, mesh_bytes capability, uint32_
  * revoked. */
 bool cluster_is_serving(const struct cluster *c);
 
-/* Returns when the latest partition began, or 0 if there is none. A partition lasts from the loss of a peer that had
- * capabilities until claim_ms after its return; both sides may change the same process meanwhile. */
+/* Returns when the latest partition began, or 0 if there is none. During a partition, other nodes may have states of
+ * the processes that run here: partition.c. */
 uint64_t cluster_partitioned_ms(const struct cluster *c);
+
+/* Returns when the link to a peer with capabilities last ended, or 0. */
+uint64_t cluster_lost_ms(const struct cluster *c);
 
 /* Whether the outcomes of saves in the current session may be used for a capability. */
 enum cluster_trust {

@@ -245,6 +245,8 @@ static void grants_answer(struct cluster *c, struct cluster_cap *cap, uint16_t s
     writer_number(&w, F_SHARDS, total);
     writer_number(&w, F_SEQ, seq);
     writer_number(&w, F_MINE, c->claim_seq);
+    if (cluster_partitioned_ms(c) != 0)
+        writer_number(&w, F_SPLIT, 1);
     grants_put_verdict(&w, F_SET, &verdicts[VERDICT_GRANTED], total);
     grants_put_verdict(&w, F_REFUSED, &verdicts[VERDICT_REFUSED], total);
     grants_put_verdict(&w, F_MOVING, &verdicts[VERDICT_MOVING], total);

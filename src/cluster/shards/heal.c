@@ -119,8 +119,10 @@ void heal_run(struct cluster *c, struct cluster_cap *cap)
     for (struct peer_set **at = &cap->heals; *at != NULL;) {
         const uint64_t late_ms = progress_deadline_ms(c, (*at)->peer, (*at)->progress_ms);
         if ((*at)->count == 0 || c->now_ms >= late_ms) {
-            if ((*at)->count > 0)
+            if ((*at)->count > 0) {
                 action_note(c, CLUSTER_NOTE_UNMERGED, (*at)->peer, cap, (*at)->count, "");
+                partition_note_overdue(c, (*at)->peer);
+            }
             heal_end(c, cap, at);
             continue;
         }

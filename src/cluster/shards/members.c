@@ -227,6 +227,8 @@ static void members_send_digest(struct cluster *c, uint16_t slot, bool ask)
     writer_number(&w, F_DIGEST, c->digest);
     writer_number(&w, F_CLOCK, cluster_clock(c));
     origin_put(c, &w);
+    if (c->lost > 0)
+        writer_number(&w, F_LOST, c->lost);
     if (ask)
         writer_number(&w, F_ASK, 1);
     if (slot == NO_MEMBER)
@@ -441,10 +443,12 @@ static void members_report_unlinked(struct cluster *c)
             s->dial_ms = c->now_ms + DIAL_EVERY_MS;
             action_dial(c, s);
         }
-        if (s->reported || c->now_ms < s->since_ms + c->config.join_ms)
+        if (c->now_ms < s->since_ms + c->config.join_ms)
             continue;
+        partition_assume(c);
+        if (!s->reported)
+            action_note(c, CLUSTER_NOTE_UNREACHABLE, 0, NULL, 0, s->name);
         s->reported = true;
-        action_note(c, CLUSTER_NOTE_UNREACHABLE, 0, NULL, 0, s->name);
     }
 }
 
@@ -588,20 +592,13 @@ void cluster_link_down(struct cluster *c, uint16_t peer)
     struct member *m = &c->members[peer];
     if (!linked(c, peer))
         return;
+    partition_link_down(c, peer);
     if (m->kind == CLUSTER_C)
         *(m->link == LINK_OPEN ? &c->open : &c->ready) -= 1;
     m->link = LINK_DOWN;
     m->downs = c->now_ms - m->down_ms < FLAP_MS && m->downs > 0 ? m->downs + 1 : 1;
     m->down_ms = c->now_ms;
     m->missing_count = 0;
-    if (m->kind == CLUSTER_C && m->entry_count > 0) {
-        c->lost += !m->lost;
-        c->vacancies++;
-        m->lost = true;
-        c->lost_ms = c->now_ms;
-        for (uint32_t i = 0; i < m->entry_count; i++)
-            m->entries[i].capability->abandoned |= !m->entries[i].capability->registered;
-    }
     if (m->probed) {
         m->probed = false;
         c->probes--;
@@ -632,12 +629,7 @@ void members_set_ready(struct cluster *c, uint16_t slot, uint32_t version, uint6
     m->version = version;
     c->open--;
     c->ready++;
-    if (m->lost) {
-        m->lost = false;
-        c->lost--;
-        c->replaced = true;
-        c->healed_ms = c->now_ms + c->config.claim_ms;
-    }
+    partition_peer_ready(c, slot);
     m->digest = digest;
     m->digest_ms = c->now_ms;
     backing_link_changed(c, slot);
@@ -646,11 +638,6 @@ void members_set_ready(struct cluster *c, uint16_t slot, uint32_t version, uint6
     if (downs < FLAP_MS && members_damped_until(c, downs) > self->damped_ms)
         self->damped_ms = members_damped_until(c, downs);
     members_check_quorum(c);
-}
-
-uint64_t cluster_partitioned_ms(const struct cluster *c)
-{
-    return c->lost > 0 || c->now_ms < c->healed_ms ? c->lost_ms : 0;
 }
 
 /* ---- probes ---- */

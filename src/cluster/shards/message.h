@@ -51,6 +51,8 @@
     X(HOLDS, "holds", LIST)       /* [{Capability, Shards, Set}] */                                                    \
     X(LEFT, "left", LIST)         /* like holds, for orphaned snapshots */                                             \
     X(DOWNS, "downs", NUMBER)     /* recent failures of this link */                                                   \
+    X(LOST, "lost", NUMBER)       /* peers that the sender has lost */                                                 \
+    X(SPLIT, "split", NUMBER)     /* 1: the sender is in a partition */                                                \
     X(FOUNDER, "founder", NUMBER) /* of the sender's cluster: the identity of its first node */                        \
     X(AGE, "age", NUMBER)         /* of that cluster, in ms */                                                         \
     X(CAP, "capability", BYTES)                                                                                        \

@@ -17,6 +17,7 @@ enum {
 void progress_note(struct cluster *c, uint16_t slot)
 {
     c->progress_ms = c->members[slot].progress_ms = c->now_ms;
+    partition_prolong(c);
 }
 
 uint64_t cluster_progress_ms(const struct cluster *c)
@@ -106,6 +107,8 @@ static void progress_report(struct cluster *c, const struct cluster_cap *cap, co
         writer_list(&w, F_ITEMS, 0);
         action_send(c, slot, &w);
         c->progress_ms = c->now_ms;
+        if (c->now_ms >= c->members[slot].heard_ms + c->config.claim_ms / 2 + c->backlog_ms)
+            partition_note_overdue(c, slot); /* it answers no report, so its wait is about to time out */
     }
 }
 

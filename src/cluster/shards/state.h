@@ -163,6 +163,9 @@ struct member {
     mesh_buf *pieces;   /* received since its last `parcel`, or NULL */
     bool merges;        /* it supports `left` and `keep` */
     bool lost;          /* its link is down, and it may still be serving */
+    bool overdue;       /* a wait between it and this node has timed out, and it has sent nothing since */
+    bool has_lost;      /* it reports lost peers */
+    uint64_t heard_ms;  /* its last message */
     bool older;         /* it has announced an older cluster than ours */
     int64_t shift_ms;   /* our clock minus its clock, by the fastest message on this link */
     bool shift_guessed; /* shift_ms comes from a message that waited during our pause */
@@ -381,10 +384,15 @@ struct cluster {
     uint64_t barred_ms; /* when the refusal that delays the boot makes requests fail; 0: there is none */
     bool barred;        /* that time has come */
     bool boot_revoked;  /* the node has served, and waits to boot again; it holds nothing, as without a quorum */
-    uint32_t lost;      /* members with `lost` set */
-    uint64_t lost_ms, healed_ms; /* the latest loss; until when a returned peer's snapshots are expected */
-    struct block *links;         /* cached `list` message, which many peers may request */
-    uint64_t links_digest;       /* the digest that it belongs to */
+
+    uint32_t lost;             /* members with `lost` set */
+    uint32_t partition_causes; /* the members' `overdue` and `has_lost` that are set */
+    uint64_t lost_ms;          /* the latest loss */
+    uint64_t partitioned_ms;   /* when the latest partition began */
+    uint64_t healed_ms;        /* until when it lasts without a cause */
+
+    struct block *links;   /* cached `list` message, which many peers may request */
+    uint64_t links_digest; /* the digest that it belongs to */
     struct unlinked_node *unlinked;
     uint32_t unlinked_count;
     uint64_t links_ms;    /* the last change of this node's links to C nodes */
@@ -640,6 +648,14 @@ void backing_fini(struct cluster_cap *cap); /* before the records are freed */
 void fencing_link_up(struct cluster *c);
 void fencing_peer_serves(struct cluster *c); /* a C peer has announced its first capability */
 void fencing_run(struct cluster *c);
+
+/* partition.c */
+void partition_note_overdue(struct cluster *c, uint16_t slot);
+void partition_assume(struct cluster *c);  /* begins or prolongs one that ends by itself */
+void partition_prolong(struct cluster *c); /* only prolongs */
+void partition_receive(struct cluster *c, uint16_t slot, const struct cluster_message *msg); /* every message */
+void partition_link_down(struct cluster *c, uint16_t slot); /* before the member changes */
+void partition_peer_ready(struct cluster *c, uint16_t slot);
 
 /* partial.c */
 bool partial_differs(const struct cluster *c, uint16_t slot);   /* the peer has other links than this node */

@@ -58,7 +58,7 @@ void handover_begin(struct membership *m)
     cluster_keep_unclaimed(m->cluster, true);
     if (state_stop_began_ns(rt) == 0)
         atomic_store_explicit(&rt->given_up.casts, 0, memory_order_relaxed);
-    m->handover = (struct handover){.partitioned_ms = cluster_partitioned_ms(m->cluster),
+    m->handover = (struct handover){.lost_ms = cluster_lost_ms(m->cluster),
                                     .lost_moves = atomic_load_explicit(&rt->state->lost_moves, memory_order_relaxed),
                                     .shared = handover_take_survey(m).shared,
                                     .progress_ns = clock_now_ns(),
@@ -373,8 +373,7 @@ static bool handover_has_failed(struct membership *m)
     if (handover_is_end_of_test())
         return false;
     pthread_mutex_lock(&m->lock);
-    const bool failed =
-        m->handover.has_taker && (!m->drained || cluster_partitioned_ms(m->cluster) > m->handover.partitioned_ms);
+    const bool failed = m->handover.has_taker && (!m->drained || cluster_lost_ms(m->cluster) > m->handover.lost_ms);
     pthread_mutex_unlock(&m->lock);
     return failed;
 }

@@ -96,6 +96,50 @@ static void a_lost_node_is_not_waited_for(void **state)
     pair_fini(&p);
 }
 
+static bool is_partitioned(const struct pair *p, uint32_t i)
+{
+    return cluster_partitioned_ms(p->node[i].cluster) != 0;
+}
+
+/* Either side may then serve without the other's states. */
+static void a_stalled_link_is_a_partition_until_after_its_repair(void **state)
+{
+    (void)state;
+    struct pair p;
+    (void)meet(&p);
+    pair_wait(&p, 3 * CLUSTER_CLAIM_MS);
+    assert_false(is_partitioned(&p, 0) || is_partitioned(&p, 1));
+    pair_hold_back(&p, 1, 0);
+    pair_wait(&p, CLUSTER_CLAIM_MS + 100);
+    assert_true(is_partitioned(&p, 0) && is_partitioned(&p, 1));
+    pair_wait(&p, 120000);
+    assert_true(is_partitioned(&p, 0));
+    pair_let_go(&p, 1, 0);
+    pair_wait(&p, 50000);
+    assert_true(is_partitioned(&p, 0));
+    pair_wait(&p, 11000);
+    assert_false(is_partitioned(&p, 0) || is_partitioned(&p, 1));
+    pair_fini(&p);
+}
+
+static void a_node_that_joins_one_side_is_in_the_partition(void **state)
+{
+    (void)state;
+    struct pair p;
+    pair_init(&p, 3);
+    pair_link(&p, 0, 1);
+    pair_register(&p, 0);
+    pair_unlink(&p, 0, 1);
+    pair_link(&p, 1, 2);
+    pair_wait(&p, 120000);
+    assert_true(is_partitioned(&p, 2));
+    pair_link(&p, 0, 1);
+    pair_link(&p, 0, 2);
+    pair_wait(&p, 61000);
+    assert_false(is_partitioned(&p, 1) || is_partitioned(&p, 2));
+    pair_fini(&p);
+}
+
 static struct cluster_key key_in(uint32_t shard)
 {
     return (struct cluster_key){mesh_str("game"), mesh_str("Counter"), mesh_str("c1"), shard};
@@ -289,6 +333,8 @@ int main(void)
         cmocka_unit_test(a_silent_node_is_not_waited_for_long),
         cmocka_unit_test(a_pause_and_a_backlog_extend_the_wait_by_their_length),
         cmocka_unit_test(a_lost_node_is_not_waited_for),
+        cmocka_unit_test(a_stalled_link_is_a_partition_until_after_its_repair),
+        cmocka_unit_test(a_node_that_joins_one_side_is_in_the_partition),
         cmocka_unit_test(a_holder_waits_for_announced_orphans),
         cmocka_unit_test(snapshots_of_a_vanished_capability_are_kept),
         cmocka_unit_test(a_vanished_capability_keeps_its_records_only_for_orphans),

@@ -1,0 +1,101 @@
+/* Decides whether this node is in a partition: another node may have states of the processes that run here.
+ *
+ * The runtime then tells reads from changes, at the cost of a snapshot per process. Otherwise a process that starts
+ * from `init` and is only read would have the later change, and replace the real state. A partition lasts while
+ *
+ * - a peer that served is lost;
+ * - a peer is overdue: a wait between it and this node has timed out, although the link is up;
+ * - a peer reports a lost node, which this one may never have met;
+ * - a peer's peer is unreachable, and counts as down.
+ *
+ * States may still be under way when the last cause ends, and no message marks their end. So the partition continues
+ * until no hand-off has made progress for PARTITION_LINGER_TIMEOUTS * claim_ms. A grant passes that period on, since
+ * late states follow their shard. */
+#include "cluster/shards/state.h"
+
+enum { PARTITION_LINGER_TIMEOUTS = 30 };
+
+static void partition_linger(struct cluster *c)
+{
+    c->healed_ms = c->now_ms + (uint64_t)PARTITION_LINGER_TIMEOUTS * c->config.claim_ms;
+}
+
+void partition_assume(struct cluster *c)
+{
+    if (cluster_partitioned_ms(c) == 0)
+        c->partitioned_ms = c->now_ms;
+    partition_linger(c);
+}
+
+/* Sets a member's `overdue` or `has_lost`. */
+static void partition_set_cause(struct cluster *c, bool *cause, bool holds)
+{
+    if (*cause == holds)
+        return;
+    *cause = holds;
+    c->partition_causes += holds ? 1 : -1U;
+    partition_linger(c);
+}
+
+uint64_t cluster_partitioned_ms(const struct cluster *c)
+{
+    return c->lost > 0 || c->partition_causes > 0 || c->now_ms < c->healed_ms ? c->partitioned_ms : 0;
+}
+
+uint64_t cluster_lost_ms(const struct cluster *c)
+{
+    return c->lost_ms;
+}
+
+void partition_note_overdue(struct cluster *c, uint16_t slot)
+{
+    if (!c->members[slot].overdue)
+        c->partitioned_ms = c->now_ms;
+    partition_set_cause(c, &c->members[slot].overdue, true);
+}
+
+void partition_prolong(struct cluster *c)
+{
+    if (c->now_ms < c->healed_ms)
+        partition_linger(c);
+}
+
+void partition_receive(struct cluster *c, uint16_t slot, const struct cluster_message *msg)
+{
+    struct member *m = &c->members[slot];
+    const bool has_lost = message_number(msg, F_LOST) > 0;
+    m->heard_ms = c->now_ms;
+    partition_set_cause(c, &m->overdue, false);
+    if (has_lost || message_number(msg, F_SPLIT) == 1)
+        partition_assume(c);
+    if (msg->op == OP_LINKS)
+        partition_set_cause(c, &m->has_lost, has_lost);
+}
+
+void partition_link_down(struct cluster *c, uint16_t slot)
+{
+    struct member *m = &c->members[slot];
+    partition_set_cause(c, &m->overdue, false);
+    partition_set_cause(c, &m->has_lost, false);
+    if (m->link == LINK_OPEN || (partial_differs(c, slot) && m->missing_count > 0))
+        partition_assume(c); /* it may have served, or was the way to nodes that do */
+    if (!cluster_peer_serves(c, slot))
+        return;
+    c->lost += !m->lost;
+    c->vacancies++;
+    m->lost = true;
+    c->partitioned_ms = c->lost_ms = c->now_ms;
+    for (uint32_t i = 0; i < m->entry_count; i++)
+        m->entries[i].capability->abandoned |= !m->entries[i].capability->registered;
+}
+
+void partition_peer_ready(struct cluster *c, uint16_t slot)
+{
+    if (!c->members[slot].lost)
+        return;
+    c->members[slot].lost = false;
+    c->replaced = true;
+    partition_linger(c);
+    if (--c->lost == 0)
+        members_announce(c);
+}
