@@ -538,7 +538,6 @@ static void handoff_receive_item(struct cluster *c, struct cluster_cap *cap, uin
 {
     struct shard_record *record = &cap->records[key->shard];
     struct busy **at = busy_find(cap, key);
-    record->flags |= SHARD_MIXED;
     if (duplicates_forget(cap, key, state, slot))
         state = &busy_cancelled; /* a duplicate, but its sender may have reported the process again */
     const bool known = at != NULL && *at != NULL, away = known && !(*at)->local;
@@ -689,6 +688,7 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
     uint32_t arity;
     int error = MESH_OK;
     origin_receive(c, slot, m);
+    const bool is_outdated = origin_is_outdated(c, slot, m);
     if (cap != NULL) {
         views_refresh(c, cap);
         views_records(cap);
@@ -701,6 +701,10 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
         if (!error) {
             handoff_detect_beacon(c, slot, &state);
             handoff_demote_foreign(cap, views_visible(c, cap, slot), &state);
+            if (!is_outdated)
+                cap->records[key.shard].flags |= SHARD_MIXED;
+            else if (state.age_ms != CLUSTER_UNCHANGED)
+                state.age_ms = CLUSTER_ANCIENT;
             handoff_receive_item(c, cap, slot, &key, &state);
         }
         handoff_drop_pieces(&c->members[slot]);

@@ -8,7 +8,7 @@
  * Links to the older cluster come up one by one, so a node with state keeps its own origin until it is synced and no
  * such link is new for quiet_ms. A node without state joins at once. Meanwhile it may pass the older cluster's
  * snapshots to a node of a third cluster, which must outdate its own first; so `parcel` carries the oldest origin that
- * its sender has seen. */
+ * its sender has seen. The receiver outdates the snapshots if it has seen an older one. */
 #include "cluster/shards/state.h"
 
 void origin_init(struct cluster *c)
@@ -42,6 +42,11 @@ static bool origin_is_same_age(const struct cluster *c, const struct origin *a, 
 static bool origin_precedes(const struct cluster *c, const struct origin *a, const struct origin *b)
 {
     return origin_is_same_age(c, a, b) ? a->founder < b->founder : a->ms < b->ms;
+}
+
+static bool origin_is_clearly_older(const struct cluster *c, const struct origin *a, const struct origin *b)
+{
+    return a->founder != b->founder && a->ms < b->ms && !origin_is_same_age(c, a, b);
 }
 
 static bool origin_has_state(const struct shard_record *record)
@@ -119,6 +124,7 @@ static void origin_outdate(struct cluster *c)
         conflicts_outdate(c, cap);
     }
     handoff_outdate(c);
+    partition_assume(c); /* or a read would make a state current again */
 }
 
 void origin_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m)
@@ -132,7 +138,7 @@ void origin_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
         return;
     if (c->members[slot].older && theirs.founder == c->oldest.founder)
         return; /* every `links` message repeats it */
-    if (!origin_is_joining(c))
+    if (!origin_is_joining(c) || origin_is_clearly_older(c, &theirs, &c->oldest))
         origin_begin(c);
     if (origin_precedes(c, &theirs, &c->oldest))
         c->oldest = theirs;
@@ -142,6 +148,12 @@ void origin_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
         origin_join(c);
     else if (!origin_is_same_age(c, &theirs, &c->origin))
         origin_outdate(c);
+}
+
+bool origin_is_outdated(const struct cluster *c, uint16_t slot, const struct cluster_message *parcel)
+{
+    struct origin theirs;
+    return origin_read(c, slot, parcel, &theirs) && origin_is_clearly_older(c, &c->oldest, &theirs);
 }
 
 static bool origin_has_older_peer(const struct cluster *c)

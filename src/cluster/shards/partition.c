@@ -6,7 +6,8 @@
  * - a peer that served is lost;
  * - a peer is overdue: a wait between it and this node has timed out, although the link is up;
  * - a peer reports a lost node, which this one may never have met;
- * - a peer's peer is unreachable, and counts as down.
+ * - a peer's peer is unreachable, and counts as down;
+ * - the node has states, and finds an older cluster (origin.c).
  *
  * States may still be under way when the last cause ends, and no message marks their end. So the partition continues
  * until no hand-off has made progress for PARTITION_LINGER_TIMEOUTS * claim_ms. A grant passes that period on, since

@@ -723,6 +723,8 @@ void origin_init(struct cluster *c);
 void origin_put(const struct cluster *c, struct writer *w);
 void origin_put_oldest(const struct cluster *c, struct writer *w);
 void origin_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+/* Returns whether the sender had yet to find the oldest cluster that this node has found. */
+bool origin_is_outdated(const struct cluster *c, uint16_t slot, const struct cluster_message *parcel);
 bool origin_is_joining(const struct cluster *c); /* an older cluster was found, and is not joined yet */
 void origin_run(struct cluster *c);
 
