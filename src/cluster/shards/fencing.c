@@ -8,14 +8,17 @@
  *
  * A renewal must not lift a stale process above a newer one that still runs. It therefore waits until all linked nodes
  * have had the same links for quiet_ms, by when a shard with two holders is released or paused. While nodes are lost,
- * only a side that outnumbers them renews.
+ * only a side that outnumbers them renews. Such a side then stops counting them, since a killed node's name may never
+ * return.
  *
  * The renewal after a lost node's return or replacement also makes the processes read what that node has saved. */
+#include "base/util/minmax.h"
 #include "cluster/shards/state.h"
 
 void fencing_link_up(struct cluster *c)
 {
     c->renewal = cluster_clock(c);
+    c->most_peers = (uint32_t)max_u64(c->most_peers, c->open + c->ready + 1);
 }
 
 void fencing_peer_serves(struct cluster *c)
@@ -26,21 +29,34 @@ void fencing_peer_serves(struct cluster *c)
     }
 }
 
+/* Counts the lost nodes that may form a larger side. If more were lost than were ever linked at once, some of them have
+ * only replaced others. */
+static uint32_t fencing_count_rivals(const struct cluster *c)
+{
+    uint32_t count = 0;
+    for (uint16_t slot = 1; c->lost > 0 && slot < c->member_count; slot++)
+        count += c->members[slot].lost && c->members[slot].down_ms >= c->outnumbered_ms;
+    return (uint32_t)min_u64(count, c->most_peers);
+}
+
 static bool fencing_may_renew(const struct cluster *c)
 {
-    return members_may_claim(c) && c->differing == 0 && c->ready + 1 > c->lost;
+    return members_may_claim(c) && c->differing == 0 && c->ready + 1 > fencing_count_rivals(c);
 }
 
 void fencing_run(struct cluster *c)
 {
     const uint64_t quiet_ms = c->topology_ms + c->config.quiet_ms;
-    if ((c->renewal == 0 && !c->replaced) || !fencing_may_renew(c))
+    const bool is_due = c->renewal != 0 || c->replaced, has_new_loss = c->lost > 0 && c->lost_ms >= c->outnumbered_ms;
+    if ((!is_due && !has_new_loss) || !fencing_may_renew(c))
         return;
     if (c->now_ms < quiet_ms) {
         wake_by(c, quiet_ms);
         return;
     }
-    for (uint32_t i = 0; i < c->capability_count; i++)
+    c->outnumbered_ms = c->now_ms;
+    c->most_peers = c->open + c->ready;
+    for (uint32_t i = 0; is_due && i < c->capability_count; i++)
         if (c->capabilities[i]->held > 0)
             action_shard(c, CLUSTER_RENEW, c->capabilities[i], CLUSTER_ALL, c->renewal);
     c->renewal = 0;

@@ -353,11 +353,13 @@ struct action_queued; /* actions.c */
 struct cluster {
     struct cluster_config config; /* name is unused: see members[SELF] */
     uint64_t now_ms, wall_ms, wake_ms;
-    bool dirty;         /* a run is needed before wake_ms */
-    uint64_t clock;     /* hybrid: Unix ms << 16 | counter */
-    uint64_t renewal;   /* the pending fencing token for held shards, or 0 */
-    uint32_t vacancies; /* lost peers in whose place no node has begun to serve */
-    bool replaced;      /* a lost peer has returned or been replaced since the last renewal */
+    bool dirty;              /* a run is needed before wake_ms */
+    uint64_t clock;          /* hybrid: Unix ms << 16 | counter */
+    uint64_t renewal;        /* the pending fencing token for held shards, or 0 */
+    uint32_t vacancies;      /* lost peers in whose place no node has begun to serve */
+    bool replaced;           /* a lost peer has returned or been replaced since the last renewal */
+    uint64_t outnumbered_ms; /* when this side last outnumbered the lost peers, whose links had ended before */
+    uint32_t most_peers;     /* linked at once since then */
 
     struct member *members; /* CLUSTER_MEMBERS_MAX slots */
     uint16_t member_count;  /* slots in use are below it */

@@ -341,6 +341,43 @@ static void survivors_exceed_the_tokens_of_a_restarted_node(void **state)
     }
 }
 
+/* A killed node is replaced under a new name, after its death or before it, or the cluster shrinks. */
+static void earlier_kills_do_not_prevent_a_renewal(void **state)
+{
+    enum { KILLS = 4, REPLACED_AFTER = 0, REPLACED_BEFORE, NOT_REPLACED };
+    (void)state;
+    for (int way = REPLACED_AFTER; way <= NOT_REPLACED; way++) {
+        mesh_node *pods[KILLS + 1];
+        int64_t fence[IDS];
+        char name[16];
+        begin(&own_stores[0]);
+        mesh_node *a = start("a@test", 0), *b = start("b@test", 0);
+        for (int i = 0; i <= KILLS; i++) {
+            snprintf(name, sizeof name, "pod%d@test", i);
+            if (way == REPLACED_AFTER && i > 0)
+                mesh_test_crash(pods[i - 1]);
+            pods[i] = start(name, 0);
+            if (way == REPLACED_BEFORE && i > 0)
+                mesh_test_crash(pods[i - 1]);
+        }
+        for (int i = 0; way == NOT_REPLACED && i < KILLS; i++) {
+            mesh_test_crash(pods[i]);
+            mesh_test_advance(SETTLE_MS);
+        }
+        mesh_test_advance(SETTLE_MS);
+        expect_all(a, ":save", 0);
+        mesh_test_cut(pods[KILLS], a);
+        cut(pods[KILLS], b);
+        expect_all(pods[KILLS], "7", 7);
+        read_tokens(pods[KILLS], fence);
+        stop(pods[KILLS]);
+        (void)start("new@test", 0);
+        expect_all(a, "0", 7);
+        assert_int_equal(count_higher(a, fence), IDS);
+        mesh_test_end();
+    }
+}
+
 /* The newer processes may still run on the lost nodes. */
 static void a_side_without_a_majority_does_not_renew(void **state)
 {
@@ -414,6 +451,7 @@ int main(void)
         cmocka_unit_test(the_later_change_wins_whichever_clock_is_wrong),
         cmocka_unit_test(a_moved_state_that_loses_is_logged_and_counted),
         cmocka_unit_test(survivors_exceed_the_tokens_of_a_restarted_node),
+        cmocka_unit_test(earlier_kills_do_not_prevent_a_renewal),
         cmocka_unit_test(a_side_without_a_majority_does_not_renew),
         cmocka_unit_test(a_process_raises_its_token_for_its_successors_too),
     };
