@@ -636,7 +636,7 @@ static enum capabilities_outcome capabilities_resolve_hold(struct cluster *c, st
         record->seq = 0;
         busy_redirect(c, cap, shard, slot);
     }
-    bool given = record->flags & SHARD_GIVEN && record->promise != slot;
+    bool given = record_needs_yield(record) && record->promise != slot;
     return grants_accept_hold(c, cap, record, slot, clock) && given ? OUTCOME_GIVEN : OUTCOME_NONE;
 }
 

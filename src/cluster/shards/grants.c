@@ -361,7 +361,7 @@ void grants_resume_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t
 static void grants_end_promise(struct cluster_cap *cap, uint32_t shard, struct shards *given)
 {
     struct shard_record *record = &cap->records[shard];
-    if (record->flags & SHARD_GIVEN)
+    if (record_needs_yield(record))
         shards_push(given, shard);
     record_promise(cap, record, NO_MEMBER);
     record->flags &= (uint8_t) ~(SHARD_DEFERRED | SHARD_GIVEN);

@@ -465,6 +465,13 @@ static inline void record_promise(struct cluster_cap *cap, struct shard_record *
     record->promise = slot;
 }
 
+/* Returns whether peers may take this node for the holder until it yields. A claim ends with `hold` or `yield` anyway,
+ * and an earlier `yield` would end the promises that it has got. */
+static inline bool record_needs_yield(const struct shard_record *record)
+{
+    return record->flags & SHARD_GIVEN && record->state != SHARD_CLAIMING;
+}
+
 static inline void wake_by(struct cluster *c, uint64_t ms)
 {
     if (ms < c->wake_ms)
