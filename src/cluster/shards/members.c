@@ -10,6 +10,7 @@
  *
  * A node that was paused for suspect_ms probes all links before it serves again. The answers arrive behind all earlier
  * messages, such as claims on its shards. The pause does not count towards timeouts. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -536,6 +537,20 @@ static void members_check_quorum(struct cluster *c)
     }
 }
 
+/* Forgets all that belonged to the previous link: another program or release may have taken the name. */
+static void members_reset(struct member *m)
+{
+    assert(m->link == LINK_DOWN && m->entries == NULL && m->store == NULL && m->pieces == NULL && m->out.first == NULL);
+    free(m->missing);
+    *m = (struct member){.name = m->name,
+                         .len = m->len,
+                         .name_hash = m->name_hash,
+                         .downs = m->downs,
+                         .down_ms = m->down_ms,
+                         .lost = m->lost,
+                         .shift_ms = INT64_MAX};
+}
+
 int cluster_link_up(struct cluster *c, mesh_bytes name, uint32_t creation, enum cluster_kind kind, uint16_t *peer)
 {
     size_t characters;
@@ -549,15 +564,12 @@ int cluster_link_up(struct cluster *c, mesh_bytes name, uint32_t creation, enum 
     if (slot == NO_MEMBER)
         return limit_refuse(c->config.limits, LIMIT_NODES, MESH_ELIMIT);
     struct member *m = &c->members[slot];
+    members_reset(m);
     m->creation = creation;
     m->identity = members_identity_of(m->name_hash, creation);
     m->kind = kind;
     m->link = kind == CLUSTER_C ? LINK_OPEN : LINK_READY;
-    m->counter = m->digest = m->listed = m->requested_ms = 0;
     m->damped_ms = c->now_ms - m->down_ms < FLAP_MS ? members_damped_until(c, m->downs) : 0;
-    m->probed = false;
-    m->older = false;
-    m->shift_ms = INT64_MAX;
     if (kind == CLUSTER_C) {
         c->first_link_ms = c->ever_linked ? c->first_link_ms : c->now_ms;
         c->last_link_ms = c->now_ms;

@@ -5,6 +5,7 @@
 #include "cluster/shards/cluster.h"
 #include "cluster/shards/message.h"
 #include "support/check.h"
+#include "unit/cluster/shards/pair.h"
 
 struct alone {
     struct cluster *cluster;
@@ -201,6 +202,21 @@ static void capabilities_beyond_the_limit(void **state)
     cluster_destroy(a.cluster);
 }
 
+static void a_name_inherits_no_features(void **state)
+{
+    (void)state;
+    struct pair p;
+    uint16_t peer;
+    pair_init(&p, 2);
+    pair_link(&p, 0, 1);
+    struct cluster *c = p.node[0].cluster;
+    assert_true(cluster_supports(c, p.node[0].peer[1], CLUSTER_RECALLS));
+    pair_unlink(&p, 0, 1);
+    assert_int_equal(cluster_link_up(c, mesh_str(p.node[1].name), 9, CLUSTER_BEAM, &peer), MESH_OK);
+    assert_false(cluster_supports(c, peer, CLUSTER_RECALLS));
+    pair_fini(&p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -209,6 +225,7 @@ int main(void)
         cmocka_unit_test(a_node_that_starts_waits_for_its_links),
         cmocka_unit_test(few_peers_are_asked_for_the_same_list),
         cmocka_unit_test(capabilities_beyond_the_limit),
+        cmocka_unit_test(a_name_inherits_no_features),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
