@@ -66,9 +66,10 @@ struct capability {
     struct hash_node hashed; /* in runtime->capabilities_by_name; must be first */
     char *name;
     uint32_t shards;
-    bool supervised;           /* only supervisors start its processes: no passivation, snapshots or restarts */
-    _Atomic bool closing;      /* it finishes its work, and gets no more: closing.h */
-    _Atomic bool needs_search; /* node/core/storage/durable_capabilities.h */
+    bool supervised;                /* only supervisors start its processes: no passivation, snapshots or restarts */
+    _Atomic bool closing;           /* it finishes its work, and gets no more: closing.h */
+    _Atomic bool needs_search;      /* node/core/storage/durable_capabilities.h */
+    _Atomic uint32_t outdated_tick; /* of the last merge_outdate; relaxed, and ordered by the shard's lock */
     _Atomic(struct shard_table *) table; /* NULL while it is retired: classes.h */
     struct local_shard vacant;           /* stands for each shard then, and is never held */
     struct class *classes;               /* under runtime->lock */

@@ -72,7 +72,9 @@ void merge_take_baseline(struct coroutine *c, struct actor *a)
 
 void merge_outdate(struct runtime *rt, struct capability *cap, uint32_t shard)
 {
+    _Static_assert((int)STATE_LONG_AGO == (int)SHARD_USE_OUTDATED, "shard_idle_since recognises it");
     struct local_shard *local = shard_lock(cap, shard);
+    atomic_store_explicit(&cap->outdated_tick, tick_now(), memory_order_relaxed);
     for (uint32_t i = 0; i < local->count; i++)
         atomic_store_explicit(&local->actors[i]->last_use, STATE_LONG_AGO, memory_order_relaxed);
     spin_unlock(&local->lock);

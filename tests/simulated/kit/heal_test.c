@@ -14,6 +14,8 @@
 #include "cluster/shards/state.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
+#include "node/testkit/wires.h"
+#include "node/testkit/world.h"
 #include "support/rounds.h"
 
 enum { CUT_MS = 5000, MOVED_MS = 6000, SLOW_MS = 2000, IDS = 30 };
@@ -703,12 +705,42 @@ static void a_stop_moves_states_across_shard_counts(void **state)
     leave_to_another_shard_count(true);
 }
 
+/* The client counts as an older cluster, which outdates the states, but does not make their processes idle. */
+static void an_older_client_ends_no_active_process(void **state)
+{
+    enum { IDLE_MS = 60000 };
+    mesh_module module = counter;
+    (void)state;
+    module.snapshot = NULL;
+    module.restore = NULL;
+    module.idle_timeout_ms = IDLE_MS;
+    mesh_test_begin(0);
+    mesh_node *client = join("client@test", &module);
+    mesh_test_advance(2 * IDLE_MS);
+    mesh_node *server;
+    assert_int_equal(
+        mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options), .name = "a@test"}, &server), MESH_OK);
+    assert_true(wires_join(world_wires(world_here(__func__)), server));
+    mesh_test_cut(client, server);
+    assert_int_equal(mesh_register_module(server, &module), MESH_OK);
+    serve(server, 8);
+    mesh_test_advance(CUT_MS);
+    for (int id = 0; id < 2; id++)
+        assert_int_equal(add(server, id, 1), 1);
+    heal();
+    assert_int_equal(add(server, 0, 1), 2);
+    mesh_test_advance(2 * IDLE_MS);
+    assert_int_equal(add(server, 1, 1), 1);
+    mesh_test_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_change_on_one_side_survives),
         cmocka_unit_test(a_read_is_not_a_change),
         cmocka_unit_test(a_third_node_bridges_a_cut),
+        cmocka_unit_test(an_older_client_ends_no_active_process),
         cmocka_unit_test(the_later_of_two_passivated_states_wins),
         cmocka_unit_test(an_old_state_does_not_replace_a_later_one),
         cmocka_unit_test(a_call_waits_for_the_conflicting_state),

@@ -32,6 +32,8 @@ void shard_note_start(struct actor *a)
 uint32_t shard_idle_since(struct actor *a, uint32_t last_use)
 {
     uint32_t started = 0;
+    if (last_use == SHARD_USE_OUTDATED)
+        last_use = atomic_load_explicit(&a->class->capability->outdated_tick, memory_order_relaxed);
     if (a->class->module->ops.awake)
         memcpy(&started, shard_start_tick(a), sizeof started);
     return started > last_use ? started : last_use;

@@ -53,8 +53,11 @@ bool shard_has_process(struct capability *cap, uint32_t shard, const mesh_store_
 
 /* ---- Scans ---- */
 
+enum { SHARD_USE_OUTDATED = 1 }; /* the last_use that merge_outdate sets */
+
 /* An awake process starts without a message, and its last_use still dates its state. So its idle time counts from its
- * start, which its owner records after `init` or `restore`. shard_idle_since needs the shard's lock. */
+ * start, which its owner records after `init` or `restore`. Likewise, that of an outdated process counts from
+ * merge_outdate, which has overwritten its last_use. shard_idle_since needs the shard's lock. */
 void shard_note_start(struct actor *a);
 uint32_t shard_idle_since(struct actor *a, uint32_t last_use);
 
