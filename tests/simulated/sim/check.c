@@ -4,12 +4,13 @@
  * applies only between running nodes that have exchanged hellos, and not:
  *
  * - for one round trip after they connect, while double holds are resolved (or until they notice a cut in that time);
- * - for one second after a forced claim (policy `available`). */
+ * - for one second after a forced claim (policy `available`) or a stall. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/placement/ring.h"
+#include "base/util/minmax.h"
 #include "simulated/sim/sim.h"
 
 enum {
@@ -34,8 +35,9 @@ void check_broken(struct sim *sim, uint64_t *counter, const char *format, ...)
 
 bool check_forced_lately(struct sim *sim, const struct node *a, const struct node *b)
 {
-    uint64_t ms = wire_of(sim, a->number, b->number)->forced_ms;
-    return ms != 0 && sim->now_ms - ms < FORCED_MS;
+    const struct wire *w = wire_of(sim, a->number, b->number);
+    const uint64_t ms = max_u64(w->forced_ms, w->stalled_ms);
+    return ms != 0 && sim->now_ms < ms + FORCED_MS;
 }
 
 static bool comparable(struct sim *sim, const struct node *a, const struct node *b)
@@ -101,6 +103,24 @@ void check_start(struct sim *sim, struct node *n, uint32_t cap, uint32_t id)
         check_broken(sim, &sim->result.doubled_processes, "%s starts %u/%u, which is live on %s", n->name, cap, id,
                      other->name);
     }
+}
+
+/* Each killed node is replaced in such a run, so in the end no side is too small to renew its fencing tokens. */
+void check_link_up(const struct sim *sim, struct node *n)
+{
+    for (uint32_t cap = 0; sim->options.faults & SIM_RENAME && cap < sim->caps; cap++)
+        for (uint32_t shard = 0; shard < sim->options.shards; shard++)
+            n->stale_epoch = max_u64(n->stale_epoch, n->held[cap][shard]);
+}
+
+void check_unbacked(struct sim *sim, const struct node *n)
+{
+    uint32_t voters = 1;
+    for (uint16_t i = 0; i < sim->node_count; i++)
+        voters +=
+            i != n->number && sim->nodes[i].cluster != NULL && !sim->nodes[i].drained && net_met(sim, n->number, i);
+    if (!sim->forgetful && 2 * voters > sim->options.majority_of)
+        check_broken(sim, &sim->result.unbacked, "%s loses its majority among %u healthy nodes", n->name, voters);
 }
 
 /* ---- I6: at the end ---- */
@@ -176,6 +196,8 @@ static void check_shard(struct sim *sim, uint32_t cap, uint32_t shard)
         check_broken(sim, &sim->result.unsettled, "%u nodes hold %u/%u", holders, cap, shard);
     else if (holders == 1 && holder != owner && check_rested(sim))
         check_broken(sim, &sim->result.unsettled, "%s holds %u/%u, not %s", holder->name, cap, shard, owner->name);
+    if (holders == 1 && holder->held[cap][shard] <= holder->stale_epoch)
+        check_broken(sim, &sim->result.unrenewed, "%s has not renewed the token of %u/%u", holder->name, cap, shard);
     for (uint32_t i = 0; i < sim->node_count && holders == 1; i++) {
         const struct node *n = &sim->nodes[i];
         if (n->cluster == NULL)

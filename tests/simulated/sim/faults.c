@@ -39,6 +39,17 @@ static void blink(struct sim *sim)
     note_fault(sim);
 }
 
+static void stall(struct sim *sim)
+{
+    const uint16_t a = some_up(sim, 2);
+    if (a == SIM_NODES_MAX)
+        return;
+    trace(sim, "the links of %s stall on snapshots", sim->nodes[a].name);
+    sim->nodes[a].narrow_ms = sim->now_ms + sim_between(sim, 200, CUT_MAX_MS);
+    sim->forgetful = true;
+    note_fault(sim);
+}
+
 /* Cuts a and b off from each other; ways: 1 what a sends, 2 what b sends. */
 static void cut(struct sim *sim, uint16_t a, uint16_t b, uint32_t ways)
 {
@@ -178,6 +189,8 @@ void faults_step(struct sim *sim)
     if (sim->now_ms >= sim->quiet_ms || sim->scripted)
         return;
     uint32_t which = sim_below(sim, 7);
+    if (sim->options.faults & SIM_STALL && sim_chance(sim, 30))
+        stall(sim);
     if (which < 6) {
         if (sim->options.faults & kinds[which].fault)
             kinds[which].act(sim);

@@ -121,6 +121,8 @@ uint32_t history_update(struct sim *sim, struct node *n, uint32_t cap, uint32_t 
         (struct version){.before = version,
                          .updates = on->updates + 1,
                          .ms = sim->now_ms,
+                         .epoch = process_of(n, cap, id)->state.epoch,
+                         .blind = cluster_partitioned_ms(n->cluster) == 0,
                          .began_ms = version != 0 ? on->began_ms : sim->now_ms,
                          .founded_ms = version != 0 ? on->founded_ms : history_founded_ms(sim, n),
                          .began_at = version != 0 ? on->began_at : n->number,
@@ -199,6 +201,20 @@ static uint64_t history_unknown_ms(struct sim *sim, const struct node *n)
     return way_ms + (sim->now_ms < n->resumed_ms + WAY_MS && unknown ? n->stood_ms : 0);
 }
 
+/* Both versions began from nothing. The runtime tells a read from a change only during a partition, so a node that
+ * takes a shard without its states must know of one. The former holder cannot know before its link ends. */
+static void history_check_restart(struct sim *sim, const struct version *a, const struct version *b)
+{
+    const struct version *first = a->ms < b->ms ? a : b, *second = first == a ? b : a;
+    if (second->before != 0 || first->before != 0 || !second->blind || second->epoch <= first->epoch)
+        return;
+    if (sim->options.faults & SIM_DRAIN || (sim->options.faults & SIM_CRASH && !(sim->options.faults & SIM_RENAME)))
+        sim->result.blind++; /* its only peer may have left before it had told of the others */
+    else
+        check_broken(sim, &sim->result.blind, "a read of %u/%u at %s would have erased its state", a->cap, a->id,
+                     sim->nodes[second->began_at].name);
+}
+
 /* Two states of a process have met at a node, and one of them is given up. outdated: by rule 10, which also holds for
  * a node that met the older cluster before, and lost it again before it had come into it. */
 void history_meet(struct sim *sim, const struct node *at, uint32_t stays, uint32_t lost, bool outdated)
@@ -228,6 +244,8 @@ void history_meet(struct sim *sim, const struct node *at, uint32_t stays, uint32
         check_broken(sim, &sim->result.lost, "%u/%u was changed on two sides that were connected", gone->cap, gone->id);
     else if (v[stays].ms + SIM_CLOSE_MS + history_unknown_ms(sim, at) < gone->ms && !strangers)
         check_broken(sim, &sim->result.lost, "%s keeps the earlier change of %u/%u", at->name, gone->cap, gone->id);
+    if (common == 0 && stays != 0 && !strangers)
+        history_check_restart(sim, &v[first_stays], &v[first_lost]);
     sim->result.forks++;
     sim->result.replaced += strangers && history_is_newcomer(sim, &v[stays], gone);
     for (; lost != common; lost = sim->versions[lost].before)

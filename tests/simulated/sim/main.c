@@ -16,6 +16,8 @@ static const char usage[] =
     "  --shards N        shards of each capability, 1 to 4096 (default 64)\n"
     "  --faults LIST     of blink, partition, crash, pause, join, drain, register, busy; or all (default), none\n"
     "                    and rush: changes come faster than shards move\n"
+    "                    and stall: links pass small messages, and stall on snapshots\n"
+    "                    and rename: nodes restart under new names\n"
     "                    or cuts, alone or with crash: partial partitions that change without healing\n"
     "  --majority N      policy `majority` of N nodes (default: `available`)\n"
     "  --varied          derive nodes, shards, time and faults from the seed, as in the tests\n"
@@ -29,12 +31,10 @@ static const char usage[] =
 static const struct {
     const char *name;
     uint32_t bits;
-} fault_names[] = {{"blink", SIM_BLINK},       {"partition", SIM_PARTITION},
-                   {"crash", SIM_CRASH},       {"pause", SIM_PAUSE},
-                   {"join", SIM_JOIN},         {"drain", SIM_DRAIN},
-                   {"register", SIM_REGISTER}, {"busy", SIM_BUSY},
-                   {"all", SIM_ALL},           {"none", 0},
-                   {"rush", SIM_RUSH},         {"cuts", SIM_CUTS}};
+} fault_names[] = {
+    {"blink", SIM_BLINK}, {"partition", SIM_PARTITION}, {"crash", SIM_CRASH}, {"pause", SIM_PAUSE},  {"join", SIM_JOIN},
+    {"drain", SIM_DRAIN}, {"register", SIM_REGISTER},   {"busy", SIM_BUSY},   {"all", SIM_ALL},      {"none", 0},
+    {"rush", SIM_RUSH},   {"cuts", SIM_CUTS},           {"stall", SIM_STALL}, {"rename", SIM_RENAME}};
 
 static bool read_number(const char *text, uint64_t least, uint64_t most, uint64_t *out)
 {

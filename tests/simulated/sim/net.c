@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
+#include "base/util/minmax.h"
 #include "cluster/shards/state.h"
 #include "simulated/sim/sim.h"
 
@@ -150,6 +151,16 @@ void net_break(struct sim *sim, uint16_t a, uint16_t b, uint32_t low_ms, uint32_
     sim_net_dial(sim, a, b, high_ms + sim_between(sim, 10, 300));
 }
 
+void net_stall(struct sim *sim, uint16_t from, uint16_t to)
+{
+    struct wire *w = wire_of(sim, from, to);
+    const uint64_t ms = max_u64(sim->nodes[from].narrow_ms, sim->nodes[to].narrow_ms);
+    if (ms <= sim->now_ms || !w->up)
+        return;
+    w->stalled_ms = max_u64(w->stalled_ms, ms);
+    w->last_ms[side(to, from)] = max_u64(w->last_ms[side(to, from)], ms);
+}
+
 void net_cut(struct sim *sim, uint16_t from, uint16_t to)
 {
     wire_of(sim, from, to)->cut[side(from, to)] = true;
@@ -224,6 +235,7 @@ void net_link_event(struct sim *sim, struct event *e)
     if (error)
         check_broken(sim, &sim->result.protocol_errors, "%s cannot link %s: %s", n->name, other->name,
                      mesh_error_name(error));
+    check_link_up(sim, n);
     n->peer_of[e->other] = peer;
     n->node_of[peer] = e->other;
 }

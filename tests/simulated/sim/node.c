@@ -1,5 +1,6 @@
 /* A simulated node. It drives the cluster state machine as src/node/core/ does: feeds in events, performs actions,
  * parks requests and verifies the invariants. A paused node queues its events. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -36,6 +37,8 @@ void node_start(struct sim *sim, uint16_t number, uint32_t caps)
     struct node *n = &sim->nodes[number];
     n->state = NODE_UP;
     n->draining = n->drained = false;
+    if (sim->options.faults & SIM_RENAME)
+        snprintf(n->name, sizeof n->name, "n%u-%u@pod", number, sim->creations);
     n->creation = ++sim->creations;
     const struct times times = times_of(sim);
     const struct cluster_config config = {.name = mesh_str(n->name),
@@ -63,7 +66,7 @@ void node_start(struct sim *sim, uint16_t number, uint32_t caps)
     n->backlog_end = &n->backlog;
     n->tick_ms = 0;
     n->started_ms = n->founded_ms = sim->now_ms;
-    n->joined_ms = 0;
+    n->joined_ms = n->stale_epoch = 0;
     trace(sim, "%s: starts, creation %u", n->name, n->creation);
     for (uint32_t cap = 0; cap < sim->caps; cap++)
         if (caps >> cap & 1)
@@ -428,6 +431,8 @@ static void note(struct sim *sim, struct node *n, const struct cluster_action *a
     trace(sim, "%s: note %d, peer %s, number %llu %.*s", n->name, (int)a->note,
           a->peer ? sim->nodes[n->node_of[a->peer]].name : "-", (unsigned long long)a->number, (int)a->text.len,
           (const char *)a->text.data);
+    if (a->note == CLUSTER_NOTE_UNBACKED)
+        check_unbacked(sim, n);
     if (a->note == CLUSTER_NOTE_FORCED) {
         wire_of(sim, n->number, n->node_of[a->peer])->forced_ms = sim->now_ms;
         sim->result.forced += a->number;
@@ -492,6 +497,8 @@ static void send(struct sim *sim, struct node *n, const struct cluster_action *a
 {
     struct packet *p = packet_new(sim, PACKET_MESSAGE);
     p->bytes = block_hold(a->block);
+    if (sim->options.faults & SIM_STALL && is_parcel(a->message))
+        net_stall(sim, n->number, n->node_of[a->peer]);
     note_parcels(sim, n, a->message);
     trace_message(sim, n, "->", n->node_of[a->peer], a->message);
     sim_net_send(sim, n->number, n->node_of[a->peer], p);
@@ -525,7 +532,9 @@ static void act(struct sim *sim, struct node *n, const struct cluster_action *a)
         break;
     case CLUSTER_PAUSE:     /* here every request is routed */
     case CLUSTER_SUPERSEDE: /* the model has no deferred replies, and finishes its short queue */
-    case CLUSTER_RENEW:     /* the model has no fencing tokens */
+        break;
+    case CLUSTER_RENEW:
+        n->stale_epoch = 0;
         break;
     case CLUSTER_BUSY_ELSEWHERE:
         if (process_of(n, cap_number(a->key.capability), id_number(a->key.id))->live)

@@ -25,6 +25,7 @@ static void add(struct sim_result *sum, const struct sim_result *r)
     sum->conflicts += r->conflicts;
     sum->forks += r->forks;
     sum->replaced += r->replaced;
+    sum->blind += r->blind > 0;
     if (r->most_hops > sum->most_hops)
         sum->most_hops = r->most_hops;
 }
@@ -54,6 +55,7 @@ static void every_seed_passes_all_checks(void **state)
            (unsigned long long)sum.parcels, (unsigned long long)sum.conflicts, broken);
     assert_int_equal(broken, 0);
     assert_in_range(sum.replaced, 0, sum.forks / 100); /* several faults at once may hide which cluster is older */
+    assert_in_range(sum.blind, 0, seeds / 200); /* runs; several faults at once may hide the other nodes */
     assert_in_range(sum.most_hops, 2, CLUSTER_HOPS_MAX + 2);
 }
 
@@ -94,11 +96,47 @@ static void rapid_changes_lose_nothing(void **state)
     assert_in_range(doubled, 0, seeds / 500); /* a newcomer whose only peer leaves takes itself for the cluster */
 }
 
+/* The state of a busy process may arrive twice at this pace, which the guarantees allow. */
+static void rapid_changes_cost_no_majority(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 41; seed <= 40 + seed_count(20, 1000); seed++) { /* 42, 56 and 57 claim a given shard back */
+        struct sim_options options = sim_rushed(seed);
+        options.majority_of = options.nodes + (options.faults & SIM_JOIN ? 2 : 0);
+        const struct sim_result r = sim_play(options);
+        if (sim_broken(&r) && (r.echoes == 0 || r.unbacked + r.lost > 0))
+            fail_msg("seed %llu: %s", (unsigned long long)seed, r.first);
+    }
+}
+
 static void rapid_faults_lose_nothing(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= seed_count(20, 2000); seed++) {
         const struct sim_result r = sim_play(sim_stormy(seed));
+        if (sim_broken(&r))
+            fail_msg("seed %llu: %s", (unsigned long long)seed, r.first);
+    }
+}
+
+static void stalled_links_lose_nothing(void **state)
+{
+    (void)state;
+    uint64_t forced = 0;
+    for (uint64_t seed = 1; seed <= seed_count(20, 1000); seed++) {
+        const struct sim_result r = sim_play(sim_with_stalls(seed));
+        if (sim_broken(&r))
+            fail_msg("seed %llu: %s", (unsigned long long)seed, r.first);
+        forced += r.forced;
+    }
+    assert_true(forced > 0);
+}
+
+static void killed_names_need_not_return(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= seed_count(10, 1000); seed++) {
+        const struct sim_result r = sim_play(sim_with_pods(seed));
         if (sim_broken(&r))
             fail_msg("seed %llu: %s", (unsigned long long)seed, r.first);
     }
@@ -187,7 +225,10 @@ int main(void)
         cmocka_unit_test(every_seed_passes_all_checks),
         cmocka_unit_test(joins_and_drains_fail_no_call),
         cmocka_unit_test(rapid_changes_lose_nothing),
+        cmocka_unit_test(rapid_changes_cost_no_majority),
         cmocka_unit_test(rapid_faults_lose_nothing),
+        cmocka_unit_test(stalled_links_lose_nothing),
+        cmocka_unit_test(killed_names_need_not_return),
         cmocka_unit_test(partial_partitions_serve_or_refuse),
         cmocka_unit_test(a_call_without_hops_needs_no_further_change),
         cmocka_unit_test(nodes_that_flapped_get_their_shards_back),

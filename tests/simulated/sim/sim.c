@@ -114,6 +114,24 @@ struct sim_options sim_with_cuts(uint64_t seed)
                                 .majority_of = seed % 2 ? nodes : 0};
 }
 
+struct sim_options sim_with_stalls(uint64_t seed)
+{
+    return (struct sim_options){.seed = seed,
+                                .nodes = (uint16_t)(2 + seed % 2),
+                                .seconds = 10,
+                                .shards = 16,
+                                .faults = SIM_STALL | SIM_JOIN | (seed / 2 % 2 ? SIM_REGISTER : 0)};
+}
+
+struct sim_options sim_with_pods(uint64_t seed)
+{
+    return (struct sim_options){.seed = seed,
+                                .nodes = 3,
+                                .seconds = 14,
+                                .shards = 8,
+                                .faults = SIM_RENAME | SIM_CRASH | (seed % 2 ? SIM_PARTITION | SIM_JOIN : 0)};
+}
+
 struct sim_options sim_with_elixir(uint64_t seed, bool trace)
 {
     return (struct sim_options){
@@ -351,6 +369,9 @@ void sim_print(const struct sim_options *options, const struct sim_result *r, bo
                 {"lost", r->lost},
                 {"forks", r->forks},
                 {"replaced", r->replaced},
+                {"blind", r->blind},
+                {"unrenewed", r->unrenewed},
+                {"unbacked", r->unbacked},
                 {"echoes", r->echoes},
                 {"unsettled", r->unsettled},
                 {"unserved", r->unserved},

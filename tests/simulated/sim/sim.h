@@ -41,8 +41,10 @@ enum sim_fault {
     SIM_BUSY = 128,    /* handlers that take seconds */
     SIM_PEACEFUL = SIM_JOIN | SIM_DRAIN | SIM_REGISTER | SIM_BUSY,
     SIM_ALL = 255,
-    SIM_RUSH = 256, /* no fault, but a pace: changes overtake each other, and some messages and releases are slow */
-    SIM_CUTS = 512, /* partial partitions that change without healing: cuts.c. Of the other faults, only SIM_CRASH */
+    SIM_RUSH = 256,    /* no fault, but a pace: changes overtake each other, and some messages and releases are slow */
+    SIM_CUTS = 512,    /* partial partitions that change without healing: cuts.c. Of the other faults, only SIM_CRASH */
+    SIM_STALL = 1024,  /* a node's links pass small messages, and stall on snapshots, as with a wrong MTU */
+    SIM_RENAME = 2048, /* no fault: a node starts again under a new name, as a pod does */
 };
 
 struct sim_options {
@@ -71,6 +73,9 @@ struct sim_result {
     uint64_t lost;                             /* I5 across hand-offs: an update that was acknowledged is not there */
     uint64_t forks;                            /* states that met, both changed while their nodes were apart */
     uint64_t replaced;                         /* of these: a newcomer's stays, and others had the process before it */
+    uint64_t blind;                            /* a process began anew where a mere read would have erased its state */
+    uint64_t unrenewed;                        /* nodes that kept their fencing tokens after a join */
+    uint64_t unbacked;                         /* releases for lack of a majority, although nothing has failed */
     uint64_t echoes;                           /* a process met its own past: for its module that is another's state */
     uint64_t unsettled;                        /* I6: shards, members */
     uint64_t unserved;             /* ids that a node got no answer from, two seconds after the last change */
@@ -163,6 +168,7 @@ struct wire {
     uint64_t met_ms;        /* since when both count each other as linked; 0: not yet */
     uint64_t broken_ms;     /* while it is breaking: since when */
     uint64_t forced_ms;     /* the last time that one went on without the answer of the other */
+    uint64_t stalled_ms;    /* until when a snapshot holds up the link */
     uint32_t breaks;
 };
 
@@ -210,6 +216,8 @@ struct node {
     uint64_t joined_ms;            /* when it came into an older one */
     uint64_t told_ms;              /* when all has arrived that was on its way to it when it last met a node */
     uint64_t stood_ms, resumed_ms; /* for how long it stood still last, and until when */
+    uint64_t narrow_ms;            /* until when snapshots do not pass its links */
+    uint64_t stale_epoch;          /* its highest when a link came up; 0: it has renewed its fencing tokens since */
     struct process *processes;     /* SIM_CAPS_MAX * SIM_IDS_MAX */
     struct snapshot *store;
     uint32_t *known; /* the last version of each process that this node has had */
@@ -246,11 +254,13 @@ struct call {
 struct version {
     uint32_t before, updates;
     uint64_t ms;
+    uint64_t epoch;                /* of the hold under which it was made */
     uint64_t began_ms, founded_ms; /* when the process began from nothing, and the cluster where it did */
     uint16_t at, began_at;         /* the nodes that made this, and the first */
     bool joining;                  /* or one of these came into an older cluster when it did */
     uint8_t cap, id;
     bool apart;    /* the node that made it could not hear all others */
+    bool blind;    /* that node would have taken a read for a change */
     bool answered; /* a client knows of it */
     bool forgiven; /* it may be missing */
     bool kept;     /* history_end */
@@ -307,6 +317,10 @@ struct sim_options sim_rushed(uint64_t seed);
 struct sim_options sim_stormy(uint64_t seed);
 /* Of one with partial partitions among three to six nodes; odd seeds have the policy `majority`. */
 struct sim_options sim_with_cuts(uint64_t seed);
+/* Of one in which shards move over links that stall. */
+struct sim_options sim_with_stalls(uint64_t seed);
+/* Of one in which killed names never return, and nodes join during partitions. */
+struct sim_options sim_with_pods(uint64_t seed);
 /* Of a run of C and Elixir nodes: eight, four of each, for 30 s. */
 struct sim_options sim_with_elixir(uint64_t seed, bool trace);
 bool sim_broken(const struct sim_result *r);
@@ -336,6 +350,7 @@ void sim_net_send(struct sim *sim, uint16_t from, uint16_t to, struct packet *pa
 void sim_net_dial(struct sim *sim, uint16_t a, uint16_t b, uint32_t in_ms);
 void net_dialled(struct sim *sim, const struct event *e);
 void net_break(struct sim *sim, uint16_t a, uint16_t b, uint32_t low_ms, uint32_t high_ms);
+void net_stall(struct sim *sim, uint16_t from, uint16_t to); /* before a snapshot is sent */
 void net_cut(struct sim *sim, uint16_t from, uint16_t to);
 void net_heal(struct sim *sim, uint16_t from, uint16_t to);
 void net_connect_now(struct sim *sim, uint16_t a, uint16_t b);
@@ -421,8 +436,11 @@ bool mixed_takes(struct sim *sim, const struct event *e);
 void check_broken(struct sim *sim, uint64_t *counter, const char *format, ...) __attribute__((format(printf, 3, 4)));
 void check_hold(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard);
 void check_start(struct sim *sim, struct node *n, uint32_t cap, uint32_t id);
+void check_link_up(const struct sim *sim, struct node *n);
+void check_unbacked(struct sim *sim, const struct node *n);
 void check_end(struct sim *sim);
-/* One of the two went on without the other's answer a moment ago, and may have taken what that one holds. */
+/* One of the two went on without the other's answer a moment ago, and may have taken what that one holds. Or
+ * their link has stalled. */
 bool check_forced_lately(struct sim *sim, const struct node *a, const struct node *b);
 /* No shard waits any more for a node that flapped: what the ring says is so. */
 bool check_rested(const struct sim *sim);
