@@ -6,7 +6,7 @@
  * stopped.
  *
  * Starting nodes that have found each other may all have missed the cluster. So a link ends the wait only if a peer
- * holds or claims a shard. Otherwise the node waits until its own dials have ended without a doubt, and until any
+ * holds or claims a shard. Otherwise the node waits until the dials of all of them have ended without a doubt, and until any
  * running node that lists one of them has had time to dial. */
 #include "base/util/minmax.h"
 #include "cluster/shards/state.h"
@@ -17,6 +17,14 @@ enum {
     BOOT_BAR_MS = 200,     /* requests wait this long after a refusal, because another peer may accept this node */
 };
 
+static bool boot_is_in_doubt(const struct cluster *c)
+{
+    for (uint16_t slot = 1; slot < c->member_count; slot++)
+        if (is_ready(c, slot) && c->members[slot].in_doubt)
+            return true;
+    return c->in_doubt;
+}
+
 /* Returns when the first claim is allowed, as far as is known now, or UINT64_MAX. */
 static uint64_t boot_deadline(const struct cluster *c)
 {
@@ -24,7 +32,7 @@ static uint64_t boot_deadline(const struct cluster *c)
     const uint64_t alone_ms = c->discovered_ms + c->config.boot_ms;
     if (c->peer_claims || c->peer_holds)
         return settled_ms;
-    if (!c->discovered || c->in_doubt)
+    if (!c->discovered || boot_is_in_doubt(c))
         return UINT64_MAX;
     return c->ever_linked ? max_u64(settled_ms, min_u64(c->first_link_ms + BOOT_REDIAL_MS, alone_ms)) : alone_ms;
 }
@@ -93,7 +101,7 @@ void boot_run(struct cluster *c)
         boot_set_revoked(c, false);
     if (!c->config.discovery)
         return;
-    c->booted |= c->now_ms >= boot_deadline(c);
+    c->booted = c->booted || c->now_ms >= boot_deadline(c);
     if (!c->booted)
         wake_by(c, boot_deadline(c));
     c->knows_cluster |= c->booted && c->discovered && c->synced;
@@ -129,8 +137,15 @@ void cluster_discovered(struct cluster *c)
 
 void cluster_set_doubt(struct cluster *c, bool is_in_doubt)
 {
-    c->dirty |= is_in_doubt != c->in_doubt;
+    if (is_in_doubt != c->in_doubt)
+        members_announce(c);
     c->in_doubt = is_in_doubt;
+}
+
+void boot_receive_doubt(struct cluster *c, uint16_t slot, bool is_in_doubt)
+{
+    c->dirty |= !c->booted && is_in_doubt != c->members[slot].in_doubt;
+    c->members[slot].in_doubt = is_in_doubt;
 }
 
 void cluster_set_refusal(struct cluster *c, enum cluster_refusal refusal)

@@ -79,8 +79,8 @@ uint64_t cluster_wake_ms(const struct cluster *c);
 /* Discovery has delivered its first result, and each of those nodes has been dialled once. */
 void cluster_discovered(struct cluster *c);
 
-/* Whether a node that has not been reached may well be running. Until this node may first claim, it then waits for a
- * peer that holds or claims a shard (rule 8). */
+/* Whether a node that has not been reached may well be running. This node and its starting peers then make their
+ * first claim only after a peer holds or claims a shard (rule 8). The caller must end a doubt in bounded time. */
 void cluster_set_doubt(struct cluster *c, bool is_in_doubt);
 
 /* After cluster_discovered: this node is linked to all nodes that its peers know. If none is a C node, claims may start

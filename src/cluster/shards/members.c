@@ -232,6 +232,8 @@ static void members_send_digest(struct cluster *c, uint16_t slot, bool ask)
         writer_number(&w, F_LOST, c->lost);
     if (ask)
         writer_number(&w, F_ASK, 1);
+    if (c->in_doubt)
+        writer_number(&w, F_DOUBT, 1);
     if (slot == NO_MEMBER)
         action_broadcast(c, &w);
     else
@@ -274,6 +276,7 @@ int members_receive_links(struct cluster *c, uint16_t slot, const struct cluster
 {
     members_set_digest(c, slot, message_number(m, F_DIGEST));
     origin_receive(c, slot, m);
+    boot_receive_doubt(c, slot, message_number(m, F_DOUBT) == 1);
     if (message_number(m, F_ASK) == 1)
         members_send_list(c, slot);
     return MESH_OK;

@@ -55,6 +55,7 @@
     X(SPLIT, "split", NUMBER)     /* 1: the sender is in a partition */                                                \
     X(FOUNDER, "founder", NUMBER) /* of the sender's cluster: the identity of its first node */                        \
     X(AGE, "age", NUMBER)         /* of that cluster, in ms */                                                         \
+    X(DOUBT, "doubt", NUMBER)     /* 1: the sender is starting, and a node that it lists may be running */             \
     X(CAP, "capability", BYTES)                                                                                        \
     X(SHARDS, "shards", NUMBER) /* the shard count that sets are counted in */                                         \
     X(SEQ, "seq", NUMBER)       /* of a claim, or of a `parcel` */                                                     \

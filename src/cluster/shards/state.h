@@ -158,6 +158,7 @@ struct member {
     uint64_t down_ms;
     uint64_t damped_ms; /* flap damping: no rebalancing because of it until then */
     bool probed;        /* our probe is unanswered */
+    bool in_doubt; /* it has said so: see cluster_set_doubt */
     uint64_t features;  /* enum cluster_feature */
     uint64_t room;      /* F_ROOM of its hello; 0: it does not support `piece` */
     mesh_buf *pieces;   /* received since its last `parcel`, or NULL */
@@ -503,6 +504,7 @@ void actions_fini(struct cluster *c);
 
 /* boot.c: rule 8 */
 void boot_run(struct cluster *c);
+void boot_receive_doubt(struct cluster *c, uint16_t slot, bool is_in_doubt);
 bool boot_is_done(const struct cluster *c);
 bool boot_delays_service(const struct cluster *c);
 

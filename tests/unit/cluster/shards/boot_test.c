@@ -145,7 +145,7 @@ static void two_unlisted_nodes_wait_until_one_has_ended_discovery(void **state)
     pair_fini(&p);
 }
 
-/* A third node, which has all states, may list one of them, or be about to answer a dial. */
+/* A third node, which has all states, may list one of them, or be about to answer the dial of one. */
 static void two_starting_nodes_wait_for_a_redial_and_for_the_end_of_a_doubt(void **state)
 {
     (void)state;
@@ -154,7 +154,7 @@ static void two_starting_nodes_wait_for_a_redial_and_for_the_end_of_a_doubt(void
         pair_init(&p, 2);
         for (uint32_t i = 0; i < 2; i++) {
             boot(&p, i, CLUSTER_NOT_REFUSED);
-            cluster_set_doubt(p.node[i].cluster, is_in_doubt);
+            cluster_set_doubt(p.node[i].cluster, is_in_doubt && i == 0);
         }
         pair_link(&p, 0, 1);
         pair_wait(&p, is_in_doubt ? LONG_MS : 1100);
