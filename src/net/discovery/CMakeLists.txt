@@ -1,6 +1,7 @@
 # One file per line. Files that end in _io use sockets or libuv; the others do no I/O.
 mesh_sources(
     dns.c
+    dns_channel_io.c
     dns_io.c
     dns_query_io.c
     dns_reply_io.c

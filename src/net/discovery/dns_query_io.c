@@ -11,21 +11,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include <ares.h>
 
 #include "base/util/alloc.h"
-#include "base/util/os/os_file.h"
+#include "base/util/os/offload.h"
 #include "base/util/utf8.h"
+#include "net/discovery/dns_channel_io.h"
 #include "net/discovery/dns_reply_io.h"
 #include "net/discovery/dns_search.h"
 
 enum {
-    TRY_MS = 1500,
-    DNS_QUERY_TRIES = 2,
     DNS_QUERY_IN_TURN_MS = 500, /* leaves time for two silent servers before the deadline */
-    DNS_QUERY_FILE_MAX_BYTES = 65536,
     CLASS_IN = 1,
 };
 
@@ -52,10 +49,10 @@ struct dns_query {
     void *context;
     uv_timer_t timer;
     uint64_t in_turn_until_ms, deadline_ms;
-    ares_channel channel;
+    struct dns_channel_setup *setup; /* until the channel is ready */
+    ares_channel channel;            /* NULL until then */
     struct dns_socket *sockets;
     unsigned handles;
-    bool has_channel; /* `channel` is initialized */
     bool done;        /* no further result will be reported */
     struct dns_search_names search;
     struct dns_lookup lookups[DNS_SEARCH_DOMAINS_MAX + 1]; /* one for each name */
@@ -92,7 +89,9 @@ static void dns_query_on_poll_closed(uv_handle_t *handle)
 static void dns_query_close(struct dns_query *q)
 {
     q->done = true;
-    if (q->has_channel)
+    if (q->setup != NULL)
+        dns_channel_abandon(q->setup);
+    if (q->channel != NULL)
         ares_destroy(q->channel); /* closes its sockets, and calls dns_query_on_socket for each */
     assert(q->sockets == NULL);
     uv_close((uv_handle_t *)&q->timer, dns_query_on_timer_closed);
@@ -257,60 +256,33 @@ static void dns_query_on_event(uv_poll_t *poll, int status, int events)
     dns_query_settle(q);
 }
 
-static void dns_query_initialise(void)
+/* Polls for the channel, at growing intervals, and starts the search once it is ready. */
+static void dns_query_await_channel(struct dns_query *q)
 {
-    ares_library_init(ARES_LIB_INIT_ALL); /* a no-op on Linux */
-}
-
-static int dns_query_open_channel(struct dns_query *q)
-{
-    static uv_once_t once = UV_ONCE_INIT;
-    struct ares_options options = {.flags = ARES_FLAG_NOALIASES | ARES_FLAG_EDNS,
-                                   .timeout = TRY_MS,
-                                   .tries = DNS_QUERY_TRIES,
-                                   .ednspsz = 1232, /* avoids IP fragmentation (DNS flag day 2020) */
-                                   .sock_state_cb = dns_query_on_socket,
-                                   .sock_state_cb_data = q};
-    uv_once(&once, dns_query_initialise);
-    int status = ares_init_options(&q->channel, &options,
-                                   ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_EDNSPSZ |
-                                       ARES_OPT_SOCK_STATE_CB);
-    q->has_channel = status == ARES_SUCCESS;
-    if (q->has_channel && q->question->server != NULL)
-        status = ares_set_servers_ports_csv(q->channel, q->question->server);
-    return status;
-}
-
-static void dns_query_list_names(struct dns_query *q)
-{
-    struct dns_search_sources sources = {.file = NULL};
-    char host[256] = "", *file = NULL;
-    if (q->question->search != DNS_SEARCH_NEVER) {
-        file = must_calloc(1, DNS_QUERY_FILE_MAX_BYTES + 1);
-        (void)os_file_read("/etc/resolv.conf", file, DNS_QUERY_FILE_MAX_BYTES);
-        (void)gethostname(host, sizeof host - 1);
-        sources = (struct dns_search_sources){file, getenv("LOCALDOMAIN"), getenv("RES_OPTIONS"), host,
-                                              q->question->search == DNS_SEARCH_LAST};
+    const uint64_t now_ms = uv_now(q->timer.loop), waited_ms = now_ms + DNS_QUERY_MS - q->deadline_ms;
+    int status = ARES_SUCCESS;
+    if (q->setup != NULL && dns_channel_take(q->setup, &status, &q->channel, &q->search))
+        q->setup = NULL;
+    if (q->channel != NULL) {
+        dns_query_settle(q);
+    } else if (q->setup != NULL && now_ms < q->deadline_ms) {
+        uv_timer_start(&q->timer, dns_query_on_timer, 1 + waited_ms / 4, 0);
+    } else {
+        const char *error = status != ARES_SUCCESS ? ares_strerror(status) : "/etc/resolv.conf: " OFFLOAD_STALLED_TEXT;
+        dns_query_close(q);
+        q->fns->answered(q->context, error, mesh_str(""), false);
     }
-    dns_search_expand(&sources, q->question->name, &q->search);
-    free(file);
 }
 
-/* The first call starts the search; later calls handle retries and the deadline. */
+/* Once there is a channel, the timer handles retries and the deadline. */
 static void dns_query_on_timer(uv_timer_t *timer)
 {
     struct dns_query *q = timer->data;
-    if (q->has_channel) {
-        ares_process_fd(q->channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
-    } else {
-        const int status = dns_query_open_channel(q);
-        if (status != ARES_SUCCESS) {
-            dns_query_close(q);
-            q->fns->answered(q->context, ares_strerror(status), mesh_str(""), false);
-            return;
-        }
-        dns_query_list_names(q);
+    if (q->channel == NULL) {
+        dns_query_await_channel(q);
+        return;
     }
+    ares_process_fd(q->channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
     dns_query_settle(q);
 }
 
@@ -326,7 +298,8 @@ struct dns_query *dns_query_start(uv_loop_t *loop, const struct dns_question *qu
     uv_update_time(loop);
     q->in_turn_until_ms = uv_now(loop) + DNS_QUERY_IN_TURN_MS;
     q->deadline_ms = uv_now(loop) + DNS_QUERY_MS;
-    uv_timer_start(&q->timer, dns_query_on_timer, 0, 0);
+    q->setup = dns_channel_start(question, dns_query_on_socket, q);
+    uv_timer_start(&q->timer, dns_query_on_timer, 1, 0);
     q->handles = 1;
     return q;
 }

@@ -1,6 +1,6 @@
 /* I/O of the LocalEpmd and ErlangHosts discovery strategies, with at most one epmd query per host in flight. LocalEpmd
  * queries loopback, and names the nodes with this node's host. ErlangHosts queries each host in .hosts.erlang, which
- * is read once at the start. */
+ * is read once at the start, before the node has a link or a process that a slow file could hold up. */
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>

@@ -1,0 +1,26 @@
+/* Prepares the c-ares channel of one query, and the names that it asks for. Both come from /etc/resolv.conf and other
+ * files, so this runs on another thread, and the loop's thread polls for the result. */
+#ifndef NET_DISCOVERY_DNS_CHANNEL_IO_H
+#define NET_DISCOVERY_DNS_CHANNEL_IO_H
+
+#include <ares.h>
+
+#include "net/discovery/dns_query_io.h"
+#include "net/discovery/dns_search.h"
+
+struct dns_channel_setup;
+
+/* question is copied. on_socket is called only once the channel is used. Returns NULL while too many abandoned set-ups
+ * of this program still wait for the file system. */
+struct dns_channel_setup *dns_channel_start(const struct dns_question *question, ares_sock_state_cb on_socket,
+                                            void *context);
+
+/* Returns false if the set-up is still running. Otherwise frees it and sets *status, which is c-ares's. After
+ * ARES_SUCCESS it has also set *names, and *channel, which the caller destroys. Never waits. */
+bool dns_channel_take(struct dns_channel_setup *setup, int *status, ares_channel *channel,
+                      struct dns_search_names *names);
+
+/* Gives up a set-up that dns_channel_take has not freed. */
+void dns_channel_abandon(struct dns_channel_setup *setup);
+
+#endif
