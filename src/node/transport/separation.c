@@ -49,23 +49,32 @@ static void separation_list_missing(const struct join *j, struct item_list *miss
 
 /* ---- other causes ---- */
 
-static void separation_report(struct join *j, struct item_list *apart, enum separation_kind kind, const char *name,
+/* Adds an item to the list `apart`, and returns whether it is time to log this kind of item. */
+static bool separation_report(struct join *j, struct item_list *apart, enum separation_kind kind, const char *name,
                               const char *detail)
 {
-    static const struct {
-        const char *atom, *message, *detail_key;
-    } kinds[SEPARATION_KINDS] = {
-        [SEPARATION_NO_RECORDS] = {"no_records", "DNS lists no nodes", "strategy"},
-        [SEPARATION_ANNOUNCED_TWIN] = {"twin", "another machine announces this node's name", "address"},
-        [SEPARATION_ALONE] = {"alone", "serving alone although a listed node may be running", "why"},
-    };
+    static const char *const atoms[SEPARATION_KINDS] = {"no_records", "twin", "alone"};
     const uint64_t now_ms = clock_now_ms();
-    ITEMS_ADD(apart, "%{kind: ~a, name: ~s, detail: ~s}", mesh_str(kinds[kind].atom), name, detail);
+    ITEMS_ADD(apart, "%{kind: ~a, name: ~s, detail: ~s}", mesh_str(atoms[kind]), name, detail);
     if (now_ms < j->separation.log_ms[kind])
-        return;
+        return false;
     j->separation.log_ms[kind] = now_ms + SEPARATION_LOG_MS;
-    log_write(&j->node->runtime.log, MESH_LOG_WARN, kinds[kind].message, log_name("name", mesh_str(name)),
-              log_bytes(kinds[kind].detail_key, mesh_str(detail)));
+    return true;
+}
+
+static void separation_check_strategy(struct join *j, const struct join_strategy *s, struct item_list *apart)
+{
+    const struct discovery_status *status = s->status;
+    struct logger *log = &j->node->runtime.log;
+    const char *own = j->node->runtime.name;
+    const uint64_t now_ms = clock_now_ms();
+    if (status->dns_name != NULL && status->empty_ms != 0 && now_ms - status->empty_ms >= SEPARATION_RESTART_MS &&
+        separation_report(j, apart, SEPARATION_NO_RECORDS, status->dns_name, s->ops->name))
+        log_write(log, MESH_LOG_WARN, "DNS lists no nodes", log_name("name", mesh_str(status->dns_name)));
+    if (status->twin_ms != 0 && now_ms - status->twin_ms < SEPARATION_TWIN_MS &&
+        separation_report(j, apart, SEPARATION_TWIN, own, status->twin))
+        log_write(log, MESH_LOG_WARN, "another machine announces this node's name",
+                  log_name("address", mesh_str(status->twin)));
 }
 
 /* Whether a configured node may be serving too. One that has been refused itself says that it does not. */
@@ -87,33 +96,27 @@ static bool separation_serves_alone(struct join *j)
     return stats.cluster.held > 0;
 }
 
-static void separation_list_causes(struct join *j, struct item_list *apart)
+static void separation_check_solitude(struct join *j, struct item_list *apart)
 {
     const struct join_discovery *d = &j->discovery;
-    const uint64_t now_ms = clock_now_ms();
     const char *name = NULL, *why = NULL; /* of a source or a node that is not proven to be empty or down */
-    for (const struct join_strategy *s = d->strategies; s < d->strategies + d->strategy_count; s++) {
-        const struct discovery_status *status = s->status;
-        if (status->dns_name != NULL && status->empty_ms != 0 && now_ms - status->empty_ms >= SEPARATION_RESTART_MS)
-            separation_report(j, apart, SEPARATION_NO_RECORDS, status->dns_name, s->ops->name);
-        if (status->twin_ms != 0 && now_ms - status->twin_ms < SEPARATION_TWIN_MS)
-            separation_report(j, apart, SEPARATION_ANNOUNCED_TWIN, d->roster.options.own, status->twin);
-        if (status->dns_name != NULL && status->is_doubtful && !status->has_listed_own) {
-            name = status->dns_name;
+    for (const struct join_strategy *s = d->strategies; s < d->strategies + d->strategy_count; s++)
+        if (s->status->dns_name != NULL && s->status->is_doubtful && !s->status->has_listed_own) {
+            name = s->status->dns_name;
             why = "DNS does not answer";
         }
-    }
     for (size_t i = 0; i < d->roster.count; i++)
         if (separation_may_serve(j, &d->roster.peers[i])) {
             name = d->roster.peers[i].name;
             why = d->roster.peers[i].failure.why;
         }
-    if (name != NULL && separation_serves_alone(j))
-        separation_report(j, apart, SEPARATION_ALONE, name, why);
+    if (name != NULL && separation_serves_alone(j) && separation_report(j, apart, SEPARATION_ALONE, name, why))
+        log_write(&j->node->runtime.log, MESH_LOG_WARN, "serving alone although a listed node may be running",
+                  log_name("name", mesh_str(name)), log_bytes("why", mesh_str(why)));
 }
 
 /* The net logs this itself. */
-static void separation_list_refused_twin(struct join *j, struct item_list *apart)
+static void separation_check_refused_twin(struct join *j, struct item_list *apart)
 {
     struct net_stats stats;
     net_read_stats(j->net, &stats);
@@ -131,8 +134,10 @@ void separation_tick(struct join *j)
     LOCAL_ITEMS(missing);
     LOCAL_ITEMS(apart);
     separation_list_missing(j, &missing);
-    separation_list_causes(j, &apart);
-    separation_list_refused_twin(j, &apart);
+    for (size_t i = 0; i < j->discovery.strategy_count; i++)
+        separation_check_strategy(j, &j->discovery.strategies[i], &apart);
+    separation_check_solitude(j, &apart);
+    separation_check_refused_twin(j, &apart);
     if (items_list(&missing, &missing_list) == MESH_OK && items_list(&apart, &apart_list) == MESH_OK)
         vitals_note_separation(j->node->vitals, missing_list, apart_list); /* otherwise the next report follows */
 }

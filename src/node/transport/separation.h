@@ -8,9 +8,9 @@
 struct join;
 
 enum separation_kind {
-    SEPARATION_NO_RECORDS,     /* a DNS strategy lists nobody, not even this node */
-    SEPARATION_ANNOUNCED_TWIN, /* another machine announces this node's name */
-    SEPARATION_ALONE,          /* the node serves alone, although a listed node may be running */
+    SEPARATION_NO_RECORDS, /* a DNS strategy lists nobody, not even this node */
+    SEPARATION_TWIN,       /* another machine announces this node's name */
+    SEPARATION_ALONE,      /* the node serves alone, although a listed node may be running */
     SEPARATION_KINDS
 };
 

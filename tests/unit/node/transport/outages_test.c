@@ -505,7 +505,7 @@ static void a_dns_name_without_records_is_reported(void **state)
     assert_logged("INFO DNS name has no records *");
     AWAIT_VITALS("%{apart: []}")
     skipped_s += 20;
-    assert_logged("WARN DNS lists no nodes name=nodes.test. strategy=\"dns_poll\"");
+    assert_logged("WARN DNS lists no nodes name=nodes.test.");
     AWAIT_VITALS("%{apart: [%{kind: :no_records, name: \"nodes.test.\"}]}")
     node_stop();
     close(fd);
@@ -561,7 +561,7 @@ static void a_twin_that_gossips_is_reported_and_delays_the_start(void **state)
     for (int tries = 0; logged_count("WARN another machine announces*") == 0; tries++, usleep(10000))
         assert_true(tries < 6000 && sendto(fd, packet, len, 0, (const struct sockaddr *)&to, sizeof to) > 0);
     lacks_loopback = false;
-    assert_logged("WARN another machine announces this node's name name=" NODE " address=\"127.0.0.1\"");
+    assert_logged("WARN another machine announces this node's name address=127.0.0.1");
     AWAIT_VITALS("%{apart: [%{kind: :twin, name: \"" NODE "\"}]}")
     assert_non_null(strstr(read_health().why.text, "127.0.0.1 announces this node's name"));
     node_stop();
