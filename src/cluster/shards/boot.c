@@ -6,8 +6,8 @@
  * stopped.
  *
  * Starting nodes that have found each other may all have missed the cluster. So a link ends the wait only if a peer
- * holds or claims a shard. Otherwise the node waits until the dials of all of them have ended without a doubt, and until any
- * running node that lists one of them has had time to dial. */
+ * holds or claims a shard. Otherwise the node waits until the dials of all of them have ended without a doubt, and
+ * until any running node that lists one of them has had time to dial. */
 #include "base/util/minmax.h"
 #include "cluster/shards/state.h"
 

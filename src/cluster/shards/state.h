@@ -158,7 +158,7 @@ struct member {
     uint64_t down_ms;
     uint64_t damped_ms; /* flap damping: no rebalancing because of it until then */
     bool probed;        /* our probe is unanswered */
-    bool in_doubt; /* it has said so: see cluster_set_doubt */
+    bool in_doubt;      /* it has said so: see cluster_set_doubt */
     uint64_t features;  /* enum cluster_feature */
     uint64_t room;      /* F_ROOM of its hello; 0: it does not support `piece` */
     mesh_buf *pieces;   /* received since its last `parcel`, or NULL */

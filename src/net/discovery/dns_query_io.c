@@ -53,7 +53,7 @@ struct dns_query {
     ares_channel channel;            /* NULL until then */
     struct dns_socket *sockets;
     unsigned handles;
-    bool done;        /* no further result will be reported */
+    bool done; /* no further result will be reported */
     struct dns_search_names search;
     struct dns_lookup lookups[DNS_SEARCH_DOMAINS_MAX + 1]; /* one for each name */
     size_t asked;                                          /* the number of lookups that have started */

@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include <mesh/bytes.h>
+
 struct logger;
 struct roster;
 struct uv_loop_s;
@@ -21,6 +23,7 @@ struct discovery_env {
     struct logger *logger;  /* NULL: nothing is logged */
     struct roster *roster;  /* receives the names with times from clock_now_ms, and supplies this node's name and random
                                numbers; valid until `stop` */
+    mesh_bytes file;        /* from the strategy's `load`; valid until `start` returns */
     void *context;
 
     /* The roster or the status may have changed. Runs from uv_run and never after `stop`, which it may call. */

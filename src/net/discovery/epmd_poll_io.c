@@ -1,6 +1,6 @@
 /* I/O of the LocalEpmd and ErlangHosts discovery strategies, with at most one epmd query per host in flight. LocalEpmd
  * queries loopback, and names the nodes with this node's host. ErlangHosts queries each host in .hosts.erlang, which
- * is read once at the start, before the node has a link or a process that a slow file could hold up. */
+ * is read once, before the start. */
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -197,31 +197,38 @@ static int epmd_poll_io_hosts_check(const void *options, mesh_reason *reason)
     return epmd_poll_io_check(&a, reason);
 }
 
+static int epmd_poll_io_hosts_load(const void *options, mesh_buf *file, mesh_reason *reason)
+{
+    const mesh_erlang_hosts_options *o = options;
+    char path[PATH_MAX];
+    mesh_bytes hosts[HOSTS_MAX];
+    size_t count;
+    char *text = must_calloc(1, HOSTS_FILE_MAX_BYTES + 1); /* one extra byte detects an oversized file */
+    const ssize_t len = epmd_poll_io_read_file(o->file, path, text, HOSTS_FILE_MAX_BYTES + 1);
+    int error = len < 0 ? reason_set(reason, MESH_ESYSTEM, "erlang_hosts: %s: %s", path, strerror(errno))
+                        : epmd_poll_io_parse_hosts(path, (mesh_bytes){text, (size_t)len}, hosts, &count, reason);
+    if (error == MESH_OK && mesh_buf_append(file, text, (size_t)len) != MESH_OK)
+        error = reason_set(reason, MESH_ENOMEM, "erlang_hosts: %s", mesh_strerror(MESH_ENOMEM));
+    free(text);
+    return error;
+}
+
 static int epmd_poll_io_hosts_start(const struct discovery_env *env, const void *options, struct discovery **out,
                                     mesh_reason *reason)
 {
-    const mesh_erlang_hosts_options *o = options;
-    struct epmd_poll_options a = epmd_poll_io_hosts_options(o);
-    char path[PATH_MAX];
+    struct epmd_poll_options a = epmd_poll_io_hosts_options(options);
     mesh_bytes hosts[HOSTS_MAX];
     size_t count = 0;
     int error = epmd_poll_io_check(&a, reason);
-    if (error != MESH_OK)
-        return error;
-    char *text = must_calloc(1, HOSTS_FILE_MAX_BYTES + 1); /* one extra byte detects an oversized file */
-    const ssize_t len = epmd_poll_io_read_file(o->file, path, text, HOSTS_FILE_MAX_BYTES + 1);
-    if (len < 0)
-        error = reason_set(reason, MESH_ESYSTEM, "erlang_hosts: %s: %s", path, strerror(errno));
-    else
-        error = epmd_poll_io_parse_hosts(path, (mesh_bytes){text, (size_t)len}, hosts, &count, reason);
     if (error == MESH_OK)
-        error = epmd_poll_io_start(env, &a, hosts, count, out, reason);
-    free(text);
-    return error;
+        error = epmd_poll_io_parse_hosts("file", env->file, hosts, &count, reason);
+    return error == MESH_OK ? epmd_poll_io_start(env, &a, hosts, count, out, reason) : error;
 }
 
 const struct discovery_strategy discovery_local_epmd = {
     .name = "local_epmd", .check = epmd_poll_io_local_check, .start = epmd_poll_io_local_start};
 
-const struct discovery_strategy discovery_erlang_hosts = {
-    .name = "erlang_hosts", .check = epmd_poll_io_hosts_check, .start = epmd_poll_io_hosts_start};
+const struct discovery_strategy discovery_erlang_hosts = {.name = "erlang_hosts",
+                                                          .check = epmd_poll_io_hosts_check,
+                                                          .load = epmd_poll_io_hosts_load,
+                                                          .start = epmd_poll_io_hosts_start};

@@ -8,9 +8,12 @@
  *    ...
  *    discovery_stop(d, stopped, context);
  *
- * All calls are on the loop's thread. Several strategies, also of the same kind, can share a loop. */
+ * All calls but `check` and `load` are on the loop's thread. Several strategies, also of the same kind, can share a
+ * loop. */
 #ifndef NET_DISCOVERY_STRATEGY_H
 #define NET_DISCOVERY_STRATEGY_H
+
+#include <mesh/term.h>
 
 #include "net/discovery/env.h"
 #include "net/discovery/options.h"
@@ -24,6 +27,10 @@ struct discovery_strategy {
     /* Validates the strategy's options struct (mesh/discovery.h) without opening files or sockets. On MESH_EINVAL,
      * *reason (may be NULL) names the option and the expected value. */
     int (*check)(const void *options, mesh_reason *reason);
+
+    /* Reads and validates the strategy's file into an empty buffer, for env->file. It may block, so it does not run on
+     * the loop's thread. Errors as for `start`. NULL if the strategy has no file. */
+    int (*load)(const void *options, mesh_buf *file, mesh_reason *reason);
 
     /* Validates the options, which are not retained, and starts the strategy. `changed` is first called when the loop
      * runs. Errors, described in *reason (may be NULL): MESH_EINVAL (an option), MESH_ESYSTEM (a socket or file),

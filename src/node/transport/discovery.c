@@ -149,7 +149,8 @@ bool join_discovery_on_dial_failed(struct join *j, const char *name, const struc
 
 /* ---- start and stop ---- */
 
-const void *join_discovery_options(const mesh_discovery *d)
+/* Returns zeroed options if d has none. */
+static const void *join_discovery_options(const mesh_discovery *d)
 {
     static const union {
         mesh_gossip_options gossip;
@@ -163,13 +164,32 @@ const void *join_discovery_options(const mesh_discovery *d)
     return d->options != NULL ? d->options : &none;
 }
 
-static int join_discovery_start_one(struct join *j, const mesh_discovery *given, mesh_reason *reason)
+int join_discovery_prepare(const mesh_cluster_options *options, mesh_buf files[], mesh_reason *reason)
+{
+    int rc = MESH_OK;
+    for (size_t i = 0; i < options->discovery_count && rc == MESH_OK; i++) {
+        const mesh_discovery *given = &options->discovery[i];
+        const struct discovery_strategy *s = discovery_strategy_of(given->strategy);
+        if (s == NULL)
+            return reason_set(reason, MESH_EINVAL,
+                              "discovery: expected gossip, epmd, local_epmd, erlang_hosts, kubernetes_dns, "
+                              "kubernetes_dns_srv or dns_poll, got %.64s",
+                              given->strategy);
+        rc = s->check(join_discovery_options(given), reason);
+        if (rc == MESH_OK && s->load != NULL)
+            rc = s->load(join_discovery_options(given), &files[i], reason);
+    }
+    return rc;
+}
+
+static int join_discovery_start_one(struct join *j, const mesh_discovery *given, mesh_bytes file, mesh_reason *reason)
 {
     struct join_discovery *d = &j->discovery;
     struct join_strategy *s = &d->strategies[d->strategy_count];
     const struct discovery_env env = {.loop = d->timer.loop,
                                       .logger = &j->node->runtime.log,
                                       .roster = &d->roster,
+                                      .file = file,
                                       .context = j,
                                       .changed = join_discovery_run};
     s->ops = discovery_strategy_of(given->strategy);
@@ -182,7 +202,8 @@ static int join_discovery_start_one(struct join *j, const mesh_discovery *given,
     return MESH_OK;
 }
 
-int join_discovery_start(struct join *j, const mesh_cluster_options *options, mesh_reason *reason)
+int join_discovery_start(struct join *j, const mesh_cluster_options *options, const mesh_buf files[],
+                         mesh_reason *reason)
 {
     struct join_discovery *d = &j->discovery;
     struct runtime *rt = &j->node->runtime;
@@ -203,7 +224,7 @@ int join_discovery_start(struct join *j, const mesh_cluster_options *options, me
     d->is_running = true; /* no other thread has a link yet */
     int rc = MESH_OK;
     for (size_t i = 0; i < options->discovery_count && rc == MESH_OK; i++)
-        rc = join_discovery_start_one(j, &options->discovery[i], reason);
+        rc = join_discovery_start_one(j, &options->discovery[i], mesh_buf_bytes(&files[i]), reason);
     return rc;
 }
 

@@ -37,14 +37,16 @@ struct join_discovery {
     bool is_running; /* only worker 0 writes it */
 };
 
-/* The strategy names must be valid. Call join_discovery_stop also after MESH_EINVAL or MESH_ESYSTEM. */
-int join_discovery_start(struct join *j, const mesh_cluster_options *options, mesh_reason *reason);
+/* Checks the strategies, and loads their files into empty buffers, one for each. It may block, so call it on a plain
+ * thread. Errors: MESH_EINVAL, MESH_ESYSTEM, MESH_ENOMEM. */
+int join_discovery_prepare(const mesh_cluster_options *options, mesh_buf files[], mesh_reason *reason);
+
+/* Takes the result of join_discovery_prepare. Call join_discovery_stop also after MESH_EINVAL or MESH_ESYSTEM. */
+int join_discovery_start(struct join *j, const mesh_cluster_options *options, const mesh_buf files[],
+                         mesh_reason *reason);
 
 /* Calls join_part_closed for each strategy and handle. Later events are ignored. */
 void join_discovery_stop(struct join *j);
-
-/* Returns zeroed options if d has none. Any thread. */
-const void *join_discovery_options(const mesh_discovery *d);
 
 static inline bool join_discovery_is_kubernetes(const struct join_strategy *s)
 {

@@ -5,7 +5,6 @@
 #include "node/transport/join.h"
 
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/term/local_buf.h"
@@ -33,6 +32,7 @@ enum {
 /* The arguments of mesh_cluster_join, valid while it waits. */
 struct join_startup {
     const mesh_cluster_options *options;
+    const mesh_buf *files; /* of the strategies */
     mesh_reason *reason;
     int error; /* from discovery */
 };
@@ -178,7 +178,7 @@ int join_created(void *context, struct net *net, uint32_t creation)
     j->net = net;
     rights_set_self(j->node->rights, join_is_named, net);
     join_open_parts(j);
-    b->error = join_discovery_start(j, b->options, b->reason);
+    b->error = join_discovery_start(j, b->options, b->files, b->reason);
     if (b->error != MESH_OK)
         return b->error;
     start_wait_begin(j, b->options);
@@ -230,38 +230,14 @@ static struct net_options join_net_options_of(const mesh_node *node, const mesh_
                                 .send = {.max_message = max_message}};
 }
 
-static int join_check_strategies(const mesh_cluster_options *o, mesh_reason *reason)
-{
-    for (size_t i = 0; i < o->discovery_count; i++) {
-        mesh_reason why = {""};
-        const struct discovery_strategy *s = discovery_strategy_of(o->discovery[i].strategy);
-        int rc = s == NULL ? MESH_EINVAL : MESH_OK;
-        if (s == NULL)
-            snprintf(
-                why.text, sizeof why.text,
-                "discovery: expected gossip, epmd, local_epmd, erlang_hosts, kubernetes_dns, kubernetes_dns_srv or "
-                "dns_poll, got %.64s",
-                o->discovery[i].strategy);
-        else
-            rc = s->check(join_discovery_options(&o->discovery[i]), &why);
-        if (rc == MESH_OK)
-            continue;
-        reason_fail(reason, "%s", why.text);
-        return rc;
-    }
-    return MESH_OK;
-}
-
-int join_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh_reason *reason)
+static int join_begin_prepared(struct mesh_node *node, const mesh_cluster_options *options, const mesh_buf files[],
+                               mesh_reason *reason)
 {
     mesh_reason net_error = {""};
-    int rc = join_check_strategies(options, reason);
-    if (rc != MESH_OK)
-        return rc;
     if (!rights_create(options, &node->rights, reason))
         return MESH_EINVAL;
     struct join *j = must_calloc(1, sizeof *j);
-    struct join_startup b = {.options = options, .reason = reason};
+    struct join_startup b = {.options = options, .files = files, .reason = reason};
     const struct net_options net = join_net_options_of(node, options);
     j->node = node;
     j->hidden = options->hidden;
@@ -276,7 +252,7 @@ int join_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh
     j->log_dial = (struct log_limit)LOG_LIMIT(is_tool ? TOOL_DIAL_LOGS_PER_SECOND : DIAL_LOGS_PER_SECOND);
     mesh_buf_init(&j->to_mesh);
     join_init_lock(j);
-    rc = net_create(&node->runtime, &net, &join_net_ops, j, &j->net, &net_error);
+    int rc = net_create(&node->runtime, &net, &join_net_ops, j, &j->net, &net_error);
     j->startup = NULL;
     if (rc == MESH_OK)
         return MESH_OK;
@@ -291,6 +267,19 @@ int join_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh
     join_destroy(j);
     rights_destroy(node->rights);
     node->rights = NULL;
+    return rc;
+}
+
+int join_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh_reason *reason)
+{
+    mesh_buf files[JOIN_STRATEGIES_MAX];
+    for (size_t i = 0; i < JOIN_STRATEGIES_MAX; i++)
+        mesh_buf_init(&files[i]);
+    int rc = join_discovery_prepare(options, files, reason);
+    if (rc == MESH_OK)
+        rc = join_begin_prepared(node, options, files, reason);
+    for (size_t i = 0; i < JOIN_STRATEGIES_MAX; i++)
+        mesh_buf_fini(&files[i]);
     return rc;
 }
 

@@ -106,7 +106,7 @@ static struct discovery *start(struct stage *s, const struct discovery_strategy 
     struct discovery_env env = stage_env(s, OURS);
     mesh_reason reason = {""};
     struct discovery *d = NULL;
-    if (strategy->start(&env, options, &d, &reason) != MESH_OK)
+    if (stage_start(strategy, env, options, &d, &reason) != MESH_OK)
         fail_msg("%s", reason.text);
     return d;
 }

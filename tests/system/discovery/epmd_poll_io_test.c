@@ -21,7 +21,7 @@ static struct discovery *start(struct stage *s, const struct discovery_strategy 
     struct discovery_env env = stage_env(s, OWN);
     mesh_reason reason = {""};
     struct discovery *d = NULL;
-    if (strategy->start(&env, options, &d, &reason) != MESH_OK)
+    if (stage_start(strategy, env, options, &d, &reason) != MESH_OK)
         fail_msg("%s", reason.text);
     return d;
 }
@@ -32,7 +32,7 @@ static void refuses(struct stage *s, const struct discovery_strategy *strategy, 
     struct discovery_env env = stage_env(s, OWN);
     mesh_reason reason = {""};
     struct discovery *d = NULL;
-    assert_int_equal(strategy->start(&env, options, &d, &reason), error);
+    assert_int_equal(stage_start(strategy, env, options, &d, &reason), error);
     assert_string_equal(reason.text, expected);
     assert_null(d);
 }

@@ -6,6 +6,7 @@
 
 #include <uv.h>
 
+#include "base/term/local_buf.h"
 #include "net/discovery/driver_io.h"
 #include "net/discovery/poller.h"
 #include "net/discovery/strategy.h"
@@ -110,6 +111,16 @@ static inline struct discovery_env stage_env_of(struct stage *s, struct world *w
 static inline struct discovery_env stage_env(struct stage *s, const char *node)
 {
     return stage_env_of(s, &s->world, node);
+}
+
+/* Loads a strategy's file if it has one, and starts it. */
+static inline int stage_start(const struct discovery_strategy *strategy, struct discovery_env env, const void *options,
+                              struct discovery **out, mesh_reason *reason)
+{
+    LOCAL_BUF(file);
+    const int error = strategy->load != NULL ? strategy->load(options, &file, reason) : MESH_OK;
+    env.file = mesh_buf_bytes(&file);
+    return error == MESH_OK ? strategy->start(&env, options, out, reason) : error;
 }
 
 /* Runs the loop for one more event; the deadline ends the test. */

@@ -107,7 +107,7 @@ static struct discovery *start(struct stage *s, const struct subject *subject)
     struct discovery_env env = stage_env(s, OWN);
     mesh_reason reason = {""};
     struct discovery *d = NULL;
-    if (subject->strategy->start(&env, subject->options, &d, &reason) != MESH_OK)
+    if (stage_start(subject->strategy, env, subject->options, &d, &reason) != MESH_OK)
         fail_msg("%s", reason.text);
     return d;
 }
@@ -184,7 +184,7 @@ static void strategy_can_stop_from_its_callback(struct stage *s, const struct su
     struct discovery_env env = stage_env(s, OWN);
     env.context = &stopper;
     env.changed = stop_at_once;
-    assert_int_equal(subject->strategy->start(&env, subject->options, &stopper.running, NULL), MESH_OK);
+    assert_int_equal(stage_start(subject->strategy, env, subject->options, &stopper.running, NULL), MESH_OK);
     while (s->stopped == 0)
         stage_step(s);
     assert_int_equal(stopper.calls, 1);

@@ -33,9 +33,6 @@ VITAL_THREADS = {"mesh-worker", "mesh-watchdog", "mesh-http", "mesh-http-tick"}
 # What they may touch. The log is a regular file here, so a pipe is one of an event loop.
 HARMLESS_TARGETS = re.compile(r"socket:|anon_inode:|pipe:|/proc/|/sys/")
 
-# Reads of discovery, which remain to be moved off worker 0.
-KNOWN_TARGETS = re.compile(r"(hosts|/etc/resolv.conf|/etc/nsswitch.conf|/dev/urandom)$")
-
 
 def wait_until(condition: Callable[[], object]) -> None:
     late = time.monotonic() + PATIENCE_S
@@ -79,11 +76,7 @@ class Node:
     def blocking_calls(self) -> set[str]:
         calls = [(line, *line.split(" ", 2)) for line in set(self.calls.read_text().splitlines())]
         assert {"mesh-worker", "mesh-http"} <= {thread for _, thread, _, _ in calls}, "threads have been renamed"
-        return {
-            line
-            for line, thread, _, target in calls
-            if thread in VITAL_THREADS and not HARMLESS_TARGETS.match(target) and not KNOWN_TARGETS.search(target)
-        }
+        return {line for line, thread, _, to in calls if thread in VITAL_THREADS and not HARMLESS_TARGETS.match(to)}
 
 
 def prepare(files: Path) -> None:
