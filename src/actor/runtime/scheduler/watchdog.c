@@ -3,7 +3,6 @@
 
 #include <linux/membarrier.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -70,7 +69,7 @@ static void watchdog_lower_if_due(struct thread_slot *thread)
         thread->entered_cpu_ns = cpu_ns;
     else if (cpu_ns >= thread->entered_cpu_ns + WATCHDOG_COMPUTED_NS && tid != 0 &&
              atomic_compare_exchange_strong(&thread->priority, &normal, SLOT_LOWERED))
-        (void)setpriority(PRIO_PROCESS, (id_t)tid, THREADS_LOWEST_NICE);
+        threads_lower((pid_t)tid);
 }
 
 /* Gives a slot's worker to another thread, if the same user code is still running. */

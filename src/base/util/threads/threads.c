@@ -6,6 +6,7 @@
 #include "base/util/threads/threads.h"
 
 #include <errno.h>
+#include <sched.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -42,6 +43,14 @@ __attribute__((noinline)) bool threads_is_worker(void)
 __attribute__((noinline)) void threads_set_worker(bool is_worker)
 {
     threads_runs_worker = is_worker;
+}
+
+/* With nice alone, hundreds of such threads still take their turns in a row, for seconds. A sandbox may refuse either.
+ */
+void threads_lower(pid_t tid)
+{
+    (void)setpriority(PRIO_PROCESS, (id_t)tid, THREADS_LOWEST_NICE);
+    (void)sched_setscheduler(tid, SCHED_IDLE, &(struct sched_param){0});
 }
 
 void threads_retire(void)

@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "base/util/threads/shortage.h"
 
@@ -60,6 +61,9 @@ MUST_CHECK int threads_run(struct threads *pool, void (*fn)(void *arg), void *ar
 /* Runs fn(arg) on a temporary thread and waits for it, even in a simulation. Falls back to the calling thread if none
  * can be created. */
 void threads_call(void (*fn)(void *arg), void *arg);
+
+/* Gives a thread the lowest priority for good. A pool thread that inherits it exits after its first job. */
+void threads_lower(pid_t tid);
 
 /* Makes the calling pool thread exit after its job. */
 void threads_retire(void);

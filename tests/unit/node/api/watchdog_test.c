@@ -1,5 +1,6 @@
 /* Tests of overrunning handlers: other processes are served meanwhile, and the handler's later operations still
  * work. */
+#include <sched.h>
 #include <signal.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -262,7 +263,7 @@ static void test_surplus_thread_is_lowered_and_exits(void **state)
         start_computer(&all[i], i, i <= COMPUTES ? (enum habit)i : SLEEPS);
     AWAIT(node->runtime.watchdog.blocked_ns > WATCHDOG_STARVED_NS + WATCHDOG_TAKE_NS);
     all[spares - 1].must_end = true;
-    AWAIT(nice_of(&all[COMPUTES]) == THREADS_LOWEST_NICE);
+    AWAIT(nice_of(&all[COMPUTES]) == THREADS_LOWEST_NICE && sched_getscheduler(all[COMPUTES].tid) == SCHED_IDLE);
     assert_int_equal(nice_of(&all[SLEEPS]), usual);
     assert_int_equal(nice_of(&all[CALLS_RUNTIME]), usual);
     for (unsigned i = 0; i <= spares; i++)
