@@ -708,7 +708,7 @@ static void a_stop_moves_states_across_shard_counts(void **state)
 /* The client counts as an older cluster, which outdates the states, but does not make their processes idle. */
 static void an_older_client_ends_no_active_process(void **state)
 {
-    enum { IDLE_MS = 60000 };
+    enum { IDLE_MS = 60000, LONGER_MS = 2 * IDLE_MS };
     mesh_module module = counter;
     (void)state;
     module.snapshot = NULL;
@@ -716,7 +716,7 @@ static void an_older_client_ends_no_active_process(void **state)
     module.idle_timeout_ms = IDLE_MS;
     mesh_test_begin(0);
     mesh_node *client = join("client@test", &module);
-    mesh_test_advance(2 * IDLE_MS);
+    mesh_test_advance(LONGER_MS);
     mesh_node *server;
     assert_int_equal(
         mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options), .name = "a@test"}, &server), MESH_OK);
@@ -729,7 +729,7 @@ static void an_older_client_ends_no_active_process(void **state)
         assert_int_equal(add(server, id, 1), 1);
     heal();
     assert_int_equal(add(server, 0, 1), 2);
-    mesh_test_advance(2 * IDLE_MS);
+    mesh_test_advance(LONGER_MS);
     assert_int_equal(add(server, 1, 1), 1);
     mesh_test_end();
 }
