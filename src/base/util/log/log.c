@@ -19,7 +19,7 @@
 static size_t log_put_prefix(mesh_log_level level, char *line)
 {
     const char *prefix = journal_prefix(level);
-    const size_t len = strlen(prefix);
+    const size_t len = prefix[0] != '\0' ? JOURNAL_PREFIX_BYTES : 0;
     memcpy(line - len, prefix, len);
     return len;
 }
