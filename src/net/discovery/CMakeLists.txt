@@ -1,11 +1,11 @@
 # One file per line. Files that end in _io use sockets or libuv; the others do no I/O.
 mesh_sources(
-    dns.c
-    dns_channel_io.c
-    dns_io.c
-    dns_query_io.c
-    dns_reply_io.c
-    dns_search.c
+    dns/dns.c
+    dns/dns_channel_io.c
+    dns/dns_io.c
+    dns/dns_query_io.c
+    dns/dns_reply_io.c
+    dns/dns_search.c
     driver_io.c
     epmd_list.c
     epmd_list_io.c

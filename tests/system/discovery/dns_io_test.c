@@ -7,8 +7,8 @@
 #include <mesh/error.h>
 
 #include "base/util/log/log.h"
-#include "net/discovery/dns.h"
-#include "net/discovery/dns_query_io.h"
+#include "net/discovery/dns/dns.h"
+#include "net/discovery/dns/dns_query_io.h"
 #include "support/shortage.h"
 #include "system/discovery/dnsmasq.h"
 #include "system/discovery/stage.h"

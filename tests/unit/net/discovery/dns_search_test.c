@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "net/discovery/dns_search.h"
+#include "net/discovery/dns/dns_search.h"
 #include "support/check.h"
 
 /* expected: the names, joined by spaces. */

@@ -4,7 +4,7 @@
 
 #include <mesh/error.h>
 
-#include "net/discovery/dns.h"
+#include "net/discovery/dns/dns.h"
 #include "net/discovery/gossip.h"
 #include "net/discovery/strategy.h"
 #include "support/check.h"

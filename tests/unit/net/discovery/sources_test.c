@@ -9,7 +9,7 @@
 
 #include "base/util/defs/defaults.h"
 #include "base/util/minmax.h"
-#include "net/discovery/dns.h"
+#include "net/discovery/dns/dns.h"
 #include "net/discovery/epmd_list.h"
 #include "net/discovery/epmd_poll.h"
 #include "net/discovery/gossip.h"

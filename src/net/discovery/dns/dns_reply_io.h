@@ -1,11 +1,11 @@
 /* Extracts the addresses or host names from a DNS reply. Thread-safe and without I/O; the file has the _io suffix only
  * because c-ares includes socket headers. */
-#ifndef NET_DISCOVERY_DNS_REPLY_IO_H
-#define NET_DISCOVERY_DNS_REPLY_IO_H
+#ifndef NET_DISCOVERY_DNS_DNS_REPLY_IO_H
+#define NET_DISCOVERY_DNS_DNS_REPLY_IO_H
 
 #include <mesh/term.h>
 
-#include "net/discovery/dns.h"
+#include "net/discovery/dns/dns.h"
 
 enum dns_reply_kind {
     DNS_REPLY_COMPLETE,

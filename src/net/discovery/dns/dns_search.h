@@ -1,10 +1,10 @@
 /* The system's search list, and the names that it makes of a relative name. Pure functions. Source: resolv.conf(5). */
-#ifndef NET_DISCOVERY_DNS_SEARCH_H
-#define NET_DISCOVERY_DNS_SEARCH_H
+#ifndef NET_DISCOVERY_DNS_DNS_SEARCH_H
+#define NET_DISCOVERY_DNS_DNS_SEARCH_H
 
 #include <stddef.h>
 
-#include "net/discovery/dns.h"
+#include "net/discovery/dns/dns.h"
 
 #define DNS_SEARCH_DOMAINS_MAX 32u /* as in Kubernetes; further domains are ignored */
 

@@ -1,5 +1,5 @@
 /* Parser of DNS replies. It uses the per-type parsers of c-ares, which all of its versions have. */
-#include "net/discovery/dns_reply_io.h"
+#include "net/discovery/dns/dns_reply_io.h"
 
 #include <stdlib.h>
 #include <string.h>

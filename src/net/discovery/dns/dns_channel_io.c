@@ -1,5 +1,5 @@
 /* The set-up of a DNS query, as a call of offload.h: see dns_channel_io.h. */
-#include "net/discovery/dns_channel_io.h"
+#include "net/discovery/dns/dns_channel_io.h"
 
 #include <stdlib.h>
 #include <unistd.h>

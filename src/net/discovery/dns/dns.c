@@ -10,7 +10,7 @@
 #include "base/util/alloc.h"
 #include "base/util/reason.h"
 #include "base/util/utf8.h"
-#include "net/discovery/dns.h"
+#include "net/discovery/dns/dns.h"
 #include "net/discovery/poller.h"
 
 struct dns {

@@ -5,7 +5,7 @@
  * The search list is applied here, because the search of c-ares waits for a silent server again in each domain, and
  * does not tell a failure in one domain from a missing name. The names are asked in turn while the answers are prompt,
  * and otherwise all at once. The first name that has records decides. */
-#include "net/discovery/dns_query_io.h"
+#include "net/discovery/dns/dns_query_io.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -17,9 +17,9 @@
 #include "base/util/alloc.h"
 #include "base/util/os/offload.h"
 #include "base/util/utf8.h"
-#include "net/discovery/dns_channel_io.h"
-#include "net/discovery/dns_reply_io.h"
-#include "net/discovery/dns_search.h"
+#include "net/discovery/dns/dns_channel_io.h"
+#include "net/discovery/dns/dns_reply_io.h"
+#include "net/discovery/dns/dns_search.h"
 
 enum {
     DNS_QUERY_IN_TURN_MS = 500, /* leaves time for two silent servers before the deadline */

@@ -1,8 +1,8 @@
 /* Discovery source (source.h) of the Kubernetes.DNS, Kubernetes.DNSSRV and DNSPoll strategies. It polls the records of
  * one DNS name, and lists a node for each. An answer replaces the previous list. Errors and timeouts leave the list
  * unchanged indefinitely, because a DNS failure implies nothing about the nodes. */
-#ifndef NET_DISCOVERY_DNS_H
-#define NET_DISCOVERY_DNS_H
+#ifndef NET_DISCOVERY_DNS_DNS_H
+#define NET_DISCOVERY_DNS_DNS_H
 
 #include "net/discovery/options.h"
 #include "net/discovery/source.h"

@@ -1,6 +1,6 @@
 /* Applies the search list to a name. See dns_search.h. c-ares reads the same settings, but does not disclose them in
  * all of its versions. */
-#include "net/discovery/dns_search.h"
+#include "net/discovery/dns/dns_search.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,11 +1,11 @@
 /* A DNS query with c-ares on a libuv loop, over UDP with fallback to TCP. Time and size are bounded. Each query
  * has its own channel, so a change to /etc/resolv.conf applies to the next query. Runs on the loop's thread. */
-#ifndef NET_DISCOVERY_DNS_QUERY_IO_H
-#define NET_DISCOVERY_DNS_QUERY_IO_H
+#ifndef NET_DISCOVERY_DNS_DNS_QUERY_IO_H
+#define NET_DISCOVERY_DNS_DNS_QUERY_IO_H
 
 #include <uv.h>
 
-#include "net/discovery/dns.h"
+#include "net/discovery/dns/dns.h"
 
 /* Timeout for the whole query, however many servers and search domains there are. */
 #define DNS_QUERY_MS 5000u

@@ -1,12 +1,12 @@
 /* Prepares the c-ares channel of one query, and the names that it asks for. Both come from /etc/resolv.conf and other
  * files, so this runs on another thread, and the loop's thread polls for the result. */
-#ifndef NET_DISCOVERY_DNS_CHANNEL_IO_H
-#define NET_DISCOVERY_DNS_CHANNEL_IO_H
+#ifndef NET_DISCOVERY_DNS_DNS_CHANNEL_IO_H
+#define NET_DISCOVERY_DNS_DNS_CHANNEL_IO_H
 
 #include <ares.h>
 
-#include "net/discovery/dns_query_io.h"
-#include "net/discovery/dns_search.h"
+#include "net/discovery/dns/dns_query_io.h"
+#include "net/discovery/dns/dns_search.h"
 
 struct dns_channel_setup;
 

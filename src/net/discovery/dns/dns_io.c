@@ -7,7 +7,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/reason.h"
-#include "net/discovery/dns_query_io.h"
+#include "net/discovery/dns/dns_query_io.h"
 #include "net/discovery/driver_io.h"
 #include "net/discovery/node_name.h"
 
