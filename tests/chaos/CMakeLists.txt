@@ -80,6 +80,12 @@ if(MESH_TESTS)
             --module $<TARGET_FILE:chaos_poison> --out ${CMAKE_BINARY_DIR}/chaos/brief_poison)
         mesh_add_test(chaos brief_mixed ${CMAKE_CURRENT_SOURCE_DIR}/mixed/run.sh ${CMAKE_BINARY_DIR}
             ${CMAKE_BINARY_DIR}/chaos/brief_mixed --brief --untimed --seed 1 --shared-stops 0)
+        if(MESH_PRESET STREQUAL "release") # its nodes run as another user, who could not write a profile
+            # A node's pauses under a CPU limit depend on the machine's load, so that fault is left to `make chaos`.
+            mesh_add_test(chaos brief_membership env PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/support/net python3 -B
+                ${CMAKE_CURRENT_SOURCE_DIR}/membership/main.py --untimed --sample 36 --parallel 4 --except cpu_limit
+                $<TARGET_FILE:mesh> $<TARGET_FILE:chaos_witness> ${CMAKE_BINARY_DIR}/chaos/brief_membership)
+        endif()
         mesh_add_test(chaos demo_cluster ${PROJECT_SOURCE_DIR}/tests/system/examples/demo_cluster_test.sh
             $<TARGET_FILE:mesh_demo_cluster> $<TARGET_FILE:mesh> $<TARGET_FILE:chaos_account>)
         mesh_add_test(layers chaos_runner python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/runner/run_test.py)

@@ -34,6 +34,7 @@ ISOLATED = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--pid", "--mo
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--cases", default="", metavar="REGEX", help="plays only the cases whose names match")
+    parser.add_argument("--except", dest="omitted", default="^$", metavar="REGEX", help="omits those that match")
     parser.add_argument("--sample", type=int, metavar="N", help="plays N of them, chosen by the seed")
     parser.add_argument("--seed", type=int, default=int(os.environ.get("MESH_TEST_SEED") or 0))
     parser.add_argument("--parallel", type=int, default=20, metavar="N")
@@ -50,7 +51,7 @@ def choose_cases(args: argparse.Namespace) -> list[str]:
     names = [f"{way.name}.{name}" for name, fault in FAULTS.items() for way in WAYS.values() if fault.applies(way)]
     if not args.old:
         names += [f"{way}.{name}" for name, scenario in SCENARIOS.items() for way in scenario.ways]
-    names = [name for name in names if re.search(args.cases, name)]
+    names = [name for name in names if re.search(args.cases, name) and not re.search(args.omitted, name)]
     random.Random(args.seed).shuffle(names)
     # A sample has each fault once before it has any twice.
     faults = [name.split(".")[1] for name in names]
