@@ -544,10 +544,9 @@ static void act(struct sim *sim, struct node *n, const struct cluster_action *a)
         n->woken |= 1U << cap_number(a->capability);
         break;
     case CLUSTER_STAMP:
-    case CLUSTER_TRUST:
-        break; /* the simulated nodes have no database */
-    case CLUSTER_DIAL:
-        break; /* the simulated network restores every link by itself */
+    case CLUSTER_TRUST: /* the simulated nodes have no database */
+    case CLUSTER_DIAL:  /* the simulated network restores every link by itself */
+        break;
     case CLUSTER_CLOSE:
         net_break(sim, n->number, n->node_of[a->peer], 1, 30);
         break;
