@@ -3,10 +3,12 @@
 #include "net/distribution/sockets/connect_io.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
+#include "base/util/threads/descriptors.h"
 
 enum {
     CONNECT_NEXT_MS = 250,
@@ -100,19 +102,28 @@ static void connect_on_timer(uv_timer_t *timer)
     connect_try_next(timer->data);
 }
 
+/* A refusal shows that the host answers, which outweighs another address that this machine has no route to. */
+static void connect_note_error(struct connector *c, int error)
+{
+    if (c->error != -ECONNREFUSED || descriptors_exhausted(error))
+        c->error = error;
+}
+
 static void connect_on_writable(uv_poll_t *poll, int status, int events)
 {
     struct connector *c = poll->data;
     const struct connect_socket *s = container_of(poll, struct connect_socket, poll);
     (void)events;
-    c->error = socket_error(s->fd);
-    if (c->error == 0 && status < 0)
-        c->error = status;
-    connect_end_target(c, s->target, c->error == 0 ? s->fd : -1);
-    if (c->error == 0)
+    int error = socket_error(s->fd);
+    if (error == 0 && status < 0)
+        error = status;
+    connect_end_target(c, s->target, error == 0 ? s->fd : -1);
+    if (error == 0) {
         connect_finish(c, s->fd, &s->target->address);
-    else
-        connect_try_next(c);
+        return;
+    }
+    connect_note_error(c, error);
+    connect_try_next(c);
 }
 
 /* Returns NULL after setting c->error. */
@@ -126,7 +137,7 @@ static struct connect_socket *connect_open(struct connector *c, struct connect_t
         if (s->fd >= 0)
             socket_close(s->fd);
         free(s);
-        c->error = error;
+        connect_note_error(c, error);
         return NULL;
     }
     s->poll.data = c;

@@ -1,5 +1,6 @@
 /* Tests of connecting to a host with several addresses. */
 #include <poll.h>
+#include <stdio.h>
 
 #include "net/distribution/sockets/connect_io.h"
 #include "support/check.h"
@@ -42,7 +43,10 @@ static void on_connected(void *context, int fd, const union socket_address *addr
 {
     struct dial *d = context;
     uv_timer_stop(&d->deadline);
-    assert_true(fd >= 0);
+    if (fd < 0) {
+        snprintf(d->reached, sizeof d->reached, "%s", uv_err_name(fd));
+        return;
+    }
     socket_text(address, d->reached);
     socket_close(fd);
 }
@@ -69,7 +73,7 @@ static void on_tick(uv_timer_t *timer)
         uv_walk(timer->loop, inspect, NULL);
 }
 
-/* expected is empty for a dial that is still waiting at its deadline. */
+/* expected is an address or the name of an error, or empty for a dial that is still waiting at its deadline. */
 static void assert_dial_reaches(const char *expected, uint64_t deadline_ms)
 {
     static const struct connect_fns fns = {.connected = on_connected, .closed = on_closed};
@@ -96,6 +100,15 @@ static void a_silent_address_does_not_hide_the_others(void **state)
     socket_close(last);
     socket_close(filler);
     socket_close(first);
+}
+
+/* TCP has no route to a multicast address, just as to an IPv6 address on a network without IPv6. */
+static void a_refusal_outweighs_a_missing_route(void **state)
+{
+    (void)state;
+    socket_close(listen_on_first());
+    assert_true(socket_parse("224.0.0.1", 1, &addresses[ADDRESSES - 1]));
+    assert_dial_reaches("ECONNREFUSED", DEADLINE_MS);
 }
 
 static void a_silent_address_is_awaited_after_the_others_refuse(void **state)
@@ -157,6 +170,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_silent_address_does_not_hide_the_others),
+        cmocka_unit_test(a_refusal_outweighs_a_missing_route),
         cmocka_unit_test(a_silent_address_is_awaited_after_the_others_refuse),
         cmocka_unit_test(an_unanswered_connect_gets_a_fresh_one),
         cmocka_unit_test(a_slow_connect_continues_beside_the_fresh_one),
