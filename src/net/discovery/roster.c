@@ -60,7 +60,7 @@ static uint64_t roster_listed_until(const struct roster *r, const struct roster_
 
 bool roster_is_absent(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms)
 {
-    return (peer->state == ROSTER_WAITING || peer->state == ROSTER_DIALLING) && roster_listed_until(r, peer) > now_ms;
+    return peer->state != ROSTER_LINKED && peer->failure.verdict != DIAL_SELF && roster_listed_until(r, peer) > now_ms;
 }
 
 bool roster_is_expected(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms)
@@ -74,8 +74,8 @@ bool roster_is_expected(const struct roster *r, const struct roster_peer *peer, 
 /* Whether the entry has no further use. */
 static bool roster_has_expired(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms)
 {
-    return (peer->state == ROSTER_WAITING || peer->state == ROSTER_SELF) && !peer->is_parted &&
-           roster_listed_until(r, peer) <= now_ms && !roster_is_listed_by(peer, ROSTER_MEMORY, now_ms);
+    return peer->state == ROSTER_WAITING && !peer->is_parted && roster_listed_until(r, peer) <= now_ms &&
+           !roster_is_listed_by(peer, ROSTER_MEMORY, now_ms);
 }
 
 /* ---- the table ---- */
@@ -162,6 +162,8 @@ static void roster_forget_beyond(struct roster *r, bool is_parted, size_t max, u
 /* Returns the longest delay between the dials of a name: the shortest that one of its listings asks for. */
 static uint32_t roster_retry_ms(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms)
 {
+    if (peer->failure.verdict == DIAL_SELF) /* DNS may be stale, and the name may lead to a peer later */
+        return ROSTER_SLOW_RETRY_MS;
     uint32_t retry_ms = UINT32_MAX;
     for (size_t source = 0; source < r->source_count; source++) {
         const struct roster_policy *policy = &r->sources[source].policy;
@@ -210,7 +212,7 @@ static void roster_dial(struct roster *r, struct roster_peer *peer, struct roste
     peer->dialled_ms = now_ms;
     peer->due_ms = now_ms + ROSTER_DIAL_MS;
     const struct net_dial_options options = {.untrusted = !peer->is_trusted,
-                                             .creation = roster_is_absent(r, peer, now_ms) ? 0 : peer->creation};
+                                             .creation = roster_listed_until(r, peer) > now_ms ? 0 : peer->creation};
     r->options.dial(r->options.context, peer->name, options);
 }
 
@@ -221,7 +223,7 @@ static void roster_scan(struct roster *r, bool is_trusted, size_t max, uint64_t 
     for (size_t k = 0; k < r->count; k++) {
         const size_t i = (start + k) % r->count;
         struct roster_peer *peer = &r->peers[i];
-        if (peer->is_trusted != is_trusted || peer->state == ROSTER_LINKED || peer->state == ROSTER_SELF)
+        if (peer->is_trusted != is_trusted || peer->state == ROSTER_LINKED)
             continue;
         struct roster_source *s = peer->state == ROSTER_WAITING ? roster_choose_source(r, peer, now_ms) : NULL;
         if (peer->state == ROSTER_WAITING && (s == NULL || max == 0))
@@ -374,7 +376,7 @@ static void roster_update_refusal(const struct roster *r, struct roster_peer *pe
  * node is down, which the end of its link has said already. */
 static bool roster_is_news(const struct roster *r, struct roster_peer *peer, enum dial_verdict verdict, uint64_t now_ms)
 {
-    const bool is_listed = roster_is_absent(r, peer, now_ms);
+    const bool is_listed = roster_listed_until(r, peer) > now_ms;
     const bool begins_to_refuse = verdict == DIAL_REFUSED && peer->failure.verdict != DIAL_REFUSED;
     const bool is_due =
         is_listed ? now_ms >= peer->log_ms : peer->log_ms <= peer->since_ms && !verdict_is_down(verdict);
@@ -387,7 +389,7 @@ static bool roster_is_news(const struct roster *r, struct roster_peer *peer, enu
 bool roster_dial_failed(struct roster *r, const char *name, const struct net_reason *reason, uint64_t now_ms)
 {
     struct roster_peer *peer = roster_find(r, mesh_str(name));
-    if (peer == NULL || peer->state == ROSTER_LINKED || peer->state == ROSTER_SELF)
+    if (peer == NULL || peer->state == ROSTER_LINKED)
         return true;
     const enum dial_verdict verdict = verdict_of(reason);
     const bool is_own = peer->state == ROSTER_DIALLING, is_news = roster_is_news(r, peer, verdict, now_ms);
@@ -398,7 +400,5 @@ bool roster_dial_failed(struct roster *r, const char *name, const struct net_rea
         roster_set_memory(r, peer, peer->creation, ROSTER_END_INTENDED, now_ms);
     if (is_own)
         roster_back_off(r, peer, now_ms);
-    if (verdict == DIAL_SELF)
-        peer->state = ROSTER_SELF;
     return is_news || !is_own;
 }

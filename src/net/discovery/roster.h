@@ -35,7 +35,7 @@ enum {
     ROSTER_STRANGERS_MAX = 128,          /* concurrent dials of untrusted names */
     ROSTER_PER_SECOND = 32,              /* default of a source's dials per second */
     ROSTER_RETRY_MS = DEFAULT_REDIAL_MS, /* longest delay between the dials of a trusted name */
-    ROSTER_SLOW_RETRY_MS = 5000,         /* of an untrusted one, and of a remembered one after ROSTER_RECENT_MS */
+    ROSTER_SLOW_RETRY_MS = 5000,         /* of an untrusted one, an alias of this node, and after ROSTER_RECENT_MS */
     ROSTER_RECENT_MS = 60000,
     ROSTER_REMEMBER_MS = 86400000,
     ROSTER_LOG_MS = 60000, /* interval at which the failures of a listed name are logged */
@@ -59,7 +59,7 @@ struct roster_source {
     uint32_t dials;     /* in that window */
 };
 
-enum roster_state { ROSTER_WAITING, ROSTER_DIALLING, ROSTER_LINKED, ROSTER_SELF };
+enum roster_state { ROSTER_WAITING, ROSTER_DIALLING, ROSTER_LINKED };
 
 /* The dials that have failed since the node was last listed anew or linked. */
 struct roster_failure {

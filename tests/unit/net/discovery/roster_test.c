@@ -170,7 +170,7 @@ static void a_packet_hurries_a_trusted_name_within_bounds(void **state)
     assert_int_equal(dials, 40);
 }
 
-static void this_node_is_never_dialled_under_any_name(void **state)
+static void an_alias_of_this_node_is_not_absent_but_may_change(void **state)
 {
     (void)state;
     assert_int_equal(list(GOSSIP, "own@host"), ROSTER_OWN);
@@ -179,8 +179,13 @@ static void this_node_is_never_dialled_under_any_name(void **state)
     list(CONFIGURED, "a@h");
     assert_false(fail_next((struct net_reason){.why = NET_HANDSHAKE, .other_host = true, .is_self = true}));
     list(CONFIGURED, "a@h");
-    assert_int_equal(pass(MINUTE_MS), 0);
-    assert_false(roster_is_absent(roster, world_find(&world, "a@h"), world.now_ms));
+    while (world.now_ms < START_MS + MINUTE_MS) {
+        assert_false(roster_is_absent(roster, world_find(&world, "a@h"), world.now_ms));
+        assert_false(fail_next((struct net_reason){.why = NET_HANDSHAKE, .is_self = true}));
+    }
+    assert_in_range(world.seen[0], 12, 24);
+    assert_true(fail_next((struct net_reason){.why = NET_UNKNOWN}));
+    assert_true(roster_is_absent(roster, world_find(&world, "a@h"), world.now_ms));
 }
 
 static void a_name_stays_until_its_last_listing_and_its_link_have_ended(void **state)
@@ -572,7 +577,7 @@ int main(void)
         TEST(an_explicit_interval_holds),
         TEST(a_name_has_one_dial_at_a_time_and_a_slow_one_is_repeated_at_once),
         TEST(a_packet_hurries_a_trusted_name_within_bounds),
-        TEST(this_node_is_never_dialled_under_any_name),
+        TEST(an_alias_of_this_node_is_not_absent_but_may_change),
         TEST(a_name_stays_until_its_last_listing_and_its_link_have_ended),
         TEST(unlisting_a_group_leaves_the_others),
         TEST(a_lost_node_is_dialled_at_once_and_for_a_day),
