@@ -19,7 +19,8 @@ enum {
     ROSTER_SAMPLE = 32,
     ROSTER_WINDOW_MS = 1000,
     ROSTER_FIRST_RETRY_MS = 250,
-    ROSTER_DIAL_MS = 60000, /* longer than any dial, so that a name cannot wait for an answer for ever */
+    ROSTER_INTRODUCED_MS = 3000, /* an introduction that is not repeated within this time has ended */
+    ROSTER_DIAL_MS = 60000,      /* longer than any dial, so that a name cannot wait for an answer for ever */
 };
 
 void roster_init(struct roster *r, const struct roster_options *options)
@@ -145,7 +146,9 @@ static void roster_forget_beyond(struct roster *r, bool is_parted, size_t max, u
         for (size_t i = 0; i < r->count; i++) {
             const struct roster_peer *peer = &r->peers[i];
             const bool is_kept = is_parted ? peer->is_parted : roster_is_listed_by(peer, ROSTER_MEMORY, now_ms);
-            if (is_kept && roster_listed_until(r, peer) <= now_ms &&
+            const bool is_in_use =
+                !is_parted && peer->introduced_ms != 0 && now_ms < peer->introduced_ms + ROSTER_INTRODUCED_MS;
+            if (is_kept && !is_in_use && roster_listed_until(r, peer) <= now_ms &&
                 (count++ == 0 || peer->since_ms < r->peers[oldest].since_ms))
                 oldest = i;
         }
@@ -346,6 +349,7 @@ void roster_introduce(struct roster *r, const char *name, uint32_t creation, uin
     if (strcmp(name, r->options.own) == 0)
         return;
     struct roster_peer *peer = roster_find_or_add(r, mesh_str(name));
+    peer->introduced_ms = now_ms;
     const bool is_known = peer->is_parted || roster_is_listed_by(peer, ROSTER_MEMORY, now_ms);
     if (peer->state == ROSTER_LINKED || (is_known && peer->creation == creation))
         return;

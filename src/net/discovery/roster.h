@@ -30,7 +30,7 @@ enum {
     ROSTER_MAX = 4096,                   /* names; those of links and remembered nodes are added regardless */
     ROSTER_SOURCES_MAX = 16,             /* of discovery */
     ROSTER_MEMORY = 0,                   /* the index under which remembered names are listed; sources follow it */
-    ROSTER_REMEMBERED_MAX = 64,          /* names that are only remembered; the newest stay */
+    ROSTER_REMEMBERED_MAX = 64,          /* names that are only remembered, and that no peer has; the newest stay */
     ROSTER_PARTED_MAX = 1024,            /* likewise, for parted nodes that no source lists */
     ROSTER_STRANGERS_MAX = 128,          /* concurrent dials of untrusted names */
     ROSTER_PER_SECOND = 32,              /* default of a source's dials per second */
@@ -84,10 +84,11 @@ struct roster_peer {
     uint8_t group[1 + ROSTER_SOURCES_MAX];     /* of each listing, for roster_unlist */
     enum roster_state state;
     bool is_trusted, is_parted;
-    bool has_answered; /* a dial has shown whether the node is running */
-    uint8_t dials;     /* since the last link; saturates */
-    uint32_t creation; /* that is remembered or parted */
-    uint64_t since_ms; /* when it was last linked, remembered or parted */
+    bool has_answered;      /* a dial has shown whether the node is running */
+    uint8_t dials;          /* since the last link; saturates */
+    uint32_t creation;      /* that is remembered or parted */
+    uint64_t since_ms;      /* when it was last linked, remembered or parted */
+    uint64_t introduced_ms; /* when a peer last had a link to it; 0: never */
     uint64_t dialled_ms, due_ms;
     uint64_t log_ms; /* a failure before this time is not logged */
     struct roster_failure failure;
@@ -157,7 +158,8 @@ enum roster_end {
 void roster_link_up(struct roster *r, const char *name, uint64_t now_ms);
 void roster_link_down(struct roster *r, const char *name, uint32_t creation, enum roster_end end, uint64_t now_ms);
 
-/* Remembers a C node to which a peer is linked, unless it is linked here or parted. */
+/* Remembers a C node to which a peer is linked, unless it is linked here or parted. Repeat it every second while
+ * that lasts. */
 void roster_introduce(struct roster *r, const char *name, uint32_t creation, uint64_t now_ms);
 
 /* Records the failure of any dial. Returns whether it should be logged: it is not the roster's own dial, or is news. */

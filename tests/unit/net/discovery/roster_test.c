@@ -314,6 +314,21 @@ static void the_newest_remembered_and_parted_names_stay(void **state)
     }
 }
 
+/* As when a node with one seed joins a large cluster. */
+static void nodes_that_a_peer_still_has_displace_no_lost_node(void **state)
+{
+    (void)state;
+    link_and_end("a@h", 7, ROSTER_END_LOST);
+    for (int second = 0; second < 10; second++) {
+        for (unsigned i = 0; i < 2 * ROSTER_REMEMBERED_MAX; i++)
+            roster_introduce(roster, numbered("n", i), 7, world.now_ms);
+        pass(SECOND_MS);
+    }
+    assert_int_equal(world.all_gone + times_reached_in(roster->options.limits, "discovered_names"), 0);
+    pass(10000);
+    assert_int_equal(roster->count, ROSTER_REMEMBERED_MAX);
+}
+
 /* ---- floods ---- */
 
 static void dials_are_rate_limited_and_fair(void **state)
@@ -587,6 +602,7 @@ int main(void)
         TEST(an_intended_end_parts_two_nodes_until_they_are_linked_again),
         TEST(a_source_dials_a_parted_node_after_its_interval),
         TEST(the_newest_remembered_and_parted_names_stay),
+        TEST(nodes_that_a_peer_still_has_displace_no_lost_node),
         TEST(dials_are_rate_limited_and_fair),
         TEST(names_that_were_linked_come_first),
         TEST(strangers_that_never_answer_leave_dials_for_the_others),
