@@ -81,19 +81,25 @@ static void attempt_detach(struct attempt *s)
     }
 }
 
-/* Logs a refusal with the peer's name or, if that is unknown, its address. A twin dials for as long as it runs, so
- * those refusals are only counted here: net_twin_io.c and the failed dial report them. */
+/* Logs a refusal with the peer's name or, if that is unknown, its address. Peers dial every second, so a repeated
+ * refusal is only counted for a minute. So are those of twins: net_twin_io.c and the failed dial log them. */
 static void attempt_log_refusal(struct attempt *s, enum refusal refusal)
 {
     const char *name = s->name[0] != '\0' ? s->name : s->handshake.peer;
     char text[SOCKET_TEXT_BYTES] = "";
-    if (refusal == REFUSAL_NAME_IN_USE || refusal == REFUSAL_OWN_NAME_IN_USE) {
+    if (name[0] == '\0')
+        socket_text(&s->address, text);
+    const mesh_bytes peer = mesh_str(name[0] != '\0' ? name : text);
+    const uint32_t key = net_hash(peer) + (uint32_t)refusal;
+    struct net_logged_refusal *last = &s->net->logged_refusals[key % NET_REFUSALS_LOGGED];
+    const uint64_t now_ms = clock_now_ms();
+    if (refusal == REFUSAL_NAME_IN_USE || refusal == REFUSAL_OWN_NAME_IN_USE ||
+        (last->key == key && now_ms < last->until_ms)) {
         net_count(&s->net->refusals[refusal], 1);
         return;
     }
-    if (name[0] == '\0')
-        socket_text(&s->address, text);
-    net_refused(s->net, mesh_str(name[0] != '\0' ? name : text), refusal);
+    *last = (struct net_logged_refusal){key, now_ms + NET_REFUSAL_LOG_MS};
+    net_refused(s->net, peer, refusal);
 }
 
 /* Records in the dial request that the peer may have the link that this attempt offered. An attempt to resume a link

@@ -124,6 +124,8 @@ struct attempt {
     size_t out_at;
 };
 
+enum { NET_REFUSALS_LOGGED = 256, NET_REFUSAL_LOG_MS = 60000 };
+
 struct net {
     /* Constant after the start. */
     struct runtime *runtime;
@@ -168,6 +170,10 @@ struct net {
     unsigned open_count; /* acceptor, registration, timers, attempts and lookups not yet closed */
     _Atomic uint32_t open_parts;
 
+    struct net_logged_refusal {
+        uint32_t key; /* a hash of the peer and the refusal */
+        uint64_t until_ms;
+    } logged_refusals[NET_REFUSALS_LOGGED]; /* worker 0: a cache of those that are not logged again yet */
     struct log_limit log_refused, log_skipped, log_accept, log_epmd;
 
     /* Independent counters: any thread, relaxed. */

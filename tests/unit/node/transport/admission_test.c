@@ -2,6 +2,7 @@
  * node has its own loopback address, and all use one port. */
 #include <unistd.h>
 
+#include "support/logged.h"
 #include "support/net/certificates.h"
 #include "support/net/nodes.h"
 #include "support/port.h"
@@ -297,6 +298,22 @@ static void a_peer_with_another_host_name_refuses_but_an_alias_of_this_node_does
     stop(a);
 }
 
+static void a_peer_that_keeps_dialling_with_a_wrong_cookie_is_logged_once(void **state)
+{
+    (void)state;
+    logged_clear();
+    nodes_log = logged_sink;
+    mesh_node *a = start(A, with_cookie("old"));
+    nodes_log = NULL;
+    mesh_node *b = start(B, with_cookie("new"));
+    const uint64_t until_ms = now_ms() + PATIENCE_MS;
+    while (stats_of(a).refused < 10)
+        assert_true(mesh_connect(b, names[A], PATIENCE_MS) == MESH_ELOST && now_ms() < until_ms);
+    assert_int_equal(logged_count("WARN peer rejected*cookie*"), 1);
+    stop(b);
+    stop(a);
+}
+
 /* The dashboard gets the statistics from mesh_admin:health. */
 static void assert_health_matches(mesh_node *from, mesh_node *of, const mesh_cluster_stats *stats)
 {
@@ -379,6 +396,7 @@ int main(void)
         cmocka_unit_test(a_later_cluster_does_not_stop_the_first_node),
         cmocka_unit_test(refusals_by_nodes_in_an_epmd_listing_do_not_count),
         cmocka_unit_test(a_peer_with_another_host_name_refuses_but_an_alias_of_this_node_does_not),
+        cmocka_unit_test(a_peer_that_keeps_dialling_with_a_wrong_cookie_is_logged_once),
         cmocka_unit_test(statistics_show_the_links_that_have_not_changed),
         cmocka_unit_test(options_are_checked_and_earlier_sizes_are_accepted),
     };
