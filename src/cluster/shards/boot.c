@@ -7,7 +7,8 @@
  *
  * Starting nodes that have found each other may all have missed the cluster. So a link ends the wait only if a peer
  * holds or claims a shard. Otherwise the node waits until the dials of all of them have ended without a doubt, and
- * until any running node that lists one of them has had time to dial. */
+ * until any running node that lists one of them has had time to dial. A peer that is established knows such nodes
+ * already. */
 #include "base/util/minmax.h"
 #include "cluster/shards/state.h"
 
@@ -34,7 +35,8 @@ static uint64_t boot_deadline(const struct cluster *c)
         return settled_ms;
     if (!c->discovered || boot_is_in_doubt(c))
         return UINT64_MAX;
-    return c->ever_linked ? max_u64(settled_ms, min_u64(c->first_link_ms + BOOT_REDIAL_MS, alone_ms)) : alone_ms;
+    const uint64_t redialled_ms = c->met_established ? 0 : min_u64(c->first_link_ms + BOOT_REDIAL_MS, alone_ms);
+    return c->ever_linked ? max_u64(settled_ms, redialled_ms) : alone_ms;
 }
 
 static bool boot_has_link(const struct cluster *c)
@@ -133,6 +135,12 @@ void cluster_discovered(struct cluster *c)
     c->discovered_ms = c->discovered ? c->discovered_ms : c->now_ms;
     c->dirty |= !c->discovered;
     c->discovered = true;
+}
+
+void cluster_met_established(struct cluster *c)
+{
+    c->dirty |= !c->booted;
+    c->met_established = true;
 }
 
 void cluster_set_doubt(struct cluster *c, bool is_in_doubt)

@@ -79,6 +79,9 @@ uint64_t cluster_wake_ms(const struct cluster *c);
 /* Discovery has delivered its first result, and each of those nodes has been dialled once. */
 void cluster_discovered(struct cluster *c);
 
+/* A peer has said in its handshake that it is CLUSTER_ESTABLISHED, so this is no cluster of starting nodes (rule 8). */
+void cluster_met_established(struct cluster *c);
+
 /* Whether a node that has not been reached may well be running. This node and its starting peers then make their
  * first claim only after a peer holds or claims a shard (rule 8). The caller must end a doubt in bounded time. */
 void cluster_set_doubt(struct cluster *c, bool is_in_doubt);

@@ -379,6 +379,7 @@ struct cluster {
     bool booted;                          /* rule 8 is satisfied */
     bool discovered;                      /* discovery has delivered a result */
     bool in_doubt;                        /* see cluster_set_doubt */
+    bool met_established;                 /* see cluster_met_established */
     uint64_t discovered_ms;
     bool knows_cluster; /* the first discovery has ended, and its nodes have announced their capabilities */
     enum cluster_refusal refusal;

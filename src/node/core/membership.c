@@ -153,6 +153,13 @@ void membership_set_discovery(struct membership *m, bool is_discovered, bool is_
     pthread_mutex_unlock(&m->lock);
 }
 
+void membership_note_established(struct membership *m)
+{
+    pthread_mutex_lock(&m->lock);
+    cluster_met_established(m->cluster);
+    pthread_mutex_unlock(&m->lock);
+}
+
 void membership_notify_all_linked(struct membership *m)
 {
     pthread_mutex_lock(&m->lock);

@@ -159,6 +159,9 @@ void membership_unregister(struct membership *m, const char *name, uint32_t time
  * for, and may be "". Any thread. */
 void membership_set_discovery(struct membership *m, bool is_discovered, bool is_in_doubt, const char *why);
 
+/* Calls cluster_met_established, before the link to that peer is reported. Any thread. */
+void membership_note_established(struct membership *m);
+
 /* Calls cluster_all_linked. Any thread. */
 void membership_notify_all_linked(struct membership *m);
 

@@ -121,6 +121,8 @@ void admission_tick(struct join *j)
 
 void admission_on_link_up(struct join *j, const struct net_link *link)
 {
+    if (net_link_origin_of(link).standing == HANDSHAKE_ESTABLISHED)
+        membership_note_established(j->node->membership);
     if (j->admission.ignores_refusals || net_link_origin_of(link).standing != HANDSHAKE_OUTCAST)
         return;
     atomic_store_explicit(&j->admission.met_outcast, true, memory_order_relaxed);

@@ -182,6 +182,20 @@ static void a_node_in_doubt_waits_alone_but_joins_one_that_serves_at_once(void *
     pair_fini(&p);
 }
 
+/* The only server restarts beside a gateway. */
+static void an_established_peer_without_shards_causes_no_wait_for_a_redial(void **state)
+{
+    struct pair p;
+    (void)state;
+    pair_init(&p, 2);
+    boot(&p, 1, CLUSTER_NOT_REFUSED);
+    cluster_met_established(p.node[1].cluster);
+    pair_link(&p, 0, 1);
+    pair_wait(&p, 150);
+    assert_int_equal(pair_stats(&p, 1).held, PAIR_SHARDS);
+    pair_fini(&p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -191,6 +205,7 @@ int main(void)
         cmocka_unit_test(two_linked_nodes_overrule_a_node_but_not_a_cluster),
         cmocka_unit_test(two_starting_nodes_wait_for_a_redial_and_for_the_end_of_a_doubt),
         cmocka_unit_test(a_node_in_doubt_waits_alone_but_joins_one_that_serves_at_once),
+        cmocka_unit_test(an_established_peer_without_shards_causes_no_wait_for_a_redial),
         cmocka_unit_test(an_unlisted_node_joins_one_that_serves),
         cmocka_unit_test(two_unlisted_nodes_wait_until_one_has_ended_discovery),
     };
