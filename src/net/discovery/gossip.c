@@ -2,6 +2,7 @@
  * valid packet lists its sender for GOSSIP_SILENCE_MS. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include <mesh/error.h>
 
@@ -72,6 +73,9 @@ bool gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms)
 void gossip_note_twin(struct source *s, const char *address, uint64_t now_ms)
 {
     struct gossip *g = (struct gossip *)s;
+    const char *host = node_name_host(s->roster->options.own);
+    if (strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0 || strcmp(host, "localhost") == 0)
+        return; /* such a name belongs to one machine, so the other node is in another cluster */
     if (s->status.twin_ms == 0 || now_ms >= s->status.twin_ms + GOSSIP_SILENCE_MS) {
         g->send_ms = now_ms;
         g->bound_ms = GOSSIP_FIRST_MS;

@@ -3,6 +3,7 @@
 
 #include "base/util/minmax.h"
 #include "base/util/reason.h"
+#include "net/discovery/gossip.h"
 #include "node/core/membership.h"
 #include "node/transport/join.h"
 
@@ -62,9 +63,10 @@ static void start_wait_survey(struct join *j, struct start_obstacles *o)
     const struct join_discovery *d = &j->discovery;
     *o = (struct start_obstacles){.why = {"the node waits for discovery to find its peers"}};
     for (const struct join_strategy *s = d->strategies; s < d->strategies + d->strategy_count; s++) {
+        const bool has_twin = s->status->twin_ms != 0 && clock_now_ms() <= s->status->twin_ms + GOSSIP_EVERY_MS;
         o->is_pending |= s->status->is_pending;
-        o->is_doubtful |= s->status->is_doubtful || s->status->twin_ms != 0;
-        if (s->status->twin_ms != 0)
+        o->is_doubtful |= s->status->is_doubtful || has_twin;
+        if (has_twin)
             reason_fail(&o->why, "the node waits, because %s announces this node's name", s->status->twin);
         if (j->start.needs_own_name && o->unlisting == NULL && !s->status->has_listed_own)
             o->unlisting = s->status->dns_name;

@@ -24,10 +24,10 @@ static uint16_t node_port;
 static uint32_t node_drain_ms = 60000;
 
 /* Starts the node. It uses no epmd unless the options have an epmd_port. A new node also has new rate limits. */
-static inline void node_start(mesh_cluster_options options)
+static inline void node_start_as(const char *name, mesh_cluster_options options)
 {
     const mesh_node_options basics = {.size = sizeof basics,
-                                      .name = NODE,
+                                      .name = name,
                                       .workers = 1,
                                       .no_spin = true,
                                       .drain_ms = node_drain_ms,
@@ -43,6 +43,11 @@ static inline void node_start(mesh_cluster_options options)
     assert_int_equal(mesh_node_start(&basics, &node), MESH_OK);
     if (mesh_cluster_join(node, &options, &why) != MESH_OK)
         fail_msg("%s", why.text);
+}
+
+static inline void node_start(mesh_cluster_options options)
+{
+    node_start_as(NODE, options);
 }
 
 static inline void node_stop(void)

@@ -24,6 +24,8 @@
 #include "support/net/epmd_loop.h"
 #include "unit/node/transport/mock_peer.h"
 
+#define TWIN "a@twin.test"
+
 enum { LARGE_BYTES = 2000 };
 
 static atomic_int skipped_s;
@@ -553,17 +555,20 @@ static void a_twin_that_gossips_is_reported_and_delays_the_start(void **state)
         .sin_family = AF_INET, .sin_port = htons((uint16_t)gossip.port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     assert_int_equal(gossip_codec_init(&codec, NULL), MESH_OK);
-    const size_t len = gossip_encode(&codec, NODE, NULL, packet);
+    const size_t len = gossip_encode(&codec, TWIN, NULL, packet);
     gossip_codec_fini(&codec);
-    node_start((mesh_cluster_options){.discovery = &(mesh_discovery){"gossip", &gossip}, .discovery_count = 1});
+    node_start_as(TWIN,
+                  (mesh_cluster_options){.discovery = &(mesh_discovery){"gossip", &gossip}, .discovery_count = 1});
     assert_int_equal(mesh_register_capability(node, "game", NULL), MESH_OK);
     lacks_loopback = true;
     for (int tries = 0; logged_count("WARN another machine announces*") == 0; tries++, usleep(10000))
         assert_true(tries < 6000 && sendto(fd, packet, len, 0, (const struct sockaddr *)&to, sizeof to) > 0);
     lacks_loopback = false;
     assert_logged("WARN another machine announces this node's name address=127.0.0.1");
-    AWAIT_VITALS("%{apart: [%{kind: :twin, name: \"" NODE "\"}]}")
+    AWAIT_VITALS("%{apart: [%{kind: :twin, name: \"" TWIN "\"}]}")
     assert_non_null(strstr(read_health().why.text, "127.0.0.1 announces this node's name"));
+    skipped_s += 10;
+    assert_int_equal(mesh_wait_for(node, 1, 15000), MESH_OK); /* the twin has gone */
     node_stop();
     close(fd);
 }
