@@ -50,9 +50,8 @@ static void epmd_poll_io_log_health(struct epmd_poll_io_slot *slot, int error)
         log_write(d->env.logger, MESH_LOG_INFO, "epmd recovered", log_name("host", host));
 }
 
-static void epmd_poll_io_answered(void *context, int error, mesh_bytes reply, const union socket_address *address)
+static void epmd_poll_io_answered(void *context, int error, mesh_bytes reply)
 {
-    (void)address;
     struct epmd_poll_io_slot *slot = context;
     struct discovery *d = &slot->io->base;
     slot->query = NULL;

@@ -173,10 +173,9 @@ static void dial_on_connected(void *context, int fd, const union socket_address 
 
 static const struct connect_fns dial_connect_fns = {.connected = dial_on_connected, .closed = attempt_on_handle_closed};
 
-static void dial_on_answered(void *context, int error, mesh_bytes reply, const union socket_address *address)
+static void dial_on_answered(void *context, int error, mesh_bytes reply)
 {
     struct attempt *s = context;
-    (void)address; /* the node may listen on another address of its host */
     struct epmd_node node;
     enum refusal why = REFUSAL_NONE;
     s->query = NULL;

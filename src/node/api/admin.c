@@ -104,10 +104,9 @@ struct api_epmd_query {
     mesh_buf reply;
 };
 
-static void api_epmd_on_reply(void *context, int error, mesh_bytes reply, const union socket_address *address)
+static void api_epmd_on_reply(void *context, int error, mesh_bytes reply)
 {
     struct api_epmd_query *q = context;
-    (void)address;
     q->error = error;
     if (error == 0 && mesh_buf_append(&q->reply, reply.data, reply.len) != MESH_OK)
         q->error = UV_ENOMEM;

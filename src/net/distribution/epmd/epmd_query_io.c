@@ -17,7 +17,6 @@ struct epmd_query {
     uv_poll_t poll;
     struct lookup *lookup;       /* NULL unless looking up */
     struct connector *connector; /* NULL unless connecting */
-    union socket_address address;
     mesh_buf request, reply;
     unsigned handles;
     uint16_t port;
@@ -67,7 +66,7 @@ static void epmd_query_close(struct epmd_query *q)
 static void epmd_query_finish(struct epmd_query *q, int error)
 {
     epmd_query_close(q);
-    q->fns->answered(q->context, error, mesh_buf_bytes(&q->reply), &q->address);
+    q->fns->answered(q->context, error, mesh_buf_bytes(&q->reply));
 }
 
 static void epmd_query_on_timer(uv_timer_t *timer)
@@ -111,7 +110,7 @@ static void epmd_query_on_connected(void *context, int fd, const union socket_ad
         epmd_query_finish(q, fd);
         return;
     }
-    q->address = *address;
+    (void)address;
     ssize_t n = socket_write(fd, &request, 1);
     int error = n < 0 ? (int)n : (size_t)n < request.len ? -EIO : uv_poll_init(q->timer.loop, &q->poll, fd);
     if (error != 0) {

@@ -15,8 +15,8 @@ struct epmd_query;
 
 struct epmd_query_fns {
     /* Called once from uv_run, unless cancelled. error is 0, a negative errno, or UV_EAI_* after a failed lookup. On
-     * success, reply is everything that epmd sent. reply and address are valid during the call. */
-    void (*answered)(void *context, int error, mesh_bytes reply, const union socket_address *address);
+     * success, reply is everything that epmd sent. reply is valid during the call. */
+    void (*answered)(void *context, int error, mesh_bytes reply);
 
     /* Always called last, after the query has been freed. */
     void (*closed)(void *context);

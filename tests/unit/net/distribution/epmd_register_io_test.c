@@ -146,12 +146,11 @@ struct question {
     int closed;
 };
 
-static void on_answer(void *context, int error, mesh_bytes reply, const union socket_address *address)
+static void on_answer(void *context, int error, mesh_bytes reply)
 {
     struct question *q = context;
     struct epmd_node found;
     enum refusal why;
-    (void)address;
     if (error == 0 && epmd_read_lookup(reply, mesh_str(q->alive), &found, &why) == EPMD_COMPLETE)
         q->port = found.port;
 }

@@ -143,9 +143,9 @@ static void a_dial_looks_its_host_up_once(void **state)
     party_stop(&a);
 }
 
-static void on_answered(void *context, int error, mesh_bytes reply, const union socket_address *address)
+static void on_answered(void *context, int error, mesh_bytes reply)
 {
-    (void)reply, (void)address;
+    (void)reply;
     *(int *)context = error;
 }
 
