@@ -324,7 +324,7 @@ static void crash_on_signal(int number, siginfo_t *info, void *context)
     if (culprit != NULL)
         crash_request_drain(culprit, thread, crash_signals[index].name);
     crash_await_turn(culprit, first);
-    log_queue_flush();
+    log_queue_flush_briefly();
     crash_pass_on(number, info, &crash_installed.before[index]);
     errno = saved;
 }

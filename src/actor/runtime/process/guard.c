@@ -106,7 +106,7 @@ static void guard_check(const struct guard_run *run, const char *when)
         journal_prefix(MESH_LOG_ERROR), module->name, id, module->state_size + at, module->state_size, when,
         run->callback);
     (void)log_queue_write(line, strlen(line));
-    log_queue_flush();
+    log_queue_flush_briefly();
     abort();
 }
 

@@ -208,13 +208,29 @@ bool log_queue_write(const char *line, size_t len)
     return outcome != LOG_QUEUE_FULL;
 }
 
+static void log_queue_flush_within(uint32_t max_ms)
+{
+    const uint64_t until_ns = os_now_ns() + max_ms * NS_PER_MS;
+    /* The second round is for the report of dropped lines. */
+    for (int round = 0; round < 2 && log_queue_is_used(); round++) {
+        const uint32_t count = log_queue.queued;
+        for (uint32_t written; !log_queue.is_abandoned && (int32_t)(count - (written = log_queue.written)) > 0;)
+            if (os_now_ns() >= until_ns ||
+                !log_queue_await(written + 1, min_u64(until_ns, os_now_ns() + LOG_QUEUE_FLUSH_MS * NS_PER_MS))) {
+                log_queue.is_abandoned = true;
+                return;
+            }
+    }
+}
+
 void log_queue_flush(void)
 {
-    const uint64_t until_ns = os_now_ns() + LOG_QUEUE_FLUSH_MS * NS_PER_MS;
-    /* The second round is for the report of dropped lines. */
-    for (int round = 0; round < 2 && log_queue_is_used() && !log_queue.is_abandoned; round++)
-        if (!log_queue_await(log_queue.queued, until_ns))
-            log_queue.is_abandoned = true;
+    log_queue_flush_within(LOG_QUEUE_FLUSH_MAX_MS);
+}
+
+void log_queue_flush_briefly(void)
+{
+    log_queue_flush_within(LOG_QUEUE_FLUSH_MS);
 }
 
 /* ---- Users ---- */

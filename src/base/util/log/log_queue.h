@@ -14,6 +14,7 @@ enum {
     LOG_QUEUE_BYTES = 512 * 1024, /* besides as many that the writer has taken */
     LOG_QUEUE_WAIT_MS = 50,       /* for one line */
     LOG_QUEUE_FLUSH_MS = 1000,
+    LOG_QUEUE_FLUSH_MAX_MS = 10000,
 };
 
 /* Starts the writer for the first user. is_json selects the format of the line that reports dropped ones. Returns false
@@ -31,8 +32,10 @@ bool log_queue_write(const char *line, size_t len);
 /* Writes a line on the calling thread, which may block. Keeps errno. */
 void log_queue_bypass(const char *line, size_t len);
 
-/* Waits up to LOG_QUEUE_FLUSH_MS for the queued lines, and not at all if nothing was written since such a wait failed.
- * Async-signal-safe. */
+/* Waits for the queued lines until the reader has paused for LOG_QUEUE_FLUSH_MS, or for LOG_QUEUE_FLUSH_MAX_MS in all.
+ * The second function, for a crash, waits for LOG_QUEUE_FLUSH_MS in all. Neither waits if nothing was written since
+ * such a wait failed. Async-signal-safe. */
 void log_queue_flush(void);
+void log_queue_flush_briefly(void);
 
 #endif

@@ -135,6 +135,24 @@ static void a_slow_reader_does_not_set_the_pace(void **state)
     assert_in_range(read_meanwhile, 0, SLOW_LINES / 2);
 }
 
+/* The reader takes several times LOG_QUEUE_FLUSH_MS, and a pipe holds a few lines. */
+static void a_flush_waits_for_a_reader_that_makes_progress(void **state)
+{
+    (void)state;
+    pthread_t thread;
+    lines_read = 0;
+    is_logged = false;
+    redirect(NULL, 0);
+    for (int i = 0; i < SLOW_LINES; i++)
+        log_numbered(i);
+    assert_int_equal(pthread_create(&thread, NULL, read_slowly, NULL), 0);
+    log_queue_flush();
+    const int read_meanwhile = lines_read;
+    is_logged = true;
+    pthread_join(thread, NULL);
+    assert_in_range(read_meanwhile, SLOW_LINES - 20, SLOW_LINES);
+}
+
 static void a_forked_child_writes_its_own_lines(void **state)
 {
     (void)state;
@@ -154,6 +172,7 @@ int main(void)
         cmocka_unit_test_teardown(an_unread_log_keeps_the_oldest_lines_and_reports_the_rest, restore),
         cmocka_unit_test_teardown(so_does_a_log_in_json_that_does_not_block, restore),
         cmocka_unit_test_teardown(a_slow_reader_does_not_set_the_pace, restore),
+        cmocka_unit_test_teardown(a_flush_waits_for_a_reader_that_makes_progress, restore),
         cmocka_unit_test_teardown(a_forked_child_writes_its_own_lines, restore),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
