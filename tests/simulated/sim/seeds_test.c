@@ -123,7 +123,7 @@ static void stalled_links_lose_nothing(void **state)
 {
     (void)state;
     uint64_t forced = 0;
-    for (uint64_t seed = 1; seed <= seed_count(20, 1000); seed++) {
+    for (uint64_t seed = 1; seed <= seed_count(20, 1000) || (forced == 0 && seed <= 40); seed++) {
         const struct sim_result r = sim_play(sim_with_stalls(seed));
         if (sim_broken(&r))
             fail_msg("seed %llu: %s", (unsigned long long)seed, r.first);
