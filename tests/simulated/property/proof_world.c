@@ -57,6 +57,7 @@ void model_start(struct model *w, uint32_t i, enum model_database_name address, 
     const struct cluster_capability bank = {
         .strategy = MESH_MODULO, .shards = MODEL_SHARDS, .weight = 1, .store = MODEL_IDENTITY};
     n->cluster = cluster_create(&config, w->now_ms, w->now_ms);
+    cluster_discovered(n->cluster);
     n->last = &n->first;
     n->address = n->database = n->previous = address;
     n->session = random_next(&w->random) >> 1;
