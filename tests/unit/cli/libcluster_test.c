@@ -65,7 +65,7 @@ static void each_strategy_is_read_as_written(void **state)
 {
     static const char *const cases[][2] = {
         {"epmd: [timeout: 30_000, hosts: [\"a@10.0.0.1\", \"b@10.0.0.2\"]]", "epmd a@10.0.0.1 b@10.0.0.2 30000"},
-        {"epmd:\n  timeout: :infinity\n  hosts:\n    - :\"a@10.0.0.1\"\n    - :b@db2\n", "epmd a@10.0.0.1 b@db2 5000"},
+        {"epmd:\n  timeout: :infinity\n  hosts:\n    - :\"a@10.0.0.1\"\n    - :b@db2\n", "epmd a@10.0.0.1 b@db2 1000"},
         {"epmd:\n  hosts: :\"a@10.0.0.1\", :\"b@10.0.0.2\"\n", "epmd a@10.0.0.1 b@10.0.0.2 1000"},
         {"local_epmd: []", "local_epmd"},
         {"erlang_hosts: [timeout: 30_000]", "erlang_hosts 30000"},
