@@ -13,13 +13,11 @@ static void check(mesh_bytes reply, enum dns_type type)
 {
     static const char before[] = "before";
     struct world world = {.random = 1};
-    const struct discovery_env env = world_env(&world, "game@127.0.0.1");
-    struct source *s = NULL;
+    struct source *s = dns_create(world_open(&world, "game@127.0.0.1"), &(struct dns_options){.base = "game"}, 1);
     struct source_action action;
     mesh_buf hosts;
     mesh_buf_init(&hosts);
-    if (mesh_buf_append(&hosts, before, sizeof before) != MESH_OK ||
-        dns_create(&env, &(struct dns_options){.base = "game"}, 1, &s) != MESH_OK || !source_next(s, 0, &action))
+    if (mesh_buf_append(&hosts, before, sizeof before) != MESH_OK || !source_next(s, 1, &action))
         abort();
     enum dns_reply_kind kind = dns_reply_read(reply, type, &hosts);
     size_t count = 0;
@@ -30,13 +28,14 @@ static void check(mesh_bytes reply, enum dns_type type)
         (kind == DNS_REPLY_BAD || kind == DNS_REPLY_EMPTY) != (count == 1))
         abort();
     if (kind == DNS_REPLY_BAD)
-        dns_failed(s, 0, 0);
+        dns_failed(s, 0, 1);
     else
-        dns_answer(s, 0, mesh_buf_bytes(&hosts), kind == DNS_REPLY_COMPLETE, 0);
-    while (source_next(s, 0, &action))
-        if (action.kind != ACTION_SEEN || strncmp(action.name, "game@", 5) != 0)
+        dns_answer(s, 0, mesh_buf_bytes(&hosts), kind == DNS_REPLY_COMPLETE, 1);
+    for (size_t i = 0; i < world.roster.count; i++)
+        if (strncmp(world.roster.peers[i].name, "game@", 5) != 0)
             abort();
     source_destroy(s);
+    roster_fini(&world.roster);
     mesh_buf_fini(&hosts);
 }
 
