@@ -55,7 +55,7 @@ static void every_seed_passes_all_checks(void **state)
            (unsigned long long)sum.parcels, (unsigned long long)sum.conflicts, broken);
     assert_int_equal(broken, 0);
     assert_in_range(sum.replaced, 0, sum.forks / 100); /* several faults at once may hide which cluster is older */
-    assert_in_range(sum.blind, 0, seeds / 200); /* runs; several faults at once may hide the other nodes */
+    assert_in_range(sum.blind, 0, seeds / 200);        /* runs; several faults at once may hide the other nodes */
     assert_in_range(sum.most_hops, 2, CLUSTER_HOPS_MAX + 2);
 }
 
