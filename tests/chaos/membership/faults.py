@@ -239,13 +239,14 @@ class Stage:
         with lasting(10):
             return self.restart([self.second])
 
-    def cpu_limit(self) -> Excuse:
-        """About 200 handlers compute on a tenth of a core."""
-        tell(f"{self.victim} computes under a CPU limit")
-        with cpu_limited(self.victim.pid, 10), lasting(20):
+    def cpu_limit(self, percent: int) -> Excuse:
+        """About 200 handlers compute on a part of a core. With little of it, the kernel can keep any one thread waiting
+        for seconds whatever its priority, which is a pause."""
+        tell(f"{self.victim} computes with {percent} % of a core")
+        with cpu_limited(self.victim.pid, percent), lasting(20):
             until_ms = int(time.monotonic() + 20) * 1000
             self.cast(200 * len(self.cluster.members), ["compute", self.victim.name, until_ms])
-        return Excuse()
+        return Excuse() if percent >= 50 else self.partition
 
     def twin(self) -> Excuse:
         """Another machine runs with a copy of the victim's settings."""
@@ -314,6 +315,7 @@ FAULTS = outages(2) | outages(6) | {
     "network_6s": Fault(partial(Stage.restart_network, seconds=6), has_network),
     "unread_log": Fault(Stage.unread_log, equip=Cluster.add_log_readers),
     "hung_files": Fault(Stage.hung_files, equip=Cluster.add_tls),
-    "cpu_limit": Fault(Stage.cpu_limit),
+    "cpu_limit_50": Fault(partial(Stage.cpu_limit, percent=50)),
+    "cpu_limit_10": Fault(partial(Stage.cpu_limit, percent=10)),
     "twin": Fault(Stage.twin, has_network),
 }
