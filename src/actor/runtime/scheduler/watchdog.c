@@ -45,16 +45,21 @@ static void watchdog_note_handler(struct thread_slot *thread)
     }
 }
 
-void watchdog_note_takeover(struct watchdog *dog, const struct worker *w)
+uint64_t watchdog_note_takeover(struct watchdog *dog, const struct worker *w)
 {
     const uint64_t polled_ns = atomic_load_explicit(&w->busy_ns, memory_order_relaxed), now_ns = clock_now_ns();
     if (polled_ns != 0 && now_ns >= polled_ns + WATCHDOG_STARVED_NS)
         atomic_store_explicit(&dog->starved_until_ns, now_ns + WATCHDOG_STARVED_FOR_NS, memory_order_relaxed);
+    if (!atomic_load_explicit(&dog->has_surplus, memory_order_relaxed))
+        return 0;
+    return min_u64(WATCHDOG_PACE_NS * dog->runtime->worker_count / dog->cpus, WATCHDOG_PACE_MAX_NS);
 }
 
-static bool watchdog_is_starved(const struct watchdog *dog)
+/* Counts the threads that this turn has seen so far. */
+static bool watchdog_has_surplus(const struct watchdog *dog)
 {
-    return dog->turn_ns < atomic_load_explicit(&dog->starved_until_ns, memory_order_relaxed);
+    return dog->overrunning > dog->cpus &&
+           dog->turn_ns < atomic_load_explicit(&dog->starved_until_ns, memory_order_relaxed);
 }
 
 /* Lowers the priority of a surplus thread once it has computed without calling the runtime. */
@@ -101,7 +106,7 @@ static void watchdog_report(struct runtime *rt, struct thread_slot *thread, uint
     const char *nameless = rt->watchdog.only_reports ? "(unknown)" : "(task)";
     char stack[CRASH_TEXT_BYTES];
     /* Waiting for the stacks of many threads that get no CPU would delay the next takeover. */
-    const bool is_crowded = rt->watchdog.overrunning > rt->watchdog.cpus && watchdog_is_starved(&rt->watchdog);
+    const bool is_crowded = watchdog_has_surplus(&rt->watchdog);
     size_t len = rt->options.crash_reports && !is_crowded ? crash_trace_text(thread, thread->watched_turn, stack) : 0;
     const mesh_log_field fields[] = {
         log_name("module", mesh_str(thread->stuck_module != NULL ? thread->stuck_module : nameless)),
@@ -121,6 +126,13 @@ static void watchdog_report_if_due(struct runtime *rt, struct thread_slot *threa
         watchdog_report(rt, thread, now_ns);
 }
 
+static bool watchdog_is_takeover_due(const struct watchdog *dog, const struct thread_slot *thread, uint64_t now_ns)
+{
+    const uint64_t polled_ns = atomic_load_explicit(&thread->worker->busy_ns, memory_order_relaxed);
+    return now_ns - thread->watched_since_ns >= WATCHDOG_TAKE_NS ||
+           (atomic_load_explicit(&dog->has_surplus, memory_order_relaxed) && now_ns >= polled_ns + WATCHDOG_PACE_NS);
+}
+
 /* Checks one slot, and returns whether a handler runs there. Raises *blocked_ns to the time that it has kept its
  * worker. */
 static bool watchdog_watch(struct runtime *rt, struct thread_slot *thread, uint64_t now_ns, uint64_t *blocked_ns)
@@ -129,7 +141,8 @@ static bool watchdog_watch(struct runtime *rt, struct thread_slot *thread, uint6
         return false;
     uint32_t taken = atomic_load_explicit(&thread->taken, memory_order_acquire);
     if (taken == SLOT_TAKEN) {
-        if (++rt->watchdog.overrunning > rt->watchdog.cpus && watchdog_is_starved(&rt->watchdog))
+        rt->watchdog.overrunning++;
+        if (watchdog_has_surplus(&rt->watchdog))
             watchdog_lower_if_due(thread);
         watchdog_report_if_due(rt, thread, now_ns);
         return true;
@@ -141,7 +154,8 @@ static bool watchdog_watch(struct runtime *rt, struct thread_slot *thread, uint6
         thread->watched_turn = turn;
         thread->watched_since_ns = now_ns;
         thread->watched_reported = false;
-    } else if (now_ns - thread->watched_since_ns >= WATCHDOG_TAKE_NS) {
+    }
+    if (watchdog_is_takeover_due(&rt->watchdog, thread, now_ns)) {
         if (!rt->watchdog.only_reports)
             watchdog_take(rt, thread);
         watchdog_report_if_due(rt, thread, now_ns); /* even if no spare thread was available */
@@ -178,6 +192,7 @@ static bool watchdog_watch_all(struct runtime *rt)
             samples_take(&rt->samples, thread, now_ns, passed_ns);
     }
     atomic_store_explicit(&rt->watchdog.blocked_ns, blocked_ns, memory_order_relaxed);
+    atomic_store_explicit(&rt->watchdog.has_surplus, watchdog_has_surplus(&rt->watchdog), memory_order_relaxed);
     atomic_store_explicit(&rt->watchdog.stuck, stuck, memory_order_relaxed);
     return busy;
 }

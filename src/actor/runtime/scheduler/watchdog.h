@@ -8,7 +8,11 @@
  * Each computing thread lengthens a worker's wait for the CPU, until its links miss their heartbeats. So after a
  * takeover that has kept a worker from polling for WATCHDOG_STARVED_NS, the overrunning threads beyond the number of
  * CPUs are surplus. They get the lowest priority, which they cannot leave, and exit after their handlers. A thread that
- * keeps calling the runtime is exempt: preempted in one of its locks, it would stall the workers. */
+ * keeps calling the runtime is exempt: preempted in one of its locks, it would stall the workers.
+ *
+ * Under a CPU quota, priorities have little effect. So while threads are surplus, a worker that has not polled for
+ * WATCHDOG_PACE_NS moves without further observation, and its new thread only polls for a while before it starts the
+ * next handler. That shortens the silence of its links, and slows the growth of the surplus. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_WATCHDOG_H
 #define ACTOR_RUNTIME_SCHEDULER_WATCHDOG_H
 
@@ -27,8 +31,10 @@ struct worker;
 #define WATCHDOG_PAUSED_NS UINT64_C(50000000) /* a longer gap between turns means that the program was paused */
 #define WATCHDOG_STARVED_NS UINT64_C(500000000)
 #define WATCHDOG_STARVED_FOR_NS UINT64_C(10000000000) /* how long such a takeover counts as recent */
-#define WATCHDOG_COMPUTED_NS UINT64_C(3000000)        /* CPU time without a call of the runtime */
-#define WATCHDOG_IDLE_TURNS 5                         /* idle turns before it parks */
+#define WATCHDOG_PACE_NS UINT64_C(200000000)          /* between two takeovers, for each CPU */
+#define WATCHDOG_PACE_MAX_NS UINT64_C(800000000)
+#define WATCHDOG_COMPUTED_NS UINT64_C(3000000) /* CPU time without a call of the runtime */
+#define WATCHDOG_IDLE_TURNS 5                  /* idle turns before it parks */
 
 struct watchdog {
     struct runtime *runtime;
@@ -41,6 +47,7 @@ struct watchdog {
     _Atomic bool parked;
     uint64_t turn_ns;                  /* the time of the last turn; watchdog only */
     uint32_t cpus, overrunning;        /* usable ones; threads without their worker in this turn; watchdog only */
+    _Atomic bool has_surplus;          /* as of the last turn; relaxed */
     _Atomic uint64_t starved_until_ns; /* relaxed */
     _Atomic uint64_t blocked_ns;       /* the longest that a running handler has kept its worker; relaxed */
     _Atomic uint32_t stuck;            /* handlers that were reported, and still ran at the last turn; relaxed */
@@ -53,8 +60,8 @@ void watchdog_stop(struct watchdog *dog);
 /* Frees the watchdog, if it was started. Call it only after all workers have stopped, because they may wake it. */
 void watchdog_fini(struct watchdog *dog);
 
-/* Called by a thread that begins to run w, before its first poll. */
-void watchdog_note_takeover(struct watchdog *dog, const struct worker *w);
+/* Called by a thread that begins to run w, before its first poll. Returns for how many ns it should only poll. */
+uint64_t watchdog_note_takeover(struct watchdog *dog, const struct worker *w);
 
 /* Wakes a parked watchdog. Thread-safe. */
 void watchdog_wake(struct watchdog *dog);

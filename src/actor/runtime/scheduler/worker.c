@@ -345,6 +345,15 @@ static bool worker_run_coroutines(struct worker *w, struct thread_slot *thread)
     return false;
 }
 
+/* Serves links and timers, and starts no handler: see watchdog.h. */
+static void worker_poll_for(struct worker *w, uint64_t duration_ns)
+{
+    for (const uint64_t until_ns = clock_now_ns() + duration_ns; clock_now_ns() < until_ns;) {
+        worker_poll_once(w);
+        wait_ns(WATCHDOG_PACE_NS / 2);
+    }
+}
+
 void worker_run(void *arg)
 {
     struct worker *w = arg;
@@ -352,7 +361,7 @@ void worker_run(void *arg)
     struct thread_slot *thread = thread_slot_acquire(rt, w);
     bool own = true;
     threads_set_worker(true);
-    watchdog_note_takeover(&rt->watchdog, w);
+    worker_poll_for(w, watchdog_note_takeover(&rt->watchdog, w));
     while (own && !atomic_load_explicit(&rt->ending, memory_order_acquire)) {
         worker_poll_once(w);
         worker_trim_stacks(w);
