@@ -75,7 +75,7 @@ test-browser: ## Test every screen of the dashboard in a browser
 test-clients: ## Test the gateway with real clients from npm
 	@scripts/test/reap.sh scripts/test/clients.sh
 
-chaos: ## Inject faults into real clusters, and run the slow and long tests; about 90 minutes
+chaos: ## Inject faults into real clusters, and run the slow and long tests; about 110 minutes
 	@scripts/test/chaos.sh
 
 benchmark: ## Install missing packages, build, and run the local benchmarks
