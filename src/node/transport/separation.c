@@ -77,11 +77,14 @@ static void separation_check_strategy(struct join *j, const struct join_strategy
                   log_name("address", mesh_str(status->twin)));
 }
 
-/* Whether a configured node may be serving too. One that has been refused itself says that it does not. */
+/* Whether a configured node may be serving too. One that has been refused itself says that it does not, and DNS may
+ * still list one that has stopped. */
 static bool separation_may_serve(const struct join *j, const struct roster_peer *peer)
 {
     const uint64_t now_ms = clock_now_ms();
     const enum dial_verdict verdict = peer->failure.verdict;
+    if (peer->is_parted && now_ms - peer->since_ms < SEPARATION_STALE_MS)
+        return false;
     return roster_is_expected(&j->discovery.roster, peer, now_ms) && verdict != DIAL_NO_FAILURE &&
            !verdict_is_down(verdict) && now_ms - peer->failure.since_ms >= SEPARATION_ALONE_MS &&
            (verdict != DIAL_REFUSED || (peer->refusal.why != NULL && peer->refusal.standing != HANDSHAKE_OUTCAST));

@@ -17,7 +17,7 @@ enum {
     START_REPAIR_MS = 2 * ROSTER_RETRY_MS, /* after a repair, the nodes that list this one need time to dial it too */
 };
 
-/* What speaks against serving. */
+/* The reasons not to serve yet. */
 struct start_obstacles {
     const char *unlisting; /* the DNS name whose answer this node waits to be in, or NULL */
     bool is_pending;       /* a query or a dial has not ended yet for the first time */
