@@ -90,7 +90,7 @@ static void watchdog_take(struct runtime *rt, struct thread_slot *thread)
     if (sure)
         watchdog_note_handler(thread);
     const bool taken = sure && threads_run(&rt->worker_threads, worker_run, w) == MESH_OK;
-    if (taken) {
+    if (taken && thread->stuck_module != NULL) { /* a task may be the node's own, and hold one of its locks */
         atomic_store_explicit(&thread->has_entered, true, memory_order_relaxed);
         atomic_store_explicit(&thread->priority, SLOT_LOWERABLE, memory_order_relaxed);
     }
