@@ -213,15 +213,19 @@ static void dns_poll_searches_after_the_name_as_given(void **state)
     struct scene c;
     open_scene(&c);
     world_watch(&c.stage.world, 3, "game@fd00::3");
+    world_watch(&c.stage.world, 4, "game@127.0.0.4");
     dnsmasq_hosts(&c.dns, "127.0.0.2 game.test.b.test\n");
     dnsmasq_start(&c.dns, local);
     begin(&c, &discovery_dns_poll, "game@somewhere.test",
           &(mesh_dns_poll_options){
               .query = "game.test", .node_basename = "game", .poll_interval_ms = 20, .server = c.dns.server});
     await_seen(&c, 0);
-    dnsmasq_hosts(&c.dns, SECOND_LINE "127.0.0.2 game.test.b.test\nfd00::3 game.test.b.test\n");
+    dnsmasq_hosts(&c.dns, SECOND_LINE "127.0.0.2 game.test.b.test\n");
     await_seen(&c, 1);
     await_gone(&c, 0);
+    await_answers(&c, 2); /* no search is under way that has found the name missing */
+    dnsmasq_hosts(&c.dns, SECOND_LINE "127.0.0.4 game.test\nfd00::3 game.test.b.test\n");
+    await_seen(&c, 4);
     await_answers(&c, 3);
     assert_int_equal(c.stage.world.seen[3], 0);
     close_scene(&c);
