@@ -1,4 +1,4 @@
-/* What a configuration that is copied from libcluster has besides option names: Elixir's literals, and keys that have
+/* The parts of a configuration copied from libcluster besides its option names: Elixir's literals, and keys that have
  * no counterpart here. Does no I/O. */
 #ifndef CLI_CONFIG_LIBCLUSTER_H
 #define CLI_CONFIG_LIBCLUSTER_H

@@ -1,4 +1,4 @@
-/* What a failed dial, or a failed query to an epmd, proves about the node. Every decision that depends on such a
+/* Classifies a failed dial or epmd query by its evidence about the node. Every decision that depends on such a
  * failure uses this one classification. Pure functions.
  *
  *    verdict                  a starting node              an earlier refusal
