@@ -1,4 +1,5 @@
 /* Tests of a second node that dials under the name of a linked one: a twin is refused, and a successor is accepted. */
+#include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -28,7 +29,7 @@ static void start(struct party *p, const char *name, struct net_options options)
 
 static void refuse_a_twin(struct net_options options, const char *cookie)
 {
-    struct net_stats stats;
+    struct net_stats stats = {0};
     logged_clear();
     start(&node, NODE, options);
     options.dial_port = net_port(node.net);
@@ -44,10 +45,15 @@ static void refuse_a_twin(struct net_options options, const char *cookie)
         assert_true(reason.mismatch);
         assert_int_equal(reason.standing, HANDSHAKE_NEWCOMER);
     }
+    /* The node counts a refusal after it has sent it. */
+    for (const uint64_t until_ms = party_now_ms() + PARTY_TIMEOUT_MS; stats.refusals[REFUSAL_NAME_IN_USE] < 2;) {
+        assert_true(party_now_ms() < until_ms);
+        poll(NULL, 0, 1);
+        net_read_stats(node.net, &stats);
+    }
     assert_int_equal(party_count(&node, &node.downs) + party_count(&original, &original.downs), 0);
     assert_int_equal(logged_count("WARN * rejected*"), 1);
     assert_logged("WARN node rejected: its name is in use peer=" PEER " address=127.0.0.1");
-    net_read_stats(node.net, &stats);
     assert_string_equal(stats.twin.name, PEER);
     assert_string_equal(stats.twin.address, "127.0.0.1");
     assert_int_equal(stats.refusals[REFUSAL_NAME_IN_USE], 2);
