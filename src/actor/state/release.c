@@ -144,22 +144,24 @@ enum fate release_process(struct coroutine *c, struct actor *a, struct message *
 
 /* ---- The shard ---- */
 
-static void release_visit(struct runtime *rt, struct worker *w, const struct shard_scan *scan,
+static bool release_visit(struct runtime *rt, struct worker *w, const struct shard_scan *scan,
                           const struct shard_member *p)
 {
     const struct release *r = scan->group->context;
     char id[MESH_ID_MAX];
     struct process_info info;
     if (!route_inspect(rt, p->number, &info, id))
-        return;
+        return false;
     const mesh_store_key key = {
         .capability = r->capability->name, .module = info.class->module->ops.name, .id = {id, info.id_len}};
     const struct signal request = {.kind = MESSAGE_RELEASE, .term = {.data = (const uint8_t *)id, .len = key.id.len}};
     const bool busy = p->busy || p->has_deferred || p->has_transfers;
     if (busy)
         r->ops->busy(r->context, &key);
-    if (!shard_request_end(rt, w, p->number, request, busy ? scan->group : scan->second) && busy)
+    const bool is_sent = shard_request_end(rt, w, p->number, request, busy ? scan->group : scan->second);
+    if (!is_sent && busy)
         release_emit(r, info.class, key.id, (struct saved_state){0});
+    return is_sent;
 }
 
 /* The saved snapshot of a process that still runs stays until that process ends. */

@@ -173,28 +173,30 @@ uint64_t runtime_live(struct runtime *rt)
 
 /* ---- Starting ---- */
 
-/* Inserts a new actor with its message into all tables. *full: max_processes is reached. Under the stripe lock. */
+/* Inserts a new actor with its message into all tables. *full: max_processes is reached. Under the stripe lock.
+ * The shard list comes last: a scan may read the pid there at once, and its request must then wait for this lock. */
 static int route_enter(struct runtime *rt, struct worker *w, struct id_table_stripe *stripe, struct actor *a,
                        struct route *r, uint32_t spare, bool *full)
 {
     *full = !route_reserve_capacity(rt, spare);
     if (*full)
         return MESH_ELIMIT;
-    int rc = route_shard_add(rt, a, r);
+    struct pid_slot *slot = pids_slot(&rt->pids, a->slot);
+    atomic_store_explicit(&a->serial, atomic_load_explicit(&slot->serial, memory_order_relaxed), memory_order_relaxed);
+    atomic_store_explicit(&slot->stripe, (uint32_t)(stripe - rt->table.stripes), memory_order_release);
+    int rc = id_table_insert(&rt->table, stripe, r->hash, &a->entry);
     if (rc == MESH_OK) {
-        rc = id_table_insert(&rt->table, stripe, r->hash, &a->entry);
+        rc = route_shard_add(rt, a, r);
         if (rc != MESH_OK)
-            route_shard_remove(rt, a);
+            id_table_remove(&rt->table, stripe, r->hash, &a->entry);
     }
     if (rc != MESH_OK) {
         route_return_capacity(rt);
         return rc;
     }
+    perturb();
     route_count_started(rt, w);
-    struct pid_slot *slot = pids_slot(&rt->pids, a->slot);
-    atomic_store_explicit(&a->serial, atomic_load_explicit(&slot->serial, memory_order_relaxed), memory_order_relaxed);
     atomic_store_explicit(&slot->actor, a, memory_order_relaxed);
-    atomic_store_explicit(&slot->stripe, (uint32_t)(stripe - rt->table.stripes), memory_order_release);
     if (rt->options.max_processes != 0)
         lru_add(&rt->lru, a, w != NULL ? w->now_ns : clock_now_ns());
     if (r->direct) {

@@ -196,9 +196,11 @@ static bool shard_scan_step(struct runtime *rt, struct worker *w, struct sweep_j
     struct shard_scan *scan = (struct shard_scan *)job;
     struct shard_member members[SHARD_CHUNK];
     const uint32_t n = shard_read_members(scan->capability, scan->shard, &scan->place, members);
-    for (uint32_t i = 0; i < n; i++)
-        scan->visit(rt, w, scan, &members[i]);
-    if (n == SHARD_CHUNK)
+    uint32_t visited = 0;
+    while (visited < n && scan->visit(rt, w, scan, &members[visited]))
+        visited++;
+    scan->place += n - visited;
+    if (visited < n || n == SHARD_CHUNK)
         return false;
     wait_group_done(scan->second, false);
     wait_group_count_scan(scan->group, -1);
@@ -230,10 +232,10 @@ bool shard_request_end(struct runtime *rt, struct worker *w, uint64_t number, st
     return rc == MESH_OK;
 }
 
-static void shard_visit_to_close(struct runtime *rt, struct worker *w, const struct shard_scan *scan,
+static bool shard_visit_to_close(struct runtime *rt, struct worker *w, const struct shard_scan *scan,
                                  const struct shard_member *p)
 {
-    shard_request_end(rt, w, p->number, (struct signal){.kind = MESSAGE_SHUTDOWN}, p->busy ? NULL : scan->group);
+    return shard_request_end(rt, w, p->number, (struct signal){.kind = MESSAGE_SHUTDOWN}, p->busy ? NULL : scan->group);
 }
 
 void shard_close(struct runtime *rt, struct capability *cap, uint32_t shard, struct wait_group *idle)
@@ -244,12 +246,13 @@ void shard_close(struct runtime *rt, struct capability *cap, uint32_t shard, str
         shard_scan_start(rt, &scan);
 }
 
-static void shard_visit_to_passivate(struct runtime *rt, struct worker *w, const struct shard_scan *scan,
+static bool shard_visit_to_passivate(struct runtime *rt, struct worker *w, const struct shard_scan *scan,
                                      const struct shard_member *p)
 {
     if (!p->busy && ticks_between(p->idle_since, scan->now_tick) >= scan->idle_ticks)
         shard_request_end(rt, w, p->number, (struct signal){.kind = MESSAGE_PASSIVATE, .ref = p->last_use},
                           scan->group);
+    return true; /* a process that has restarted is not idle */
 }
 
 void shard_passivate(struct runtime *rt, struct capability *cap, uint32_t shard, uint32_t idle_ms,

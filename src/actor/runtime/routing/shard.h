@@ -86,8 +86,9 @@ struct shard_scan {
     uint32_t shard;
     uint32_t place;           /* private */
     struct wait_group *group; /* has the scan as a pending item; may be NULL */
-    /* w: worker 0, or NULL in shard_scan_start. */
-    void (*visit)(struct runtime *rt, struct worker *w, const struct shard_scan *scan, const struct shard_member *p);
+    /* w: worker 0, or NULL in shard_scan_start. False: the pid has ended. The scan then reads that place again, because
+     * the actor may have stayed for its next activation. */
+    bool (*visit)(struct runtime *rt, struct worker *w, const struct shard_scan *scan, const struct shard_member *p);
     struct wait_group *second;     /* loses a pending item when the scan ends; may be NULL */
     uint32_t now_tick, idle_ticks; /* for shard_passivate */
 };

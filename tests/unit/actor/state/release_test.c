@@ -5,10 +5,12 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/routing/epochs.h"
+#include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/state/release.h"
 #include "actor/state/snapshots.h"
 #include "node/core/node.h"
+#include "support/rounds.h"
 
 enum { IDS = 20, KEPT_MAX = 64 };
 
@@ -313,6 +315,153 @@ static void release_waits_for_a_deferred_reply(void **state)
     agent_stop(node);
 }
 
+/* ---- Processes that start during the release ---- */
+
+static int cast_to_keeper(mesh_node *node, const char *id)
+{
+    mesh_buf message;
+    act_message(&message, act_add, NULL);
+    mesh_request r = act_request(id, &message);
+    r.module = "Keeper";
+    r.capability = "one";
+    const int rc = mesh_cast(node, &r);
+    mesh_buf_fini(&message);
+    return rc;
+}
+
+static struct {
+    mesh_node *node;
+    mesh_pid pid;
+    struct gate restarted, may_continue;
+} restart = {.restarted = GATE_INIT, .may_continue = GATE_INIT};
+
+static int queue_request_for_self(struct scene *s)
+{
+    (void)cast_to_keeper(s->node, "restarts");
+    return MESH_OK;
+}
+
+/* Runs on the process's worker, between its two activations. */
+static void hold_restart(void *context)
+{
+    (void)context;
+    gate_add(&restart.restarted);
+    gate_await(&restart.may_continue, 1);
+}
+
+/* The scan has read the pid of the idle process, and visits the busy one first. */
+static void restart_during_scan(void *context, const mesh_store_key *key)
+{
+    struct runtime *rt = &restart.node->runtime;
+    struct process_info info;
+    on_busy(context, key);
+    if (!route_inspect(rt, restart.pid.number, &info, NULL))
+        return;
+    struct wait_group *group = wait_group_create();
+    const struct signal passivate = {.kind = MESSAGE_PASSIVATE, .ref = info.last_use};
+    group->on_empty = hold_restart;
+    assert_true(shard_request_end(rt, NULL, restart.pid.number, passivate, group));
+    wait_group_unref(group);
+    gate_await(&restart.restarted, 1);
+}
+
+static void release_finds_a_process_that_restarts_in_place(void **state)
+{
+    (void)state;
+    struct told t = {.finished = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
+    static struct parked parked = PARKED_INIT;
+    static const struct release_ops restarting = {
+        .snapshot = on_snapshot, .busy = restart_during_scan, .idle = on_idle, .finished = on_finished};
+    mesh_node *node = restart.node = start();
+    struct capability *cap = runtime_capability(&node->runtime, "one");
+    assert_int_equal(act_in(node, "Keeper", "restarts", act_self, &restart.pid), MESH_OK);
+    mesh_buf message;
+    act_message(&message, act_park, &parked);
+    mesh_request r = act_request("debtor", &message);
+    r.module = "Keeper";
+    r.capability = "one";
+    static struct gate outcomes[2] = {GATE_INIT, GATE_INIT};
+    assert_int_equal(mesh_call_async(node, &r, note, outcomes), MESH_OK);
+    gate_await(&parked.gate, 1);
+    assert_int_equal(keeper_add(node, "debtor", NULL), MESH_OK);
+    pthread_mutex_lock(&script.lock);
+    script.on_terminate = queue_request_for_self;
+    pthread_mutex_unlock(&script.lock);
+
+    release_shard(&node->runtime, cap, 0, &restarting, &t);
+    gate_await(&restart.restarted, 1);
+    script_reset();
+    gate_add(&restart.may_continue);
+    assert_int_equal(reply_number(parked.from[0], 0), MESH_OK);
+    gate_await(&t.finished, 1);
+    assert_int_equal(t.snapshots, 2);
+    assert_true(snapshots_empty(&node->state.snapshots));
+    forget(&t);
+    mesh_buf_fini(&message);
+    agent_stop(node);
+}
+
+enum { STARTERS = 3, STARTS = 16 };
+
+struct starter {
+    pthread_t thread;
+    mesh_node *node;
+    int number, accepted;
+};
+
+static void *start_keepers(void *arg)
+{
+    struct starter *s = arg;
+    for (int i = 0; i < STARTS; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%d-%d", s->number, i);
+        s->accepted += cast_to_keeper(s->node, id) == MESH_OK;
+    }
+    return NULL;
+}
+
+static void expect_alive(void *rt, const struct shard_member *p)
+{
+    assert_true(route_is_alive(rt, p->number));
+}
+
+/* No process ends before the release, so each listed one must be reachable. Afterwards each has left, with its state.
+ */
+static void release_finds_the_processes_that_threads_are_starting(void **state)
+{
+    (void)state;
+    mesh_node *node = start();
+    struct runtime *rt = &node->runtime;
+    struct capability *cap = runtime_capability(rt, "one");
+    for (int round = 0; round < rounds_scaled(200, 20000, 2); round++) {
+        struct told t = {.finished = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
+        struct starter starters[STARTERS];
+        const uint64_t until_ms = now_ms() + PATIENCE_MS;
+        int accepted = 0;
+        perturb_seed((uint64_t)round + 1);
+        shard_hold(cap, 0, epochs_next(rt));
+        for (int i = 0; i < STARTERS; i++) {
+            starters[i] = (struct starter){.node = node, .number = i};
+            assert_int_equal(pthread_create(&starters[i].thread, NULL, start_keepers, &starters[i]), 0);
+        }
+        for (; shard_count(cap, 0) <= (uint32_t)round % (STARTERS * STARTS) && keep_polling(until_ms); sched_yield())
+            shard_each_member(cap, 0, expect_alive, rt);
+        release(node, &t);
+        for (int i = 0; i < STARTERS; i++) {
+            assert_int_equal(pthread_join(starters[i].thread, NULL), 0);
+            accepted += starters[i].accepted;
+        }
+        gate_await(&t.finished, 1);
+        assert_int_equal(t.snapshots, accepted);
+        while (shard_count(cap, 0) > 0 && keep_polling(until_ms))
+            sched_yield();
+        assert_int_equal(shard_count(cap, 0), 0);
+        forget(&t);
+    }
+    perturb_seed(0);
+    agent_stop(node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -322,6 +471,8 @@ int main(void)
         cmocka_unit_test(release_includes_passivated_processes),
         cmocka_unit_test(release_reports_every_ended_process),
         cmocka_unit_test(release_waits_for_a_deferred_reply),
+        cmocka_unit_test(release_finds_a_process_that_restarts_in_place),
+        cmocka_unit_test(release_finds_the_processes_that_threads_are_starting),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
