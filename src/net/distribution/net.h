@@ -98,9 +98,9 @@ struct net_reason net_reason_of_error(int error, enum net_end_reason otherwise);
 bool net_reason_lacks_host(const struct net_reason *reason);
 
 struct net_ops {
-    /* The first callback: runs once on worker 0, when the creation is known and before any peer connects. An error
+    /* The first callback: runs once on worker 0, when the node is registered and before any peer connects. An error
      * aborts the start, and net_create returns it. May be NULL. */
-    int (*created)(void *context, struct net *net, uint32_t creation);
+    int (*created)(void *context, struct net *net);
 
     /* The link is up, and net_find returns it. Reading starts after this call. */
     void (*up)(void *context, struct net_link *link);

@@ -14,12 +14,11 @@
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
 #include "base/util/defs/defaults.h"
-#include "base/util/random.h"
 #include "base/util/reason.h"
 #include "base/util/threads/descriptors.h"
 #include "net/distribution/codec/flags.h"
 
-enum { LOGS_PER_SECOND = 5, NET_TICKTIME_MIN_MS = 1000, CREATION_MIN = 4 };
+enum { LOGS_PER_SECOND = 5, NET_TICKTIME_MIN_MS = 1000 };
 
 struct net_reason net_reason_of_error(int error, enum net_end_reason otherwise)
 {
@@ -134,27 +133,28 @@ static void net_report_start(struct net *net, int error)
     pthread_mutex_unlock(&net->lock);
 }
 
-/* Starts accepting connections, once the creation is known. */
-static void net_start_accepting(struct net *net, uint32_t creation)
+/* The creation is the runtime's, not that of epmd, because pids that exist already contain it. */
+static void net_start_accepting(struct net *net)
 {
     uv_loop_t *loop = &net->runtime->workers[0].loop;
-    net->config.creation = creation;
+    net->config.creation = net->runtime->creation;
     int error = acceptor_open(&net->acceptor, loop, net->listener, &net_acceptor_fns, net) == MESH_OK ? 0 : -EIO;
     if (error == 0) {
         net->listener = -1;
         net->open_count++;
     }
     if (error == 0 && net->ops->created != NULL)
-        net->refused = net->ops->created(net->context, net, creation);
+        net->refused = net->ops->created(net->context, net);
     net_report_start(net, net->refused != MESH_OK ? -ECANCELED : error);
 }
 
 static void net_on_registered(void *context, uint32_t creation)
 {
     struct net *net = context;
+    (void)creation;
     if (net->config.creation == 0)
-        net_start_accepting(net, creation);
-    else /* keep the old creation, which existing pids contain */
+        net_start_accepting(net);
+    else
         log_text(&net->runtime->log, MESH_LOG_INFO, "re-registered with epmd");
 }
 
@@ -173,14 +173,6 @@ static void net_on_lost(void *context, int error)
 static const struct epmd_register_fns net_register_fns = {
     .registered = net_on_registered, .failed = net_on_failed, .lost = net_on_lost, .closed = net_on_closed};
 
-static uint32_t net_random_creation(void)
-{
-    uint32_t creation = 0;
-    if (random_bytes(&creation, sizeof creation) != MESH_OK)
-        return 0;
-    return creation < CREATION_MIN ? creation + CREATION_MIN : creation;
-}
-
 static void net_run_start(struct worker *w, struct poll_callback *e)
 {
     struct net *net = container_of(e, struct net, start);
@@ -193,11 +185,7 @@ static void net_run_start(struct worker *w, struct poll_callback *e)
     if (net->credentials != NULL)
         uv_timer_start(&net->reload_timer, net_on_reload_timer, reload_ms, reload_ms);
     if (o->no_epmd || o->unregistered) {
-        uint32_t creation = net_random_creation();
-        if (creation == 0)
-            net_report_start(net, -EIO);
-        else
-            net_start_accepting(net, creation);
+        net_start_accepting(net);
         return;
     }
     const struct epmd_register_options registration = {.alive = {o->name, strcspn(o->name, "@")},

@@ -1,6 +1,6 @@
 /* Startup and shutdown of a node's cluster support.
  *
- * Startup runs on worker 0 once the node's creation is known and before any peer can connect. Discovery starts first
+ * Startup runs on worker 0 once the node is registered and before any peer can connect. Discovery starts first
  * because it is the only step that can fail. Shutdown stops discovery, then the links, then the services. */
 #include "node/transport/join.h"
 
@@ -171,9 +171,10 @@ static bool join_is_named(const void *net, mesh_bytes name)
     return net_certificate_matches(net, name);
 }
 
-int join_created(void *context, struct net *net, uint32_t creation)
+int join_created(void *context, struct net *net)
 {
     struct join *j = context;
+    const struct runtime *rt = &j->node->runtime;
     struct join_startup *b = j->startup;
     j->net = net;
     rights_set_self(j->node->rights, join_is_named, net);
@@ -183,10 +184,9 @@ int join_created(void *context, struct net *net, uint32_t creation)
         return b->error;
     start_wait_begin(j, b->options);
     admission_begin(j);
-    j->node->runtime.creation = creation; /* no pid exists yet */
-    if (join_put_to_mesh(&j->to_mesh, j->node->runtime.name, j->node->runtime.name_size, creation) != MESH_OK)
+    if (join_put_to_mesh(&j->to_mesh, rt->name, rt->name_size, rt->creation) != MESH_OK)
         abort(); /* out of memory, as in must_calloc */
-    services_begin(j, creation);
+    services_begin(j, rt->creation);
     processes_begin(j);
     join_become_member(j, b->options);
     return MESH_OK;

@@ -172,8 +172,8 @@ struct node_link *link_member(struct join *j, mesh_bytes peer);
 void link_dial(void *context, mesh_bytes peer);
 void link_disconnect(void *context, mesh_bytes peer);
 
-/* join.c. The net_ops callback for when the creation is known. Runs on worker 0. */
-int join_created(void *context, struct net *net, uint32_t creation);
+/* join.c. The net_ops callback for when the node is registered. Runs on worker 0. */
+int join_created(void *context, struct net *net);
 
 /* Lets a member's link recognize membership messages without parsing their control tuple. Call from `up`. May return
  * MESH_ENOMEM. */

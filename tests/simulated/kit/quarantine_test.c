@@ -81,10 +81,8 @@ static mesh_node *start(const char *name, const mesh_store *store, bool joins)
     const mesh_node_options options = {.size = sizeof options, .name = name, .log = count_line, .store = store};
     mesh_node *node;
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    if (joins) {
-        node->runtime.creation ^= 8; /* as in mesh_cluster_join, which takes the creation from epmd */
+    if (joins)
         mesh_test_join(node);
-    }
     assert_int_equal(mesh_register_module(node, &counter), MESH_OK);
     assert_int_equal(mesh_register_capability(
                          node, "c", &(mesh_capability_options){.size = sizeof(mesh_capability_options), .shards = 16}),

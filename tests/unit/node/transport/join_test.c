@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "support/limits.h"
+#include "support/net/join.h"
 #include "support/port.h"
 #include "support/record.h"
 
@@ -573,10 +574,48 @@ static void discovery_connects_and_reconnects(void **state)
         agent_stop(nodes[i]);
 }
 
+static int note_own_pid(struct scene *s)
+{
+    static mesh_pid pid;
+    mesh_self(s->self, &pid);
+    return mesh_register_name(s->node, "child", &pid);
+}
+
+static void pids_from_before_the_join_stay_valid(void **state)
+{
+    const mesh_node_options options = {.size = sizeof options, .name = "a@127.0.0.1", .log_level = MESH_LOG_ERROR};
+    const mesh_module module = agent_module(false);
+    const mesh_child child = {.id = "child", .module = "Agent"};
+    mesh_node *node;
+    mesh_pid supervisor, before, after;
+    (void)state;
+    nodes_begin();
+    script_reset();
+    script.on_init = note_own_pid;
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    const mesh_supervisor tree = {.size = sizeof tree, .children = &child, .count = 1};
+    assert_int_equal(mesh_supervisor_start(node, &tree, &supervisor), MESH_OK);
+    assert_int_equal(mesh_whereis(node, "child", &before), MESH_OK);
+
+    const mesh_cluster_options cluster = {.size = sizeof cluster, .cookie = COOKIE, .epmd_port = nodes_epmd_port()};
+    assert_int_equal(join_without_daemon(node, &cluster, NULL), MESH_OK);
+    assert_int_equal(mesh_whereis(node, "child", &after), MESH_OK);
+    assert_true(mesh_pid_equal(&before, &after));
+    mesh_node *peer = nodes_start("b@127.0.0.1", NULL, NULL);
+    nodes_connect(peer, node);
+    assert_int_equal(mesh_send(peer, &before, mesh_constant(":hello")), MESH_OK);
+    script_await(&script.infos, 1);
+    assert_int_equal(mesh_supervisor_stop(node, &supervisor, PATIENCE_MS), MESH_OK);
+    agent_stop(peer);
+    agent_stop(node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(two_nodes_share_shards),
+        cmocka_unit_test(pids_from_before_the_join_stay_valid),
         cmocka_unit_test(large_messages_are_delivered),
         cmocka_unit_test(an_oversized_message_fails_only_its_call),
         cmocka_unit_test(an_oversized_reply_of_rex_fails_only_its_call),
