@@ -9,6 +9,7 @@
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/routing/epochs.h"
+#include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
 #include "base/util/clock.h"
@@ -167,8 +168,10 @@ int mesh_unlink(mesh_process *self, const mesh_pid *pid)
 
 void mesh_trap_exits(mesh_process *self, bool trap)
 {
-    if (callback_may(self, OPERATION_RELATE))
-        actor_trap_exits(self->actor, trap);
+    if (!callback_may(self, OPERATION_RELATE))
+        return;
+    actor_trap_exits(self->actor, trap);
+    route_end_interruption(self->runtime, self->actor);
 }
 
 static int api_process_start_timer(mesh_node *node, struct timers_delay delay, const mesh_pid *pid, mesh_term message,

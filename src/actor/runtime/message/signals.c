@@ -248,5 +248,6 @@ int signal_unlink(struct mesh_process *self, const mesh_pid *pid)
         return MESH_OK;
     const struct signal signal = {.kind = MESSAGE_UNLINK, .from = actor_number(self->actor)};
     signal_send(self->runtime, number, &signal);
+    route_end_interruption(self->runtime, self->actor);
     return MESH_OK;
 }

@@ -7,6 +7,7 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/process/process.h"
+#include "actor/runtime/process/relations.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
@@ -92,20 +93,26 @@ static void route_interrupt_if_ending(struct runtime *rt, struct actor *a, struc
         coroutine_interrupt(rt, waiting, actor_number(a));
 }
 
-static bool route_any_is_interrupting(const struct message *list)
+/* An exit signal is void if its link has been removed since it was queued, or is trapped by now. Owner only. */
+static bool route_any_is_interrupting(const struct actor *a, const struct message *m)
 {
-    while (!inbox_is_empty(list) && !route_is_interrupting(list))
-        list = (const struct message *)list->item.next;
-    return !inbox_is_empty(list);
+    for (; !inbox_is_empty(m); m = (const struct message *)m->item.next)
+        if (m->kind == MESSAGE_SHUTDOWN ||
+            (route_is_interrupting(m) && route_exit_interrupts(a, m) &&
+             (!m->by_link || (a->relations != NULL && relation_has(&a->relations->links, m->from, 0)))))
+            return true;
+    return false;
 }
 
 /* Relaxed: a sender sets the flag and pushes its signal under the same lock. */
 void route_end_interruption(struct runtime *rt, struct actor *a)
 {
     struct id_table_stripe *stripe;
-    if (route_any_is_interrupting(a->pending) || route_lock_actor(rt, actor_number(a), &stripe) == NULL)
+    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) == 0 ||
+        coroutine_here()->ending != NULL || route_any_is_interrupting(a, a->pending) ||
+        route_lock_actor(rt, actor_number(a), &stripe) == NULL)
         return;
-    if (!actor_is_overdue(a) && !route_any_is_interrupting(atomic_load_explicit(&a->inbox, memory_order_relaxed)))
+    if (!actor_is_overdue(a) && !route_any_is_interrupting(a, atomic_load_explicit(&a->inbox, memory_order_relaxed)))
         atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_ENDING, memory_order_relaxed);
     id_table_unlock(stripe);
 }

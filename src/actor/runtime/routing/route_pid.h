@@ -14,8 +14,8 @@ struct worker;
 /* Pushes a message. MESH_ENOPROCESS, or MESH_EBUSY except for signals. w: the running worker or NULL. */
 int route_to_pid(struct runtime *rt, struct worker *w, uint64_t number, struct message *m);
 
-/* Lets a process make calls again after it has dequeued the signal that interrupted them, unless it is overdue or
- * another such signal is queued. Owner only. */
+/* Lets a process make calls again after it has dequeued, unlinked or trapped the signal that interrupted them, unless
+ * it is ending or overdue, or another such signal is queued. On its coroutine. */
 void route_end_interruption(struct runtime *rt, struct actor *a);
 
 /* Whether the process is alive. It is false before any monitor or link is notified. Thread-safe. */

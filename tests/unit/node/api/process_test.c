@@ -508,6 +508,52 @@ static void test_unlink(void **state)
     assert_int_equal(script_count(&script.terminates), 1);
 }
 
+struct late_change {
+    mesh_pid linked;
+    bool traps;
+    int before, after; /* the results of two calls */
+};
+
+/* Calls until the exit signal of the linked process is queued, and then makes that signal harmless. */
+static int change_after_exit(struct scene *s)
+{
+    struct late_change *change = s->arg;
+    const uint64_t until_ms = now_ms() + PATIENCE_MS;
+    int rc = mesh_link(s->self, &change->linked);
+    if (rc == MESH_OK)
+        rc = act_cast(s->node, "b", act_crash, NULL);
+    while (rc == MESH_OK && change->before == MESH_OK && now_ms() < until_ms)
+        change->before = act_call(s->node, "c", act_ok, NULL, NULL);
+    if (change->traps)
+        mesh_trap_exits(s->self, true);
+    else if (rc == MESH_OK)
+        rc = mesh_unlink(s->self, &change->linked);
+    change->after = act_call(s->node, "c", act_ok, NULL, NULL);
+    return rc == MESH_OK ? act_ok(s) : rc;
+}
+
+static void expect_calls_after_late_change(bool traps)
+{
+    struct late_change change = {.linked = pid_of("b"), .traps = traps};
+    assert_int_equal(act_number(node, "a", act_add, NULL), 1);
+    assert_int_equal(act_call(node, "a", change_after_exit, &change, NULL), MESH_OK);
+    assert_int_equal(change.before, MESH_ESTOPPING);
+    assert_int_equal(change.after, MESH_OK);
+    assert_int_equal(act_number(node, "a", act_add, NULL), 2);
+}
+
+static void test_unlink_ends_an_interruption(void **state)
+{
+    (void)state;
+    expect_calls_after_late_change(false);
+}
+
+static void test_trapping_ends_an_interruption(void **state)
+{
+    (void)state;
+    expect_calls_after_late_change(true);
+}
+
 static void test_link_to_a_missing_process(void **state)
 {
     (void)state;
@@ -627,6 +673,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_normal_end_of_a_busy_process, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_trapped_link, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_unlink, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_unlink_ends_an_interruption, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_trapping_ends_an_interruption, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_link_to_a_missing_process, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_send, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_timer, set_up, tear_down),
