@@ -39,6 +39,7 @@ mesh_test(unit runtime_pages runtime/pages_test.c STATIC NOT_UNDER thread WRAP s
 mesh_test(unit runtime_poll_callback runtime/poll_callback_test.c SLOW_IN tsan)
 mesh_test(unit runtime_relations runtime/relations_test.c DETERMINISTIC)
 mesh_test(unit runtime_spin_backoff runtime/spin_backoff_test.c DETERMINISTIC)
+mesh_test(unit runtime_state_pins runtime/state_pins_test.c DETERMINISTIC)
 mesh_test(unit runtime_throttled runtime/throttled_test.c RELEASE_ONLY)
 mesh_test(unit runtime_timers runtime/timers_test.c DETERMINISTIC)
 mesh_test(unit runtime_tracing runtime/tracing_test.c ${support}/courier.c DETERMINISTIC RELEASE_TOO)

@@ -20,9 +20,11 @@ struct state_pin {
     struct hash_node hashed; /* must be first */
     void *state;
     uint64_t refs;
+    uint64_t retired; /* of those, by the retired pins of earlier states at this address */
 
     /* The memory that the last reference frees. */
     const mesh_field *fields; /* or NULL */
+    void *copy;               /* of a state whose address has been reused: the pin is retired, and not in the table */
     struct actor *actor;      /* or NULL */
     bool owns_state;
 };
@@ -79,14 +81,6 @@ const struct coroutine *state_pins_work_for(const struct coroutine *c)
     return previous;
 }
 
-static void *state_pins_state_of(const struct coroutine *c)
-{
-    struct actor *a = c->self.actor;
-    if (a == NULL)
-        return c->pin != NULL ? c->pin->state : NULL;
-    return actor_module_state(a);
-}
-
 const struct coroutine *state_pins_caller(void)
 {
     return coroutine_here() != NULL ? coroutine_here() : state_pins_blocked;
@@ -95,14 +89,15 @@ const struct coroutine *state_pins_caller(void)
 struct state_pin *state_pins_hold(struct runtime *rt)
 {
     const struct coroutine *c = state_pins_caller();
-    void *state = c != NULL && c->self.runtime == rt ? state_pins_state_of(c) : NULL;
+    if (c == NULL || c->self.runtime != rt)
+        return NULL;
+    struct state_pin *pin = c->self.actor == NULL ? c->pin : NULL;
+    void *state = pin != NULL ? pin->state : c->self.actor != NULL ? actor_module_state(c->self.actor) : NULL;
     if (state == NULL)
         return NULL;
     struct state_pins_stripe *stripe = state_pins_stripe_of(rt, state);
     spin_lock(&stripe->lock);
-    struct state_pin *pin = state_pins_find(stripe, state);
-    if (pin == NULL) {
-        assert(c->self.actor != NULL);
+    if (pin == NULL && (pin = state_pins_find(stripe, state)) == NULL) {
         pin = must_calloc(1, sizeof *pin);
         pin->hashed.hash = state_pins_hash(state);
         pin->state = state;
@@ -118,7 +113,7 @@ struct state_pin *state_pins_hold(struct runtime *rt)
 static void state_pins_clear_fields(struct state_pin *pin)
 {
     if (pin->fields != NULL)
-        fields_clear(pin->fields, pin->state, true);
+        fields_clear(pin->fields, pin->copy != NULL ? pin->copy : pin->state, true);
     pin->fields = NULL;
 }
 
@@ -130,8 +125,12 @@ void state_pins_release(struct runtime *rt, struct state_pin *pin)
     spin_lock(&stripe->lock);
     assert(pin->refs > 0);
     const bool is_last = --pin->refs == 0;
-    if (is_last) {
+    struct state_pin *current = is_last && pin->copy != NULL ? state_pins_find(stripe, pin->state) : NULL;
+    if (is_last)
         state_pins_clear_fields(pin);
+    if (current != NULL) {
+        current->retired--;
+    } else if (is_last) {
         hash_table_remove(&stripe->table, &pin->hashed);
         hash_table_shrink(&stripe->table);
         /* Release: pairs with state_pins_defer, whose caller then frees what the tasks have used. */
@@ -144,7 +143,9 @@ void state_pins_release(struct runtime *rt, struct state_pin *pin)
         free(pin->state);
     if (pin->actor != NULL)
         route_discard(rt, NULL, pin->actor);
+    free(pin->copy);
     free(pin);
+    state_pins_release(rt, current);
 }
 
 /* ---- The process ---- */
@@ -200,8 +201,17 @@ void state_pins_reset(struct runtime *rt, struct actor *a)
     struct state_pins_stripe *stripe = state_pins_stripe_of(rt, actor_state(a));
     spin_lock(&stripe->lock);
     struct state_pin *pin = state_pins_find(stripe, actor_state(a));
-    if (pin != NULL)
+    if (pin != NULL && pin->fields != NULL && pin->refs > pin->retired) {
+        struct state_pin *next = memcpy(must_malloc(sizeof *pin), pin, sizeof *pin);
+        next->fields = NULL;
+        next->refs = ++next->retired;
+        pin->refs -= pin->retired;
+        pin->copy = must_copy(pin->state, a->class->module->ops.state_size);
+        hash_table_remove(&stripe->table, &pin->hashed);
+        hash_table_must_add(&stripe->table, &next->hashed);
+    } else if (pin != NULL) {
         state_pins_clear_fields(pin);
+    }
     spin_unlock(&stripe->lock);
     memset(actor_state(a), 0, a->class->module->ops.state_size);
 }

@@ -46,7 +46,7 @@ void state_pins_free_state(struct runtime *rt, void *state);
 /* Passes a removed actor to the pin of the state in it. False: there is none, and the caller frees the actor. */
 bool state_pins_keep_actor(struct runtime *rt, struct actor *a);
 
-/* Zeroes the state in an actor, for the next state of the same id. That one inherits the pin. */
+/* Zeroes the state in an actor, for the next state of the same id. Its tasks keep its fields and its address. */
 void state_pins_reset(struct runtime *rt, struct actor *a);
 
 #endif
