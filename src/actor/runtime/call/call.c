@@ -86,12 +86,6 @@ static ON_PATH void call_announce_task(struct worker *w, struct coroutine *c, st
     atomic_store_explicit(&c->call_number, number, memory_order_release);
 }
 
-static void call_unannounce(struct coroutine *c)
-{
-    atomic_store_explicit(&c->self.actor->waiting, 0, memory_order_seq_cst);
-    atomic_store_explicit(&c->call_number, 0, memory_order_release);
-}
-
 /* ---- Calls of handlers and tasks ---- */
 
 static ON_PATH bool call_is_durable(const struct route *r)
@@ -191,8 +185,10 @@ static ON_PATH void call_open(struct worker *w, struct coroutine *c, const struc
 static ON_PATH void call_leave(struct coroutine *c, const struct route *r)
 {
     c->call = NULL;
-    if (c->self.actor != NULL)
-        call_unannounce(c);
+    if (c->self.actor != NULL) {
+        atomic_store_explicit(&c->self.actor->waiting, 0, memory_order_seq_cst);
+        atomic_store_explicit(&c->call_number, 0, memory_order_release);
+    }
     if (__builtin_expect(call_is_durable(r), 0))
         half_quota_release(&c->self.runtime->on_durable);
 }
@@ -341,36 +337,33 @@ int call_start(struct runtime *rt, const mesh_request *request, uint64_t permit,
     return call_wait(rt, &d, result);
 }
 
-int call_forget(struct runtime *rt, const mesh_request *request)
+/* Sends a MESSAGE_FORGET or MESSAGE_EDIT. The back-off must not refuse it, since it may remove the crashes' cause. */
+static int call_repair(struct runtime *rt, const mesh_request *request, enum message_kind kind, mesh_result *result)
 {
-    const struct dispatch d = {
-        .request = request, .timeout_ms = request->timeout_ms, .permit = 1, .kind = MESSAGE_FORGET};
+    const struct dispatch d = {.request = request, .timeout_ms = request->timeout_ms, .permit = 1, .kind = kind};
     struct class *class;
-    mesh_result result;
-    int rc = runtime_class_here(rt, request->module, request->capability, &class);
-    if (rc == MESH_OK && (class->module->ops.snapshot == NULL || class->capability->supervised))
-        rc = MESH_EINVAL;
+    const int rc = runtime_class_here(rt, request->module, request->capability, &class);
     if (rc != MESH_OK)
         return rc;
-    backoff_forget(&rt->backoff, class_index_of(class),
-                   request->id); /* the state that caused the crashes is being deleted */
-    rc = call_wait(rt, &d, &result);
+    if (kind == MESSAGE_FORGET && (class->module->ops.snapshot == NULL || class->capability->supervised))
+        return MESH_EINVAL;
+    if (kind == MESSAGE_EDIT && !class->durable)
+        return MESH_ENOTDURABLE;
+    backoff_forget(&rt->backoff, class_index_of(class), request->id);
+    return call_wait(rt, &d, result);
+}
+
+int call_forget(struct runtime *rt, const mesh_request *request)
+{
+    mesh_result result = {0};
+    const int rc = call_repair(rt, request, MESSAGE_FORGET, &result);
     result_release(&result);
     return rc;
 }
 
 int call_edit(struct runtime *rt, const mesh_request *request, mesh_result *result)
 {
-    const struct dispatch d = {
-        .request = request, .timeout_ms = request->timeout_ms, .permit = 1, .kind = MESSAGE_EDIT};
-    struct class *class;
-    int rc = runtime_class_here(rt, request->module, request->capability, &class);
-    if (rc == MESH_OK && !class->durable)
-        rc = MESH_ENOTDURABLE;
-    if (rc != MESH_OK)
-        return rc;
-    backoff_forget(&rt->backoff, class_index_of(class), request->id); /* it would refuse the load */
-    return call_wait(rt, &d, result);
+    return call_repair(rt, request, MESSAGE_EDIT, result);
 }
 
 int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t timeout_ms, mesh_result *result)

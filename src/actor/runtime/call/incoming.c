@@ -23,15 +23,17 @@
 
 /* ---- Replies ---- */
 
-static void incoming_reply_to_id_call(struct runtime *rt, struct worker *w, struct message *m)
+static void incoming_reply_to_peer(struct runtime *rt, struct worker *w, struct message *m)
 {
+    const bool is_to_id = m->waiter == WAITER_PEER;
     mesh_result result;
-    if (w != NULL)
+    if (is_to_id && w != NULL)
         stats_count_call(w, m);
-    else
+    else if (is_to_id)
         stats_note_call(rt, m->class_index, clock_now_ns() - m->since_ns);
     result_read(rt, m, &result);
-    m->peer_done(m->done_context, m->tags, m->error == MESH_EMOVED ? MESH_ENOCAPABILITY : m->error, &result);
+    m->peer_done(m->done_context, m->tags, is_to_id && m->error == MESH_EMOVED ? MESH_ENOCAPABILITY : m->error,
+                 &result);
     message_unref(rt, w, m);
 }
 
@@ -48,23 +50,13 @@ static void incoming_reply_to_pid_call(struct runtime *rt, struct worker *w, str
     atomic_fetch_sub_explicit(&rt->async, 1, memory_order_release);
 }
 
-static void incoming_reply_to_open_call(struct runtime *rt, struct worker *w, struct message *m)
-{
-    mesh_result result = {0};
-    result_read(rt, m, &result);
-    m->peer_done(m->done_context, m->tags, m->error, &result);
-    message_unref(rt, w, m);
-}
-
 /* Not inlined: the results would enlarge the frame of every reply. */
 __attribute__((noinline)) void incoming_on_reply(struct runtime *rt, struct worker *w, struct message *m)
 {
-    if (m->waiter == WAITER_PEER)
-        incoming_reply_to_id_call(rt, w, m);
-    else if (m->waiter == WAITER_PID_CALL)
+    if (m->waiter == WAITER_PID_CALL)
         incoming_reply_to_pid_call(rt, w, m);
     else
-        incoming_reply_to_open_call(rt, w, m);
+        incoming_reply_to_peer(rt, w, m);
 }
 
 /* ---- Messages to an id ---- */
