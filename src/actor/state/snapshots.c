@@ -292,7 +292,7 @@ static struct snapshot_entry *snapshots_take_oldest(struct snapshots *s)
 static void snapshots_log_eviction(struct snapshots *s)
 {
     uint64_t now = clock_now_ns(), logged = atomic_load_explicit(&s->logged_ns, memory_order_relaxed);
-    if (s->log == NULL || (logged != 0 && now - logged < SNAPSHOT_LOG_INTERVAL_S * UINT64_C(1000000000)) ||
+    if (s->log == NULL || (logged != 0 && now < logged + SNAPSHOT_LOG_INTERVAL_S * UINT64_C(1000000000)) ||
         !atomic_compare_exchange_strong_explicit(&s->logged_ns, &logged, now, memory_order_relaxed,
                                                  memory_order_relaxed))
         return;
