@@ -279,12 +279,6 @@ int runtime_start(struct runtime *rt)
 
 /* ---- Stop ---- */
 
-static void runtime_interrupt_delivered(struct worker *w, struct deferred *p)
-{
-    coroutine_interrupt_all(w);
-    message_unref(w->runtime, w, message_of_item(p));
-}
-
 void runtime_defer_to_all(struct runtime *rt, void (*deliver)(struct worker *w, struct deferred *p))
 {
     for (uint32_t i = 0; i < rt->worker_count; i++) {
@@ -326,7 +320,7 @@ static bool runtime_drain(struct runtime *rt, uint32_t timeout_ms)
         if (clock_now_ns() >= until)
             return false;
         if (turn % 64 == 0)
-            runtime_defer_to_all(rt, runtime_interrupt_delivered);
+            runtime_defer_to_all(rt, coroutine_interrupt_all);
         wait_ns(500000);
     }
     return true;

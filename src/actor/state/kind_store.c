@@ -69,7 +69,7 @@ static void kind_add_ancestor(const struct runtime *rt, struct actor *a, struct 
 
 /* ---- Loading ---- */
 
-static int kind_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out)
+int state_store_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out)
 {
     const enum helper_kind before = task_set_helper_kind(HELPER_STORE);
     const int rc = rt->state->store.load(rt->state->store.context, key, out);
@@ -83,7 +83,7 @@ static bool kind_store_has(struct runtime *rt, const mesh_store_key *key, uint64
     if (hash == 0)
         return false;
     LOCAL_BUF(stored);
-    return kind_read(rt, key, &stored) == MESH_OK && merge_hash(rt, mesh_buf_term(&stored)) == hash;
+    return state_store_read(rt, key, &stored) == MESH_OK && merge_hash(rt, mesh_buf_term(&stored)) == hash;
 }
 
 /* The epoch of the stored snapshot, to which the clock advances; 0 if the store does not report it. */
@@ -108,7 +108,7 @@ static int kind_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_
     uint64_t epoch;
     int rc;
     if (unsaved_settle(rt, &key) == MESH_OK || !unsaved_read(rt, &key, out, &epoch, &rc)) {
-        rc = kind_read(rt, &key, out);
+        rc = state_store_read(rt, &key, out);
         epoch = rc == MESH_OK ? kind_stored_epoch(rt, &key) : 0;
     }
     const bool partitioned = atomic_load_explicit(&rt->partition_tick, memory_order_relaxed) != 0;
@@ -306,7 +306,7 @@ static void kind_read_rival(struct runtime *rt, struct actor *a, const struct sa
         return;
     uint8_t space[MESSAGE_INLINE];
     /* The ancestor of a process with a kept snapshot is not the stored one. */
-    const int rc = unsaved_has(rt, &key) || kind_is_stalled(rt) ? MESH_ENOTSAVED : kind_read(rt, &key, rival);
+    const int rc = unsaved_has(rt, &key) || kind_is_stalled(rt) ? MESH_ENOTSAVED : state_store_read(rt, &key, rival);
     if (rc != MESH_OK && rc != MESH_ENOPROCESS)
         process_log(rt, MESH_LOG_WARN, "moving state may replace an unmerged one", a,
                     process_atom_term(mesh_error_name(rc), space));
@@ -420,7 +420,7 @@ static int kind_let_store_decide(struct runtime *rt, struct actor *a, mesh_buf *
     int rc = unsaved_settle(rt, &key);
     if (rc != MESH_OK)
         return rc == MESH_ENOPROCESS ? MESH_ESYSTEM : rc;
-    rc = kind_read(rt, &key, stored);
+    rc = state_store_read(rt, &key, stored);
     const mesh_term other = mesh_buf_term(stored);
     if (rc != MESH_OK || kind_is_ancestor(rt, a, other))
         return rc == MESH_OK ? MESH_ENOPROCESS : rc;

@@ -122,11 +122,10 @@ void state_read_health(struct runtime *rt, struct store *store, struct store_hea
 
 int state_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out)
 {
-    const mesh_store *store = &rt->state->store;
     int rc;
     if (rt->kinds.snapshots->in_memory)
         return snapshots_load(&rt->state->snapshots, key, out, NULL);
-    return unsaved_read(rt, key, out, &(uint64_t){0}, &rc) ? rc : store->load(store->context, key, out);
+    return unsaved_read(rt, key, out, &(uint64_t){0}, &rc) ? rc : state_store_read(rt, key, out);
 }
 
 int state_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict)

@@ -120,6 +120,9 @@ void state_forget(struct coroutine *c, struct actor *a, struct message *request)
 /* The member defer_start of every kind that loads from a store. */
 bool state_store_defer_start(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate);
 
+/* Calls the store's `load`. */
+int state_store_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out);
+
 /* Writes an entry of unsaved.h to the store, and reports it if a change is lost. MESH_EMOVED: the store has a later
  * state. */
 int state_store_retry(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write);

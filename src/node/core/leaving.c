@@ -58,14 +58,16 @@ static uint64_t leaving_drain_ns(const struct mesh_node *node)
     return node->runtime.options.drain_ms * NS_PER_MS;
 }
 
-/* The states that no peer has taken go to the store. A stop has its own deadline for those. An arrival whose save fails
- * becomes a kept snapshot, so the arrivals are read first. */
+/* The states that no peer has taken go to the store. A stop has its own deadline for those, but the program's
+ * own store may need a peer. An arrival whose save fails becomes a kept snapshot, so the arrivals are read first. */
 static uint64_t leaving_count_saves(struct runtime *rt)
 {
-    if (state_stop_began_ns(rt) != 0)
+    const uint64_t stop_ns = state_stop_began_ns(rt);
+    if (stop_ns != 0 && store_of(&rt->state->store) != NULL)
         return 0;
+    const bool retries = stop_ns == 0 || clock_now_ns() < stop_ns + rt->options.drain_ms * NS_PER_MS;
     const uint64_t arrivals = atomic_load(&rt->state->arrivals.count);
-    return arrivals + (unsaved_has_any(rt) ? atomic_load(&rt->state->unsaved.count) : 0);
+    return arrivals + (retries && unsaved_has_any(rt) ? atomic_load(&rt->state->unsaved.count) : 0);
 }
 
 /* A drained node still serves remote clients, so their calls count only once it refuses new ones. A forwarded call gets

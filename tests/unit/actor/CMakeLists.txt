@@ -46,6 +46,7 @@ mesh_test(unit runtime_tracing runtime/tracing_test.c ${support}/courier.c DETER
 mesh_test(unit runtime_trim runtime/trim_test.c)
 mesh_test(unit runtime_watchdog runtime/watchdog_test.c)
 
+mesh_test(unit state_calling_store state/calling_store_test.c DETERMINISTIC)
 mesh_test(unit state_failures state/failures_test.c DETERMINISTIC)
 mesh_test(unit state_memory state/memory_test.c DETERMINISTIC REFUSES)
 mesh_test(unit state_release state/release_test.c)

@@ -73,7 +73,8 @@ static int call_announce(struct worker *w, struct coroutine *c, struct message *
     /* Sequentially consistent: pairs with route_interrupt_if_ending. */
     atomic_store_explicit(&a->waiting, waiting_at(w, c), memory_order_seq_cst);
     perturb();
-    return (atomic_load_explicit(&a->flags, memory_order_seq_cst) & ACTOR_ENDING) != 0 ? MESH_ESTOPPING : MESH_OK;
+    const bool is_ending = (atomic_load_explicit(&a->flags, memory_order_seq_cst) & ACTOR_ENDING) != 0;
+    return is_ending && !coroutine_grant_grace(c) ? MESH_ESTOPPING : MESH_OK;
 }
 
 /* Numbers the call of a task that a handler may await, so that a deadlock probe can identify it. */
@@ -96,8 +97,9 @@ static ON_PATH bool call_is_durable(const struct route *r)
 static ON_PATH bool call_must_stop(struct runtime *rt, struct coroutine *c)
 {
     struct actor *a = c->self.actor;
-    return atomic_load_explicit(&rt->stopping, memory_order_relaxed) ||
-           (a != NULL && (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0);
+    return (atomic_load_explicit(&rt->stopping, memory_order_relaxed) ||
+            (a != NULL && (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0)) &&
+           !coroutine_grant_grace(c);
 }
 
 /* A handler whose calls inherit its deadline ends at that deadline, so in an overload no call expires in its mailbox.
@@ -282,10 +284,10 @@ static void call_on_helper(void *arg)
 __attribute__((noinline)) static int call_other_node(struct runtime *rt, struct worker *w, struct coroutine *c,
                                                      const struct dispatch *d, mesh_result *result)
 {
-    struct call_helper_job call = {.rt = rt, .dispatch = d, .result = result, .deadline_ns = c->deadline_ns};
     if (call_must_stop(w->runtime, c))
         return MESH_ESTOPPING;
-    int rc = task_block(w, c, HELPER_WAIT, call_on_helper, &call);
+    struct call_helper_job call = {.rt = rt, .dispatch = d, .result = result, .deadline_ns = c->deadline_ns};
+    int rc = task_block(w, c, c->helper == HELPER_STORE ? HELPER_STORE : HELPER_WAIT, call_on_helper, &call);
     if (result->held != NULL)
         result_track(c, result->held);
     return rc == MESH_OK ? call.rc : rc;

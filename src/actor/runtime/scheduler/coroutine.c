@@ -9,6 +9,7 @@
 #include "actor/runtime/call/call_async.h"
 #include "actor/runtime/call/call_batch.h"
 #include "actor/runtime/call/deadlock.h"
+#include "actor/runtime/call/dispatch.h"
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/samples.h"
@@ -457,20 +458,36 @@ static void coroutine_wait_expired(struct worker *w, struct deadline *d)
     coroutine_resume(w, c, MESH_ETIMEOUT);
 }
 
+OFF_PATH bool coroutine_grant_grace(struct coroutine *c)
+{
+    if (c->helper != HELPER_STORE)
+        return false;
+    const uint64_t now_ns = clock_now_ns();
+    c->deadline_ns = dispatch_deadline_ns(now_ns, c->self.runtime->options.drain_ms / 2 + 1, c->deadline_ns);
+    return now_ns < c->deadline_ns;
+}
+
 void coroutine_stop_waiting(struct worker *w, struct coroutine *c)
 {
     if (c->ready || (c->wait != WAIT_CALL && c->wait != WAIT_TASK))
         return;
+    if (coroutine_grant_grace(c)) {
+        if (c->wait == WAIT_CALL && (c->wait_deadline_ns == 0 || c->wait_deadline_ns > c->deadline_ns))
+            c->wait_deadline_ns = c->deadline_ns;
+        coroutine_set_timer(w, c, timer_pending(&c->deadline.timer) ? c->deadline.timer.deadline_ns : UINT64_MAX);
+        return;
+    }
     if (c->call != NULL)
         c->call->coroutine = NULL;
     coroutine_resume(w, c, MESH_ESTOPPING);
 }
 
-void coroutine_interrupt_all(struct worker *w)
+void coroutine_interrupt_all(struct worker *w, struct deferred *p)
 {
     coroutine_arm_waits(w);
     for (struct coroutine *c = w->waiting; c != NULL; c = c->wait_next)
         coroutine_stop_waiting(w, c);
+    message_unref(w->runtime, w, message_of_item(p));
 }
 
 static void coroutine_interrupt_delivered(struct worker *w, struct deferred *p)

@@ -271,11 +271,15 @@ static inline uint64_t coroutine_next_number(struct worker *w)
  * Thread-safe, and may be called with locks held. */
 void coroutine_interrupt(struct runtime *rt, uint32_t waiting, uint64_t number);
 
-/* Interrupts a wait for a call or task. A wait for a blocking function cannot be interrupted. */
+/* Whether c may still wait although its process or node must end. A store's callback, on which a state depends, may for
+ * half of drain_ms from the first such question. That becomes the deadline of its calls. */
+bool coroutine_grant_grace(struct coroutine *c);
+
+/* Interrupts a wait for a call or task, unless it gets grace. A wait for a blocking function cannot be interrupted. */
 void coroutine_stop_waiting(struct worker *w, struct coroutine *c);
 
-/* Interrupts all waits for calls and tasks on a worker with MESH_ESTOPPING. */
-void coroutine_interrupt_all(struct worker *w);
+/* Interrupts all waits for calls and tasks on a worker with MESH_ESTOPPING. For runtime_defer_to_all. */
+void coroutine_interrupt_all(struct worker *w, struct deferred *p);
 
 /* Hands the coroutine of an overrunning handler back to its worker, and returns when the worker runs it again. */
 struct worker *coroutine_return(struct coroutine *c);

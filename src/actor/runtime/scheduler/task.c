@@ -30,7 +30,7 @@ struct mesh_task {
     mesh_task_fn fn;
     void *arg;
     struct runtime *runtime;
-    bool is_service;
+    enum helper_kind helper;
     bool is_counted;        /* in runtime->services */
     bool of_handler;        /* spawned by a handler, directly or indirectly, so a handler may await it */
     _Atomic uint32_t where; /* see waiting_at; 0: not started */
@@ -67,12 +67,16 @@ static bool task_admit(struct runtime *rt, bool is_service)
 
 static int task_spawn_as(struct runtime *rt, bool is_service, mesh_task_fn fn, void *arg, struct mesh_task **task)
 {
-    if (atomic_load_explicit(&rt->stopping, memory_order_acquire))
+    const struct coroutine *c = coroutine_here();
+    /* A store's callback awaits such a task, which thus shares its grace in a stop. */
+    const bool is_of_store = task != NULL && c != NULL && c->self.runtime == rt && c->helper == HELPER_STORE;
+    if (atomic_load_explicit(&rt->stopping, memory_order_acquire) && !is_of_store)
         return MESH_ESTOPPING;
     if (!task_admit(rt, is_service))
         return limit_refuse(rt->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
     struct mesh_task *t = must_calloc(1, sizeof *t);
-    t->is_service = t->is_counted = is_service;
+    t->helper = is_of_store ? HELPER_STORE : is_service ? HELPER_SERVICE : HELPER_USER;
+    t->is_counted = is_service;
     t->fn = fn;
     t->arg = arg;
     t->runtime = rt;
@@ -81,7 +85,6 @@ static int task_spawn_as(struct runtime *rt, bool is_service, mesh_task_fn fn, v
     if (task != NULL)
         *task = t;
     struct worker *w = worker_enter();
-    const struct coroutine *c = coroutine_here();
     t->pin = state_pins_hold(rt);
     t->of_handler = c != NULL && (c->self.actor != NULL || c->task != NULL);
     worker_queue(rt, w != NULL && w->runtime == rt ? w : NULL, (struct work){.task = t});
@@ -123,10 +126,10 @@ int task_spawn_without_effect(struct runtime *rt, mesh_task_fn fn, void *arg, st
     return task_spawn_as(rt, task_helper_kind() == HELPER_SERVICE, fn, arg, task);
 }
 
-static void task_start_as(struct runtime *rt, struct worker *w, bool is_service, mesh_task_fn fn, void *arg)
+void task_start_as(struct runtime *rt, struct worker *w, enum helper_kind helper, mesh_task_fn fn, void *arg)
 {
     struct mesh_task *t = must_calloc(1, sizeof *t);
-    t->is_service = is_service;
+    t->helper = helper;
     atomic_fetch_add_explicit(&rt->tasks, 1, memory_order_relaxed);
     t->fn = fn;
     t->arg = arg;
@@ -137,12 +140,7 @@ static void task_start_as(struct runtime *rt, struct worker *w, bool is_service,
 
 void task_start_on(struct runtime *rt, struct worker *w, mesh_task_fn fn, void *arg)
 {
-    task_start_as(rt, w, true, fn, arg);
-}
-
-void task_start_for_user(struct runtime *rt, struct worker *w, mesh_task_fn fn, void *arg)
-{
-    task_start_as(rt, w, false, fn, arg);
+    task_start_as(rt, w, HELPER_SERVICE, fn, arg);
 }
 
 /* This counts the task before it reads `stopping`, and shutdown uses the opposite order, so no task starts after
@@ -173,7 +171,7 @@ void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task)
 {
     struct runtime *rt = w->runtime;
     assert(c->helper == HELPER_USER);
-    c->helper = task->is_service ? HELPER_SERVICE : HELPER_USER;
+    c->helper = (uint8_t)task->helper;
     c->current = NULL;
     c->interrupted = false;
     c->deadline_ns = 0;
@@ -186,7 +184,7 @@ void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task)
     w = user_end(c);
     result_release_tracked(w, c);
     c->helper = HELPER_USER;
-    if (task->is_service)
+    if (task->helper != HELPER_USER)
         coroutine_refill_reserve(w);
     if (task->is_counted)
         atomic_fetch_sub_explicit(&rt->services, 1, memory_order_relaxed);
@@ -290,7 +288,7 @@ static bool task_announce_wait(struct worker *w, struct coroutine *c)
         return false;
     atomic_store_explicit(&a->waiting, waiting_at(w, c), memory_order_seq_cst);
     perturb();
-    return (atomic_load_explicit(&a->flags, memory_order_seq_cst) & ACTOR_ENDING) != 0;
+    return (atomic_load_explicit(&a->flags, memory_order_seq_cst) & ACTOR_ENDING) != 0 && !coroutine_grant_grace(c);
 }
 
 static int task_await_in_coroutine(struct worker *w, struct coroutine *c, struct mesh_task *task, uint64_t deadline_ns)
@@ -539,5 +537,7 @@ enum helper_kind task_set_helper_kind(enum helper_kind kind)
     struct coroutine *c = coroutine_here();
     if (c != NULL)
         c->helper = (uint8_t)kind;
+    if (c != NULL && c->current == NULL && kind == HELPER_STORE)
+        c->deadline_ns = 0; /* it is that of an earlier message or callback */
     return before;
 }

@@ -36,8 +36,8 @@ void task_start(struct runtime *rt, mesh_task_fn fn, void *arg);
 /* task_start with the running worker, entered, or NULL. */
 void task_start_on(struct runtime *rt, struct worker *w, mesh_task_fn fn, void *arg);
 
-/* task_start_on for a task that runs user code. */
-void task_start_for_user(struct runtime *rt, struct worker *w, mesh_task_fn fn, void *arg);
+/* task_start_on with another share of threads: HELPER_USER for a task that runs user code. */
+void task_start_as(struct runtime *rt, struct worker *w, enum helper_kind helper, mesh_task_fn fn, void *arg);
 
 /* task_start_on, unless the node is stopping or a test injects a shortage. Returns whether the task was started. */
 MUST_CHECK bool task_start_unless_stopping(struct runtime *rt, struct worker *w, mesh_task_fn fn, void *arg);
@@ -90,7 +90,8 @@ MUST_CHECK int task_blocking(struct runtime *rt, void (*fn)(void *arg), void *ar
 /* Returns the share of threads that mesh_blocking uses in the calling code. */
 enum helper_kind task_helper_kind(void);
 
-/* Changes that share, and returns the previous one, which the caller must set again. */
+/* Changes that share, and returns the previous one, which the caller must set again. HELPER_STORE begins a callback of
+ * a store, whose calls inherit a deadline only from the message that starts its process. */
 enum helper_kind task_set_helper_kind(enum helper_kind kind);
 
 /* Returns the tenant (client_hooks.h) of the client whose call the running coroutine serves, or 0. c may be NULL. */

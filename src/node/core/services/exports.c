@@ -175,7 +175,7 @@ static enum spawn_outcome exports_start(struct exports_entry *x, const struct sp
         return SPAWN_ERROR;
     enum spawn_outcome outcome = exports_begin(x, call, o);
     if (outcome == SPAWN_LATER) {
-        task_start_for_user(x->exports->runtime, call->worker, exports_run_task, o);
+        task_start_as(x->exports->runtime, call->worker, HELPER_USER, exports_run_task, o);
     } else {
         incoming_cancel(x->exports->runtime, call->worker, o->from);
         free(o);
