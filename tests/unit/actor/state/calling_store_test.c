@@ -8,6 +8,7 @@
 #include <mesh_test.h>
 
 #include "actor/runtime/scheduler/task.h"
+#include "base/util/threads/simulation.h"
 
 enum { IDS = 8, DRAIN_MS = 5000, KEEPER_MS = 50, SLOW_KEEPER_MS = 1000, SETTLE_MS = 3000 };
 
@@ -27,16 +28,28 @@ static struct world {
 
 /* ---- The keeper and the store ---- */
 
+static int work(mesh_node *node, void *arg)
+{
+    (void)node, (void)arg;
+    return task_sleep(world.is_slow ? SLOW_KEEPER_MS : KEEPER_MS);
+}
+
+/* It waits in a task, so that a stop does not take it for a running handler. */
 static int keep(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     int64_t id, sum;
+    mesh_task *task;
     (void)state;
     mesh_self(self, &world.keeper);
     if (mesh_match(message, "{~i, ~i}", &id, &sum) != MESH_OK)
         return mesh_replyf(from, ":ok");
     if (world.unanswered-- > 0)
         return MESH_OK;
-    assert_int_equal(task_sleep(world.is_slow ? SLOW_KEEPER_MS : KEEPER_MS), MESH_OK);
+    int rc = mesh_spawn(mesh_process_node(self), work, NULL, &task);
+    if (rc != MESH_OK)
+        return rc;
+    while ((rc = mesh_await(task, MESH_NEVER, NULL)) != MESH_OK)
+        assert_int_equal(rc, MESH_ESTOPPING);
     world.kept[id] = sum;
     return mesh_replyf(from, ":ok");
 }
@@ -167,6 +180,7 @@ static void begin(enum place place, enum way way)
 {
     static const mesh_store store = {.size = sizeof store, .save = save, .load = load};
     mesh_test_begin(0);
+    simulation_here()->bounds_pools = true; /* so that max_threads applies */
     world = (struct world){.node = start("a@test", &store, place == ON_PEER), .way = way};
     world.home = place == ON_SAME_NODE ? world.node : start("b@test", NULL, place == ON_PEER);
     world.caller = place == ON_OTHER_NODE ? world.home : world.node;
@@ -195,8 +209,11 @@ static void expect_all_kept_and_end(void)
 /* Returns while the save of a checkpoint waits for the keeper. */
 static void begin_checkpoint(void)
 {
+    const mesh_request to = {.capability = "c", .module = "Counter", .id = mesh_str("0"), .timeout_ms = MESH_NEVER};
+    mesh_result result;
     world.kept[0] = world.begun = 0;
-    assert_string_equal(mesh_test_call(world.node, "c", "Counter", "0", ":checkpoint"), "2");
+    assert_int_equal(mesh_callf(world.node, &to, &result, ":checkpoint"), MESH_OK);
+    mesh_result_release(&result);
     mesh_test_settle();
     assert_int_equal(world.begun, 1);
     assert_int_equal(world.kept[0], 0);

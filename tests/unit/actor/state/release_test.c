@@ -433,7 +433,7 @@ static void release_finds_the_processes_that_threads_are_starting(void **state)
     mesh_node *node = start();
     struct runtime *rt = &node->runtime;
     struct capability *cap = runtime_capability(rt, "one");
-    for (int round = 0; round < rounds_scaled(200, 20000, 2); round++) {
+    for (int round = 0; round < rounds_scaled(800, 20000, 4); round++) {
         struct told t = {.finished = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
         struct starter starters[STARTERS];
         const uint64_t until_ms = now_ms() + PATIENCE_MS;

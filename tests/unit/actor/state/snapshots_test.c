@@ -8,6 +8,7 @@
 
 #include <mesh/node.h>
 
+#include "base/util/log/log.h"
 #include "support/check.h"
 #include "support/id_count.h"
 
@@ -360,6 +361,29 @@ static void the_oldest_snapshot_is_evicted_first(void **state)
     }
 }
 
+static void count_message(void *count, const mesh_log_event *event)
+{
+    (void)event;
+    ++*(int *)count;
+}
+
+/* Another thread may log between this one's reading of the clock and of the last message's time. */
+static void an_eviction_is_not_logged_before_a_later_message(void **state)
+{
+    (void)state;
+    struct logger log;
+    int messages = 0;
+    mesh_store_key first = key_of("c", "m", "1"), second = key_of("c", "m", "2");
+    log_init(&log, MESH_LOG_WARN, count_message, &messages);
+    snapshots_limit(&store, UINT64_MAX, &log);
+    assert_int_equal(save(&first, 1, 0), MESH_OK);
+    store.max_bytes = atomic_load(&store.bytes);
+    atomic_store(&store.logged_ns, UINT64_MAX / 2);
+    assert_int_equal(save(&second, 1, 0), MESH_OK);
+    assert_int_equal(atomic_load(&store.dropped), 1);
+    assert_int_equal(messages, 0);
+}
+
 /* A process that lives will save another one. */
 static void a_restored_snapshot_is_evicted_before_the_oldest(void **state)
 {
@@ -434,6 +458,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(memory_is_freed, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_eviction_is_not_logged_before_a_later_message, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_oldest_snapshot_is_evicted_first, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_restored_snapshot_is_evicted_before_the_oldest, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_snapshot_over_the_limit_is_refused, set_up, tear_down),
