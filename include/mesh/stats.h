@@ -91,6 +91,19 @@ MESH_API int mesh_stats_read(mesh_node *node, const char *capability, const char
  * Errors: MESH_EINVAL (NULL, or index is past the last limit). */
 MESH_API int mesh_limit_read(mesh_node *node, size_t index, const char **name, uint64_t *reached);
 
+/* The number of states or accepted messages that a node has discarded for one cause, since it started. */
+typedef struct mesh_discard {
+    const char *kind;  /* a constant string: "state", "cast", "info" or "reply" */
+    const char *cause; /* a constant string such as "crash"; docs/reference/stopping.md lists them */
+    bool is_loss;      /* whether such a discard fails a drain or a stop during which it happens */
+    uint64_t count;
+} mesh_discard;
+
+/* Reads the count for one pair of a kind and a cause. To read all pairs, count index up from 0 until the call fails;
+ * their order may differ between versions. Thread-safe.
+ * Errors: MESH_EINVAL (NULL, or index is past the last pair). */
+MESH_API int mesh_discard_read(mesh_node *node, size_t index, mesh_discard *out);
+
 /* The number of buckets in a mesh_times histogram. */
 enum { MESH_TIMES_BOUNDS = 14 };
 

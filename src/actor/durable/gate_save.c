@@ -100,7 +100,7 @@ static void gate_submit(struct gate *g, const struct worker *w)
 __attribute__((cold)) static void gate_report_lost(const struct gate *g)
 {
     const mesh_store_key key = {g->class->capability->name, g->class->module->ops.name, gate_id(g).id};
-    state_report_lost(g->runtime, &key);
+    discard_state(g->runtime, DISCARD_NOT_SAVED, &key);
 }
 
 /* Releases the changes of a save that has ended. Those of tables stay in their log if it was refused. */

@@ -34,10 +34,20 @@ static mesh_term output_copy_term(char **at, mesh_term term)
 }
 
 /* rc: the result of a send, which the handler can no longer get. */
-static void output_count_drop(struct worker *w, int rc)
+static void output_count_drop(struct worker *w, enum discard_kind kind, int rc)
 {
     if (rc != MESH_OK && rc != MESH_ENOPROCESS)
-        stats_note(w->runtime, w, CLASS_UNLISTED, COUNT_DROPPED);
+        discard_message(w->runtime, w, CLASS_UNLISTED, kind, discard_cause_of_refusal(rc));
+}
+
+/* Whether the link to a node has room for the output. If not, that is discarded. */
+static bool output_is_admitted(struct worker *w, enum discard_kind kind, mesh_bytes node, size_t bytes,
+                               enum send_rank rank)
+{
+    const bool is_admitted = signal_admit(w->runtime, node, bytes, rank) == MESH_OK;
+    if (!is_admitted)
+        discard_message(w->runtime, w, CLASS_UNLISTED, kind, DISCARD_LIMIT);
+    return is_admitted;
 }
 
 /* ---- Receivers ----
@@ -88,8 +98,10 @@ static void output_emit_cast(struct worker *w, struct pending_output *out, int o
     struct output_cast_copy *cast = (struct output_cast_copy *)out;
     const mesh_request *r = &cast->request;
     const int rc = outcome == MESH_OK ? call_cast_traced(w->runtime, w, r, tracing_from_copy(&cast->trace)) : MESH_OK;
-    if (rc != MESH_OK) /* the callee has counted it */
-        process_log_dropped_cast(w->runtime, mesh_str(r->capability), mesh_str(r->module), rc);
+    if (rc != MESH_OK) { /* the statistics have it as a refusal */
+        discard(w->runtime, w, DISCARD_CAST, discard_cause_of_refusal(rc));
+        discard_log_cast(w->runtime, discard_cause_of_refusal(rc), mesh_str(r->capability), mesh_str(r->module), rc);
+    }
     free(cast);
 }
 
@@ -138,10 +150,11 @@ static void output_send_server_cast(struct worker *w, const struct output_server
     struct runtime *rt = w->runtime;
     const struct signal cast = {.kind = MESSAGE_CAST, .term = s->to.message, .trace = s->to.trace};
     if (s->to.number != 0)
-        output_count_drop(w, signal_push(rt, w, s->to.number, &cast));
+        output_count_drop(w, DISCARD_CAST, signal_push(rt, w, s->to.number, &cast));
     else if (rt->remote.call != NULL &&
-             signal_admit(rt, call_server_node(&s->to), cast.term.len, SEND_ACCEPTED) == MESH_OK)
-        (void)rt->remote.call(rt->remote.context, w, &s->to, s->from, NULL, &(uint64_t){0});
+             output_is_admitted(w, DISCARD_CAST, call_server_node(&s->to), cast.term.len, SEND_ACCEPTED))
+        output_count_drop(w, DISCARD_CAST,
+                          rt->remote.call(rt->remote.context, w, &s->to, s->from, NULL, &(uint64_t){0}));
 }
 
 static void output_emit_server_cast(struct worker *w, struct pending_output *out, int outcome)
@@ -187,8 +200,8 @@ static void output_emit_signal(struct worker *w, struct pending_output *out, int
 {
     struct output_signal_copy *s = (struct output_signal_copy *)out;
     const enum send_rank rank = s->signal.kind == MESSAGE_INFO ? SEND_ACCEPTED : SEND_FORCED;
-    if (outcome == MESH_OK && signal_admit(w->runtime, mesh_str(s->pid.node), s->signal.term.len, rank) == MESH_OK)
-        output_count_drop(w, signal_push_to_pid(w->runtime, w, &s->pid, &s->signal));
+    if (outcome == MESH_OK && output_is_admitted(w, DISCARD_INFO, mesh_str(s->pid.node), s->signal.term.len, rank))
+        output_count_drop(w, DISCARD_INFO, signal_push_to_pid(w->runtime, w, &s->pid, &s->signal));
     free(s);
 }
 

@@ -23,6 +23,7 @@ mesh_sources(
     hazards/unlisted.c
     process/bad_value.c
     process/callback.c
+    process/discard.c
     process/guard.c
     metrics/handler_samples.c
     scheduler/alarm.c

@@ -327,6 +327,8 @@ static inline struct message *actor_next_on(struct actor *a, struct worker *w)
         if (__builtin_expect(m->kind == MESSAGE_SHORT, 0))
             m = fanout_expand(w, m);
     }
+    if (m != NULL)
+        message_set_owed(m, true);
     return m;
 }
 

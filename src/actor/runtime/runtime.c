@@ -219,7 +219,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     rt->log_refusals = (struct log_limit)LOG_LIMIT(20);
     rt->log_tasks = (struct log_limit)LOG_LIMIT(20);
     rt->log_conversions = (struct log_limit)LOG_LIMIT(10);
-    rt->log_dropped = (struct log_limit)LOG_LIMIT(1);
+    discards_init(&rt->discards);
     pthread_mutex_init(&rt->lock, NULL);
     helpers_init(rt);
     pthread_mutex_init(&rt->backgrounds.lock, NULL);

@@ -23,6 +23,7 @@
 #include "actor/runtime/message/backlog.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/samples.h"
+#include "actor/runtime/process/discard.h"
 #include "actor/runtime/process/lru.h"
 #include "actor/runtime/process/registered.h"
 #include "actor/runtime/routing/lease.h"
@@ -161,7 +162,6 @@ struct runtime {
     struct log_limit log_overdue;             /* overdue.h */
     struct log_limit log_cycles;              /* for deadlocks */
     struct log_limit log_crashes, log_errors; /* for warnings and errors about one process */
-    struct log_limit log_dropped;             /* for casts */
     struct log_limit log_refusals, log_tasks; /* for refused messages and failed tasks in C++ */
     struct log_limit log_conversions;         /* for values that would change when read back */
     struct id_table table;                    /* of processes, by class and id */
@@ -253,11 +253,7 @@ struct runtime {
     _Atomic uint64_t min_token;            /* of all shards */
     _Atomic uint64_t stuck;                /* handlers that were reported as stuck */
 
-    /* Accepted casts, and calls of other nodes, that the current drain or stop has given up. Relaxed. */
-    struct {
-        _Atomic uint64_t casts, replies;
-        _Atomic uint64_t late_ns; /* from then on a stop may fail loads, so any dropped cast counts; 0: no stop */
-    } given_up;
+    struct discards discards;
 };
 
 /* Whether the node drains, stops, or removes a capability. Each of these adds 1 before it can cause an error, and -1

@@ -224,6 +224,7 @@ int state_store_retry(struct runtime *rt, const mesh_store_key *key, const struc
         kind_store_has(rt, key, merge_hash(rt, write->snapshot)))
         return rc;
     state_count_failure(rt, key);
+    discard(rt, NULL, DISCARD_STATE, DISCARD_CONFLICT);
     log_limited(&rt->log, &rt->state->log_failures, clock_now_ns(), MESH_LOG_ERROR,
                 "dropping a kept snapshot; the store has a later one", log_name("module", mesh_str(key->module)),
                 log_name("capability", mesh_str(key->capability)), log_bytes("id", key->id));
@@ -477,7 +478,7 @@ static bool kind_postpone_timer(struct coroutine *c, const struct actor *a, stru
     const int rc = timers_send_unlimited(c->self.runtime, delay, actor_number(a), payload_term(&m->body), NULL);
     process_after_user(c);
     if (rc == MESH_OK)
-        message_unref(c->self.runtime, c->worker, m);
+        message_finish(c->self.runtime, c->worker, m);
     return rc == MESH_OK;
 }
 
@@ -504,7 +505,7 @@ static enum fate kind_compare(struct coroutine *c, struct actor *a, struct messa
     uint8_t space[MESSAGE_INLINE];
     const mesh_term reason = process_atom_term(mesh_error_name(rc), space);
     tracing_fail(c, MESH_EINIT, reason);
-    process_refuse(c->self.runtime, c->worker, a->class, m, MESH_EINIT, reason);
+    process_refuse_for(DISCARD_NOT_SAVED, c->worker, a->class, m, MESH_EINIT, reason);
     return ACTOR_KEPT;
 }
 

@@ -173,6 +173,7 @@ void merge_defer(struct runtime *rt, const struct class *class, mesh_bytes id, c
 void merge_log(struct runtime *rt, const mesh_store_key *key, mesh_bytes peer, bool peer_wins)
 {
     const mesh_bytes self = mesh_str(rt->name);
+    discard(rt, NULL, DISCARD_STATE, DISCARD_CONFLICT);
     log_limited(&rt->log, &rt->state->log_conflicts, clock_now_ns(), MESH_LOG_WARN,
                 "conflicting process states; keeping the later change", log_name("stays", peer_wins ? peer : self),
                 log_name("dropped", peer_wins ? self : peer), log_name("capability", mesh_str(key->capability)),

@@ -57,7 +57,6 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
 {
     *state = (struct state){.log_conflicts = LOG_LIMIT(10),
                             .log_failures = LOG_LIMIT(10),
-                            .log_lost = LOG_LIMIT(1000),
                             .log_large = LOG_LIMIT(10),
                             .log_awake = LOG_LIMIT(10)};
     background_init(&state->stop_probe, rt, &state_stop_probe);
@@ -171,21 +170,6 @@ uint32_t state_stop_wait_ms(const struct runtime *rt)
     return ms < rt->options.drain_ms ? (uint32_t)ms : rt->options.drain_ms;
 }
 
-void state_report_lost(struct runtime *rt, const mesh_store_key *key)
-{
-    atomic_fetch_add_explicit(&rt->state->lost, 1, memory_order_relaxed);
-    log_limited(&rt->log, &rt->state->log_lost, clock_now_ns(), MESH_LOG_ERROR, "giving up an unsaved change",
-                log_name("module", mesh_str(key->module)), log_name("capability", mesh_str(key->capability)),
-                log_bytes("id", key->id));
-}
-
-void state_count_lost_move(struct runtime *rt)
-{
-    atomic_fetch_add_explicit(&rt->state->lost_moves, 1, memory_order_relaxed);
-    if (state_stop_began_ns(rt) != 0)
-        atomic_fetch_add_explicit(&rt->state->lost, 1, memory_order_relaxed);
-}
-
 uint64_t state_end_stop(struct runtime *rt, bool stopped, uint64_t running)
 {
     struct store *store = store_of(&rt->state->store);
@@ -198,8 +182,7 @@ uint64_t state_end_stop(struct runtime *rt, bool stopped, uint64_t running)
     }
     if (!stopped)
         atomic_store_explicit(&rt->state->stop_ns, 0, memory_order_relaxed);
-    const uint64_t unsaved = atomic_load_explicit(&rt->state->lost, memory_order_relaxed) + health.waiting + running +
-                             atomic_load_explicit(&rt->state->stranded, memory_order_relaxed) +
+    const uint64_t unsaved = discard_losses(rt, &rt->discards.stop, DISCARD_STATE) + health.waiting + running +
                              atomic_load_explicit(&rt->state->unsaved.count, memory_order_relaxed);
     if (unsaved > 0)
         log_write(&rt->log, MESH_LOG_ERROR, "stopping with unsaved changes", log_number("changes", (int64_t)unsaved),
@@ -328,7 +311,7 @@ bool state_take_for_move(struct coroutine *c, struct actor *a, mesh_buf *out, st
         return false;
     const bool taken = state_take(c, a, true, out, state);
     if (!taken)
-        state_count_lost_move(c->self.runtime);
+        process_discard_state(c, DISCARD_NOT_HANDED_OVER);
     return taken;
 }
 
@@ -344,19 +327,20 @@ static bool state_put(struct coroutine *c, struct actor *a, struct saved_state *
         atomic_fetch_or_explicit(&a->flags, ACTOR_SAVED, memory_order_relaxed);
     else
         state_report_failure(c, a, "cannot save snapshot", rc);
+    if (rc == MESH_EMOVED)
+        process_discard_state(c, DISCARD_CONFLICT);
     return rc == MESH_OK || rc == MESH_EMOVED;
 }
 
 bool state_save(struct coroutine *c, struct actor *a, bool is_last)
 {
-    struct runtime *rt = c->self.runtime;
     struct saved_state state;
     if (!state_has_snapshots(a))
         return true;
     LOCAL_BUF(out);
     const bool saved = state_take(c, a, is_last, &out, &state) && state_put(c, a, &state);
-    if (!saved && is_last && !a->class->state_ops->in_memory && state_stop_began_ns(rt) != 0)
-        atomic_fetch_add_explicit(&rt->state->lost, 1, memory_order_relaxed);
+    if (!saved && is_last)
+        process_discard_state(c, DISCARD_NOT_SAVED);
     return saved;
 }
 

@@ -34,12 +34,8 @@ struct state {
     atomic_bool has_earlier_peer; /* one without CLUSTER_BEACONS. Relaxed: it is set before a release is requested */
     uint16_t retry_group;         /* of the built-in store, for the retries of `unsaved`. Constant */
     struct background stop_probe;
-    /* The beginning of the node's stop, or 0, and the changes that it has not saved. Relaxed: they order nothing. */
-    _Atomic uint64_t stop_ns, lost;
-    _Atomic uint64_t
-        lost_moves;            /* states that have not reached their next node. Relaxed: read after the drain's lock */
-    _Atomic uint64_t stranded; /* likewise, but still in the node's memory: every later drain or stop loses them */
-    struct log_limit log_conflicts, log_failures, log_lost, log_large, log_awake;
+    _Atomic uint64_t stop_ns; /* the beginning of the node's stop, or 0. Relaxed: it orders nothing */
+    struct log_limit log_conflicts, log_failures, log_large, log_awake;
     /* Returns a conflicting state to the cluster, because its process cannot merge it now. The context is
      * runtime->routing.context. NULL: the node is in no cluster. */
     void (*requeue)(void *context, const struct class *class, mesh_bytes id, const struct saved_state *state);
@@ -73,12 +69,6 @@ uint64_t state_end_stop(struct runtime *rt, bool stopped, uint64_t running);
 
 /* Returns the time of state_begin_stop, or 0 outside a stop. */
 uint64_t state_stop_began_ns(const struct runtime *rt);
-
-/* Logs and counts a change of a process that the stop has given up. */
-void state_report_lost(struct runtime *rt, const mesh_store_key *key);
-
-/* Counts a state that was lost when its process moved, which fails a drain or a stop. The caller logs it. */
-void state_count_lost_move(struct runtime *rt);
 
 /* Reads a saved snapshot for inspection. MESH_ENOPROCESS: there is none. */
 int state_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out);

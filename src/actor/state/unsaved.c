@@ -272,7 +272,7 @@ static void unsaved_give_up_if_due(struct runtime *rt, uint64_t now_ns)
         if (e == NULL)
             return;
         state_count_failure(rt, &e->key);
-        state_report_lost(rt, &e->key);
+        discard_state(rt, DISCARD_NOT_SAVED, &e->key);
         unsaved_free_entry(e);
     }
 }

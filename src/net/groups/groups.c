@@ -387,7 +387,7 @@ static int groups_send_to_part(struct groups *g, const struct pg_part *part, mes
     for (uint32_t i = 0; i < part->count; i++) {
         pid.number = part->numbers[i];
         if (signal_info(g->rt, &pid, message, SEND_ACCEPTED) == MESH_ENOMEM)
-            stats_note_shared(g->rt, CLASS_UNLISTED, COUNT_DROPPED);
+            discard_message(g->rt, NULL, CLASS_UNLISTED, DISCARD_INFO, DISCARD_LIMIT);
     }
     return MESH_OK;
 }

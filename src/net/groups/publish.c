@@ -206,6 +206,8 @@ static int publish_to_peers(struct groups *g, uint64_t sender, mesh_bytes topic,
     for (uint32_t i = 0; rc == MESH_OK && i < a->count; i++)
         if (signal_admit(g->rt, mesh_str(a->peers[i].topics.node), body.len, rank) == MESH_OK)
             rc = publish_to_peer(g, &a->peers[i].topics, a->peers[i].is_c_node, &c, sender != 0 ? sender : PIDS_TOPICS);
+        else if (rank == SEND_ACCEPTED)
+            discard_message(g->rt, NULL, CLASS_UNLISTED, DISCARD_INFO, DISCARD_LIMIT);
     publish_release(a);
     return rc;
 }
@@ -226,7 +228,7 @@ static void publish_emit(struct worker *w, struct pending_output *h, int outcome
     const mesh_term message = {p->bytes + p->topic_len, p->message_len, MESH_TERM_SOUND};
     if (outcome == MESH_OK) {
         if (publish_to_peers(p->groups, p->sender, topic, message, SEND_ACCEPTED) != MESH_OK)
-            stats_note_shared(p->groups->rt, CLASS_UNLISTED, COUNT_DROPPED);
+            discard_message(p->groups->rt, NULL, CLASS_UNLISTED, DISCARD_INFO, DISCARD_LIMIT);
         topics_deliver(p->groups->topics, w, topic, message);
     }
     free(p);

@@ -353,7 +353,7 @@ static int topics_run_fanout(mesh_node *node, void *arg)
     for (struct fanout *l; (l = topics_dequeue(t)) != NULL;) {
         const mesh_term message = {l->bytes + l->topic_len, l->message_len, MESH_TERM_SOUND};
         if (topics_send(t, (mesh_bytes){l->bytes, l->topic_len}, message) != MESH_OK)
-            stats_note_shared(t->rt, CLASS_UNLISTED, COUNT_DROPPED);
+            discard_message(t->rt, NULL, CLASS_UNLISTED, DISCARD_INFO, DISCARD_LIMIT);
         free(l);
     }
     return MESH_OK;
@@ -403,7 +403,7 @@ void topics_deliver(struct topics *t, struct worker *w, mesh_bytes topic, mesh_t
     if (count <= TOPICS_INLINE_MAX && !topics_is_fanout_running(t)) {
         uint64_t *to = copied == count ? few : topics_copy(t, topic, few, &count);
         if (to == NULL || fanout_push(t->rt, w, to, count, message) != MESH_OK)
-            stats_note_shared(t->rt, CLASS_UNLISTED, COUNT_DROPPED);
+            discard_message(t->rt, NULL, CLASS_UNLISTED, DISCARD_INFO, DISCARD_LIMIT);
         if (to != few)
             free(to);
     } else if (!topics_enqueue(t, w, topic, message)) {

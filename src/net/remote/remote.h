@@ -76,6 +76,9 @@ uint64_t remote_end_leases(struct remote *f);
  * allowed. */
 void remote_close(struct remote *f);
 
+/* Counts a message to a pid or a name as a discarded cast or info. message.data is NULL for an exit signal. */
+void remote_discard(struct runtime *rt, mesh_term message, enum discard_cause cause);
+
 /* Delivers a control message from a connected peer (`deliver` of struct system_config). Returns false if the target
  * does not exist. The caller acknowledges unlinks. A link or monitor over the limit fires with :system_limit. */
 bool remote_deliver(struct remote *f, struct worker *w, mesh_bytes peer, const struct control *message);

@@ -75,6 +75,12 @@ static bool remote_is_one_way(const struct control *c)
            !service_is_call(c->message, &call);
 }
 
+void remote_discard(struct runtime *rt, mesh_term message, enum discard_cause cause)
+{
+    const bool is_cast = message.data != NULL && mesh_match(message, "{:\"$gen_cast\", _}") == MESH_OK;
+    discard_message(rt, NULL, CLASS_UNLISTED, is_cast ? DISCARD_CAST : DISCARD_INFO, cause);
+}
+
 void remote_empty_queue(struct remote *f, struct remote_peer *peer, bool send)
 {
     uint32_t waiting = atomic_load_explicit(&f->waiting, memory_order_relaxed);
@@ -83,7 +89,7 @@ void remote_empty_queue(struct remote *f, struct remote_peer *peer, bool send)
         if (send)
             send = f->ops.send(f->context, remote_peer_name(peer), &w->control, w->sender) != MESH_ENOPROCESS;
         if (!send && remote_is_one_way(&w->control))
-            stats_note_shared(f->runtime, CLASS_UNLISTED, COUNT_DROPPED);
+            remote_discard(f->runtime, w->control.message, DISCARD_NO_ROUTE);
         waiting--;
         f->waiting_bytes -= w->len;
         free(w);

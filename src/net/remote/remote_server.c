@@ -53,7 +53,7 @@ static void remote_server_on_disconnect(void *context, mesh_bytes peer)
 {
     struct remote *f = context;
     (void)peer; /* out of memory: the caller will time out */
-    stats_note_shared(f->runtime, CLASS_UNLISTED, COUNT_DROPPED);
+    discard_message(f->runtime, NULL, CLASS_UNLISTED, DISCARD_REPLY, DISCARD_LIMIT);
 }
 
 /* Sends a reply built by service_reply. The caller can be local, if its request was forwarded. */
@@ -218,7 +218,7 @@ bool remote_serve_process(struct remote *f, struct worker *w, uint64_t number, m
         }
         rc = signal_push(f->runtime, w, number, &signal);
         if (rc != MESH_OK && rc != MESH_ENOPROCESS)
-            stats_note_shared(f->runtime, CLASS_UNLISTED, COUNT_DROPPED);
+            remote_discard(f->runtime, message, discard_cause_of_refusal(rc));
     }
     if (rc != MESH_OK && rc != MESH_ENOPROCESS)
         clients_on_dropped(f->runtime, w, number, message);
@@ -428,7 +428,7 @@ static void remote_report_dropped(struct remote *f, mesh_bytes peer, const struc
     mesh_bytes option = {"", 0};
     if (parsed->bad_option.len > 0)
         (void)mesh_match(parsed->bad_option, "~a", &option);
-    stats_note_shared(rt, CLASS_UNLISTED, COUNT_DROPPED);
+    discard_message(rt, NULL, CLASS_UNLISTED, DISCARD_CAST, discard_cause_of_refusal(error));
     log_limited(&rt->log, &f->log_dropped, clock_now_ns(), MESH_LOG_WARN, "message to the server mesh dropped",
                 log_name("peer", peer), log_name("error", mesh_str(mesh_error_name(error))),
                 log_name("capability", mesh_str(parsed->capability)), log_name("module", mesh_str(parsed->module)),

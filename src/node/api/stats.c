@@ -41,6 +41,11 @@ int mesh_limit_read(mesh_node *node, size_t index, const char **name, uint64_t *
     return MESH_OK;
 }
 
+int mesh_discard_read(mesh_node *node, size_t index, mesh_discard *out)
+{
+    return is_live(node) && out != NULL && discard_read(&node->runtime, index, out) ? MESH_OK : check_error(node);
+}
+
 int mesh_times_read(mesh_node *node, const char *capability, const char *module, mesh_times *handlers,
                     mesh_times *calls)
 {

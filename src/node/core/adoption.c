@@ -68,8 +68,7 @@ static void adoption_report_failure(const struct adoption *adoption, int rc)
     struct membership *m = adoption->m;
     const mesh_store_key *key = &adoption->arrival.key;
     state_count_failure(m->runtime, key);
-    if (adoption->merges)
-        state_count_lost_move(m->runtime);
+    discard(m->runtime, NULL, DISCARD_STATE, rc == MESH_EMOVED ? DISCARD_CONFLICT : DISCARD_NOT_SAVED);
     log_limited(&m->runtime->log, &m->actions.adopt_limit, clock_now_ns(), MESH_LOG_WARN,
                 "cannot store migrated snapshot", log_name("capability", mesh_str(key->capability)),
                 log_bytes("module", mesh_str(key->module)), log_bytes("id", key->id),
@@ -151,9 +150,9 @@ struct adoption_ack {
 /* Whether the node has left the cluster, and may give up snapshots that their sender could still save. */
 static bool adoption_may_lose_snapshots(struct membership *m)
 {
-    const struct state *state = m->runtime->state;
-    if (atomic_load_explicit(&state->unsaved.count, memory_order_relaxed) == 0 &&
-        atomic_load_explicit(&state->lost, memory_order_relaxed) == 0)
+    const struct runtime *rt = m->runtime;
+    if (atomic_load_explicit(&rt->state->unsaved.count, memory_order_relaxed) == 0 &&
+        discard_losses(rt, &rt->discards.stop, DISCARD_STATE) == 0)
         return false;
     pthread_mutex_lock(&m->lock);
     const bool closed = m->closed;
@@ -260,11 +259,8 @@ static bool adoption_queue_merge(struct membership *m, const struct cluster_acti
 static void adoption_report_stranded(struct membership *m, const struct cluster_action *a, const struct node_link *link)
 {
     struct runtime *rt = m->runtime;
-    if (rt->kinds.snapshots->in_memory)
-        atomic_fetch_add_explicit(&rt->state->stranded, 1, memory_order_relaxed);
-    else
-        state_count_lost_move(rt);
-    log_limited(&rt->log, &rt->state->log_lost, clock_now_ns(), MESH_LOG_ERROR,
+    discard(rt, NULL, DISCARD_STATE, rt->kinds.snapshots->in_memory ? DISCARD_STRANDED : DISCARD_NOT_HANDED_OVER);
+    log_limited(&rt->log, &rt->discards.log_states, clock_now_ns(), MESH_LOG_ERROR,
                 "state is too large for a node of an earlier release", log_name("module", a->key.module),
                 log_name("capability", a->key.capability), log_bytes("id", a->key.id),
                 log_number("bytes", (int64_t)a->state.snapshot.len),

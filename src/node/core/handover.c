@@ -56,10 +56,8 @@ void handover_begin(struct membership *m)
     struct runtime *rt = m->runtime;
     runtime_count_leaving(rt, 1);
     cluster_keep_unclaimed(m->cluster, true);
-    if (state_stop_began_ns(rt) == 0)
-        atomic_store_explicit(&rt->given_up.casts, 0, memory_order_relaxed);
+    discard_open_account(rt, &rt->discards.drain);
     m->handover = (struct handover){.lost_ms = cluster_lost_ms(m->cluster),
-                                    .lost_moves = atomic_load_explicit(&rt->state->lost_moves, memory_order_relaxed),
                                     .shared = handover_take_survey(m).shared,
                                     .progress_ns = clock_now_ns(),
                                     .states = UINT64_MAX,
@@ -292,11 +290,11 @@ int handover_check(struct membership *m, mesh_reason *why)
     pthread_mutex_lock(&m->lock);
     const bool lacks_taker = m->draining && handover_take_survey(m).shared < m->handover.shared;
     const bool has_conflicts = cluster_has_conflicts(m->cluster);
-    const uint64_t lost = atomic_load_explicit(&rt->state->lost_moves, memory_order_relaxed) - m->handover.lost_moves +
-                          atomic_load_explicit(&rt->state->stranded, memory_order_relaxed);
     pthread_mutex_unlock(&m->lock);
     const uint64_t kept = atomic_load_explicit(&rt->state->snapshots.count, memory_order_relaxed);
-    const uint64_t casts = atomic_load_explicit(&rt->given_up.casts, memory_order_relaxed);
+    const uint64_t lost = discard_losses(rt, &rt->discards.drain, DISCARD_STATE);
+    const uint64_t casts = discard_losses(rt, &rt->discards.drain, DISCARD_CAST);
+    const uint64_t replies = discard_losses(rt, &rt->discards.drain, DISCARD_REPLY);
     if (lacks_taker && kept > 0 && rt->kinds.snapshots->in_memory)
         return reason_set(why, MESH_ENOTSAVED,
                           "states that no node is left to take: %" PRIu64 "; a stop would lose them", kept);
@@ -308,17 +306,17 @@ int handover_check(struct membership *m, mesh_reason *why)
     if (casts > 0)
         return reason_set(why, MESH_ENOTSAVED, "casts that were dropped: %" PRIu64 "; the node's log has the reason",
                           casts);
-    return MESH_OK;
+    return replies > 0 ? reason_set(why, MESH_ENOTSAVED, "replies that were given up: %" PRIu64, replies) : MESH_OK;
 }
 
 struct handover_losses {
     struct runtime *runtime;
-    uint64_t running, ended;
+    uint64_t running;
 };
 
 static void handover_log_loss(struct runtime *rt, mesh_bytes capability, mesh_bytes module, mesh_bytes id)
 {
-    log_limited(&rt->log, &rt->state->log_lost, clock_now_ns(), MESH_LOG_ERROR, "state is not handed over",
+    log_limited(&rt->log, &rt->discards.log_states, clock_now_ns(), MESH_LOG_ERROR, "state is not handed over",
                 log_name("module", module), log_name("capability", capability), log_bytes("id", id));
 }
 
@@ -349,20 +347,20 @@ static void handover_report_ended(void *context, const mesh_store_key *key, cons
     struct handover_losses *losses = context;
     (void)state;
     handover_log_loss(losses->runtime, mesh_str(key->capability), mesh_str(key->module), key->id);
-    losses->ended++;
+    discard(losses->runtime, NULL, DISCARD_STATE, DISCARD_NOT_HANDED_OVER);
 }
 
 /* Reports the snapshots that no peer has acknowledged. */
-static void handover_report_undelivered(struct membership *m, struct handover_losses *losses)
+static void handover_report_undelivered(struct membership *m)
 {
-    struct cluster_action a;
-    for (bool more = true; more;) {
+    for (struct cluster_action a;;) {
         pthread_mutex_lock(&m->lock);
-        more = adoption_take_undelivered(m, &a);
+        const bool more = adoption_take_undelivered(m, &a);
         pthread_mutex_unlock(&m->lock);
-        if (more)
-            handover_log_loss(m->runtime, a.key.capability, a.key.module, a.key.id);
-        losses->ended += more;
+        if (!more)
+            return;
+        handover_log_loss(m->runtime, a.key.capability, a.key.module, a.key.id);
+        discard(m->runtime, NULL, DISCARD_STATE, DISCARD_NOT_HANDED_OVER);
     }
 }
 
@@ -392,7 +390,6 @@ uint64_t handover_report(struct mesh_node *node)
             snapshots_take_shard(&rt->state->snapshots, cap->name, 0, 1, &visitor);
     }
     if (in_memory)
-        handover_report_undelivered(node->membership, &losses);
-    atomic_fetch_add_explicit(&rt->state->lost, losses.ended, memory_order_relaxed);
+        handover_report_undelivered(node->membership);
     return losses.running;
 }

@@ -21,10 +21,9 @@ struct runtime;
 /* Valid while the membership is draining, and guarded by its lock. */
 struct handover {
     /* At the beginning. */
-    uint64_t lost_ms;    /* cluster_lost_ms */
-    uint64_t lost_moves; /* of the state layer */
-    uint32_t shared;     /* the node's capabilities that another node served */
-    bool has_taker;      /* a C peer had one of them */
+    uint64_t lost_ms; /* cluster_lost_ms */
+    uint32_t shared;  /* the node's capabilities that another node served */
+    bool has_taker;   /* a C peer had one of them */
 
     uint64_t poll_ns;        /* of the next poll */
     uint64_t progress_ns;    /* when the drain began, one of the next fields last fell, or the last state left */

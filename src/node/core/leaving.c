@@ -160,10 +160,8 @@ int leaving_drain(struct mesh_node *node, uint32_t timeout_ms, mesh_reason *why)
 void leaving_begin_stop(struct mesh_node *node)
 {
     struct runtime *rt = &node->runtime;
-    if (!atomic_exchange_explicit(&node->stops, true, memory_order_relaxed)) {
-        atomic_store_explicit(&rt->given_up.casts, 0, memory_order_relaxed);
-        atomic_store_explicit(&rt->given_up.replies, 0, memory_order_relaxed);
-        atomic_store_explicit(&rt->given_up.late_ns, clock_now_ns() + leaving_drain_ns(node), memory_order_relaxed);
+    if (!atomic_exchange_explicit(&rt->discards.has_stop, true, memory_order_relaxed)) {
+        discard_open_account(rt, &rt->discards.stop);
         runtime_count_leaving(rt, 1);
     }
     state_begin_stop(rt);
@@ -277,7 +275,8 @@ void leaving_finish_replies(struct mesh_node *node, uint64_t until_ns)
     node_refuse_rpc(node);
     (void)leaving_await(node->membership, OWED_REPLIES, OWED_REPLIES, until_ns);
     const uint32_t pending = node_count_rpc(node); /* membership_close counts the forwarded calls */
-    atomic_fetch_add_explicit(&node->runtime.given_up.replies, pending, memory_order_relaxed);
+    for (uint32_t i = 0; i < pending; i++)
+        discard(&node->runtime, NULL, DISCARD_REPLY, DISCARD_INTERRUPTED);
     if (pending > 0)
         log_write(&node->runtime.log, MESH_LOG_WARN, "stopping with rpc calls still pending",
                   log_number("drain_ms", node->runtime.options.drain_ms));
@@ -326,8 +325,8 @@ uint64_t leaving_finish_output(struct mesh_node *node)
     char peer[MESH_NAME_SIZE] = "";
     const uint64_t until_ns = leaving_allow(node, LEAVING_LAST_STEP_MS);
     const uint64_t bytes = transport->ops != NULL ? transport->ops->stop(transport->context, until_ns, peer) : 0;
-    const uint64_t casts = atomic_load_explicit(&rt->given_up.casts, memory_order_relaxed);
-    const uint64_t replies = atomic_load_explicit(&rt->given_up.replies, memory_order_relaxed);
+    const uint64_t casts = discard_losses(rt, &rt->discards.stop, DISCARD_CAST);
+    const uint64_t replies = discard_losses(rt, &rt->discards.stop, DISCARD_REPLY);
     const uint64_t messages = casts + replies + (bytes > 0);
     if (messages > 0 && !handover_is_end_of_test())
         log_write(&rt->log, MESH_LOG_ERROR, "stopping with undelivered messages", log_number("casts", (int64_t)casts),

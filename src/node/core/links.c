@@ -258,7 +258,7 @@ static int link_receive_other(struct node_link *link, struct worker *w, mesh_byt
 {
     struct runtime *rt = link->m->runtime;
     if (bytes_equal(message, link_drop_message())) {
-        state_count_lost_move(rt);
+        discard(rt, NULL, DISCARD_STATE, DISCARD_NOT_HANDED_OVER);
         log_limited(&rt->log, &rt->state->log_failures, clock_now_ns(), MESH_LOG_ERROR,
                     "peer has dropped a moved state", log_name("peer", mesh_str(link->self.node)));
     }

@@ -320,7 +320,8 @@ static void membership_end_sent(struct membership *m, struct list *sent)
         struct request *q = (struct request *)sent->next;
         list_remove(&q->item.in);
         const bool is_forwarded = request_has_remote_caller(q);
-        atomic_fetch_add_explicit(&m->runtime->given_up.replies, is_forwarded, memory_order_relaxed);
+        if (is_forwarded)
+            discard(m->runtime, NULL, DISCARD_REPLY, DISCARD_INTERRUPTED);
         request_end(m, NULL, q, is_forwarded ? MESH_ELOST : MESH_ESTOPPING);
     }
 }

@@ -54,7 +54,6 @@ struct mesh_node {
     _Atomic(struct exporter *) exporter; /* of trace spans, or NULL; set once */
     _Atomic uint32_t rpc_calls;          /* between node_enter_rpc and node_leave_rpc */
     _Atomic bool refuses_rpc;            /* node_destroy has begun to wait for rpc_calls */
-    _Atomic bool stops;                  /* leaving_begin_stop was called */
     uint64_t stop_deadline_ns;           /* of leaving.c, which only the stopping thread uses */
     bool is_unconfirmed;                 /* its peers may still have routed casts to it at that deadline */
     bool left;                           /* node_destroy has called leaving_finish_work */

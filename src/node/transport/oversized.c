@@ -12,6 +12,7 @@
 #include "actor/runtime/classes.h"
 #include "actor/runtime/metrics/stats.h"
 #include "net/distribution/net.h"
+#include "net/remote/remote.h"
 #include "node/core/calls/relay.h"
 #include "node/core/wire/envelope.h"
 #include "node/transport/join.h"
@@ -25,7 +26,7 @@ bool oversized_handle_envelope(struct join_peer *p, struct worker *w, mesh_term 
     if (e.op == ENVELOPE_CALL)
         relay_reject(m, p->member, e.number, MESH_ETOOBIG);
     if (e.op == ENVELOPE_CAST)
-        stats_note_shared(&p->join->node->runtime, CLASS_UNLISTED, COUNT_DROPPED);
+        discard_message(&p->join->node->runtime, NULL, CLASS_UNLISTED, DISCARD_CAST, DISCARD_LIMIT);
     if (e.op == ENVELOPE_REPLY) {
         e.error = e.error != MESH_OK ? e.error : MESH_ENOREPLY;
         e.value = (mesh_term){0};
@@ -95,7 +96,7 @@ bool oversized_replace(struct join_peer *p, const struct control *c, struct cont
         if (oversized_fail_reply(p, c, instead, toobig, buf))
             return true;
         if (!service_is_call(c->message, &call)) {
-            stats_note_shared(&p->join->node->runtime, CLASS_UNLISTED, COUNT_DROPPED);
+            remote_discard(&p->join->node->runtime, c->message, DISCARD_LIMIT);
             return false;
         }
         oversized_refuse_call(p, c, &call, toobig);

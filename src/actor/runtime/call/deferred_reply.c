@@ -184,13 +184,14 @@ void deferred_reply_count_given_up(struct runtime *rt, struct actor *a)
 {
     if (a->relations == NULL)
         return;
+    const bool stops = atomic_load_explicit(&rt->discards.has_stop, memory_order_relaxed);
     const uint64_t now_ns = clock_now_ns();
     struct spin *lock = deferred_reply_lock(rt, a);
     spin_lock(lock);
     for (const struct message *m = a->relations->deferred_replies; m != NULL; m = m->reply_next)
         if ((m->waiter == WAITER_PEER || m->waiter == WAITER_PID_CALL) &&
             (m->deadline_ns == 0 || m->deadline_ns > now_ns))
-            atomic_fetch_add_explicit(&rt->given_up.replies, 1, memory_order_relaxed);
+            discard(rt, NULL, DISCARD_REPLY, stops ? DISCARD_INTERRUPTED : DISCARD_OVERDUE);
     spin_unlock(lock);
 }
 

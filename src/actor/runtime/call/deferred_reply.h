@@ -52,7 +52,7 @@ void deferred_reply_reopen(struct runtime *rt, const struct class *class, mesh_b
 /* Fails all deferred calls of a process with MESH_ENOREPLY. w: the running worker or NULL. Owner only. */
 void deferred_reply_fail_all(struct runtime *rt, struct worker *w, struct actor *a);
 
-/* Adds the deferred calls for which other nodes still wait to runtime->given_up. Owner only. */
+/* Counts the deferred calls for which other nodes still wait as discarded. Owner only. */
 void deferred_reply_count_given_up(struct runtime *rt, struct actor *a);
 
 /* Fail abandoned calls with MESH_ETIMEOUT: the first function those past their deadline (or all, with MESH_ENOREPLY, if

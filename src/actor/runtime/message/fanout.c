@@ -92,7 +92,7 @@ struct message *fanout_expand(struct worker *w, struct message *entry)
         m->pid = entry->pid;
         m->class_index = entry->class_index;
     } else {
-        stats_note(rt, w, entry->class_index, COUNT_DROPPED);
+        discard_message(rt, w, entry->class_index, DISCARD_INFO, DISCARD_LIMIT);
     }
     fanout_release_chunk(rt, chunk);
     return m;
@@ -105,7 +105,7 @@ static bool fanout_deliver(struct runtime *rt, struct worker *w, uint64_t to, st
 {
     const int rc = route_to_pid(rt, w, to, m);
     if (rc == MESH_EBUSY)
-        stats_note(rt, w, m->class_index, COUNT_DROPPED);
+        discard_message(rt, w, m->class_index, DISCARD_INFO, DISCARD_FULL_MAILBOX);
     return rc == MESH_OK;
 }
 

@@ -4,6 +4,7 @@
  * batch, so the lock is taken once per MESSAGE_BATCH messages, even if one worker allocates and another frees. */
 #include "actor/runtime/message/message.h"
 
+#include <assert.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -136,6 +137,7 @@ static OFF_PATH void message_put_slow(struct message_pool *pool, struct message_
 
 void message_put(struct message_pool *pool, struct message_cache *cache, struct message *m)
 {
+    assert(!CHECKED_BUILD || (m->kind != MESSAGE_CAST && m->kind != MESSAGE_INFO) || !m->is_owed);
     if (__builtin_expect(
             cache == NULL || cache->count + 1 >= CACHE_MAX || m->chain_count > 1 || message_has_references(m), 0)) {
         message_put_slow(pool, cache, m);

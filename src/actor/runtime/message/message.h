@@ -161,8 +161,11 @@ struct message {
     struct payload body;
     struct payload reply;
     int16_t error;
-    bool client;          /* MESSAGE_CALL: it is from a live client: client_hooks.h */
-    bool watched;         /* … and client_hooks.on_reply sees its outcome */
+    bool client; /* MESSAGE_CALL: it is from a live client: client_hooks.h */
+    union {
+        bool watched; /* … and client_hooks.on_reply sees its outcome */
+        bool is_owed; /* of a cast or an info: see message_set_owed */
+    };
     bool conflict;        /* MESSAGE_CAST: a conflicting state, for state_ops.merge */
     bool allowed;         /* routing.take has seen it, so even a paused process handles it */
     bool gated;           /* handled by a durable process: the reply goes through `gate` */
@@ -244,6 +247,21 @@ void message_put(struct message_pool *pool, struct message_cache *cache, struct 
 
 /* Drops a reference; the last one frees the message. w: the running worker or NULL. */
 void message_unref(struct runtime *rt, struct worker *w, struct message *m);
+
+/* Records that a cast or an info was accepted, or that it is handled, sent on or discarded. message_put asserts that.
+ */
+static inline void message_set_owed(struct message *m, bool is_owed)
+{
+    if (CHECKED_BUILD && (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO) && m->once != MESSAGE_ONCE_POST)
+        m->is_owed = is_owed && !m->conflict;
+}
+
+/* message_unref for a message that was sent on or discarded. */
+static inline void message_finish(struct runtime *rt, struct worker *w, struct message *m)
+{
+    message_set_owed(m, false);
+    message_unref(rt, w, m);
+}
 
 /* Copies a term: up to MESSAGE_INLINE bytes into space, more into a block. MESH_ENOMEM; p is then nil. */
 int payload_set_slow(struct payload *p, mesh_term term);

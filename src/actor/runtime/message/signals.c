@@ -103,8 +103,6 @@ int signal_admit(struct runtime *rt, mesh_bytes node, size_t bytes, enum send_ra
         return MESH_OK;
     if (is_of_handler && coroutine_here()->step != NULL)
         coroutine_step_ops(coroutine_here())->on_full_link(coroutine_here());
-    if (rank == SEND_ACCEPTED)
-        stats_note(rt, NULL, CLASS_UNLISTED, COUNT_DROPPED);
     return limit_refuse(rt->limits, LIMIT_SEND_QUEUE, MESH_EBUSY);
 }
 

@@ -34,8 +34,8 @@ int signal_send(struct runtime *rt, uint64_t to, const struct signal *signal);
  * without a link. Any thread. */
 bool signal_link_admits(struct runtime *rt, mesh_bytes node, size_t bytes, enum send_rank rank);
 
-/* Like signal_link_admits, but returns MESH_EBUSY and counts the limit, and for SEND_ACCEPTED a dropped message. In
- * a handler, SEND_ONE_WAY stands for SEND_OF_HANDLER. */
+/* Like signal_link_admits, but returns MESH_EBUSY and counts the limit. In a handler, SEND_ONE_WAY stands for
+ * SEND_OF_HANDLER. */
 int signal_admit(struct runtime *rt, mesh_bytes node, size_t bytes, enum send_rank rank);
 
 /* signal_push to a pid of any node, for signals that need no monitor or link. The caller admits an info. Also fails

@@ -319,7 +319,7 @@ static int timers_deliver(struct worker *w, struct message *m)
     m->expired = true;
     const int rc = route_to_pid(w->runtime, w, m->pid, m);
     if (rc == MESH_EBUSY)
-        stats_note(w->runtime, w, m->class_index, COUNT_DROPPED);
+        discard_message(w->runtime, w, m->class_index, DISCARD_INFO, DISCARD_FULL_MAILBOX);
     if (rc != MESH_OK)
         message_unref(w->runtime, w, m);
     return rc;

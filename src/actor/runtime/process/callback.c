@@ -3,6 +3,7 @@
 
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
+#include "actor/runtime/process/discard.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "base/util/log/log.h"
@@ -60,6 +61,8 @@ OFF_PATH int callback_drop_message(mesh_process *self, mesh_term message)
 {
     const struct message *m = self->coroutine->current;
     const char *handler = m->kind == MESSAGE_CAST ? "handle_cast" : "handle_info";
+    const enum discard_kind kind = m->kind == MESSAGE_CAST ? DISCARD_CAST : DISCARD_INFO;
+    discard(self->runtime, NULL, kind, DISCARD_NO_HANDLER);
     if (!m->conflict && m->kind != MESSAGE_EXIT && mesh_match(message, "{:left, _}") != MESH_OK &&
         mesh_match(message, "{:fetched, _, _, _}") != MESH_OK)
         hazard_report_in(self->coroutine, HAZARD_NO_HANDLER, log_name("method", mesh_str(handler)), NULL);

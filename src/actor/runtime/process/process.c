@@ -151,6 +151,7 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
     c->interrupted = false;
     c->current = m;
     c->deadline_ns = 0;
+    message_set_owed(m, false);
     if (__builtin_expect(!m->conflict, 1)) {
         stats_count(stats, m->kind == MESSAGE_CAST ? COUNT_CASTS : COUNT_INFOS);
         handle = m->kind == MESSAGE_CAST ? ops->handle_cast : ops->handle_info;
@@ -236,7 +237,7 @@ __attribute__((noinline)) static enum fate process_reject_stale_pid(struct runti
 
 static OFF_PATH enum fate process_skip_tick(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
-    message_unref(rt, w, m);
+    message_finish(rt, w, m);
     return process_keep_or_remove(rt, w, a);
 }
 

@@ -57,19 +57,6 @@ void process_log(struct runtime *rt, mesh_log_level level, const char *text, str
               log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}), log_bytes("reason", mesh_str(printed)));
 }
 
-OFF_PATH void process_log_dropped_cast(struct runtime *rt, mesh_bytes capability, mesh_bytes module, int error)
-{
-    const bool is_unroutable =
-        error == MESH_ENOCAPABILITY || error == MESH_ETIMEOUT || error == MESH_ELOST || error == MESH_EMOVED;
-    const uint64_t late_ns = atomic_load_explicit(&rt->given_up.late_ns, memory_order_relaxed);
-    const bool is_late = error != MESH_ENOMODULE && late_ns != 0 && clock_now_ns() >= late_ns;
-    if (is_unroutable || is_late || error == MESH_ESTOPPING || atomic_load(&rt->stopping))
-        atomic_fetch_add_explicit(&rt->given_up.casts, 1, memory_order_relaxed);
-    log_limited(&rt->log, &rt->log_dropped, clock_now_ns(), MESH_LOG_WARN, "cast dropped",
-                log_name("capability", capability), log_name("module", module),
-                log_name("error", mesh_str(mesh_error_name(error))));
-}
-
 /* ---- Starting ---- */
 
 /* A restarted actor repeats the checks that were made when it was created. The quarantine is always checked, because
@@ -142,9 +129,40 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
 
 /* ---- Notifying other processes ---- */
 
-__attribute__((noinline)) void process_refuse(struct runtime *rt, struct worker *w, const struct class *class,
-                                              struct message *m, int error, mesh_term reason)
+void process_discard(struct worker *w, const struct class *class, const struct message *m, enum discard_cause cause,
+                     int error)
 {
+    if (m->conflict) {
+        discard(m->runtime, w, DISCARD_STATE, DISCARD_CONFLICT);
+    } else if (m->kind != MESSAGE_CAST) {
+        discard(m->runtime, w, m->kind == MESSAGE_CALL ? DISCARD_REPLY : DISCARD_INFO, cause);
+    } else if (m->once != MESSAGE_ONCE_POST) { /* a post is sent again */
+        discard(m->runtime, w, DISCARD_CAST, cause);
+        if (error != MESH_OK)
+            discard_log_cast(m->runtime, cause, class->capability_name, class->module_name, error);
+    }
+}
+
+void process_discard_state(const struct coroutine *c, enum discard_cause cause)
+{
+    struct runtime *rt = c->self.runtime;
+    const struct class *class = c->self.actor->class;
+    const bool ends_with_node = class->state_ops->in_memory && capability_is_closing(class->capability) &&
+                                atomic_load_explicit(&rt->discards.has_stop, memory_order_relaxed);
+    discard(rt, c->worker, DISCARD_STATE, ends_with_node ? DISCARD_LAST_NODE : cause);
+}
+
+void process_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m, int error,
+                    mesh_term reason)
+{
+    assert(m->runtime == rt);
+    process_refuse_for(discard_cause_of(error), w, class, m, error, reason);
+}
+
+OFF_PATH void process_refuse_for(enum discard_cause cause, struct worker *w, const struct class *class,
+                                 struct message *m, int error, mesh_term reason)
+{
+    struct runtime *rt = m->runtime;
     switch (m->kind) {
     case MESSAGE_MONITOR:
         signal_push_reliably(rt, w, m->from,
@@ -157,8 +175,7 @@ __attribute__((noinline)) void process_refuse(struct runtime *rt, struct worker 
     case MESSAGE_CAST:
     case MESSAGE_INFO:
         stats_note(rt, w, class_index_of(class), COUNT_DROPPED);
-        if (m->kind == MESSAGE_CAST && m->once != MESSAGE_ONCE_POST && !m->conflict) /* a post is sent again */
-            process_log_dropped_cast(rt, class->capability_name, class->module_name, error);
+        process_discard(w, class, m, cause, error);
         break;
     case MESSAGE_RELEASE:
     case MESSAGE_ANSWER:
@@ -175,7 +192,7 @@ __attribute__((noinline)) void process_refuse(struct runtime *rt, struct worker 
             signal_settled(rt, m);
         break;
     }
-    message_unref(rt, w, m);
+    message_finish(rt, w, m);
 }
 
 /* Returns the error for a message that was queued when its process failed. A queued post did not cause the crash, and
@@ -424,7 +441,7 @@ struct process_ending process_note_crash(struct coroutine *c, struct message *m,
     struct actor *a = c->self.actor;
     struct process_ending e = {.error = MESH_ECRASHED, .counter = COUNT_CRASHES, .started = true};
     if (m != NULL && m->kind == MESSAGE_CAST && !m->conflict && process_is_interrupted(c, a, rc))
-        process_log_dropped_cast(rt, a->class->capability_name, a->class->module_name, MESH_ESTOPPING);
+        process_discard(c->worker, a->class, m, DISCARD_INTERRUPTED, MESH_ESTOPPING);
     if (m != NULL && m->kind == MESSAGE_CALL)
         e.failed = m;
     else if (m != NULL)

@@ -12,6 +12,7 @@
 
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/process/discard.h"
 #include "actor/runtime/process/fate.h"
 
 struct actor;
@@ -87,6 +88,17 @@ void process_report_crash(struct coroutine *c, const struct process_ending *e);
 void process_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m, int error,
                     mesh_term reason);
 
+/* Likewise, if the error does not tell why a cast or an info is discarded. */
+void process_refuse_for(enum discard_cause cause, struct worker *w, const struct class *class, struct message *m,
+                        int error, mesh_term reason);
+
+/* Counts m, or the reply to it, as discarded. Logs a cast unless error is MESH_OK. Does not consume m. */
+void process_discard(struct worker *w, const struct class *class, const struct message *m, enum discard_cause cause,
+                     int error);
+
+/* Counts the state of the process as discarded. The caller logs a loss. */
+void process_discard_state(const struct coroutine *c, enum discard_cause cause);
+
 /* Notifies the waiting callers, monitors and links of a process that got a fatal signal. Plain thread. */
 void process_lost(struct runtime *rt, struct actor *a, mesh_term reason);
 
@@ -108,10 +120,6 @@ void process_blame(mesh_process *self, const char *stage, int error, const char 
 /* Whether a handler's result rc only passes on an error that an exit signal, a drain, a stop or the removal of a
  * capability has caused. */
 bool process_is_interrupted(const struct coroutine *c, const struct actor *a, int rc);
-
-/* Logs a cast that has failed after its sender had returned, at a limited rate. If the node's leaving may be the cause,
- * that drain or stop fails. Any thread, without a lock. */
-void process_log_dropped_cast(struct runtime *rt, mesh_bytes capability, mesh_bytes module, int error);
 
 /* Logs text, a string literal, with the names and the id of a process, and a reason. Rate-limited. */
 void process_log(struct runtime *rt, mesh_log_level level, const char *text, struct actor *a, mesh_term reason);

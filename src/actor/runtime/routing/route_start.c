@@ -232,12 +232,9 @@ static OFF_PATH int route_refuse_quarantined(struct runtime *rt, struct worker *
     uint8_t space[MESSAGE_INLINE];
     if (!message_has_trait(m, IS_REQUEST) || m->conflict)
         return MESH_EBACKOFF;
-    stats_note(rt, w, class_index_of(r->class), m->kind == MESSAGE_CALL ? COUNT_REFUSED : COUNT_DROPPED);
     if (m->kind == MESSAGE_CALL)
-        ticket_fail(rt, NULL, m, MESH_EBACKOFF, process_atom_term(signal, space));
-    else if (m->once != MESSAGE_ONCE_POST)
-        process_log_dropped_cast(rt, r->class->capability_name, r->class->module_name, MESH_EBACKOFF);
-    message_unref(rt, w, m);
+        stats_note(rt, w, class_index_of(r->class), COUNT_REFUSED);
+    process_refuse(rt, NULL, r->class, m, MESH_EBACKOFF, process_atom_term(signal, space));
     return MESH_OK;
 }
 

@@ -28,13 +28,10 @@ static void beam_finish(struct membership *m, struct worker *w, struct request *
         return;
     }
     block_release(place);
-    if (o->error != MESH_OK) {
+    if (o->error != MESH_OK)
         request_end(m, w, q, o->error);
-        return;
-    }
-    if (q->message != NULL)
-        message_unref(m->runtime, w, q->message);
-    request_free(q);
+    else
+        request_finish_cast(m, w, q);
 }
 
 /* Requeues a request at the front after the owner was absent, and backs off. MESH_EMOVED: the link is down. */

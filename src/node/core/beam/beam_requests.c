@@ -215,9 +215,7 @@ static int beam_send_to_actor(struct beam_actor *a, struct worker *w, struct req
     pending_cancel(res);
     if (rc != MESH_OK)
         return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;
-    if (q->message != NULL)
-        message_unref(a->beams->m->runtime, w, q->message);
-    request_free(q);
+    request_finish_cast(a->beams->m, w, q);
     return MESH_OK;
 }
 

@@ -562,11 +562,14 @@ void recalls_return(struct membership *m, struct link_event *recall)
         next = at->next;
         recall_name_target(m, q, node);
         const int rc = q->cast ? relay_return_cast(m, q, mesh_str(node)) : MESH_OK;
-        if (!q->cast)
+        if (!q->cast) {
             relay_return_call(m, q, mesh_str(node));
-        else if (rc != MESH_OK)
-            request_report_dropped(m, q->capability, q->module, rc);
-        request_free(q);
+            request_free(q);
+        } else if (rc != MESH_OK) {
+            request_end(m, NULL, q, rc);
+        } else {
+            request_finish_cast(m, NULL, q);
+        }
     }
     list_init(&recall->returned);
     relay_send_recall_op(recall->link, ENVELOPE_RECALLED, event_capability(recall), recall->shard, recall->number);

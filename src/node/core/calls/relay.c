@@ -181,7 +181,7 @@ static OFF_PATH int relay_send_as_term(struct membership *m, struct worker *w, c
     rc = res.call ? relay_begin_request(m, w, r, hash, &res, &encoded)
                   : relay_send_cast(m, &res, hash, &encoded, SEND_ONE_WAY);
     if (rc == MESH_OK && !res.call)
-        message_unref(m->runtime, w, r->message);
+        message_finish(m->runtime, w, r->message);
     pending_release(&res);
     encoded_fini(&encoded);
     return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;
@@ -255,7 +255,7 @@ static ON_PATH int relay_cast_compact(struct membership *m, struct worker *w, co
     rc = m->transport.ops->send(res.link->peer, (mesh_bytes){frame, len}, NULL,
                                 (struct send_options){relay_order(hash), .frame = true});
     if (rc == MESH_OK)
-        message_unref(m->runtime, w, r->message);
+        message_finish(m->runtime, w, r->message);
     if (w != NULL)
         w->turns++; /* the poll writes the casts; tasks would otherwise all run first, while the peer is idle */
     pending_release(&res);
@@ -352,11 +352,8 @@ int relay_forward(struct membership *m, struct request *q, const struct reservat
     }
     rc = res->call ? relay_send_call(m, q, res, &encoded, NULL)
                    : relay_send_cast(m, res, q->hash, &encoded, relay_rank(q));
-    if (rc == MESH_OK && !res->call) {
-        if (q->message != NULL)
-            message_unref(m->runtime, NULL, q->message);
-        request_free(q);
-    }
+    if (rc == MESH_OK && !res->call)
+        request_finish_cast(m, NULL, q);
     pending_release(res);
     encoded_fini(&encoded);
     return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;

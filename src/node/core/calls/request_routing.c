@@ -252,8 +252,10 @@ static int request_serve_local(struct membership *m, struct worker *w, struct re
 static int request_serve(struct membership *m, struct worker *w, struct request *q, uint64_t permit)
 {
     int rc = q->message != NULL ? request_serve_local(m, w, q, permit) : relay_serve(m, w, q, permit);
-    if (rc == MESH_OK)
+    if (rc == MESH_OK) {
+        q->accepted = false; /* the mailbox has it now */
         request_free(q);
+    }
     return rc;
 }
 
@@ -338,7 +340,7 @@ static void request_reject_envelope(struct node_link *from, const struct envelop
     if (e->op == ENVELOPE_CALL)
         relay_reject(from->m, from, e->number, error);
     else
-        request_report_dropped(from->m, e->capability, e->module, error);
+        request_report_dropped(from->m, e->capability, e->module, error, discard_cause_of_refusal(error));
 }
 
 /* Fast path: delivers a peer's request without consulting the cluster. Open routes imply that everything earlier on

@@ -8,7 +8,6 @@
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
-#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "actor/trace/traceparent.h"
@@ -45,6 +44,7 @@ static struct request *request_alloc(size_t room)
 
 void request_free(struct request *q)
 {
+    assert(!q->cast || !q->accepted);
     beam_detach(q);
     link_drop(q->from);
     block_release(q->block);
@@ -140,12 +140,14 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
 
 /* ---- ending ---- */
 
-void request_report_dropped(struct membership *m, mesh_bytes capability, mesh_bytes module, int error)
+void request_report_dropped(struct membership *m, mesh_bytes capability, mesh_bytes module, int error,
+                            enum discard_cause cause)
 {
     pthread_mutex_lock(&m->lock);
     m->stats.dropped++;
     pthread_mutex_unlock(&m->lock);
-    process_log_dropped_cast(m->runtime, capability, module, error);
+    discard(m->runtime, NULL, DISCARD_CAST, cause);
+    discard_log_cast(m->runtime, cause, capability, module, error);
 }
 
 bool request_is_remote_call(const struct message *call)
@@ -158,15 +160,27 @@ bool request_has_remote_caller(const struct request *q)
     return !q->cast && (q->from != NULL || request_is_remote_call(q->message));
 }
 
+void request_finish_cast(struct membership *m, struct worker *w, struct request *q)
+{
+    assert(q->cast);
+    if (q->message != NULL)
+        message_finish(m->runtime, w, q->message);
+    q->accepted = false;
+    request_free(q);
+}
+
 void request_end(struct membership *m, struct worker *w, struct request *q, int error)
 {
     if (q->cast) {
-        request_report_dropped(m, q->capability, q->module, error);
+        const enum discard_cause cause = q->parked_ns != 0 ? discard_cause_of(error) : discard_cause_of_refusal(error);
+        request_report_dropped(m, q->capability, q->module, error, cause);
         if (q->message != NULL)
             stats_note(m->runtime, w, class_index_of(q->class), COUNT_DROPPED);
-    } else if (q->from != NULL) {
-        relay_reject(m, q->from, q->from_number, error);
+        request_finish_cast(m, w, q);
+        return;
     }
+    if (q->from != NULL)
+        relay_reject(m, q->from, q->from_number, error);
     if (q->message != NULL)
         ticket_end(m->runtime, w, q->message, error, (mesh_term){0}, 0, NULL);
     request_free(q);

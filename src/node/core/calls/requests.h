@@ -18,6 +18,7 @@
 #include <mesh/term.h>
 
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/process/discard.h"
 #include "base/containers/wheel.h"
 #include "base/util/list.h"
 #include "base/util/log/log.h"
@@ -123,8 +124,11 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
 /* Returns the deadline of a peer's request, or 0 for none. */
 uint64_t request_deadline_ns(const struct envelope *e, uint64_t now_ns);
 
-/* Frees an owned request without notifying its caller. */
+/* Frees an owned request without notifying its caller. It must not be an accepted cast. */
 void request_free(struct request *q);
+
+/* Frees an owned cast that was sent on or discarded, with its message. */
+void request_finish_cast(struct membership *m, struct worker *w, struct request *q);
 
 /* Fails and frees an owned request. w is the entered worker, or NULL. */
 void request_end(struct membership *m, struct worker *w, struct request *q, int error);
@@ -133,7 +137,8 @@ void request_end(struct membership *m, struct worker *w, struct request *q, int 
 void request_end_all(struct membership *m, struct list *requests, int error);
 
 /* Counts and logs a cast that is dropped after its sender has returned. */
-void request_report_dropped(struct membership *m, mesh_bytes capability, mesh_bytes module, int error);
+void request_report_dropped(struct membership *m, mesh_bytes capability, mesh_bytes module, int error,
+                            enum discard_cause cause);
 
 /* Queues an owned request for rerouting. Returns false, and leaves q with the caller, if the membership is closed. */
 bool request_reroute(struct membership *m, struct request *q);

@@ -1,0 +1,139 @@
+/* The counts and logs of discarded states and messages: see discard.h. */
+#include "actor/runtime/process/discard.h"
+
+#include <assert.h>
+
+#include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/runtime.h"
+#include "base/util/clock.h"
+
+enum { STATES = 1 << DISCARD_STATE, MESSAGES = 1 << DISCARD_CAST | 1 << DISCARD_INFO, REPLIES = 1 << DISCARD_REPLY };
+
+static const struct discard_rule {
+    const char *name;
+    unsigned kinds;
+    bool is_exempt;
+} discard_rules[DISCARD_CAUSES] = {
+#define DISCARD(cause, name, kinds, is_exempt) {name, kinds, is_exempt},
+#include "actor/runtime/process/discard.def"
+};
+
+static bool discard_is_loss(enum discard_kind kind, enum discard_cause cause)
+{
+    return kind != DISCARD_INFO && !discard_rules[cause].is_exempt;
+}
+
+void discards_init(struct discards *discards)
+{
+    discards->log_states = (struct log_limit)LOG_LIMIT(1000); /* the lines name the ids whose changes are lost */
+    for (enum discard_cause cause = 0; cause < DISCARD_CAUSES; cause++)
+        discards->log_casts[cause] = (struct log_limit)LOG_LIMIT(1);
+}
+
+enum discard_cause discard_cause_of(int error)
+{
+    switch (error) {
+    case MESH_ECRASHED:
+        return DISCARD_CRASH;
+    case MESH_EINIT:
+        return DISCARD_FAILED_START;
+    case MESH_ENOPROCESS:
+        return DISCARD_NO_PROCESS;
+    case MESH_ENOMODULE:
+    case MESH_EDENIED:
+    case MESH_EBACKOFF:
+    case MESH_EINVAL: /* these are malformed requests of remote clients */
+    case MESH_ENOMATCH:
+    case MESH_EBADID:
+    case MESH_EBADNAME:
+        return DISCARD_REFUSED;
+    case MESH_ESTOPPING:
+        return DISCARD_INTERRUPTED;
+    case MESH_ENOTSAVED:
+        return DISCARD_NOT_SAVED;
+    case MESH_EBUSY:
+    case MESH_ELIMIT:
+    case MESH_ENOMEM:
+    case MESH_ETOOBIG:
+        return DISCARD_LIMIT;
+    default:
+        return DISCARD_NO_ROUTE;
+    }
+}
+
+/* ---- Discarding ---- */
+
+OFF_PATH void discard(struct runtime *rt, const struct worker *w, enum discard_kind kind, enum discard_cause cause)
+{
+    assert((discard_rules[cause].kinds >> kind & 1) != 0);
+    const uint32_t stripe = w != NULL ? w->index % DISCARD_STRIPES : 0;
+    atomic_fetch_add_explicit(&rt->discards.count[stripe][kind][cause], 1, memory_order_relaxed);
+}
+
+void discard_state(struct runtime *rt, enum discard_cause cause, const mesh_store_key *key)
+{
+    discard(rt, NULL, DISCARD_STATE, cause);
+    log_limited(&rt->log, &rt->discards.log_states, clock_now_ns(), MESH_LOG_ERROR, "giving up an unsaved change",
+                log_name("module", mesh_str(key->module)), log_name("capability", mesh_str(key->capability)),
+                log_bytes("id", key->id));
+}
+
+OFF_PATH void discard_message(struct runtime *rt, struct worker *w, uint32_t class_index, enum discard_kind kind,
+                              enum discard_cause cause)
+{
+    discard(rt, w, kind, cause);
+    stats_note(rt, w, class_index, COUNT_DROPPED);
+}
+
+void discard_log_cast(struct runtime *rt, enum discard_cause cause, mesh_bytes capability, mesh_bytes module, int error)
+{
+    log_limited(&rt->log, &rt->discards.log_casts[cause], clock_now_ns(), MESH_LOG_WARN, "cast dropped",
+                log_name("capability", capability), log_name("module", module),
+                log_name("error", mesh_str(mesh_error_name(error))));
+}
+
+/* ---- Reading ---- */
+
+static uint64_t discard_count(const struct runtime *rt, enum discard_kind kind, enum discard_cause cause)
+{
+    uint64_t count = 0;
+    for (size_t stripe = 0; stripe < DISCARD_STRIPES; stripe++)
+        count += atomic_load_explicit(&rt->discards.count[stripe][kind][cause], memory_order_relaxed);
+    return count;
+}
+
+static uint64_t discard_count_losses(const struct runtime *rt, enum discard_kind kind)
+{
+    uint64_t count = 0;
+    for (enum discard_cause cause = 0; cause < DISCARD_CAUSES; cause++)
+        count += discard_is_loss(kind, cause) && cause != DISCARD_STRANDED ? discard_count(rt, kind, cause) : 0;
+    return count;
+}
+
+void discard_open_account(struct runtime *rt, struct discard_account *account)
+{
+    for (enum discard_kind kind = 0; kind < DISCARD_KINDS; kind++)
+        atomic_store_explicit(&account->before[kind], discard_count_losses(rt, kind), memory_order_release);
+}
+
+/* Acquire: pairs with discard_open_account, so that no count is older than the one that is subtracted. */
+uint64_t discard_losses(const struct runtime *rt, const struct discard_account *account, enum discard_kind kind)
+{
+    const uint64_t before = atomic_load_explicit(&account->before[kind], memory_order_acquire);
+    return discard_count_losses(rt, kind) - before + discard_count(rt, kind, DISCARD_STRANDED);
+}
+
+bool discard_read(const struct runtime *rt, size_t index, mesh_discard *out)
+{
+    static const char *const kinds[DISCARD_KINDS] = {"state", "cast", "info", "reply"};
+    for (enum discard_kind kind = 0; kind < DISCARD_KINDS; kind++) {
+        for (enum discard_cause cause = 0; cause < DISCARD_CAUSES; cause++) {
+            if ((discard_rules[cause].kinds >> kind & 1) == 0 || index-- > 0)
+                continue;
+            *out = (mesh_discard){kinds[kind], discard_rules[cause].name, discard_is_loss(kind, cause),
+                                  discard_count(rt, kind, cause)};
+            return true;
+        }
+    }
+    return false;
+}
