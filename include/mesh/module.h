@@ -43,7 +43,10 @@ typedef struct mesh_from {
  * A handler returns MESH_OK, or MESH_EREPLIED, which mesh_reply returns if the caller has timed out. Any other value
  * crashes the process (mesh_crash supplies a reason): its callers get MESH_ECRASHED, and the next call starts a new
  * process. Other processes are not affected. An error that a live client's value can cause only refuses that
- * client: see docs/reference/sockets.md. */
+ * client: see docs/reference/sockets.md.
+ *
+ * A process that is about to end, as in a move or a stop, survives any error that does not blame the program. It keeps
+ * its state, with a half-made change, unless it is durable or has called mesh_crash: see docs/lifecycle.md. */
 typedef struct mesh_module {
     size_t size;
     /* The module's name: 1 to 248 characters of UTF-8, at most 255 bytes. Examples: "Counter", or "MyApp.Counter" to

@@ -10,6 +10,7 @@
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/modules.h"
 #include "actor/runtime/process/process.h"
+#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
@@ -130,9 +131,9 @@ static int awake_put_row(struct gate *g, struct awake_beacon beacon)
     return rc ? rc : rows_put(gate_rows(g), &(struct store_row){STORE_AWAKE, mesh_str(""), mesh_buf_bytes(&value), 0});
 }
 
-int awake_end_step(struct coroutine *c, struct actor *a)
+int awake_end_step(struct coroutine *c)
 {
-    if (c->ending != NULL && !awake_beacon_stays(c, a))
+    if (c->ending != NULL && ending_rules[c->ending->cause].restart == RESTART_NEVER)
         return rows_drop(c->step->gate->rows, STORE_AWAKE, mesh_str(""));
     const struct store_row *row = awake_find_row(c->step->gate);
     if (row == NULL || c->step->gate->version.count < AWAKE_FIRST_VERSION ||

@@ -34,7 +34,7 @@ void awake_request_scan(struct runtime *rt, uint32_t delay_ms);
 /* ---- In a step of a durable process ---- */
 
 /* Updates the beacon, before the state of an `.awake` process is saved. Errors: MESH_ENOMEM. */
-int awake_end_step(struct coroutine *c, struct actor *a);
+int awake_end_step(struct coroutine *c);
 
 /* Deletes the beacon of a dormant process that is forgotten, or whose module is no longer awake. */
 void awake_drop_stale_beacon(struct step *s);

@@ -189,7 +189,7 @@ static int step_save_state(struct step *s, bool partial)
         rc = rc == MESH_OK ? step_check_snapshot(s, &state) : rc;
     }
     if (rc == MESH_OK && a->class->module->ops.awake)
-        rc = awake_end_step(c, a);
+        rc = awake_end_step(c);
     if (rc == MESH_OK)
         rc = step_save(s, result);
     s->gate->has_snapshot = s->gate->has_snapshot || rc == MESH_OK;

@@ -5,6 +5,7 @@
  *
  *   cause                      survives                       activation            queued calls   back-off
  *   crash, failed start        nothing                        ends                  fail           yes
+ *   interruption               the row of an attempt          ends                  wait           no
  *   failed attempt             its row, a fetch's outcome     ends                  wait           no
  *   refused snapshot, stale    nothing                        ends                  wait           no
  *   void                       the delay of an attempt        ends                  wait           no
@@ -52,7 +53,7 @@ static void step_describe_crash(struct step *s, struct step_failure *f)
 static void step_describe_failed_start(struct step *s, struct step_failure *f)
 {
     f->ending = process_note_failed_start(s->coroutine, f->message, f->error, f->space);
-    f->reply_error = f->ending.error;
+    f->reply_error = f->ending.refusal;
     f->message = NULL;
 }
 
@@ -60,7 +61,11 @@ static void step_describe_failed_start(struct step *s, struct step_failure *f)
 static void step_describe_lone_crash(struct step *s, struct step_failure *f)
 {
     struct coroutine *c = s->coroutine;
-    f->ending.counter = COUNT_CRASHES;
+    if (f->ending.started && s->reason.data == NULL && f->message != NULL && ending_excuses(c, f->error)) {
+        f->ending = process_note_interruption(c, f->error, f->space);
+        return;
+    }
+    f->ending.cause = ENDING_FAILED_ATTEMPT;
     f->ending.reason = s->reason;
     if (s->reason.data != NULL)
         state_report_reason(c, c->self.actor, "cannot save snapshot", s->reason);
@@ -203,22 +208,11 @@ static void step_save_remains(struct step *s, struct step_failure *f)
     struct coroutine *c = s->coroutine;
     if (actor_has_transfers(c->self.actor) && !gate_is_stale(s->gate))
         c->self.runtime->fetches.withdraw(c);
+    if (ending_rules[f->ending.cause].restart == RESTART_NEVER) /* or else its beacon causes one more restart */
+        (void)rows_drop(s->gate->rows, STORE_AWAKE, mesh_str(""));
     if ((rows_are_changed(s->gate->rows) || gate_has_output(s->gate)) &&
         gate_save(s->gate, c->worker, &(struct gate_step){0}) != MESH_OK)
         step_roll_back(s, f, (struct rows_position){0});
-}
-
-/* A roll-back is an ordinary refusal. If it ends a process that was running, or should be, restore sets the timers and
- * subscriptions again at once. Without memory, that waits for the next message. */
-static void step_restart(struct step *s, struct step_failure *f)
-{
-    struct coroutine *c = s->coroutine;
-    f->ending.restarts = s->gate->hash != 0 && (s->gate->has_snapshot || s->gate->class->module->ops.awake);
-    struct message *m = f->ending.restarts ? message_get(&c->self.runtime->messages, worker_messages(c->worker)) : NULL;
-    if (m == NULL)
-        return;
-    m->kind = MESSAGE_WAKE;
-    actor_put_first(c->self.actor, m);
 }
 
 /* Consumes m, which may be NULL. The sender of a post learns of its delay when that is saved. */
@@ -238,7 +232,7 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
     struct step_failure f = {.message = m,
                              .error = error,
                              .reply_error = MESH_ECRASHED,
-                             .ending = {.counter = COUNT_STOPS, .started = cause != STEP_FAILED_START}};
+                             .ending = {.cause = ENDING_DISCARDED_STEP, .started = cause != STEP_FAILED_START}};
     struct undo late;
     gate_list_init(&f.output);
     step_set_phase(s, STEP_UNDOING);
@@ -264,8 +258,13 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
     if (cause != STEP_FATAL_SIGNAL)
         step_end_attempt(s, f.message);
     step_set_phase(s, STEP_CLOSED);
-    if (rolls_back && cause == STEP_BAD_VALUE)
-        step_restart(s, &f);
+    /* A roll-back is an ordinary refusal. If it ends a process that was running, or should be, restore sets the timers
+     * and subscriptions again at once. */
+    if (rolls_back && cause == STEP_BAD_VALUE && s->gate->hash != 0 &&
+        (s->gate->has_snapshot || s->gate->class->module->ops.awake)) {
+        f.ending.cause = ENDING_ROLL_BACK;
+        process_wake_next(c, (mesh_term){0});
+    }
 
     gate_hold(s->gate);
     const enum fate fate = rule->ends_activation ? process_end(c, &f.ending) : ACTOR_KEPT;

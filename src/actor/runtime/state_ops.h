@@ -138,6 +138,9 @@ struct state_kinds {
     const struct state_ops *durable;
     /* Whether a stopping node waits for its store, which has a deadline of its own. */
     bool (*delays_stop)(struct runtime *rt);
+    /* Run before a process of an `.awake` module starts for m, and when it ends: state/awake_beacon.h. */
+    bool (*begin_awake)(struct coroutine *c, const struct message *m);
+    void (*end_awake)(struct coroutine *c);
     /* Restarts the processes that have an awake beacon and are not running: durable/awake_restart.h. */
     void (*restart_awake)(struct runtime *rt, uint32_t delay_ms);
     /* Both are NULL without a built-in store: durable/schemas/schemas.h. The first adds the checks of types to a new

@@ -1,7 +1,8 @@
 /* Restarts the processes of `.awake` modules on their shard's new holder.
  *
  * The beacon of a running process is the `awake` flag of its entry in snapshots.h. That entry has no snapshot if
- * the process has left none, or if the node has a store. If the shard moves on before the start, so does the beacon. */
+ * the process has left none, or if the node has a store. The start clears it, so if the shard moves on before
+ * that, so does the beacon. */
 #include "actor/state/awake.h"
 
 #include <stdlib.h>
@@ -35,10 +36,10 @@ static void awake_start_one(struct runtime *rt, const mesh_store_key *key)
     int rc = runtime_class_here(rt, key->module, key->capability, &s.class);
     if (rc == MESH_OK)
         rc = incoming_send_to_id(rt, NULL, &s);
-    if (rc == MESH_EMOVED)
+    if (rc == MESH_OK || rc == MESH_EMOVED)
         return;
-    snapshots_clear_awake(&rt->state->snapshots, key);
-    if (rc != MESH_OK && rc != MESH_ESTOPPING)
+    (void)snapshots_clear_awake(&rt->state->snapshots, key);
+    if (rc != MESH_ESTOPPING)
         log_limited(&rt->log, &rt->state->log_awake, clock_now_ns(), MESH_LOG_WARN, "cannot restart awake process",
                     log_name("module", mesh_str(key->module)), log_name("capability", mesh_str(key->capability)),
                     log_bytes("id", key->id), log_name("error", mesh_str(mesh_error_name(rc))));

@@ -4,7 +4,6 @@
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
-#include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
 #include "actor/state/state.h"
 #include "actor/state/store_adapter.h"
@@ -46,13 +45,7 @@ struct awake_beacon awake_beacon_restarted(struct awake_beacon beacon, uint64_t 
     return (struct awake_beacon){is_quick ? beacon.restarts + 1 : 1, now_ms};
 }
 
-bool awake_beacon_stays(const struct coroutine *c, struct actor *a)
-{
-    return !c->self.requests.stop && (atomic_load_explicit(&c->self.runtime->stopping, memory_order_relaxed) ||
-                                      !shard_is_held(a->class->capability, a->shard));
-}
-
-/* ---- Processes that are not durable ---- */
+/* ---- Starts and ends ---- */
 
 /* The effect of an activation's start on the beacon. */
 enum awake_beacon_start {
@@ -75,7 +68,8 @@ static bool awake_beacon_set(mesh_bytes old, mesh_buf *value)
 
 static bool awake_beacon_count_restart(mesh_bytes old, mesh_buf *value)
 {
-    return awake_beacon_write(awake_beacon_restarted(awake_beacon_read(old), clock_wall_ms()), value) == MESH_OK;
+    return old.data != NULL &&
+           awake_beacon_write(awake_beacon_restarted(awake_beacon_read(old), clock_wall_ms()), value) == MESH_OK;
 }
 
 static bool awake_beacon_clear_count(mesh_bytes old, mesh_buf *value)
@@ -93,8 +87,6 @@ static bool awake_beacon_delete(mesh_bytes old, mesh_buf *value)
 static int awake_beacon_edit(struct coroutine *c, struct actor *a, store_adapter_edit_fn edit)
 {
     struct store *store = store_of(&c->self.runtime->state->store);
-    if (store == NULL)
-        return MESH_OK;
     const mesh_store_key key = state_key_of(a);
     user_begin(c->worker);
     const int rc = store_adapter_edit_row(store, &key, STORE_AWAKE, edit);
@@ -104,43 +96,57 @@ static int awake_beacon_edit(struct coroutine *c, struct actor *a, store_adapter
     return rc;
 }
 
-/* The MESSAGE_WAKE of a handover has a body, and is no restart. */
-void awake_beacon_on_start(struct coroutine *c, struct actor *a)
+static bool awake_beacon_is_stored(const struct coroutine *c)
 {
-    if (!a->class->module->ops.awake)
-        return;
-    if (c->current->kind == MESSAGE_WAKE && c->current->body.data == NULL) {
-        relations_of(a)->awake_start = AWAKE_BEACON_COUNTED;
-        awake_beacon_edit(c, a, awake_beacon_count_restart);
-    } else if (awake_beacon_edit(c, a, awake_beacon_set) != MESH_OK) {
-        relations_of(a)->awake_start = AWAKE_BEACON_INHERITED;
-    }
+    return c->self.actor->class->state_ops == &state_store_ops && store_of(&c->self.runtime->state->store) != NULL;
 }
 
-/* Whether a process that was running has crashed, or has failed to restart. */
-static bool awake_beacon_has_crashed(const struct coroutine *c, const struct actor *a)
+/* The MESSAGE_WAKE for a beacon in memory has a body, and is no restart. */
+bool awake_beacon_on_start(struct coroutine *c, const struct message *m)
 {
-    return c->ending != NULL && c->ending->counter == COUNT_CRASHES && !actor_is_tentative(a) &&
-           (c->ending->started || awake_beacon_start_of(a) != AWAKE_BEACON_CREATED);
-}
-
-/* A process whose start was refused has not touched its beacon. */
-bool awake_beacon_on_end(struct coroutine *c, struct actor *a)
-{
-    if (!a->class->module->ops.awake || actor_is_fresh(a) || awake_beacon_has_crashed(c, a))
+    struct actor *a = c->self.actor;
+    const mesh_store_key key = state_key_of(a);
+    const bool is_wake = m->kind == MESSAGE_WAKE, is_restart = is_wake && m->body.data == NULL;
+    if (message_has_trait(m, NEEDS_MODULE) && !snapshots_clear_awake(&c->self.runtime->state->snapshots, &key) &&
+        is_wake && !is_restart)
+        return false;
+    if (!awake_beacon_is_stored(c))
         return true;
-    if (!awake_beacon_stays(c, a))
-        awake_beacon_edit(c, a, awake_beacon_delete);
-    else if (awake_beacon_start_of(a) == AWAKE_BEACON_COUNTED)
-        awake_beacon_edit(c, a, awake_beacon_clear_count);
+    const int rc = awake_beacon_edit(c, a, is_restart ? awake_beacon_count_restart : awake_beacon_set);
+    if (is_restart && rc == MESH_EEXISTS)
+        return false;
+    if (is_restart || rc != MESH_OK)
+        relations_of(a)->awake_start = is_restart ? AWAKE_BEACON_COUNTED : AWAKE_BEACON_INHERITED;
     return true;
 }
 
-void awake_beacon_after_end(struct runtime *rt, struct actor *a, const struct message *failed,
-                            const struct message *refused)
+/* A process that has never run is not restarted after a failure. */
+static enum ending_restart awake_beacon_restart_of(const struct process_ending *e, const struct actor *a)
 {
-    (void)failed, (void)refused;
-    if (a->class->module->ops.awake && store_of(&rt->state->store) != NULL &&
-        awake_beacon_has_crashed(coroutine_here(), a))
+    const enum ending_restart restart = ending_rules[e->cause].restart;
+    const bool has_run = !actor_is_tentative(a) && (e->started || awake_beacon_start_of(a) != AWAKE_BEACON_CREATED);
+    return restart == RESTART_AFTER_CRASH && !has_run ? RESTART_NEVER : restart;
+}
+
+void awake_beacon_on_end(struct coroutine *c)
+{
+    struct runtime *rt = c->self.runtime;
+    struct actor *a = c->self.actor;
+    const mesh_store_key key = state_key_of(a);
+    const enum ending_restart restart = awake_beacon_restart_of(c->ending, a);
+    if (restart == RESTART_NEVER) {
+        (void)snapshots_clear_awake(&rt->state->snapshots, &key);
+    } else if (c->ending->cause == ENDING_LINK_ENDED) { /* if its shard is leaving too, the beacon goes along */
+        const struct saved_state beacon = saved_beacon(state_hold_epoch(a));
+        (void)snapshots_adopt(&rt->state->snapshots, &key, &beacon, &(bool){false});
+        process_wake_next(c, term_nil());
+    }
+    if (!awake_beacon_is_stored(c))
+        return;
+    if (restart == RESTART_NEVER)
+        awake_beacon_edit(c, a, awake_beacon_delete);
+    else if (restart == RESTART_AFTER_CRASH)
         rt->kinds.restart_awake(rt, AWAKE_AFTER_CRASH_MS);
+    else if (awake_beacon_start_of(a) == AWAKE_BEACON_COUNTED)
+        awake_beacon_edit(c, a, awake_beacon_clear_count);
 }

@@ -15,10 +15,8 @@
 
 #include <mesh/term.h>
 
-struct actor;
 struct coroutine;
 struct message;
-struct runtime;
 
 enum {
     AWAKE_FREE_RESTARTS = 8, /* then the interval is a second, and doubles */
@@ -45,16 +43,10 @@ uint64_t awake_beacon_delay_ms(struct awake_beacon beacon, uint64_t now_ms);
 /* Returns the beacon with one more restart. */
 struct awake_beacon awake_beacon_restarted(struct awake_beacon beacon, uint64_t now_ms);
 
-/* Whether an ending process keeps its beacon, because it ends only with its node or its hold of the shard. */
-bool awake_beacon_stays(const struct coroutine *c, struct actor *a);
-
-/* Save the beacon of a starting process that is not durable, and update or delete that of an ending one. They wait for
- * the store, log a failure, and do nothing unless the module is `.awake` and the store is built in. */
-void awake_beacon_on_start(struct coroutine *c, struct actor *a);
-bool awake_beacon_on_end(struct coroutine *c, struct actor *a);
-
-/* Implements state_ops.on_dropped: a process that has crashed keeps its beacon, and is restarted. */
-void awake_beacon_after_end(struct runtime *rt, struct actor *a, const struct message *failed,
-                            const struct message *refused);
+/* Update both beacons of the process that c runs: this one, unless it is durable, and that in the node's memory
+ * (awake.c). They wait for the store, and log a failure. False: m is a MESSAGE_WAKE whose beacon is gone, because the
+ * process has stopped since it was sent. */
+bool awake_beacon_on_start(struct coroutine *c, const struct message *m);
+void awake_beacon_on_end(struct coroutine *c);
 
 #endif

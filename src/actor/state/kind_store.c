@@ -15,7 +15,6 @@
 #include "actor/runtime/routing/epochs.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/task.h"
-#include "actor/state/awake_beacon.h"
 #include "actor/state/merge.h"
 #include "actor/state/release.h"
 #include "actor/state/state.h"
@@ -122,13 +121,6 @@ static int kind_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_
 bool state_store_defer_start(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate)
 {
     return arrivals_defer_start(c, a, m, fate) || load_slots_defer_start(c, a, m, fate);
-}
-
-static int kind_restore(struct coroutine *c, struct actor *a, bool discard)
-{
-    if (!discard)
-        awake_beacon_on_start(c, a);
-    return state_restore(c, a, discard);
 }
 
 static void kind_on_restored(struct runtime *rt, struct actor *a)
@@ -512,12 +504,10 @@ static enum fate kind_compare(struct coroutine *c, struct actor *a, struct messa
 const struct state_ops state_store_ops = {
     .extra_bytes = sizeof(struct ancestor),
     .defer_start = state_store_defer_start,
-    .restore = kind_restore,
+    .restore = state_restore,
     .save = kind_save,
     .forget = state_forget,
     .is_busy = kind_is_full,
-    .flush = awake_beacon_on_end,
-    .on_dropped = awake_beacon_after_end,
     .release = release_process,
     .refuse = release_refuse,
     .baseline = merge_take_baseline,

@@ -64,7 +64,7 @@ static void release_emit(const struct release *r, const struct class *class, mes
     const bool saved_wins =
         saved.snapshot.data != NULL && (!has_own || (two && state_version_wins(&saved.version, &own.version)));
     struct saved_state winner = saved_wins ? saved : own, loser = saved_wins ? own : saved;
-    winner.awake = own.awake;
+    winner.awake = own.awake || saved.awake;
     loser.awake = false;
     r->ops->snapshot(r->context, &key, &winner);
     if (two)

@@ -522,14 +522,14 @@ int snapshots_forget(struct snapshots *s, const mesh_store_key *key, uint64_t ep
     return newer ? MESH_EMOVED : MESH_OK;
 }
 
-void snapshots_clear_awake(struct snapshots *s, const mesh_store_key *key)
+bool snapshots_clear_awake(struct snapshots *s, const mesh_store_key *key)
 {
     struct flat_key flat;
     struct id_table_stripe *stripe;
     struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
     if (k == NULL)
-        return;
-    const bool deletes = k->len == 0;
+        return false;
+    const bool was_awake = k->awake, deletes = k->len == 0;
     if (deletes)
         snapshots_remove(s, stripe, flat.hash, k);
     else
@@ -537,6 +537,7 @@ void snapshots_clear_awake(struct snapshots *s, const mesh_store_key *key)
     id_table_unlock(stripe);
     if (deletes)
         snapshots_free(s, k);
+    return was_awake;
 }
 
 void snapshots_list_prefix(struct snapshots *s, mesh_bytes prefix, size_t max, mesh_buf *keys)

@@ -91,8 +91,8 @@ void snapshots_free(struct snapshots *s, struct snapshot_entry *taken);
 /* The state in a removed entry, valid until snapshots_free. */
 struct saved_state snapshots_view(const struct snapshot_entry *k);
 
-/* Clears the awake beacon after an attempt to start the process. Its snapshot, if any, stays. */
-void snapshots_clear_awake(struct snapshots *s, const mesh_store_key *key);
+/* Clears the awake beacon, and returns whether there was one. The snapshot, if any, stays. */
+bool snapshots_clear_awake(struct snapshots *s, const mesh_store_key *key);
 
 static inline bool snapshots_empty(const struct snapshots *s)
 {

@@ -14,6 +14,7 @@
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
+#include "actor/state/awake_beacon.h"
 #include "actor/state/merge.h"
 #include "actor/state/release.h"
 #include "actor/state/store_adapter.h"
@@ -75,6 +76,8 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
     }
     rt->state = state;
     rt->kinds.delays_stop = state_delays_stop;
+    rt->kinds.begin_awake = awake_beacon_on_start;
+    rt->kinds.end_awake = awake_beacon_on_end;
     rt->kinds.none = &state_none_ops;
     rt->kinds.snapshots = store != NULL ? &state_store_ops : &state_memory_ops;
 }
@@ -311,7 +314,7 @@ bool state_take_for_move(struct coroutine *c, struct actor *a, mesh_buf *out, st
         return false;
     const bool taken = state_take(c, a, true, out, state);
     if (!taken)
-        process_discard_state(c, DISCARD_NOT_HANDED_OVER);
+        ending_discard_state(c, DISCARD_NOT_HANDED_OVER);
     return taken;
 }
 
@@ -328,7 +331,7 @@ static bool state_put(struct coroutine *c, struct actor *a, struct saved_state *
     else
         state_report_failure(c, a, "cannot save snapshot", rc);
     if (rc == MESH_EMOVED)
-        process_discard_state(c, DISCARD_CONFLICT);
+        ending_discard_state(c, DISCARD_CONFLICT);
     return rc == MESH_OK || rc == MESH_EMOVED;
 }
 
@@ -340,7 +343,7 @@ bool state_save(struct coroutine *c, struct actor *a, bool is_last)
     LOCAL_BUF(out);
     const bool saved = state_take(c, a, is_last, &out, &state) && state_put(c, a, &state);
     if (!saved && is_last)
-        process_discard_state(c, DISCARD_NOT_SAVED);
+        ending_discard_state(c, DISCARD_NOT_SAVED);
     return saved;
 }
 

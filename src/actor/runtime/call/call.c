@@ -385,6 +385,8 @@ int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *r
     if (rc != MESH_OK)
         return rc;
     tracing_attach(r.message, trace);
+    if (runtime_is_leaving(rt) && capability_is_closing(r.class->capability))
+        r.message->ref = CAST_FOLLOW_UP;
     rc = route_to_id(rt, w, &r);
     if (rc != MESH_OK) {
         stats_note_error(rt, w, r.class, stats_note_refused(rt, w, r.class, rc));
@@ -399,6 +401,16 @@ static bool call_is_gated(const struct runtime *rt, const struct coroutine *c)
     return __builtin_expect(c != NULL && c->step != NULL, 0) && c->self.runtime == rt;
 }
 
+/* A cast that fails only to repeat itself is endless work, and is not lost. */
+static OFF_PATH void call_note_refused_cast(const struct coroutine *c, const mesh_request *request)
+{
+    struct actor *a = c->self.actor;
+    if (c->current != NULL && c->current->kind == MESSAGE_CAST &&
+        strcmp(request->module, a->class->module->ops.name) == 0 &&
+        bytes_equal(request->id, (mesh_bytes){actor_id(a), a->id_len}))
+        c->current->ref = CAST_FOLLOW_UP;
+}
+
 int call_cast(struct runtime *rt, const mesh_request *request)
 {
     /* Not in call_cast_traced, which also sends the accepted casts of durable steps. */
@@ -410,6 +422,8 @@ int call_cast(struct runtime *rt, const mesh_request *request)
     struct coroutine *c = w != NULL ? worker_running(w) : coroutine_here();
     int rc = call_is_gated(rt, c) ? coroutine_step_ops(c)->cast(rt, own, c, request)
                                   : call_cast_traced(rt, own, request, c != NULL ? tracing_of(c) : tracing_here());
+    if (rc != MESH_OK && own != NULL && c->self.actor != NULL)
+        call_note_refused_cast(c, request);
     worker_leave(w);
     return rc;
 }
@@ -425,8 +439,10 @@ static int call_cast_remote(struct runtime *rt, struct worker *w, const struct c
 
 int call_server_cast(struct runtime *rt, const struct call_server *to)
 {
-    const struct signal signal = {.kind = MESSAGE_CAST, .term = to->message, .trace = to->trace};
-    if (atomic_load_explicit(&rt->stopping, memory_order_relaxed) || closing_refuses_cast(rt, to->number))
+    const uint64_t place = closing_delays_timers(rt, to->number) ? CAST_FOLLOW_UP : CAST_PLAIN;
+    const struct signal signal = {.kind = MESSAGE_CAST, .ref = place, .term = to->message, .trace = to->trace};
+    if (atomic_load_explicit(&rt->stopping, memory_order_relaxed) ||
+        (place == CAST_FOLLOW_UP && !closing_is_in_handler(rt)))
         return MESH_ESTOPPING;
     if (to->number == 0 && signal_admit(rt, call_server_node(to), to->message.len, SEND_ONE_WAY) != MESH_OK)
         return MESH_EBUSY;

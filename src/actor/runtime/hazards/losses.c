@@ -88,26 +88,19 @@ void losses_note_timer(struct coroutine *c, mesh_timer timer, uint64_t delay_ms)
 
 /* ---- The end of an activation ---- */
 
-/* Returns why an activation ends if its id is expected to continue, or else NULL. Without a store, nothing is expected
- * to outlive the last node of a capability. */
-static const char *losses_occasion(const struct coroutine *c, const struct process_ending *e)
-{
-    if (e->counter == COUNT_PASSIVATIONS)
-        return "passivation";
-    if (e->restarts)
-        return "roll_back";
-    if (e->error != MESH_EMOVED && !e->save)
-        return NULL;
-    if (e->error == MESH_ESTOPPING || capability_is_closing(c->self.actor->class->capability))
-        return c->self.runtime->kinds.snapshots->in_memory ? NULL : "stop";
-    return e->error == MESH_EMOVED ? "move" : "link";
-}
-
 void losses_check_end(const struct coroutine *c, const struct process_ending *e)
 {
     const struct actor *a = c->self.actor;
     const struct process_requests *requests = &c->self.requests;
-    const char *occasion = losses_occasion(c, e);
+    const char *occasion = ending_rules[e->cause].occasion;
+    const bool has_checkpoint = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0;
+    if (e->cause == ENDING_LINK_FAILED && !a->class->durable && a->class->module->ops.snapshot != NULL &&
+        !has_checkpoint)
+        hazard_report_in(c, HAZARD_LINKED_EXIT, log_name("cause", mesh_str("link")), NULL);
+    /* Without a store, nothing is expected to outlive the last node of a capability. */
+    const bool is_last = e->cause == ENDING_SHUTDOWN || capability_is_closing(a->class->capability);
+    if (is_last && (e->cause == ENDING_MOVE || ending_rules[e->cause].state == ENDING_SAVES))
+        occasion = c->self.runtime->kinds.snapshots->in_memory ? NULL : "stop";
     if ((requests->notes & (NOTED_FETCH | NOTED_FAILURE)) == NOTED_FETCH && !actor_is_tentative(a) &&
         (a->class->durable ? requests->forget : requests->stop))
         hazard_report(c, HAZARD_UNSENT_FETCH, NULL);

@@ -114,6 +114,13 @@ enum {
     EXIT_NORMAL, /* the reason is :normal: ignored unless trapped */
 };
 
+/* The place of a MESSAGE_CAST in the ending of its process, stored in its ref. */
+enum {
+    CAST_PLAIN,
+    CAST_FOLLOW_UP, /* a handler has sent it to a closing capability, so it may be a part of endless work */
+    CAST_TOO_LATE,  /* a plain one that first runs after the ending has begun: it is lost if it fails */
+};
+
 /* A suspended call that led to this one. The chain of these detects a process that indirectly calls itself. */
 struct chain_entry {
     uint64_t pid;  /* number of the waiting process */

@@ -3,6 +3,7 @@
 
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
+#include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/process/discard.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"

@@ -162,20 +162,21 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
 }
 
 /* Whether a handler's error is no crash. MESH_EREPLIED only passes on that a caller gave up. An interrupted process
- * keeps its state for its imminent end, and fails only its call; but a durable one must crash, so that its half-done
- * step is not saved. */
+ * keeps its state for its imminent end, and fails only its message; but a durable one must discard its step. */
 static OFF_PATH bool process_excuse(struct coroutine *c, struct actor *a, struct message *m, int rc)
 {
     const mesh_term term = payload_term(&m->body);
     (void)process_note_failure(c, m, &term, rc); /* the fast path has not */
     if (!a->class->durable && bad_value_fail_message(c, m, rc))
         return true;
-    if (a->class->durable || !process_is_interrupted(c, a, rc))
+    if (a->class->durable || !ending_excuses(c, rc))
         return rc == MESH_EREPLIED;
     uint8_t space[MESSAGE_INLINE];
-    if (runtime_is_leaving(c->self.runtime))
-        process_log(c->self.runtime, MESH_LOG_WARN, "handler interrupted; its state is kept", a,
-                    process_reason_of(c, rc, space));
+    const bool is_lost = m->kind == MESSAGE_CAST && m->ref == CAST_TOO_LATE;
+    process_log(c->self.runtime, MESH_LOG_WARN, "handler interrupted; its state is kept", a,
+                process_reason_of(c, rc, space));
+    process_discard(c->worker, a->class, m, is_lost ? DISCARD_INTERRUPTED : DISCARD_EXCUSED, is_lost ? rc : MESH_OK);
+    c->self.requests.stop = c->self.requests.stop && actor_is_tentative(a); /* a failed handler deletes no state */
     if (m->kind == MESSAGE_CALL)
         ticket_fail(c->self.runtime, c->worker, m, MESH_ENOREPLY, (mesh_term){0});
     return true;
@@ -194,7 +195,8 @@ __attribute__((noinline)) static enum fate process_checkpoint_or_stop(struct cor
     if (kind->forget != NULL && !checkpoint) /* after a failed checkpoint, the previous snapshot stays */
         kind->forget(c, a, NULL);
     uint8_t space[MESSAGE_INLINE];
-    struct process_ending e = {.counter = COUNT_STOPS, .started = true, .reason = process_reason_of(c, MESH_OK, space)};
+    const struct process_ending e = {
+        .cause = ENDING_STOP, .started = true, .reason = process_reason_of(c, MESH_OK, space)};
     return process_end(c, &e);
 }
 
@@ -231,7 +233,8 @@ __attribute__((noinline)) static enum fate process_reject_stale_pid(struct runti
 {
     uint8_t space[MESSAGE_INLINE];
     tracing_fail(worker_running(w), MESH_ENOPROCESS, (mesh_term){0});
-    process_refuse(rt, w, a->class, m, MESH_ENOPROCESS, process_atom_term("noproc", space));
+    process_refuse_for(ending_has_begun(rt, a) ? DISCARD_INTERRUPTED : DISCARD_NO_PROCESS, w, a->class, m,
+                       MESH_ENOPROCESS, process_atom_term("noproc", space));
     return process_keep_or_remove(rt, w, a);
 }
 
@@ -360,7 +363,10 @@ static OFF_PATH enum fate process_handle_unleased(struct worker *w, struct corou
 }
 
 /* Flags that take a message off the fast path. */
-enum { PROCESS_UNUSUAL = ACTOR_PHASE | ACTOR_PAUSED | ACTOR_SLOW | ACTOR_COMPARES | ACTOR_SUPERSEDED };
+enum {
+    PROCESS_UNUSUAL =
+        ACTOR_PHASE | ACTOR_PAUSED | ACTOR_SLOW | ACTOR_COMPARES | ACTOR_SUPERSEDED | ACTOR_ENDING | ACTOR_CLOSED
+};
 
 static ON_PATH bool process_call_has_expired(const struct worker *w, const struct message *call)
 {
@@ -426,8 +432,10 @@ enum fate process_admit(struct worker *w, struct coroutine *c, struct actor *a, 
     if (__builtin_expect((flags & ACTOR_SUPERSEDED) != 0 || lease_has_expired(&rt->lease, w->now_ns), 0) &&
         process_needs_lease(a, m))
         return process_handle_unleased(w, c, a, m);
-    if (__builtin_expect((flags & PROCESS_UNUSUAL) != 0 || m->client, 0)) {
+    if (__builtin_expect((flags & PROCESS_UNUSUAL) != 0 || m->client, 0) || runtime_is_leaving(rt)) {
         enum fate fate;
+        if (m->kind == MESSAGE_CAST && m->ref == CAST_PLAIN && ending_has_begun(rt, a))
+            m->ref = CAST_TOO_LATE;
         if (a->class->reloadable && reload_intercept(c, a, m, &fate))
             return fate;
         if ((flags & ACTOR_PAUSED) != 0 && process_divert_paused(rt, w, a, m))

@@ -8,15 +8,19 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/result.h"
+#include "actor/runtime/process/ending.h"
 #include "actor/runtime/scheduler/coroutine.h"
 
 /* Handles an actor's messages on the running coroutine c, beginning with `first` (may be NULL). The caller owns the
  * actor, and has lost ownership on return. */
 void process_run(struct worker *w, struct coroutine *c, struct actor *a, struct message *first);
 
-/* Whether the MESSAGE_EXIT m is from a linked process that has only moved, been passivated or rolled back, or whose
- * node stops. Then a is not interrupted, saves its state, and leaves later requests to its next activation. */
-bool process_exit_keeps_state(const struct actor *a, const struct message *m);
+/* Returns the cause with which the MESSAGE_EXIT m ends a. A linked process has ended in order if it has only moved,
+ * been passivated or rolled back, or its node stops. That does not interrupt a. */
+enum ending_cause process_exit_cause(const struct actor *a, const struct message *m);
+
+/* Returns the exit reason of a process that the MESSAGE_EXIT m ends. */
+mesh_term process_exit_reason(const struct message *m, uint8_t space[MESSAGE_INLINE]);
 
 /* Whether an exit reason is :normal, :shutdown or {:shutdown, _}. */
 bool process_reason_is_normal(mesh_term reason);

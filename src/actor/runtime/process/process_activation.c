@@ -116,6 +116,8 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
         return rc == MESH_ENOPROCESS ? MESH_OK : rc;
     }
     actor_set_phase(a, PHASE_RUNNING);
+    if (a->class->module->ops.awake && !rt->kinds.begin_awake(c, m))
+        return MESH_EEXISTS;
     c->current = m;
     c->deadline_ns = message_inherited_deadline_ns(m);
     rc = kind->restore != NULL ? process_restore(c, a, m) : MESH_ENOPROCESS;
@@ -141,15 +143,6 @@ void process_discard(struct worker *w, const struct class *class, const struct m
         if (error != MESH_OK)
             discard_log_cast(m->runtime, cause, class->capability_name, class->module_name, error);
     }
-}
-
-void process_discard_state(const struct coroutine *c, enum discard_cause cause)
-{
-    struct runtime *rt = c->self.runtime;
-    const struct class *class = c->self.actor->class;
-    const bool ends_with_node = class->state_ops->in_memory && capability_is_closing(class->capability) &&
-                                atomic_load_explicit(&rt->discards.has_stop, memory_order_relaxed);
-    discard(rt, c->worker, DISCARD_STATE, ends_with_node ? DISCARD_LAST_NODE : cause);
 }
 
 void process_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m, int error,
@@ -202,31 +195,37 @@ static int process_error_behind(const struct message *m, int error)
     return m->once == MESSAGE_ONCE_POST && error == MESH_ECRASHED ? MESH_ELOST : error;
 }
 
-/* Refuses m, except that a request follows a moved process, and a conflicting state returns to the cluster. id.data is
- * NULL without a cluster. */
-__attribute__((noinline)) static void process_refuse_or_pass_on(struct runtime *rt, struct worker *w,
-                                                                const struct class *class, struct message *m,
-                                                                const struct process_ending *e, mesh_bytes id,
-                                                                bool moves)
+/* The fate of a message that its process leaves behind. */
+struct process_refusal {
+    const struct class *class;
+    mesh_bytes id; /* a copy; data is NULL without a cluster */
+    mesh_term reason;
+    int error;
+    enum discard_cause cause;
+    bool moves;
+};
+
+/* Refuses m, except that a request follows a moved process, and a conflicting state returns to the cluster. */
+static OFF_PATH void process_refuse_or_pass_on(struct worker *w, struct message *m, struct process_refusal how)
 {
-    int error = m != e->failed ? process_error_behind(m, e->error) : e->error;
+    struct runtime *rt = w->runtime;
     const bool wanted = m->kind == MESSAGE_CAST || (m->kind == MESSAGE_CALL && ticket_is_open(m));
-    if (id.data != NULL && m->conflict) {
-        if (e->error != MESH_ESTOPPING)
-            class->state_ops->requeue(rt, class, id, m);
+    if (how.id.data != NULL && m->conflict && how.error != MESH_ESTOPPING) {
+        how.class->state_ops->requeue(rt, how.class, how.id, m);
         message_unref(rt, w, m);
         return;
     }
-    if (id.data != NULL && moves && wanted && !m->by_pid) {
-        const struct route r = {.class = (struct class *)class, .id = id, .message = m};
+    if (how.id.data != NULL && how.moves && wanted && !m->by_pid) {
+        const struct route r = {.class = (struct class *)how.class, .id = how.id, .message = m};
         if (m->gated) /* by the step whose start was refused */
-            class->state_ops->release_gate(m->gate);
+            how.class->state_ops->release_gate(m->gate);
         m->gated = false;
-        error = rt->routing.take(rt->routing.context, w, &r);
-        if (error == MESH_OK)
+        how.error = rt->routing.take(rt->routing.context, w, &r);
+        if (how.error == MESH_OK)
             return;
+        how.cause = discard_cause_of(how.error);
     }
-    process_refuse(rt, w, class, m, error, e->reason);
+    process_refuse_for(how.cause, w, how.class, m, how.error, how.reason);
 }
 
 /* Notifies the groups, monitors and links of a process that it has ended, and frees its relations. */
@@ -290,54 +289,75 @@ void process_lost(struct runtime *rt, struct actor *a, mesh_term reason)
     process_notify_exit(rt, NULL, a, reason);
 }
 
+/* Removes the actor, and then refuses the message that has failed and those of the list `refused`. */
+static OFF_PATH enum fate process_remove_and_refuse(struct coroutine *c, const struct process_ending *e, int error,
+                                                    struct message *refused)
+{
+    struct runtime *rt = c->self.runtime;
+    struct actor *a = c->self.actor;
+    struct process_refusal how = {a->class,
+                                  {NULL, a->id_len},
+                                  e->reason,
+                                  error != MESH_OK ? error : MESH_ECRASHED,
+                                  ending_mailbox_cause(c, e->cause, error),
+                                  .moves = error == MESH_EMOVED};
+    const bool is_overdue = actor_is_overdue(a);
+    /* A stop that sees the removal also sees this, and waits until the losses are counted. */
+    atomic_fetch_add_explicit(&rt->callers, 1, memory_order_relaxed);
+    if (rt->routing.take != NULL)
+        how.id.data = must_copy(actor_id(a), a->id_len);
+    const enum fate fate = route_remove(rt, c->worker, a) ? ACTOR_GONE : ACTOR_KEPT;
+    if (e->failed != NULL)
+        process_refuse_or_pass_on(c->worker, e->failed, how);
+    how.moves = how.moves || (error == MESH_ECRASHED && is_overdue); /* it would not have handled them here */
+    for (struct message *m; (m = refused) != NULL;) {
+        refused = (struct message *)m->item.next;
+        how.error = process_error_behind(m, error);
+        process_refuse_or_pass_on(c->worker, m, how);
+    }
+    atomic_fetch_sub_explicit(&rt->callers, 1, memory_order_release); /* pairs with runtime_has_calls */
+    free((void *)how.id.data);
+    return fate;
+}
+
 __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struct process_ending *e)
 {
     struct runtime *rt = c->self.runtime;
     struct actor *a = c->self.actor;
     const struct class *class = a->class;
     const struct state_ops *kind = class->state_ops;
+    const struct ending_rule *rule = &ending_rules[e->cause];
+    const int error = e->cause == ENDING_REFUSED_START ? e->refusal : rule->error;
     const bool dormant = actor_is_dormant(a); /* its start was not counted, and it has nothing to terminate */
     c->ending = e;
-    if (e->started && !dormant)
+    if (e->started && !dormant) {
         losses_check_end(c, e);
+        ending_account_state(c, e->cause);
+    }
     const bool is_saved = kind->flush == NULL || kind->flush(c, a);
-    if (e->save && kind->save != NULL)
+    if (rule->state == ENDING_SAVES && kind->save != NULL)
         (void)kind->save(c, a, true);
+    if (class->module->ops.awake && !dormant)
+        rt->kinds.end_awake(c);
     if (e->started && !dormant && !c->self.is_terminated)
         callback_terminate(c, is_saved ? IN_TERMINATE : IN_UNSAVED_TERMINATE, e->reason);
     struct worker *w = c->worker;
     if (class->reloadable)
         instance_end(rt, a);
     atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);
-    process_take_relations(rt, w, a, e->error != MESH_OK);
-    struct message *refused = e->error != MESH_OK ? process_take_mailbox(a) : NULL;
+    process_take_relations(rt, w, a, error != MESH_OK);
+    struct message *refused = error != MESH_OK ? process_take_mailbox(a) : NULL;
     if (kind->on_dropped != NULL)
         kind->on_dropped(rt, a, e->failed, refused);
     deferred_reply_fail_all(rt, w, a);
     process_notify_exit(rt, w, a, e->reason);
     if (!dormant)
-        stats_count(worker_stats(w, class_index_of(class)), e->counter);
+        stats_count(worker_stats(w, class_index_of(class)), rule->counter);
     if (e->before_removal != NULL)
         e->before_removal(e);
-    mesh_bytes id = {NULL, a->id_len};
-    const bool refuses = refused != NULL || e->failed != NULL;
-    if (refuses) /* a stop that sees the removal also sees this, and waits until the losses are counted */
-        atomic_fetch_add_explicit(&rt->callers, 1, memory_order_relaxed);
-    if (refuses && rt->routing.take != NULL)
-        id.data = must_copy(actor_id(a), a->id_len); /* the id is needed after a is freed */
-    /* The queued requests of an interrupted durable step are not to blame for its crash. */
-    const bool moves = e->error == MESH_EMOVED || (e->error == MESH_ECRASHED && actor_is_overdue(a));
-    const enum fate fate = route_remove(rt, w, a) ? ACTOR_GONE : ACTOR_KEPT;
-    if (e->failed != NULL)
-        process_refuse_or_pass_on(rt, w, class, e->failed, e, id, e->error == MESH_EMOVED);
-    while (refused != NULL) {
-        struct message *m = refused;
-        refused = (struct message *)m->item.next;
-        process_refuse_or_pass_on(rt, w, class, m, e, id, moves);
-    }
-    if (refuses) /* pairs with runtime_has_calls */
-        atomic_fetch_sub_explicit(&rt->callers, 1, memory_order_release);
-    free((void *)id.data);
+    const enum fate fate = refused != NULL || e->failed != NULL ? process_remove_and_refuse(c, e, error, refused)
+                           : route_remove(rt, w, a)             ? ACTOR_GONE
+                                                                : ACTOR_KEPT;
     callback_withdraw_requests(c);
     c->self.is_terminated = false;
     c->saved_message = 0;
@@ -345,11 +365,21 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
     return fate;
 }
 
+void process_wake_next(struct coroutine *c, mesh_term body)
+{
+    struct message *m = message_get(&c->self.runtime->messages, worker_messages(c->worker));
+    if (m == NULL)
+        return;
+    m->kind = MESSAGE_WAKE;
+    m->body = (struct payload){.data = body.data, .len = body.len};
+    actor_put_first(c->self.actor, m);
+}
+
 enum fate process_end_passivated(struct coroutine *c)
 {
     uint8_t space[MESSAGE_INLINE];
     const struct process_ending e = {
-        .counter = COUNT_PASSIVATIONS, .started = true, .reason = process_atom_term("passivate", space)};
+        .cause = ENDING_PASSIVATION, .started = true, .reason = process_atom_term("passivate", space)};
     return process_end(c, &e);
 }
 
@@ -358,7 +388,7 @@ __attribute__((noinline, cold)) enum fate process_end_forgotten(struct runtime *
 {
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
     uint8_t space[MESSAGE_INLINE];
-    struct process_ending e = {.counter = COUNT_STOPS, .started = !actor_is_fresh(a)};
+    struct process_ending e = {.cause = ENDING_STOP, .started = !actor_is_fresh(a)};
     e.reason = process_atom_term("normal", space);
     if (a->class->state_ops->forget != NULL)
         a->class->state_ops->forget(c, a, m);
@@ -391,27 +421,6 @@ OFF_PATH void process_blame(mesh_process *self, const char *stage, int error, co
         (void)process_set_reason(self, mesh_buf_term(&reason));
 }
 
-/* A process that is ended by force may also pass on the failure of a callee that was interrupted first. mesh_crash
- * differs from that by its reason. */
-bool process_is_interrupted(const struct coroutine *c, const struct actor *a, int rc)
-{
-    const struct runtime *rt = c->self.runtime;
-    const bool has_left = !shard_is_held(a->class->capability, a->shard);
-    const bool is_closing = capability_is_closing(a->class->capability);
-    const bool is_forced =
-        actor_is_overdue(a) || atomic_load_explicit(&rt->stopping, memory_order_relaxed) || (has_left && is_closing);
-    if (rc == MESH_ETIMEOUT) /* the reply may have needed a timer */
-        return is_closing;
-    if (rc == MESH_ENOREPLY) /* the callee may have needed a shard that the last node never got */
-        return is_forced || is_closing;
-    if (rc == MESH_ESTOPPING && (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0)
-        return true;
-    if (rc == MESH_ESTOPPING || rc == MESH_ENOCAPABILITY)
-        return is_forced || has_left || (runtime_is_leaving(rt) && !a->class->capability->supervised);
-    return is_forced && (rc == MESH_EINIT || rc == MESH_EBACKOFF || rc == MESH_ELOST ||
-                         (rc == MESH_ECRASHED && c->self.reason.data == NULL));
-}
-
 void process_report_crash(struct coroutine *c, const struct process_ending *e)
 {
     struct runtime *rt = c->self.runtime;
@@ -421,13 +430,13 @@ void process_report_crash(struct coroutine *c, const struct process_ending *e)
     char printed[CRASH_REASON_SIZE];
     tracing_fail(c, e->started ? MESH_ECRASHED : MESH_EINIT, e->reason);
     crash_groups_note(rt->crash_groups, a->class, id, mesh_inspect_text(e->reason, printed, sizeof printed), now_ns);
-    if (e->error == MESH_EINIT && c->load_failed) { /* the store has logged it, at a bounded rate */
+    if (e->cause == ENDING_FAILED_START && c->load_failed) { /* the store has logged it, at a bounded rate */
         backoff_note_unloaded(&rt->backoff, class_index_of(a->class), id, now_ns);
         return;
     }
     if (e->failed != NULL && e->failed->conflict) /* the node's own retries must not keep callers out for long */
         backoff_note_unloaded(&rt->backoff, class_index_of(a->class), id, now_ns);
-    else if (e->error != MESH_OK)
+    else if (ending_rules[e->cause].error != MESH_OK)
         backoff_note(&rt->backoff, class_index_of(a->class), id, now_ns);
     if (e->started)
         diagnosis_log(c, &rt->log_crashes, "process crashed", e->reason);
@@ -435,32 +444,72 @@ void process_report_crash(struct coroutine *c, const struct process_ending *e)
         diagnosis_log(c, &rt->log_crashes, "process failed to start", e->reason);
 }
 
+/* Returns the exit signal that has interrupted the process, or NULL. */
+static const struct message *process_find_exit(struct actor *a)
+{
+    struct message **at = &a->pending;
+    while ((*at != NULL || (*at = actor_take(a)) != NULL) && !((*at)->kind == MESSAGE_EXIT && (*at)->interrupts))
+        at = (struct message **)&(*at)->item.next;
+    return *at;
+}
+
+struct process_ending process_note_interruption(struct coroutine *c, int rc, uint8_t space[MESSAGE_INLINE])
+{
+    struct actor *a = c->self.actor;
+    const struct message *signal = process_find_exit(a);
+    struct process_ending e = {.cause = ENDING_INTERRUPTED_STEP, .started = true};
+    process_log(c->self.runtime, MESH_LOG_WARN, "handler interrupted; its step is discarded", a,
+                process_reason_of(c, rc, space));
+    e.reason = process_atom_term("shutdown", space);
+    if (signal != NULL && process_set_reason(&c->self, process_exit_reason(signal, space)) == MESH_OK) {
+        e.cause = process_exit_cause(a, signal);
+        e.reason = payload_term(&c->self.reason); /* the signal is freed with the mailbox */
+    }
+    tracing_fail(c, MESH_ECRASHED, e.reason);
+    return e;
+}
+
 struct process_ending process_note_crash(struct coroutine *c, struct message *m, int rc, uint8_t space[MESSAGE_INLINE])
 {
-    struct runtime *rt = c->self.runtime;
-    struct actor *a = c->self.actor;
-    struct process_ending e = {.error = MESH_ECRASHED, .counter = COUNT_CRASHES, .started = true};
-    if (m != NULL && m->kind == MESSAGE_CAST && !m->conflict && process_is_interrupted(c, a, rc))
-        process_discard(c->worker, a->class, m, DISCARD_INTERRUPTED, MESH_ESTOPPING);
-    if (m != NULL && m->kind == MESSAGE_CALL)
+    const struct class *class = c->self.actor->class;
+    struct process_ending e = {.cause = ENDING_CRASH, .reason = process_reason_of(c, rc, space), .started = true};
+    if (m != NULL && ending_excuses(c, rc))
+        e = process_note_interruption(c, rc, space);
+    else
+        process_report_crash(c, &e);
+    if (m == NULL || m->kind == MESSAGE_CALL) {
         e.failed = m;
-    else if (m != NULL)
-        message_unref(rt, c->worker, m);
-    e.reason = process_reason_of(c, rc, space);
-    process_report_crash(c, &e);
+        return e;
+    }
+    if (e.cause == ENDING_INTERRUPTED_STEP && message_has_trait(m, IS_ORDINARY))
+        process_discard(c->worker, class, m, DISCARD_INTERRUPTED, MESH_ESTOPPING);
+    else if (m->conflict || (class->durable && m->kind == MESSAGE_CAST)) /* otherwise it counts with the state */
+        process_discard(c->worker, class, m, ending_mailbox_cause(c, e.cause, MESH_ECRASHED), MESH_OK);
+    message_finish(c->self.runtime, c->worker, m);
     return e;
+}
+
+/* Whether the next holder of the shard may repeat a start that has failed. */
+static bool process_may_start_elsewhere(const struct coroutine *c)
+{
+    const struct actor *a = c->self.actor;
+    struct capability *cap = a->class->capability;
+    return actor_is_overdue(a) || (ending_excuses(c, c->refused) && !cap->supervised && !capability_is_closing(cap) &&
+                                   !shard_is_held(cap, a->shard));
 }
 
 struct process_ending process_note_failed_start(struct coroutine *c, struct message *m, int rc,
                                                 uint8_t space[MESSAGE_INLINE])
 {
     struct actor *a = c->self.actor;
-    struct process_ending e = {.error = rc, .counter = COUNT_REFUSED, .reason = term_nil(), .failed = m};
-    if (rc == MESH_EMOVED || (rc == MESH_EINIT && actor_is_overdue(a))) { /* the next holder repeats the start */
-        e.error = MESH_EMOVED;
+    struct process_ending e = {.cause = ENDING_REFUSED_START, .reason = term_nil(), .refusal = rc, .failed = m};
+    if (rc == MESH_EMOVED || (rc == MESH_EINIT && process_may_start_elsewhere(c))) {
+        e.refusal = MESH_EMOVED;
         tracing_postpone(c);
+    } else if (rc == MESH_EEXISTS) {
+        e.refusal = MESH_OK;
     } else if (rc == MESH_EINIT) {
-        e.counter = COUNT_CRASHES;
+        e.cause = ENDING_FAILED_START;
         e.reason = process_reason_of(c, c->refused, space);
         process_report_crash(c, &e);
     } else {

@@ -11,8 +11,8 @@
 #include <mesh/log.h>
 
 #include "actor/runtime/message/message.h"
-#include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/process/discard.h"
+#include "actor/runtime/process/ending.h"
 #include "actor/runtime/process/fate.h"
 
 struct actor;
@@ -31,12 +31,10 @@ struct process_alarm {
 
 /* How a process ends. */
 struct process_ending {
-    int error;            /* for queued calls; MESH_OK: they wait for the next activation */
-    enum counter counter; /* to increment */
-    mesh_term reason;     /* for terminate, monitors, links */
-    bool started;         /* terminate runs only then */
-    bool save;            /* take a snapshot */
-    bool restarts;        /* a roll-back ends a process that was running */
+    enum ending_cause cause;
+    mesh_term reason; /* for terminate, monitors, links */
+    bool started;     /* terminate runs only then */
+    int refusal;      /* ENDING_REFUSED_START: the error for the queued messages, in place of the table's */
     /* Called after monitors and links are notified, and before the actor leaves the id table. May be NULL. */
     void (*before_removal)(const struct process_ending *e);
     struct wait_group *group;    /* of a release, which has the process as a pending item; or NULL */
@@ -45,7 +43,8 @@ struct process_ending {
 };
 
 /* Runs init or restore for the activation's first message m, unless it is a MESSAGE_FORGET. MESH_EINIT: the module
- * failed. Other errors: the process may not start here now. After an error, call process_fail_start. */
+ * failed. MESH_EEXISTS: m is an outdated MESSAGE_WAKE. Other errors: the process may not start here now. After an
+ * error, call process_fail_start. */
 int process_start(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a, struct message *m);
 
 /* The part of process_start that runs init. Returns its result. */
@@ -81,8 +80,14 @@ struct process_ending process_note_crash(struct coroutine *c, struct message *m,
 struct process_ending process_note_failed_start(struct coroutine *c, struct message *m, int rc,
                                                 uint8_t space[MESSAGE_INLINE]);
 
+/* Returns the ending of a durable step whose callback has returned rc, for an error that ending_excuses. */
+struct process_ending process_note_interruption(struct coroutine *c, int rc, uint8_t space[MESSAGE_INLINE]);
+
 /* Logs and traces a crash. If it fails the queued calls, it also counts towards the back-off. */
 void process_report_crash(struct coroutine *c, const struct process_ending *e);
+
+/* Makes a MESSAGE_WAKE the next message of an ending process, unless there is no memory. body is a constant. */
+void process_wake_next(struct coroutine *c, mesh_term body);
 
 /* Consumes a message without handling it, and notifies its sender if possible. w: the running worker or NULL. */
 void process_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m, int error,
@@ -95,9 +100,6 @@ void process_refuse_for(enum discard_cause cause, struct worker *w, const struct
 /* Counts m, or the reply to it, as discarded. Logs a cast unless error is MESH_OK. Does not consume m. */
 void process_discard(struct worker *w, const struct class *class, const struct message *m, enum discard_cause cause,
                      int error);
-
-/* Counts the state of the process as discarded. The caller logs a loss. */
-void process_discard_state(const struct coroutine *c, enum discard_cause cause);
 
 /* Notifies the waiting callers, monitors and links of a process that got a fatal signal. Plain thread. */
 void process_lost(struct runtime *rt, struct actor *a, mesh_term reason);
@@ -116,10 +118,6 @@ int process_set_reason(mesh_process *self, mesh_term reason);
 /* Sets the reason for the failure of a stage such as "restore", unless the module has given one: {stage, error name},
  * or {stage, {error name, detail}} if detail is not NULL. Without memory, the reason stays the error's name. */
 void process_blame(mesh_process *self, const char *stage, int error, const char *detail);
-
-/* Whether a handler's result rc only passes on an error that an exit signal, a drain, a stop or the removal of a
- * capability has caused. */
-bool process_is_interrupted(const struct coroutine *c, const struct actor *a, int rc);
 
 /* Logs text, a string literal, with the names and the id of a process, and a reason. Rate-limited. */
 void process_log(struct runtime *rt, mesh_log_level level, const char *text, struct actor *a, mesh_term reason);

@@ -7,7 +7,6 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
-#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/metrics/stats.h"
@@ -137,11 +136,9 @@ __attribute__((noinline)) static enum fate process_release(struct runtime *rt, s
     if (!shutdown && process_postpones_release(rt, w, a, m))
         return ACTOR_KEPT;
     deferred_reply_count_given_up(rt, a);
-    const struct process_ending e = {.error = shutdown ? MESH_ESTOPPING : MESH_EMOVED,
-                                     .counter = COUNT_STOPS,
+    const struct process_ending e = {.cause = shutdown ? ENDING_SHUTDOWN : ENDING_MOVE,
                                      .reason = process_atom_term("shutdown", space),
-                                     .started = true,
-                                     .save = shutdown};
+                                     .started = true};
     const enum fate fate = shutdown ? process_end(c, &e) : a->class->state_ops->release(c, a, m, &e);
     wait_group_done(m->done_context, true);
     message_unref(rt, c->worker, m);
@@ -156,22 +153,20 @@ static bool process_is_of_parent(const struct actor *a, const struct message *m)
            mesh_term_equal(payload_term(&m->init_arg), (mesh_term){parent->bytes, parent->len, NULL});
 }
 
-bool process_exit_keeps_state(const struct actor *a, const struct message *m)
+enum ending_cause process_exit_cause(const struct actor *a, const struct message *m)
 {
     mesh_reader r = mesh_reader_of(payload_term(&m->body));
-    return m->by_link && !a->class->capability->supervised &&
-           (mesh_read_atom_named(&r, "shutdown") == MESH_OK || mesh_read_atom_named(&r, "passivate") == MESH_OK ||
-            mesh_read_atom_named(&r, "rolled_back") == MESH_OK);
+    if (!m->by_link || a->class->capability->supervised)
+        return ENDING_EXIT;
+    const bool is_orderly = mesh_read_atom_named(&r, "shutdown") == MESH_OK ||
+                            mesh_read_atom_named(&r, "passivate") == MESH_OK ||
+                            mesh_read_atom_named(&r, "rolled_back") == MESH_OK;
+    return is_orderly ? ENDING_LINK_ENDED : ENDING_LINK_FAILED;
 }
 
-/* Completes the ending of a process whose linked process has ended. */
-static void process_follow_link(const struct coroutine *c, const struct actor *a, struct process_ending *e)
+mesh_term process_exit_reason(const struct message *m, uint8_t space[MESSAGE_INLINE])
 {
-    const bool has_checkpoint = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0;
-    if (e->save)
-        e->error = MESH_OK;
-    else if (!a->class->durable && a->class->module->ops.snapshot != NULL && !has_checkpoint)
-        hazard_report_in(c, HAZARD_LINKED_EXIT, log_name("cause", mesh_str("link")), NULL);
+    return m->ref == EXIT_KILL ? process_atom_term("killed", space) : payload_term(&m->body);
 }
 
 /* Ends the process for an exit signal, unless that is trapped or ignored. */
@@ -192,11 +187,8 @@ static enum fate process_exit_signal(struct runtime *rt, struct worker *w, struc
         return ACTOR_KEPT;
     }
     uint8_t space[MESSAGE_INLINE];
-    struct process_ending e = {.error = MESH_ECRASHED, .counter = COUNT_STOPS, .started = true};
-    e.reason = m->ref == EXIT_KILL ? process_atom_term("killed", space) : payload_term(&m->body);
-    e.save = process_exit_keeps_state(a, m);
-    if (m->by_link && !a->class->capability->supervised)
-        process_follow_link(c, a, &e);
+    const struct process_ending e = {
+        .cause = process_exit_cause(a, m), .reason = process_exit_reason(m, space), .started = true};
     const enum fate fate = process_end(c, &e);
     message_unref(rt, c->worker, m);
     return fate;

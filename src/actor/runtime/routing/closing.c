@@ -17,8 +17,7 @@ void closing_set(struct capability *cap, bool closing)
     atomic_store_explicit(&cap->closing, closing && !cap->supervised, memory_order_relaxed);
 }
 
-/* Whether the calling thread runs a handler of this node, or a task, completion or blocking function of one. */
-static bool closing_is_in_handler(const struct runtime *rt)
+bool closing_is_in_handler(const struct runtime *rt)
 {
     const struct coroutine *c = state_pins_caller();
     return c != NULL && c->self.runtime == rt && (c->self.actor != NULL || c->task != NULL || c->pin != NULL);
@@ -32,11 +31,6 @@ OFF_PATH int closing_refusal(struct runtime *rt, const char *capability)
         if (capability_is_closing(cap) && strcmp(cap->name, capability) == 0)
             return rt->routing.take != NULL ? MESH_ENOCAPABILITY : MESH_ESTOPPING;
     return MESH_OK;
-}
-
-bool closing_refuses_cast(struct runtime *rt, uint64_t number)
-{
-    return closing_delays_timers(rt, number) && !closing_is_in_handler(rt);
 }
 
 bool closing_delays_timers(struct runtime *rt, uint64_t number)

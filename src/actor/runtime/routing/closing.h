@@ -5,6 +5,12 @@
  * handler, a timer, a reminder or a post. Peers stop sending requests by themselves, when they see that the last node
  * is leaving.
  *
+ * A stop, a drain and the removal of a capability have sequences of their own, and all follow three rules:
+ * 1. Mark first. A capability closes before any of its processes is interrupted, so their callers are marked
+ * (ending.h).
+ * 2. Refuse the store last. Its callbacks may call until the last save.
+ * 3. Answer while linked. A stopping node answers the claims and lists of its peers until its transport stops.
+ *
  * The flags are relaxed, because work that slips in only prolongs the wait. All functions are thread-safe. */
 #ifndef ACTOR_RUNTIME_ROUTING_CLOSING_H
 #define ACTOR_RUNTIME_ROUTING_CLOSING_H
@@ -17,16 +23,19 @@ static inline bool capability_is_closing(const struct capability *cap)
     return atomic_load_explicit(&cap->closing, memory_order_relaxed);
 }
 
-/* Requires runtime_is_leaving, which is all that the fast paths test. Supervised processes never close. */
+/* It refuses work only while runtime_is_leaving, which is all that the fast paths test. Supervised processes never
+ * close. */
 void closing_set(struct capability *cap, bool closing);
 
 /* Returns the error for a request of the calling thread to a capability, or MESH_OK. */
 int closing_refusal(struct runtime *rt, const char *capability);
 
-/* Whether the timers of a process have to wait, and whether it refuses a cast by pid of the calling thread. Neither
- * holds for one that owes a reply, which may depend on them. */
+/* Whether the calling thread runs a handler of this node, or a task, completion or blocking function of one. */
+bool closing_is_in_handler(const struct runtime *rt);
+
+/* Whether the timers of a process have to wait, and it refuses casts by pid from outside a handler. That does not hold
+ * for one that owes a reply, which may depend on them. */
 bool closing_delays_timers(struct runtime *rt, uint64_t number);
-bool closing_refuses_cast(struct runtime *rt, uint64_t number);
 
 /* Whether the due work of a process, which need not be running, has to wait. The same exception applies. */
 bool closing_delays_wakeup(struct runtime *rt, const struct class *class, mesh_bytes id);

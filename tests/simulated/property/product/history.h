@@ -126,6 +126,7 @@ struct version {
     bool is_boundary;    /* a step may end here */
     bool forgets;        /* its handler has ended with that request */
     bool is_undone;      /* by mesh_roll_back */
+    bool has_failed;     /* its handler has returned an error */
     bool is_tick;
     uint32_t rank; /* its place among the saved versions of its process; 0: not saved */
 

@@ -61,7 +61,7 @@ static int step_end(struct script_step *s)
 static int step_fail(struct script_step *s, int error)
 {
     run_trace("[%c] v%u fails", letter_of(s->process), *s->state);
-    history.processes[s->process].has_failed = true;
+    history.processes[s->process].has_failed = version_at(*s->state)->has_failed = true;
     if (run.has[FAULT_BUGS])
         run_note(FAULT_BUGS);
     return error;
@@ -72,7 +72,7 @@ static int step_pass_on(struct script_step *s, int error)
 {
     const bool is_refused = error == MESH_ESTOPPING || error == MESH_ENOCAPABILITY;
     const bool keeps_state = plan_is_smooth() || (is_refused && nodes_find(s->node)->life == NODE_STOPPING);
-    const bool is_interrupted = process_is_interrupted(s->self->coroutine, s->self->actor, error);
+    const bool is_interrupted = error != MESH_OK && ending_excuses(s->self->coroutine, error);
     if (error != MESH_OK)
         run_note(USES_RETURNED_ERRORS);
     if (!keeps_state)
@@ -228,7 +228,9 @@ static void on_terminate(mesh_process *self, void *state, mesh_term reason)
     *running = 0;
     if (self->coroutine->ending == NULL) /* a merge does not end the process */
         return;
-    causes_on_exit(process, &nodes.all[node], reason);
+    const bool is_interrupted =
+        is_durable(process) && version_at(*(uint32_t *)state)->has_failed; /* and has not moved */
+    causes_on_exit(process, &nodes.all[node], is_interrupted ? (mesh_term){0} : reason);
     if (!has_lost_its_shard(self))
         fetches_on_terminate(process, node, reason);
 }

@@ -1,0 +1,109 @@
+/* The outcomes of endings, and the errors that they excuse: see ending.h. */
+#include "actor/runtime/process/ending.h"
+
+#include "actor/runtime/routing/closing.h"
+#include "actor/runtime/routing/shard.h"
+#include "actor/runtime/scheduler/coroutine.h"
+
+/* A test compares this table with the manual. */
+const struct ending_rule ending_rules[ENDING_CAUSES] = {
+    /* clang-format off */
+    [ENDING_STOP]             = {MESH_OK,        COUNT_STOPS,        ENDING_DROPS,      RESTART_NEVER, NULL},
+    [ENDING_EXIT]             = {MESH_ECRASHED,  COUNT_STOPS,        ENDING_DROPS,      RESTART_NEVER, NULL},
+    [ENDING_PASSIVATION]      = {MESH_OK,        COUNT_PASSIVATIONS, ENDING_HAS_SAVED,  RESTART_NEVER, "passivation"},
+    [ENDING_MOVE]             = {MESH_EMOVED,    COUNT_STOPS,        ENDING_HANDS_OVER, RESTART_ON_NEXT_HOLDER, "move"},
+    [ENDING_SHUTDOWN]         = {MESH_ESTOPPING, COUNT_STOPS,        ENDING_SAVES,      RESTART_ON_NEXT_HOLDER, "stop"},
+    [ENDING_LINK_ENDED]       = {MESH_OK,        COUNT_STOPS,        ENDING_SAVES,      RESTART_AT_ONCE, "link"},
+    [ENDING_LINK_FAILED]      = {MESH_ECRASHED,  COUNT_STOPS,        ENDING_LOSES,      RESTART_AFTER_CRASH, NULL},
+    [ENDING_CRASH]            = {MESH_ECRASHED,  COUNT_CRASHES,      ENDING_LOSES,      RESTART_AFTER_CRASH, NULL},
+    [ENDING_FAILED_START]     = {MESH_EINIT,     COUNT_CRASHES,      ENDING_LOSES,      RESTART_AFTER_CRASH, NULL},
+    [ENDING_REFUSED_START]    = {MESH_OK,        COUNT_REFUSED,      ENDING_LOSES,      RESTART_ON_NEXT_HOLDER, NULL},
+    [ENDING_FAILED_ATTEMPT]   = {MESH_OK,        COUNT_CRASHES,      ENDING_LOSES,      RESTART_AFTER_CRASH, NULL},
+    [ENDING_ROLL_BACK]        = {MESH_OK,        COUNT_STOPS,        ENDING_LOSES,      RESTART_AT_ONCE, "roll_back"},
+    [ENDING_DISCARDED_STEP]   = {MESH_OK,        COUNT_STOPS,        ENDING_LOSES,      RESTART_AFTER_CRASH, NULL},
+    [ENDING_INTERRUPTED_STEP] = {MESH_OK,        COUNT_STOPS,        ENDING_LOSES,      RESTART_ON_NEXT_HOLDER, NULL},
+    /* clang-format on */
+};
+
+bool ending_has_begun(const struct runtime *rt, const struct actor *a)
+{
+    return atomic_load_explicit(&rt->stopping, memory_order_relaxed) || !shard_is_held(a->class->capability, a->shard);
+}
+
+bool ending_is_near(const struct runtime *rt, const struct actor *a)
+{
+    return capability_is_closing(a->class->capability) || ending_has_begun(rt, a);
+}
+
+/* Handlers in C return these in order to crash. A mistake here is loud, because such a crash is a loss. */
+static bool ending_blames_program(int rc)
+{
+#define ENDING_ERROR(name, text) MESH_##name,
+    static const int known[] = {MESH_OK, MESH_ERRORS(ENDING_ERROR)};
+#undef ENDING_ERROR
+    static const int mistakes[] = {MESH_EINVAL,  MESH_ENOMATCH,   MESH_ETOOBIG,  MESH_ECONTEXT,
+                                   MESH_ENOROW,  MESH_EBADTERM,   MESH_EBADNAME, MESH_EBADID,
+                                   MESH_EBADURL, MESH_EBADHEADER, MESH_EBADCRON, MESH_EBADJSON};
+    for (size_t i = 0; i < sizeof mistakes / sizeof *mistakes; i++)
+        if (rc == mistakes[i])
+            return true;
+    return (size_t)rc >= sizeof known / sizeof *known;
+}
+
+bool ending_excuses(const struct coroutine *c, int rc)
+{
+    const struct runtime *rt = c->self.runtime;
+    const struct actor *a = c->self.actor;
+    const bool wants_crash = (c->self.requests.notes & NOTED_CRASH) != 0 || c->self.requests.roll_back ||
+                             c->self.is_terminated || (rc == MESH_ECRASHED && c->self.reason.data != NULL);
+    if (wants_crash || rc == MESH_EREPLIED || ending_blames_program(rc))
+        return false;
+    if (rc == MESH_ETIMEOUT) /* a move causes none, but a closing capability postpones the timers of its replies */
+        return capability_is_closing(a->class->capability);
+    if (ending_is_near(rt, a) || (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0)
+        return true;
+    return (rc == MESH_ESTOPPING || rc == MESH_ENOCAPABILITY) && runtime_is_leaving(rt) &&
+           !a->class->capability->supervised; /* its callee is leaving */
+}
+
+/* ---- Discards ---- */
+
+void ending_discard_state(const struct coroutine *c, enum discard_cause cause)
+{
+    struct runtime *rt = c->self.runtime;
+    struct actor *a = c->self.actor;
+    const struct class *class = a->class;
+    const bool ends_with_node = class->state_ops->in_memory && capability_is_closing(class->capability) &&
+                                atomic_load_explicit(&rt->discards.has_stop, memory_order_relaxed);
+    const mesh_store_key key = {class->capability->name, class->module->ops.name, {actor_id(a), a->id_len}};
+    if (cause == DISCARD_CRASH_IN_ENDING && !ends_with_node)
+        discard_state(rt, cause, &key);
+    else
+        discard(rt, c->worker, DISCARD_STATE, ends_with_node ? DISCARD_LAST_NODE : cause);
+}
+
+void ending_account_state(const struct coroutine *c, enum ending_cause cause)
+{
+    const struct actor *a = c->self.actor;
+    const mesh_module *module = &a->class->module->ops;
+    const bool has_checkpoint = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0;
+    if (a->class->durable || a->class->capability->supervised || actor_is_tentative(a) || module->state_size == 0)
+        return;
+    if (module->snapshot == NULL)
+        ending_discard_state(c, DISCARD_NO_SNAPSHOTS);
+    else if (ending_rules[cause].state == ENDING_LOSES)
+        ending_discard_state(c, ending_is_near(c->self.runtime, a) ? DISCARD_CRASH_IN_ENDING : DISCARD_CRASH);
+    else if (ending_rules[cause].state == ENDING_DROPS && !has_checkpoint)
+        ending_discard_state(c, DISCARD_ON_PURPOSE);
+}
+
+enum discard_cause ending_mailbox_cause(const struct coroutine *c, enum ending_cause cause, int error)
+{
+    if (cause == ENDING_FAILED_START && (c->self.requests.notes & NOTED_FAILURE) == 0) /* so the load has failed */
+        return DISCARD_NOT_SAVED;
+    if (cause == ENDING_FAILED_START)
+        return ending_excuses(c, c->refused) ? DISCARD_INTERRUPTED : DISCARD_FAILED_START;
+    if (error == MESH_ECRASHED && ending_is_near(c->self.runtime, c->self.actor))
+        return DISCARD_CRASH_IN_ENDING;
+    return discard_cause_of(error);
+}

@@ -1,0 +1,138 @@
+/* The counts of discarded states and messages, and which of them fail a stop (docs/reference/stopping.md). */
+#include "support/check.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "subject.h"
+#include "support/logged.h"
+
+static void the_manual_lists_every_cause(void **state)
+{
+    static char page[16384];
+    FILE *file = fopen(MESH_TESTS "/../docs/reference/stopping.md", "r");
+    mesh_discard d;
+    size_t i = 0;
+    (void)state;
+    assert_non_null(file);
+    assert_in_range(fread(page, 1, sizeof page, file), 1, sizeof page - 1);
+    assert_int_equal(fclose(file), 0);
+    subject_begin(0);
+    mesh_node *node = subject_node("a@test", false);
+    for (; mesh_discard_read(node, i, &d) == MESH_OK; i++) {
+        char row[64];
+        snprintf(row, sizeof row, "\n| `%s` | %s |", d.cause, d.is_loss ? "yes" : "no");
+        assert_int_equal(d.count, 0);
+        if (strcmp(d.kind, "info") == 0)
+            assert_false(d.is_loss);
+        else if (strstr(page, row) == NULL)
+            fail_msg("the manual lacks this row:%s", row);
+    }
+    assert_true(i > 0);
+    assert_int_equal(mesh_discard_read(node, i, &d), MESH_EINVAL);
+    assert_int_equal(mesh_discard_read(node, 0, NULL), MESH_EINVAL);
+    assert_int_equal(mesh_discard_read(NULL, 0, &d), MESH_EINVAL);
+}
+
+static void exempt_discards_are_counted(void **state)
+{
+    const mesh_request gate = {.capability = "c", .module = "Gate", .id = mesh_str("g")};
+    mesh_result result;
+    (void)state;
+    subject_begin(0);
+    mesh_node *node = subject_node("a@test", true);
+    assert_int_equal(mesh_node_begin_stop(node), MESH_OK);
+    assert_int_equal(
+        mesh_callf(node, &(mesh_request){.capability = "c", .module = "Subject", .id = mesh_str("s")}, &result, ":pid"),
+        MESH_OK);
+    const mesh_server server = mesh_server_pid(&result.pid);
+    subject_cast(node, "s", ":stop");
+    assert_int_equal(mesh_gen_castf(node, &server, "{:add, 1}"), MESH_OK);
+    assert_int_equal(mesh_sendf(node, &result.pid, ":late"), MESH_OK);
+    mesh_result_release(&result);
+    assert_int_equal(mesh_cast(node, &gate), MESH_OK);
+    subject.init_error = MESH_ESYSTEM;
+    subject_cast(node, "new", "{:add, 1}");
+    mesh_test_advance(100);
+    assert_int_equal(subject_discards(node, "state", "on_purpose"), 1);
+    assert_int_equal(subject_discards(node, "cast", "no_process"), 1);
+    assert_int_equal(subject_discards(node, "info", "no_process"), 1);
+    assert_int_equal(subject_discards(node, "cast", "no_handler"), 1);
+    assert_int_equal(subject_discards(node, "cast", "failed_start"), 1);
+    assert_int_equal(subject_stop(node), 0);
+}
+
+static void a_state_without_snapshots_is_counted(void **state)
+{
+    (void)state;
+    subject_begin(NO_SNAPSHOTS);
+    mesh_node *node = subject_node("a@test", true);
+    assert_string_equal(subject_call(node, "s", "{:add, 1}"), "1");
+    assert_int_equal(mesh_passivate(node, "c", 0, NULL), MESH_OK);
+    assert_int_equal(subject_discards(node, "state", "no_snapshots"), 1);
+}
+
+enum { QUEUED = 10 };
+
+/* The first cast is running when the ending begins. The others can only fail. */
+static mesh_node *queue_casts_behind_a_wait(unsigned traits)
+{
+    subject_begin(traits);
+    mesh_node *node = subject_node("a@test", true);
+    subject_serve(node, "gate");
+    subject_cast(node, "s", "{:wait, 21}"); /* MESH_ESTOPPING */
+    for (int i = 0; i < QUEUED; i++)
+        subject_cast(node, "s", ":ask");
+    mesh_test_advance(10);
+    return node;
+}
+
+static void a_stop_reports_the_queued_casts_that_it_spoils(void **state)
+{
+    (void)state;
+    for (unsigned traits = 0; traits <= (MEMBER | DURABLE); traits++)
+        if ((traits & AWAKE) == 0)
+            assert_int_equal(subject_stop(queue_casts_behind_a_wait(traits)), QUEUED + (traits & DURABLE));
+    assert_logged("ERROR stopping with undelivered messages casts=11 *");
+}
+
+static void a_removal_counts_the_queued_casts_that_it_spoils(void **state)
+{
+    (void)state;
+    for (unsigned traits = 0; traits <= MEMBER; traits += MEMBER) {
+        mesh_node *node = queue_casts_behind_a_wait(traits);
+        assert_int_equal(mesh_unregister_capabilities(node, (const char *[]){"c"}, 1), MESH_OK);
+        mesh_test_advance(2 * SUBJECT_WAIT_MS);
+        assert_int_equal(subject_discards(node, "cast", "excused_error"), 1);
+        assert_int_equal(subject_discards(node, "cast", "interrupted"), QUEUED);
+        assert_logged("WARN cast dropped capability=c module=Subject error=*");
+        assert_int_equal(subject_stop(node), 0); /* those losses came before it */
+    }
+}
+
+static void the_last_node_is_expected_to_lose_the_states_in_its_memory(void **state)
+{
+    (void)state;
+    subject_begin(IN_MEMORY);
+    mesh_node *node = subject_node("a@test", true);
+    subject_serve(node, "gate");
+    subject_cast(node, "s", "{:wait, -1}");
+    mesh_test_advance(10);
+    assert_int_equal(subject_stop(node), 0);
+    assert_string_equal(subject.reason, ":bug");
+}
+
+#define TEST(name) cmocka_unit_test_teardown(name, subject_end)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(the_manual_lists_every_cause),
+        TEST(exempt_discards_are_counted),
+        TEST(a_state_without_snapshots_is_counted),
+        TEST(a_stop_reports_the_queued_casts_that_it_spoils),
+        TEST(a_removal_counts_the_queued_casts_that_it_spoils),
+        TEST(the_last_node_is_expected_to_lose_the_states_in_its_memory),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
