@@ -7,6 +7,7 @@
 #include <mesh/cluster.h>
 
 #include "actor/durable/delivery/due.h"
+#include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/epochs.h"
 #include "actor/runtime/routing/shard.h"
 #include "base/util/alloc.h"
@@ -96,6 +97,7 @@ static void capabilities_hold_all(struct capabilities *caps, struct capability *
 {
     struct mesh_node *node = caps->runtime->owner;
     uint64_t epoch = epochs_next(caps->runtime);
+    closing_set(capability, false); /* it may have been removed before */
     missing_modules_on_hold(&node->missing);
     quarantine_store_on_hold(node->quarantine_store, capability, false);
     for (uint32_t shard = 0; shard < capability->shards; shard++)
@@ -212,6 +214,7 @@ static void capabilities_close(struct capabilities *caps, struct capability *cap
         return;
     }
     struct wait_group *idle = wait_group_create();
+    closing_set(capability, true);
     for (uint32_t shard = 0; shard < capability->shards; shard++)
         shard_close(caps->runtime, capability, shard, idle);
     wait_group_wait(idle, caps->runtime->options.drain_ms);
