@@ -518,6 +518,10 @@ struct process_ending process_note_failed_start(struct coroutine *c, struct mess
             e.reason = process_atom_term(signal, space);
         tracing_fail(c, rc, (mesh_term){0});
     }
+    const bool was_interrupted =
+        rc == MESH_EINIT && (c->self.requests.notes & NOTED_FAILURE) != 0 && ending_excuses(c, c->refused);
+    if (was_interrupted) /* it may have made links already */
+        e.reason = process_atom_term("shutdown", space);
     return e;
 }
 

@@ -149,7 +149,32 @@ static void the_removal_of_a_capability_marks_its_processes_first(void **state)
     assert_int_equal(error, MESH_ECRASHED); /* it is open again */
 }
 
-/* ---- Interrupted steps ---- */
+/* ---- Interrupted steps and starts ---- */
+
+static int link_and_wait(mesh_process *self)
+{
+    subject.on_start = NULL;
+    const int rc = subject_run(self, "{:link, :d}");
+    return rc != MESH_OK ? rc : subject_run(self, "{:wait, 21}"); /* MESH_ESTOPPING */
+}
+
+static void an_interrupted_start_does_not_end_its_links_as_a_failure(void **state)
+{
+    (void)state;
+    subject_begin(MEMBER);
+    mesh_node *a = subject_node("a@test", true), *b = subject_node("b@test", false);
+    int error;
+    subject_serve(b, "gate");
+    subject_serve(b, "d");
+    assert_string_equal(mesh_test_call(b, "d", "Subject", "other", "{:add, 1}"), "1");
+    subject.on_start = link_and_wait;
+    subject_call_later(b, "s", "{:add, 1}", &error);
+    mesh_test_advance(10);
+    subject_serve(b, "c");
+    assert_int_equal(mesh_drain(a, 2 * SUBJECT_WAIT_MS), MESH_OK);
+    assert_string_equal(mesh_test_call(b, "d", "Subject", "other", "{:add, 0}"), "1");
+    assert_string_equal(subject_call(b, "s", "{:add, 0}"), "1");
+}
 
 static void an_interrupted_step_is_no_crash(void **state)
 {
@@ -246,7 +271,7 @@ static void an_awake_process_restarts_after_the_failure_of_its_link(void **state
 
 enum { ROOMS = 300 };
 
-static void stop_all_rooms(mesh_process *self)
+static int stop_all_rooms(mesh_process *self)
 {
     subject.on_start = NULL;
     for (int i = 0; i < ROOMS; i++) {
@@ -254,6 +279,7 @@ static void stop_all_rooms(mesh_process *self)
         snprintf(id, sizeof id, "%d", i);
         subject_cast(mesh_process_node(self), id, ":stop");
     }
+    return MESH_OK;
 }
 
 /* The casts overtake most wake-ups, which follow a restart of the node or a handover. */
@@ -291,6 +317,7 @@ int main(void)
         TEST(a_process_that_is_not_marked_crashes_and_fails_no_drain),
         TEST(a_timeout_crashes_a_moving_process_and_fails_the_drain),
         TEST(the_removal_of_a_capability_marks_its_processes_first),
+        TEST(an_interrupted_start_does_not_end_its_links_as_a_failure),
         TEST(an_interrupted_step_is_no_crash),
         TEST(an_exit_signal_is_the_cause_of_the_step_that_it_interrupts),
         TEST(an_awake_process_restarts_at_once_after_an_orderly_end_of_its_link),

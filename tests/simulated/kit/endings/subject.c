@@ -30,9 +30,7 @@ static int on_restore(mesh_process *self, void *state, mesh_term snapshot)
 {
     (void)state, (void)snapshot;
     subject.starts += !is_other(self);
-    if (subject.on_start != NULL)
-        subject.on_start(self);
-    return MESH_OK;
+    return subject.on_start != NULL ? subject.on_start(self) : MESH_OK;
 }
 
 static int on_init(mesh_process *self, void *state, mesh_term argument)
@@ -82,6 +80,13 @@ static int on_cast(mesh_process *self, void *state, mesh_term message)
     if (mesh_match(message, "{:return, ~i}", &n) == MESH_OK)
         return (int)n;
     return mesh_match(message, ":stop") == MESH_OK ? mesh_stop(self, (mesh_term){0}) : mesh_crashf(self, ":bug");
+}
+
+int subject_run(mesh_process *self, const char *message)
+{
+    LOCAL_BUF(term);
+    assert_int_equal(mesh_parse(message, strlen(message), &term, NULL), MESH_OK);
+    return on_cast(self, &(struct counter){0}, mesh_buf_term(&term));
 }
 
 static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term message)

@@ -21,7 +21,7 @@ extern struct subject {
     int starts, ends; /* of processes other than "other" */
     int init_error;   /* the result of init */
     char reason[64];  /* of the last of those ends */
-    void (*on_start)(mesh_process *self);
+    int (*on_start)(mesh_process *self);
 } subject;
 
 /* mesh_test_begin, after ending the previous test if there is one. */
@@ -38,6 +38,9 @@ void subject_serve(mesh_node *node, const char *capability);
 const char *subject_call(mesh_node *node, const char *id, const char *message);
 void subject_cast(mesh_node *node, const char *id, const char *message);
 void subject_call_later(mesh_node *node, const char *id, const char *message, int *error);
+
+/* Runs such a message in a callback, on a count of its own. */
+int subject_run(mesh_process *self, const char *message);
 
 /* Returns a count of mesh_discard_read. */
 uint64_t subject_discards(mesh_node *node, const char *kind, const char *cause);
