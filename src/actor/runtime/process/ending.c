@@ -1,6 +1,7 @@
 /* The outcomes of endings, and the errors that they excuse: see ending.h. */
 #include "actor/runtime/process/ending.h"
 
+#include "actor/runtime/process/process.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -30,9 +31,11 @@ bool ending_has_begun(const struct runtime *rt, const struct actor *a)
     return atomic_load_explicit(&rt->stopping, memory_order_relaxed) || !shard_is_held(a->class->capability, a->shard);
 }
 
-bool ending_is_near(const struct runtime *rt, const struct actor *a)
+bool ending_is_near(const struct runtime *rt, struct actor *a)
 {
-    return capability_is_closing(a->class->capability) || ending_has_begun(rt, a);
+    const bool leaves = capability_is_closing(a->class->capability) || ending_has_begun(rt, a);
+    const struct message *signal = leaves ? NULL : process_find_exit(a);
+    return leaves || (signal != NULL && !signal->interrupts);
 }
 
 /* Handlers in C return these in order to crash. A mistake here is loud, because such a crash is a loss. */
@@ -53,7 +56,7 @@ static bool ending_blames_program(int rc)
 bool ending_excuses(const struct coroutine *c, int rc)
 {
     const struct runtime *rt = c->self.runtime;
-    const struct actor *a = c->self.actor;
+    struct actor *a = c->self.actor;
     const bool wants_crash = (c->self.requests.notes & NOTED_CRASH) != 0 || c->self.requests.roll_back ||
                              c->self.is_terminated || (rc == MESH_ECRASHED && c->self.reason.data != NULL);
     if (wants_crash || rc == MESH_EREPLIED || ending_blames_program(rc))
@@ -84,7 +87,7 @@ void ending_discard_state(const struct coroutine *c, enum discard_cause cause)
 
 void ending_account_state(const struct coroutine *c, enum ending_cause cause)
 {
-    const struct actor *a = c->self.actor;
+    struct actor *a = c->self.actor;
     const mesh_module *module = &a->class->module->ops;
     const bool has_checkpoint = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0;
     if (a->class->durable || a->class->capability->supervised || actor_is_tentative(a) || module->state_size == 0)

@@ -56,8 +56,8 @@ extern const struct ending_rule ending_rules[ENDING_CAUSES];
 /* Whether the shard of a process has left, or its node refuses calls. */
 bool ending_has_begun(const struct runtime *rt, const struct actor *a);
 
-/* Likewise, or its capability is closing. The process is then *marked*, and its crash is a loss. */
-bool ending_is_near(const struct runtime *rt, const struct actor *a);
+/* Likewise, or its capability is closing, or a link has ended in order. It is then *marked*: its crash is a loss. */
+bool ending_is_near(const struct runtime *rt, struct actor *a);
 
 /* Whether a callback's result rc may only pass on an error that an ending has caused, and so is no crash. */
 bool ending_excuses(const struct coroutine *c, int rc);

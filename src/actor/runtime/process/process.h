@@ -19,6 +19,9 @@ void process_run(struct worker *w, struct coroutine *c, struct actor *a, struct 
  * been passivated or rolled back, or its node stops. That does not interrupt a. */
 enum ending_cause process_exit_cause(const struct actor *a, const struct message *m);
 
+/* Returns the first queued exit signal that will end the process, or NULL. Owner only. */
+const struct message *process_find_exit(struct actor *a);
+
 /* Returns the exit reason of a process that the MESSAGE_EXIT m ends. */
 mesh_term process_exit_reason(const struct message *m, uint8_t space[MESSAGE_INLINE]);
 

@@ -291,16 +291,13 @@ void process_lost(struct runtime *rt, struct actor *a, mesh_term reason)
 
 /* Removes the actor, and then refuses the message that has failed and those of the list `refused`. */
 static OFF_PATH enum fate process_remove_and_refuse(struct coroutine *c, const struct process_ending *e, int error,
-                                                    struct message *refused)
+                                                    struct message *refused, enum discard_cause cause)
 {
     struct runtime *rt = c->self.runtime;
     struct actor *a = c->self.actor;
-    struct process_refusal how = {a->class,
-                                  {NULL, a->id_len},
-                                  e->reason,
-                                  error != MESH_OK ? error : MESH_ECRASHED,
-                                  ending_mailbox_cause(c, e->cause, error),
-                                  .moves = error == MESH_EMOVED};
+    struct process_refusal how = {a->class,  {NULL, a->id_len},
+                                  e->reason, error != MESH_OK ? error : MESH_ECRASHED,
+                                  cause,     .moves = error == MESH_EMOVED};
     const bool is_overdue = actor_is_overdue(a);
     /* A stop that sees the removal also sees this, and waits until the losses are counted. */
     atomic_fetch_add_explicit(&rt->callers, 1, memory_order_relaxed);
@@ -345,6 +342,7 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
     if (class->reloadable)
         instance_end(rt, a);
     atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);
+    const enum discard_cause cause = ending_mailbox_cause(c, e->cause, error);
     process_take_relations(rt, w, a, error != MESH_OK);
     struct message *refused = error != MESH_OK ? process_take_mailbox(a) : NULL;
     if (kind->on_dropped != NULL)
@@ -355,7 +353,7 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
         stats_count(worker_stats(w, class_index_of(class)), rule->counter);
     if (e->before_removal != NULL)
         e->before_removal(e);
-    const enum fate fate = refused != NULL || e->failed != NULL ? process_remove_and_refuse(c, e, error, refused)
+    const enum fate fate = refused != NULL || e->failed != NULL ? process_remove_and_refuse(c, e, error, refused, cause)
                            : route_remove(rt, w, a)             ? ACTOR_GONE
                                                                 : ACTOR_KEPT;
     callback_withdraw_requests(c);
@@ -444,15 +442,6 @@ void process_report_crash(struct coroutine *c, const struct process_ending *e)
         diagnosis_log(c, &rt->log_crashes, "process failed to start", e->reason);
 }
 
-/* Returns the exit signal that has interrupted the process, or NULL. */
-static const struct message *process_find_exit(struct actor *a)
-{
-    struct message **at = &a->pending;
-    while ((*at != NULL || (*at = actor_take(a)) != NULL) && !((*at)->kind == MESSAGE_EXIT && (*at)->interrupts))
-        at = (struct message **)&(*at)->item.next;
-    return *at;
-}
-
 struct process_ending process_note_interruption(struct coroutine *c, int rc, uint8_t space[MESSAGE_INLINE])
 {
     struct actor *a = c->self.actor;
@@ -481,7 +470,7 @@ struct process_ending process_note_crash(struct coroutine *c, struct message *m,
         e.failed = m;
         return e;
     }
-    if (e.cause == ENDING_INTERRUPTED_STEP && message_has_trait(m, IS_ORDINARY))
+    if ((e.cause == ENDING_INTERRUPTED_STEP || e.cause == ENDING_LINK_ENDED) && message_has_trait(m, IS_ORDINARY))
         process_discard(c->worker, class, m, DISCARD_INTERRUPTED, MESH_ESTOPPING);
     else if (m->conflict || (class->durable && m->kind == MESSAGE_CAST)) /* otherwise it counts with the state */
         process_discard(c->worker, class, m, ending_mailbox_cause(c, e.cause, MESH_ECRASHED), MESH_OK);

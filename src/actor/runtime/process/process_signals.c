@@ -164,6 +164,21 @@ enum ending_cause process_exit_cause(const struct actor *a, const struct message
     return is_orderly ? ENDING_LINK_ENDED : ENDING_LINK_FAILED;
 }
 
+static bool process_ends_by(const struct actor *a, const struct message *signal)
+{
+    const bool traps = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_TRAPS) != 0;
+    const bool is_linked = a->relations != NULL && relation_has(&a->relations->links, signal->from, 0);
+    return signal->interrupts || (!traps && is_linked && process_exit_cause(a, signal) == ENDING_LINK_ENDED);
+}
+
+const struct message *process_find_exit(struct actor *a)
+{
+    struct message **at = &a->pending;
+    while ((*at != NULL || (*at = actor_take(a)) != NULL) && !((*at)->kind == MESSAGE_EXIT && process_ends_by(a, *at)))
+        at = (struct message **)&(*at)->item.next;
+    return *at;
+}
+
 mesh_term process_exit_reason(const struct message *m, uint8_t space[MESSAGE_INLINE])
 {
     return m->ref == EXIT_KILL ? process_atom_term("killed", space) : payload_term(&m->body);

@@ -239,6 +239,34 @@ static void an_awake_process_restarts_at_once_after_an_orderly_end_of_its_link(v
 }
 
 /* The exit signal of the first to move reaches the other before its own release. */
+/* Such a signal interrupts no call, so the handler runs on, and finds that the linked pid has ended. */
+static void the_orderly_end_of_a_link_marks_a_busy_process(void **state)
+{
+    (void)state;
+    for (unsigned traits = AWAKE; traits <= (AWAKE | DURABLE); traits++)
+        for (int crashes = 0; crashes <= 1; crashes++) {
+            const bool is_durable = (traits & DURABLE) != 0;
+            char wait[32];
+            snprintf(wait, sizeof wait, "{:wait, %d}", crashes ? -1 : MESH_ENOPROCESS);
+            subject_begin(traits);
+            mesh_node *node = subject_node("a@test", true);
+            subject_serve(node, "gate");
+            subject_serve(node, "d");
+            assert_string_equal(subject_call(node, "s", "{:link, :d}"), "0");
+            subject_cast(node, "s", wait);
+            subject_cast(node, "s", "{:add, 10}");
+            mesh_test_advance(100);
+            assert_int_equal(mesh_passivate(node, "d", 0, NULL), MESH_OK);
+            mesh_test_advance(SUBJECT_WAIT_MS + SUBJECT_SETTLE_MS);
+            assert_string_equal(subject.reason, crashes ? ":bug" : ":passivate");
+            assert_int_equal(subject.starts - subject.ends, 1);
+            assert_string_equal(subject_call(node, "s", "{:add, 0}"), crashes ? "0" : is_durable ? "10" : "11");
+            assert_int_equal(subject_discards(node, "state", "crash_in_ending"), crashes && !is_durable);
+            assert_int_equal(subject_discards(node, "cast", "crash_in_ending"), crashes ? 1 + is_durable : 0);
+            assert_int_equal(subject_discards(node, "cast", "interrupted"), !crashes && is_durable);
+        }
+}
+
 static void linked_awake_processes_restart_where_their_shard_goes(void **state)
 {
     (void)state;
@@ -321,6 +349,7 @@ int main(void)
         TEST(an_interrupted_step_is_no_crash),
         TEST(an_exit_signal_is_the_cause_of_the_step_that_it_interrupts),
         TEST(an_awake_process_restarts_at_once_after_an_orderly_end_of_its_link),
+        TEST(the_orderly_end_of_a_link_marks_a_busy_process),
         TEST(linked_awake_processes_restart_where_their_shard_goes),
         TEST(an_awake_process_restarts_after_the_failure_of_its_link),
         TEST(a_wake_up_does_not_start_a_process_that_has_stopped),
