@@ -146,8 +146,23 @@ groups:
           summary: A node cannot reach or read its database
           runbook: docs/runbook.md#meshstoreunreachable
 
+      # The selector lists the discards that are no losses, so that a cause of a later release alerts.
+      - alert: MeshDataLost
+        expr: |
+          increase(mesh_discarded_total{kind!="info",
+            cause!~"on_purpose|no_snapshots|last_node|crash|failed_start|no_handler|no_process|refused|full_mailbox|overdue|excused_error"
+          }[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A node has lost states or accepted messages
+          runbook: docs/runbook.md#meshdatalost
+
+      # A failed last save raises only MeshDataLost.
       - alert: MeshStateLost
-        expr: increase(mesh_save_failures_total[15m]) + increase(mesh_snapshots_dropped_total[15m]) > 0
+        expr: |
+          increase(mesh_snapshots_dropped_total[15m]) > 0
+          or (increase(mesh_save_failures_total[15m]) > 0 unless on (job, instance)
+            increase(mesh_discarded_total{kind="state", cause=~"not_saved|not_handed_over|conflict"}[15m]) > 0)
         labels: {severity: warning}
         annotations:
           summary: Snapshots were not saved, or were dropped

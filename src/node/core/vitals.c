@@ -10,6 +10,7 @@
 #include "actor/fetch/report.h"
 #include "actor/inspect/module_stats.h"
 #include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/process/discard.h"
 #include "actor/trace/exporter.h"
 #include "actor/trace/spans.h"
 #include "base/term/items.h"
@@ -33,6 +34,7 @@ struct vitals_rare {
 struct vitals_sample {
     uint64_t at_ns, limits[LIMITS_COUNT];
     struct vitals_rare lost_states, schema_refusals;
+    struct vitals_rare discards[DISCARD_KINDS * DISCARD_CAUSES]; /* by the index of discard_read */
     uint64_t calls, slow_calls, commits, commit_ns;
     mesh_trace_stats spans;
     mesh_module_stats_list *modules; /* NULL in the sample of the start */
@@ -115,6 +117,7 @@ static int vitals_read_sample(struct vitals *v, uint64_t now_ns, struct vitals_s
     struct mesh_node *node = v->node;
     const struct exporter *exporter = node_exporter(node);
     mesh_stats stats;
+    mesh_discard d;
     const int rc = node_read_stats(node, NULL, NULL, &stats);
     if (rc != MESH_OK)
         return rc;
@@ -122,6 +125,8 @@ static int vitals_read_sample(struct vitals *v, uint64_t now_ns, struct vitals_s
     sample->lost_states =
         vitals_follow(v->samples[0].lost_states, stats.save_failures + stats.snapshots_dropped, now_ns);
     sample->schema_refusals = vitals_follow(v->samples[0].schema_refusals, stats.schema_refusals, now_ns);
+    for (size_t i = 0; discard_read(&node->runtime, i, &d); i++)
+        sample->discards[i] = vitals_follow(v->samples[0].discards[i], d.count, now_ns);
     for (enum limit limit = 0; limit < LIMITS_COUNT; limit++)
         sample->limits[limit] = limit_count(node->runtime.limits, limit);
     vitals_read_times(node, sample);
@@ -228,6 +233,17 @@ static int vitals_put_limits(const struct vitals_sample *then, const struct vita
     return items_finish(&items, out);
 }
 
+static int vitals_put_lost_data(const struct runtime *rt, const struct vitals_sample *now, mesh_buf *out)
+{
+    mesh_discard d;
+    LOCAL_ITEMS(items);
+    for (size_t i = 0; discard_read(rt, i, &d); i++)
+        if (d.is_loss && now->discards[i].count > 0)
+            ITEMS_ADD(&items, "%{kind: ~s, cause: ~s, count: ~u, ago_ms: ~u}", d.kind, d.cause, now->discards[i].count,
+                      duration_ms_between(now->discards[i].rose_ns, now->at_ns));
+    return items_finish(&items, out);
+}
+
 /* The counters of a capability that is removed no longer count, so a total can fall. */
 static uint64_t vitals_increase(uint64_t then, uint64_t now)
 {
@@ -298,7 +314,7 @@ static int vitals_put_logged(struct log_tail *tail, mesh_buf *out)
     (mesh_buf_clear(&value), rc = rc ? rc : mesh_build(&value, __VA_ARGS__),                                           \
      VITALS_PUT(key, mesh_put_term(out, mesh_buf_term(&value))))
 
-enum { VITALS_RECENT_KEYS = 8, VITALS_CURRENT_KEYS = 13 };
+enum { VITALS_RECENT_KEYS = 9, VITALS_CURRENT_KEYS = 13 };
 
 /* Appends the keys that compare samples. Requires samples_lock. */
 static int vitals_put_recent(struct vitals *v, uint64_t now_ns, mesh_buf *out)
@@ -320,6 +336,7 @@ static int vitals_put_recent(struct vitals *v, uint64_t now_ns, mesh_buf *out)
                  duration_ms_between(now.lost_states.rose_ns, now_ns));
     VITALS_BUILD("schema_refusals", "%{count: ~u, ago_ms: ~u}", now.schema_refusals.count,
                  duration_ms_between(now.schema_refusals.rose_ns, now_ns));
+    VITALS_PUT("lost_data", vitals_put_lost_data(&v->node->runtime, &now, out));
     free(now.modules);
     return rc;
 }

@@ -9,6 +9,7 @@
  *    commits                    %{count, sum_ms}: those that have succeeded, with their failed attempts
  *    lost_states,               %{count, ago_ms}: the snapshots that were given up or dropped since the start, and the
  *    schema_refusals            field of mesh_stats; the last was in the 10 s before ago_ms
+ *    lost_data                  [%{kind, cause, count, ago_ms}]: likewise, the losses of mesh_discard_read
  *    stopping
  *    memory_bytes, memory_limit_bytes, open_files, max_files
  *    left_open                  the previous run of the node has not closed its file store

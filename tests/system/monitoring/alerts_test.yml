@@ -257,6 +257,33 @@ tests:
         eval_time: 60m
         exp_samples: [{labels: '{alertname="MeshStateLost"}', value: 1}]
 
+  # Infos and exempt causes are no losses. A single loss alerts for 15 minutes.
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_discarded_total{kind="info",cause="limit"}', values: '0+9x80'}
+      - {series: 'mesh_discarded_total{kind="state",cause="crash"}', values: '0+9x80'}
+      - {series: 'mesh_discarded_total{kind="cast",cause="crash_in_ending"}', values: '0x54 1x25'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 29m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshDataLost"}', value: 1}]
+      - {expr: ALERTS, eval_time: 71m, exp_samples: []}
+
+  # A failed last save raises one alert, and hides no failed save of another node.
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_save_failures_total{instance="a"}', values: '0x54 1x5'}
+      - {series: 'mesh_discarded_total{instance="a",kind="state",cause="not_saved"}', values: '0x54 1x5'}
+      - {series: 'mesh_save_failures_total{instance="b"}', values: '0x54 1x5'}
+      - {series: 'mesh_discarded_total{instance="b",kind="state",cause="not_saved"}', values: '0x60'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples:
+          - {labels: '{alertname="MeshDataLost",instance="a"}', value: 1}
+          - {labels: '{alertname="MeshStateLost",instance="b"}', value: 1}
+
   - interval: 1m
     input_series:
       - {series: 'mesh_schema_refusals_total', values: '0x54 1x5'}

@@ -1,9 +1,9 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
 # Validates the metrics of real nodes, the alert rules and the Grafana queries with Prometheus' promtool.
-#   monitoring_test.sh MESH MODULE    MODULE: greeter.so
+#   monitoring_test.sh MESH GREETER UNSAVABLE    the last two are modules
 . "$(dirname "$0")/../../support/lib.sh"
-module="$2" root="$(cd "$(dirname "$0")/../../.." && pwd)"
+module="$2" unsavable="$3" root="$(cd "$(dirname "$0")/../../.." && pwd)"
 alerts="$root/deploy/prometheus/alerts.yml" grafana="$root/deploy/grafana/mesh.json"
 command -v promtool >/dev/null || command -v apt-get >/dev/null || skip "there is no promtool"
 promtool=$("$root/scripts/test/promtool.sh")
@@ -32,7 +32,7 @@ start server --http "$server" --module "$module" --capability hall --store "$dir
     --public "$public" --public-module hall:Echo=anonymous
 scrape "$server"
 has_line 'mesh_node_state{state="starting"} 1'
-start gateway --http "$gateway"
+start gateway --http "$gateway" --module "$unsavable" --capability attic
 await curl -fsS "http://$server/health"
 await curl -fsS "http://$gateway/call/hall/Echo/1" -H 'Content-Type: application/json' -d 1
 scrape "$gateway"
@@ -41,6 +41,25 @@ await sh -c "curl -s http://$server/metrics | grep '^mesh_capability_handler_sec
 await sh -c "curl -s http://$server/metrics | grep '^mesh_letters{'"
 await sh -c "curl -s http://$server/metrics | grep '^mesh_largest_table_bytes{'"
 run 0 curl -sS "http://$server/call/hall/Nobody/1" -H 'Content-Type: application/json' -d 1 # for a series of errors
+
+# An exempt discard is only counted. A loss is also a finding, and only one.
+doctor() { "$program" doctor --cookie mesh --node server@127.0.0.1 >"$dir/out" 2>"$dir/err" || true; }
+await_discard() { await sh -c "curl -s http://$1/metrics | grep -Fx 'mesh_discarded_total{$2} 1'"; }
+run 0 curl -fsS "http://$server/cast/hall/Echo/1" -H 'Content-Type: application/json' -d 1
+await_discard "$server" 'kind="cast",cause="no_handler"'
+doctor
+has ' on 2 nodes'
+! grep -q 'data lost' "$dir/out" || fail "an exempt discard is a finding"
+run 0 curl -fsS "http://$gateway/call/attic/Unsavable/1" -H 'Content-Type: application/json' -d 1
+start heir --module "$unsavable" --capability attic
+await sh -c "'$program' ring attic --cookie mesh --node gateway@127.0.0.1 | grep '^heir@'"
+"$program" drain gateway@127.0.0.1 --cookie mesh 2>"$dir/err" || true # it fails, unless the join has moved the process
+await_discard "$gateway" 'kind="state",cause="not_handed_over"'
+doctor
+has_line 'error: data lost: gateway@127.0.0.1'
+has 'Has lost a state with the cause not_handed_over 1 time .* cannot save snapshot, .*Unsavable'
+! grep -q 'states lost' "$dir/out" || fail "one loss has two findings"
+
 started=$(curl -fsS "http://$server/metrics" | grep '^process_start_time_seconds')
 scrape "$server"
 has_line "$started" # MeshNodeRestarting counts its changes
@@ -70,6 +89,15 @@ has '^MeshCallsSlow: .* has no le="1"$'
 has_line 'MeshDeadLetters: mesh_letters has no label sort'
 has_line 'MeshHandlerStuck: no node exports mesh_stuck'
 has '^MeshNodeDown: no case has it silent'
+
+# The alert and both panels list exactly the exempt causes, and the runbook has a remedy for each of the others.
+causes() { sed -n "s/^DISCARD([A-Z_]*, \"\(.*\)\", .*, $1).*/\1/p" "$root/src/actor/runtime/process/discard.def"; }
+exempt=$(causes true | paste -sd '|')
+run 0 grep -F "cause!~\"$exempt\"" "$alerts"
+run 0 grep -F "cause!~\\\"$exempt\\\"" "$grafana"
+run 0 grep -F "cause=~\\\"$exempt\\\"" "$grafana"
+run 0 sed -n '/^### MeshDataLost/,/^### /s/^| [^a-z]\([a-z_]*\). |.*/\1/p' "$root/docs/runbook.md"
+[ "$(cat "$dir/out")" = "$(causes false)" ] || fail "the runbook lists other causes than those of losses"
 
 anchor() { echo "$1" | tr '[:upper:]' '[:lower:]'; }
 

@@ -73,6 +73,27 @@ static void rules_state(struct findings *f, const struct survey *s, size_t i, st
         rules_unready(f, vitals, node, state, why, names_store ? unsaved : "");
 }
 
+/* Returns the number of states that it has reported, so that a failed last save gets no second finding. */
+static uint64_t rules_lost_data(struct findings *f, mesh_term vitals, struct culprit node)
+{
+    uint64_t count, ago_ms, states = 0;
+    mesh_bytes kind, cause;
+    struct item_cursor losses = findings_list(vitals, "lost_data");
+    for (mesh_term item; items_next(&losses, &item);) {
+        if (mesh_match(item, "%{kind: ~b, cause: ~b, count: ~u, ago_ms: ~u}", &kind, &cause, &count, &ago_ms) !=
+                MESH_OK ||
+            ago_ms >= RULES_EVENT_MS)
+            continue;
+        const bool is_state = bytes_equal_text(kind, "state");
+        states += is_state ? count : 0;
+        findings_add(f, FINDING_DATA_LOST, FINDINGS_CAUSE(node, kind, cause),
+                     "Has lost a %.*s with the cause %.*s %s since its start, last %s ago.%s", FINDINGS_TEXT(kind),
+                     FINDINGS_TEXT(cause), findings_count(count, "time").text, findings_time(ago_ms).text,
+                     is_state ? FINDINGS_LOGGED(vitals, "cannot save snapshot").text : "");
+    }
+    return states;
+}
+
 static void rules_saved_data(struct findings *f, mesh_term vitals, struct culprit node)
 {
     uint64_t count, ago_ms;
@@ -81,8 +102,9 @@ static void rules_saved_data(struct findings *f, mesh_term vitals, struct culpri
         findings_add(f, FINDING_TYPES_CHANGED, FINDINGS_CAUSE(node, mesh_str("types")),
                      "Has refused %s since its start to misread saved data.%s", findings_count(count, "time").text,
                      FINDINGS_LOGGED(vitals, "access to saved data refused").text);
-    if (mesh_match(vitals, "%{lost_states: %{count: ~u, ago_ms: ~u}}", &count, &ago_ms) != MESH_OK || count == 0 ||
-        ago_ms >= RULES_EVENT_MS)
+    const uint64_t reported = rules_lost_data(f, vitals, node);
+    if (mesh_match(vitals, "%{lost_states: %{count: ~u, ago_ms: ~u}}", &count, &ago_ms) != MESH_OK ||
+        count <= reported || ago_ms >= RULES_EVENT_MS)
         return;
     const struct finding_quote quote =
         FINDINGS_LOGGED(vitals, "cannot save snapshot", "cannot delete snapshot", "cannot store migrated snapshot",

@@ -105,6 +105,9 @@ int metrics_read(mesh_node *node, struct metrics *out)
     (void)mesh_table_stats_read(node, &out->tables);
     out->spans.size = sizeof out->spans;
     metrics_read_limits(node, out);
+    while (out->discard_count < METRICS_MAX_DISCARDS &&
+           mesh_discard_read(node, out->discard_count, &out->discards[out->discard_count]) == MESH_OK)
+        out->discard_count++;
     metrics_read_reloads(node, &out->reloads);
     int rc = mesh_stats_read(node, NULL, NULL, &out->all);
     if (rc == MESH_OK)
@@ -280,6 +283,13 @@ static void metrics_put_limits(FILE *to, const struct metrics *n)
         fprintf(to, "mesh_limit_reached_total{limit=\"%s\"} %" PRIu64 "\n", n->limits[i].name, n->limits[i].reached);
 }
 
+static void metrics_put_discards(FILE *to, const struct metrics *n)
+{
+    metrics_put_head(to, "discarded_total", "Discarded states and accepted messages, by kind and cause.", "counter");
+    for (const mesh_discard *d = n->discards; d < n->discards + n->discard_count; d++)
+        metrics_put_sample(to, "discarded_total", METRICS_LABELS("kind", d->kind, "cause", d->cause), d->count);
+}
+
 static void metrics_put_store(FILE *to, const mesh_store_stats *s)
 {
     metrics_put_all(to, metrics_of_store, METRICS_COUNT(metrics_of_store), s);
@@ -339,6 +349,7 @@ void metrics_write_metrics(const struct metrics *metrics, const uint64_t request
     metrics_put_histogram(to, "handler_seconds", "Handler duration, including suspensions.", &metrics->handlers);
     metrics_put_histogram(to, "call_seconds", "Call latency for callers on this node.", &metrics->calls);
     metrics_put_limits(to, metrics);
+    metrics_put_discards(to, metrics);
     metrics_put_capabilities(to, metrics);
     metrics_put_capability_times(to, metrics);
     metrics_write_modules(metrics->modules, to);

@@ -17,7 +17,7 @@
 #include <mesh/trace.h>
 
 enum { METRICS_MAX_CAPABILITIES = 64, METRICS_MAX_MODULES = 128, METRICS_MAX_LIMITS = 128, METRICS_STATUSES = 600 };
-enum { METRICS_MAX_FILES = 64 };
+enum { METRICS_MAX_FILES = 64, METRICS_MAX_DISCARDS = 128 };
 
 struct metrics_times {
     bool known; /* this node has the capability or has called it */
@@ -49,7 +49,8 @@ struct metrics {
     mesh_table_stats tables;   /* likewise */
     mesh_trace_stats spans;
     struct metrics_limit limits[METRICS_MAX_LIMITS];
-    size_t limit_count;
+    mesh_discard discards[METRICS_MAX_DISCARDS];
+    size_t limit_count, discard_count;
     mesh_names *names;                                 /* all capabilities in the cluster */
     mesh_stats capabilities[METRICS_MAX_CAPABILITIES]; /* indexed like names */
     bool known[METRICS_MAX_CAPABILITIES];              /* this node has or had the capability */

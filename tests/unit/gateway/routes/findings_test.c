@@ -30,6 +30,8 @@
     "}]}"
 #define RARE(count, ago)                                                                                               \
     "%{lost_states: %{count: " #count ", ago_ms: " #ago "}, schema_refusals: %{count: " #count ", ago_ms: " #ago "}}"
+#define LOST(kind, cause, count, ago) "%{kind: \"" kind "\", cause: \"" cause "\", count: " #count ", ago_ms: " #ago "}"
+#define UNSAVED(failures, lost) "%{lost_states: %{count: " #failures ", ago_ms: 0}, lost_data: [" lost "]}"
 #define KEYS_WORK "key_problem: \"\""
 #define REFUSED(n) KEYS_WORK ", refused: [%{reason: \"expired\", count: 1}, %{reason: \"signature\", count: " #n "}]"
 #define GREEDY(n)                                                                                                      \
@@ -113,6 +115,16 @@ static const struct example {
     {"vitals", RARE(1, 899999), NULL,
      "states lost|a@h|Has dropped or failed to save 1 snapshot since its start.\n"
      "types changed|a@h|Has refused 1 time since its start to misread saved data.\n"},
+    {"vitals", UNSAVED(0, ""), UNSAVED(0, LOST("cast", "no_route", 2, 900000)), ""},
+    {"vitals", UNSAVED(0, LOST("cast", "limit", 1, 900000) ", " LOST("cast", "no_route", 2, 899999)),
+     UNSAVED(0, LOST("cast", "no_route", 5, 0) ", " LOST("reply", "limit", 1, 2000)),
+     "data lost|a@h|Has lost a cast with the cause no_route 2 times since its start, last 15 min ago. The same "
+     "holds for b@h.\n"
+     "data lost|b@h|Has lost a reply with the cause limit 1 time since its start, last 2 s ago.\n"},
+    {"vitals", UNSAVED(2, LOST("state", "not_saved", 2, 0)), UNSAVED(3, LOST("state", "not_saved", 2, 0)),
+     "data lost|a@h|Has lost a state with the cause not_saved 2 times since its start, last 0 ms ago. The same "
+     "holds for b@h.\n"
+     "states lost|b@h|Has dropped or failed to save 3 snapshots since its start.\n"},
     {"vitals", USAGE(8192, 80, 10, ""), USAGE(8193, 81, 11, "%{limit: \"timers\", count: 3}"),
      "memory|b@h|Uses 8.0 KiB of its limit of 10 KiB.\nopen files|b@h|Has 81 of at most 100 files open.\n"
      "limit reached|b@h|Has reached the limit timers 3 times in the last 35 s.\n"

@@ -700,6 +700,7 @@ static void check_line(const char *line, char family[128])
         assert_true(strcmp(label, "capability") == 0 || strcmp(label, "quantile") == 0 || strcmp(label, "code") == 0 ||
                     strcmp(label, "node") == 0 || strcmp(label, "le") == 0 || strcmp(label, "state") == 0 ||
                     strcmp(label, "limit") == 0 ||
+                    (strcmp(label, "kind") == 0 && strcmp(name, "mesh_discarded_total") == 0) ||
                     (strcmp(label, "version") == 0 && strcmp(name, "mesh_build_info") == 0));
         used = (int)(strrchr(line, '}') + 1 - line);
     }
@@ -728,6 +729,21 @@ static void metrics_by_module_are_bounded(void **state)
     answers(w, "GET /metrics", "", 200, "\nmesh_modules_omitted 2\n");
     assert_non_null(strstr(w->body, "module=\"M\\\"127\",error=\"MESH_ENOREPLY\"} 1\n"));
     assert_null(strstr(w->body, "M\\\"128"));
+    end(w);
+}
+
+/* A series that appeared with its first discard would hide that one from increase(). */
+static void metrics_have_every_discard_from_the_start(void **state)
+{
+    (void)state;
+    struct world *w = begin(NULL, 0);
+    char line[128];
+    mesh_discard d;
+    answers(w, "GET /metrics", "", 200, "\nmesh_discarded_total{kind=\"state\",cause=\"not_saved\"} 0\n");
+    for (size_t i = 0; mesh_discard_read(w->node, i, &d) == MESH_OK; i++) {
+        snprintf(line, sizeof line, "\nmesh_discarded_total{kind=\"%s\",cause=\"%s\"} 0\n", d.kind, d.cause);
+        assert_non_null(strstr(w->body, line));
+    }
     end(w);
 }
 
@@ -798,6 +814,7 @@ int main(void)
         cmocka_unit_test(stopping_fails_pending_calls),
         cmocka_unit_test(a_port_is_reusable_at_once),
         cmocka_unit_test(metrics_are_prometheus),
+        cmocka_unit_test(metrics_have_every_discard_from_the_start),
         cmocka_unit_test(metrics_by_module_are_bounded),
         cmocka_unit_test(labels_of_metrics_are_utf8),
     };
