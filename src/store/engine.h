@@ -73,6 +73,8 @@ static inline uint32_t store_marks_max(const struct store_read *load)
 /* Counts a row, and returns whether the load delivers it. If not, it can omit the rest of that part too. */
 bool store_admit_row(struct store_loaded *loaded, const struct store_row *row);
 
+void store_deliver_generation(uint64_t generation, store_row_fn row, void *context);
+
 /* Delivers the pseudo-rows for the parts that the load has cut short. */
 void store_report_omitted(const struct store_loaded *loaded, store_row_fn row, void *context);
 

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "base/util/clock.h"
+#include "base/util/load.h"
 #include "base/util/reason.h"
 #include "store/engine.h"
 #include "store/front.h"
@@ -321,6 +322,13 @@ bool store_admit_row(struct store_loaded *loaded, const struct store_row *row)
     loaded->key_bytes += row->value.len;
     loaded->more_keys = ++loaded->keys > STORE_KEYS_LOADED || loaded->key_bytes > STORE_KEY_BYTES_LOADED;
     return !loaded->more_keys;
+}
+
+void store_deliver_generation(uint64_t generation, store_row_fn row, void *context)
+{
+    uint8_t value[STORE_GENERATION_BYTES];
+    store_le64(value, generation);
+    row(context, &(struct store_row){.part = STORE_GENERATION, .name = {"", 0}, .value = {value, sizeof value}});
 }
 
 void store_report_omitted(const struct store_loaded *loaded, store_row_fn row, void *context)

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 
 #include "base/util/array.h"
-#include "base/util/load.h"
 #include "store/engine.h"
 #include "store/file/file.h"
 #include "store/file/unmerged_tables.h"
@@ -114,11 +113,8 @@ int file_load(void *context, const struct store_id *of, uint32_t marks_max, stru
     for (size_t i = 0; i < load.row_count && error == MESH_OK; i++)
         if (load.rows[i].value.data != NULL)
             row(row_context, &load.rows[i]);
-    if (load.generation != 0 && error == MESH_OK) {
-        uint8_t value[STORE_GENERATION_BYTES];
-        store_le64(value, load.generation);
-        row(row_context, &(struct store_row){STORE_GENERATION, {"", 0}, {value, sizeof value}, 0});
-    }
+    if (load.generation != 0 && error == MESH_OK)
+        store_deliver_generation(load.generation, row, row_context);
     store_report_omitted(&load.loaded, row, row_context);
     if (load.found)
         *version = load.version;

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
-#include "base/util/load.h"
 
 /* ---- Orders ---- */
 
@@ -147,13 +146,6 @@ static int memory_commit(void *context, struct store_save *batch, bool retry, st
 
 /* ---- Loads ---- */
 
-static void memory_deliver_generation(uint64_t generation, store_row_fn row, void *context)
-{
-    uint8_t bytes[STORE_GENERATION_BYTES];
-    store_le64(bytes, generation);
-    row(context, &(struct store_row){.part = STORE_GENERATION, .name = {"", 0}, .value = {bytes, sizeof bytes}});
-}
-
 void memory_deliver(const struct memory *memory, const struct store_id *of, struct store_loaded *loaded,
                     struct store_version *version, store_row_fn row, void *context)
 {
@@ -170,7 +162,7 @@ void memory_deliver(const struct memory *memory, const struct store_id *of, stru
     }
     store_report_omitted(loaded, row, context);
     if (process->generation != 0)
-        memory_deliver_generation(process->generation, row, context);
+        store_deliver_generation(process->generation, row, context);
 }
 
 static int memory_load_process(void *context, const struct store_id *of, uint32_t marks_max,

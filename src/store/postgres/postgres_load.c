@@ -50,14 +50,6 @@ static void postgres_fill_loads(struct params *params, const void *context)
     postgres_fill_keys(params, batch, &(struct store_row){.part = STORE_MARK});
 }
 
-static void postgres_deliver_generation(struct store_read *read, uint64_t generation)
-{
-    uint8_t value[STORE_GENERATION_BYTES];
-    store_le64(value, generation);
-    store_deliver_row(
-        read, &(struct store_row){.part = STORE_GENERATION, .name = mesh_str(""), .value = {value, sizeof value}});
-}
-
 static void postgres_deliver_rows(struct store_read *read, const struct postgres_slice *slice)
 {
     const PGresult *result = slice->result;
@@ -75,7 +67,7 @@ static void postgres_deliver_rows(struct store_read *read, const struct postgres
         else if (store_admit_row(&loaded, &found))
             store_deliver_row(read, &found);
         if (pq.getisnull(result, i, 7) == 0)
-            postgres_deliver_generation(read, postgres_number(result, i, 7));
+            store_deliver_generation(postgres_number(result, i, 7), store_deliver_row, read);
     }
     loaded.more_keys = loaded.more_keys || omitted;
     store_report_omitted(&loaded, store_deliver_row, read);
