@@ -28,16 +28,12 @@ static int address_check_file_store(const char *where, store_reason *why)
         return MESH_EINVAL;
     for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
         snprintf(name, sizeof name, "%s%s", path, suffixes[i]);
-        if (!address_may_access(name, R_OK | W_OK) && errno != ENOENT) {
-            store_explain(why, "%s: cannot read and write it: %s", name, strerror(errno));
-            return MESH_EINVAL;
-        }
+        if (!address_may_access(name, R_OK | W_OK) && errno != ENOENT)
+            return store_refuse(why, "%s: cannot read and write it: %s", name, strerror(errno));
     }
     snprintf(name, sizeof name, "%.*s", (int)(strrchr(path, '/') + 1 - path), path);
-    if (!address_may_access(name, W_OK | X_OK)) {
-        store_explain(why, "%s: cannot write in its directory: %s", where, strerror(errno));
-        return MESH_EINVAL;
-    }
+    if (!address_may_access(name, W_OK | X_OK))
+        return store_refuse(why, "%s: cannot write in its directory: %s", where, strerror(errno));
     if (!address_may_access(path, F_OK))
         store_explain(why, "%s does not exist; a node would create an empty store", path);
     return MESH_OK;

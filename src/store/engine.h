@@ -78,6 +78,9 @@ void store_deliver_generation(uint64_t generation, store_row_fn row, void *conte
 /* Delivers the pseudo-rows for the parts that the load has cut short. */
 void store_report_omitted(const struct store_loaded *loaded, store_row_fn row, void *context);
 
+/* store_explain for an address or a path that cannot be used. Returns MESH_EINVAL. */
+#define store_refuse(why, ...) (store_explain(why, __VA_ARGS__), MESH_EINVAL)
+
 /* A store_row_fn that passes a stored row to a struct store_read. */
 void store_deliver_row(void *context, const struct store_row *stored);
 

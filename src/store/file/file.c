@@ -135,11 +135,9 @@ int file_resolve(const char *where, char path[PATH_MAX], store_reason *why)
             errno = ENOENT;
         found = found || file_resolve_new(name, path);
     }
-    if (found && stat(path, &s) == 0 && !S_ISREG(s.st_mode)) {
-        store_explain(why, S_ISDIR(s.st_mode) ? "%s is a directory: name a file in it" : "%s is not a regular file",
-                      where);
-        return MESH_EINVAL;
-    }
+    if (found && stat(path, &s) == 0 && !S_ISREG(s.st_mode))
+        return store_refuse(
+            why, S_ISDIR(s.st_mode) ? "%s is a directory: name a file in it" : "%s is not a regular file", where);
     if (found && (strlen(strrchr(path, '/') + 1) + FILE_SUFFIX_BYTES > NAME_MAX ||
                   strlen(path) + FILE_SUFFIX_BYTES >= (size_t)sql.vfs_find(NULL)->mxPathname)) {
         found = false;
@@ -147,10 +145,9 @@ int file_resolve(const char *where, char path[PATH_MAX], store_reason *why)
     }
     if (found)
         return MESH_OK;
-    store_explain(why, "%s: cannot create a store: %s", where,
-                  errno == ENOENT ? "its directory does not exist: create it, or choose another path"
-                                  : strerror(errno));
-    return MESH_EINVAL;
+    return store_refuse(why, "%s: cannot create a store: %s", where,
+                        errno == ENOENT ? "its directory does not exist: create it, or choose another path"
+                                        : strerror(errno));
 }
 
 bool file_is_source(const char *name, const char *source)
@@ -379,8 +376,7 @@ static int file_open_existing(const char *where, void **context, store_reason *w
     const bool found = stat(where, &s) == 0;
     if (found && (s.st_size > 0 || !S_ISREG(s.st_mode)))
         return file_open_from(where, 2, context, why);
-    store_explain(why, "%s is not a store: %s", where, found ? "the file is empty" : strerror(errno));
-    return MESH_EINVAL;
+    return store_refuse(why, "%s is not a store: %s", where, found ? "the file is empty" : strerror(errno));
 }
 
 static void file_close(void *context)

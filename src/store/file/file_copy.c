@@ -110,14 +110,10 @@ int file_copy(void *context, const char *to, store_reason *why)
 {
     struct file *f = context;
     char part[PATH_MAX];
-    if (access(to, F_OK) == 0 || (size_t)snprintf(part, sizeof part, "%s.part", to) >= sizeof part) {
-        store_explain(why, "%s already exists, or its name is too long: choose a new file", to);
-        return MESH_EINVAL;
-    }
-    if (file_is_source(part, f->database.path)) {
-        store_explain(why, "%s is the store itself, and would be the temporary file: choose another name", part);
-        return MESH_EINVAL;
-    }
+    if (access(to, F_OK) == 0 || (size_t)snprintf(part, sizeof part, "%s.part", to) >= sizeof part)
+        return store_refuse(why, "%s already exists, or its name is too long: choose a new file", to);
+    if (file_is_source(part, f->database.path))
+        return store_refuse(why, "%s is the store itself, and would be the temporary file: choose another name", part);
     struct stat now;
     int lock;
     int error = directory_begin_draft(part, stat(f->database.path, &now) == 0 ? &now : &f->paths[0], &lock, why);

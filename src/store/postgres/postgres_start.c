@@ -232,14 +232,12 @@ int postgres_prepare_tables(struct postgres *p, bool may_create, store_reason *w
     int error = postgres_survey(p, &condition, why);
     if (error == MESH_OK)
         error = postgres_check_policies(p, why);
-    if (error == MESH_OK && condition != POSTGRES_CURRENT && !may_create) {
-        store_explain(why,
-                      condition == POSTGRES_ABSENT
-                          ? "%s is not a store: it has no tables of Mesh on the search_path"
-                          : "%s: the tables are from an older version of Mesh: start a node once to upgrade them",
-                      p->name);
-        return MESH_EINVAL;
-    }
+    if (error == MESH_OK && condition != POSTGRES_CURRENT && !may_create)
+        return store_refuse(why,
+                            condition == POSTGRES_ABSENT
+                                ? "%s is not a store: it has no tables of Mesh on the search_path"
+                                : "%s: the tables are from an older version of Mesh: start a node once to upgrade them",
+                            p->name);
     if (error == MESH_OK && condition != POSTGRES_CURRENT)
         error = postgres_create(p, condition, why);
     if (error == MESH_OK)
