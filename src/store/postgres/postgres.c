@@ -43,6 +43,13 @@ void postgres_key(const struct store_id *of, uint8_t key[POSTGRES_KEY_BYTES])
     EVP_MD_CTX_free(hash);
 }
 
+void postgres_add_process(struct params *params, const struct store_id *of)
+{
+    uint8_t key[POSTGRES_KEY_BYTES];
+    postgres_key(of, key);
+    params_add_bytes(params, (mesh_bytes){key, sizeof key});
+}
+
 void postgres_row_key(const uint8_t process[POSTGRES_KEY_BYTES], const struct store_row *row,
                       uint8_t key[POSTGRES_KEY_BYTES])
 {

@@ -148,6 +148,7 @@ uint64_t postgres_number(const PGresult *result, int row, int column);
 void postgres_key(const struct store_id *of, uint8_t key[POSTGRES_KEY_BYTES]);
 void postgres_row_key(const uint8_t process[POSTGRES_KEY_BYTES], const struct store_row *row,
                       uint8_t key[POSTGRES_KEY_BYTES]);
+void postgres_add_process(struct params *params, const struct store_id *of); /* appends its key to an array */
 
 /* Returns a 63-bit hash of a capability, for the column `home`. */
 uint64_t postgres_home(mesh_bytes capability);

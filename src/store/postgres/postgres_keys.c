@@ -14,10 +14,8 @@ static void postgres_fill_named(struct params *params, const void *context)
     const struct postgres_reads *batch = context;
     uint8_t process[POSTGRES_KEY_BYTES], row[POSTGRES_KEY_BYTES];
     params_array(params, PARAMS_BYTES);
-    for (uint32_t i = 0; i < batch->count; i++) {
-        postgres_key(batch->reads[i]->of, process);
-        params_add_bytes(params, (mesh_bytes){process, sizeof process});
-    }
+    for (uint32_t i = 0; i < batch->count; i++)
+        postgres_add_process(params, batch->reads[i]->of);
     params_array(params, PARAMS_INT8);
     for (uint32_t i = 0, position = 1; i < batch->count; position += batch->reads[i++]->named->count)
         params_add_number(params, position);
@@ -69,10 +67,8 @@ struct postgres_key_range {
 static void postgres_fill_key_range(struct params *params, const void *context)
 {
     const struct postgres_key_range *range = context;
-    uint8_t key[POSTGRES_KEY_BYTES];
-    postgres_key(range->of, key);
     params_array(params, PARAMS_BYTES);
-    params_add_bytes(params, (mesh_bytes){key, sizeof key});
+    postgres_add_process(params, range->of);
     params_number(params, range->limit);
     params_number(params, range->from_ms > 0 ? range->from_ms : 1);
     params_number(params, range->until_ms);

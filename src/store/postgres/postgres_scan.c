@@ -114,11 +114,8 @@ static int postgres_scan_begin(const struct postgres_scanner *scan, const struct
         params_add_bytes(&params, query->like.id);
         return postgres_scan_execute(scan, postgres_scan_like[has_tables], &params);
     }
-    for (uint32_t i = 0; i < query->listed_count; i++) {
-        uint8_t key[POSTGRES_KEY_BYTES];
-        postgres_key(&query->listed[i], key);
-        params_add_bytes(&params, (mesh_bytes){key, sizeof key});
-    }
+    for (uint32_t i = 0; i < query->listed_count; i++)
+        postgres_add_process(&params, &query->listed[i]);
     return postgres_scan_execute(scan, postgres_scan_listed[has_tables], &params);
 }
 

@@ -12,13 +12,6 @@ static PGresult *postgres_query_tables(struct postgres *p, const char *query, po
     return NULL;
 }
 
-static void postgres_add_process(struct params *params, const struct store_id *of)
-{
-    uint8_t key[POSTGRES_KEY_BYTES];
-    postgres_key(of, key);
-    params_add_bytes(params, (mesh_bytes){key, sizeof key});
-}
-
 static void postgres_fill_process(struct params *params, const void *context)
 {
     params_array(params, PARAMS_BYTES);
