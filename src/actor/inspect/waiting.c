@@ -16,6 +16,7 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/alloc.h"
+#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/threads/completion.h"
 
@@ -151,9 +152,7 @@ static const char *waiting_on_text(const struct waiting_record *n)
 static const char *waiting_append(char **end, const void *data, size_t len)
 {
     char *at = *end;
-    if (len > 0)
-        memcpy(at, data, len);
-    at[len] = '\0';
+    bytes_to_text(at, (mesh_bytes){data, len});
     *end = at + len + 1;
     return at;
 }

@@ -7,6 +7,7 @@
 
 #include <mesh/call.h>
 
+#include "base/util/bytes.h"
 #include "base/util/utf8.h"
 #include "base/web/web_text.h"
 
@@ -107,12 +108,9 @@ int target_parse(const char *path, struct target *out)
 
 bool head_asks_plain(const char *query)
 {
-    static const char plain[] = "json=plain";
-    for (size_t len; *query != '\0'; query += len + (query[len] == '&')) {
-        len = strcspn(query, "&");
-        if (len == sizeof plain - 1 && memcmp(query, plain, len) == 0)
+    for (mesh_bytes rest = mesh_str(query); rest.len > 0;)
+        if (bytes_equal_text(web_text_until(&rest, "&"), "json=plain"))
             return true;
-    }
     return false;
 }
 

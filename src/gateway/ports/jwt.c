@@ -11,6 +11,7 @@
 #include "base/json/print.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
+#include "base/web/web_text.h"
 #include "gateway/ports/jwt_claims.h"
 
 enum { JWT_HMAC_BYTES = 32, JWT_ES256_BYTES = 2 * JWT_P256_BYTES, JWT_SIGNATURE_MAX_BYTES = JWT_RSA_MAX_BITS / 8 };
@@ -206,13 +207,9 @@ static bool jwt_has_required(mesh_term claims, const char *required, struct jwt_
 
 static bool jwt_has_word(mesh_bytes words, mesh_bytes wanted)
 {
-    const char *text = words.data;
-    for (size_t begin = 0, end = 0; begin < words.len; begin = ++end) {
-        while (end < words.len && text[end] != ' ')
-            end++;
-        if (bytes_equal((mesh_bytes){text + begin, end - begin}, wanted))
+    while (words.len > 0)
+        if (bytes_equal(web_text_until(&words, " "), wanted))
             return true;
-    }
     return false;
 }
 

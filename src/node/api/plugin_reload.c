@@ -226,14 +226,10 @@ static int plugin_reload_all(mesh_node *node, uint32_t timeout_ms, const mesh_re
 static int plugin_reload_begin(mesh_node *node, uint32_t timeout_ms, const mesh_reload_options *options,
                                size_t *changed, mesh_reason *reason)
 {
-    if (!node->runtime.options.reloadable) {
-        *reason = (mesh_reason){"the node is not reloadable: start it with --reloadable"};
-        return MESH_EINVAL;
-    }
-    if (atomic_exchange(&node->plugins->reloading, true)) {
-        *reason = (mesh_reason){"another reload of this node is running"};
-        return MESH_EBUSY;
-    }
+    if (!node->runtime.options.reloadable)
+        return reason_set(reason, MESH_EINVAL, "the node is not reloadable: start it with --reloadable");
+    if (atomic_exchange(&node->plugins->reloading, true))
+        return reason_set(reason, MESH_EBUSY, "another reload of this node is running");
     plugin_image_lock();
     const int rc = plugin_reload_all(node, timeout_ms, options, changed, reason);
     plugin_image_unlock();
