@@ -77,11 +77,6 @@ static _Noreturn void canary_child(canary_fn fn, void *context, struct canary_sh
     _exit(0);
 }
 
-static void canary_pause(void)
-{
-    os_sleep_ns(CANARY_POLL_NS);
-}
-
 static bool canary_may_wait(const struct canary *canary, uint64_t until_ns)
 {
     return os_now_ns() < until_ns && !atomic_load_explicit(canary->stopping, memory_order_relaxed);
@@ -109,7 +104,7 @@ static void canary_kill(pid_t child)
     const uint64_t until_ns = os_now_ns() + CANARY_REAP_NS;
     kill(child, SIGKILL);
     while (waitpid(child, NULL, WNOHANG) == 0 && os_now_ns() < until_ns)
-        canary_pause();
+        os_sleep_ns(CANARY_POLL_NS);
 }
 
 /* The status is unknown if the program ignores SIGCHLD or reaps all children. */
@@ -157,7 +152,7 @@ static bool canary_attempt(const struct canary *canary, uint64_t until_ns, int *
             canary_kill(child);
             return false;
         }
-        canary_pause();
+        os_sleep_ns(CANARY_POLL_NS);
     }
     *rc = shared->returned ? shared->rc : canary_explain(status, &shared->result.fault);
     return true;
@@ -174,7 +169,7 @@ static bool canary_round(const struct canary *canary, uint64_t limit_ns, int *rc
             return true;
         const uint64_t rested_ns = 2 * os_now_ns() - began_ns;
         while (canary_may_wait(canary, rested_ns < until_ns ? rested_ns : until_ns))
-            canary_pause();
+            os_sleep_ns(CANARY_POLL_NS);
     }
     return false;
 }

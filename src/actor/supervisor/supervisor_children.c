@@ -68,11 +68,6 @@ static int supervisor_start_remote(struct mesh_process *self, const struct child
 
 /* ---- Starting ---- */
 
-static uint64_t supervisor_own_number(const struct mesh_process *self)
-{
-    return actor_number(self->actor);
-}
-
 /* Sets the exit reason that the supervisor uses if this failure is part of its initial start. */
 static void supervisor_set_failure_reason(struct supervisor *s, const char *id, int rc, mesh_term why)
 {
@@ -107,11 +102,11 @@ static int supervisor_launch_child(struct mesh_process *self, const struct super
     if (entry->global.len > 0 && names->find(rt->owner, mesh_buf_term(&entry->global), &result->pid) == MESH_OK)
         return MESH_EEXISTS;
     if (entry->nested != NULL)
-        return supervisor_spawn(rt, entry->id, entry->nested, supervisor_own_number(self), result);
+        return supervisor_spawn(rt, entry->id, entry->nested, actor_number(self->actor), result);
     if (entry->function != NULL)
         return supervisor_start_remote(self, entry, result);
     return supervisor_start_process(rt, entry->id, entry->module, mesh_buf_term(&entry->init_arg),
-                                    supervisor_own_number(self), (mesh_term){0}, result);
+                                    actor_number(self->actor), (mesh_term){0}, result);
 }
 
 static void supervisor_record_child(struct runtime *rt, struct supervisor_running *r, const mesh_pid *pid)
@@ -181,7 +176,7 @@ void supervisor_shut_down(struct mesh_process *self, const struct supervisor *s,
     const struct supervisor_running *r = &s->running[child];
     bool supervisor = s->spec->children[child].nested != NULL; /* needs time to stop its own children */
     const struct signal signal = {.kind = MESSAGE_EXIT,
-                                  .from = supervisor_own_number(self),
+                                  .from = actor_number(self->actor),
                                   .ref = supervisor ? EXIT_PLAIN : EXIT_PARENT,
                                   .term = supervisor_shutdown_reason};
     if (r->remote != NULL)
@@ -196,10 +191,10 @@ int supervisor_send_self(struct mesh_process *self, uint32_t delay_ms, const cha
     LOCAL_BUF(term);
     int rc = mesh_build(&term, "{~a, ~u, ~u}", tag, (uint64_t)child, number);
     if (rc == MESH_OK && timer != NULL)
-        rc = timers_send_unlimited(self->runtime, (struct timers_delay){.ms = delay_ms}, supervisor_own_number(self),
+        rc = timers_send_unlimited(self->runtime, (struct timers_delay){.ms = delay_ms}, actor_number(self->actor),
                                    mesh_buf_term(&term), timer);
     else if (rc == MESH_OK)
-        rc = signal_send(self->runtime, supervisor_own_number(self),
+        rc = signal_send(self->runtime, actor_number(self->actor),
                          &(struct signal){.kind = MESSAGE_INFO, .term = mesh_buf_term(&term)});
     return rc;
 }

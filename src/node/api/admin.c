@@ -26,19 +26,15 @@ struct api_epmd_runner {
     int error; /* a libuv error code */
 };
 
-static void api_admin_stop(struct api_epmd_runner *r)
+static void api_admin_stop(void *runner)
 {
+    struct api_epmd_runner *r = runner;
     if (r->io == NULL)
         return;
     uv_close((uv_handle_t *)&r->terminate, NULL);
     uv_close((uv_handle_t *)&r->interrupt, NULL);
     epmd_io_stop(r->io, NULL, NULL);
     r->io = NULL;
-}
-
-static void api_admin_on_killed(void *context)
-{
-    api_admin_stop(context);
 }
 
 static void api_admin_on_signal(uv_signal_t *handle, int number)
@@ -52,12 +48,6 @@ static void api_admin_watch_signal(struct api_epmd_runner *r, uv_signal_t *handl
     uv_signal_init(&r->loop, handle);
     handle->data = r;
     uv_signal_start(handle, api_admin_on_signal, number);
-}
-
-static void api_admin_explain(mesh_reason *reason, const char *address, uint16_t port, int error)
-{
-    reason_fail(reason, "cannot listen on %s port %u: %s", address ? address : "any address,", (unsigned)port,
-                descriptors_explain(error).text);
 }
 
 /* Runs on a library thread (see descriptors_init_loop). Signals are delivered to the waiting caller's thread. */
@@ -87,11 +77,12 @@ int mesh_epmd_run(const mesh_epmd_options *options, mesh_reason *reason)
     if (o.log_level > MESH_LOG_DEBUG)
         return MESH_EINVAL;
     log_init(&r.logger, o.log_level ? o.log_level : MESH_LOG_INFO, o.log, o.log_context);
-    r.options = (struct epmd_io_options){o.address, o.port ? o.port : EPMD_PORT, &r.logger, api_admin_on_killed, &r};
+    r.options = (struct epmd_io_options){o.address, o.port ? o.port : EPMD_PORT, &r.logger, api_admin_stop, &r};
     threads_call(api_admin_serve, &r);
     if (r.error == 0)
         return MESH_OK;
-    api_admin_explain(reason, o.address, r.options.port, r.error);
+    reason_fail(reason, "cannot listen on %s port %u: %s", o.address ? o.address : "any address,",
+                (unsigned)r.options.port, descriptors_explain(r.error).text);
     return r.error == UV_EINVAL ? MESH_EINVAL : MESH_ESYSTEM;
 }
 
