@@ -112,7 +112,7 @@ static struct query_result *query_result_create(struct query_cache *s, const str
     return f;
 }
 
-/* Marks the result as done and notifies its waiters. The caller must own a reference. */
+/* Marks the result as done and notifies its waiters. Takes over the caller's reference. */
 static void query_complete(struct query_result *f)
 {
     struct query_cache *s = f->cache;
@@ -131,6 +131,7 @@ static void query_complete(struct query_result *f)
         waiter->done(waiter);
         waiter = next;
     }
+    query_result_release(f);
 }
 
 static void query_fail(struct query_result *f, int error, const char *message)
@@ -224,7 +225,6 @@ static int query_run(mesh_node *node, void *arg)
     if (rc != MESH_OK)
         query_fail(f, rc, NULL);
     query_complete(f);
-    query_result_release(f);
     return MESH_OK;
 }
 
@@ -239,7 +239,6 @@ static void query_start(struct query_cache *s, struct query_result *f, bool is_c
         return;
     query_fail(f, rc, room ? NULL : "too many concurrent dashboard queries");
     query_complete(f);
-    query_result_release(f);
 }
 
 /* A mutation never enters the list, so each one runs. */
