@@ -1,7 +1,6 @@
 /* The table of waiters, and their wake-ups: see waiters.h. The alarm rings on worker 0. */
 #include "actor/fetch/waiters.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 #include "actor/durable/delivery/due.h"

@@ -6,7 +6,6 @@
 #include "actor/trace/exporter.h"
 
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

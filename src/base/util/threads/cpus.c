@@ -8,7 +8,6 @@
 #include <limits.h>
 #include <sched.h>
 #include <stdint.h>
-#include <unistd.h>
 
 #include "base/util/os/os_usage.h"
 
