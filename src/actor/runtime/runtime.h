@@ -67,7 +67,8 @@ struct worker;
  * such messages fail with MESH_EMOVED.
  *
  * take is called without a lock; w is the running worker, entered, or NULL. On success it owns r->message, and later
- * passes it to route_to_id, ticket_end or message_unref. It must not keep r, or anything else that r points to. */
+ * passes it to route_to_id, ticket_end or message_unref. It must not keep r, or anything else that r points to.
+ * r->permit is nonzero for a message that a mailbox had accepted. */
 struct routing_hooks {
     void *context;
     int (*take)(void *context, struct worker *w, const struct route *r);

@@ -160,13 +160,12 @@ static void handover_poll_closing(struct membership *m, struct handover_survey s
     pthread_mutex_lock(&m->lock);
     const bool expects_work = m->requests.count > 0 || membership_count_unconfirmed(m, UINT64_MAX, peer) > 0;
     pthread_mutex_unlock(&m->lock);
-    const struct closing_work work = survey.shared_shards == 0
-                                         ? handover_find_work(m->node)
-                                         : (struct closing_work){.queued = UINT64_MAX, .running = true};
+    const struct closing_work work =
+        survey.shared_shards == 0 ? handover_find_work(m->node) : (struct closing_work){.running = true};
     const bool is_done = !expects_work && !work.running && !work.suspended && !work.deferred;
     pthread_mutex_lock(&m->lock);
-    if (work.queued < m->handover.queued) {
-        m->handover.queued = work.queued;
+    if (survey.shared_shards == 0 && work.queued + m->requests.count < m->handover.queued) {
+        m->handover.queued = work.queued + m->requests.count;
         m->handover.progress_ns = clock_now_ns();
     }
     if (is_done || handover_is_late(m) || crash_has_happened(m->runtime)) {

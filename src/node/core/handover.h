@@ -28,7 +28,7 @@ struct handover {
     uint64_t poll_ns;        /* of the next poll */
     uint64_t progress_ns;    /* when the drain began, one of the next fields last fell, or the last state left */
     uint64_t states, shards; /* the fewest that the node has had */
-    uint64_t queued;         /* likewise, the messages in mailboxes while capabilities close */
+    uint64_t queued;         /* likewise, the queued and waiting messages while capabilities close */
     bool has_backlog;        /* large casts of peers may be on their way here, or back */
     bool interrupts;         /* the deadline of a stop has made every busy process overdue */
     bool closes;             /* a capability is closing, and the peers were asked to confirm that they know */

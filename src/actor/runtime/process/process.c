@@ -295,7 +295,7 @@ static OFF_PATH bool process_delay_start(struct worker *w, struct coroutine *c, 
 /* Gives a request back to the cluster, which routes it again. */
 static void process_reroute(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
-    const struct route r = {.class = a->class, .id = {actor_id(a), a->id_len}, .message = m};
+    const struct route r = {.class = a->class, .id = {actor_id(a), a->id_len}, .message = m, .permit = 1};
     tracing_postpone(worker_running(w));
     int error = rt->routing.take(rt->routing.context, w, &r);
     if (error != MESH_OK)

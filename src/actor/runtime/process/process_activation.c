@@ -216,7 +216,7 @@ static OFF_PATH void process_refuse_or_pass_on(struct worker *w, struct message 
         return;
     }
     if (how.id.data != NULL && how.moves && wanted && !m->by_pid) {
-        const struct route r = {.class = (struct class *)how.class, .id = how.id, .message = m};
+        const struct route r = {.class = (struct class *)how.class, .id = how.id, .message = m, .permit = 1};
         if (m->gated) /* by the step whose start was refused */
             how.class->state_ops->release_gate(m->gate);
         m->gated = false;

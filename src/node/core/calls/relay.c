@@ -75,7 +75,7 @@ enum send_rank relay_rank(const struct request *q)
 {
     if (!q->cast)
         return SEND_CALL;
-    return q->accepted && q->from == NULL ? SEND_FORCED : SEND_ONE_WAY;
+    return request_has_waited(q) && q->from == NULL ? SEND_FORCED : SEND_ONE_WAY;
 }
 
 int relay_check_room(const struct node_link *link, const struct request *q)
@@ -291,6 +291,8 @@ static void relay_fill_envelope(struct membership *m, const struct request *q, s
     e->once = q->once;
     e->traceparent = q->traceparent;
     e->left_ms = relay_left_ms(q->deadline_ns, clock_now_ns());
+    if (q->cast && q->parked_ns != 0 && e->left_ms >= CAST_WAIT_MS) /* for request_waited_at_peer */
+        e->left_ms = CAST_WAIT_MS - 1;
     e->hops = q->hops + 1U;
     e->capability = q->capability;
     e->module = q->module;

@@ -8,6 +8,7 @@
 #include "actor/runtime/runtime.h"
 #include "base/placement/phash2.h"
 #include "base/util/clock.h"
+#include "base/util/durations.h"
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
 #include "node/core/calls/recalls.h"
@@ -17,6 +18,9 @@
 #include "node/core/membership.h"
 #include "node/core/node.h"
 #include "node/core/services/rights.h"
+
+/* A retry routes all parked requests of a shard again, so its pause grows by this much with each waiting request. */
+#define REQUEST_RETRY_NS UINT64_C(2000)
 
 /* ---- deciding; with the lock ---- */
 
@@ -77,14 +81,19 @@ static void request_relieve(struct membership *m, const struct request *q, uint3
         deferred_reply_reopen(m->runtime, class, q->id);
 }
 
-/* Parks an ordered request. Behind a release it waits as in a mailbox: a cast has no deadline, and an id's requests are
- * limited, with MESH_EBUSY beyond that. */
+/* Returns how many requests may wait for the mailbox of q's process. */
+static uint32_t request_places(const struct membership *m, const struct request *q)
+{
+    const uint32_t places = (m->max_requests + 3) / 4;
+    return q->class != NULL && !q->class->absent && q->class->max_mailbox < places ? q->class->max_mailbox : places;
+}
+
+/* Parks an ordered request. Behind a release it waits as in a mailbox: a cast has no deadline, and an id's new requests
+ * are limited, with MESH_EBUSY beyond that. */
 static int request_park(struct membership *m, struct request *q, bool behind_release)
 {
-    uint32_t places = (m->max_requests + 3) / 4;
-    if (q->class != NULL && !q->class->absent && q->class->max_mailbox < places)
-        places = q->class->max_mailbox;
-    if (behind_release && m->requests.parked_by_hash[q->hash % REQUEST_CELLS] >= places)
+    const uint32_t places = request_places(m, q);
+    if (behind_release && !request_has_waited(q) && m->requests.parked_by_hash[q->hash % REQUEST_CELLS] >= places)
         return limit_refuse(m->runtime->limits, LIMIT_MAILBOX, MESH_EBUSY);
     q->behind_release = behind_release;
     if (behind_release && q->cast)
@@ -212,6 +221,8 @@ static int request_check_room(struct membership *m, struct request *q)
     if (!m->runner.running || !q->cast || q->from != NULL)
         return MESH_OK;
     const enum cluster_decision where = request_query_cluster(m, q, &shards, &peer, &error);
+    if (where == CLUSTER_SERVE && q->parked_ns == 0 && request_count_ahead(m, q->hash) >= request_places(m, q))
+        return limit_refuse(m->runtime->limits, LIMIT_MAILBOX, MESH_EBUSY);
     const struct node_link *link = where == CLUSTER_TO || where == CLUSTER_FOLLOW ? m->links[peer] : NULL;
     if (link == NULL)
         return where == CLUSTER_REFUSED && m->runner.events == 0 ? error : MESH_OK; /* its sender can still be told */
@@ -259,9 +270,17 @@ static int request_serve(struct membership *m, struct worker *w, struct request 
     return rc;
 }
 
-/* Keeps a dequeued request that its process rejected ahead of later ones. It is parked until the shard changes or the
- * mailbox reopens; if that has just happened, it is routed next. */
-static int request_keep_place(struct membership *m, struct request *q, const struct request_decision *d)
+/* Whether a cast that a limit of its process has refused may wait for room. A mailbox empties as its process works, but
+ * nothing ensures that other processes end. */
+static bool request_awaits_room(const struct request *q, int error)
+{
+    const bool is_late = q->parked_ns != 0 && clock_now_ns() > q->parked_ns + CAST_WAIT_MS * NS_PER_MS;
+    return q->cast && request_has_waited(q) && (error == MESH_EBUSY || (error == MESH_ELIMIT && !is_late));
+}
+
+/* Keeps a request that its process rejected ahead of later ones. It is parked until the shard changes or the mailbox
+ * reopens; if that has just happened, it is routed next. No event reports room below a limit, so its timer retries. */
+static int request_keep_place(struct membership *m, struct request *q, const struct request_decision *d, bool retries)
 {
     int rc = MESH_OK;
     pthread_mutex_lock(&m->lock);
@@ -269,7 +288,9 @@ static int request_keep_place(struct membership *m, struct request *q, const str
     if (m->closed) {
         rc = MESH_ESTOPPING;
     } else {
-        rc = request_park(m, q, d->permit == 1);
+        rc = request_park(m, q, retries || d->permit == 1);
+        if (retries)
+            request_set_timer(m, q, clock_now_ns() + NS_PER_MS + m->requests.count * REQUEST_RETRY_NS);
         if (d->reopenings != m->requests.reopenings)
             request_wake(m, q->capability, q->shard);
     }
@@ -291,8 +312,10 @@ int request_execute(struct membership *m, struct worker *w, struct request *q, c
         return MESH_OK;
     case DECISION_SERVE:
         rc = request_serve(m, w, q, d->permit);
-        if (rc == MESH_EMOVED && d->by_runner)
-            return request_keep_place(m, q, d);
+        if (rc == MESH_EMOVED ? d->by_runner : rc != MESH_OK && request_awaits_room(q, rc))
+            return request_keep_place(m, q, d, rc != MESH_EMOVED);
+        if (rc == MESH_EBUSY)
+            q->found_full_mailbox = true;
         break;
     case DECISION_SEND:
         rc = relay_forward(m, q, &d->res, d->follow);
@@ -311,7 +334,7 @@ int request_route_message(void *context, struct worker *w, const struct route *r
     struct request_decision d;
     uint32_t hash = phash2_binary(r->id);
     const uint64_t version = routes_state(&m->routes);
-    uint16_t peer = routes_find(&m->routes, r->class, hash);
+    uint16_t peer = r->permit == 0 ? routes_find(&m->routes, r->class, hash) : 0;
     if (peer != 0) {
         int sent = relay_send(m, w, r, hash, pending_tables_find(&m->pending, peer), version);
         if (sent != MESH_EMOVED)
@@ -320,6 +343,7 @@ int request_route_message(void *context, struct worker *w, const struct route *r
     struct request *q = request_from_message(r, hash);
     if (q == NULL)
         return MESH_ENOMEM;
+    q->parked_ns = q->cast && r->permit != 0 ? clock_now_ns() : 0;
     pthread_mutex_lock(&m->lock);
     request_submit_new(m, q, &d);
     pthread_mutex_unlock(&m->lock);
@@ -334,7 +358,7 @@ bool request_needs_cluster(struct membership *m, uint64_t now_ns)
     return !routes_serve(&m->routes) || now_ns >= atomic_load_explicit(&m->fresh_until_ns, memory_order_relaxed);
 }
 
-/* Answers a peer's call with an error, or reports its cast as dropped. */
+/* Answers a peer's call with an error, or reports its cast as dropped. Only a mailbox gives MESH_EBUSY here. */
 static void request_reject_envelope(struct node_link *from, const struct envelope *e, int error)
 {
     if (e->op == ENVELOPE_CALL)
@@ -352,10 +376,10 @@ static bool request_serve_at_once(struct node_link *from, struct worker *w, cons
     uint64_t now_ns = w != NULL ? w->now_ns : clock_now_ns(); /* when the bytes were read */
     if (calls == NULL || request_needs_cluster(m, now_ns))
         return false;
-    if (routing_has_waiting(&m->runtime->routing) && request_any_waiting(m, phash2_binary(e->id)))
+    if (routing_has_waiting(&m->runtime->routing) && request_count_ahead(m, phash2_binary(e->id)) > 0)
         return false;
     int rc = relay_serve_envelope(from, w, e, e->op == ENVELOPE_CAST ? 0 : request_deadline_ns(e, now_ns));
-    if (rc == MESH_EMOVED)
+    if (rc != MESH_OK && (rc == MESH_EMOVED || request_waited_at_peer(e)))
         return false;
     membership_observe_clock(m, e->clock);
     pending_increment(&calls->received);

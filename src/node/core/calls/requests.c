@@ -125,6 +125,7 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
     q->direct = e->hops == 1 && e->way == ENVELOPE_DEFAULT;
     q->woken = e->way == ENVELOPE_RETURNED; /* after an expired recall it may go on, even back to the peer */
     q->deadline_ns = request_deadline_ns(e, clock_now_ns());
+    q->parked_ns = request_waited_at_peer(e) ? clock_now_ns() : 0;
     q->capability = request_in_copy(e->capability, bytes, copy);
     q->module = request_in_copy(e->module, bytes, copy);
     q->id = request_in_copy(e->id, bytes, copy);
@@ -172,7 +173,7 @@ void request_finish_cast(struct membership *m, struct worker *w, struct request 
 void request_end(struct membership *m, struct worker *w, struct request *q, int error)
 {
     if (q->cast) {
-        const enum discard_cause cause = q->parked_ns != 0 ? discard_cause_of(error) : discard_cause_of_refusal(error);
+        const enum discard_cause cause = q->found_full_mailbox ? DISCARD_FULL_MAILBOX : discard_cause_of(error);
         request_report_dropped(m, q->capability, q->module, error, cause);
         if (q->message != NULL)
             stats_note(m->runtime, w, class_index_of(q->class), COUNT_DROPPED);
@@ -197,7 +198,7 @@ void request_end_all(struct membership *m, struct list *requests, int error)
 
 /* ---- requests that must not be overtaken ---- */
 
-/* Release: pairs with the acquire in request_any_waiting and routing_has_waiting. A sender that reads 0 finds its
+/* Release: pairs with the acquire in request_count_ahead and routing_has_waiting. A sender that reads 0 finds its
  * earlier requests in the mailbox. */
 void request_count_waiting(struct membership *m, uint32_t key, bool waits)
 {
@@ -206,16 +207,16 @@ void request_count_waiting(struct membership *m, uint32_t key, bool waits)
     atomic_fetch_add_explicit(&m->runtime->routing.waiting, change, memory_order_release);
 }
 
-bool request_any_waiting(struct membership *m, uint32_t key)
+uint32_t request_count_ahead(struct membership *m, uint32_t key)
 {
-    return atomic_load_explicit(&m->requests.waiting[key % REQUEST_CELLS], memory_order_acquire) != 0;
+    return atomic_load_explicit(&m->requests.waiting[key % REQUEST_CELLS], memory_order_acquire);
 }
 
 /* Check the shard first: returned requests are counted by hash before their shard resumes. */
 bool request_has_waiting(void *context, const struct class *class, mesh_bytes id)
 {
     const uint32_t hash = phash2_binary(id);
-    return request_any_waiting(context, hash % class->capability->shards) || request_any_waiting(context, hash);
+    return request_count_ahead(context, hash % class->capability->shards) > 0 || request_count_ahead(context, hash) > 0;
 }
 
 void request_on_reopened(void *context, const struct class *class, uint32_t shard)
@@ -255,6 +256,12 @@ struct list *request_bucket(struct membership *m, mesh_bytes capability, uint32_
     return &m->requests.parked[hash % REQUEST_BUCKETS];
 }
 
+void request_set_timer(struct membership *m, struct request *q, uint64_t at_ns)
+{
+    wheel_add(&m->requests.deadlines, &q->timer, at_ns);
+    runner_wake_at(m, at_ns);
+}
+
 void request_enlist(struct membership *m, struct request *q, enum request_state state)
 {
     struct list *list = &m->runner.queue;
@@ -272,10 +279,8 @@ void request_enlist(struct membership *m, struct request *q, enum request_state 
     q->counted = q->from == NULL || state == REQUEST_PARKED; /* a peer's requests cannot overtake the queue */
     if (q->counted)
         request_count_waiting(m, q->hash, true);
-    if (q->deadline_ns != 0) {
-        wheel_add(&m->requests.deadlines, &q->timer, q->deadline_ns);
-        runner_wake_at(m, q->deadline_ns);
-    }
+    if (q->deadline_ns != 0)
+        request_set_timer(m, q, q->deadline_ns);
 }
 
 void request_delist(struct membership *m, struct request *q)
@@ -399,6 +404,8 @@ void request_collect_expired(struct membership *m, uint64_t now_ns, struct list 
     wheel_advance(&m->requests.deadlines, now_ns);
     for (struct timer *t; (t = wheel_pop(&m->requests.deadlines)) != NULL;) {
         struct request *q = container_of(t, struct request, timer);
+        if (q->deadline_ns == 0) /* a retry; waking gives the cast a deadline */
+            request_wake(m, q->capability, q->shard);
         request_extend_cast(m, q, now_ns);
         const uint64_t since_ns = q->parked_ns != 0 ? q->parked_ns : now_ns;
         if (q->cast && !recalls_is_repeating(m, q))

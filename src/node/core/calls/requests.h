@@ -59,7 +59,7 @@ struct request {
     mesh_term payload, init_arg;
     const mesh_trace *traceparent; /* may be NULL */
     uint64_t deadline_ns;          /* 0 for none */
-    uint64_t parked_ns;            /* when first parked on this node, or 0 */
+    uint64_t parked_ns;            /* when first parked here, or when a cast came that had waited elsewhere; or 0 */
     uint64_t number;               /* in the pending-call table */
     uint32_t hash;                 /* phash2 of the id */
     uint32_t shard;
@@ -67,17 +67,18 @@ struct request {
     uint8_t hops;
     uint8_t tries; /* see request_requeue */
     bool cast;
-    uint8_t once;  /* enum message_once; calls only */
-    bool followed; /* as in struct cluster_request */
-    bool woken;    /* was parked, so it gets one more hop */
-    bool accepted; /* has waited here, so a local cast's sender cannot get an error any more */
+    uint8_t once;            /* enum message_once; calls only */
+    bool followed;           /* as in struct cluster_request */
+    bool woken;              /* was parked, so it gets one more hop */
+    bool accepted;           /* has waited here, so a local cast's sender cannot get an error any more */
+    bool found_full_mailbox; /* without having waited for it */
 
     /* Ordering (recalls.h). */
     bool direct;         /* came straight from its origin, which may recall it */
     bool redirected;     /* its origin was sent `redirect` */
     bool relayed;        /* local, and the next node is to forward it */
     bool ordered;        /* while it is parked, later requests for its id from the same node wait */
-    bool behind_release; /* parked until a process with a closed mailbox ends or reopens it */
+    bool behind_release; /* parked until a process with a closed mailbox ends or reopens it, or a limit has room */
     bool counted;        /* by request_count_waiting */
 
     /* For an actor on a BEAM node (beam_state.h). */
@@ -108,6 +109,17 @@ struct requests {
 };
 
 void requests_init(struct requests *requests);
+
+/* Whether a request has waited, so that it may go on waiting for room. A peer's has not if it was only queued. */
+static inline bool request_has_waited(const struct request *q)
+{
+    return q->parked_ns != 0 || (q->accepted && q->from == NULL);
+}
+
+static inline bool request_waited_at_peer(const struct envelope *e)
+{
+    return e->op == ENVELOPE_CAST && e->left_ms < CAST_WAIT_MS;
+}
 
 /* ---- without the lock ---- */
 
@@ -152,7 +164,7 @@ bool request_is_remote_call(const struct message *call);
 /* Increments or decrements the counter of a hash or shard in requests->waiting. The lock is optional. */
 void request_count_waiting(struct membership *m, uint32_t key, bool waits);
 
-bool request_any_waiting(struct membership *m, uint32_t key);
+uint32_t request_count_ahead(struct membership *m, uint32_t key);
 
 /* The `has_waiting` and `reopened` hooks of runtime->elsewhere. */
 bool request_has_waiting(void *context, const struct class *class, mesh_bytes id);
@@ -180,6 +192,9 @@ uint64_t request_count_unsettled(struct membership *m);
 /* Queue or park an owned request, and take ownership back. */
 void request_enlist(struct membership *m, struct request *q, enum request_state state);
 void request_delist(struct membership *m, struct request *q);
+
+/* Starts the timer of a waiting request. If it has no deadline, the timer wakes its shard. */
+void request_set_timer(struct membership *m, struct request *q, uint64_t at_ns);
 
 /* Like request_reroute, with an open membership. Parks a request that was requeued too often in a row. */
 void request_requeue(struct membership *m, struct request *q);

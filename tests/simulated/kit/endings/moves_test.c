@@ -1,0 +1,189 @@
+/* Casts that wait for a shard, and nodes that leave beside peers which are stuck, dead or full. */
+#include "support/check.h"
+
+#include <stdio.h>
+
+#include "node/core/membership.h"
+#include "node/core/membership_view.h"
+#include "node/core/node.h"
+#include "subject.h"
+#include "support/logged.h"
+
+enum { MAILBOX = 8, CASTS = 200, SLOW_MS = 300, DRAIN_MS = 5000 };
+
+static mesh_node_options limits;
+
+static mesh_request to_tally(const char *id)
+{
+    return (mesh_request){.capability = "t", .module = "Tally", .id = mesh_str(id)};
+}
+
+struct tally {
+    int64_t count;
+};
+
+static int64_t handled;
+
+/* Takes the numbers from 1 in order. */
+static int on_cast(mesh_process *self, void *state, mesh_term message)
+{
+    struct tally *tally = state;
+    int64_t n;
+    (void)self;
+    assert_int_equal(mesh_match(message, "~i", &n), MESH_OK);
+    assert_int_equal(n, ++tally->count);
+    handled++;
+    return MESH_OK;
+}
+
+static mesh_node *start(const char *name)
+{
+    static const mesh_field fields[] = {MESH_FIELD(struct tally, count), {0}};
+    const mesh_module module = {.size = sizeof module, .name = "Tally", .fields = fields, .handle_cast = on_cast};
+    mesh_node_options options = limits;
+    mesh_node *node;
+    options.size = sizeof options;
+    options.name = name;
+    options.store = subject.store;
+    options.log = logged_sink;
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    mesh_test_join(node);
+    return node;
+}
+
+static mesh_node *serve(mesh_node *node)
+{
+    const mesh_capability_options options = {.size = sizeof options, .shards = 1};
+    assert_int_equal(mesh_register_capability(node, "t", &options), MESH_OK);
+    return node;
+}
+
+static void begin(unsigned traits, mesh_node_options options)
+{
+    subject_begin(traits);
+    limits = options;
+    handled = 0;
+}
+
+static void cast(mesh_node *node, const char *id, int64_t n)
+{
+    const mesh_request request = to_tally(id);
+    assert_int_equal(mesh_castf(node, &request, "~i", n), MESH_OK);
+}
+
+static void assert_no_cast_is_discarded(mesh_node *node)
+{
+    assert_int_equal(subject_discards(node, "cast", "full_mailbox"), 0);
+    assert_int_equal(subject_discards(node, "cast", "limit"), 0);
+}
+
+/* ---- Casts that wait for a shard ---- */
+
+struct move {
+    mesh_node *from, *to, *client;
+};
+
+static struct move start_nodes(void)
+{
+    struct move move = {.from = serve(start("a@test"))};
+    mesh_test_advance(SUBJECT_SETTLE_MS);
+    move.to = serve(start("z@test"));
+    move.client = start("client@test");
+    mesh_test_advance(SUBJECT_SETTLE_MS);
+    struct membership_stats stats;
+    membership_read_stats(move.from->membership, &stats);
+    return stats.cluster.held > 0 ? move : (struct move){move.to, move.from, move.client};
+}
+
+/* Returns while the grant is on its way, so that the shard has no holder. */
+static struct move begin_move(struct move move)
+{
+    mesh_test_delay(move.from, move.to, SLOW_MS);
+    assert_int_equal(mesh_drain(move.from, SLOW_MS + SLOW_MS / 2), MESH_ETIMEOUT);
+    return move;
+}
+
+static void casts_that_have_waited_do_not_overflow_a_mailbox(void **state)
+{
+    (void)state;
+    enum { LOCAL, WAIT_AT_HOLDER, WAIT_AT_ORIGIN, WAYS };
+    for (int way = LOCAL; way < WAYS; way++) {
+        begin(IN_MEMORY, (mesh_node_options){.max_mailbox = MAILBOX});
+        const struct move move = start_nodes();
+        int64_t sent = 0;
+        if (way == WAIT_AT_ORIGIN) { /* for its recall */
+            cast(move.client, "x", ++sent);
+            mesh_test_delay(move.from, move.client, SLOW_MS);
+        }
+        (void)begin_move(move);
+        while (sent < CASTS)
+            cast(way == LOCAL ? move.to : move.client, "x", ++sent);
+        assert_int_equal(mesh_drain(move.from, DRAIN_MS), MESH_OK);
+        mesh_test_advance(SUBJECT_SETTLE_MS);
+        assert_no_cast_is_discarded(move.to);
+        assert_int_equal(handled, CASTS);
+    }
+}
+
+static void a_sender_is_refused_while_casts_wait_for_the_mailbox(void **state)
+{
+    const mesh_request x = to_tally("x");
+    int64_t sent = 0, refusals = 0;
+    (void)state;
+    begin(IN_MEMORY, (mesh_node_options){.max_mailbox = MAILBOX});
+    const struct move move = begin_move(start_nodes());
+    while (sent < CASTS)
+        cast(move.to, "x", ++sent);
+    while (handled == 0)
+        mesh_test_advance(1);
+    while (sent < 2 * CASTS) {
+        const int rc = mesh_castf(move.to, &x, "~i", sent + 1);
+        assert_true(rc == MESH_OK || rc == MESH_EBUSY);
+        sent += rc == MESH_OK;
+        refusals += rc == MESH_EBUSY;
+        if (rc == MESH_EBUSY)
+            mesh_test_advance(1);
+    }
+    assert_true(refusals > 0);
+    assert_int_equal(subject_stop(move.to), 0);
+    assert_int_equal(handled, sent);
+}
+
+static void casts_that_have_waited_find_room_below_max_processes(void **state)
+{
+    (void)state;
+    begin(IN_MEMORY, (mesh_node_options){.max_processes = MAILBOX});
+    const struct move move = begin_move(start_nodes());
+    for (int i = 0; i < CASTS; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%d", i);
+        cast(move.to, id, 1);
+    }
+    mesh_test_advance(SUBJECT_SETTLE_MS);
+    assert_no_cast_is_discarded(move.to);
+    assert_int_equal(handled, CASTS);
+}
+
+static void a_cast_that_finds_no_room_in_time_is_a_loss(void **state)
+{
+    (void)state;
+    begin(IN_MEMORY, (mesh_node_options){.max_shard = 1});
+    const struct move move = begin_move(start_nodes());
+    cast(move.to, "x", 1);
+    cast(move.to, "y", 1);
+    mesh_test_advance(2 * SUBJECT_SETTLE_MS);
+    assert_int_equal(handled, 1);
+    assert_int_equal(subject_discards(move.to, "cast", "limit"), 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(casts_that_have_waited_do_not_overflow_a_mailbox, subject_end),
+        cmocka_unit_test_teardown(a_sender_is_refused_while_casts_wait_for_the_mailbox, subject_end),
+        cmocka_unit_test_teardown(casts_that_have_waited_find_room_below_max_processes, subject_end),
+        cmocka_unit_test_teardown(a_cast_that_finds_no_room_in_time_is_a_loss, subject_end),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
