@@ -73,8 +73,17 @@ void cluster_set_backlog(struct cluster *c, uint64_t age_ms)
     c->backlog_ms = age_ms;
 }
 
+void cluster_close(struct cluster *c)
+{
+    c->closed = c->dirty = true;
+}
+
 static void cluster_run_capability(struct cluster *c, struct cluster_cap *cap)
 {
+    for (uint16_t slot = 1; c->closed && slot < c->member_count; slot++)
+        handoff_take_back(c, cap, NULL, slot);
+    if (c->closed)
+        conflicts_flush(c, cap);
     views_refresh(c, cap);
     plan_run(c, cap);
     claims_run(c, cap);
@@ -164,7 +173,7 @@ int cluster_receive(struct cluster *c, uint16_t peer, mesh_bytes bytes)
     if (!c->peer_claims && (m.op == OP_CLAIM || m.op == OP_HOLD))
         c->peer_claims = c->dirty = true;
     partition_receive(c, peer, &m);
-    return cluster_handlers[m.op](c, peer, &m);
+    return c->closed && (m.op == OP_PARCEL || m.op == OP_PIECE) ? MESH_OK : cluster_handlers[m.op](c, peer, &m);
 }
 
 bool cluster_is_serving(const struct cluster *c)

@@ -217,6 +217,10 @@ void cluster_keep_unclaimed(struct cluster *c, bool keep);
 /* Whether a drain has ended, and no node has come since then that could take the snapshots that remain here. */
 bool cluster_is_drained(struct cluster *c);
 
+/* Ends the exchange of states for good. Unacknowledged, conflicting and later ones come as CLUSTER_ADOPT, and peers
+ * keep theirs. All other messages are still answered. */
+void cluster_close(struct cluster *c);
+
 /* Cancels a drain and restores the capabilities from before it. */
 void cluster_undrain(struct cluster *c);
 
@@ -261,9 +265,8 @@ bool cluster_queue_conflict(struct cluster *c, const struct cluster_key *key, co
 /* Like cluster_queue_conflict, for a process that cannot start now. This node delivers the state a second later. */
 bool cluster_delay_conflict(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);
 
-/* The first returns whether any such state is queued. The second turns them all into CLUSTER_ADOPT. */
+/* Returns whether any such state is queued. */
 bool cluster_has_conflicts(const struct cluster *c);
-void cluster_flush_conflicts(struct cluster *c);
 
 /* Queues a conflicting state again whose process ended before merging it. If that fails, it comes as CLUSTER_ADOPT. */
 void cluster_requeue_conflict(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);

@@ -129,12 +129,6 @@ bool cluster_has_conflicts(const struct cluster *c)
     return false;
 }
 
-void cluster_flush_conflicts(struct cluster *c)
-{
-    for (uint32_t i = 0; i < c->capability_count; i++)
-        conflicts_flush(c, c->capabilities[i]);
-}
-
 void conflicts_fini(struct cluster_cap *cap)
 {
     for (uint32_t s = 0; cap->conflicts != NULL && s < cap->record_count; s++)

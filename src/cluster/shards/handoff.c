@@ -794,7 +794,7 @@ void handoff_announce_orphans(struct cluster *c, struct cluster_cap *cap)
 {
     uint64_t holders[CLUSTER_WORDS] = {0};
     bool unclaimed = false;
-    if (!cap->announce_orphans)
+    if (!cap->announce_orphans || c->closed)
         return;
     cap->announce_orphans = false;
     for (uint32_t s = 0; s < cap->record_count; s++) {

@@ -121,7 +121,7 @@ void progress_run(struct cluster *c, struct cluster_cap *cap)
         cap->reports = 0;
         return;
     }
-    if (cap->reports == PROGRESS_REPORTS_MAX)
+    if (cap->reports == PROGRESS_REPORTS_MAX || c->closed)
         return;
     if (c->now_ms >= cap->report_ms) {
         if (cap->report_ms != 0) {

@@ -421,7 +421,7 @@ struct cluster {
     struct proofs proofs;
 
     bool table_changed; /* and not announced yet */
-    bool draining, drained;
+    bool draining, drained, closed;
     bool keeps_unclaimed; /* see cluster_keep_unclaimed */
     struct cluster_cap **capabilities;
     uint32_t capability_count;

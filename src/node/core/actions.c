@@ -78,7 +78,6 @@ static void action_on_snapshot(void *context, const mesh_store_key *key, const s
         runner_wake_for_cluster(r->m);
     else /* batch: a cluster run costs more than ending a process, and the finished release triggers one anyway */
         runner_wake_at(r->m, clock_now_ns() + ACTION_GATHER_NS);
-    adoption_save_undelivered(r->m);
     pthread_mutex_unlock(&r->m->lock);
 }
 
@@ -232,7 +231,6 @@ void action_on_unmerged(void *context, const struct class *class, mesh_bytes id,
     membership_update_clocks(m);
     cluster_requeue_conflict(m->cluster, &key, &state);
     runner_wake_for_cluster(m);
-    adoption_save_undelivered(m);
     pthread_mutex_unlock(&m->lock);
 }
 
@@ -331,6 +329,14 @@ void action_send_message(const struct node_link *link, struct block *block)
     if (ops->send(link->peer, (mesh_bytes){block->bytes, block->len}, block,
                   (struct send_options){.rank = SEND_FORCED, .urgent = true}) != MESH_OK)
         ops->close(link->peer);
+}
+
+/* After a fatal signal, the store has the states already (actor/state/spares.h). */
+bool action_outlasts_close(const struct membership *m, const struct cluster_action *a)
+{
+    if (a->kind == CLUSTER_ADOPT || a->kind == CLUSTER_CONFLICT)
+        return m->runtime->kinds.snapshots->in_memory || !crash_has_happened(m->runtime);
+    return a->kind == CLUSTER_SEND || a->kind == CLUSTER_CLOSE;
 }
 
 void action_perform(struct membership *m, const struct cluster_action *a, struct node_link *link)

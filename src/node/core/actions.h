@@ -60,4 +60,7 @@ void action_on_unmerged(void *context, const struct class *class, mesh_bytes id,
  * once all actions have been executed. */
 void action_settle(struct membership *m);
 
+/* Whether a closed membership performs an action. It answers peers and keeps states, but moves no shard. */
+bool action_outlasts_close(const struct membership *m, const struct cluster_action *a);
+
 #endif

@@ -177,38 +177,6 @@ void adoption_acknowledge(struct membership *m, const struct cluster_action *a, 
     arrivals_call_after(m->runtime, NULL, adoption_send_ack, ack);
 }
 
-static bool adoption_next(struct membership *m, struct cluster_action *a)
-{
-    while (cluster_next(m->cluster, a))
-        if (a->kind == CLUSTER_ADOPT)
-            return true;
-    return false;
-}
-
-bool adoption_take_undelivered(struct membership *m, struct cluster_action *a)
-{
-    struct cluster_stats stats;
-    if (!m->closed || m->runner.running)
-        return false;
-    if (adoption_next(m, a))
-        return true;
-    membership_update_clocks(m);
-    cluster_read_stats(m->cluster, &stats);
-    for (uint16_t slot = 1; stats.handoffs_queued > 0 && slot < CLUSTER_MEMBERS_MAX; slot++)
-        if (m->links[slot] != NULL)
-            cluster_link_down(m->cluster, slot); /* which takes them back */
-    cluster_flush_conflicts(m->cluster);
-    return adoption_next(m, a);
-}
-
-void adoption_save_undelivered(struct membership *m)
-{
-    if (m->runtime->kinds.snapshots->in_memory || crash_has_happened(m->runtime))
-        return;
-    for (struct cluster_action action; adoption_take_undelivered(m, &action);)
-        adoption_save_in_store(m, &action);
-}
-
 /* ---- The actions ---- */
 
 static void adoption_save_in_memory(struct membership *m, const struct cluster_action *a, const struct node_link *link)
@@ -251,7 +219,7 @@ static bool adoption_queue_merge(struct membership *m, const struct cluster_acti
     if (!action_store_key(&a->key, &names, &key) || !merge_is_required(m->runtime, &key, &saved))
         return false;
     pthread_mutex_lock(&m->lock);
-    const bool queued = cluster_queue_conflict(m->cluster, &a->key, &a->state);
+    const bool queued = !m->closed && cluster_queue_conflict(m->cluster, &a->key, &a->state);
     pthread_mutex_unlock(&m->lock);
     return queued;
 }

@@ -3,8 +3,6 @@
 #ifndef NODE_CORE_ADOPTION_H
 #define NODE_CORE_ADOPTION_H
 
-#include <stdbool.h>
-
 struct cluster_action;
 struct membership;
 struct node_link;
@@ -17,13 +15,5 @@ void adoption_resolve_conflict(struct membership *m, const struct cluster_action
 
 /* Sends the message of a CLUSTER_SEND that acknowledges snapshots, once they are saved. link is not NULL. */
 void adoption_acknowledge(struct membership *m, const struct cluster_action *a, struct node_link *link);
-
-/* Takes the next snapshot that a closed membership cannot hand over, which is valid until the next call. False: there
- * is none, the membership is open, or the runner is active. Any thread; requires the lock. */
-bool adoption_take_undelivered(struct membership *m, struct cluster_action *a);
-
-/* Saves all those snapshots, unless the node has no store or got a fatal signal (actor/state/spares.h). Requires the
- * lock. */
-void adoption_save_undelivered(struct membership *m);
 
 #endif

@@ -57,7 +57,7 @@ static struct link_event *event_queue(struct node_link *link, enum event_kind ki
 
 void event_enqueue(struct node_link *link, enum event_kind kind, struct block *block, uint64_t number)
 {
-    if (!link->m->closed)
+    if (!link->m->has_ended)
         event_queue(link, kind, block, number, 0);
     else if (block != NULL)
         block_release(block);
@@ -94,7 +94,7 @@ static int event_apply_up(struct membership *m, struct node_link *link)
     vitals_note_link(m->node->vitals, link->self.node);
     m->links[slot] = link_hold(link);
     m->stats.links++;
-    if (link->kind != CLUSTER_HIDDEN) {
+    if (link->kind != CLUSTER_HIDDEN && !m->closed) {
         struct pending_calls *calls = pending_tables_get(&m->pending, slot, m->runtime->worker_count);
         pending_open(calls, link);
         /* Release: pairs with the acquire in link_pending, and publishes the table's content. */
@@ -110,7 +110,7 @@ static void event_apply_down(struct membership *m, struct link_event *event)
         return;
     assert(m->links[link->slot] == link && m->stats.links > 0);
     event->drops_link = true;
-    event->is_unclean = cluster_may_share_capability(m->cluster, link->slot);
+    event->is_unclean = !m->closed && cluster_may_share_capability(m->cluster, link->slot);
     if (event->is_unclean) /* now, because the peer's busy processes may start here as soon as the lock is released */
         quarantine_note_unclean(m->runtime);
     if (cluster_peer_serves(m->cluster, link->slot) || atomic_load_explicit(&link->has_crashed, memory_order_relaxed))

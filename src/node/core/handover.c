@@ -15,7 +15,6 @@
 #include "base/util/quote.h"
 #include "base/util/reason.h"
 #include "base/util/threads/simulation.h"
-#include "node/core/adoption.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
@@ -349,20 +348,6 @@ static void handover_report_ended(void *context, const mesh_store_key *key, cons
     discard(losses->runtime, NULL, DISCARD_STATE, DISCARD_NOT_HANDED_OVER);
 }
 
-/* Reports the snapshots that no peer has acknowledged. */
-static void handover_report_undelivered(struct membership *m)
-{
-    for (struct cluster_action a;;) {
-        pthread_mutex_lock(&m->lock);
-        const bool more = adoption_take_undelivered(m, &a);
-        pthread_mutex_unlock(&m->lock);
-        if (!more)
-            return;
-        handover_log_loss(m->runtime, a.key.capability, a.key.module, a.key.id);
-        discard(m->runtime, NULL, DISCARD_STATE, DISCARD_NOT_HANDED_OVER);
-    }
-}
-
 /* A drain also ends when the node loses its last peer. But the last node of a cluster is expected to lose the states in
  * its memory, and so is every node at the end of a test. */
 static bool handover_has_failed(struct membership *m)
@@ -388,7 +373,5 @@ uint64_t handover_report(struct mesh_node *node)
         if (in_memory) /* as one shard of one */
             snapshots_take_shard(&rt->state->snapshots, cap->name, 0, 1, &visitor);
     }
-    if (in_memory)
-        handover_report_undelivered(node->membership);
     return losses.running;
 }

@@ -324,6 +324,8 @@ uint64_t leaving_finish_output(struct mesh_node *node)
     const struct transport *transport = &node->transport;
     char peer[MESH_NAME_SIZE] = "";
     const uint64_t until_ns = leaving_allow(node, LEAVING_LAST_STEP_MS);
+    if (node->membership != NULL)
+        membership_end(node->membership);
     const uint64_t bytes = transport->ops != NULL ? transport->ops->stop(transport->context, until_ns, peer) : 0;
     const uint64_t casts = discard_losses(rt, &rt->discards.stop, DISCARD_CAST);
     const uint64_t replies = discard_losses(rt, &rt->discards.stop, DISCARD_REPLY);

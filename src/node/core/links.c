@@ -188,7 +188,6 @@ static int link_receive_sync(struct node_link *link, const struct envelope *e)
     struct membership *m = link->m;
     int rc = MESH_OK;
     pthread_mutex_lock(&m->lock);
-    const bool closed = m->closed;
     membership_observe_clock(m, e->clock);
     if (e->op == ENVELOPE_SYNCED) {
         link->synced = e->number > link->synced ? e->number : link->synced;
@@ -197,8 +196,6 @@ static int link_receive_sync(struct node_link *link, const struct envelope *e)
         event_enqueue(link, EVENT_SYNC, NULL, e->number);
     }
     pthread_mutex_unlock(&m->lock);
-    if (closed && e->op == ENVELOPE_SYNC) /* this node routes nothing more, and reports the casts that it drops */
-        relay_send_sync(m, link, e->number, true);
     return rc;
 }
 

@@ -15,7 +15,6 @@
 #include "base/util/reason.h"
 #include "base/util/siphash.h"
 #include "base/util/threads/wait.h"
-#include "node/core/adoption.h"
 #include "node/core/beam/beam.h"
 #include "node/core/beam/yields.h"
 #include "node/core/calls/probes.h"
@@ -328,10 +327,9 @@ static void membership_end_sent(struct membership *m, struct list *sent)
 
 void membership_close(struct membership *m)
 {
-    struct list sent, waiting, events, yields;
+    struct list sent, waiting, yields;
     list_init(&sent);
     list_init(&waiting);
-    list_init(&events);
     list_init(&yields);
     pthread_mutex_lock(&m->lock);
     if (!m->closed && !lease_has_expired(&m->runtime->lease, clock_now_ns()))
@@ -341,14 +339,26 @@ void membership_close(struct membership *m)
     routes_close(&m->routes);
     recalls_close(m);
     request_collect_all(m, &waiting, &sent);
-    list_prepend_all(&events, &m->runner.queue);
     yields_collect(m, true, &yields);
-    adoption_save_undelivered(m);
+    cluster_close(m->cluster);
+    runner_wake_for_cluster(m);
     pthread_mutex_unlock(&m->lock);
     yields_end(m, &yields);
     store_proof_release(m);
     membership_end_sent(m, &sent);
     request_end_all(m, &waiting, MESH_ESTOPPING);
+}
+
+void membership_end(struct membership *m)
+{
+    struct list events;
+    list_init(&events);
+    pthread_mutex_lock(&m->lock);
+    m->has_ended = true;
+    while (m->runner.running) /* it finishes its step, which waits for no peer, store or handler */
+        (void)wait_for_change(&m->changed, &m->lock, UINT64_MAX);
+    list_prepend_all(&events, &m->runner.queue);
+    pthread_mutex_unlock(&m->lock);
     while (!list_is_empty(&events)) {
         struct link_event *event = (struct link_event *)events.next;
         list_remove(&event->item.in);
@@ -358,7 +368,7 @@ void membership_close(struct membership *m)
 
 void membership_unlink(struct membership *m)
 {
-    assert(m->closed);
+    assert(m->closed && m->has_ended);
     for (size_t i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         link_drop(m->links[i]);
         m->links[i] = NULL;

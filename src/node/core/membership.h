@@ -111,7 +111,8 @@ struct membership {
     pthread_cond_t changed; /* signalled when the runner ends, a SYNCED arrives or the membership closes */
     struct cluster *cluster;
     struct node_link *links[CLUSTER_MEMBERS_MAX]; /* by slot; each holds a reference */
-    bool closed;                                  /* accepts no more events or requests */
+    bool closed;                                  /* accepts no more requests or states */
+    bool has_ended;                               /* nor events */
     bool draining;
     struct membership_refusal refusal;
     mesh_reason start_wait; /* from membership_set_discovery, or "" */
@@ -139,10 +140,14 @@ void membership_drain(struct membership *m);
 /* Rejoins with the capabilities that the node had before it drained. MESH_ESTOPPING: the node is ending. */
 int membership_undrain(struct membership *m);
 
-/* Fails all requests with MESH_ESTOPPING and rejects new ones. Idempotent. */
+/* Fails all requests with MESH_ESTOPPING and rejects new ones. States that no peer has confirmed stay here. The runner
+ * still answers the peers, whose claims would otherwise wait for this node. Idempotent. */
 void membership_close(struct membership *m);
 
-/* Drops all links. Call after membership_close, once the transport and the runtime have stopped. */
+/* Stops the runner of a closed membership. Call it from a plain thread, just before the transport stops. */
+void membership_end(struct membership *m);
+
+/* Drops all links. Call after membership_end, once the transport and the runtime have stopped. */
 void membership_unlink(struct membership *m);
 
 /* Call after membership_unlink and runtime_fini. */

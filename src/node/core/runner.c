@@ -15,7 +15,6 @@
 #include "base/util/durations.h"
 #include "base/util/threads/wait.h"
 #include "node/core/actions.h"
-#include "node/core/adoption.h"
 #include "node/core/beam/beam.h"
 #include "node/core/beam/yields.h"
 #include "node/core/calls/recalls.h"
@@ -59,14 +58,13 @@ static void runner_take_action(struct membership *m, struct runner_step *step)
         request_wake(m, a->capability, a->shard);
 }
 
-/* Dequeues the first item. Returns false if there is none, or the membership is closed. */
+/* Dequeues the first item. Returns false if there is none, or the membership has ended. */
 static bool runner_take_item(struct membership *m, struct runner_step *step)
 {
     struct runner_item *item = (struct runner_item *)m->runner.queue.next;
-    if (m->closed)
-        return false;
-    action_settle(m);
-    if (list_is_empty(&m->runner.queue))
+    if (!m->closed)
+        action_settle(m);
+    if (m->has_ended || list_is_empty(&m->runner.queue))
         return false;
     if (item->kind == RUNNER_EVENT) {
         step->kind = RUNNER_STEP_EVENT;
@@ -129,14 +127,22 @@ static void runner_run_cluster(struct membership *m)
     epochs_observe(m->runtime, membership_clock(m));
 }
 
+static bool runner_next_action(struct membership *m, struct cluster_action *action)
+{
+    while (cluster_next(m->cluster, action))
+        if (!m->closed || action_outlasts_close(m, action))
+            return true;
+    return false;
+}
+
 /* Chooses the next step: the cluster's actions first, then the queue. Returns false if there is none. Requires the
  * lock. */
 static bool runner_decide(struct membership *m, struct runner_step *step)
 {
     assert(m->runner.running);
-    while (!step->acting || !cluster_next(m->cluster, &step->action)) {
+    while (!step->acting || !runner_next_action(m, &step->action)) {
         const bool is_due = !runner_defers_run(m) && cluster_wake_ms(m->cluster) <= clock_boot_ms();
-        step->acting = !m->closed && (m->runner.needs_run || is_due);
+        step->acting = !m->has_ended && (m->runner.needs_run || is_due);
         if (!step->acting)
             return runner_take_item(m, step);
         runner_run_cluster(m);
@@ -213,13 +219,13 @@ static void runner_end(struct membership *m, uint64_t next_ns)
     assert(runner->running);
     runner->running = false;
     runner->router = NULL;
-    adoption_save_undelivered(m);
     if (runner->needs_run || !list_is_empty(&runner->queue)) {
         runner_wake(m);
-    } else if (!m->closed) {
+    } else if (!m->has_ended) {
         runner_set_tick(m);
         runner_wake_at(m, next_ns);
-        routes_open(&m->routes, runner->changed, cluster_is_serving(m->cluster));
+        if (!m->closed)
+            routes_open(&m->routes, runner->changed, cluster_is_serving(m->cluster));
         runner->changed = false;
     }
     pthread_cond_broadcast(&m->changed);
@@ -240,7 +246,7 @@ static int runner_work(mesh_node *node, void *arg)
         pthread_mutex_lock(&m->lock);
         more = runner_decide(m, &step);
         runner_set_routing(m, !more || step.kind == RUNNER_STEP_REQUEST);
-        if (!more && !m->closed) {
+        if (!more) {
             request_collect_expired(m, clock_now_ns(), &expired);
             yields_collect(m, false, &yields);
             unanswered = recalls_run(m, clock_now_ns());
@@ -263,7 +269,7 @@ static int runner_work(mesh_node *node, void *arg)
 
 void runner_wake(struct membership *m)
 {
-    if (m->runner.running || m->closed)
+    if (m->runner.running || m->has_ended)
         return;
     m->runner.running = true;
     routes_close(&m->routes);

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "actor/runtime/scheduler/task.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
@@ -30,6 +31,8 @@ static int on_cast(mesh_process *self, void *state, mesh_term message)
     struct tally *tally = state;
     int64_t n;
     (void)self;
+    if (mesh_match(message, "{:block, ~i}", &n) == MESH_OK) /* cannot be interrupted, like mesh_blocking */
+        return task_sleep((uint32_t)n);
     assert_int_equal(mesh_match(message, "~i", &n), MESH_OK);
     assert_int_equal(n, ++tally->count);
     handled++;
@@ -177,6 +180,38 @@ static void a_cast_that_finds_no_room_in_time_is_a_loss(void **state)
     assert_int_equal(subject_discards(move.to, "cast", "limit"), 1);
 }
 
+/* ---- A stop that hangs ---- */
+
+static void a_stuck_stop_blocks_no_claims(void **state)
+{
+    enum { BLOCK_MS = 90000 };
+    const mesh_request x = to_tally("x"), y = to_tally("y");
+    uint64_t lost;
+    (void)state;
+    for (unsigned i = 0; i < 4; i++) {
+        const unsigned traits = i % 2 != 0 ? IN_MEMORY : 0;
+        const bool one_ends_late = i >= 2; /* its state stays, so the peers go on waiting for that process */
+        begin(traits, (mesh_node_options){0});
+        const struct move move = start_nodes();
+        assert_int_equal(mesh_castf(move.from, &x, "{:block, ~i}", (int64_t)BLOCK_MS), MESH_OK);
+        assert_int_equal(mesh_castf(move.from, &y, "{:block, ~i}", (int64_t)(one_ends_late ? 5 * DRAIN_MS : BLOCK_MS)),
+                         MESH_OK);
+        cast(move.from, "z", 1);
+        mesh_test_settle();
+        assert_int_equal(mesh_node_finish_stop(move.from, &lost), MESH_ESTUCK);
+        mesh_test_advance(4 * DRAIN_MS);
+        assert_int_equal(subject_stop(move.client), 0);
+        mesh_node *late = serve(start("late@test"));
+        mesh_test_advance(SUBJECT_SETTLE_MS);
+        assert_true(subject_stop(move.to) == 0 || one_ends_late);
+        cast(late, "z", 2);
+        mesh_test_advance(one_ends_late ? DRAIN_MS : SLOW_MS);
+        assert_int_equal(handled, 2);
+        mesh_test_advance(BLOCK_MS);
+        assert_int_equal(subject_stop(move.from), traits == IN_MEMORY ? 2 : 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -184,6 +219,7 @@ int main(void)
         cmocka_unit_test_teardown(a_sender_is_refused_while_casts_wait_for_the_mailbox, subject_end),
         cmocka_unit_test_teardown(casts_that_have_waited_find_room_below_max_processes, subject_end),
         cmocka_unit_test_teardown(a_cast_that_finds_no_room_in_time_is_a_loss, subject_end),
+        cmocka_unit_test_teardown(a_stuck_stop_blocks_no_claims, subject_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
