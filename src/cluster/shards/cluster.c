@@ -219,6 +219,7 @@ mesh_bytes cluster_name(const struct cluster *c, uint16_t peer)
 void cluster_read_stats(const struct cluster *c, struct cluster_stats *stats)
 {
     *stats = (struct cluster_stats){.linked = c->ready,
+                                    .vacancies = c->vacancies,
                                     .synced = c->synced,
                                     .joins = origin_is_joining(c),
                                     .boots = boot_delays_service(c),

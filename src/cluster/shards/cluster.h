@@ -486,9 +486,10 @@ struct cluster_move {
 uint32_t cluster_moves(const struct cluster *c, struct cluster_move *moves, uint32_t max);
 
 struct cluster_stats {
-    bool joins;       /* it has found an older cluster, and has not joined it yet */
-    uint32_t linked;  /* C peers whose hello has arrived */
-    uint32_t earlier; /* those without CLUSTER_CLIENTS */
+    bool joins;         /* it has found an older cluster, and has not joined it yet */
+    uint32_t linked;    /* C peers whose hello has arrived */
+    uint32_t vacancies; /* lost peers in whose place no node has begun to serve */
+    uint32_t earlier;   /* those without CLUSTER_CLIENTS */
     uint32_t capabilities;
     uint32_t held, claiming, releasing; /* shards */
     bool synced;                        /* rule 3 */

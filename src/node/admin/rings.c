@@ -161,7 +161,7 @@ enum spawn_outcome admin_drain(struct functions *f, mesh_term args, mesh_buf *re
     if (rc == MESH_OK && !view_stats(f->node).draining)
         log_text(&f->node->runtime.log, MESH_LOG_INFO, "drain started by operator");
     if (rc == MESH_OK)
-        rc = leaving_drain(f->node, timeout_ms, &why);
+        rc = leaving_drain(f->node, timeout_ms, forced, &why);
     if (rc == MESH_OK && !forced) /* they may have gone meanwhile */
         rc = rings_check_takers(f->node, &why);
     if (rc == MESH_ETIMEOUT && atomic_load_explicit(&f->node->runtime.stopping, memory_order_acquire))

@@ -157,7 +157,7 @@ int mesh_wait_for(mesh_node *node, uint32_t count, uint32_t timeout_ms)
 static void api_cluster_run_drain(void *arg)
 {
     struct api_cluster_wait *w = arg;
-    w->rc = leaving_drain(w->node, w->timeout_ms, NULL);
+    w->rc = leaving_drain(w->node, w->timeout_ms, false, NULL);
 }
 
 int mesh_drain(mesh_node *node, uint32_t timeout_ms)

@@ -282,11 +282,14 @@ const char *handover_name_busy(struct runtime *rt, char text[HANDOVER_BUSY_SIZE]
 /* ---- Losses ---- */
 
 /* The states of a capability that has lost its other nodes stay in memory, for a node that returns. */
-int handover_check(struct membership *m, mesh_reason *why)
+int handover_check(struct membership *m, bool is_forced, mesh_reason *why)
 {
     struct runtime *rt = m->runtime;
+    struct cluster_stats stats;
     pthread_mutex_lock(&m->lock);
-    const bool lacks_taker = m->draining && handover_take_survey(m).shared < m->handover.shared;
+    cluster_read_stats(m->cluster, &stats);
+    const bool lacks_taker =
+        m->draining && (handover_take_survey(m).shared < m->handover.shared || (stats.vacancies > 0 && !is_forced));
     const bool has_conflicts = cluster_has_conflicts(m->cluster);
     pthread_mutex_unlock(&m->lock);
     const uint64_t kept = atomic_load_explicit(&rt->state->snapshots.count, memory_order_relaxed);

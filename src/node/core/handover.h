@@ -63,8 +63,9 @@ uint64_t handover_count_states(struct membership *m);
 /* Returns the time until which the handover's progress defers the deadline of a stop. */
 uint64_t handover_extension_ns(struct membership *m);
 
-/* Returns MESH_ENOTSAVED if a complete drain has left states behind or dropped casts. why may be NULL. */
-int handover_check(struct membership *m, mesh_reason *why);
+/* Returns MESH_ENOTSAVED if a complete drain has left states behind or dropped casts. The last node may keep its
+ * states, but not if it is the last because a peer was lost, unless that was before a forced drain. why may be NULL. */
+int handover_check(struct membership *m, bool is_forced, mesh_reason *why);
 
 enum { HANDOVER_BUSY_SIZE = 192 }; /* commands show 256 bytes of an error's text */
 

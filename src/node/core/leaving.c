@@ -140,7 +140,7 @@ static struct owed leaving_await(struct membership *m, enum owed_kind first, enu
 
 /* ---- Drains ---- */
 
-int leaving_drain(struct mesh_node *node, uint32_t timeout_ms, mesh_reason *why)
+int leaving_drain(struct mesh_node *node, uint32_t timeout_ms, bool is_forced, mesh_reason *why)
 {
     static const char continues[] = "the handover is not complete; the drain continues, waiting for";
     struct membership *m = node->membership;
@@ -152,7 +152,7 @@ int leaving_drain(struct mesh_node *node, uint32_t timeout_ms, mesh_reason *why)
     if (rest.count > 0)
         return reason_set(why, MESH_ETIMEOUT, "%s %s: %" PRIu64 "%s%s", continues, leaving_kind_names[rest.kind],
                           rest.count, rest.peer[0] != '\0' ? ", of " : "", rest.peer);
-    return handover_check(m, why);
+    return handover_check(m, is_forced, why);
 }
 
 /* ---- Stops ---- */

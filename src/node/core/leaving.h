@@ -16,7 +16,7 @@ struct mesh_node;
 
 /* Implements mesh_drain on a member of a cluster. Several threads may wait. why may be NULL.
  * Errors: MESH_ETIMEOUT (why names the rest of the account), MESH_ENOTSAVED (why counts the losses). */
-int leaving_drain(struct mesh_node *node, uint32_t timeout_ms, mesh_reason *why);
+int leaving_drain(struct mesh_node *node, uint32_t timeout_ms, bool is_forced, mesh_reason *why);
 
 /* Starts the store's deadline and the count of the stop's losses. Idempotent, and any thread. */
 void leaving_begin_stop(struct mesh_node *node);

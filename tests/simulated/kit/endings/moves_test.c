@@ -212,6 +212,24 @@ static void a_stuck_stop_blocks_no_claims(void **state)
     }
 }
 
+/* ---- A drain without a taker ---- */
+
+static void a_drain_fails_if_its_only_taker_has_died(void **state)
+{
+    (void)state;
+    for (int has_died = 0; has_died <= 1; has_died++) {
+        begin(IN_MEMORY, (mesh_node_options){0});
+        const struct move move = start_nodes();
+        cast(move.from, "x", 1);
+        if (has_died)
+            mesh_test_crash(move.to);
+        else
+            assert_int_equal(subject_stop(move.to), 0);
+        mesh_test_advance(SLOW_MS);
+        assert_int_equal(mesh_drain(move.from, DRAIN_MS), has_died ? MESH_ENOTSAVED : MESH_OK);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -220,6 +238,7 @@ int main(void)
         cmocka_unit_test_teardown(casts_that_have_waited_find_room_below_max_processes, subject_end),
         cmocka_unit_test_teardown(a_cast_that_finds_no_room_in_time_is_a_loss, subject_end),
         cmocka_unit_test_teardown(a_stuck_stop_blocks_no_claims, subject_end),
+        cmocka_unit_test_teardown(a_drain_fails_if_its_only_taker_has_died, subject_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
