@@ -56,21 +56,31 @@ static bool syntax_is_ipv6(const char *text, size_t len)
     return syntax_is_address(AF_INET6, text, len);
 }
 
+static bool syntax_is_ip(const char *text, size_t len)
+{
+    return syntax_is_ipv4(text, len) || syntax_is_ipv6(text, len);
+}
+
 /* Follows erl: letters, digits, _ and - before the @, and no spaces after it. A host with colons must be an IPv6
  * address, optionally with a zone; a port is not allowed. */
-static bool syntax_is_node(const char *text, size_t len, bool host_needed)
+static bool syntax_is_node(const char *text, size_t len)
 {
     const size_t alive = syntax_alive_length(text, len);
     if (alive == 0 || len > SYNTAX_NAME_MAX_BYTES)
         return false;
     if (alive == len)
-        return !host_needed;
+        return true;
     const char *host = text + alive + 1;
     const size_t rest = len - alive - 1;
     const char *zone = rest > 0 ? memchr(host, '%', rest) : NULL;
     if (text[alive] != '@' || rest == 0 || memchr(host, '@', rest) != NULL || memchr(host, ' ', rest) != NULL)
         return false;
     return memchr(host, ':', rest) == NULL || syntax_is_ipv6(host, zone != NULL ? (size_t)(zone - host) : rest);
+}
+
+static bool syntax_is_full_node(const char *text, size_t len)
+{
+    return syntax_is_node(text, len) && memchr(text, '@', len) != NULL;
 }
 
 void syntax_normalize_address(const char **text, size_t *len)
@@ -118,7 +128,7 @@ static bool syntax_is_server(const char *text, size_t len)
     size_t end = len; /* end of the address, including brackets */
     while (end > 0 && text[end - 1] != ':')
         end--;
-    if (syntax_is_ipv4(text, len) || syntax_is_ipv6(text, len))
+    if (syntax_is_ip(text, len))
         return true;
     if (end < 2 || !utf8_parse_port(text + end, len - end, &port) || port == 0)
         return false;
@@ -176,80 +186,46 @@ static bool syntax_is_header(const char *text, size_t len)
     return name > 0 && name + 1 < len && text[name] == ':';
 }
 
+static bool syntax_is_exposure(const char *text, size_t len)
+{
+    return exposure_parse((mesh_bytes){text, len}, &(struct exposure){0});
+}
+
+static bool syntax_is_origin(const char *text, size_t len)
+{
+    return exposure_is_origin((mesh_bytes){text, len});
+}
+
+static const struct {
+    bool (*accepts)(const char *text, size_t len); /* gets only what syntax_is_text accepts; NULL: all of that */
+    const char *expected;
+} syntax_rules[] = {
+    [SYNTAX_ANY] = {NULL, "a string without control characters"},
+    [SYNTAX_PATH] = {NULL, "a string without control characters"},
+    [SYNTAX_NODE] = {syntax_is_node, "NAME or NAME@HOST, with letters, digits, _ and - in NAME"},
+    [SYNTAX_FULL_NODE] = {syntax_is_full_node, "a full node name, NAME@HOST"},
+    [SYNTAX_IPV4] = {syntax_is_ipv4, "an IPv4 address"},
+    [SYNTAX_ADDRESS] = {syntax_is_ip, "an IPv4 or IPv6 address"},
+    [SYNTAX_LABEL] = {syntax_is_label, "1 to 63 letters, digits, - and _"},
+    [SYNTAX_DOMAIN] = {syntax_is_domain, "a DNS name such as game.example.com"},
+    [SYNTAX_SERVICE] = {syntax_is_service, "SERVICE or _PORT._tcp.SERVICE"},
+    [SYNTAX_SERVER] = {syntax_is_server, "ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT"},
+    [SYNTAX_COOKIE] = {syntax_is_cookie, "1 to 255 printable ASCII characters"},
+    [SYNTAX_ENDPOINT] = {syntax_is_endpoint, "an address and a port, such as 127.0.0.1:8080 or [::1]:8080"},
+    [SYNTAX_PERMISSION] = {syntax_is_permission, "CAPABILITY=NAME, where NAME is a name in a certificate"},
+    [SYNTAX_URL] = {syntax_is_url, "a URL without credentials, such as http://127.0.0.1:4318"},
+    [SYNTAX_HEADER] = {syntax_is_header, "an HTTP header, NAME: VALUE"},
+    [SYNTAX_EXPOSURE] = {syntax_is_exposure, EXPOSURE_MODULE_SYNTAX},
+    [SYNTAX_ORIGIN] = {syntax_is_origin, EXPOSURE_ORIGIN_SYNTAX},
+};
+
 bool syntax_is_valid(enum setting_syntax syntax, const char *text, size_t len)
 {
-    if (!syntax_is_text(text, len))
-        return false;
-    switch (syntax) {
-    case SYNTAX_NODE:
-        return syntax_is_node(text, len, false);
-    case SYNTAX_FULL_NODE:
-        return syntax_is_node(text, len, true);
-    case SYNTAX_IPV4:
-        return syntax_is_ipv4(text, len);
-    case SYNTAX_ADDRESS:
-        return syntax_is_ipv4(text, len) || syntax_is_ipv6(text, len);
-    case SYNTAX_LABEL:
-        return syntax_is_label(text, len);
-    case SYNTAX_DOMAIN:
-        return syntax_is_domain(text, len);
-    case SYNTAX_SERVICE:
-        return syntax_is_service(text, len);
-    case SYNTAX_SERVER:
-        return syntax_is_server(text, len);
-    case SYNTAX_COOKIE:
-        return syntax_is_cookie(text, len);
-    case SYNTAX_ENDPOINT:
-        return syntax_is_endpoint(text, len);
-    case SYNTAX_PERMISSION:
-        return syntax_is_permission(text, len);
-    case SYNTAX_URL:
-        return syntax_is_url(text, len);
-    case SYNTAX_HEADER:
-        return syntax_is_header(text, len);
-    case SYNTAX_EXPOSURE:
-        return exposure_parse((mesh_bytes){text, len}, &(struct exposure){0});
-    case SYNTAX_ORIGIN:
-        return exposure_is_origin((mesh_bytes){text, len});
-    default:
-        return true;
-    }
+    return syntax_is_text(text, len) &&
+           (syntax_rules[syntax].accepts == NULL || syntax_rules[syntax].accepts(text, len));
 }
 
 const char *syntax_expected(enum setting_syntax syntax)
 {
-    switch (syntax) {
-    case SYNTAX_NODE:
-        return "NAME or NAME@HOST, with letters, digits, _ and - in NAME";
-    case SYNTAX_FULL_NODE:
-        return "a full node name, NAME@HOST";
-    case SYNTAX_IPV4:
-        return "an IPv4 address";
-    case SYNTAX_ADDRESS:
-        return "an IPv4 or IPv6 address";
-    case SYNTAX_LABEL:
-        return "1 to 63 letters, digits, - and _";
-    case SYNTAX_DOMAIN:
-        return "a DNS name such as game.example.com";
-    case SYNTAX_SERVICE:
-        return "SERVICE or _PORT._tcp.SERVICE";
-    case SYNTAX_SERVER:
-        return "ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT";
-    case SYNTAX_COOKIE:
-        return "1 to 255 printable ASCII characters";
-    case SYNTAX_ENDPOINT:
-        return "an address and a port, such as 127.0.0.1:8080 or [::1]:8080";
-    case SYNTAX_PERMISSION:
-        return "CAPABILITY=NAME, where NAME is a name in a certificate";
-    case SYNTAX_URL:
-        return "a URL without credentials, such as http://127.0.0.1:4318";
-    case SYNTAX_HEADER:
-        return "an HTTP header, NAME: VALUE";
-    case SYNTAX_EXPOSURE:
-        return EXPOSURE_MODULE_SYNTAX;
-    case SYNTAX_ORIGIN:
-        return EXPOSURE_ORIGIN_SYNTAX;
-    default:
-        return "a string without control characters";
-    }
+    return syntax_rules[syntax].expected;
 }
