@@ -24,8 +24,7 @@
 
 struct config_reader {
     yaml_parser_t parser;
-    yaml_event_t event; /* the current event; owned */
-    bool has_event;
+    yaml_event_t event; /* the current event; owned. Zeroed before the first and after an error */
     struct settings *s;
     const char *name;
     mesh_bytes text;
@@ -134,10 +133,8 @@ static bool config_has_smart_quotes(const struct config_reader *r)
 /* Advances to the next event. Returns false on a syntax error or an unsupported YAML feature. */
 static bool config_next(struct config_reader *r)
 {
-    if (r->has_event)
-        yaml_event_delete(&r->event);
-    r->has_event = yaml_parser_parse(&r->parser, &r->event) == 1;
-    if (!r->has_event)
+    yaml_event_delete(&r->event);
+    if (yaml_parser_parse(&r->parser, &r->event) != 1)
         return config_fail_syntax(r);
     const yaml_char_t *tag = NULL, *anchor = NULL;
     if (r->event.type == YAML_SCALAR_EVENT)
@@ -236,19 +233,11 @@ static bool config_put(struct config_reader *r, enum setting which)
     return config_put_by(r, which, items_put_one);
 }
 
-static bool config_read_list(struct config_reader *r, enum setting which)
+static bool config_read_item(struct config_reader *r, enum setting which)
 {
-    if (config_is_scalar(r))
-        return config_put_by(r, which, items_put_all);
-    if (r->event.type != YAML_SEQUENCE_START_EVENT)
-        return config_unexpected(r, which, "a list");
-    while (config_next(r) && r->event.type != YAML_SEQUENCE_END_EVENT) {
-        if (!config_is_scalar(r) || config_is_null(r))
-            return config_unexpected(r, which, "a list of strings");
-        if (!config_put(r, which))
-            return false;
-    }
-    return !r->failed;
+    if (!config_is_scalar(r) || config_is_null(r))
+        return config_unexpected(r, which, "a list of strings");
+    return config_put(r, which);
 }
 
 /* Stores the current scalar as a capability option. */
@@ -372,16 +361,14 @@ static bool config_read_capability(struct config_reader *r)
     return config_add_capability(r, &c, line, config_read_options(r, &c));
 }
 
-static bool config_read_capabilities(struct config_reader *r)
+static bool config_read_list(struct config_reader *r, enum setting which)
 {
     if (config_is_scalar(r))
-        return config_put_by(r, SETTING_CAPABILITIES, items_put_all);
-    if (r->event.type == YAML_MAPPING_START_EVENT)
-        return config_read_all_named(r);
+        return config_put_by(r, which, items_put_all);
     if (r->event.type != YAML_SEQUENCE_START_EVENT)
-        return config_unexpected(r, SETTING_CAPABILITIES, "a list");
+        return config_unexpected(r, which, "a list");
     while (config_next(r) && r->event.type != YAML_SEQUENCE_END_EVENT)
-        if (!config_read_capability(r))
+        if (!(which == SETTING_CAPABILITIES ? config_read_capability(r) : config_read_item(r, which)))
             return false;
     return !r->failed;
 }
@@ -486,16 +473,13 @@ static bool config_read_value(struct config_reader *r, enum setting which)
         return config_read_outside(r, which);
     if (setting_defs[which].syntax == SYNTAX_IPV4 && r->event.type == YAML_MAPPING_START_EVENT)
         return config_read_tuple(r, which);
-    switch (setting_defs[which].kind) {
-    case SETTING_KIND_LIST:
+    if (which == SETTING_CAPABILITIES && r->event.type == YAML_MAPPING_START_EVENT)
+        return config_read_all_named(r);
+    if (which == SETTING_CAPABILITIES || setting_defs[which].kind == SETTING_KIND_LIST)
         return config_read_list(r, which);
-    case SETTING_KIND_CAPABILITIES:
-        return config_read_capabilities(r);
-    default:
-        if (!config_is_scalar(r))
-            return config_unexpected(r, which, setting_expected(which, expected, sizeof expected));
-        return config_put(r, which);
-    }
+    if (!config_is_scalar(r))
+        return config_unexpected(r, which, setting_expected(which, expected, sizeof expected));
+    return config_put(r, which);
 }
 
 /* ---- Keys ---- */
@@ -622,8 +606,7 @@ bool config_parse(struct settings *s, const char *name, mesh_bytes text, mesh_re
         return reason_fail(reason, "%s: out of memory", name);
     yaml_parser_set_input_string(&r.parser, text.len ? text.data : (const unsigned char *)"", text.len);
     bool ok = config_read_stream(&r);
-    if (r.has_event)
-        yaml_event_delete(&r.event);
+    yaml_event_delete(&r.event);
     yaml_parser_delete(&r.parser);
     return ok;
 }
