@@ -128,14 +128,6 @@ void busy_stabilize(struct busy_rows *rows, const struct busy_rows *before)
     }
 }
 
-static void cli_busy_put_name(struct columns *t, mesh_bytes name)
-{
-    if (name.data != NULL)
-        columns_text(t, name);
-    else
-        columns_none(t);
-}
-
 static void cli_busy_put_state(struct columns *t, const struct busy_row *r)
 {
     bool full = r->max_mailbox > 0 && r->mailbox >= r->max_mailbox;
@@ -155,8 +147,8 @@ struct columns *busy_table(const struct busy_rows *rows, bool full)
         const struct busy_row *r = &rows->row[i];
         columns_text(t, mesh_str(r->node));
         if (full)
-            cli_busy_put_name(t, r->capability);
-        cli_busy_put_name(t, r->module);
+            columns_text_or_none(t, r->capability.data != NULL, r->capability);
+        columns_text_or_none(t, r->module.data != NULL, r->module);
         columns_text(t, r->id);
         cli_busy_put_state(t, r);
         columns_tenths(t, (int64_t)r->core_permille);

@@ -81,14 +81,6 @@ struct listed_letter *letter_list_add_quarantine(struct letter_list *list, mesh_
 
 /* ---- The table ---- */
 
-static void letter_list_put_text(struct columns *t, mesh_bytes text)
-{
-    if (text.len > 0)
-        columns_text(t, text);
-    else
-        columns_none(t);
-}
-
 static void letter_list_put_age(struct columns *t, mesh_term age_ms, bool json)
 {
     char text[LETTER_LIST_DURATION_SIZE];
@@ -154,11 +146,11 @@ struct columns *letter_list_table(const struct letter_list *list, struct letter_
         if (format.results)
             columns_text(t, mesh_str(l->result));
         for (size_t i = 0; i < ARRAY_LENGTH(texts); i++)
-            letter_list_put_text(t, texts[i]);
+            columns_text_or_none(t, texts[i].len > 0, texts[i]);
         letter_list_put_age(t, l->age_ms, format.json);
         columns_number(t, l->attempts);
         letter_list_put_receiver(t, l->to, format.json);
-        letter_list_put_text(t, l->reason);
+        columns_text_or_none(t, l->reason.len > 0, l->reason);
         letter_list_put_payload(t, l, format.json || format.whole);
     }
     return t;

@@ -119,10 +119,8 @@ static void cli_reload_add_row(struct cli_reload *r, const char *node, const cha
     }
     for (int i = 0; reply == NULL && i < 5; i++)
         columns_none(r->table);
-    if (r->client->json && why != NULL)
-        columns_text(r->table, mesh_str(why));
-    else if (r->client->json)
-        columns_none(r->table);
+    if (r->client->json)
+        columns_text_or_none(r->table, why != NULL, mesh_str(why));
     cli_reload_add_differences(r, node);
     r->differences = (mesh_term){0};
 }

@@ -112,17 +112,20 @@ void columns_none(struct columns *t)
     columns_add(t, mesh_str("-"), false)->none = true;
 }
 
-/* Opens a memory stream. The caller frees *text after fclose. */
-static FILE *columns_open_text(char **text, size_t *len)
+void columns_text_or_none(struct columns *t, bool is_known, mesh_bytes text)
 {
-    return text_check_alloc(open_memstream(text, len));
+    if (is_known)
+        columns_text(t, text);
+    else
+        columns_none(t);
 }
 
 void columns_texts(struct columns *t, const mesh_bytes *texts, size_t count)
 {
     char *text = NULL, *json = NULL;
     size_t text_len = 0, json_len = 0;
-    FILE *words = columns_open_text(&text, &text_len), *array = columns_open_text(&json, &json_len);
+    FILE *words = text_check_alloc(open_memstream(&text, &text_len));
+    FILE *array = text_check_alloc(open_memstream(&json, &json_len));
     fputc('[', array);
     for (size_t i = 0; i < count; i++) {
         fputs(i > 0 ? ", " : "", array);

@@ -31,6 +31,9 @@ void columns_tenths(struct columns *table, int64_t tenths); /* 336 prints as 33.
 /* Appends an unknown value: "-", or null in JSON. */
 void columns_none(struct columns *table);
 
+/* Appends the text if it is known, and otherwise an unknown value. */
+void columns_text_or_none(struct columns *table, bool is_known, mesh_bytes text);
+
 /* Appends a list of strings: space-separated, or an array in JSON. */
 void columns_texts(struct columns *table, const mesh_bytes *texts, size_t count);
 

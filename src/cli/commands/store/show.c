@@ -207,10 +207,7 @@ static void show_tables_print_json(const struct client *c, const char *table, co
     struct columns *row = columns_create(headings, ARRAY_LENGTH(headings));
     columns_text(row, mesh_str(table));
     columns_number(row, (int64_t)page->count);
-    if (page->next.data != NULL)
-        columns_text(row, page->next);
-    else
-        columns_none(row);
+    columns_text_or_none(row, page->next.data != NULL, page->next);
     show_tables_nest(row, page->rows);
     client_print(c, row);
 }
@@ -273,10 +270,8 @@ static const char *cli_show_time(uint64_t ms, char text[CLI_SHOW_TIME_SIZE])
 static void cli_show_put_time(struct columns *t, uint64_t ms)
 {
     char text[CLI_SHOW_TIME_SIZE];
-    if (cli_show_time(ms, text)[0] == '\0')
-        columns_none(t);
-    else
-        columns_text(t, mesh_str(text));
+    const mesh_bytes when = mesh_str(cli_show_time(ms, text));
+    columns_text_or_none(t, when.len > 0, when);
 }
 
 /* Appends "NAME TIME", followed by "every N s" for a repeating reminder. */
@@ -309,10 +304,7 @@ static int cli_show_put_reminders(struct columns *t, mesh_term reminders)
     int rc = at.rc == MESH_OK ? MESH_OK : MESH_EBADTERM;
     while (rc == MESH_OK && items_next(&at, &item))
         rc = cli_show_add_reminder(&all, item);
-    if (rc == MESH_OK && all.len > 0)
-        columns_text(t, mesh_buf_bytes(&all));
-    else
-        columns_none(t);
+    columns_text_or_none(t, rc == MESH_OK && all.len > 0, mesh_buf_bytes(&all));
     return rc;
 }
 
@@ -325,10 +317,7 @@ struct cli_show_process {
 
 static void cli_show_put_status(const struct client *c, struct columns *t, const struct cli_show_process *process)
 {
-    if (c->store != NULL)
-        columns_none(t);
-    else
-        columns_text(t, process->node);
+    columns_text_or_none(t, c->store == NULL, process->node);
     columns_text(t, mesh_str(process->busy      ? "busy"
                              : process->alive   ? "alive"
                              : c->store != NULL ? "stored"
@@ -359,10 +348,7 @@ static int cli_show_print(const struct client *c, const struct cli_show_process 
     struct columns *t = columns_create(headings, count + nests);
     cli_show_put_status(c, t, process);
     rc = cli_show_put_reminders(t, process->reminders);
-    if (known)
-        columns_text(t, mesh_buf_bytes(&text));
-    else
-        columns_none(t);
+    columns_text_or_none(t, known, mesh_buf_bytes(&text));
     if (has_lists && c->json)
         show_tables_put_json(t, &lists);
     if (nests)
