@@ -12,6 +12,7 @@
 #include <mesh/admin.h>
 
 #include "base/term/local_buf.h"
+#include "base/util/bytes.h"
 #include "base/util/os/journal.h"
 #include "base/util/os/loopback.h"
 #include "base/util/os/os_clock.h"
@@ -69,13 +70,6 @@ bool client_set_target(struct client *c, const char *name, mesh_reason *reason)
 
 /* ---- Hidden node ---- */
 
-static void client_copy_truncated(char *out, size_t size, mesh_bytes from)
-{
-    size_t len = from.len < size ? from.len : size - 1;
-    memcpy(out, from.data, len);
-    out[len] = '\0';
-}
-
 static void client_on_log(void *context, const mesh_log_event *event)
 {
     struct failure *t = context;
@@ -92,13 +86,13 @@ static void client_on_log(void *context, const mesh_log_event *event)
     if (peer == NULL || (why == NULL && name == NULL))
         return;
     pthread_mutex_lock(&t->lock);
-    if (peer->bytes.len != strlen(t->peer) || memcmp(peer->bytes.data, t->peer, peer->bytes.len) != 0)
+    if (!bytes_equal_text(peer->bytes, t->peer))
         t->why[0] = t->name[0] = '\0';
-    client_copy_truncated(t->peer, sizeof t->peer, peer->bytes);
+    snprintf(t->peer, sizeof t->peer, "%.*s", (int)peer->bytes.len, (const char *)peer->bytes.data);
     if (why != NULL)
-        client_copy_truncated(t->why, sizeof t->why, why->bytes);
+        snprintf(t->why, sizeof t->why, "%.*s", (int)why->bytes.len, (const char *)why->bytes.data);
     if (name != NULL)
-        client_copy_truncated(t->name, sizeof t->name, name->bytes);
+        snprintf(t->name, sizeof t->name, "%.*s", (int)name->bytes.len, (const char *)name->bytes.data);
     pthread_mutex_unlock(&t->lock);
 }
 

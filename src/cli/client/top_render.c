@@ -265,9 +265,7 @@ static struct render_part render_part_of(struct columns *t, size_t width, bool c
     size_t len = 0;
     if (t == NULL)
         return part;
-    FILE *to = open_memstream(&part.text, &len);
-    if (to == NULL)
-        abort();
+    FILE *to = text_check_alloc(open_memstream(&part.text, &len));
     columns_print_within(t, to, colour, width > 0 ? width : SIZE_MAX);
     columns_destroy(t);
     if (fclose(to) != 0)

@@ -6,14 +6,12 @@
 
 #include "base/util/os/journal.h"
 #include "base/util/reason.h"
+#include "base/web/web_text.h"
 
 /* Like strcspn, for a string with a length. */
 static size_t items_span(const char *text, size_t len, const char *ends)
 {
-    size_t n = 0;
-    while (n < len && (text[n] == '\0' || strchr(ends, text[n]) == NULL))
-        n++;
-    return n;
+    return web_text_until(&(mesh_bytes){text, len}, ends).len;
 }
 
 /* Parses OPTION=VALUE. `given` tracks the options seen so far. */

@@ -15,6 +15,7 @@
 #include "base/util/os/secret_file.h"
 #include "cli/config/outside.h"
 #include "cli/text/secrets.h"
+#include "cli/text/text.h"
 
 /* Prints a capability in flag syntax, NAME[,OPTION=VALUE]..., and adds it to a list for JSON. */
 static void shown_put_capability(const struct capability_setting *c, FILE *to, struct item_list *json)
@@ -43,9 +44,7 @@ static char *shown_hide(const struct resolved *r, enum setting which, const char
     if (which == SETTING_STORE)
         return mesh_store_check_address(text, &address, NULL) == MESH_OK ? must_copy(address.data, address.len)
                                                                          : must_strdup("");
-    FILE *to = open_memstream(&shown, &shown_len);
-    if (to == NULL)
-        abort();
+    FILE *to = text_check_alloc(open_memstream(&shown, &shown_len));
     if (which == SETTING_SECRETS || which == SETTING_SERVICES)
         outside_print(r, which, text, to);
     else
@@ -87,7 +86,7 @@ static struct shown_value shown_list(const struct resolved *r, enum setting whic
 
 static struct shown_value shown_copy(const char *text, const char *json)
 {
-    return (struct shown_value){must_strdup(text), json != NULL ? must_strdup(json) : NULL};
+    return (struct shown_value){must_strdup(text), must_strdup(json)};
 }
 
 struct shown_value shown_value_of(const struct resolved *r, enum setting which)

@@ -12,6 +12,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/array.h"
+#include "base/util/bytes.h"
 
 enum {
     DEV_WATCH_MAX_ENTRIES = 100000, /* of all folders in one scan */
@@ -48,12 +49,8 @@ static bool dev_watch_is_source(const char *name)
     static const char *const extensions[] = {".c",   ".h",   ".cc",  ".cpp", ".cxx", ".hh", ".hpp",   ".hxx", ".inc",
                                              ".inl", ".ipp", ".tpp", ".def", ".in",  ".S",  ".proto", ".mk",  ".cmake"};
     const char *extension = strrchr(name, '.');
-    bool is = false;
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-        is |= strcmp(name, names[i]) == 0;
-    for (size_t i = 0; extension != NULL && i < sizeof extensions / sizeof extensions[0]; i++)
-        is |= strcmp(extension, extensions[i]) == 0;
-    return is;
+    return bytes_text_is_among(name, names, sizeof names / sizeof names[0]) ||
+           (extension != NULL && bytes_text_is_among(extension, extensions, sizeof extensions / sizeof extensions[0]));
 }
 
 static void dev_watch_add(struct dev_scan *scan, struct dev_source source)

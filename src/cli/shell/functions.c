@@ -10,6 +10,7 @@
 
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
+#include "base/term/nil.h"
 #include "base/util/bytes.h"
 #include "base/util/reason.h"
 
@@ -145,18 +146,12 @@ static int shell_function_parse_request(mesh_term term, struct shell_request *q,
     return MESH_OK;
 }
 
-static mesh_term shell_function_or_nil(mesh_term term)
-{
-    static const uint8_t nil[] = {119, 3, 'n', 'i', 'l'};
-    return term.data != NULL ? term : (mesh_term){.data = nil, .len = sizeof nil};
-}
-
 /* Encodes an error as Elixir Mesh 0.1.4 returns it, where a shard owner calls the process and both are GenServers.
  * Errors without an equivalent become {:error, name}. `why` is read for MESH_ECRASHED, MESH_EINIT and MESH_EBACKOFF. */
 static int shell_function_put_failure(mesh_buf *out, const struct shell_request *q, int error, const mesh_result *why)
 {
     const mesh_request *to = &q->request;
-    const mesh_term payload = shell_function_or_nil(to->payload), init_arg = shell_function_or_nil(to->init_arg);
+    const mesh_term payload = term_or_nil(to->payload), init_arg = term_or_nil(to->init_arg);
     char name[32], module[sizeof "Elixir." + MESH_NAME_SIZE];
     snprintf(module, sizeof module, "%s%s", isupper((unsigned char)q->module[0]) ? "Elixir." : "", q->module);
     switch (error) {
@@ -176,7 +171,7 @@ static int shell_function_put_failure(mesh_buf *out, const struct shell_request 
                           why->value, &why->pid, payload, mesh_shard_for(to->id), to->id, payload, (const char *)module,
                           to->capability, init_arg);
     default:
-        if (error == MESH_EBACKOFF && mesh_match(shell_function_or_nil(why->value), "nil") != MESH_OK)
+        if (error == MESH_EBACKOFF && mesh_match(term_or_nil(why->value), "nil") != MESH_OK)
             return mesh_build(out, "{:error, {~a, ~t}}", shell_function_reason_of(error, name), why->value);
         return mesh_build(out, "{:error, ~a}", shell_function_reason_of(error, name));
     }
@@ -210,10 +205,8 @@ static int shell_function_cast(mesh_node *node, const mesh_term *args, mesh_buf 
 static bool shell_function_has_capability(mesh_node *node, const char *name)
 {
     mesh_names *nodes = NULL;
-    bool found = false;
-    if (mesh_nodes_for(node, name, &nodes) == MESH_OK)
-        for (size_t i = 0; i < nodes->count && !found; i++)
-            found = strcmp(nodes->name[i], mesh_node_name(node)) == 0;
+    const bool found = mesh_nodes_for(node, name, &nodes) == MESH_OK &&
+                       bytes_text_is_among(mesh_node_name(node), nodes->name, nodes->count);
     mesh_names_free(nodes);
     return found;
 }

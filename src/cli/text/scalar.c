@@ -49,14 +49,6 @@ bool scalar_equals(const char *text, size_t len, const char *word)
     return strlen(word) == len && strncasecmp(text, word, len) == 0;
 }
 
-static bool scalar_multiply_overflows(uint64_t *number, uint64_t factor)
-{
-    if (*number > UINT64_MAX / factor)
-        return true;
-    *number *= factor;
-    return false;
-}
-
 /* The value digits x 10^exponent. */
 struct scalar_decimal {
     uint64_t digits;
@@ -121,12 +113,12 @@ static bool scalar_to_integer(struct scalar_decimal d, uint64_t factor, uint64_t
 {
     for (; d.exponent < 0 && d.digits % 10 == 0 && d.digits > 0; d.exponent++)
         d.digits /= 10;
-    if (scalar_multiply_overflows(&d.digits, factor))
+    if (__builtin_mul_overflow(d.digits, factor, &d.digits))
         return false;
     for (; d.exponent < 0 && d.digits % 10 == 0 && d.digits > 0; d.exponent++)
         d.digits /= 10;
     for (; d.exponent > 0 && d.digits > 0; d.exponent--)
-        if (scalar_multiply_overflows(&d.digits, 10))
+        if (__builtin_mul_overflow(d.digits, 10U, &d.digits))
             return false;
     if ((d.exponent < 0 && d.digits > 0) || d.digits % divisor != 0)
         return false;

@@ -9,6 +9,7 @@
 #include <sys/random.h>
 #include <wchar.h>
 
+#include "base/util/minmax.h"
 #include "base/util/utf8.h"
 
 void *text_check_alloc(void *memory)
@@ -85,28 +86,23 @@ const char *text_quote(const char *text, size_t len, char *out, size_t size)
 
 enum { SUGGESTION_MAX_BYTES = 40 };
 
-static unsigned text_min(unsigned a, unsigned b)
-{
-    return a < b ? a : b;
-}
-
 /* Computes the edit distance with transpositions (optimal string alignment), keeping three rows of the matrix. */
 static unsigned text_distance(const char *a, size_t len_a, const char *b, size_t len_b)
 {
-    unsigned rows[3][SUGGESTION_MAX_BYTES + 1];
+    uint64_t rows[3][SUGGESTION_MAX_BYTES + 1];
     for (size_t j = 0; j <= len_b; j++)
-        rows[0][j] = (unsigned)j;
+        rows[0][j] = j;
     for (size_t i = 1; i <= len_a; i++) {
-        unsigned *row = rows[i % 3], *above = rows[(i - 1) % 3], *before = rows[(i + 1) % 3];
-        row[0] = (unsigned)i;
+        uint64_t *row = rows[i % 3], *above = rows[(i - 1) % 3], *before = rows[(i + 1) % 3];
+        row[0] = i;
         for (size_t j = 1; j <= len_b; j++) {
-            unsigned replaced = above[j - 1] + (a[i - 1] != b[j - 1]);
-            row[j] = text_min(replaced, text_min(above[j], row[j - 1]) + 1);
+            uint64_t replaced = above[j - 1] + (a[i - 1] != b[j - 1]);
+            row[j] = min_u64(replaced, min_u64(above[j], row[j - 1]) + 1);
             if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1])
-                row[j] = text_min(row[j], before[j - 2] + 1);
+                row[j] = min_u64(row[j], before[j - 2] + 1);
         }
     }
-    return rows[len_a % 3][len_b];
+    return (unsigned)rows[len_a % 3][len_b];
 }
 
 void suggestion_init(struct suggestion *suggestion, const char *word)
