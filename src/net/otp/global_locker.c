@@ -36,32 +36,16 @@ void locker_idle(struct global *g)
 /* Lists the nodes to lock for the session with p: the known nodes, this node and, on the active side, p. */
 static int locker_prepare(struct global *g, struct peer_state *p, bool active)
 {
-    struct multilock *multilock = &g->locker_lock;
-    const char *boss = g->service->self;
     LOCAL_BUF(buf);
     LOCAL_BUF(requester);
-    LOCAL_BUF(global);
     int error = service_put_pid(g->service, &buf, g->config.locker);
     const mesh_term own = mesh_buf_term(&buf);
     const bool own_first = !error && mesh_term_compare(own, p->peer_locker) < 0;
     if (!error)
         error = mesh_build(&requester, "[~t, ~t]", own_first ? own : p->peer_locker, own_first ? p->peer_locker : own);
-    if (!error)
-        error = mesh_build(&global, ":global");
-    if (!error)
-        error = multilock_start(g, multilock, mesh_buf_term(&global), mesh_buf_term(&requester));
-    multilock->pid = g->config.locker;
-    for (const struct peer_state *q = g->peers; q; q = q->next)
-        if (q->known && q->up && strcmp(q->name, boss) > 0) /* atoms are ordered bytewise */
-            boss = q->name;
-    multilock_add(multilock, mesh_str(boss), MULTILOCK_BOSS);
-    multilock_add(multilock, service_self(g->service), MULTILOCK_PAIR);
-    if (active)
-        multilock_add(multilock, mesh_str(p->name), MULTILOCK_PAIR);
-    for (const struct peer_state *q = g->peers; q; q = q->next)
-        if (q->known && q->up)
-            multilock_add(multilock, mesh_str(q->name), MULTILOCK_REST);
-    return error;
+    g->locker_lock.pid = g->config.locker;
+    return error ? error
+                 : multilock_start(g, &g->locker_lock, mesh_buf_term(&requester), MULTILOCK_PAIR, active ? p : NULL);
 }
 
 static void locker_send_lock_set(struct global *g, const struct peer_state *p, bool set)

@@ -15,19 +15,7 @@ static mesh_term multilock_own_pid(const struct global *g, const struct multiloc
                                                                        : (mesh_term){NULL, 0, NULL};
 }
 
-int multilock_start(struct global *g, struct multilock *multilock, mesh_term resource, mesh_term requester)
-{
-    LOCAL_BUF(id);
-    int error = mesh_build(&id, "{~t, ~t}", resource, requester);
-    if (!error)
-        error = mesh_term_keep(mesh_buf_term(&id), &multilock->id);
-    multilock->count = 0;
-    multilock->step = MULTILOCK_IDLE;
-    multilock->since_ms = g->now_ms;
-    return error;
-}
-
-void multilock_add(struct multilock *multilock, mesh_bytes node, enum multilock_step step)
+static void multilock_add(struct multilock *multilock, mesh_bytes node, enum multilock_step step)
 {
     if (multilock_has(multilock, node))
         return;
@@ -35,7 +23,33 @@ void multilock_add(struct multilock *multilock, mesh_bytes node, enum multilock_
         ARRAY_MUST_GROW(multilock->nodes, multilock->cap, 8); /* at most GLOBAL_PEERS_MAX + 1 */
     struct multilock_node *n = &multilock->nodes[multilock->count++];
     *n = (struct multilock_node){.step = step};
-    memcpy(n->name, node.data, node.len);
+    bytes_put((uint8_t *)n->name, node.data, node.len);
+}
+
+/* Prepares the lock `global` on all known nodes, which must be connected. This node is locked in own_step, and so is
+ * partner, which may be NULL. */
+int multilock_start(struct global *g, struct multilock *multilock, mesh_term requester, enum multilock_step own_step,
+                    const struct peer_state *partner)
+{
+    const char *boss = g->service->self;
+    LOCAL_BUF(id);
+    multilock->count = 0;
+    multilock->step = MULTILOCK_IDLE;
+    multilock->since_ms = g->now_ms;
+
+    for (const struct peer_state *p = g->peers; p; p = p->next)
+        if (p->known && strcmp(p->name, boss) > 0) /* atoms are ordered bytewise */
+            boss = p->name;
+    multilock_add(multilock, mesh_str(boss), MULTILOCK_BOSS);
+    multilock_add(multilock, service_self(g->service), own_step);
+    if (partner)
+        multilock_add(multilock, mesh_str(partner->name), own_step);
+    for (const struct peer_state *p = g->peers; p; p = p->next)
+        if (p->known)
+            multilock_add(multilock, mesh_str(p->name), MULTILOCK_REST);
+
+    const int error = mesh_build(&id, "{:global, ~t}", requester);
+    return error ? error : mesh_term_keep(mesh_buf_term(&id), &multilock->id);
 }
 
 static struct multilock_node *multilock_find(const struct multilock *multilock, mesh_bytes node)

@@ -53,24 +53,10 @@ static bool global_request_covers(const struct global *g, const struct multilock
 
 static int global_request_prepare(struct global *g, struct global_request *r)
 {
-    const char *boss = g->service->self;
-    LOCAL_BUF(global);
     LOCAL_BUF(pid);
-    int error = mesh_build(&global, ":global");
-    if (!error)
-        error = service_put_pid(g->service, &pid, g->config.registrar);
-    if (!error)
-        error = multilock_start(g, &r->multilock, mesh_buf_term(&global), mesh_buf_term(&pid));
+    const int error = service_put_pid(g->service, &pid, g->config.registrar);
     r->multilock.pid = g->config.registrar;
-    for (const struct peer_state *p = g->peers; p; p = p->next)
-        if (p->known && strcmp(p->name, boss) > 0)
-            boss = p->name;
-    multilock_add(&r->multilock, mesh_str(boss), MULTILOCK_BOSS);
-    multilock_add(&r->multilock, service_self(g->service), MULTILOCK_REST);
-    for (const struct peer_state *p = g->peers; p; p = p->next)
-        if (p->known)
-            multilock_add(&r->multilock, mesh_str(p->name), MULTILOCK_REST);
-    return error;
+    return error ? error : multilock_start(g, &r->multilock, mesh_buf_term(&pid), MULTILOCK_REST, NULL);
 }
 
 /* Enforces one process per name and one name per process. A full table may lack names that are taken. */

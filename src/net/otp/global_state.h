@@ -189,8 +189,8 @@ uint64_t monitor_put(struct global *g, mesh_term pid);
 void monitor_drop(struct global *g, mesh_term pid, uint64_t ref);
 
 /* global_multilock.c */
-int multilock_start(struct global *g, struct multilock *multilock, mesh_term resource, mesh_term requester);
-void multilock_add(struct multilock *multilock, mesh_bytes node, enum multilock_step step);
+int multilock_start(struct global *g, struct multilock *multilock, mesh_term requester, enum multilock_step own_step,
+                    const struct peer_state *partner);
 enum multilock_result multilock_run(struct global *g, struct multilock *multilock);
 enum multilock_result multilock_broadcast(struct global *g, struct multilock *multilock, mesh_term request);
 enum multilock_result multilock_on_reply(struct global *g, struct multilock *multilock, mesh_bytes node, bool yes);
