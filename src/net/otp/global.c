@@ -320,11 +320,10 @@ void global_message(struct global *g, mesh_bytes peer, mesh_term message, uint64
         global_on_reply(g, p, message);
 }
 
-void global_monitor_down(struct global *g, mesh_bytes peer, const struct control *down, uint64_t now_ms)
+void global_monitor_down(struct global *g, const struct control *down, uint64_t now_ms)
 {
     mesh_reader r = mesh_reader_of(down->ref);
     mesh_ref ref;
-    (void)peer;
     global_begin(g, now_ms);
     if (mesh_read_ref(&r, &ref) != MESH_OK || ref.count != 3 || ref.words[2] != g->config.ref_word)
         return;

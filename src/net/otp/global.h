@@ -44,7 +44,7 @@ struct global_config {
     bool overlapping;                   /* prevent_overlapping_partitions is false */
 
     /* Delivers an exit signal (CONTROL_EXIT2) or message (CONTROL_SEND) to a local process that lost its name. */
-    void (*signal)(void *context, const struct control *signal);
+    bool (*deliver)(void *context, mesh_bytes self, const struct control *signal);
 
     /* Returns whether the local process with this number is alive. Peers may refer to dead processes. */
     bool (*alive)(void *context, uint64_t number);
@@ -71,7 +71,7 @@ void global_monitor_names(struct global *g, mesh_bytes peer);
 void global_message(struct global *g, mesh_bytes peer, mesh_term message, uint64_t now_ms);
 
 /* Handles a CONTROL_DOWN addressed to the server's pid. */
-void global_monitor_down(struct global *g, mesh_bytes peer, const struct control *down, uint64_t now_ms);
+void global_monitor_down(struct global *g, const struct control *down, uint64_t now_ms);
 
 /* Runs timeouts and retries. Call about every 100 ms. */
 void global_tick(struct global *g, uint64_t now_ms);

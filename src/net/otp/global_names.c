@@ -280,7 +280,7 @@ static void global_names_send_signal(struct global *g, enum control_kind kind, m
     if (built == MESH_OK && p)
         s->actions->send(s->context, node, &c);
     else if (built == MESH_OK)
-        g->config.signal(g->config.context, &c);
+        (void)g->config.deliver(g->config.context, service_self(s), &c);
 }
 
 static void global_names_notify_process(struct global *g, enum control_kind kind, mesh_term pid, int built,

@@ -18,24 +18,6 @@ static bool system_deliver(struct system *sys, mesh_bytes peer, const struct con
 
 /* ---- lifecycle --------------------------------------------------------------------------------------------------- */
 
-static void system_on_signal(void *context, const struct control *signal)
-{
-    struct system *sys = context;
-    system_deliver(sys, service_self(&sys->service), signal);
-}
-
-static bool system_is_alive(void *context, uint64_t number)
-{
-    const struct system *sys = context;
-    return sys->config.alive(sys->config.context, number);
-}
-
-static void system_on_done(void *context, uint64_t token, bool yes)
-{
-    struct system *sys = context;
-    sys->config.done(sys->config.context, token, yes);
-}
-
 /* global:resolve_it(Method, Name, Pid, Pid2). The lower of two merging nodes calls it when a process of this node is
  * part of a name clash. That is Pid2; unless it holds the name, there is no clash and Pid wins. */
 static enum spawn_outcome system_resolve_it(void *context, const struct spawn_call *call, mesh_buf *result)
@@ -70,10 +52,10 @@ void system_init(struct system *sys, const struct system_config *config)
                                          .ref_word = config->ref_word,
                                          .seed = config->seed,
                                          .overlapping = config->overlapping,
-                                         .signal = system_on_signal,
-                                         .alive = system_is_alive,
-                                         .done = system_on_done,
-                                         .context = sys};
+                                         .deliver = config->deliver,
+                                         .alive = config->alive,
+                                         .done = config->done,
+                                         .context = config->context};
     sys->global = global_create(&global);
 }
 
@@ -239,7 +221,7 @@ void system_message(struct system *sys, mesh_bytes peer, const struct control *c
         break;
     default:
         if (which == SYSTEM_SERVER && c->kind == CONTROL_DOWN)
-            global_monitor_down(sys->global, peer, c, now_ms);
+            global_monitor_down(sys->global, c, now_ms);
         else if (which == SYSTEM_PIDS)
             system_deliver(sys, peer, c);
         break;
