@@ -63,22 +63,26 @@ static mesh_pid pg_self(const struct pg *pg)
     return service_pid(pg->config.service, pg->config.number);
 }
 
-/* Sends to the peer's scope process: by pid if known, otherwise by name. */
-static void pg_send(const struct pg *pg, const struct pg_peer *p, int built, const mesh_buf *message)
+/* Sends c from this scope to the peer's scope process, by pid or by name. */
+static void pg_emit(const struct pg *pg, const struct pg_peer *p, bool by_pid, int built, struct control c)
 {
     const struct service *s = pg->config.service;
-    struct control c = {.kind = p->process.number != 0 ? CONTROL_SEND : CONTROL_SEND_NAME};
     LOCAL_BUF(from);
     LOCAL_BUF(to);
     built = built ? built : service_put_pid(s, &from, pg->config.number);
-    if (built == MESH_OK && p->process.number != 0)
-        built = mesh_put_pid(&to, &p->process);
-    else if (built == MESH_OK)
-        built = mesh_put_atom(&to, mesh_str(pg->config.name));
+    if (built == MESH_OK)
+        built = by_pid ? mesh_put_pid(&to, &p->process) : mesh_put_atom(&to, mesh_str(pg->config.name));
     c.from = mesh_buf_term(&from);
     c.to = mesh_buf_term(&to);
-    c.message = mesh_buf_term(message);
     service_emit(s, mesh_str(p->name), built, &c);
+}
+
+/* Sends to the peer's scope process: by pid if known, otherwise by name. */
+static void pg_send(const struct pg *pg, const struct pg_peer *p, int built, const mesh_buf *message)
+{
+    const bool by_pid = p->process.number != 0;
+    struct control c = {.kind = by_pid ? CONTROL_SEND : CONTROL_SEND_NAME, .message = mesh_buf_term(message)};
+    pg_emit(pg, p, by_pid, built, c);
 }
 
 /* Sends to all peers that have received a sync. */
@@ -107,19 +111,10 @@ static void pg_send_monitor(const struct pg *pg, const struct pg_peer *p, enum c
     mesh_ref ref = {.creation = s->creation,
                     .count = 3,
                     .words = {(uint32_t)number & 0x3ffff, (uint32_t)(number >> 18), pg->config.ref_word}};
-    LOCAL_BUF(from);
-    LOCAL_BUF(to);
     LOCAL_BUF(r);
     memcpy(ref.node, s->self, sizeof s->self);
-    int built = service_put_pid(s, &from, pg->config.number);
-    built = built ? built : mesh_put_ref(&r, &ref);
-    if (built == MESH_OK && by_pid)
-        built = mesh_put_pid(&to, &p->process);
-    else if (built == MESH_OK)
-        built = mesh_put_atom(&to, mesh_str(pg->config.name));
-    const struct control c = {
-        .kind = kind, .from = mesh_buf_term(&from), .to = mesh_buf_term(&to), .ref = mesh_buf_term(&r)};
-    service_emit(s, mesh_str(p->name), built, &c);
+    const int built = mesh_put_ref(&r, &ref);
+    pg_emit(pg, p, by_pid, built, (struct control){.kind = kind, .ref = mesh_buf_term(&r)});
 }
 
 /* Monitors the peer's scope process, by pid if known, otherwise by name. Returns the reference number. */
