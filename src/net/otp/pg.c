@@ -298,19 +298,6 @@ void pg_monitored(struct pg *pg, mesh_bytes peer, const struct control *monitor)
 
 /* ---- incoming messages ------------------------------------------------------------------------------------------- */
 
-/* Reads the next list element. An integer from a STRING_EXT is encoded into space. */
-static bool pg_read_element(mesh_reader *r, mesh_buf *space, mesh_term *out)
-{
-    int64_t small;
-    if (mesh_read_term(r, out) == MESH_OK)
-        return true;
-    mesh_buf_clear(space);
-    if (mesh_read_int(r, &small) != MESH_OK || mesh_put_int(space, small) != MESH_OK)
-        return false;
-    *out = mesh_buf_term(space);
-    return true;
-}
-
 static void pg_change(struct pg *pg, struct pg_peer *p, mesh_term group, mesh_term pid, bool joins)
 {
     mesh_reader r = mesh_reader_of(pid);
@@ -340,9 +327,8 @@ static void pg_on_leave(struct pg *pg, struct pg_peer *p, mesh_term pids, mesh_t
     mesh_reader r = mesh_reader_of(groups);
     mesh_term group;
     uint32_t count;
-    LOCAL_BUF(space);
     if (mesh_read_list(&r, &count) == MESH_OK)
-        while (count-- > 0 && pg_read_element(&r, &space, &group))
+        while (count-- > 0 && mesh_read_element(&r, &group) == MESH_OK)
             pg_change_all(pg, p, group, pids, false);
 }
 

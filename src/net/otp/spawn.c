@@ -25,26 +25,18 @@ static int spawn_put_stack(mesh_buf *out, const struct spawn_job *job, bool with
     return mesh_build(out, "[{~a, ~a, ~u, []}]", job->module, job->function, job->arity);
 }
 
-static int spawn_put_error(mesh_buf *out, mesh_term reason, mesh_term stack)
-{
-    return mesh_build(out, "{~t, ~t}", reason, stack);
-}
-
 /* Appends the exit reason of a plain spawn. */
 static int spawn_encode_exit(mesh_buf *out, enum spawn_outcome outcome, mesh_term result, mesh_term stack)
 {
-    LOCAL_BUF(thrown);
-    int error;
     switch (outcome) {
     case SPAWN_RETURN:
         return mesh_put_atom(out, mesh_str("normal"));
     case SPAWN_EXIT:
         return mesh_put_term(out, result);
     case SPAWN_THROW:
-        error = mesh_build(&thrown, "{:nocatch, ~t}", result);
-        return error ? error : spawn_put_error(out, mesh_buf_term(&thrown), stack);
+        return mesh_build(out, "{{:nocatch, ~t}, ~t}", result, stack);
     default:
-        return spawn_put_error(out, result, stack);
+        return mesh_build(out, "{~t, ~t}", result, stack);
     }
 }
 

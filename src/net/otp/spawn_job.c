@@ -94,14 +94,10 @@ static bool spawn_job_copy_term(mesh_term *term)
 
 static void spawn_job_copy_names(struct spawn_job *job)
 {
-    const size_t module = job->module.len, function = job->function.len; /* atoms: at most 1020 bytes each */
-    job->names = must_calloc(1, module + function + 1);
-    if (module > 0)
-        memcpy(job->names, job->module.data, module);
-    if (function > 0)
-        memcpy(job->names + module, job->function.data, function);
-    job->module.data = job->names;
-    job->function.data = job->names + module;
+    uint8_t *to = must_calloc(1, job->module.len + job->function.len + 1); /* atoms: at most 1020 bytes each */
+    job->names = to;
+    job->module = bytes_pack(&to, job->module);
+    job->function = bytes_pack(&to, job->function);
 }
 
 bool job_save(struct spawn *spawn, const struct spawn_job *job)

@@ -28,7 +28,7 @@ struct spawn_job {
     mesh_term from; /* the caller */
     mesh_term tag;  /* the ReqId of a spawn, or the tag of a gen_call */
     mesh_term res;  /* FORM_ERPC: the caller's Res */
-    char *names;    /* saved jobs only: storage for module and function */
+    void *names;    /* saved jobs only: storage for module and function */
 };
 
 /* Returns a token for the next call: an unused index and a generation number. */

@@ -16,6 +16,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/web/web_text.h"
 #include "net/otp/system.h"
 #include "node/beam_tools/tools_internal.h"
 
@@ -143,11 +144,6 @@ static void dashboard_truncate(struct dashboard_selection *c)
         c->count = c->limit;
 }
 
-static uint8_t dashboard_to_lower(uint8_t letter)
-{
-    return letter >= 'A' && letter <= 'Z' ? (uint8_t)(letter | 0x20) : letter;
-}
-
 /* Matches the search text against "<pid> module id" in lower case. */
 static bool dashboard_matches(const struct dashboard_selection *c, const struct process_scan_entry *p)
 {
@@ -159,7 +155,7 @@ static bool dashboard_matches(const struct dashboard_selection *c, const struct 
     memcpy(text + len, p->id, p->info.id_len);
     len += p->info.id_len;
     for (size_t i = 0; i < len; i++)
-        text[i] = (char)dashboard_to_lower((uint8_t)text[i]);
+        text[i] = (char)web_text_lower((uint8_t)text[i]);
     return memmem(text, len, c->search.data, c->search.len) != NULL;
 }
 

@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/util/bytes.h"
 #include "base/util/utf8.h"
+#include "base/web/web_text.h"
 #include "net/distribution/codec/cursor.h"
 #include "net/distribution/codec/names.h"
 
@@ -52,9 +54,7 @@ static void epmd_read_node(struct cursor *c, struct epmd_node *node)
 static uint8_t *epmd_put_counted(uint8_t *p, mesh_bytes bytes)
 {
     store_be16(p, (uint16_t)bytes.len);
-    if (bytes.len)
-        memcpy(p + 2, bytes.data, bytes.len);
-    return p + 2 + bytes.len;
+    return bytes_put(p + 2, bytes.data, bytes.len);
 }
 
 static size_t epmd_node_bytes(const struct epmd_node *node)
@@ -275,15 +275,8 @@ static bool epmd_read_line(mesh_bytes line, mesh_bytes *name, uint16_t *port)
 
 bool epmd_next_name(mesh_bytes *text, mesh_bytes *name, uint16_t *port)
 {
-    while (text->len > 0) {
-        const char *data = text->data;
-        const char *end = memchr(data, '\n', text->len);
-        mesh_bytes line = {data, end ? (size_t)(end - data) : text->len};
-        size_t step = line.len + (end != NULL);
-        text->data = data + step;
-        text->len -= step;
-        if (epmd_read_line(line, name, port))
+    while (text->len > 0)
+        if (epmd_read_line(web_text_until(text, "\n"), name, port))
             return true;
-    }
     return false;
 }

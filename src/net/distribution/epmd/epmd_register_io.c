@@ -263,8 +263,7 @@ struct epmd_registration *epmd_register_start(uv_loop_t *loop, const struct epmd
     r->epmd_port = options->epmd_port;
     r->may_serve = options->serve;
     r->logger = options->logger;
-    if (options->addresses != NULL)
-        r->addresses = must_strdup(options->addresses);
+    r->addresses = must_strdup(options->addresses);
     mesh_buf_init(&r->request);
     int error = epmd_put_register(&r->request, &node);
     uv_timer_init(loop, &r->timer);

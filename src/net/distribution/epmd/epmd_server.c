@@ -5,12 +5,13 @@
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
+#include "base/util/bytes.h"
 #include "base/util/load.h"
 
 struct epmd_entry {
     struct epmd_entry *next;
     struct epmd_node node; /* name and extra point into `bytes` */
-    char bytes[];
+    uint8_t bytes[];
 };
 
 void epmd_server_init(struct epmd_server *server, uint16_t port, uint32_t first_creation)
@@ -31,7 +32,7 @@ void epmd_server_fini(struct epmd_server *server)
 static struct epmd_entry *epmd_server_find(const struct epmd_server *server, mesh_bytes name)
 {
     struct epmd_entry *e = server->entries;
-    while (e && (e->node.name.len != name.len || memcmp(e->node.name.data, name.data, name.len) != 0))
+    while (e && !bytes_equal(e->node.name, name))
         e = e->next;
     return e;
 }
@@ -49,11 +50,9 @@ static struct epmd_entry *epmd_server_add(struct epmd_server *server, const stru
     assert(node->name.len + node->extra.len <= EPMD_REQUEST_MAX_BYTES);
     struct epmd_entry *e = must_calloc(1, sizeof *e + node->name.len + node->extra.len);
     e->node = *node;
-    memcpy(e->bytes, node->name.data, node->name.len);
-    if (node->extra.len)
-        memcpy(e->bytes + node->name.len, node->extra.data, node->extra.len);
-    e->node.name.data = e->bytes;
-    e->node.extra.data = e->bytes + node->name.len;
+    uint8_t *to = e->bytes;
+    e->node.name = bytes_pack(&to, node->name);
+    e->node.extra = bytes_pack(&to, node->extra);
     e->next = server->entries;
     server->entries = e;
     server->count++;
