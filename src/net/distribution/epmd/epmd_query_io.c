@@ -24,8 +24,9 @@ struct epmd_query {
     bool done;
 };
 
-static void epmd_query_release(struct epmd_query *q)
+static void epmd_query_release(void *query)
 {
+    struct epmd_query *q = query;
     assert(q->handles > 0);
     if (--q->handles > 0)
         return;
@@ -40,11 +41,6 @@ static void epmd_query_release(struct epmd_query *q)
 static void epmd_query_on_closed(uv_handle_t *handle)
 {
     epmd_query_release(handle->data);
-}
-
-static void epmd_query_on_step_closed(void *context)
-{
-    epmd_query_release(context);
 }
 
 /* Closes all handles. `answered` is not called by later events. */
@@ -124,7 +120,7 @@ static void epmd_query_on_connected(void *context, int fd, const union socket_ad
 }
 
 static const struct connect_fns epmd_query_connect_fns = {.connected = epmd_query_on_connected,
-                                                          .closed = epmd_query_on_step_closed};
+                                                          .closed = epmd_query_release};
 
 static void epmd_query_connect(struct epmd_query *q, const struct lookup_addresses *addresses)
 {
@@ -174,7 +170,7 @@ struct epmd_query *epmd_query_start_at(uv_loop_t *loop, const struct lookup_addr
 struct epmd_query *epmd_query_start(uv_loop_t *loop, const char *host, uint16_t port, mesh_bytes alive,
                                     const struct epmd_query_fns *fns, void *context)
 {
-    static const struct lookup_fns lookup_fns = {.found = epmd_query_on_found, .closed = epmd_query_on_step_closed};
+    static const struct lookup_fns lookup_fns = {.found = epmd_query_on_found, .closed = epmd_query_release};
     struct lookup_addresses addresses;
     if (lookup_parse(host, &addresses))
         return epmd_query_start_at(loop, &addresses, port, alive, fns, context);

@@ -46,8 +46,9 @@ struct epmd_registration {
 
 static void epmd_register_attempt(struct epmd_registration *r);
 
-static void epmd_register_release(struct epmd_registration *r)
+static void epmd_register_release(void *registration)
 {
+    struct epmd_registration *r = registration;
     if (--r->handles > 0)
         return;
     const struct epmd_register_fns *fns = r->fns;
@@ -63,20 +64,10 @@ static void epmd_register_on_timer_closed(uv_handle_t *handle)
     epmd_register_release(handle->data);
 }
 
-static void epmd_register_on_connect_closed(void *context)
-{
-    epmd_register_release(context);
-}
-
-static void epmd_register_on_server_stopped(void *context)
-{
-    epmd_register_release(context);
-}
-
 static void epmd_register_stop_server(struct epmd_registration *r)
 {
     if (r->server != NULL)
-        epmd_io_stop(r->server, epmd_register_on_server_stopped, r);
+        epmd_io_stop(r->server, epmd_register_release, r);
     r->server = NULL;
 }
 
@@ -223,7 +214,7 @@ static void epmd_register_on_connected(void *context, int fd, const union socket
 }
 
 static const struct connect_fns epmd_register_connect_fns = {.connected = epmd_register_on_connected,
-                                                             .closed = epmd_register_on_connect_closed};
+                                                             .closed = epmd_register_release};
 
 /* Without a loopback address no other epmd can be reached, so the node registers with its own. */
 static void epmd_register_on_no_loopback(uv_timer_t *timer)
