@@ -2,6 +2,7 @@
 #include "net/distribution/codec/control.h"
 
 #include "actor/trace/traceparent.h"
+#include "base/term/wire.h"
 #include "net/distribution/codec/flags.h"
 
 static int control_put_op(mesh_buf *out, uint32_t arity, uint32_t op)
@@ -19,24 +20,8 @@ static int control_put_terms(mesh_buf *out, uint32_t op, const mesh_term *terms,
     return error;
 }
 
-/* {Op, Unused, To}, where Unused is the empty atom. */
-static int control_put_send_old(mesh_buf *out, const struct control *c)
-{
-    int error = control_put_op(out, 3, 2);
-    if (!error)
-        error = mesh_put_atom(out, mesh_str(""));
-    return error ? error : mesh_put_term(out, c->to);
-}
-
-static int control_put_send_name(mesh_buf *out, const struct control *c)
-{
-    int error = control_put_op(out, 4, 6);
-    if (!error)
-        error = mesh_put_term(out, c->from);
-    if (!error)
-        error = mesh_put_atom(out, mesh_str(""));
-    return error ? error : mesh_put_term(out, c->to);
-}
+/* The empty atom, for the unused element of operations 2, 6 and 16. */
+static const mesh_term control_put_unused = {(const uint8_t[]){TAG_SMALL_ATOM_UTF8, 0}, 2, NULL};
 
 /* 16 or 23, with the trace as the token. */
 static int control_put_send_traced(mesh_buf *out, const struct control *c)
@@ -46,7 +31,7 @@ static int control_put_send_traced(mesh_buf *out, const struct control *c)
     if (!error)
         error = mesh_put_term(out, c->from);
     if (!error && named)
-        error = mesh_put_atom(out, mesh_str(""));
+        error = mesh_put_term(out, control_put_unused);
     if (!error)
         error = mesh_put_term(out, c->to);
     return error ? error : mesh_put_binary(out, traceparent_bytes(c->trace));
@@ -132,10 +117,11 @@ static int control_put_tuple(mesh_buf *out, const struct control *c, uint64_t fl
         return control_put_send_traced(out, c);
     switch (c->kind) {
     case CONTROL_SEND:
-        return flags & DIST_SEND_SENDER && c->from.len > 0 ? control_put_terms(out, 22, pair, 2)
-                                                           : control_put_send_old(out, c);
+        return flags & DIST_SEND_SENDER && c->from.len > 0
+                   ? control_put_terms(out, 22, pair, 2)
+                   : control_put_terms(out, 2, (const mesh_term[]){control_put_unused, c->to}, 2);
     case CONTROL_SEND_NAME:
-        return control_put_send_name(out, c);
+        return control_put_terms(out, 6, (const mesh_term[]){c->from, control_put_unused, c->to}, 3);
     case CONTROL_SEND_ALIAS:
         return control_put_send_alias(out, c, flags);
     case CONTROL_LINK:
