@@ -274,18 +274,17 @@ static void roster_renew(struct roster_peer *peer, uint64_t due_ms)
         peer->due_ms = due_ms;
 }
 
-enum roster_outcome roster_list(struct roster *r, mesh_bytes name, const struct roster_listing *listing,
-                                uint64_t now_ms)
+bool roster_list(struct roster *r, mesh_bytes name, const struct roster_listing *listing, uint64_t now_ms)
 {
     assert(listing->source != ROSTER_MEMORY && listing->source < r->source_count);
     if (bytes_equal_text(name, r->options.own))
-        return ROSTER_OWN;
+        return true;
     struct roster_peer *peer = roster_find(r, name);
     const bool evicts = peer == NULL && r->count >= ROSTER_MAX;
     if (evicts)
         limit_reached(r->options.limits, LIMIT_DISCOVERED_NAMES);
     if (evicts && !roster_evict(r, now_ms))
-        return ROSTER_FULL;
+        return false;
     if (peer == NULL)
         peer = roster_find_or_add(r, name);
     const struct roster_source *s = &r->sources[listing->source];
@@ -298,7 +297,7 @@ enum roster_outcome roster_list(struct roster *r, mesh_bytes name, const struct 
         peer->due_ms = min_u64(peer->due_ms, peer->dialled_ms + ROSTER_FIRST_RETRY_MS);
     if (peer->state == ROSTER_WAITING)
         r->next_ms = min_u64(r->next_ms, max_u64(peer->due_ms, roster_allowed_ms(s, now_ms)));
-    return evicts ? ROSTER_EVICTED : ROSTER_LISTED;
+    return false;
 }
 
 void roster_unlist(struct roster *r, size_t source, uint8_t group, uint64_t now_ms)

@@ -133,16 +133,9 @@ struct roster_listing {
     bool is_alive; /* the node itself has just sent the name; if it is trusted, that ends its back-off */
 };
 
-enum roster_outcome {
-    ROSTER_LISTED,  /* added or refreshed */
-    ROSTER_OWN,     /* this node's name: ignored */
-    ROSTER_EVICTED, /* added, by evicting another name */
-    ROSTER_FULL,    /* not added: no name can be evicted */
-};
-
-/* Lists a valid node name, which is copied. */
-enum roster_outcome roster_list(struct roster *r, mesh_bytes name, const struct roster_listing *listing,
-                                uint64_t now_ms);
+/* Lists a valid node name, which is copied, unless the table is full and no name can be evicted. Returns whether it is
+ * this node's own name, which is ignored. */
+bool roster_list(struct roster *r, mesh_bytes name, const struct roster_listing *listing, uint64_t now_ms);
 
 /* Ends the listings of a group. A name that is listed again with the same now_ms is unaffected. */
 void roster_unlist(struct roster *r, size_t source, uint8_t group, uint64_t now_ms);

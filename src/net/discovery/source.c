@@ -21,7 +21,7 @@ void source_destroy(struct source *s)
 bool source_list(struct source *s, mesh_bytes name, struct roster_listing listing, uint64_t now_ms)
 {
     listing.source = s->status.source;
-    const bool is_own = roster_list(s->roster, name, &listing, now_ms) == ROSTER_OWN;
+    const bool is_own = roster_list(s->roster, name, &listing, now_ms);
     s->status.has_listed_own |= is_own;
     return is_own;
 }

@@ -162,8 +162,7 @@ static inline void stage_list_stale(struct stage *s, struct discovery *d)
 {
     world_watch(&s->world, STAGE_STALE, "stale@127.0.0.1");
     const struct roster_listing listing = {.source = d->source->status.source, .until_ms = ROSTER_FOREVER};
-    assert_int_equal(roster_list(&s->world.roster, mesh_str("stale@127.0.0.1"), &listing, clock_now_ms()),
-                     ROSTER_LISTED);
+    assert_false(roster_list(&s->world.roster, mesh_str("stale@127.0.0.1"), &listing, clock_now_ms()));
 }
 
 /* Runs until the first query has had a valid answer. The world keeps no report of the stale name. */

@@ -48,10 +48,27 @@ static int tear_down(void **state)
     return 0;
 }
 
+enum roster_outcome { ROSTER_LISTED, ROSTER_OWN, ROSTER_EVICTED, ROSTER_FULL };
+
+static bool is_in_table(const char *name)
+{
+    for (size_t i = 0; i < roster->count; i++)
+        if (strcmp(roster->peers[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+/* Lists a name, and returns what that has done to the table. */
 static enum roster_outcome list_until(size_t source, const char *name, uint64_t until_ms)
 {
     const struct roster_listing listing = {.source = source, .until_ms = until_ms, .is_alive = source == GOSSIP};
-    return roster_list(roster, mesh_str(name), &listing, world.now_ms);
+    const size_t count = roster->count;
+    const bool is_new = !is_in_table(name);
+    if (roster_list(roster, mesh_str(name), &listing, world.now_ms))
+        return ROSTER_OWN;
+    if (!is_in_table(name))
+        return ROSTER_FULL;
+    return is_new && roster->count == count ? ROSTER_EVICTED : ROSTER_LISTED;
 }
 
 static enum roster_outcome list(size_t source, const char *name)
