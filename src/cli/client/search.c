@@ -2,7 +2,6 @@
 #include "cli/client/search.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/term/local_buf.h"

@@ -1,7 +1,6 @@
 /* mesh ring: shows how a capability's shards are distributed, and how many would move if a node left. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/term/items.h"

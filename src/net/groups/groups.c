@@ -9,7 +9,6 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/fanout.h"
 #include "actor/runtime/message/signals.h"
-#include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"

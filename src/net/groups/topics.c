@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "actor/runtime/message/fanout.h"
-#include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/trim.h"

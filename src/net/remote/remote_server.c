@@ -22,7 +22,6 @@
 #include "actor/runtime/call/incoming.h"
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/signals.h"
-#include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/reload/versions.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/scheduler/worker.h"

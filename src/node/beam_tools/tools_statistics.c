@@ -6,7 +6,6 @@
 
 #include <mesh/version.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/utsname.h>
 #include <unistd.h>

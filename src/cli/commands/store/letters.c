@@ -1,7 +1,6 @@
 /* mesh letters: lists waiting posts, overdue reminders, dead letters and quarantined ids, and acts on them. It selects
  * first and then acts on exactly that selection, so a letter that fails again meanwhile is not retried twice. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/term/items.h"
