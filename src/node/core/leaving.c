@@ -273,7 +273,10 @@ static void leaving_hand_over(struct mesh_node *node)
 void leaving_finish_replies(struct mesh_node *node, uint64_t until_ns)
 {
     node_refuse_rpc(node);
-    (void)leaving_await(node->membership, OWED_REPLIES, OWED_REPLIES, until_ns);
+    if (node->membership != NULL)
+        (void)leaving_await(node->membership, OWED_REPLIES, OWED_REPLIES, until_ns);
+    for (const uint64_t began_ns = clock_now_ns(); node_count_rpc(node) > 0 && clock_now_ns() < until_ns;)
+        leaving_await_poll(began_ns);
     const uint32_t pending = node_count_rpc(node); /* membership_close counts the forwarded calls */
     for (uint32_t i = 0; i < pending; i++)
         discard(&node->runtime, NULL, DISCARD_REPLY, DISCARD_INTERRUPTED);
@@ -299,7 +302,8 @@ void leaving_finish_work(struct mesh_node *node)
         for (struct capability *cap = node->runtime.capabilities; cap != NULL; cap = cap->next)
             closing_set(cap, true);
         leaving_finish_mailboxes(node);
-        (void)leaving_allow(node, state_stop_wait_ms(&node->runtime)); /* a hidden node has links */
+        leaving_finish_replies(node,
+                               leaving_allow(node, state_stop_wait_ms(&node->runtime))); /* a hidden node has links */
         return;
     }
     leaving_hand_over(node);

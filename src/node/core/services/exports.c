@@ -32,6 +32,8 @@ struct exports_entry {
 
 struct exports {
     struct runtime *runtime;
+    bool (*enter)(mesh_node *node);
+    void (*leave)(mesh_node *node);
     struct spawn_table table;
     pthread_mutex_t lock;    /* guards the fields below; taken before the table's lock */
     pthread_cond_t returned; /* signalled when the last call of an unexported name returns */
@@ -125,6 +127,7 @@ static int exports_run_task(mesh_node *node, void *arg)
     int rc = o->fn(o->context, node, o->from, (mesh_term){o->args, o->args_len, MESH_TERM_SOUND});
     incoming_returned(o->from, rc);
     exports_count_returned(o->export);
+    o->export->exports->leave(node);
     exports_release_call(o);
     return MESH_OK;
 }
@@ -190,8 +193,10 @@ static enum spawn_outcome exports_run(void *context, const struct spawn_call *ca
     struct runtime *rt = x->exports->runtime;
     /* Sequentially consistent: either runtime_stop sees this caller and waits, or this thread sees `stopping`. */
     atomic_fetch_add_explicit(&rt->callers, 1, memory_order_seq_cst);
-    bool is_stopping = atomic_load_explicit(&rt->stopping, memory_order_seq_cst);
-    enum spawn_outcome outcome = is_stopping ? SPAWN_EXIT : exports_start(x, call);
+    const bool has_entered = !atomic_load_explicit(&rt->stopping, memory_order_seq_cst) && x->exports->enter(rt->owner);
+    enum spawn_outcome outcome = has_entered ? exports_start(x, call) : SPAWN_EXIT;
+    if (has_entered && outcome != SPAWN_LATER)
+        x->exports->leave(rt->owner);
     atomic_fetch_sub_explicit(&rt->callers, 1, memory_order_release);
     if (outcome == SPAWN_ERROR)
         (void)mesh_put_atom(result, mesh_str("system_limit"));
@@ -297,10 +302,10 @@ bool exports_has(struct exports *e, mesh_bytes module, mesh_bytes function, uint
 
 /* ---- set-up and teardown ---- */
 
-struct exports *exports_create(struct runtime *rt)
+struct exports *exports_create(struct runtime *rt, bool (*enter)(mesh_node *node), void (*leave)(mesh_node *node))
 {
     struct exports *e = must_calloc(1, sizeof *e);
-    e->runtime = rt;
+    *e = (struct exports){.runtime = rt, .enter = enter, .leave = leave};
     pthread_mutex_init(&e->lock, NULL);
     wait_init_cond(&e->returned);
     list_init(&e->open);
@@ -328,6 +333,8 @@ void exports_close(struct exports *e)
     while (exports_first_open(e, &from))
         if (ticket_drop(from) == MESH_EREPLIED) /* another thread is replying, and will unlink the call */
             sched_yield();
+        else
+            discard(e->runtime, NULL, DISCARD_REPLY, DISCARD_INTERRUPTED);
 }
 
 void exports_destroy(struct exports *e)

@@ -1,6 +1,7 @@
 /* Tests of functions exported for rpc: names, limits, every outcome of a call, and node shutdown. */
 #include "node/core/services/exports.h"
 
+#include <sched.h>
 #include <stdio.h>
 
 #include "net/otp/spawn.h"
@@ -263,15 +264,44 @@ static void test_shutdown_fails_unanswered_calls(void **state)
     struct requester a = ASKER_INIT;
     struct place p = {.entered = GATE_INIT, .leave = GATE_INIT};
     mesh_node *node = agent_node(NULL);
+    uint64_t lost;
     (void)state;
     assert_int_equal(mesh_export(node, "m", "never_answer", 1, never_answer, &p), MESH_OK);
     for (uint64_t i = 1; i <= 10; i++)
         assert_int_equal(ask(node, &a, "never_answer", i, "[1]"), SPAWN_LATER);
     gate_await(&p.entered, 10);
-    agent_stop(node);
+    assert_int_equal(mesh_node_finish_stop(node, &lost), MESH_OK);
+    assert_int_equal(lost, 10);
     assert_int_equal(gate_count(&a.gate), 10);
     for (uint64_t i = 1; i <= 10; i++)
         answered(&a, 10, i, SPAWN_EXIT, ":noreply");
+}
+
+static void *stop_without_loss(void *node)
+{
+    uint64_t lost = 1;
+    return mesh_node_finish_stop(node, &lost) == MESH_OK && lost == 0 ? node : NULL;
+}
+
+static void test_a_stop_waits_for_running_calls(void **state)
+{
+    struct requester a = ASKER_INIT;
+    struct place p = {.entered = GATE_INIT, .leave = GATE_INIT};
+    mesh_node *node = agent_node(NULL);
+    pthread_t thread;
+    void *stopped;
+    (void)state;
+    assert_int_equal(mesh_export(node, "m", "linger", 1, linger, &p), MESH_OK);
+    assert_int_equal(ask(node, &a, "linger", 1, "[1]"), SPAWN_LATER);
+    gate_await(&p.entered, 1);
+    assert_int_equal(pthread_create(&thread, NULL, stop_without_loss, node), 0);
+    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; node_count_rpc(node) == 0; sched_yield())
+        assert_true(now_ms() < until_ms);
+    assert_int_equal(ask(node, &a, "linger", 2, "[1]"), SPAWN_EXIT);
+    gate_add(&p.leave);
+    assert_int_equal(pthread_join(thread, &stopped), 0);
+    assert_non_null(stopped);
+    answered(&a, 1, 1, SPAWN_EXIT, ":noreply");
 }
 
 struct crowd {
@@ -315,6 +345,7 @@ int main(void)
                                        cmocka_unit_test(test_call_outcomes),
                                        cmocka_unit_test(test_unexport_waits_for_running_calls),
                                        cmocka_unit_test(test_shutdown_fails_unanswered_calls),
+                                       cmocka_unit_test(test_a_stop_waits_for_running_calls),
                                        cmocka_unit_test(test_concurrent_calls_and_changes)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
