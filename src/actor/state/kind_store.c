@@ -300,9 +300,11 @@ static void kind_read_rival(struct runtime *rt, struct actor *a, const struct sa
     uint8_t space[MESSAGE_INLINE];
     /* The ancestor of a process with a kept snapshot is not the stored one. */
     const int rc = unsaved_has(rt, &key) || kind_is_stalled(rt) ? MESH_ENOTSAVED : state_store_read(rt, &key, rival);
-    if (rc != MESH_OK && rc != MESH_ENOPROCESS)
+    if (rc != MESH_OK && rc != MESH_ENOPROCESS) {
+        discard(rt, NULL, DISCARD_STATE, DISCARD_CONFLICT);
         process_log(rt, MESH_LOG_WARN, "moving state may replace an unmerged one", a,
                     process_atom_term(mesh_error_name(rc), space));
+    }
     if (rc != MESH_OK || kind_is_ancestor(rt, a, mesh_buf_term(rival)))
         mesh_buf_clear(rival);
 }

@@ -196,8 +196,10 @@ static void merge_postpone(struct coroutine *c, struct actor *a, const struct me
     user_begin(c->worker);
     const int rc = state_adopt(c->self.runtime, &key, &merge->incoming, &(bool){false});
     (void)process_after_user(c);
-    if (rc != MESH_OK)
+    if (rc != MESH_OK) {
         state_report_failure(c, a, "cannot save snapshot", rc);
+        discard(c->self.runtime, c->worker, DISCARD_STATE, DISCARD_CONFLICT);
+    }
     struct saved_state loser = merge->own;
     loser.version.epoch = STATE_LOWEST_EPOCH; /* merge_decide has copied the winner's, which a store would accept */
     merge_defer(c->self.runtime, a->class, key.id, &merge->incoming, &loser);

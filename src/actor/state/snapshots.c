@@ -8,7 +8,6 @@
 #include "base/placement/phash2.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
-#include "base/util/log/limits.h"
 #include "base/util/log/log.h"
 
 enum { SNAPSHOT_LOG_INTERVAL_S = 60 };
@@ -32,6 +31,12 @@ struct snapshot_entry {
 static size_t snapshots_key_bytes(const struct snapshot_entry *k)
 {
     return (size_t)k->capability_len + 1 + k->module_len + 1 + k->id_len;
+}
+
+static mesh_store_key snapshots_key_of(const struct snapshot_entry *head, const char *bytes)
+{
+    const char *module = bytes + head->capability_len + 1;
+    return (mesh_store_key){.capability = bytes, .module = module, .id = {module + head->module_len + 1, head->id_len}};
 }
 
 /* Links of the eviction list. They precede the entry, only if there is a limit. */
@@ -309,9 +314,11 @@ static void snapshots_evict(struct snapshots *s)
            (oldest = snapshots_take_oldest(s)) != NULL) {
         snapshots_count_removal(s, oldest);
         atomic_fetch_add_explicit(&s->dropped_adopted, oldest->adopted && oldest->len > 0, memory_order_relaxed);
+        const mesh_store_key key = snapshots_key_of(oldest, oldest->bytes);
+        if (s->on_evicted != NULL)
+            s->on_evicted(s->context, &key, oldest->len > 0);
         snapshots_free(s, oldest);
         atomic_fetch_add_explicit(&s->dropped, 1, memory_order_relaxed);
-        limit_reached(s->limits, LIMIT_SNAPSHOT_BYTES);
         snapshots_log_eviction(s);
     }
 }
@@ -601,9 +608,7 @@ bool snapshots_next_key(const mesh_buf *keys, size_t *at, mesh_store_key *key)
     memcpy(&head, keys->data + *at, offsetof(struct snapshot_entry, bytes));
     *at += offsetof(struct snapshot_entry, bytes) + snapshots_key_bytes(&head);
     assert(*at <= keys->len);
-    const char *module = capability + head.capability_len + 1;
-    *key =
-        (mesh_store_key){.capability = capability, .module = module, .id = {module + head.module_len + 1, head.id_len}};
+    *key = snapshots_key_of(&head, capability);
     return true;
 }
 

@@ -26,13 +26,12 @@
 struct logger;
 struct snapshot_entry;
 
-struct limits;
-
 struct snapshots {
-    struct siphash_key key; /* this and the next three are constant after the first save */
+    struct siphash_key key; /* this and the next four are constant after the first save */
     uint64_t max_bytes;     /* 0: no limit */
     struct logger *log;
-    struct limits *limits; /* may be NULL */
+    void (*on_evicted)(void *context, const mesh_store_key *key, bool has_state); /* no lock is held; may be NULL */
+    void *context;
     _Atomic uint64_t count, bytes;
     _Atomic uint64_t awake;           /* entries with a beacon */
     _Atomic uint64_t dropped;         /* total number of evictions */

@@ -12,6 +12,8 @@
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
+#include "actor/runtime/routing/closing.h"
+#include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
 #include "actor/state/awake_beacon.h"
@@ -54,6 +56,18 @@ static int state_probe_store(struct background *job)
 
 static const struct background_type state_stop_probe = {"stop probe", state_probe_store, .retry = {.first_ms = 100}};
 
+/* A running process saves its state again. */
+static void state_on_evicted(void *context, const mesh_store_key *key, bool has_state)
+{
+    struct runtime *rt = context;
+    struct class *class;
+    const bool is_served = runtime_class_here(rt, key->module, key->capability, &class) == MESH_OK;
+    const bool ends_with_node = is_served && capability_is_closing(class->capability) && state_stop_began_ns(rt) != 0;
+    limit_reached(rt->limits, LIMIT_SNAPSHOT_BYTES);
+    if (has_state && (!is_served || route_number(rt, class, key->id) == 0))
+        discard(rt, NULL, DISCARD_STATE, ends_with_node ? DISCARD_LAST_NODE : DISCARD_LIMIT);
+}
+
 void state_init(struct state *state, struct runtime *rt, const mesh_store *store)
 {
     *state = (struct state){.log_conflicts = LOG_LIMIT(10),
@@ -65,7 +79,8 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
     arrivals_init(&state->arrivals);
     snapshots_init(&state->snapshots, rt->key);
     snapshots_limit(&state->snapshots, rt->options.max_snapshot_bytes, &rt->log);
-    state->snapshots.limits = rt->limits;
+    state->snapshots.on_evicted = state_on_evicted;
+    state->snapshots.context = rt;
     if (store != NULL)
         memcpy(&state->store, store, store->size); /* the struct of an older release is shorter */
     if (store_of(store) != NULL) {

@@ -99,10 +99,12 @@ static int adoption_save_winner(const struct adoption *adoption, bool *conflict)
     const struct saved_state *state = &adoption->arrival.state;
     LOCAL_BUF(saved);
     const int read_rc = adoption->merges && adoption->is_conflict ? state_read(rt, key, &saved) : MESH_ENOPROCESS;
-    if (read_rc != MESH_OK && read_rc != MESH_ENOPROCESS && adoption_queue(adoption, state))
+    const bool is_unread = read_rc != MESH_OK && read_rc != MESH_ENOPROCESS;
+    if (is_unread && adoption_queue(adoption, state))
         return MESH_OK;
     const int rc =
         rt->kinds.snapshots->in_memory ? state_adopt(rt, key, state, conflict) : state_store_adopt(rt, key, state);
+    *conflict = *conflict || (is_unread && rc == MESH_OK); /* it may have replaced a state that is not merged */
     const struct saved_state previous = merge_loser_of(mesh_buf_term(&saved));
     const bool has_replaced = rc == MESH_OK && read_rc == MESH_OK && !saved_snapshots_equal(&previous, state);
     if (!has_replaced && !(rc == MESH_EMOVED && adoption->merges))

@@ -75,6 +75,15 @@ static void cast(mesh_node *node, const char *id, int64_t n)
     assert_int_equal(mesh_castf(node, &request, "~i", n), MESH_OK);
 }
 
+static void cast_to_many(mesh_node *node)
+{
+    for (int i = 0; i < CASTS; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%d", i);
+        cast(node, id, 1);
+    }
+}
+
 static void assert_no_cast_is_discarded(mesh_node *node)
 {
     assert_int_equal(subject_discards(node, "cast", "full_mailbox"), 0);
@@ -158,11 +167,7 @@ static void casts_that_have_waited_find_room_below_max_processes(void **state)
     (void)state;
     begin(IN_MEMORY, (mesh_node_options){.max_processes = MAILBOX});
     const struct move move = begin_move(start_nodes());
-    for (int i = 0; i < CASTS; i++) {
-        char id[16];
-        snprintf(id, sizeof id, "%d", i);
-        cast(move.to, id, 1);
-    }
+    cast_to_many(move.to);
     mesh_test_advance(SUBJECT_SETTLE_MS);
     assert_no_cast_is_discarded(move.to);
     assert_int_equal(handled, CASTS);
@@ -230,6 +235,33 @@ static void a_drain_fails_if_its_only_taker_has_died(void **state)
     }
 }
 
+/* ---- A receiver at max_snapshot_bytes ---- */
+
+static void evicted_states_are_losses_at_both_nodes(void **state)
+{
+    mesh_stats stats = {.size = sizeof stats};
+    (void)state;
+    begin(IN_MEMORY, (mesh_node_options){.max_snapshot_bytes = 1000});
+    const struct move move = start_nodes();
+    cast_to_many(move.from);
+    mesh_test_settle();
+    assert_int_equal(mesh_drain(move.from, DRAIN_MS), MESH_ENOTSAVED);
+    assert_int_equal(node_read_stats(move.to, NULL, NULL, &stats), MESH_OK);
+    assert_in_range(stats.snapshots, 1, CASTS - 1);
+    assert_int_equal(subject_discards(move.to, "state", "limit"), CASTS - stats.snapshots);
+    assert_int_equal(subject_discards(move.from, "state", "not_handed_over"), CASTS - stats.snapshots);
+}
+
+static void evictions_in_the_stop_of_the_last_node_are_no_losses(void **state)
+{
+    (void)state;
+    begin(IN_MEMORY, (mesh_node_options){.max_snapshot_bytes = 1000});
+    mesh_node *node = serve(start("a@test"));
+    mesh_test_advance(SUBJECT_SETTLE_MS);
+    cast_to_many(node);
+    assert_int_equal(subject_stop(node), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -239,6 +271,8 @@ int main(void)
         cmocka_unit_test_teardown(a_cast_that_finds_no_room_in_time_is_a_loss, subject_end),
         cmocka_unit_test_teardown(a_stuck_stop_blocks_no_claims, subject_end),
         cmocka_unit_test_teardown(a_drain_fails_if_its_only_taker_has_died, subject_end),
+        cmocka_unit_test_teardown(evicted_states_are_losses_at_both_nodes, subject_end),
+        cmocka_unit_test_teardown(evictions_in_the_stop_of_the_last_node_are_no_losses, subject_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -632,14 +632,14 @@ static void a_timer_waits_for_the_comparison_with_the_store(void **state)
     assert_int_equal(infos, survivors);
 }
 
-static void a_move_that_cannot_read_the_stored_state_is_logged(void **state)
+static void a_move_that_cannot_read_the_stored_state_is_a_loss(void **state)
 {
     mesh_node *nodes[2];
     (void)state;
     prepare_merges(nodes, &own, 0);
     loads_fail = true;
     mesh_test_heal();
-    assert_int_equal(mesh_drain(nodes[1], SETTLE_MS), MESH_OK);
+    assert_int_equal(mesh_drain(nodes[1], SETTLE_MS), MESH_ENOTSAVED);
     assert_int_equal(logged_count("WARN moving state may replace an unmerged one module=Counter *"), IDS);
 }
 
@@ -788,7 +788,7 @@ int main(void)
         TEST(a_busy_process_is_merged_once_while_writes_fail),
         TEST(an_idle_process_is_merged_with_the_stored_state_once),
         TEST(a_timer_waits_for_the_comparison_with_the_store),
-        TEST(a_move_that_cannot_read_the_stored_state_is_logged),
+        TEST(a_move_that_cannot_read_the_stored_state_is_a_loss),
         TEST(snapshots_become_rare_after_a_loss),
         TEST(large_snapshots_are_rare_from_the_start),
         TEST(a_replacement_reveals_the_saves_of_a_lost_node),
