@@ -66,14 +66,14 @@ void event_enqueue(struct node_link *link, enum event_kind kind, struct block *b
 void event_enqueue_shard(struct node_link *link, enum event_kind kind, mesh_bytes capability, uint32_t shard,
                          uint64_t number)
 {
-    if (link->m->closed)
+    if (link->m->has_ended)
         return;
     struct link_event *event = event_queue(link, kind, NULL, number, capability.len);
     event->shard = shard;
     memcpy(event->capability, capability.data, capability.len);
 }
 
-void event_free(struct link_event *event)
+static void event_free(struct link_event *event)
 {
     block_release(event->block);
     link_drop(event->link); // NOLINT(clang-analyzer-unix.Malloc): it is counted, which the analyzer does not follow

@@ -78,7 +78,4 @@ void event_apply_all(struct membership *m, struct list *applied);
 void event_finish(struct membership *m, struct link_event *event);
 void event_finish_all(struct membership *m, struct list *applied);
 
-/* Frees an unapplied event. Call without the lock. */
-void event_free(struct link_event *event);
-
 #endif

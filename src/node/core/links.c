@@ -203,9 +203,8 @@ static int link_receive_recall(struct node_link *link, const struct envelope *e)
 {
     struct membership *m = link->m;
     pthread_mutex_lock(&m->lock);
-    const bool closed = m->closed;
     membership_observe_clock(m, e->clock);
-    const int rc = closed || e->op == ENVELOPE_RECALLED ? MESH_OK : event_check_room(link);
+    const int rc = e->op == ENVELOPE_RECALLED ? MESH_OK : event_check_room(link);
     if (rc == MESH_OK && e->op == ENVELOPE_RECALL)
         event_enqueue_shard(link, EVENT_RECALL, e->capability, e->shard, e->number);
     else if (e->op == ENVELOPE_RECALLED)
@@ -213,8 +212,6 @@ static int link_receive_recall(struct node_link *link, const struct envelope *e)
     else if (rc == MESH_OK && rights_may_serve(m->node->rights, mesh_str(link->self.node), e->capability))
         recalls_on_redirect(link, e);
     pthread_mutex_unlock(&m->lock);
-    if (closed && e->op == ENVELOPE_RECALL) /* nothing is parked, but a slow handler may keep the link open */
-        relay_send_recall_op(link, ENVELOPE_RECALLED, e->capability, e->shard, e->number);
     return rc;
 }
 

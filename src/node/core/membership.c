@@ -351,19 +351,11 @@ void membership_close(struct membership *m)
 
 void membership_end(struct membership *m)
 {
-    struct list events;
-    list_init(&events);
     pthread_mutex_lock(&m->lock);
     m->has_ended = true;
-    while (m->runner.running) /* it finishes its step, which waits for no peer, store or handler */
+    while (m->runner.running) /* it empties its queue, and waits for no peer, store or handler */
         (void)wait_for_change(&m->changed, &m->lock, UINT64_MAX);
-    list_prepend_all(&events, &m->runner.queue);
     pthread_mutex_unlock(&m->lock);
-    while (!list_is_empty(&events)) {
-        struct link_event *event = (struct link_event *)events.next;
-        list_remove(&event->item.in);
-        event_free(event);
-    }
 }
 
 void membership_unlink(struct membership *m)

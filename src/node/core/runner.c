@@ -52,19 +52,21 @@ static void runner_take_action(struct membership *m, struct runner_step *step)
     struct node_link *link = m->links[a->peer];
     step->kind = RUNNER_STEP_ACTION;
     step->link = link != NULL ? link_hold(link) : NULL;
+    if (m->closed && !action_outlasts_close(m, a))
+        step->action.kind = CLUSTER_WAKE; /* which has no effect, since nothing is parked */
     if (a->kind == CLUSTER_HOLD)
         recalls_on_hold(m, a->capability, a->shard);
     if (a->kind == CLUSTER_WAKE || a->kind == CLUSTER_HOLD)
         request_wake(m, a->capability, a->shard);
 }
 
-/* Dequeues the first item. Returns false if there is none, or the membership has ended. */
+/* Dequeues the first item. Returns false if there is none. */
 static bool runner_take_item(struct membership *m, struct runner_step *step)
 {
     struct runner_item *item = (struct runner_item *)m->runner.queue.next;
     if (!m->closed)
         action_settle(m);
-    if (m->has_ended || list_is_empty(&m->runner.queue))
+    if (list_is_empty(&m->runner.queue))
         return false;
     if (item->kind == RUNNER_EVENT) {
         step->kind = RUNNER_STEP_EVENT;
@@ -127,20 +129,12 @@ static void runner_run_cluster(struct membership *m)
     epochs_observe(m->runtime, membership_clock(m));
 }
 
-static bool runner_next_action(struct membership *m, struct cluster_action *action)
-{
-    while (cluster_next(m->cluster, action))
-        if (!m->closed || action_outlasts_close(m, action))
-            return true;
-    return false;
-}
-
 /* Chooses the next step: the cluster's actions first, then the queue. Returns false if there is none. Requires the
  * lock. */
 static bool runner_decide(struct membership *m, struct runner_step *step)
 {
     assert(m->runner.running);
-    while (!step->acting || !runner_next_action(m, &step->action)) {
+    while (!step->acting || !cluster_next(m->cluster, &step->action)) {
         const bool is_due = !runner_defers_run(m) && cluster_wake_ms(m->cluster) <= clock_boot_ms();
         step->acting = !m->has_ended && (m->runner.needs_run || is_due);
         if (!step->acting)
@@ -269,7 +263,7 @@ static int runner_work(mesh_node *node, void *arg)
 
 void runner_wake(struct membership *m)
 {
-    if (m->runner.running || m->has_ended)
+    if (m->runner.running || (m->has_ended && list_is_empty(&m->runner.queue)))
         return;
     m->runner.running = true;
     routes_close(&m->routes);

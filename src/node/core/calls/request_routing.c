@@ -289,8 +289,11 @@ static int request_keep_place(struct membership *m, struct request *q, const str
         rc = MESH_ESTOPPING;
     } else {
         rc = request_park(m, q, retries || d->permit == 1);
-        if (retries)
-            request_set_timer(m, q, clock_now_ns() + NS_PER_MS + m->requests.count * REQUEST_RETRY_NS);
+        if (retries) {
+            wheel_add(&m->requests.deadlines, &q->timer,
+                      clock_now_ns() + NS_PER_MS + m->requests.count * REQUEST_RETRY_NS);
+            runner_wake(m); /* which sets its tick */
+        }
         if (d->reopenings != m->requests.reopenings)
             request_wake(m, q->capability, q->shard);
     }

@@ -256,12 +256,6 @@ struct list *request_bucket(struct membership *m, mesh_bytes capability, uint32_
     return &m->requests.parked[hash % REQUEST_BUCKETS];
 }
 
-void request_set_timer(struct membership *m, struct request *q, uint64_t at_ns)
-{
-    wheel_add(&m->requests.deadlines, &q->timer, at_ns);
-    runner_wake_at(m, at_ns);
-}
-
 void request_enlist(struct membership *m, struct request *q, enum request_state state)
 {
     struct list *list = &m->runner.queue;
@@ -279,8 +273,10 @@ void request_enlist(struct membership *m, struct request *q, enum request_state 
     q->counted = q->from == NULL || state == REQUEST_PARKED; /* a peer's requests cannot overtake the queue */
     if (q->counted)
         request_count_waiting(m, q->hash, true);
-    if (q->deadline_ns != 0)
-        request_set_timer(m, q, q->deadline_ns);
+    if (q->deadline_ns != 0) {
+        wheel_add(&m->requests.deadlines, &q->timer, q->deadline_ns);
+        runner_wake_at(m, q->deadline_ns);
+    }
 }
 
 void request_delist(struct membership *m, struct request *q)

@@ -45,7 +45,7 @@ enum request_state { REQUEST_FREE, REQUEST_QUEUED, REQUEST_PARKED };
 struct request {
     struct runner_item item; /* must be first */
     enum request_state state;
-    struct timer timer; /* in requests->deadlines while queued or parked */
+    struct timer timer; /* in requests->deadlines while queued or parked; without a deadline, for a retry */
 
     /* A local request has message and class; a peer's has the next three fields. A returned or adopted cast (recalls.h)
      * counts as local, but has only the block. */
@@ -192,9 +192,6 @@ uint64_t request_count_unsettled(struct membership *m);
 /* Queue or park an owned request, and take ownership back. */
 void request_enlist(struct membership *m, struct request *q, enum request_state state);
 void request_delist(struct membership *m, struct request *q);
-
-/* Starts the timer of a waiting request. If it has no deadline, the timer wakes its shard. */
-void request_set_timer(struct membership *m, struct request *q, uint64_t at_ns);
 
 /* Like request_reroute, with an open membership. Parks a request that was requeued too often in a row. */
 void request_requeue(struct membership *m, struct request *q);
