@@ -196,7 +196,7 @@ static void recall_resume(struct membership *m, struct recall_shard *s)
     request_wake(m, s->capability->name, s->shard);
     list_prepend_all(&m->runner.queue, &s->returned);
     recall_recount(m, s);
-    recall_set_due(m, s, RECALL_IDLE_MS);
+    recall_set_due(m, s, (uint32_t)RECALL_IDLE_MS << (s->overrides != NULL ? s->rounds + 1 : 0));
     runner_wake(m);
 }
 

@@ -11,7 +11,8 @@
  *
  * A peer that learns where a parked request belongs sends `redirect` to trigger a recall, and names that node when it
  * returns the request. If the origin's route differs, as for a process still busy at the previous holder, the id gets a
- * route override. Overrides end with a recall, after RECALL_IDLE_MS at the latest.
+ * route override. Overrides end with a recall, after RECALL_IDLE_MS, or up to 32 times that while recalls return
+ * requests.
  *
  * All functions require membership->lock, unless noted. */
 #ifndef NODE_CORE_CALLS_RECALLS_H

@@ -185,6 +185,24 @@ static void a_cast_that_finds_no_room_in_time_is_a_loss(void **state)
     assert_int_equal(subject_discards(move.to, "cast", "limit"), 1);
 }
 
+static void casts_for_a_busy_process_rarely_return_to_their_origin(void **state)
+{
+    enum { BLOCK_MS = 12000, RETURNS_MAX = 3 };
+    const mesh_request x = to_tally("x");
+    struct membership_stats holder;
+    (void)state;
+    begin(IN_MEMORY, (mesh_node_options){0});
+    const struct move move = start_nodes();
+    assert_int_equal(mesh_castf(move.client, &x, "{:block, ~i}", (int64_t)BLOCK_MS), MESH_OK);
+    assert_int_equal(mesh_drain(move.from, SLOW_MS), MESH_ETIMEOUT);
+    for (int64_t n = 1; n <= CASTS; n++)
+        cast(move.client, "x", n);
+    mesh_test_advance(BLOCK_MS);
+    assert_int_equal(handled, CASTS);
+    membership_read_stats(move.to->membership, &holder);
+    assert_in_range(holder.received, CASTS, (1 + RETURNS_MAX) * CASTS);
+}
+
 /* ---- A stop that hangs ---- */
 
 static void a_stuck_stop_blocks_no_claims(void **state)
@@ -269,6 +287,7 @@ int main(void)
         cmocka_unit_test_teardown(a_sender_is_refused_while_casts_wait_for_the_mailbox, subject_end),
         cmocka_unit_test_teardown(casts_that_have_waited_find_room_below_max_processes, subject_end),
         cmocka_unit_test_teardown(a_cast_that_finds_no_room_in_time_is_a_loss, subject_end),
+        cmocka_unit_test_teardown(casts_for_a_busy_process_rarely_return_to_their_origin, subject_end),
         cmocka_unit_test_teardown(a_stuck_stop_blocks_no_claims, subject_end),
         cmocka_unit_test_teardown(a_drain_fails_if_its_only_taker_has_died, subject_end),
         cmocka_unit_test_teardown(evicted_states_are_losses_at_both_nodes, subject_end),
