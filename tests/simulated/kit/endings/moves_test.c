@@ -149,7 +149,7 @@ static void a_sender_is_refused_while_casts_wait_for_the_mailbox(void **state)
         cast(move.to, "x", ++sent);
     while (handled == 0)
         mesh_test_advance(1);
-    while (sent < 2 * CASTS) {
+    while (sent < (int64_t)2 * CASTS) {
         const int rc = mesh_castf(move.to, &x, "~i", sent + 1);
         assert_true(rc == MESH_OK || rc == MESH_EBUSY);
         sent += rc == MESH_OK;
@@ -180,7 +180,7 @@ static void a_cast_that_finds_no_room_in_time_is_a_loss(void **state)
     const struct move move = begin_move(start_nodes());
     cast(move.to, "x", 1);
     cast(move.to, "y", 1);
-    mesh_test_advance(2 * SUBJECT_SETTLE_MS);
+    mesh_test_advance((uint64_t)2 * SUBJECT_SETTLE_MS);
     assert_int_equal(handled, 1);
     assert_int_equal(subject_discards(move.to, "cast", "limit"), 1);
 }
@@ -222,7 +222,7 @@ static void a_stuck_stop_blocks_no_claims(void **state)
         cast(move.from, "z", 1);
         mesh_test_settle();
         assert_int_equal(mesh_node_finish_stop(move.from, &lost), MESH_ESTUCK);
-        mesh_test_advance(4 * DRAIN_MS);
+        mesh_test_advance((uint64_t)4 * DRAIN_MS);
         assert_int_equal(subject_stop(move.client), 0);
         mesh_node *late = serve(start("late@test"));
         mesh_test_advance(SUBJECT_SETTLE_MS);
