@@ -189,7 +189,7 @@ static void casts_for_a_busy_process_rarely_return_to_their_origin(void **state)
 {
     enum { BLOCK_MS = 12000, RETURNS_MAX = 3 };
     const mesh_request x = to_tally("x");
-    struct membership_stats holder;
+    struct membership_stats busy;
     (void)state;
     begin(IN_MEMORY, (mesh_node_options){0});
     const struct move move = start_nodes();
@@ -199,8 +199,8 @@ static void casts_for_a_busy_process_rarely_return_to_their_origin(void **state)
         cast(move.client, "x", n);
     mesh_test_advance(BLOCK_MS);
     assert_int_equal(handled, CASTS);
-    membership_read_stats(move.to->membership, &holder);
-    assert_in_range(holder.received, CASTS, (1 + RETURNS_MAX) * CASTS);
+    membership_read_stats(move.from->membership, &busy);
+    assert_in_range(busy.received, CASTS, (1 + RETURNS_MAX) * CASTS);
 }
 
 /* ---- A stop that hangs ---- */
