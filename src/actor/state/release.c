@@ -129,6 +129,7 @@ enum fate release_process(struct coroutine *c, struct actor *a, struct message *
     end.ending.alarm = &end.alarm;
     c->ending = &end.ending;
     const bool taken = state_take_for_move(c, a, &snapshot, &end.state);
+    c->self.is_settled |= taken; /* release_before_removal sends it */
     end.state.version.epoch = release_of(m)->epoch;
     if (taken && kind->prepare_move != NULL) {
         user_begin(c->worker);

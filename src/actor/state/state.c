@@ -345,6 +345,7 @@ static bool state_put(struct coroutine *c, struct actor *a, struct saved_state *
         atomic_fetch_or_explicit(&a->flags, ACTOR_SAVED, memory_order_relaxed);
     else
         state_report_failure(c, a, "cannot save snapshot", rc);
+    c->self.is_settled = rc == MESH_OK;
     if (rc == MESH_EMOVED)
         ending_discard_state(c, DISCARD_CONFLICT);
     return rc == MESH_OK || rc == MESH_EMOVED;

@@ -71,7 +71,7 @@ bool ending_excuses(const struct coroutine *c, int rc)
 
 /* ---- Discards ---- */
 
-void ending_discard_state(const struct coroutine *c, enum discard_cause cause)
+void ending_discard_state(struct coroutine *c, enum discard_cause cause)
 {
     struct runtime *rt = c->self.runtime;
     struct actor *a = c->self.actor;
@@ -79,24 +79,27 @@ void ending_discard_state(const struct coroutine *c, enum discard_cause cause)
     const bool ends_with_node = class->state_ops->in_memory && capability_is_closing(class->capability) &&
                                 atomic_load_explicit(&rt->discards.has_stop, memory_order_relaxed);
     const mesh_store_key key = {class->capability->name, class->module->ops.name, {actor_id(a), a->id_len}};
+    c->self.is_settled = true;
     if (cause == DISCARD_CRASH_IN_ENDING && !ends_with_node)
         discard_state(rt, cause, &key);
     else
         discard(rt, c->worker, DISCARD_STATE, ends_with_node ? DISCARD_LAST_NODE : cause);
 }
 
-void ending_account_state(const struct coroutine *c, enum ending_cause cause)
+void ending_account_state(struct coroutine *c, enum ending_cause cause)
 {
     struct actor *a = c->self.actor;
     const mesh_module *module = &a->class->module->ops;
+    const enum ending_state outcome = ending_rules[cause].state;
     const bool has_checkpoint = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0;
-    if (a->class->durable || a->class->capability->supervised || actor_is_tentative(a) || module->state_size == 0)
-        return;
-    if (module->snapshot == NULL)
+    if (a->class->durable || a->class->capability->supervised || actor_is_tentative(a) || module->state_size == 0 ||
+        (outcome == ENDING_DROPS && has_checkpoint))
+        c->self.is_settled = true;
+    else if (module->snapshot == NULL || a->class->state_ops->put == NULL)
         ending_discard_state(c, DISCARD_NO_SNAPSHOTS);
-    else if (ending_rules[cause].state == ENDING_LOSES)
+    else if (outcome == ENDING_LOSES)
         ending_discard_state(c, ending_is_near(c->self.runtime, a) ? DISCARD_CRASH_IN_ENDING : DISCARD_CRASH);
-    else if (ending_rules[cause].state == ENDING_DROPS && !has_checkpoint)
+    else if (outcome == ENDING_DROPS)
         ending_discard_state(c, DISCARD_ON_PURPOSE);
 }
 

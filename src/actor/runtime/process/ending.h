@@ -63,10 +63,10 @@ bool ending_is_near(const struct runtime *rt, struct actor *a);
 bool ending_excuses(const struct coroutine *c, int rc);
 
 /* Counts the state of the process as discarded. The caller has logged why it was not saved. */
-void ending_discard_state(const struct coroutine *c, enum discard_cause cause);
+void ending_discard_state(struct coroutine *c, enum discard_cause cause);
 
 /* Counts the state of a process that was running, if its ending does not keep it. A durable one is in the store. */
-void ending_account_state(const struct coroutine *c, enum ending_cause cause);
+void ending_account_state(struct coroutine *c, enum ending_cause cause);
 
 /* Returns why the mailbox of an ending process is discarded, if its messages fail with `error`. */
 enum discard_cause ending_mailbox_cause(const struct coroutine *c, enum ending_cause cause, int error);

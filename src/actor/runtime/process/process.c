@@ -496,6 +496,8 @@ static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, str
         assert(!c->self.requests.forget); /* only a durable process can set it */
     }
     assert(!process_has_requests(c));
+    if (CHECKED_BUILD)
+        c->self.is_settled = false;
     if (__builtin_expect(c->self.reason.data != NULL, 0))
         payload_drop(&c->self.reason);
     tracing_set(c, NULL);

@@ -281,6 +281,8 @@ struct message *process_take_mailbox(struct actor *a)
 void process_lost(struct runtime *rt, struct actor *a, mesh_term reason)
 {
     atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);
+    if (!a->class->durable)
+        discard(rt, NULL, DISCARD_STATE, DISCARD_CRASH);
     deferred_reply_fail_all(rt, NULL, a);
     for (struct message *next, *m = process_take_mailbox(a); m != NULL; m = next) {
         next = (struct message *)m->item.next;
@@ -353,6 +355,7 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
         stats_count(worker_stats(w, class_index_of(class)), rule->counter);
     if (e->before_removal != NULL)
         e->before_removal(e);
+    assert(!e->started || dormant || c->self.is_settled);
     const enum fate fate = refused != NULL || e->failed != NULL ? process_remove_and_refuse(c, e, error, refused, cause)
                            : route_remove(rt, w, a)             ? ACTOR_GONE
                                                                 : ACTOR_KEPT;

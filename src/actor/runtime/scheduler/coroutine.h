@@ -92,6 +92,7 @@ struct mesh_process {
     uint8_t callback;   /* enum callback */
     bool is_reloading;  /* the result of mesh_is_reloading */
     bool is_terminated; /* a replacement has failed after terminate, and process_end follows */
+    bool is_settled;    /* the state was saved, sent or discarded during this message. Only for an assertion */
     struct runtime *runtime;
     struct coroutine *coroutine;
     struct payload reason; /* given by mesh_stop or mesh_crash, for this message */
