@@ -12,7 +12,6 @@
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/tables/overlay.h"
-#include "actor/runtime/actor.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/placement/phash2.h"

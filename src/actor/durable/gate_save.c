@@ -13,7 +13,6 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/state/awake_beacon.h"
-#include "actor/state/state.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
 #include "store/subqueues.h"

@@ -7,7 +7,6 @@
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/routing/route.h"
-#include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/util/clock.h"
 

@@ -27,7 +27,6 @@
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/runtime.h"
-#include "actor/runtime/scheduler/worker.h"
 #include "actor/state/state.h"
 #include "base/util/clock.h"
 #include "store/tables.h"

@@ -6,8 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include <mesh/pattern.h>
-
 #include "base/json/convert.h"
 #include "base/json/cursor.h"
 #include "base/term/local_buf.h"

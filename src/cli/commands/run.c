@@ -11,7 +11,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include <mesh.h>
 #include <mesh/gateway.h>
 
 #include "base/term/local_buf.h"

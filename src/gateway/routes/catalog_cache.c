@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <mesh/cluster.h>
 #include <mesh/process.h>
 #include <mesh/reload.h>
 

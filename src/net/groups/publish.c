@@ -7,7 +7,6 @@
 #include "actor/durable/gate.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/signals.h"
-#include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"

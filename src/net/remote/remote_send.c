@@ -10,7 +10,6 @@
 #include "net/remote/remote_state.h"
 
 #include "actor/runtime/message/signals.h"
-#include "actor/runtime/metrics/stats.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/log/limits.h"

@@ -11,12 +11,10 @@
 #include "actor/runtime/classes.h"
 #include "actor/runtime/scheduler/task.h"
 #include "base/term/nil.h"
-#include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/half_quota.h"
 #include "base/util/log/limits.h"
 #include "node/admin/arguments.h"
-#include "node/core/membership.h"
 #include "node/core/membership_view.h"
 
 struct jobs_job {

@@ -12,7 +12,6 @@
 #include "actor/runtime/call/call.h"
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/classes.h"
-#include "actor/state/state.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "actor/durable/delivery/fetch_record.h"
-#include "actor/durable/durable.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/schemas/schema_rows.h"
 #include "actor/durable/stored_edits.h"

@@ -9,7 +9,6 @@
 #include "base/util/reason.h"
 #include "node/admin/jobs.h"
 #include "node/admin/view.h"
-#include "node/core/handover.h"
 #include "node/core/leaving.h"
 #include "node/core/membership.h"
 

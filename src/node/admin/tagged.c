@@ -5,7 +5,6 @@
 
 #include "actor/runtime/call/call.h"
 #include "actor/runtime/call/result.h"
-#include "actor/runtime/classes.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "base/term/local_buf.h"

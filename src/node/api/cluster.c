@@ -12,7 +12,6 @@
 #include "node/api/check.h"
 #include "node/api/epmd_daemon.h"
 #include "node/core/leaving.h"
-#include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/services/exports.h"
 #include "node/core/services/name_list.h"

@@ -3,7 +3,6 @@
 #include <mesh/cpp_support.h>
 
 #include <mesh/clients.h>
-#include <mesh/durable.h>
 #include <mesh/messages.h>
 
 #include "actor/live/clients.h"

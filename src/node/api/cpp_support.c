@@ -9,7 +9,6 @@
 #include <mesh/process.h>
 
 #include "actor/fetch/fetch.h"
-#include "actor/runtime/actor.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/process/process_activation.h"

@@ -1,8 +1,6 @@
 /* The functions of mesh/admin.h that concern a store or the reports of a node. */
 #include <mesh/admin.h>
 
-#include <mesh/pattern.h>
-
 #include "node/admin/functions.h"
 #include "node/admin/letters.h"
 #include "node/admin/saved_tables.h"

@@ -3,7 +3,6 @@
 #include "node/beam_tools/tools_internal.h"
 
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "actor/inspect/process_scan.h"

@@ -14,7 +14,6 @@
 #include "node/core/calls/pending_calls.h"
 #include "node/core/calls/recalls.h"
 #include "node/core/calls/relay.h"
-#include "node/core/calls/requests.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"

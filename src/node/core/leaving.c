@@ -13,7 +13,6 @@
 #include "base/util/threads/wait.h"
 #include "net/remote/remote.h"
 #include "node/core/handover.h"
-#include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"

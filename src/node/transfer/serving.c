@@ -8,7 +8,6 @@
 #include "base/util/quote.h"
 #include "base/util/reason.h"
 #include "node/core/storage/quarantine_rows.h"
-#include "store/engine.h"
 #include "store/scan.h"
 
 enum { SERVING_PAUSE_MS = 200 };

@@ -10,7 +10,6 @@
  *    a C node's reply         MESH_ENOREPLY, because the call was handled; an error loses only its reason
  *    any other message        dropped and counted */
 #include "actor/runtime/classes.h"
-#include "actor/runtime/metrics/stats.h"
 #include "net/distribution/net.h"
 #include "net/remote/remote.h"
 #include "node/core/calls/relay.h"

@@ -3,7 +3,6 @@
  * A plain message to a pid bypasses the services and their lock. Messages to names, and signals that may need a noproc
  * reply, go through the services. */
 #include "actor/runtime/scheduler/thread_slot.h"
-#include "actor/runtime/scheduler/worker.h"
 #include "net/groups/groups.h"
 #include "net/remote/remote.h"
 #include "node/core/services/rights.h"

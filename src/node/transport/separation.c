@@ -2,7 +2,6 @@
 #include "node/transport/separation.h"
 
 #include "base/term/items.h"
-#include "base/term/local_buf.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/vitals.h"

@@ -7,7 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "store/engine.h"
 #include "store/file/database/database_tables.h"
 #include "store/file/directory.h"
 #include "store/file/file.h"

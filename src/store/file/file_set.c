@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
-#include "store/engine.h"
 #include "store/file/database/database.h"
 #include "store/file/journal.h"
 #include "store/file/record.h"

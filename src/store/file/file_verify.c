@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "store/engine.h"
 #include "store/file/database/database.h"
 #include "store/file/file_set.h"
 #include "store/file/journal.h"

@@ -13,7 +13,6 @@
 #include <string.h>
 
 #include "base/util/phrases.h"
-#include "store/engine.h"
 #include "store/file/database/database.h"
 #include "store/file/sqlite/sqlite.h"
 #include "store/file/sqlite/vfs.h"

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "store/address.h"
-#include "store/engine.h"
 #include "store/postgres/postgres.h"
 
 /* Detects a password that libpq would take for part of another option, and print in errors: one that is not escaped in

@@ -5,8 +5,6 @@
 #include <pthread.h>
 #include <string.h>
 
-#include "store/engine.h"
-
 struct pq_functions pq;
 
 static pthread_once_t pq_once = PTHREAD_ONCE_INIT;

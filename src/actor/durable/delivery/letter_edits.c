@@ -15,7 +15,6 @@
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "actor/runtime/scheduler/worker.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 

@@ -3,7 +3,6 @@
 
 #include "actor/durable/durable.h"
 #include "actor/runtime/runtime.h"
-#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "base/util/load.h"

@@ -6,7 +6,6 @@
 #include "actor/durable/durable.h"
 #include "actor/durable/gate.h"
 #include "actor/durable/posts/posts_queues.h"
-#include "actor/runtime/classes.h"
 #include "actor/runtime/runtime.h"
 #include "base/util/minmax.h"
 

@@ -3,8 +3,6 @@
 
 #include <stdlib.h>
 
-#include <mesh/table.h>
-
 #include "actor/durable/durable.h"
 #include "actor/durable/gate.h"
 #include "actor/durable/tables/overlay_cache.h"

@@ -1,8 +1,6 @@
 /* The method and the cause of a callback's failure: see diagnosis.h. */
 #include "actor/runtime/hazards/diagnosis.h"
 
-#include <mesh/messages.h>
-
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/reload/instance.h"

@@ -9,7 +9,6 @@
 
 #include "actor/runtime/message/backlog.h"
 #include "actor/runtime/message/message.h"
-#include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"

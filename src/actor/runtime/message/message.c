@@ -7,7 +7,6 @@
 #include <assert.h>
 #include <stddef.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "actor/runtime/routing/absent.h"
 #include "actor/runtime/runtime.h"

@@ -8,7 +8,6 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/message.h"
-#include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"

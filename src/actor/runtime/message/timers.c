@@ -15,7 +15,6 @@
 
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/message.h"
-#include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route_pid.h"

@@ -8,7 +8,6 @@
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "actor/runtime/scheduler/worker.h"
 #include "base/json/annotation.h"
 #include "base/term/local_buf.h"
 

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "actor/runtime/actor.h"
-#include "actor/runtime/call/ticket.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/stats.h"

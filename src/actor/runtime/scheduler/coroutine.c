@@ -10,7 +10,6 @@
 #include "actor/runtime/call/call_batch.h"
 #include "actor/runtime/call/deadlock.h"
 #include "actor/runtime/call/dispatch.h"
-#include "actor/runtime/classes.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/samples.h"
 #include "actor/runtime/process/process.h"

@@ -10,7 +10,6 @@
 #include <sched.h>
 #include <stdlib.h>
 
-#include "actor/runtime/actor.h"
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/message/timers.h"

@@ -2,7 +2,6 @@
 #include "gateway/routes/metrics/metrics.h"
 
 #include <inttypes.h>
-#include <stddef.h>
 #include <string.h>
 
 #include <mesh/version.h>

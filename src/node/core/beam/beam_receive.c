@@ -4,7 +4,6 @@
  * call (reply_batch.h). Those batches are flushed before an actor's DOWN is handled. */
 #include <string.h>
 
-#include "actor/runtime/runtime.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "base/util/retry_policy.h"

@@ -6,7 +6,6 @@
  * beam_detach unlinks it before it is freed. The sender must not touch a request after inserting it into the table, so
  * the decision carries the fields that are needed later. */
 
-#include "actor/runtime/runtime.h"
 #include "base/placement/phash2.h"
 #include "base/placement/ring.h"
 #include "base/term/local_buf.h"

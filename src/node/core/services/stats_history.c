@@ -3,7 +3,6 @@
 
 #include <pthread.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "actor/durable/durable.h"
 #include "actor/inspect/module_stats.h"

@@ -15,7 +15,6 @@
 #include "actor/runtime/classes.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
-#include "actor/runtime/scheduler/worker.h"
 #include "actor/state/load_slots.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"

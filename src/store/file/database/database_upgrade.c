@@ -8,7 +8,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "store/engine.h"
 #include "store/file/database/database.h"
 #include "store/file/directory.h"
 #include "store/file/sqlite/sqlite.h"

@@ -12,7 +12,6 @@
 
 #include "base/util/alloc.h"
 #include "base/util/load.h"
-#include "store/engine.h"
 #include "store/file/sqlite/sqlite.h"
 
 enum { IMAGE_RETRY_MS = 20 };

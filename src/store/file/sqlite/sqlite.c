@@ -13,7 +13,6 @@
 
 #include "base/util/alloc.h"
 #include "base/util/load.h"
-#include "store/engine.h"
 #include "store/file/directory.h"
 #include "store/file/sqlite/vfs.h"
 
