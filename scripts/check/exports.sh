@@ -4,6 +4,8 @@
 #   exports.sh check LIBRARY   fails when they differ
 #   exports.sh write LIBRARY   regenerates the list (make exports)
 #
+# For libmesh.so, the check also fails unless tests/simulated/endings/functions.def names each symbol once, and no other.
+#
 # A version is released once mesh/version.h has another number, or its heading in CHANGELOG.md has a date. Both commands
 # then fail if it gains or loses a symbol. Its line gets a checksum, so that an edit of the list cannot hide that.
 set -eu
@@ -56,4 +58,19 @@ if [ "$1" = write ]; then
 else
     diff -u "$list" "$dir/new" >&2 ||
         fail "${2##*/} exports other symbols than $name says (+ new, - gone)." "If that is meant: make exports"
+fi
+
+# Prints the functions of the rows. A CALL counts only if its expression calls the function.
+list_rows() {
+    awk 'BEGIN { RS = "\n(CALL|NO_CALL)\\(" }
+        NR == 1 { next }
+        sub(/^"[^"]*",/, "") { sub(/\).*/, ""); for (i = 1; i <= NF; i++) print $i; next }
+        { name = $1; sub(/,/, "", name); if ($0 ~ "[ (]" name "\\)?\\(") print name }' "$1"
+}
+
+rows=tests/simulated/endings/functions.def
+if [ "$1 $name" = "check src/exports.txt" ]; then
+    list_rows "$root/$rows" | sort >"$dir/rows"
+    cut -d ' ' -f 2 "$dir/listed" | sort | diff -u - "$dir/rows" >&2 ||
+        fail "$rows must give each function of $name one call, or a reason for none (- missing, + stale)."
 fi

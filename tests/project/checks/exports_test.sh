@@ -1,13 +1,15 @@
 #!/bin/sh
 # Takes a small library through several releases with cmake/exports.cmake and scripts/check/exports.sh. A new function
-# needs only `make exports`, and a released symbol version neither gains nor loses a function.
+# needs only `make exports`, and a released symbol version neither gains nor loses a function. Each function also
+# needs its row in the test of endings.
 set -eu
 root=$(cd "$(dirname "$0")/../../.." && pwd)
 set -- scripts/check/exports.sh
 # shellcheck source=tests/support/lib.sh
 . "$root/tests/support/lib.sh"
 cd "$dir"
-mkdir -p src include/mesh scripts/check
+mkdir -p src include/mesh scripts/check tests/simulated/endings
+rows=tests/simulated/endings/functions.def
 cp "$root/$program" "$program"
 touch CHANGELOG.md src/exports.txt
 cat >src/CMakeLists.txt <<CMAKE
@@ -24,6 +26,7 @@ build() {
     release="0.$1.$2"
     shift 2
     printf 'void %s(void) {}\n' internal "$@" >src/mesh.c
+    printf '/* Rows. */\nNO_CALL("pure",\n    %s)\n' "$*" >$rows
     run 0 cmake -S src -B build -G Ninja -D RELEASE="$release"
     run 0 cmake --build build --clean-first
 }
@@ -67,3 +70,19 @@ build 10 0 mesh_a mesh_b mesh_c mesh_d
 refused 'MESH_0.10 is released'
 build 10 1 mesh_a mesh_b mesh_c mesh_d
 accepted "MESH_0.9 released mesh_a mesh_b MESH_0.10 released mesh_c MESH_0.10.1 mesh_d"
+
+# with_rows STATUS ROW…
+with_rows() {
+    expected=$1
+    shift
+    printf '%s\n' '/* CALL(mesh_x, 0, mesh_x()) */' 'NO_CALL("as mesh_y (pure)", mesh_a' '    mesh_b)' "$@" >$rows
+    run "$expected" "$program" check build/libmesh.so
+    [ "$expected" = 0 ] || has_error 'one call, or a reason for none'
+}
+
+call_c='CALL(mesh_c, 0, THEN(mesh_a(), mesh_c()))'
+with_rows 0 "$call_c" 'CALL(mesh_d, 0,' '     mesh_d())'
+with_rows 1 "$call_c"
+with_rows 1 "$call_c" 'CALL(mesh_d, 0, mesh_c())'
+with_rows 1 "$call_c" 'NO_CALL("pure", mesh_d mesh_gone)'
+with_rows 1 "$call_c" 'NO_CALL("pure", mesh_c mesh_d)'
