@@ -34,14 +34,9 @@ bool arguments_name(mesh_term args, struct name_argument *name)
 
 bool arguments_name_node(mesh_term args, struct name_argument *name, struct name_argument *node)
 {
-    struct name_argument one, two;
     mesh_term first, second;
-    if (mesh_match(args, "[~t, ~t]", &first, &second) != MESH_OK || !arguments_read_name(first, &one) ||
-        !arguments_read_name(second, &two))
-        return false;
-    *name = one;
-    *node = two;
-    return true;
+    return mesh_match(args, "[~t, ~t]", &first, &second) == MESH_OK && arguments_read_name(first, name) &&
+           arguments_read_name(second, node);
 }
 
 static bool arguments_is_id(mesh_bytes id)
@@ -52,12 +47,8 @@ static bool arguments_is_id(mesh_bytes id)
 static bool arguments_read_process(mesh_term capability, mesh_term module, mesh_term id,
                                    struct process_argument *process)
 {
-    struct process_argument p;
-    if (!arguments_read_name(capability, &p.capability) || !arguments_read_name(module, &p.module) ||
-        !arguments_read_text(id, &p.id) || !arguments_is_id(p.id))
-        return false;
-    *process = p;
-    return true;
+    return arguments_read_name(capability, &process->capability) && arguments_read_name(module, &process->module) &&
+           arguments_read_text(id, &process->id) && arguments_is_id(process->id);
 }
 
 bool arguments_process(mesh_term args, struct process_argument *process)
@@ -70,29 +61,24 @@ bool arguments_process(mesh_term args, struct process_argument *process)
 bool arguments_ids(mesh_term args, struct ids_argument *out)
 {
     mesh_term capability, after, module;
-    struct ids_argument a = {.module = {""}};
-    if (mesh_match(args, "[~t, ~b, ~t]", &capability, &a.prefix, &after) != MESH_OK ||
-        !arguments_read_name(capability, &a.capability) || a.prefix.len > MESH_ID_MAX)
+    *out = (struct ids_argument){.module = {""}};
+    if (mesh_match(args, "[~t, ~b, ~t]", &capability, &out->prefix, &after) != MESH_OK ||
+        !arguments_read_name(capability, &out->capability) || out->prefix.len > MESH_ID_MAX)
         return false;
-    if (mesh_match(after, "nil") != MESH_OK && (mesh_match(after, "{~t, ~b}", &module, &a.id) != MESH_OK ||
-                                                !arguments_read_name(module, &a.module) || !arguments_is_id(a.id)))
-        return false;
-    *out = a;
-    return true;
+    return mesh_match(after, "nil") == MESH_OK ||
+           (mesh_match(after, "{~t, ~b}", &module, &out->id) == MESH_OK && arguments_read_name(module, &out->module) &&
+            arguments_is_id(out->id));
 }
 
 bool arguments_table(mesh_term args, struct table_argument *out)
 {
     mesh_term capability, module, id, table, from;
-    struct table_argument a = {.from = {NULL, 0}};
-    if (mesh_match(args, "[~t, ~t, ~t, ~t, ~o, ~u, ~t]", &capability, &module, &id, &table, &a.reverse, &a.limit,
-                   &from) != MESH_OK ||
-        !arguments_read_process(capability, module, id, &a.process) || !arguments_read_name(table, &a.table) ||
-        a.limit == 0 || a.limit > ARGUMENTS_ROWS_MAX ||
-        (mesh_match(from, "nil") != MESH_OK && mesh_match(from, "~b", &a.from) != MESH_OK))
-        return false;
-    *out = a;
-    return true;
+    out->from = (mesh_bytes){NULL, 0};
+    return mesh_match(args, "[~t, ~t, ~t, ~t, ~o, ~u, ~t]", &capability, &module, &id, &table, &out->reverse,
+                      &out->limit, &from) == MESH_OK &&
+           arguments_read_process(capability, module, id, &out->process) && arguments_read_name(table, &out->table) &&
+           out->limit > 0 && out->limit <= ARGUMENTS_ROWS_MAX &&
+           (mesh_match(from, "nil") == MESH_OK || mesh_match(from, "~b", &out->from) == MESH_OK);
 }
 
 bool arguments_path(mesh_term args, struct path_argument *path)
@@ -113,44 +99,21 @@ bool arguments_is_timeout(uint32_t ms)
 bool arguments_process_timeout(mesh_term args, struct process_argument *process, uint32_t *timeout_ms)
 {
     mesh_term capability, module, id;
-    uint32_t ms;
-    if (mesh_match(args, "[~t, ~t, ~t, ~u]", &capability, &module, &id, &ms) != MESH_OK || !arguments_is_timeout(ms) ||
-        !arguments_read_process(capability, module, id, process))
-        return false;
-    *timeout_ms = ms;
-    return true;
+    return mesh_match(args, "[~t, ~t, ~t, ~u]", &capability, &module, &id, timeout_ms) == MESH_OK &&
+           arguments_is_timeout(*timeout_ms) && arguments_read_process(capability, module, id, process);
 }
 
 bool arguments_edit(mesh_term args, struct process_argument *process, mesh_term *edit, bool *here, uint32_t *timeout_ms)
 {
-    mesh_term capability, module, id, term;
-    bool is_here;
-    uint32_t ms;
-    if (mesh_match(args, "[~t, ~t, ~t, ~t, ~o, ~u]", &capability, &module, &id, &term, &is_here, &ms) != MESH_OK ||
-        !arguments_is_timeout(ms) || !arguments_read_process(capability, module, id, process))
-        return false;
-    *edit = term;
-    *here = is_here;
-    *timeout_ms = ms;
-    return true;
+    mesh_term capability, module, id;
+    return mesh_match(args, "[~t, ~t, ~t, ~t, ~o, ~u]", &capability, &module, &id, edit, here, timeout_ms) == MESH_OK &&
+           arguments_is_timeout(*timeout_ms) && arguments_read_process(capability, module, id, process);
 }
 
-bool arguments_timeout(mesh_term args, uint32_t *timeout_ms)
+bool arguments_timeout(mesh_term args, uint32_t *timeout_ms, bool *forced)
 {
-    uint32_t ms;
-    if (mesh_match(args, "[~u]", &ms) != MESH_OK || !arguments_is_timeout(ms))
-        return false;
-    *timeout_ms = ms;
-    return true;
-}
-
-bool arguments_timeout_forced(mesh_term args, uint32_t *timeout_ms)
-{
-    uint32_t ms;
-    if (mesh_match(args, "[~u, :force]", &ms) != MESH_OK || !arguments_is_timeout(ms))
-        return false;
-    *timeout_ms = ms;
-    return true;
+    *forced = mesh_match(args, "[~u, :force]", timeout_ms) == MESH_OK;
+    return (*forced || mesh_match(args, "[~u]", timeout_ms) == MESH_OK) && arguments_is_timeout(*timeout_ms);
 }
 
 bool arguments_request(mesh_term args, bool timed, struct request_arguments *out)

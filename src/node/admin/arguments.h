@@ -1,6 +1,5 @@
 /* Parsers for the arguments of functions that other nodes call. The input is a well-formed but otherwise unvalidated
- * term. Names and ids may be binaries (Elixir strings) or atoms. Stateless. Outputs change only on success, except in
- * arguments_owner and arguments_child. */
+ * term. Names and ids may be binaries (Elixir strings) or atoms. Stateless. Outputs are valid only on success. */
 #ifndef NODE_ADMIN_ARGUMENTS_H
 #define NODE_ADMIN_ARGUMENTS_H
 
@@ -61,11 +60,8 @@ struct path_argument {
 };
 bool arguments_path(mesh_term args, struct path_argument *path);
 
-/* [TimeoutMs]: 1 to ARGUMENTS_TIMEOUT_MAX_MS. */
-bool arguments_timeout(mesh_term args, uint32_t *timeout_ms);
-
-/* [TimeoutMs, force]. */
-bool arguments_timeout_forced(mesh_term args, uint32_t *timeout_ms);
+/* [TimeoutMs] or [TimeoutMs, force]: 1 to ARGUMENTS_TIMEOUT_MAX_MS. */
+bool arguments_timeout(mesh_term args, uint32_t *timeout_ms, bool *forced);
 
 /* [Capability, Module, Id, Payload, InitArg]. If `timed`, TimeoutMs follows, and optionally an idempotency key of 1 to
  * MESH_KEY_MAX bytes. The terms, the id and the key are views of args. */

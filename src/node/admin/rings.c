@@ -153,8 +153,8 @@ enum spawn_outcome admin_drain(struct functions *f, mesh_term args, mesh_buf *re
 {
     uint32_t timeout_ms;
     mesh_reason why = {0};
-    const bool forced = arguments_timeout_forced(args, &timeout_ms);
-    if (!forced && !arguments_timeout(args, &timeout_ms))
+    bool forced;
+    if (!arguments_timeout(args, &timeout_ms, &forced))
         return outcome_badarg(result);
     int rc = forced ? MESH_OK : rings_check_takers(f->node, &why);
     if (rc == MESH_OK && !view_stats(f->node).draining)

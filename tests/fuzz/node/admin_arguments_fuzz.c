@@ -105,7 +105,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     if (arguments_path(args, &path))
         must(path.text[0] == '/' && strlen(path.text) < sizeof path.text);
-    if (arguments_timeout(args, &timeout_ms))
+    if (arguments_timeout(args, &timeout_ms, &(bool){false}))
         must(timeout_ms >= 1 && timeout_ms <= ARGUMENTS_TIMEOUT_MAX_MS);
     return 0;
 }
