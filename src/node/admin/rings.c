@@ -91,46 +91,35 @@ static enum spawn_outcome rings_put_leave(const struct ring *ring, const struct 
     return outcome_of(rc, result);
 }
 
-/* Returns the capability's ring, which the caller releases, or NULL with an error in result. */
-static struct ring *rings_find(struct functions *f, const char *capability, struct cluster_view *view, mesh_buf *result)
+/* Replies with a capability's ring or, unless leaver is NULL, with the effect of that node's departure. */
+static enum spawn_outcome rings_reply(struct functions *f, const char *capability, const char *leaver, mesh_buf *result)
 {
+    struct cluster_view view;
     struct ring *ring = NULL;
-    if (!view_placement(f->node, capability, view, &ring))
-        outcome_failed(MESH_ENOCAPABILITY, NULL, result);
-    else if (ring == NULL)
-        outcome_failed(MESH_ENOCAPABILITY,
-                       view->nodes == 0 ? "all nodes are releasing this capability"
-                                        : "this node does not have the capability's custom placement strategy",
-                       result);
-    return ring;
+    if (!view_placement(f->node, capability, &view, &ring))
+        return outcome_failed(MESH_ENOCAPABILITY, NULL, result);
+    if (ring == NULL)
+        return outcome_failed(MESH_ENOCAPABILITY,
+                              view.nodes == 0 ? "all nodes are releasing this capability"
+                                              : "this node does not have the capability's custom placement strategy",
+                              result);
+    const enum spawn_outcome outcome =
+        leaver != NULL ? rings_put_leave(ring, &view, leaver, result) : rings_put_ring(ring, &view, result);
+    ring_release(ring);
+    return outcome;
 }
 
 enum spawn_outcome admin_ring(struct functions *f, mesh_term args, mesh_buf *result)
 {
     struct name_argument name;
-    struct cluster_view view;
-    if (!arguments_name(args, &name))
-        return outcome_badarg(result);
-    struct ring *ring = rings_find(f, name.text, &view, result);
-    if (ring == NULL)
-        return SPAWN_RETURN;
-    enum spawn_outcome outcome = rings_put_ring(ring, &view, result);
-    ring_release(ring);
-    return outcome;
+    return arguments_name(args, &name) ? rings_reply(f, name.text, NULL, result) : outcome_badarg(result);
 }
 
 enum spawn_outcome admin_leave(struct functions *f, mesh_term args, mesh_buf *result)
 {
     struct name_argument name, node;
-    struct cluster_view view;
-    if (!arguments_name_node(args, &name, &node))
-        return outcome_badarg(result);
-    struct ring *ring = rings_find(f, name.text, &view, result);
-    if (ring == NULL)
-        return SPAWN_RETURN;
-    enum spawn_outcome outcome = rings_put_leave(ring, &view, node.text, result);
-    ring_release(ring);
-    return outcome;
+    return arguments_name_node(args, &name, &node) ? rings_reply(f, name.text, node.text, result)
+                                                   : outcome_badarg(result);
 }
 
 /* ---- drain ------------------------------------------------------------------------------------------------------- */
