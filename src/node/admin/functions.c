@@ -23,21 +23,21 @@
 
 /* ---- info -------------------------------------------------------------------------------------------------------- */
 
-static int functions_put_names(mesh_buf *out, const mesh_names *names)
+/* Appends and frees a list of names. rc: the result of the function that has made it. */
+static int functions_put_names(mesh_buf *out, int rc, mesh_names *names)
 {
     LOCAL_ITEMS(items);
-    for (size_t i = 0; i < names->count; i++)
+    for (size_t i = 0; rc == MESH_OK && i < names->count; i++)
         ITEMS_ADD(&items, "~s", names->name[i]);
-    return items_finish(&items, out);
+    free(names);
+    return rc ? rc : items_finish(&items, out);
 }
 
 int functions_put_own_capabilities(mesh_buf *out, struct mesh_node *node)
 {
     mesh_names *names = NULL;
     int rc = capabilities_names(&node->capabilities, &names);
-    rc = rc ? rc : functions_put_names(out, names);
-    free(names);
-    return rc;
+    return functions_put_names(out, rc, names);
 }
 
 static int functions_put_links(mesh_buf *out, struct mesh_node *node)
@@ -61,9 +61,7 @@ static int functions_put_peers_with(mesh_buf *out, const struct mesh_node *node,
         t->ops != NULL && t->ops->list_peers != NULL ? t->ops->list_peers(t->context, trait, &names) : MESH_ENOMATCH;
     if (rc == MESH_ENOMATCH)
         return mesh_put_atom(out, mesh_str("nil"));
-    rc = rc ? rc : functions_put_names(out, names);
-    free(names);
-    return rc;
+    return functions_put_names(out, rc, names);
 }
 
 static enum spawn_outcome functions_info(struct functions *f, mesh_term args, mesh_buf *result)
@@ -98,9 +96,7 @@ static int functions_put_registrants(mesh_buf *out, struct mesh_node *node, cons
 {
     mesh_names *names = NULL;
     int rc = view_registrants(node, capability, &names);
-    rc = rc ? rc : functions_put_names(out, names);
-    free(names);
-    return rc;
+    return functions_put_names(out, rc, names);
 }
 
 static bool functions_view_differs(const struct mesh_node *node, const char *capability)
