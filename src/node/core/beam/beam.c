@@ -145,10 +145,8 @@ struct beam_monitor beam_cleanup(struct beam_actor *a)
 /* Frees a monitor without sending a demonitor. Call without a lock. */
 static void beam_free_monitor(const struct beam_actor *a, struct beam_monitor monitor)
 {
-    struct beam_actor *slot_ref = beam_slot_free(a->beams, monitor.number);
+    beam_slot_free(a->beams, monitor.number);
     block_release(monitor.pid);
-    if (slot_ref != NULL)
-        beam_drop(slot_ref);
 }
 
 void beam_end_monitor(const struct beam_actor *a, struct beam_monitor monitor)
@@ -336,7 +334,7 @@ struct beam_actor *beam_slot_find(struct beams *b, uint64_t number)
     return a;
 }
 
-struct beam_actor *beam_slot_free(struct beams *b, uint64_t number)
+void beam_slot_free(struct beams *b, uint64_t number)
 {
     struct beam_actor *a = NULL;
     spin_lock(&b->lock);
@@ -349,7 +347,8 @@ struct beam_actor *beam_slot_free(struct beams *b, uint64_t number)
         b->used_slots--;
     }
     spin_unlock(&b->lock);
-    return a;
+    if (a != NULL)
+        beam_drop(a);
 }
 
 struct beam_actor *beam_slot_next(struct beams *b, uint32_t *index)

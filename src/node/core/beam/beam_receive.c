@@ -231,21 +231,19 @@ static void beam_on_check(struct node_link *link, struct worker *w, uint64_t num
 /* Handles an actor's exit. Its direct requests may have been handled, so they fail and are not retried. */
 static void beam_on_exit(struct node_link *link, struct worker *w, uint64_t number, mesh_term reason)
 {
-    struct beam_actor *a = beam_find_monitored(link, number), *slot_ref;
+    struct beam_actor *a = beam_find_monitored(link, number);
     const struct beam_outcome o = {.error = MESH_ECRASHED, .value = reason};
     struct list sent;
     if (a == NULL)
         return;
     reply_batches_flush(&link->m->replies, w); /* deliver its last replies first */
-    slot_ref = beam_slot_free(link->m->beams, number);
-    if (slot_ref != NULL)
-        beam_drop(slot_ref);
+    beam_slot_free(link->m->beams, number);
     list_init(&sent);
     beam_lock(a);
     struct block *pid = a->monitor.pid;
     a->known = a->checking = false;
     a->monitor = (struct beam_monitor){0};
-    beam_take_direct(a, &sent);
+    beam_take_all(a, &a->direct, &sent);
     (void)beam_cleanup(a); /* no monitor is left to return */
     beam_unlock(a);
     block_release(pid);

@@ -26,18 +26,13 @@ static uint64_t beam_pop(const struct list *list)
     return q->number;
 }
 
-static void beam_take_all(const struct beam_actor *a, const struct list *from, struct list *out)
+void beam_take_all(const struct beam_actor *a, const struct list *from, struct list *out)
 {
     while (!list_is_empty(from)) {
         struct request *q = pending_take(link_pending(a->link), beam_pop(from));
         if (q != NULL)
             list_append(out, &q->item.in);
     }
-}
-
-void beam_take_direct(struct beam_actor *a, struct list *out)
-{
-    beam_take_all(a, &a->direct, out);
 }
 
 /* Whether an actor's next request must wait for an answer, a back-off or the window. Requires the lock. */

@@ -150,8 +150,8 @@ void beam_advance_or_reroute(struct beam_actor *a);
 /* Reroutes an unsent request if rc is MESH_EMOVED, and ends it on any other error. Call without a lock. */
 void beam_reroute_or_end(struct membership *m, struct worker *w, struct request *q, int rc);
 
-/* Moves an actor's direct requests to `out`, by item.in, for the caller to end. Requires the lock. */
-void beam_take_direct(struct beam_actor *a, struct list *out);
+/* Moves the requests in one of an actor's lists to `out`, by item.in, for the caller to end. Requires the lock. */
+void beam_take_all(const struct beam_actor *a, const struct list *from, struct list *out);
 
 /* ---- beam_window.c ---- */
 
@@ -170,8 +170,8 @@ void beam_window_leave(struct beams *b, struct beam_window *window);
 /* Allocates a slot, which takes a reference to `a`, and evicts another actor if the cache is full. Returns the
  * monitor's number, or 0 if out of memory. */
 uint64_t beam_slot_take(struct beams *b, struct beam_actor *a);
-/* Frees a slot and passes its reference to the caller. Returns NULL if the number is not in use. */
-struct beam_actor *beam_slot_free(struct beams *b, uint64_t number);
+/* Frees a slot and drops its reference. Does nothing if the number is not in use. */
+void beam_slot_free(struct beams *b, uint64_t number);
 /* Returns a new reference to the actor with this monitor, or NULL. */
 struct beam_actor *beam_slot_find(struct beams *b, uint64_t number);
 /* Iterates the slots from *index: returns a new reference to the next actor, or NULL at the end. */
