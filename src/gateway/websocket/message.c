@@ -208,15 +208,15 @@ bool ws_topic_parse(mesh_bytes text, struct ws_topic *topic)
 
 /* ---- Encoding ---- */
 
-/* Returns WS_BINARY, and sets *bytes, for {:binary, bytes}. */
-static enum ws_opcode ws_message_opcode_of(mesh_term payload, mesh_bytes *bytes)
+/* Returns the bytes of {:binary, bytes}. For any other term, data is NULL. */
+static mesh_bytes ws_message_binary_of(mesh_term payload)
 {
     mesh_reader r = mesh_reader_of(payload);
+    mesh_bytes bytes;
     uint32_t arity;
-    return mesh_read_tuple(&r, &arity) == MESH_OK && arity == 2 && mesh_read_atom_named(&r, "binary") == MESH_OK &&
-                   mesh_read_binary(&r, bytes) == MESH_OK
-               ? WS_BINARY
-               : WS_TEXT;
+    const bool is_binary = mesh_read_tuple(&r, &arity) == MESH_OK && arity == 2 &&
+                           mesh_read_atom_named(&r, "binary") == MESH_OK && mesh_read_binary(&r, &bytes) == MESH_OK;
+    return is_binary ? bytes : (mesh_bytes){NULL, 0};
 }
 
 static int ws_message_put_binary(enum ws_message_kind kind, const mesh_bytes *fields, size_t count, mesh_bytes payload,
@@ -258,14 +258,6 @@ static int ws_message_put_ref(char separator, const struct ws_ref *ref, mesh_buf
     return rc ? rc : is_null ? convert_put_raw(out, "null") : mesh_buf_append(out, ref->text, ref->len);
 }
 
-/* Appends the array up to the end of its topic. */
-static int ws_message_put_head(const struct ws_ref *join_ref, const struct ws_ref *ref, mesh_bytes topic, mesh_buf *out)
-{
-    int rc = ws_message_put_ref('[', join_ref, out);
-    rc = rc ? rc : ws_message_put_ref(',', ref, out);
-    return rc ? rc : ws_message_put_string(',', topic, out);
-}
-
 static int ws_message_put_payload(mesh_term payload, mesh_buf *out)
 {
     const size_t begin = out->len;
@@ -298,71 +290,54 @@ static int ws_message_put_object_head(const struct ws_ref *ref, mesh_bytes topic
     return rc ? rc : convert_put_raw(out, ",\"payload\":");
 }
 
-static int ws_message_put_object_value(bool ok, mesh_term value, mesh_buf *out)
+/* Appends a text message up to the beginning of its payload. */
+static int ws_message_put_head(enum ws_version version, const struct ws_ref *join_ref, const struct ws_ref *ref,
+                               mesh_bytes topic, mesh_bytes event, mesh_buf *out)
 {
-    mesh_bytes bytes;
-    if (ws_message_opcode_of(value, &bytes) == WS_BINARY)
-        return convert_put_base64(out, "$base64", bytes);
+    if (version == WS_VERSION_1)
+        return ws_message_put_object_head(ref, topic, event, out);
+    int rc = ws_message_put_ref('[', join_ref, out);
+    rc = rc ? rc : ws_message_put_ref(',', ref, out);
+    rc = rc ? rc : ws_message_put_string(',', topic, out);
+    rc = rc ? rc : ws_message_put_string(',', event, out);
+    return rc ? rc : convert_put_raw(out, ",");
+}
+
+/* binary: from ws_message_binary_of. */
+static int ws_message_put_value(bool ok, mesh_term value, mesh_bytes binary, mesh_buf *out)
+{
+    if (binary.data != NULL)
+        return convert_put_base64(out, "$base64", binary);
     return ok ? ws_message_put_payload(value, out) : ws_message_put_refusal(value, out);
-}
-
-static int ws_message_put_object_event(const struct ws_ref *ref, mesh_bytes topic, mesh_bytes event, mesh_term payload,
-                                       mesh_buf *out)
-{
-    int rc = ws_message_put_object_head(ref, topic, event, out);
-    rc = rc ? rc : ws_message_put_object_value(true, payload, out);
-    return rc ? rc : convert_put_raw(out, "}");
-}
-
-static int ws_message_put_object_reply(const struct ws_ref *ref, mesh_bytes topic, bool ok, mesh_term response,
-                                       mesh_buf *out)
-{
-    int rc = ws_message_put_object_head(ref, topic, mesh_str("phx_reply"), out);
-    rc =
-        rc ? rc : convert_put_raw(out, ok ? "{\"status\":\"ok\",\"response\":" : "{\"status\":\"error\",\"response\":");
-    rc = rc ? rc : ws_message_put_object_value(ok, response, out);
-    return rc ? rc : convert_put_raw(out, "}}");
 }
 
 int ws_message_write_event(enum ws_version version, const struct ws_ref *join_ref, const struct ws_ref *ref,
                            mesh_bytes topic, mesh_bytes event, mesh_term payload, mesh_buf *out, enum ws_opcode *opcode)
 {
-    const mesh_bytes fields[] = {ws_ref_bytes(join_ref), topic, event};
-    mesh_bytes bytes;
+    const mesh_bytes fields[] = {ws_ref_bytes(join_ref), topic, event}, binary = ws_message_binary_of(payload);
     mesh_buf_clear(out);
-    if (version == WS_VERSION_1) {
-        *opcode = WS_TEXT;
-        return ws_message_put_object_event(ref, topic, event, payload, out);
-    }
-    *opcode = ws_message_opcode_of(payload, &bytes);
+    *opcode = binary.data != NULL && version != WS_VERSION_1 ? WS_BINARY : WS_TEXT;
     if (*opcode == WS_BINARY)
-        return join_ref != NULL ? ws_message_put_binary(WS_MESSAGE_PUSH, fields, 3, bytes, out)
-                                : ws_message_put_binary(WS_MESSAGE_BROADCAST, fields + 1, 2, bytes, out);
-    int rc = ws_message_put_head(join_ref, ref, topic, out);
-    rc = rc ? rc : ws_message_put_string(',', event, out);
-    rc = rc ? rc : convert_put_raw(out, ",");
-    rc = rc ? rc : ws_message_put_payload(payload, out);
-    return rc ? rc : convert_put_raw(out, "]");
+        return join_ref != NULL ? ws_message_put_binary(WS_MESSAGE_PUSH, fields, 3, binary, out)
+                                : ws_message_put_binary(WS_MESSAGE_BROADCAST, fields + 1, 2, binary, out);
+    int rc = ws_message_put_head(version, join_ref, ref, topic, event, out);
+    rc = rc ? rc : ws_message_put_value(true, payload, binary, out);
+    return rc ? rc : convert_put_raw(out, version == WS_VERSION_1 ? "}" : "]");
 }
 
 int ws_message_write_reply(enum ws_version version, const struct ws_ref *join_ref, const struct ws_ref *ref,
                            mesh_bytes topic, bool ok, mesh_term response, mesh_buf *out, enum ws_opcode *opcode)
 {
-    mesh_bytes bytes;
+    const mesh_bytes binary = ws_message_binary_of(response);
     mesh_buf_clear(out);
-    if (version == WS_VERSION_1) {
-        *opcode = WS_TEXT;
-        return ws_message_put_object_reply(ref, topic, ok, response, out);
-    }
-    *opcode = ws_message_opcode_of(response, &bytes);
+    *opcode = binary.data != NULL && version != WS_VERSION_1 ? WS_BINARY : WS_TEXT;
     if (*opcode == WS_BINARY) {
         const mesh_bytes fields[] = {ws_ref_bytes(join_ref), ws_ref_bytes(ref), topic, mesh_str(ok ? "ok" : "error")};
-        return ws_message_put_binary(WS_MESSAGE_REPLY, fields, 4, bytes, out);
+        return ws_message_put_binary(WS_MESSAGE_REPLY, fields, 4, binary, out);
     }
-    int rc = ws_message_put_head(join_ref, ref, topic, out);
-    rc = rc ? rc
-            : convert_put_raw(out, ok ? ",\"phx_reply\",{\"status\":\"ok\",\"response\":"
-                                      : ",\"phx_reply\",{\"status\":\"error\",\"response\":");
-    rc = rc ? rc : ok ? ws_message_put_payload(response, out) : ws_message_put_refusal(response, out);
-    return rc ? rc : convert_put_raw(out, "}]");
+    const char *status = ok ? "{\"status\":\"ok\",\"response\":" : "{\"status\":\"error\",\"response\":";
+    int rc = ws_message_put_head(version, join_ref, ref, topic, mesh_str("phx_reply"), out);
+    rc = rc ? rc : convert_put_raw(out, status);
+    rc = rc ? rc : ws_message_put_value(ok, response, binary, out);
+    return rc ? rc : convert_put_raw(out, version == WS_VERSION_1 ? "}}" : "}]");
 }
