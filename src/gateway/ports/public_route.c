@@ -101,7 +101,7 @@ static void public_route_log_refusal(const struct public_exchange *p, int error)
 static void public_route_send_refusal(struct public_exchange *p)
 {
     mesh_buf_clear(&p->x->json);
-    if (refusal_write(&p->x->refusal, (mesh_term){NULL, 0, NULL}, &p->x->json) != MESH_OK)
+    if (refusal_write(&p->x->refusal, (mesh_term){NULL, 0, NULL}, false, &p->x->json) != MESH_OK)
         mesh_buf_clear(&p->x->json); /* the status alone still says whether to retry */
     public_route_respond(p, p->x->refusal.status, "");
 }

@@ -107,16 +107,11 @@ static void exchange_check_method(struct exchange *x)
         else
             exchange_check_request(x);
         break;
-    case TARGET_FIND:
-    case TARGET_OPENAPI:
-        if (!is_get)
-            exchange_reject(x, 405, "HTTP_METHOD", "expected GET");
-        else
-            exchange_check_request(x);
-        break;
     default:
         if (!is_get)
             exchange_reject(x, 405, "HTTP_METHOD", "expected GET");
+        else if (x->target.kind == TARGET_FIND || x->target.kind == TARGET_OPENAPI)
+            exchange_check_request(x);
     }
 }
 

@@ -53,7 +53,7 @@ void exchange_respond_refusal(struct exchange *x)
     const mesh_term reason = has_reason ? mesh_buf_term(&x->reply) : x->refusal_reason;
     mesh_buf_clear(&x->json);
     /* If this fails, the body stays empty, and the status alone still says whether to retry. */
-    (void)(x->is_plain ? refusal_write_plain : refusal_write)(&x->refusal, reason, &x->json);
+    (void)refusal_write(&x->refusal, reason, x->is_plain, &x->json);
     exchange_respond_json(x, x->refusal.status);
 }
 

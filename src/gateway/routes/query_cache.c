@@ -141,7 +141,7 @@ static void query_fail(struct query_result *f, int error, const char *message)
     /* 409 Conflict: the state of the process prevents the operation; the node is healthy. */
     f->status = error == MESH_ENOPROCESS || error == MESH_ESTUCK ? 409 : refusal.status;
     mesh_buf_clear(&f->json);
-    (void)refusal_write(&refusal, (mesh_term){NULL, 0, NULL}, &f->json);
+    (void)refusal_write(&refusal, (mesh_term){NULL, 0, NULL}, false, &f->json);
 }
 
 /* ---- The result list; accessed under the mutex ---- */

@@ -68,23 +68,13 @@ void refusal_make_long_poll(struct http_refusal *refusal)
                  "Mesh has no long polling, so this client stays disconnected: remove its option longPollFallbackMs");
 }
 
-static int reply_write_refusal(const struct http_refusal *refusal, mesh_term reason, const char *mapping, mesh_buf *out)
+int refusal_write(const struct http_refusal *refusal, mesh_term reason, bool is_plain, mesh_buf *out)
 {
     if (refusal->name == reply_long_poll)
         return JSON_PUT_LINE(out, "%{error: ~s, message: ~s, status: ~s}", refusal->name, refusal->message.text,
                              refusal->message.text);
     if (reason.len > 0 && JSON_PUT_LINE(out, "%{error: ~s, message: ~s, reason: {~a, ~t}}", refusal->name,
-                                        refusal->message.text, mapping, reason) == MESH_OK)
+                                        refusal->message.text, is_plain ? "plain" : "term", reason) == MESH_OK)
         return MESH_OK;
     return JSON_PUT_LINE(out, "%{error: ~s, message: ~s}", refusal->name, refusal->message.text);
-}
-
-int refusal_write(const struct http_refusal *refusal, mesh_term reason, mesh_buf *out)
-{
-    return reply_write_refusal(refusal, reason, "term", out);
-}
-
-int refusal_write_plain(const struct http_refusal *refusal, mesh_term reason, mesh_buf *out)
-{
-    return reply_write_refusal(refusal, reason, "plain", out);
 }

@@ -30,7 +30,6 @@ void refusal_set(struct http_refusal *refusal, int error, const char *message);
 void refusal_make_long_poll(struct http_refusal *refusal);
 
 /* Appends {"error": ..., "message": ..., "reason": ...}. The reason is omitted if it is empty or cannot be encoded. */
-int refusal_write(const struct http_refusal *refusal, mesh_term reason, mesh_buf *out);
-int refusal_write_plain(const struct http_refusal *refusal, mesh_term reason, mesh_buf *out);
+int refusal_write(const struct http_refusal *refusal, mesh_term reason, bool is_plain, mesh_buf *out);
 
 #endif
