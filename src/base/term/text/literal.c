@@ -7,6 +7,7 @@
 #include <mesh/pattern.h>
 
 #include "base/term/local_buf.h"
+#include "base/util/bytes.h"
 #include "base/util/utf8.h"
 
 /* ---- ranges ------------------------------------------------------------------------------------------------------ */
@@ -124,58 +125,29 @@ static bool literal_match_time(mesh_term map, struct literal_datetime *m)
            literal_is_time(m);
 }
 
-static void literal_put_date(struct print *p, const struct literal_datetime *m)
-{
-    char text[40];
-    const unsigned year = (unsigned)(m->year < 0 ? -m->year : m->year);
-    snprintf(text, sizeof text, "%s%04u-%02d-%02d", m->year < 0 ? "-" : "", year, m->month, m->day);
-    print_text(p, text);
-}
-
-static void literal_put_time(struct print *p, const struct literal_datetime *m)
+/* Prints the date, the time or both, as the sigil with this letter has them. */
+static void literal_put_datetime(struct print *p, char letter, const struct literal_datetime *m)
 {
     char text[60];
-    const int len = snprintf(text, sizeof text, "%02d:%02d:%02d.%06d", m->hour, m->minute, m->second, m->micros);
-    print_bytes(p, text, (size_t)(len - 6 + m->digits - (m->digits == 0)));
+    if (letter != 'T') {
+        snprintf(text, sizeof text, "%s%04d-%02d-%02d%s", m->year < 0 ? "-" : "", abs(m->year), m->month, m->day,
+                 letter != 'D' ? " " : "");
+        print_text(p, text);
+    }
+    if (letter != 'D') {
+        const int len = snprintf(text, sizeof text, "%02d:%02d:%02d.%06d", m->hour, m->minute, m->second, m->micros);
+        print_bytes(p, text, (size_t)(len - 6 + m->digits - (m->digits == 0)));
+    }
 }
 
-static bool literal_print_date(struct print *p, mesh_term map)
+static bool literal_print_sigil(struct print *p, char letter, mesh_term map)
 {
-    struct literal_datetime m;
-    if (!literal_match_date(map, &m))
+    struct literal_datetime m = {0};
+    if ((letter != 'T' && !literal_match_date(map, &m)) || (letter != 'D' && !literal_match_time(map, &m)))
         return false;
-    print_text(p, "~D[");
-    literal_put_date(p, &m);
-    print_text(p, "]");
-    return true;
-}
-
-static bool literal_print_time(struct print *p, mesh_term map)
-{
-    struct literal_datetime m;
-    if (!literal_match_time(map, &m))
-        return false;
-    print_text(p, "~T[");
-    literal_put_time(p, &m);
-    print_text(p, "]");
-    return true;
-}
-
-static void literal_put_datetime(struct print *p, const char *before, const struct literal_datetime *m)
-{
-    print_text(p, before);
-    literal_put_date(p, m);
-    print_text(p, " ");
-    literal_put_time(p, m);
-}
-
-static bool literal_print_naive(struct print *p, mesh_term map)
-{
-    struct literal_datetime m;
-    if (!literal_match_date(map, &m) || !literal_match_time(map, &m))
-        return false;
-    literal_put_datetime(p, "~N[", &m);
-    print_text(p, "]");
+    print_bytes(p, (char[]){'~', letter, '['}, 3);
+    literal_put_datetime(p, letter, &m);
+    print_text(p, letter == 'U' ? "Z]" : "]");
     return true;
 }
 
@@ -195,19 +167,17 @@ static bool literal_print_datetime(struct print *p, mesh_term map)
     mesh_bytes zone, abbreviation;
     int offset, dst_offset;
     char text[16];
+    if (mesh_match(map, "%{std_offset: 0, time_zone: \"Etc/UTC\", utc_offset: 0, zone_abbr: \"UTC\"}") == MESH_OK)
+        return literal_print_sigil(p, 'U', map);
     if (!literal_match_date(map, &m) || !literal_match_time(map, &m))
         return false;
-    if (mesh_match(map, "%{std_offset: 0, time_zone: \"Etc/UTC\", utc_offset: 0, zone_abbr: \"UTC\"}") == MESH_OK) {
-        literal_put_datetime(p, "~U[", &m);
-        print_text(p, "Z]");
-        return true;
-    }
     if (mesh_match(map, "%{std_offset: ~i, time_zone: ~b, utc_offset: ~i, zone_abbr: ~b}", &dst_offset, &zone, &offset,
                    &abbreviation) != MESH_OK ||
         abs(dst_offset) > 86400 || abs(offset) > 86400 || !literal_is_zone_name(zone) ||
         !literal_is_zone_name(abbreviation) || (zone.len == 7 && memcmp(zone.data, "Etc/UTC", 7) == 0))
         return false;
-    literal_put_datetime(p, "#DateTime<", &m);
+    print_text(p, "#DateTime<");
+    literal_put_datetime(p, 'N', &m);
     offset += dst_offset;
     snprintf(text, sizeof text, "%c%02d:%02d ", offset < 0 ? '-' : '+', abs(offset) / 3600, abs(offset) / 60 % 60);
     print_text(p, text);
@@ -365,15 +335,15 @@ static bool literal_print_regex(struct print *p, mesh_term map)
 
 bool literal_print(struct print *p, mesh_bytes name, mesh_term map, uint32_t count)
 {
-    static const struct {
-        const char *name;
-        uint32_t fields; /* including __struct__ */
-        bool (*print)(struct print *p, mesh_term map);
-    } known[] = {{"Elixir.Range", 4, literal_print_range},        {"Elixir.Date", 5, literal_print_date},
-                 {"Elixir.Time", 6, literal_print_time},          {"Elixir.NaiveDateTime", 9, literal_print_naive},
-                 {"Elixir.DateTime", 13, literal_print_datetime}, {"Elixir.Regex", 5, literal_print_regex}};
-    for (size_t i = 0; i < sizeof known / sizeof *known; i++)
-        if (name.len == strlen(known[i].name) && memcmp(name.data, known[i].name, name.len) == 0)
-            return count == known[i].fields && known[i].print(p, map);
-    return false;
+    if (bytes_equal_text(name, "Elixir.Range"))
+        return count == 4 && literal_print_range(p, map); /* each count includes __struct__ */
+    if (bytes_equal_text(name, "Elixir.Date"))
+        return count == 5 && literal_print_sigil(p, 'D', map);
+    if (bytes_equal_text(name, "Elixir.Time"))
+        return count == 6 && literal_print_sigil(p, 'T', map);
+    if (bytes_equal_text(name, "Elixir.NaiveDateTime"))
+        return count == 9 && literal_print_sigil(p, 'N', map);
+    if (bytes_equal_text(name, "Elixir.DateTime"))
+        return count == 13 && literal_print_datetime(p, map);
+    return bytes_equal_text(name, "Elixir.Regex") && count == 5 && literal_print_regex(p, map);
 }
