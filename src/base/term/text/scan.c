@@ -55,35 +55,30 @@ static int scan_fraction(struct scan *s, mesh_buf *raw)
     return error ? error : scan_digits_into(s, 10, raw);
 }
 
-static int scan_number_into(struct scan *s, mesh_buf *raw, mesh_buf *out)
+int scan_number(struct scan *s, mesh_buf *out)
 {
+    LOCAL_BUF(raw);
     size_t start = s->at;
     bool negative = scan_peek(s, 0) == '-';
     s->at += negative;
     unsigned base = scan_word(s, "0x") ? 16 : 10;
-    int error = scan_digits_into(s, base, raw);
+    int error = scan_digits_into(s, base, &raw);
     if (error)
         return error;
     if (base == 10 && scan_peek(s, 0) == '.' && utf8_is_digit(scan_peek(s, 1))) {
         double value;
-        error = scan_fraction(s, raw);
+        error = scan_fraction(s, &raw);
         if (error)
             return error;
-        if (number_float((const char *)raw->data, raw->len, &value))
+        if (number_float((const char *)raw.data, raw.len, &value))
             return mesh_put_float(out, negative ? -value : value);
         error = MESH_EINVAL;
     } else {
-        error = number_integer(negative, (const char *)raw->data, raw->len, base, out);
+        error = number_integer(negative, (const char *)raw.data, raw.len, base, out);
     }
     if (error == MESH_EINVAL)
         s->at = start;
     return error;
-}
-
-int scan_number(struct scan *s, mesh_buf *out)
-{
-    LOCAL_BUF(raw);
-    return scan_number_into(s, &raw, out);
 }
 
 /* Parses the number after \x or \u: {1 to 6 digits}, or exactly `width` digits (0: 1 or 2). */
@@ -158,28 +153,22 @@ int scan_quoted(struct scan *s, bool characters, mesh_buf *raw)
     return MESH_OK;
 }
 
-static int scan_put_characters(mesh_bytes text, mesh_buf *out)
+int scan_characters(struct scan *s, mesh_buf *out)
 {
     size_t count;
-    const uint8_t *bytes = text.data;
-    if (!utf8_count(bytes, text.len, &count))
+    LOCAL_BUF(raw);
+    int error = scan_quoted(s, true, &raw);
+    if (error)
+        return error;
+    if (!utf8_count(raw.data, raw.len, &count))
         return MESH_EINVAL;
-    int error = mesh_put_list(out, (uint32_t)count);
-    for (size_t i = 0; i < text.len && !error;) {
+    error = mesh_put_list(out, (uint32_t)count);
+    for (size_t i = 0; i < raw.len && !error;) {
         uint32_t c = 0;
-        i += utf8_read(bytes + i, text.len - i, &c);
+        i += utf8_read(raw.data + i, raw.len - i, &c);
         error = mesh_put_uint(out, c);
     }
     return error ? error : mesh_put_empty(out);
-}
-
-int scan_characters(struct scan *s, mesh_buf *out)
-{
-    LOCAL_BUF(raw);
-    int error = scan_quoted(s, true, &raw);
-    if (!error)
-        error = scan_put_characters(mesh_buf_bytes(&raw), out);
-    return error;
 }
 
 int scan_character(struct scan *s, mesh_buf *out)
@@ -222,29 +211,24 @@ static int scan_bits_element(struct scan *s, mesh_buf *raw, unsigned *last_bits)
     return error ? error : mesh_buf_append(raw, &byte, 1);
 }
 
-static int scan_bits_into(struct scan *s, mesh_buf *raw, mesh_buf *out)
+int scan_bits(struct scan *s, mesh_buf *out)
 {
+    LOCAL_BUF(raw);
     unsigned last_bits = 8;
     scan_space(s);
     if (scan_word(s, ">>"))
-        return mesh_put_binary(out, mesh_buf_bytes(raw));
+        return mesh_put_binary(out, mesh_buf_bytes(&raw));
     do {
         scan_space(s);
         if (last_bits != 8)
             return MESH_EINVAL;
-        int error = scan_bits_element(s, raw, &last_bits);
+        int error = scan_bits_element(s, &raw, &last_bits);
         if (error)
             return error;
         scan_space(s);
     } while (scan_word(s, ","));
     if (!scan_word(s, ">>"))
         return MESH_EINVAL;
-    return last_bits == 8 ? mesh_put_binary(out, mesh_buf_bytes(raw))
-                          : mesh_put_bits(out, mesh_buf_bytes(raw), last_bits);
-}
-
-int scan_bits(struct scan *s, mesh_buf *out)
-{
-    LOCAL_BUF(raw);
-    return scan_bits_into(s, &raw, out);
+    return last_bits == 8 ? mesh_put_binary(out, mesh_buf_bytes(&raw))
+                          : mesh_put_bits(out, mesh_buf_bytes(&raw), last_bits);
 }
