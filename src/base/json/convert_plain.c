@@ -232,19 +232,6 @@ static ON_PATH mesh_bytes convert_plain_digits(struct convert_plain *p, uint64_t
     return (mesh_bytes){begin, (size_t)(at - begin)};
 }
 
-/* Returns false if the value exceeds max. */
-static bool convert_plain_value_of(mesh_bytes digits, uint64_t max, uint64_t *value)
-{
-    *value = 0;
-    for (size_t i = 0; i < digits.len; i++) {
-        const unsigned digit = (unsigned)(((const uint8_t *)digits.data)[i] - '0');
-        if (*value > (max - digit) / 10)
-            return false;
-        *value = *value * 10 + digit;
-    }
-    return true;
-}
-
 /* Whether 64 bits hold the digits of a number. Zeros at the beginning do not count. */
 static bool convert_plain_is_short(mesh_bytes whole, mesh_bytes part)
 {
@@ -274,25 +261,25 @@ static OFF_PATH int convert_plain_float(struct convert_plain *p, bool negative, 
 /* Reads the rest of a number that is no short integer. digits: the value of `whole`. */
 static OFF_PATH int convert_plain_fraction(struct convert_plain *p, bool negative, mesh_bytes whole, uint64_t digits)
 {
-    uint64_t n = 0;
+    uint64_t n, places = 0;
     double value;
     const bool has_part = convert_plain_accept(p, '.');
     const mesh_bytes part = convert_plain_digits(p, &digits);
     const bool has_power = convert_plain_accept(p, 'e') || convert_plain_accept(p, 'E');
     const bool divides = has_power && !convert_plain_accept(p, '+') && convert_plain_accept(p, '-');
-    const mesh_bytes power = convert_plain_digits(p, &n);
+    const mesh_bytes power = convert_plain_digits(p, &places);
     const uint64_t max = negative ? UINT64_C(1) << 63 : p->is_strict ? INT64_MAX : UINT64_MAX;
     if (whole.len == 0 || (whole.len > 1 && *(const char *)whole.data == '0') || (has_part && part.len == 0) ||
         (has_power && power.len == 0))
         return p->is_strict ? MESH_ENOMATCH
                             : convert_plain_fail(p, MESH_EBADTERM, "expected a number such as 12, 0.5 or 1e3");
-    if (!has_part && !has_power && convert_plain_value_of(whole, max, &n))
+    if (!has_part && !has_power && utf8_parse_digits(whole.data, whole.len, &n) && n <= max)
         return negative && n > 0 ? mesh_put_int(p->out, -(int64_t)(n - 1) - 1) : mesh_put_uint(p->out, n);
     if (!has_part && !has_power && p->is_strict)
         return convert_plain_fail(p, MESH_EBADTERM, "an integer beyond 64 bits is written as {\"$term\": \"...\"}");
-    if (!convert_plain_value_of(power, CONVERT_PLAIN_MAX_EXPONENT, &n))
-        n = CONVERT_PLAIN_MAX_EXPONENT;
-    const long exponent = divides ? -(long)n : (long)n;
+    if (has_power && (!utf8_parse_digits(power.data, power.len, &places) || places > CONVERT_PLAIN_MAX_EXPONENT))
+        places = CONVERT_PLAIN_MAX_EXPONENT;
+    const long exponent = divides ? -(long)places : (long)places;
     if (convert_plain_is_short(whole, part) &&
         decimal_to_double((struct decimal){digits, exponent - (long)part.len}, &value))
         return mesh_put_float(p->out, negative ? -value : value);

@@ -332,14 +332,10 @@ static bool convert_typed_read_digits(mesh_bytes text, int64_t *whole)
 {
     const char *at = text.data;
     const size_t sign = convert_starts(text, '-');
-    if (text.len == sign || text.len - sign > 18 || (at[sign] == '0' && text.len > 1))
+    uint64_t n;
+    if (text.len - sign > 18 || !utf8_parse_digits(at + sign, text.len - sign, &n) || (at[sign] == '0' && text.len > 1))
         return false;
-    *whole = 0;
-    for (size_t i = sign; i < text.len; i++) {
-        if (!utf8_is_digit(at[i]))
-            return false;
-        *whole = *whole * 10 + (sign > 0 ? '0' - at[i] : at[i] - '0');
-    }
+    *whole = sign > 0 ? -(int64_t)n : (int64_t)n;
     return true;
 }
 

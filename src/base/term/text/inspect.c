@@ -9,6 +9,7 @@
 
 #include "base/term/local_buf.h"
 #include "base/term/order.h"
+#include "base/term/text/decimal.h"
 #include "base/term/text/literal.h"
 #include "base/term/text/name.h"
 #include "base/term/text/print.h"
@@ -407,14 +408,8 @@ static void inspect_step_list(struct inspect_printer *p, struct inspect_frame *f
     }
     inspect_comma(p, f);
     if (step == LIST_CHAR) {
-        static const char digits[] = "0123456789";
-        size_t n = 0;
-        if (c >= 100)
-            text[n++] = digits[c / 100];
-        if (c >= 10)
-            text[n++] = digits[c / 10 % 10];
-        text[n++] = digits[c % 10];
-        print_bytes(&p->text, text, n);
+        const char *digits = decimal_put_digits(text + sizeof text, c);
+        print_bytes(&p->text, digits, (size_t)(text + sizeof text - digits));
         return;
     }
     inspect_print_element(p, f->keys);

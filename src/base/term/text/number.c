@@ -11,6 +11,7 @@
 
 #include "base/term/local_buf.h"
 #include "base/term/text/decimal.h"
+#include "base/util/utf8.h"
 
 /* Does what decimal_of_double has declined. The search starts at DBL_DIG digits, which a normal double always
  * preserves; a shorter result appears there with trailing zeros. */
@@ -117,14 +118,6 @@ bool number_float(const char *text, size_t len, double *out)
     return true;
 }
 
-bool number_old_float(const char text[31], double *out)
-{
-    size_t len = 0;
-    while (len < 31 && text[len] != '\0')
-        len++;
-    return number_float(text, len, out);
-}
-
 static int number_hex_text(mesh_bytes magnitude, mesh_buf *out)
 {
     const uint8_t *bytes = (const uint8_t *)magnitude.data;
@@ -174,19 +167,14 @@ int number_integer_text(bool negative, mesh_bytes magnitude, mesh_buf *out)
     return mesh_buf_append(out, digits + at, sizeof digits - at);
 }
 
-static unsigned number_digit_value(char c)
-{
-    return c <= '9' ? (unsigned)(c - '0') : (unsigned)((c | 32) - 'a') + 10;
-}
-
 /* Hexadecimal digits map directly to bytes, in reverse order. */
 static int number_hex_integer(bool negative, const char *digits, size_t len, mesh_buf *out)
 {
     LOCAL_BUF(magnitude);
     int error = mesh_buf_reserve(&magnitude, len / 2 + 1);
     for (size_t i = 0; !error && i < len; i += 2) {
-        unsigned low = number_digit_value(digits[len - 1 - i]);
-        unsigned high = i + 1 < len ? number_digit_value(digits[len - 2 - i]) : 0;
+        unsigned low = (unsigned)utf8_hex_value(digits[len - 1 - i]);
+        unsigned high = i + 1 < len ? (unsigned)utf8_hex_value(digits[len - 2 - i]) : 0;
         magnitude.data[magnitude.len++] = (uint8_t)(high << 4 | low);
     }
     if (!error)
@@ -208,7 +196,7 @@ int number_integer(bool negative, const char *digits, size_t len, unsigned base,
     if (len > NUMBER_DECIMAL_DIGITS)
         return MESH_EINVAL;
     for (size_t i = 0; i < len; i++) {
-        uint64_t carry = number_digit_value(digits[i]);
+        uint64_t carry = (unsigned)utf8_hex_value(digits[i]);
         for (size_t w = 0; w < n; w++) {
             carry += (uint64_t)words[w] * 10;
             words[w] = (uint32_t)carry;

@@ -17,9 +17,6 @@ size_t number_float_text(double value, char text[NUMBER_FLOAT_MAX]);
 /* Parses all of text as a decimal with a point and an optional exponent. Returns false if invalid or not finite. */
 bool number_float(const char *text, size_t len, double *out);
 
-/* Parses the 31 NUL-padded characters of a FLOAT_EXT. */
-bool number_old_float(const char text[31], double *out);
-
 /* Appends an integer as text. The magnitude is little-endian. */
 int number_integer_text(bool negative, mesh_bytes magnitude, mesh_buf *out);
 
