@@ -277,15 +277,32 @@ static int shell_parse_list_element(struct shell_parser *p, uint32_t *out)
     return error;
 }
 
-/* Parses the elements of a tuple, list or call, and consumes the closing bracket. */
+/* Parses a map's pair: links its key, and sets *out to its value. */
+static int shell_parse_pair(struct shell_parser *p, uint32_t map, uint32_t *last, uint32_t *out)
+{
+    uint32_t key = 0;
+    shell_parse_space(p);
+    size_t n = shell_parse_keyword_len(p);
+    int error = n > 0 ? shell_parse_keyword_key(p, n, &key) : shell_parse_value(p, &key);
+    if (error)
+        return error;
+    shell_parse_link(p, map, last, key);
+    if (n == 0 && !shell_parse_accept(p, "=>"))
+        return shell_parse_expected(p, "\"=>\"");
+    return shell_parse_value(p, out);
+}
+
+/* Parses the elements of a tuple, list, map or call, and consumes the closing bracket. */
 static int shell_parse_elements(struct shell_parser *p, uint32_t parent, uint32_t last, const char *close)
 {
-    bool is_list = close[0] == ']';
+    const bool is_list = close[0] == ']', is_map = p->tree->nodes[parent].kind == SHELL_MAP;
     if (shell_parse_accept(p, close))
         return MESH_OK;
     for (;;) {
         uint32_t child = 0;
-        int error = is_list ? shell_parse_list_element(p, &child) : shell_parse_value(p, &child);
+        int error = is_list  ? shell_parse_list_element(p, &child)
+                    : is_map ? shell_parse_pair(p, parent, &last, &child)
+                             : shell_parse_value(p, &child);
         if (error)
             return error;
         shell_parse_link(p, parent, &last, child);
@@ -317,23 +334,6 @@ static int shell_parse_inside(struct shell_parser *p, uint32_t parent, uint32_t 
     return error;
 }
 
-static int shell_parse_pair(struct shell_parser *p, uint32_t map, uint32_t *last)
-{
-    uint32_t child = 0;
-    shell_parse_space(p);
-    size_t n = shell_parse_keyword_len(p);
-    int error = n > 0 ? shell_parse_keyword_key(p, n, &child) : shell_parse_value(p, &child);
-    if (error)
-        return error;
-    shell_parse_link(p, map, last, child);
-    if (n == 0 && !shell_parse_accept(p, "=>"))
-        return shell_parse_expected(p, "\"=>\"");
-    error = shell_parse_value(p, &child);
-    if (!error)
-        shell_parse_link(p, map, last, child);
-    return error;
-}
-
 /* Adds the implicit key :__struct__ as a literal. */
 static int shell_parse_struct_key(struct shell_parser *p, uint32_t *out)
 {
@@ -345,23 +345,6 @@ static int shell_parse_struct_key(struct shell_parser *p, uint32_t *out)
     error = mesh_put_atom(&t->terms, mesh_str("__struct__"));
     t->nodes[*out].bytes = (uint32_t)t->terms.len - t->nodes[*out].term;
     return error;
-}
-
-/* Parses a map's pairs and its closing brace, with tree->open set to the map. */
-static int shell_parse_pairs(struct shell_parser *p, uint32_t map, uint32_t last)
-{
-    const uint32_t outer = p->tree->open;
-    p->tree->open = map;
-    for (bool end = shell_parse_accept(p, "}"); !end;) {
-        int error = shell_parse_pair(p, map, &last);
-        if (error)
-            return error;
-        end = shell_parse_accept(p, "}");
-        if (!end && !shell_parse_accept(p, ","))
-            return shell_parse_expected(p, "\",\" or \"}\"");
-    }
-    p->tree->open = outer;
-    return MESH_OK;
 }
 
 /* Parses %{…} or %Name{…}. The percent sign is already consumed. */
@@ -383,7 +366,7 @@ static int shell_parse_map(struct shell_parser *p, uint32_t *out)
     if (shell_parse_peek(p, 0) != '{')
         return shell_parse_expected(p, "\"{\"");
     p->at++;
-    return shell_parse_pairs(p, *out, last);
+    return shell_parse_inside(p, *out, last, "}");
 }
 
 /* ---- Values ---- */
