@@ -115,7 +115,7 @@ static int eval_no_function(struct evaluation *e, const struct shell_node *node,
     mesh_bytes atom = {NULL, 0};
     uint32_t arity = node->count - 1;
     mesh_inspect_text(module, text, sizeof text);
-    bool others = mesh_read_atom(&r, &atom) == MESH_OK && shell_function_exists(atom, name);
+    bool others = mesh_read_atom(&r, &atom) == MESH_OK && shell_function_find(atom, name, SHELL_ANY_ARITY) != NULL;
     return shell_fail(e->diag, MESH_EINVAL, node->at, "function %s.%.*s/%u is undefined%s", text, (int)name.len,
                       (const char *)name.data, arity, others ? ": wrong number of arguments" : "");
 }

@@ -24,14 +24,6 @@ __attribute__((format(printf, 3, 4))) static int shell_function_reject(struct sh
     return MESH_EINVAL;
 }
 
-/* Records the text of a library error for which Elixir Mesh has no return value. Returns `error`. */
-static int shell_function_report(struct shell_call_error *r, int error)
-{
-    if (error)
-        snprintf(r->why, sizeof r->why, "%s", mesh_strerror(error));
-    return error;
-}
-
 /* ---- Arguments ---- */
 
 /* Copies an atom to a C string. Returns false for any other term. */
@@ -78,14 +70,14 @@ static const char *shell_function_reason_of(int error, char name[32])
     return name;
 }
 
-static int shell_function_return_names(int error, mesh_names *names, mesh_buf *out, struct shell_call_error *r)
+static int shell_function_return_names(int error, mesh_names *names, mesh_buf *out)
 {
     LOCAL_ITEMS(atoms);
     for (size_t i = 0; !error && i < names->count; i++)
         ITEMS_ADD(&atoms, "~a", names->name[i]);
     mesh_names_free(names);
     mesh_buf_clear(out);
-    return shell_function_report(r, error ? error : items_finish(&atoms, out));
+    return error ? error : items_finish(&atoms, out);
 }
 
 /* ---- Mesh ---- */
@@ -188,7 +180,7 @@ static int shell_function_call(mesh_node *node, const mesh_term *args, mesh_buf 
     const int built = error ? shell_function_put_failure(out, &q, error, &result)
                             : mesh_build(out, "{:ok, ~p, ~t}", &result.pid, result.value);
     mesh_result_release(&result);
-    return shell_function_report(r, built);
+    return built;
 }
 
 static int shell_function_cast(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
@@ -199,7 +191,7 @@ static int shell_function_cast(mesh_node *node, const mesh_term *args, mesh_buf 
         return error;
     error = mesh_cast(node, &q.request);
     const mesh_result none = {0}; /* a cast never returns a crash reason */
-    return shell_function_report(r, error ? shell_function_put_failure(out, &q, error, &none) : mesh_build(out, ":ok"));
+    return error ? shell_function_put_failure(out, &q, error, &none) : mesh_build(out, ":ok");
 }
 
 static bool shell_function_has_capability(mesh_node *node, const char *name)
@@ -263,7 +255,7 @@ static int shell_function_register_capabilities(mesh_node *node, const mesh_term
         shell_await_capabilities(node, given, count);
         shell_await_removals(node, given, count);
     }
-    return shell_function_report(r, error ? error : mesh_build(out, ":ok"));
+    return error ? error : mesh_build(out, ":ok");
 }
 
 static int shell_function_nodes_for(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
@@ -274,7 +266,7 @@ static int shell_function_nodes_for(mesh_node *node, const mesh_term *args, mesh
     if (error)
         return error;
     error = mesh_nodes_for(node, name, &names);
-    return shell_function_return_names(error, names, out, r);
+    return shell_function_return_names(error, names, out);
 }
 
 static int shell_function_all_capabilities(mesh_node *node, const mesh_term *args, mesh_buf *out,
@@ -282,8 +274,9 @@ static int shell_function_all_capabilities(mesh_node *node, const mesh_term *arg
 {
     mesh_names *names = NULL;
     (void)args;
+    (void)r;
     int error = mesh_all_capabilities(node, &names);
-    return shell_function_return_names(error, names, out, r);
+    return shell_function_return_names(error, names, out);
 }
 
 static int shell_function_shard_for(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
@@ -291,7 +284,7 @@ static int shell_function_shard_for(mesh_node *node, const mesh_term *args, mesh
     mesh_bytes id;
     (void)node;
     int error = shell_function_parse_id(args[0], &id, r);
-    return error ? error : shell_function_report(r, mesh_build(out, "~u", mesh_shard_for(id)));
+    return error ? error : mesh_build(out, "~u", mesh_shard_for(id));
 }
 
 static int shell_function_shard_for_capability(mesh_node *node, const mesh_term *args, mesh_buf *out,
@@ -306,7 +299,7 @@ static int shell_function_shard_for_capability(mesh_node *node, const mesh_term 
     if (error)
         return error;
     error = mesh_shard_for_capability(node, name, id, &shard);
-    return shell_function_report(r, error ? error : mesh_build(out, "~u", shard));
+    return error ? error : mesh_build(out, "~u", shard);
 }
 
 static int shell_function_owner_node(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
@@ -324,8 +317,8 @@ static int shell_function_owner_node(mesh_node *node, const mesh_term *args, mes
     if (error == MESH_EINVAL)
         return shell_function_reject(r, 1, "%s has no shard %u", capability, (unsigned)shard);
     if (error == MESH_ENOCAPABILITY)
-        return shell_function_report(r, mesh_build(out, "{:error, :no_nodes}"));
-    return shell_function_report(r, error ? error : mesh_build(out, "{:ok, ~a}", (const char *)name));
+        return mesh_build(out, "{:error, :no_nodes}");
+    return error ? error : mesh_build(out, "{:ok, ~a}", (const char *)name);
 }
 
 /* ---- Node, :rpc ---- */
@@ -333,15 +326,17 @@ static int shell_function_owner_node(mesh_node *node, const mesh_term *args, mes
 static int shell_function_self(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
 {
     (void)args;
-    return shell_function_report(r, mesh_build(out, "~a", mesh_node_name(node)));
+    (void)r;
+    return mesh_build(out, "~a", mesh_node_name(node));
 }
 
 static int shell_function_list(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
 {
     mesh_names *names = NULL;
     (void)args;
+    (void)r;
     int error = mesh_nodes(node, false, &names);
-    return shell_function_return_names(error, names, out, r);
+    return shell_function_return_names(error, names, out);
 }
 
 static int shell_function_ping(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
@@ -351,7 +346,7 @@ static int shell_function_ping(mesh_node *node, const mesh_term *args, mesh_buf 
     if (error)
         return error;
     bool reachable = strcmp(name, mesh_node_name(node)) == 0 || mesh_connect(node, name, PING_MS) == MESH_OK;
-    return shell_function_report(r, mesh_build(out, "~a", reachable ? "pong" : "pang"));
+    return mesh_build(out, "~a", reachable ? "pong" : "pang");
 }
 
 static int shell_function_connect_to(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
@@ -361,7 +356,7 @@ static int shell_function_connect_to(mesh_node *node, const mesh_term *args, mes
     if (error)
         return error;
     bool reachable = strcmp(name, mesh_node_name(node)) == 0 || mesh_connect(node, name, PING_MS) == MESH_OK;
-    return shell_function_report(r, mesh_build(out, "~o", reachable));
+    return mesh_build(out, "~o", reachable);
 }
 
 static int shell_function_rpc(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
@@ -390,7 +385,7 @@ static int shell_function_rpc(mesh_node *node, const mesh_term *args, mesh_buf *
     else
         built =
             mesh_build(out, "{:badrpc, ~a}", error == MESH_ELOST ? "nodedown" : shell_function_reason_of(error, name));
-    return shell_function_report(r, built);
+    return built;
 }
 
 /* ---- Function table ---- */
@@ -438,16 +433,12 @@ static bool shell_function_is_module(const char *text, mesh_bytes atom)
     return atom.len == n + m && memcmp(atom.data, prefix, n) == 0 && memcmp((const char *)atom.data + n, name, m) == 0;
 }
 
-static bool shell_function_is_named(const struct shell_function *f, mesh_bytes module, mesh_bytes name)
-{
-    return shell_function_is_module(f->module, module) && bytes_equal_text(name, f->name);
-}
-
 const struct shell_function *shell_function_find(mesh_bytes module, mesh_bytes name, uint32_t arity)
 {
-    for (size_t i = 0; i < shell_function_count; i++)
-        if (shell_functions[i].arity == arity && shell_function_is_named(&shell_functions[i], module, name))
-            return &shell_functions[i];
+    for (const struct shell_function *f = shell_functions; f < shell_functions + shell_function_count; f++)
+        if ((arity == SHELL_ANY_ARITY || f->arity == arity) && shell_function_is_module(f->module, module) &&
+            bytes_equal_text(name, f->name))
+            return f;
     return NULL;
 }
 
@@ -459,12 +450,4 @@ int shell_function_run(const struct shell_function *f, mesh_node *node, const me
     for (uint32_t i = 0; i < f->arity; i++)
         mesh_read_term(&r, &args[i]);
     return f->run(node, args, out, call_error);
-}
-
-bool shell_function_exists(mesh_bytes module, mesh_bytes name)
-{
-    for (size_t i = 0; i < shell_function_count; i++)
-        if (shell_function_is_named(&shell_functions[i], module, name))
-            return true;
-    return false;
 }

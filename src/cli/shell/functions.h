@@ -7,7 +7,7 @@
 /* Describes a failed function call. */
 struct shell_call_error {
     unsigned argument; /* the invalid argument, from 1; 0 for the call as a whole */
-    char why[256];
+    char why[256];     /* empty: the text of the error code */
 };
 
 struct shell_function {
@@ -18,11 +18,11 @@ struct shell_function {
     const char *usage;     /* "Mesh.shard_for(id)" */
     const char *summary;   /* complete sentences */
 
-    /* Replaces the contents of `out` with the result. On error, fills in `call_error`. May block. */
+    /* Replaces the contents of `out` with the result. An invalid argument sets `call_error`. May block. */
     int (*run)(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *call_error);
 };
 
-enum { SHELL_MAX_ARITY = 5 };
+enum { SHELL_MAX_ARITY = 5, SHELL_ANY_ARITY = INT32_MAX /* for shell_function_find */ };
 
 extern const struct shell_function shell_functions[];
 extern const size_t shell_function_count;
@@ -37,8 +37,5 @@ int shell_function_run(const struct shell_function *f, mesh_node *node, const me
 /* Waits up to about a second until the node is listed for these capabilities. In a cluster, registration takes effect
  * asynchronously, and the next expression should see it. */
 void shell_await_capabilities(mesh_node *node, const char *const *names, size_t count);
-
-/* Returns true if a function of this name exists with any arity. */
-bool shell_function_exists(mesh_bytes module, mesh_bytes name);
 
 #endif
