@@ -14,6 +14,7 @@
 #include "base/json/annotation.h"
 #include "base/json/convert.h"
 #include "base/json/convert_typed_read.h"
+#include "base/util/bytes.h"
 #include "base/util/container_of.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/reason.h"
@@ -137,10 +138,7 @@ static enum method_route_fit method_route_match(struct exchange *x, mesh_term bo
 static void method_route_respond_no_module(struct exchange *x)
 {
     const mesh_names *names = x->catalog->capabilities;
-    size_t i = 0;
-    while (i < names->count && strcmp(names->name[i], x->target.capability) != 0)
-        i++;
-    if (i == names->count)
+    if (!bytes_text_is_among(x->target.capability, names->name, names->count))
         exchange_respond_error(x, MESH_ENOCAPABILITY, NULL);
     else if (x->catalog->missing.text[0] != '\0')
         method_route_respond_missing(x);

@@ -2,7 +2,6 @@
 #include "gateway/routes/findings/findings.h"
 
 #include <ctype.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -11,6 +10,7 @@
 #include "base/util/array.h"
 #include "base/util/minmax.h"
 #include "base/util/quote.h"
+#include "base/util/reason.h"
 #include "base/util/siphash.h"
 #include "gateway/routes/findings/rules.h"
 
@@ -195,10 +195,7 @@ void findings_add(struct findings *f, enum finding_kind kind, struct culprit cul
 {
     struct finding one = {.culprit = culprit};
     char text[2 * FINDINGS_WHAT_SIZE];
-    va_list args;
-    va_start(args, format);
-    vsnprintf(text, sizeof text, format, args);
-    va_end(args);
+    REASON_FORMAT(text, format);
     findings_name(&culprit, one.who);
     (void)findings_append(one.what, sizeof one.what, mesh_str(text));
     if (culprit.cause == 0)
