@@ -148,7 +148,6 @@ static void store_trouble_is_reported(const store_reason *why, const char *state
     fake_set(&fake, &fake.fail, 0);
     fake_hold(&fake, false);
     await_health(w, 200, "{\"status\":\"ok\"}");
-    w->node->durable.store = NULL;
     end(w);
     store_close(store, 60000);
     fake_fini(&fake);
