@@ -321,6 +321,8 @@ bool deferred_reply_delay_release(struct runtime *rt, struct worker *w, struct a
     if (phase.overdue) {
         overdue_log(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m->kind == MESSAGE_RELEASE ? "move" : "reload");
         actor_confirm(a); /* the handler has not refused these calls, so their failure must not erase its state */
+        if (m->kind == MESSAGE_RELEASE && a->relations->links.count > 0)
+            return false; /* process_end fails them, after it has signalled the links */
         deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.all = true});
     }
     const bool waits = deferred_keep_release(rt, a, m);

@@ -228,6 +228,14 @@ static OFF_PATH void process_refuse_or_pass_on(struct worker *w, struct message 
     process_refuse_for(how.cause, w, how.class, m, how.error, how.reason);
 }
 
+static void process_notify_links(struct runtime *rt, struct worker *w, struct actor *a, mesh_term reason)
+{
+    const struct signal signal = {.kind = MESSAGE_EXIT, .from = actor_number(a), .by_link = true, .term = reason};
+    for (uint32_t i = 0; i < a->relations->links.count; i++)
+        signal_push_reliably(rt, w, a->relations->links.relation[i].pid, signal);
+    a->relations->links.count = 0;
+}
+
 /* Notifies the groups, monitors and links of a process that it has ended, and frees its relations. */
 static void process_notify_exit(struct runtime *rt, struct worker *w, struct actor *a, mesh_term reason)
 {
@@ -252,11 +260,7 @@ static void process_notify_exit(struct runtime *rt, struct worker *w, struct act
         signal.ref = relations->watching.relation[i].ref;
         signal_push_reliably(rt, w, relations->watching.relation[i].pid, signal);
     }
-    signal.kind = MESSAGE_EXIT;
-    signal.ref = EXIT_PLAIN;
-    signal.by_link = true;
-    for (uint32_t i = 0; i < relations->links.count; i++)
-        signal_push_reliably(rt, w, relations->links.relation[i].pid, signal);
+    process_notify_links(rt, w, a, reason);
     a->relations = NULL;
     if (relations->gate != NULL)
         a->class->state_ops->release_gate(relations->gate);
@@ -349,6 +353,8 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
     struct message *refused = error != MESH_OK ? process_take_mailbox(a) : NULL;
     if (kind->on_dropped != NULL)
         kind->on_dropped(rt, a, e->failed, refused);
+    if (rule->error != MESH_ECRASHED && atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0)
+        process_notify_links(rt, w, a, e->reason); /* which marks a linked caller before it gets its error */
     deferred_reply_fail_all(rt, w, a);
     process_notify_exit(rt, w, a, e->reason);
     if (!dormant)

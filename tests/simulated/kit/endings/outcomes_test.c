@@ -149,6 +149,28 @@ static void the_removal_of_a_capability_marks_its_processes_first(void **state)
     assert_int_equal(error, MESH_ECRASHED); /* it is open again */
 }
 
+/* Otherwise the caller would crash on that error before it is marked. */
+static void an_orderly_end_reaches_links_before_deferred_callers(void **state)
+{
+    (void)state;
+    for (int stops = 0; stops < 2; stops++) {
+        subject_begin(MEMBER);
+        mesh_node *a = subject_node("a@test", false), *b = subject_node("b@test", true);
+        subject_serve(a, "d");
+        assert_string_equal(subject_call(b, "s", "{:add, 1}"), "1");
+        assert_string_equal(subject_call(b, "s", "{:link, :d}"), "1");
+        subject_cast(b, "s", ":wait_for_other");
+        subject_serve(b, "d");
+        if (stops)
+            (void)subject_stop(a); /* it gives up that reply */
+        else
+            assert_int_equal(mesh_drain(a, SUBJECT_WAIT_MS), MESH_OK);
+        mesh_test_advance(100);
+        assert_string_equal(subject.reason, ":shutdown");
+        assert_string_equal(subject_call(b, "s", "{:add, 0}"), "1");
+    }
+}
+
 /* ---- Interrupted steps and starts ---- */
 
 static int link_and_wait(mesh_process *self)
@@ -345,6 +367,7 @@ int main(void)
         TEST(a_process_that_is_not_marked_crashes_and_fails_no_drain),
         TEST(a_timeout_crashes_a_moving_process_and_fails_the_drain),
         TEST(the_removal_of_a_capability_marks_its_processes_first),
+        TEST(an_orderly_end_reaches_links_before_deferred_callers),
         TEST(an_interrupted_start_does_not_end_its_links_as_a_failure),
         TEST(an_interrupted_step_is_no_crash),
         TEST(an_exit_signal_is_the_cause_of_the_step_that_it_interrupts),

@@ -59,6 +59,7 @@ static int on_cast(mesh_process *self, void *state, mesh_term message)
     struct counter *counter = state;
     mesh_node *node = mesh_process_node(self);
     const mesh_request gate = request_to("gate", "Gate", "gate"), other = request_to("c", "Subject", "other");
+    const mesh_request far = request_to("d", "Subject", "other");
     mesh_result result;
     int64_t n;
     if (mesh_match(message, "{:add, ~i}", &n) == MESH_OK) {
@@ -75,6 +76,8 @@ static int on_cast(mesh_process *self, void *state, mesh_term message)
         counter->count += rc == MESH_OK;
         return rc;
     }
+    if (mesh_match(message, ":wait_for_other") == MESH_OK)
+        return mesh_callf(node, &far, &result, ":defer");
     if (mesh_match(message, "{:link, _}") == MESH_OK)
         return link_to_other(self, mesh_match(message, "{:link, :c}") == MESH_OK ? "c" : "d");
     if (mesh_match(message, "{:return, ~i}", &n) == MESH_OK)
@@ -95,6 +98,8 @@ static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term me
     mesh_self(self, &pid);
     if (mesh_match(message, ":pid") == MESH_OK)
         return mesh_replyf(from, "~p", &pid);
+    if (mesh_match(message, ":defer") == MESH_OK)
+        return MESH_OK;
     const int rc = on_cast(self, state, message);
     return rc != MESH_OK ? rc : mesh_replyf(from, "~i", ((struct counter *)state)->count);
 }

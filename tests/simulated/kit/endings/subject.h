@@ -5,6 +5,7 @@
  *     {:wait, error}          waits up to SUBJECT_WAIT_MS in a call, adds 1, and returns the error; -1: calls
  * mesh_crash :ask                    calls the process "other", and adds 1 if that succeeds
  *     {:link, capability}     links to the process "other" of that capability
+ *     :wait_for_other         waits for a reply that the process "other" of "d" never sends
  *     :pid                    is answered with the pid */
 #ifndef TESTS_SIMULATED_KIT_ENDINGS_SUBJECT_H
 #define TESTS_SIMULATED_KIT_ENDINGS_SUBJECT_H
