@@ -70,6 +70,7 @@ static int incoming_fill(struct message *m, const struct incoming_request *s)
     m->class_index = class_index_of(s->class);
     m->deadline_ns = s->deadline_ns;
     m->conflict = s->conflict;
+    m->has_waited = s->has_waited;
     m->allowed = s->permit != 0;
     message_set_once(m, s->once);
     tracing_attach(m, s->trace);

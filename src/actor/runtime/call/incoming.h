@@ -29,6 +29,7 @@ struct incoming_request {
     uint32_t chain_count; /* at most MESSAGE_CHAIN_MAX */
     peer_done_fn done;    /* NULL: a cast */
     bool conflict;        /* a cast for state_ops.merge */
+    bool has_waited;      /* of a cast, as in struct message */
     uint8_t signal;       /* MESSAGE_WAKE or MESSAGE_DUE to send that instead of a cast; or 0 */
     uint8_t once;         /* enum message_once, of a call */
     bool via_routing;     /* routing.take decides, even if the process runs here; permit is 0 */

@@ -150,14 +150,17 @@ struct message {
     uint32_t class_index; /* for statistics */
 
     /* Adjacent, so that one store clears them. */
-    bool by_link;    /* MESSAGE_EXIT: caused by a link, and ignored if that was removed */
-    bool by_pid;     /* dropped when the process ends; a message to an id goes to the next activation */
-    bool local;      /* both sides run on one worker, so refs needs no atomic read-modify-write */
-    bool handed;     /* WAITER_COROUTINE: the callee runs without a queue; home worker only */
-    bool completing; /* WAITER_DONE: the callback is queued or has run: call_async.c */
-    bool expired;    /* … because the deadline has passed. Also of a timer that has fired */
-    bool answered;   /* … and the reply came before the callback ran */
-    bool traced;     /* `trace` is valid */
+    bool by_link; /* MESSAGE_EXIT: caused by a link, and ignored if that was removed */
+    bool by_pid;  /* dropped when the process ends; a message to an id goes to the next activation */
+    bool local;   /* both sides run on one worker, so refs needs no atomic read-modify-write */
+    bool handed;  /* WAITER_COROUTINE: the callee runs without a queue; home worker only */
+    union {
+        bool completing; /* WAITER_DONE: the callback is queued or has run: call_async.c */
+        bool has_waited; /* MESSAGE_CAST: it was accepted while its shard had no holder */
+    };
+    bool expired;  /* WAITER_DONE: it completes because the deadline has passed. Also of a timer that has fired */
+    bool answered; /* … and the reply came before the callback ran */
+    bool traced;   /* `trace` is valid */
 
     _Atomic uint64_t ticket; /* odd while the call is open; a mesh_from carries the odd value */
     _Atomic uint32_t refs;

@@ -157,6 +157,14 @@ static OFF_PATH int route_admit_post(struct runtime *rt, struct actor *a, struct
     return rc;
 }
 
+/* A state from another node would be lost. Casts that have waited arrive all at once, and would need a retry of all of
+ * them for each mailbox that they fill. */
+static bool route_may_exceed_mailbox(const struct message *m, uint32_t queued)
+{
+    enum { ROUTE_WAITED_MAX = 16384 };
+    return m->kind == MESSAGE_CAST && (m->conflict || (m->has_waited && queued < ROUTE_WAITED_MAX));
+}
+
 int route_admit(struct runtime *rt, struct actor *a, struct message *m)
 {
     if (m->chain_count > 0 && route_is_cycle(rt, a, m))
@@ -167,7 +175,7 @@ int route_admit(struct runtime *rt, struct actor *a, struct message *m)
         return backlog_admit_signal(rt, a, m);
     const uint32_t queued = atomic_load_explicit(&a->queued, memory_order_relaxed);
     const uint32_t max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
-    if (queued >= max && !(m->kind == MESSAGE_CAST && m->conflict)) /* a state from another node would be lost */
+    if (queued >= max && !route_may_exceed_mailbox(m, queued))
         return limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
     if (queued < BACKLOG_SHORT)
         return MESH_OK;

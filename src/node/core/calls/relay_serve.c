@@ -220,6 +220,7 @@ int relay_serve(struct membership *m, struct worker *w, struct request *q, uint6
                                  .init_arg = q->init_arg,
                                  .deadline_ns = q->cast ? 0 : q->deadline_ns,
                                  .permit = permit,
+                                 .has_waited = q->cast && request_has_waited(q),
                                  .once = q->once,
                                  .trace = q->traceparent,
                                  .chain_count = q->chain_count};

@@ -256,6 +256,8 @@ static int request_serve_local(struct membership *m, struct worker *w, struct re
     if (message_needs_durable(q->once) && !r.class->durable)
         return message_not_durable(q->once);
     r.message->allowed = true;
+    if (q->cast)
+        r.message->has_waited = request_has_waited(q);
     route_prepare(m->runtime, w, &r);
     return route_to_id(m->runtime, w, &r);
 }

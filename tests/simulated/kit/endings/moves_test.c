@@ -138,6 +138,21 @@ static void casts_that_have_waited_do_not_overflow_a_mailbox(void **state)
     }
 }
 
+/* A retry routes all waiting casts again, so their number must not grow with the ratio of casts to places. */
+static void a_small_mailbox_takes_many_waiting_casts_in_few_retries(void **state)
+{
+    enum { MANY = 20000 };
+    (void)state;
+    begin(IN_MEMORY, (mesh_node_options){.max_mailbox = MAILBOX});
+    const struct move move = begin_move(start_nodes());
+    for (int64_t sent = 1; sent <= MANY; sent++)
+        cast(move.to, "x", sent);
+    while (handled == 0)
+        mesh_test_advance(10);
+    mesh_test_advance(100);
+    assert_int_equal(handled, MANY);
+}
+
 static void a_sender_is_refused_while_casts_wait_for_the_mailbox(void **state)
 {
     const mesh_request x = to_tally("x");
@@ -284,6 +299,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(casts_that_have_waited_do_not_overflow_a_mailbox, subject_end),
+        cmocka_unit_test_teardown(a_small_mailbox_takes_many_waiting_casts_in_few_retries, subject_end),
         cmocka_unit_test_teardown(a_sender_is_refused_while_casts_wait_for_the_mailbox, subject_end),
         cmocka_unit_test_teardown(casts_that_have_waited_find_room_below_max_processes, subject_end),
         cmocka_unit_test_teardown(a_cast_that_finds_no_room_in_time_is_a_loss, subject_end),
