@@ -16,6 +16,7 @@
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
+#include "node/core/services/exports.h"
 
 enum {
     LEAVING_POLL_MS = 10,
@@ -272,11 +273,12 @@ static void leaving_hand_over(struct mesh_node *node)
 void leaving_finish_replies(struct mesh_node *node, uint64_t until_ns)
 {
     node_refuse_rpc(node);
+    for (const uint64_t began_ns = clock_now_ns();
+         exports_finish(node->exports) + node_count_rpc(node) > 0 && clock_now_ns() < until_ns;)
+        leaving_await_poll(began_ns);
     if (node->membership != NULL)
         (void)leaving_await(node->membership, OWED_REPLIES, OWED_REPLIES, until_ns);
-    for (const uint64_t began_ns = clock_now_ns(); node_count_rpc(node) > 0 && clock_now_ns() < until_ns;)
-        leaving_await_poll(began_ns);
-    const uint32_t pending = node_count_rpc(node); /* membership_close counts the forwarded calls */
+    const uint32_t pending = node_count_rpc(node); /* membership_close and exports_close count the others */
     for (uint32_t i = 0; i < pending; i++)
         discard(&node->runtime, NULL, DISCARD_REPLY, DISCARD_INTERRUPTED);
     if (pending > 0)

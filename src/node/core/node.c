@@ -85,7 +85,7 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
     clients_init(&n->clients, &n->runtime);
     n->services = services_create(&n->runtime.log);
     fetch_init(&n->runtime, n->services);
-    n->exports = exports_create(&n->runtime, node_enter_rpc, node_leave_rpc);
+    n->exports = exports_create(&n->runtime);
     n->groups = groups_create(&n->runtime);
     n->census = letter_census_create();
     n->largest = table_census_create();

@@ -84,9 +84,8 @@ static inline struct exporter *node_exporter(struct mesh_node *of)
     return atomic_load_explicit(&of->exporter, memory_order_acquire);
 }
 
-/* Bracket a call that this node makes for a remote client, such as `mesh call`, or an exported function. A stop waits
- * for these until its deadline, before it fails pending calls. False: the node is stopping, and the call must not
- * begin. Any thread. */
+/* Bracket a call that this node makes for a remote client, such as `mesh call`. A stop waits for these until its
+ * deadline, before it fails pending calls. False: the node is stopping, and the call must not begin. Any thread. */
 bool node_enter_rpc(struct mesh_node *node);
 void node_leave_rpc(struct mesh_node *node);
 

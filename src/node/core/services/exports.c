@@ -32,8 +32,6 @@ struct exports_entry {
 
 struct exports {
     struct runtime *runtime;
-    bool (*enter)(mesh_node *node);
-    void (*leave)(mesh_node *node);
     struct spawn_table table;
     pthread_mutex_t lock;    /* guards the fields below; taken before the table's lock */
     pthread_cond_t returned; /* signalled when the last call of an unexported name returns */
@@ -41,6 +39,7 @@ struct exports {
     uint32_t count;
     struct list open; /* calls without a reply yet */
     uint32_t open_count;
+    bool refuses; /* see exports_finish */
 };
 
 /* A call from another node. Freed once its function has returned and its reply is sent, in either order. */
@@ -127,7 +126,6 @@ static int exports_run_task(mesh_node *node, void *arg)
     int rc = o->fn(o->context, node, o->from, (mesh_term){o->args, o->args_len, MESH_TERM_SOUND});
     incoming_returned(o->from, rc);
     exports_count_returned(o->export);
-    o->export->exports->leave(node);
     exports_release_call(o);
     return MESH_OK;
 }
@@ -141,6 +139,8 @@ static enum spawn_outcome exports_begin(struct exports_entry *x, const struct sp
     if (x->fn == NULL || x->arity != call->arity || !bytes_equal_text(call->function, x->function) ||
         !bytes_equal_text(call->module, x->module)) {
         outcome = SPAWN_UNDEF; /* the entry may have been reused since it was found */
+    } else if (e->refuses) {
+        outcome = SPAWN_EXIT;
     } else if (e->open_count >= EXPORTS_OPEN_MAX) {
         outcome = SPAWN_ERROR;
         limit_reached(e->runtime->limits, LIMIT_INCOMING_CALLS);
@@ -193,10 +193,8 @@ static enum spawn_outcome exports_run(void *context, const struct spawn_call *ca
     struct runtime *rt = x->exports->runtime;
     /* Sequentially consistent: either runtime_stop sees this caller and waits, or this thread sees `stopping`. */
     atomic_fetch_add_explicit(&rt->callers, 1, memory_order_seq_cst);
-    const bool has_entered = !atomic_load_explicit(&rt->stopping, memory_order_seq_cst) && x->exports->enter(rt->owner);
-    enum spawn_outcome outcome = has_entered ? exports_start(x, call) : SPAWN_EXIT;
-    if (has_entered && outcome != SPAWN_LATER)
-        x->exports->leave(rt->owner);
+    const bool is_stopping = atomic_load_explicit(&rt->stopping, memory_order_seq_cst);
+    const enum spawn_outcome outcome = is_stopping ? SPAWN_EXIT : exports_start(x, call);
     atomic_fetch_sub_explicit(&rt->callers, 1, memory_order_release);
     if (outcome == SPAWN_ERROR)
         (void)mesh_put_atom(result, mesh_str("system_limit"));
@@ -302,10 +300,10 @@ bool exports_has(struct exports *e, mesh_bytes module, mesh_bytes function, uint
 
 /* ---- set-up and teardown ---- */
 
-struct exports *exports_create(struct runtime *rt, bool (*enter)(mesh_node *node), void (*leave)(mesh_node *node))
+struct exports *exports_create(struct runtime *rt)
 {
     struct exports *e = must_calloc(1, sizeof *e);
-    *e = (struct exports){.runtime = rt, .enter = enter, .leave = leave};
+    e->runtime = rt;
     pthread_mutex_init(&e->lock, NULL);
     wait_init_cond(&e->returned);
     list_init(&e->open);
@@ -315,6 +313,15 @@ struct exports *exports_create(struct runtime *rt, bool (*enter)(mesh_node *node
 struct spawn_table *exports_table(struct exports *e)
 {
     return &e->table;
+}
+
+uint32_t exports_finish(struct exports *e)
+{
+    pthread_mutex_lock(&e->lock);
+    e->refuses = true;
+    const uint32_t count = e->open_count;
+    pthread_mutex_unlock(&e->lock);
+    return count;
 }
 
 static bool exports_first_open(struct exports *e, mesh_from *from)

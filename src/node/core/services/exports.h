@@ -15,8 +15,8 @@ enum { EXPORTS_MAX = 4096, EXPORTS_OPEN_MAX = 65536 };
 struct exports;
 struct runtime;
 
-/* rt must belong to a mesh_node. enter and leave bracket each run of a function, which enter may refuse. */
-struct exports *exports_create(struct runtime *rt, bool (*enter)(mesh_node *node), void (*leave)(mesh_node *node));
+/* rt must belong to a mesh_node. */
+struct exports *exports_create(struct runtime *rt);
 
 /* Returns the table of callable functions, to which higher layers add their own. All are "free" as net/otp/spawn.h
  * defines. */
@@ -31,6 +31,9 @@ int exports_remove(struct exports *e, const char *module, const char *function, 
 
 /* Whether a function is exported now. An empty `function` matches any function of the module. */
 bool exports_has(struct exports *e, mesh_bytes module, mesh_bytes function, uint32_t arity);
+
+/* Refuses new calls, and returns the number of those that have no reply yet. */
+uint32_t exports_finish(struct exports *e);
 
 /* Fails the calls without a reply, as losses. Call from a plain thread, after the runtime stops and before the
  * transport does. */

@@ -263,7 +263,7 @@ static void test_shutdown_fails_unanswered_calls(void **state)
 {
     struct requester a = ASKER_INIT;
     struct place p = {.entered = GATE_INIT, .leave = GATE_INIT};
-    mesh_node *node = agent_node(NULL);
+    mesh_node *node = agent_node(&(mesh_node_options){.size = sizeof(mesh_node_options), .drain_ms = 100});
     uint64_t lost;
     (void)state;
     assert_int_equal(mesh_export(node, "m", "never_answer", 1, never_answer, &p), MESH_OK);
@@ -283,25 +283,30 @@ static void *stop_without_loss(void *node)
     return mesh_node_finish_stop(node, &lost) == MESH_OK && lost == 0 ? node : NULL;
 }
 
-static void test_a_stop_waits_for_running_calls(void **state)
+static void test_a_stop_waits_for_running_and_deferred_calls(void **state)
 {
     struct requester a = ASKER_INIT;
-    struct place p = {.entered = GATE_INIT, .leave = GATE_INIT};
-    mesh_node *node = agent_node(NULL);
+    struct place running = {.entered = GATE_INIT, .leave = GATE_INIT},
+                 kept = {.entered = GATE_INIT, .leave = GATE_INIT};
+    mesh_node *node = agent_node(&(mesh_node_options){.size = sizeof(mesh_node_options), .drain_ms = PATIENCE_MS});
     pthread_t thread;
     void *stopped;
     (void)state;
-    assert_int_equal(mesh_export(node, "m", "linger", 1, linger, &p), MESH_OK);
+    assert_int_equal(mesh_export(node, "m", "linger", 1, linger, &running), MESH_OK);
+    assert_int_equal(mesh_export(node, "m", "keep", 1, keep, &kept), MESH_OK);
     assert_int_equal(ask(node, &a, "linger", 1, "[1]"), SPAWN_LATER);
-    gate_await(&p.entered, 1);
+    assert_int_equal(ask(node, &a, "keep", 2, "[1]"), SPAWN_LATER);
+    gate_await(&running.entered, 1);
+    gate_await(&kept.entered, 1);
     assert_int_equal(pthread_create(&thread, NULL, stop_without_loss, node), 0);
-    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; node_count_rpc(node) == 0; sched_yield())
+    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; !atomic_load(&node->refuses_rpc); sched_yield())
         assert_true(now_ms() < until_ms);
-    assert_int_equal(ask(node, &a, "linger", 2, "[1]"), SPAWN_EXIT);
-    gate_add(&p.leave);
+    gate_add(&running.leave);
+    answered(&a, 1, 1, SPAWN_EXIT, ":noreply");
+    assert_int_equal(reply_number(kept.from, 5), MESH_OK);
     assert_int_equal(pthread_join(thread, &stopped), 0);
     assert_non_null(stopped);
-    answered(&a, 1, 1, SPAWN_EXIT, ":noreply");
+    answered(&a, 2, 2, SPAWN_RETURN, "5");
 }
 
 struct crowd {
@@ -345,7 +350,7 @@ int main(void)
                                        cmocka_unit_test(test_call_outcomes),
                                        cmocka_unit_test(test_unexport_waits_for_running_calls),
                                        cmocka_unit_test(test_shutdown_fails_unanswered_calls),
-                                       cmocka_unit_test(test_a_stop_waits_for_running_calls),
+                                       cmocka_unit_test(test_a_stop_waits_for_running_and_deferred_calls),
                                        cmocka_unit_test(test_concurrent_calls_and_changes)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
