@@ -288,6 +288,11 @@ static int type_check_accept(struct type_check *c, const char *given)
 /* ---- The report ---- */
 
 /* mesh_str tests for NULL, after which gcc 14 and clang-tidy warn that the array may be NULL. */
+static mesh_bytes type_check_module_name(const struct type_check *c)
+{
+    return (mesh_bytes){c->module, strlen(c->module)};
+}
+
 static void type_check_add(struct type_check *c, const struct schema_difference *d, bool is_ignored)
 {
     char text[SCHEMA_TEXT_BYTES];
@@ -305,7 +310,7 @@ static void type_check_report(void *context, const struct schema_difference *d)
     struct schema_difference shown = *d;
     bool is_ignored = false;
     for (size_t i = 0; i < c->ignore_count && d->verdict >= SCHEMA_ORPHANS; i++) {
-        if (strcmp(type_check_strip_module(c->options->ignore[i], mesh_str(c->module)), d->path) != 0)
+        if (strcmp(type_check_strip_module(c->options->ignore[i], type_check_module_name(c)), d->path) != 0)
             continue;
         if (c->ignored_in[i][0] != '\0' && strcmp(c->ignored_in[i], c->module) != 0)
             c->differences.rc =
@@ -356,7 +361,7 @@ static void type_check_report_tally(struct type_check *c, const struct trial_tal
 static void type_check_report_recorded(void *context, const struct schema_difference *d)
 {
     struct type_check *c = context;
-    struct type_check_record r = {mesh_str(c->module), .id = d->part};
+    struct type_check_record r = {type_check_module_name(c), .id = d->part};
     char remedy[SCHEMA_TEXT_BYTES];
     snprintf(remedy, sizeof remedy, "%s; the saved data also allows `--accept %s`", d->remedy,
              schema_path(&r.id, r.path, sizeof r.path));
