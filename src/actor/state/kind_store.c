@@ -323,7 +323,8 @@ static void kind_prepare_move(struct runtime *rt, struct actor *a, struct saved_
     uint64_t epoch;
     /* The receiver does not know this build's types. A failure must not keep the state from moving. */
     (void)kind_prepare_write(rt, &key, &(struct unsaved_write){.snapshot = state->snapshot});
-    if (ancestor.epoch == 0 && changed <= STATE_LONG_AGO)
+    const bool is_as_loaded = changed == STATE_LONG_AGO && kind_is_ancestor(rt, a, state->snapshot);
+    if (ancestor.epoch == 0 && (changed == STATE_UNCHANGED || is_as_loaded))
         return;
     if (ancestor.epoch == 0 && kind_store_has(rt, &key, ancestor.hash)) {
         epoch = state_version_store_epoch(rt, &state->version);

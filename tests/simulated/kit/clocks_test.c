@@ -43,10 +43,14 @@ static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
     return mesh_build(out, "~i", *(const int64_t *)state);
 }
 
+static int64_t upgrade; /* unless it is 0, the module is awake, and each restore adds it */
+
 static int restore(mesh_process *self, void *state, mesh_term saved)
 {
     (void)self;
-    return mesh_match(saved, "~i", (int64_t *)state);
+    const int rc = mesh_match(saved, "~i", (int64_t *)state);
+    *(int64_t *)state += upgrade;
+    return rc;
 }
 
 /* ---- A store of the program's own ---- */
@@ -117,7 +121,7 @@ static void begin(const mesh_store *shared)
 {
     memset(shelves, 0, sizeof shelves);
     store = shared;
-    refusals = 0;
+    upgrade = refusals = 0;
     mesh_test_begin(0);
 }
 
@@ -128,12 +132,13 @@ static void set_skew(const mesh_node *node, int64_t skew_ms)
 
 static mesh_node *start(const char *name, int64_t skew_ms)
 {
-    static const mesh_module counter = {.size = sizeof counter,
-                                        .name = "Counter",
-                                        .state_size = sizeof(int64_t),
-                                        .handle_call = handle_call,
-                                        .snapshot = snapshot,
-                                        .restore = restore};
+    const mesh_module counter = {.size = sizeof counter,
+                                 .name = "Counter",
+                                 .state_size = sizeof(int64_t),
+                                 .handle_call = handle_call,
+                                 .snapshot = snapshot,
+                                 .restore = restore,
+                                 .awake = upgrade != 0};
     const mesh_node_options options = {.size = sizeof options, .name = name, .log = count_refusals, .store = store};
     const mesh_capability_options shards = {.size = sizeof shards, .shards = SHARDS};
     mesh_node *node;
@@ -305,6 +310,27 @@ static void a_moved_state_that_loses_is_logged_and_counted(void **state)
     mesh_test_end();
 }
 
+/* No handler dates these states, and without epoch_of nor does the store. */
+static void a_state_that_only_its_restore_has_changed_moves_without_a_loss(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < sizeof own_stores / sizeof *own_stores; i++) {
+        uint64_t losses;
+        begin(&own_stores[i]);
+        upgrade = 100;
+        mesh_node *a = start("a@test", 0);
+        expect_all(a, "5", 5);
+        mesh_node *b = start("b@test", 0);
+        stop(a);
+        mesh_test_advance(SETTLE_MS);
+        assert_int_equal(mesh_node_finish_stop(b, &losses), MESH_OK);
+        assert_int_equal(losses, 0);
+        for (int id = 0; id < IDS; id++)
+            assert_true(shelves[id].sum > upgrade);
+        mesh_test_end();
+    }
+}
+
 /* ---- Fencing tokens ---- */
 
 static void read_tokens(mesh_node *node, int64_t tokens[IDS])
@@ -450,6 +476,7 @@ int main(void)
         cmocka_unit_test(a_save_with_an_unknown_outcome_is_overwritten),
         cmocka_unit_test(the_later_change_wins_whichever_clock_is_wrong),
         cmocka_unit_test(a_moved_state_that_loses_is_logged_and_counted),
+        cmocka_unit_test(a_state_that_only_its_restore_has_changed_moves_without_a_loss),
         cmocka_unit_test(survivors_exceed_the_tokens_of_a_restarted_node),
         cmocka_unit_test(earlier_kills_do_not_prevent_a_renewal),
         cmocka_unit_test(a_side_without_a_majority_does_not_renew),
