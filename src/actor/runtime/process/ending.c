@@ -38,6 +38,12 @@ bool ending_is_near(const struct runtime *rt, struct actor *a)
     return leaves || (signal != NULL && !signal->interrupts);
 }
 
+void ending_note_cast(const struct runtime *rt, const struct actor *a, struct message *m)
+{
+    if (m->kind == MESSAGE_CAST && m->ref == CAST_PLAIN && ending_has_begun(rt, a))
+        m->ref = CAST_TOO_LATE;
+}
+
 /* Handlers in C return these in order to crash. A mistake here is loud, because such a crash is a loss. */
 static bool ending_blames_program(int rc)
 {

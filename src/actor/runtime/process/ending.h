@@ -12,6 +12,7 @@
 
 struct actor;
 struct coroutine;
+struct message;
 struct runtime;
 
 enum ending_cause {
@@ -58,6 +59,9 @@ bool ending_has_begun(const struct runtime *rt, const struct actor *a);
 
 /* Likewise, or its capability is closing, or a link has ended in order. It is then *marked*: its crash is a loss. */
 bool ending_is_near(const struct runtime *rt, struct actor *a);
+
+/* Marks m as CAST_TOO_LATE if it is a plain cast whose handler is about to run after the ending has begun. */
+void ending_note_cast(const struct runtime *rt, const struct actor *a, struct message *m);
 
 /* Whether a callback's result rc may only pass on an error that an ending has caused, and so is no crash. */
 bool ending_excuses(const struct coroutine *c, int rc);

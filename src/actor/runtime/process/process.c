@@ -434,8 +434,7 @@ enum fate process_admit(struct worker *w, struct coroutine *c, struct actor *a, 
         return process_handle_unleased(w, c, a, m);
     if (__builtin_expect((flags & PROCESS_UNUSUAL) != 0 || m->client, 0) || runtime_is_leaving(rt)) {
         enum fate fate;
-        if (m->kind == MESSAGE_CAST && m->ref == CAST_PLAIN && ending_has_begun(rt, a))
-            m->ref = CAST_TOO_LATE;
+        ending_note_cast(rt, a, m);
         if (a->class->reloadable && reload_intercept(c, a, m, &fate))
             return fate;
         if ((flags & ACTOR_PAUSED) != 0 && process_divert_paused(rt, w, a, m))

@@ -124,6 +124,7 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
     if (rc == MESH_ENOPROCESS)
         rc = process_run_init(c, a, m);
     shard_note_start(a);
+    ending_note_cast(rt, a, m); /* the start may have waited */
     c->current = NULL;
     c->refused = rc;
     return rc == MESH_OK && coroutine_void_error(c) == MESH_OK ? MESH_OK : MESH_EINIT;

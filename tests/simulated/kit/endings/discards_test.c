@@ -110,6 +110,23 @@ static void a_removal_counts_the_queued_casts_that_it_spoils(void **state)
     }
 }
 
+static int wait_in_start(mesh_process *self)
+{
+    return subject_run(self, "{:wait, 0}");
+}
+
+static void a_cast_is_lost_if_the_ending_begins_during_the_start_that_it_causes(void **state)
+{
+    (void)state;
+    subject_begin(0);
+    mesh_node *node = subject_node("a@test", true);
+    subject_serve(node, "gate");
+    subject.on_start = wait_in_start;
+    subject_cast(node, "s", ":ask");
+    mesh_test_advance(10);
+    assert_int_equal(subject_stop(node), 1);
+}
+
 static void the_last_node_is_expected_to_lose_the_states_in_its_memory(void **state)
 {
     (void)state;
@@ -132,6 +149,7 @@ int main(void)
         TEST(a_state_without_snapshots_is_counted),
         TEST(a_stop_reports_the_queued_casts_that_it_spoils),
         TEST(a_removal_counts_the_queued_casts_that_it_spoils),
+        TEST(a_cast_is_lost_if_the_ending_begins_during_the_start_that_it_causes),
         TEST(the_last_node_is_expected_to_lose_the_states_in_its_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
