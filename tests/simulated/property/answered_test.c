@@ -13,6 +13,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "base/util/bytes.h"
 #include "node/testkit/world.h"
 #include "simulated/property/slow_store.h"
 #include "support/random.h"
@@ -27,7 +28,6 @@ enum {
     CLOSE_MS = 1500,   /* of changes so close to each other either may count as the later one */
     CALM_MS = 10000,
     PATIENCE_MS = 60000,
-    LINES_A_SECOND = 10, /* of the log about states that meet; the rest is only counted */
 };
 
 enum change { OFFER, OFFER_TOO, TAKE_AWAY, DELAY, PASSIVATE, RESTART, BREAK, CUT, CUT_ONE_WAY, HEAL, CHANGES };
@@ -66,6 +66,7 @@ static struct run {
         struct set set;
     } shelves[IDS];
     bool logged[IDS];
+    uint64_t muted_ms; /* when the rate limit last reported that it has dropped such lines */
     int lines, conflicts, refusals;
 } run;
 
@@ -226,10 +227,14 @@ static const mesh_store slow_shelves = {
 
 static void note_log(void *context, const mesh_log_event *event)
 {
+    static const char conflict_line[] = "conflicting process states; keeping the later change";
     (void)context;
     run.refusals += strcmp(event->message, "cannot save snapshot") == 0 ||
                     strcmp(event->message, "cannot store migrated snapshot") == 0;
-    if (strcmp(event->message, "conflicting process states; keeping the later change") != 0)
+    if (strcmp(event->message, "log messages suppressed by rate limit") == 0 &&
+        bytes_equal_text(event->fields[0].bytes, conflict_line))
+        run.muted_ms = mesh_test_now_ms();
+    if (strcmp(event->message, conflict_line) != 0)
         return;
     assert_string_equal(event->fields[event->count - 1].key, "id");
     run.logged[number_of(event->fields[event->count - 1].bytes)] = true;
@@ -381,7 +386,7 @@ static bool has(const struct set *set, int number)
 /* last_ms: of the last change that is there. Where two sides save in a store, only that knows of both. */
 static bool may_be_missing(const struct call *c, uint64_t last_ms)
 {
-    const bool told = run.logged[c->id] || run.lines >= LINES_A_SECOND;
+    const bool told = run.logged[c->id] || run.muted_ms > c->changed_ms;
     if (!c->answered)
         return true;
     if (run.kind.changes == PEACE || c->changed_ms > last_ms + CLOSE_MS)

@@ -42,8 +42,7 @@ bool check_forced_lately(struct sim *sim, const struct node *a, const struct nod
 
 static bool comparable(struct sim *sim, const struct node *a, const struct node *b)
 {
-    return a != b && b->state == NODE_UP && net_met(sim, a->number, b->number) && !check_forced_lately(sim, a, b) &&
-           cluster_is_serving(b->cluster);
+    return a != b && b->state == NODE_UP && net_met(sim, a->number, b->number) && !check_forced_lately(sim, a, b);
 }
 
 /* The two have never been linked and are about to be: a third node, linked to both, knows of both, and join_ms has not
