@@ -25,7 +25,10 @@ mesh_test(property runtime_deadlock runtime/deadlock_test.c DETERMINISTIC RELEAS
 mesh_test(property reads reads_test.c DETERMINISTIC)
 mesh_test(property answered answered_test.c UNTIMED NOT_UNDER thread)
 mesh_test(property order order_test.c DETERMINISTIC RELEASE_TOO)
-mesh_test(property product product/product_test.c product/actions.c product/backlog.c product/beam.c product/browsers.c
-    product/bursts.c product/causes.c product/counters.c product/faults.c product/fetches.c product/history.c
-    product/load.c product/modules.c product/nodes.c product/plan.c product/provider.c product/run.c product/schedules.c
-    product/stamps.c product/stored.c DETERMINISTIC RELEASE_TOO)
+mesh_test(property product product/product_test.c product/actions.c product/applications/backlog.c
+    product/applications/clerks.c product/applications/counters.c product/applications/team.c product/beam.c
+    product/browsers.c product/bursts.c product/endings/casts.c product/endings/custody.c product/endings/discards.c
+    product/endings/observed.c product/endings/stops.c product/endings/verdict.c product/faults.c
+    product/fetches/causes.c product/fetches/fetches.c product/fetches/provider.c product/history.c product/load.c
+    product/logs.c product/modules.c product/nodes.c product/plan.c product/run.c product/saves.c product/schedules.c
+    product/shelves.c product/stamps.c product/steps.c product/stored.c DETERMINISTIC RELEASE_TOO)

@@ -5,11 +5,11 @@
 
 #include <mesh_test.h>
 
-#include "actor/durable/step.h"
-#include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
-#include "simulated/property/product/fetches.h"
+#include "simulated/property/product/endings/casts.h"
+#include "simulated/property/product/endings/observed.h"
+#include "simulated/property/product/fetches/fetches.h"
 #include "simulated/property/product/nodes.h"
 #include "simulated/property/product/plan.h"
 #include "simulated/property/product/schedules.h"
@@ -110,8 +110,9 @@ struct script actions_draw_script(enum via via)
     s.refuses = (via == VIA_REQUEST || via == VIA_JOIN) && run_one_in(6);
     if (run.has[USES_ONLY_PLANS]) {
         s.delay_ms = 1 + s.delay_ms % PLAN_DELAY_MAX_MS;
-        if (s.reply >= REPLY_BY_TIMER) /* a process that stops itself or rolls back drops its deferred replies */
-            s.reply = run.has[USES_FORGETTING] || run.has[USES_ROLL_BACKS] ? REPLY_LAST : REPLY_BY_TIMER;
+        if (s.reply >= REPLY_BY_TIMER) /* a stop, a roll-back or a dropped timer would leave the call unanswered */
+            s.reply = run.has[USES_FORGETTING] || run.has[USES_ROLL_BACKS] || run.has[TINY_MAILBOX] ? REPLY_LAST
+                                                                                                    : REPLY_BY_TIMER;
     }
     return s;
 }
@@ -129,11 +130,6 @@ struct version *step_change(struct script_step *s)
     if (node->life != NODE_KILLED && s->site < SITE_SNAPSHOT)
         history.processes[s->process].running[node->number] = v->number;
     return v;
-}
-
-bool step_is_undoing(const mesh_process *self)
-{
-    return self->coroutine->step != NULL && self->coroutine->step->phase == STEP_UNDOING;
 }
 
 /* The handler is about to call, await or block. */
@@ -185,6 +181,7 @@ static int call(mesh_node *node, void *arg)
     const int rc = mesh_callf(node, &to, &result, "~u", op->number);
     history_on_outcome(op, rc, &result);
     plan_on_outcome(nodes_find(node), op, rc);
+    op->task_node = NULL;
     EXPECT(op->spawner == NULL || *op->spawner == 0 ||
                version_at(*op->spawner)->process == version_at(op->origin)->process,
            "the task of op%u has outlived its state", op->number);
@@ -207,7 +204,10 @@ static int spawn(struct script_step *s)
     if (op == NULL)
         return MESH_OK;
     op->spawner = s->site < SITE_SNAPSHOT ? s->state : NULL;
+    op->task_node = nodes_find(s->node);
     int rc = mesh_spawn(s->node, call, op, run_one_in(3) ? NULL : &task), value = MESH_OK;
+    if (rc != MESH_OK)
+        op->task_node = NULL;
     if (rc != MESH_OK || task == NULL)
         return rc;
     step_wait(s);
@@ -226,7 +226,7 @@ static void ask_provider(void *arg)
     if (is_slow && run.phase != PHASE_FAULTS)
         return;
     if (is_slow)
-        run_note(FAULT_SLOW_PROVIDER);
+        run_note_until(FAULT_SLOW_PROVIDER, mesh_test_now_ms() + s->script->delay_ms);
     if (s->op != NULL)
         s->op->has_effect = true;
     run_sleep(s->script->delay_ms);
@@ -249,9 +249,10 @@ static int cast(struct script_step *s)
     struct op *op = step_add_op(s, VIA_CAST, actions_pick_process(false));
     mesh_request to = request_to(op->process);
     to.init_arg = run_draw_ballast();
+    (void)casts_add(nodes_find(s->node), op->process, op);
     const int rc = mesh_castf(s->node, &to, "~u", op->number);
     plan_on_outcome(nodes_find(s->node), op, rc);
-    if (s->site >= SITE_SNAPSHOT && step_is_undoing(s->self))
+    if (s->site >= SITE_SNAPSHOT && observed_undo(s->self))
         op->is_accepted = false; /* it may be discarded with the step */
     return rc;
 }
@@ -463,7 +464,8 @@ int step_act(struct script_step *s)
         else if (*a != ACT_BROADCAST && *a != ACT_CRON && *a != ACT_REPEAT_TIMER) /* those count on arrival */
             run_note(trait_of[*a]);
         s->is_void |= *a == ACT_READ_ROWS && rc == MESH_ESYSTEM;
-        if (rc != MESH_OK && rc != MESH_EEXISTS && s->script->is_strict) /* a pending fetch is no failure */
+        if (rc != MESH_OK && rc != MESH_EEXISTS && !plan_is_refusal(rc) &&
+            s->script->is_strict) /* a pending fetch is no failure */
             return rc;
     }
     return MESH_OK;

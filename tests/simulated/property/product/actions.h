@@ -35,9 +35,6 @@ struct script actions_draw_script(enum via via);
 /* Replaces the state with a new version, unless the handler only reads. Returns the current version. */
 struct version *step_change(struct script_step *s);
 
-/* Whether the callback runs because a step is being undone. */
-bool step_is_undoing(const mesh_process *self);
-
 /* Runs the actions of the script. Returns the first error if the script is strict. */
 int step_act(struct script_step *s);
 

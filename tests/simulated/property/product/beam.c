@@ -104,6 +104,8 @@ static bool on_admit(void *context, mesh_bytes peer, size_t bytes, enum send_ran
 
 void beam_connect(struct node *node)
 {
+    if (run.has[USES_STANDALONE])
+        return;
     struct remote_ops *ops = &node->handle->remote->ops;
     send_to_c_node = ops->send;
     admit_to_c_node = ops->admit;

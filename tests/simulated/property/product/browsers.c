@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "simulated/property/product/beam.h"
@@ -269,4 +270,20 @@ bool browsers_agree(int process)
     }
     return first == NULL || first->seen_count == (run.has[USES_PRESENCE] ? browsers_count(process) : 0) ||
            (first->seen_count == 0 && run.has[USES_RELOADS]);
+}
+
+void browsers_use_join_data(mesh_process *self, mesh_term message)
+{
+    mesh_term term, payload;
+    uint64_t id = 0, kept = 0;
+    if (mesh_match(message, "{:join, %{id: ~t}, _}", &term) == MESH_OK) {
+        EXPECT_OK(mesh_match(term, "~u", &id));
+        EXPECT_OK(mesh_client_set_data(self, id, term));
+    } else if (mesh_match(message, "{:event, %{id: ~u}, _, ~t}", &id, &payload) == MESH_OK) {
+        LOCAL_BUF(metadata);
+        EXPECT(mesh_client_data(self, id, &term) == MESH_OK && mesh_match(term, "~u", &kept) == MESH_OK && kept == id,
+               "a join has lost its data");
+        EXPECT_OK(mesh_build(&metadata, "%{op: ~t}", payload));
+        EXPECT_OK(mesh_client_set_presence(self, id, mesh_buf_term(&metadata)));
+    }
 }

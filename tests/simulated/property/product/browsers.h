@@ -53,4 +53,7 @@ size_t browsers_count(int process);
 /* Whether all clients of a process see the same presence, with an entry for each, or none if it may be turned off. */
 bool browsers_agree(int process);
 
+/* Call it in the handler of each message. A join carries its own id as data, and each event changes its metadata. */
+void browsers_use_join_data(mesh_process *self, mesh_term message);
+
 #endif

@@ -10,9 +10,13 @@
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
 #include "simulated/property/product/actions.h"
-#include "simulated/property/product/backlog.h"
+#include "simulated/property/product/applications/backlog.h"
+#include "simulated/property/product/applications/team.h"
 #include "simulated/property/product/bursts.h"
-#include "simulated/property/product/causes.h"
+#include "simulated/property/product/endings/casts.h"
+#include "simulated/property/product/endings/custody.h"
+#include "simulated/property/product/endings/stops.h"
+#include "simulated/property/product/fetches/causes.h"
 #include "simulated/property/product/load.h"
 #include "simulated/property/product/nodes.h"
 #include "store/front.h"
@@ -21,7 +25,8 @@ enum {
     FAULTY_STARTS = 10, /* after so many nodes, no fault ends or adds one */
     NODES_MAX = 4,
     OUTAGE_MAX_MS = 60000,
-    MERGE_MS = 10000, /* after a heal, until each process has one state again */
+    MERGE_MS = 10000,    /* after a heal, until each process has one state again */
+    RETRY_MAX_MS = 5000, /* after a fault of the store, until the node tries again */
     PAUSE_MAX_MS = 3000,
     SKEW_MS = 3600000,
 };
@@ -35,10 +40,27 @@ static struct {
 
 /* ---- The store ---- */
 
+static void note_store_fault(enum trait fault, uint64_t ms)
+{
+    run_note_until(fault, mesh_test_now_ms() + ms + RETRY_MAX_MS);
+}
+
+bool faults_store_is_away(const struct node *node)
+{
+    return mesh_test_now_ms() < node->stalled_until_ms || clock_now_ns() < node->fake.away_until_ns;
+}
+
+void faults_on_store_error(void)
+{
+    note_store_fault(run.has[FAULT_STORE_ERROR] ? FAULT_STORE_ERROR : FAULT_STORE_STALL, 0);
+}
+
 /* Delays an operation. One that runs on a worker fails instead, because the kit has no watchdog to move the worker. */
 static bool reach_store(struct fake *fake)
 {
     const struct node *node = (struct node *)fake;
+    if (fake->fail + fake->lose + fake->load_fails + fake->find_fails + fake->read_fails > 0)
+        faults_on_store_error();
     if (thread_slot_current() != NULL)
         return mesh_test_now_ms() >= node->stalled_until_ms;
     run_sleep(1 + run_below(1 + faults.store_delay_ms));
@@ -73,6 +95,7 @@ static void lose_store(const struct node *one, bool hangs)
         if (node != one && !for_all)
             continue;
         run_trace("n%d: the store %s for %u ms", node->number, hangs ? "hangs" : "refuses", ms);
+        note_store_fault(hangs ? FAULT_STORE_STALL : FAULT_STORE_ERROR, ms);
         if (hangs)
             node->stalled_until_ms = mesh_test_now_ms() + ms;
         else
@@ -102,11 +125,13 @@ static void disturb_store(struct node *node, enum trait fault)
 /* Processes that are not durable may now run twice. answered_test.c checks which of their states wins. */
 static void expect_merges(void)
 {
-    const uint64_t busy_ms = run.has[FAULT_SLOW_PROVIDER] || run.has[FAULT_STORE_STALL] || run.has[FAULT_STORE_ERROR]
-                                 ? SCRIPT_ACTIONS * SLOW_DELAY_MAX_MS
-                                 : 0;
-    nodes.was_cut = true;
-    history_excuse_all(mesh_test_now_ms() + MERGE_MS + busy_ms);
+    const uint64_t now_ms = mesh_test_now_ms();
+    const bool is_delayed = run_was_active(FAULT_SLOW_PROVIDER, now_ms) || run_store_was_down(now_ms) ||
+                            run_was_active(FAULT_SHORTAGE, now_ms);
+    nodes.merged_ms =
+        max_u64(nodes.merged_ms, now_ms + MERGE_MS + (is_delayed ? SCRIPT_ACTIONS * SLOW_DELAY_MAX_MS : 0));
+    custody_on_split();
+    casts_on_fault(now_ms + MERGE_MS);
     causes_on_split(mesh_test_now_ms() + MERGE_MS);
     FOR_EACH_NODE (NODE_STOPPING)
         node->has_lost_peers |= node->life != NODE_SERVING;
@@ -128,15 +153,16 @@ void faults_heal_links(void)
     if (nodes.is_cut && run_one_in(2) && backlog_start()) /* on both sides */
         mesh_test_advance(run_duration(1000));
     run_trace("the links heal");
-    if (nodes.is_cut)
-        expect_merges();
+    const bool was_cut = nodes.is_cut;
     nodes.is_cut = nodes.is_split = false;
+    if (was_cut)
+        expect_merges();
     mesh_test_heal();
 }
 
 static bool may_add_node(void)
 {
-    return nodes.started < FAULTY_STARTS && nodes_count(NODE_DRAINING) < NODES_MAX && !run.has[USES_FILE_STORE];
+    return nodes.started < FAULTY_STARTS && nodes_count(NODE_DRAINING) < NODES_MAX && !run_has_single_node();
 }
 
 static void partition(void)
@@ -179,7 +205,7 @@ static bool is_short(void *context, enum shortage_kind kind)
     if (mesh_test_now_ms() >= faults.shortage_until_ms || (faults.shortage_kinds >> kind & 1) == 0 ||
         !run_one_in(faults.shortage_one_in))
         return false;
-    run_note(FAULT_SHORTAGE);
+    run_note_until(FAULT_SHORTAGE, faults.shortage_until_ms);
     return true;
 }
 
@@ -201,11 +227,12 @@ void faults_end_shortage(void)
 /* ---- Nodes ---- */
 
 /* After the longest pauses the node has lost its lease, and gives up its running processes. */
-static void pause_node(const struct node *node)
+static void pause_node(struct node *node)
 {
     const uint32_t ms = run_duration(PAUSE_MAX_MS);
     run_trace("n%d is paused for %u ms", node->number, ms);
-    run_note(FAULT_PAUSE);
+    node->paused_ms = mesh_test_now_ms() + ms;
+    run_note_until(FAULT_PAUSE, node->paused_ms);
     world_pause(world_here(__func__), node->handle, true);
     faults.is_pausing = true;
     mesh_test_advance(ms);
@@ -219,7 +246,7 @@ void faults_on_forced_claim(void)
         expect_merges();
 }
 
-/* Each stop has its own deadline in nodes.c. */
+/* Each stop has its own deadline in stops.c. */
 static void await_stops(void)
 {
     for (uint64_t ms = 1; history.stops > 0; ms = min_u64(2 * ms, 1000))
@@ -232,19 +259,19 @@ static void restart_cluster(void)
     struct node *last = nodes_pick(NODE_SERVING);
     FOR_EACH_NODE (NODE_DRAINING)
         if (node != last)
-            nodes_stop(node);
+            stops_stop(node);
     if (!run.has[FAULT_HASTE])
         await_stops();
     load_surge();
     if (last != NULL && last->life == NODE_SERVING)
-        nodes_stop(last);
+        stops_stop(last);
     await_stops();
     nodes_start();
 }
 
 static void restart_node(struct node *node)
 {
-    nodes_stop(node);
+    stops_stop(node);
     await_stops();
     nodes_start();
 }
@@ -254,22 +281,29 @@ static bool change_members(struct node *node, enum trait fault)
 {
     if (nodes.started >= FAULTY_STARTS)
         return false;
+    team_link();
     if (run.has[USES_ONLY_PLANS])
         load_surge();
+    else
+        load_give_work(node);
+    if (node->life > NODE_DRAINING) /* a poison message has killed it */
+        return false;
     const bool has_heir = nodes_count(NODE_SERVING) > (node->life == NODE_SERVING);
     const bool may_stop = has_heir || (!run.has[USES_MEMORY] && !run.has[USES_ONLY_PLANS]);
     if (fault == FAULT_KILL)
-        nodes_kill(node);
+        stops_kill(node);
+    else if (fault == FAULT_REMOVAL && nodes_count(NODE_STOPPING) == nodes_count(NODE_SERVING))
+        nodes_remove_capabilities(node, has_heir && !nodes.is_cut && run_one_in(2));
     else if (fault == FAULT_JOIN && may_add_node())
         nodes_start();
     else if (fault == FAULT_DRAIN && node->life == NODE_SERVING && has_heir)
-        nodes_drain(node);
+        stops_drain(node);
     else if (fault == FAULT_OUTAGE && !run.has[USES_MEMORY])
         restart_cluster();
     else if (fault == FAULT_RESTART && may_stop)
         restart_node(node);
     else if ((fault == FAULT_STOP || node->life == NODE_DRAINING) && may_stop)
-        nodes_stop(node);
+        stops_stop(node);
     else
         return false;
     return true;
@@ -297,9 +331,9 @@ static bool inject(enum trait fault, struct node *node, const struct node *other
     case FAULT_STORE_STALL:
     case FAULT_STORE_ERROR:
     case FAULT_SLOW_STORE:
-        if (node->store != NULL)
+        if (!run.has[USES_MEMORY])
             disturb_store(node, fault);
-        return node->store != NULL;
+        return !run.has[USES_MEMORY];
     case FAULT_CLOCK:
         run_trace("n%d: the clock steps", node->number);
         world_set_skew(world_here(__func__), node->handle, (int64_t)run_below(2 * SKEW_MS) - SKEW_MS);

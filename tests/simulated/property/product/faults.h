@@ -2,6 +2,7 @@
 #ifndef TESTS_PROPERTY_PRODUCT_FAULTS_H
 #define TESTS_PROPERTY_PRODUCT_FAULTS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct node;
@@ -10,6 +11,10 @@ void faults_begin(void);
 
 /* Subjects a new node's connection to the store to the faults. */
 void faults_attach(struct node *node);
+
+/* Whether a custom store fails now, and records that it has. */
+bool faults_store_is_away(const struct node *node);
+void faults_on_store_error(void);
 
 /* Injects one of the seed's faults, or ends one. */
 void faults_inject(void);

@@ -1,8 +1,8 @@
 /* The history of one seed, and the checks of safety.
  *
  * Each change of a state creates a *version*, which links to the version before it. A state is only the number of its
- * version, and every reply and message names the version that sent it. The store reports each save. So a torn step, a
- * lost change or a message that has overtaken its save fails the test at the moment when it happens. */
+ * version, and every reply and message names the version that sent it. The store reports each save (saves.h). So a torn
+ * step, a lost change or a message that has overtaken its save fails the test at the moment when it happens. */
 #ifndef TESTS_PROPERTY_PRODUCT_HISTORY_H
 #define TESTS_PROPERTY_PRODUCT_HISTORY_H
 
@@ -10,8 +10,7 @@
 
 #include "simulated/property/product/run.h"
 
-struct memory;
-struct store_save;
+struct node;
 
 #define CAPABILITY "app"
 #define TABLE "rows"
@@ -80,11 +79,12 @@ struct op {
     enum via via;
     int process;
     struct script script;
-    uint32_t origin;         /* the version that has sent it; 0: the test */
-    struct op *cause;        /* whose handler has sent it, or NULL */
-    const uint32_t *spawner; /* the state of the process whose task sends it, or NULL */
-    uint32_t depth;          /* handlers between the test and this one */
-    uint32_t least;          /* the rank of the latest version that its process had answered before */
+    uint32_t origin;              /* the version that has sent it; 0: the test */
+    struct op *cause;             /* whose handler has sent it, or NULL */
+    const uint32_t *spawner;      /* the state of the process whose task sends it, or NULL */
+    const struct node *task_node; /* on which that task has yet to return, or NULL */
+    uint32_t depth;               /* handlers between the test and this one */
+    uint32_t least;               /* the rank of the latest version that its process had answered before */
     uint64_t made_ms;
     uint64_t due_ms; /* of a timer, by the kit's clock; of a reminder, by the wall clock */
 
@@ -146,21 +146,20 @@ struct process {
     uint32_t answered;            /* the latest version that a caller has seen, or that a plan must keep */
     uint32_t accepted;            /* the latest one that has answered without refusing */
     uint32_t running[STARTS_MAX]; /* its version on each node, or 0 */
-    uint64_t excused_until_ms;    /* unless it is durable, earlier changes may be lost */
     uint64_t active_ms;           /* when a callback or action last began, by the wall clock */
     uint64_t ticked_ms;           /* when its repeating reminder was last saved as handled */
     uint32_t deaths;              /* of nodes since then */
-    bool has_failed;              /* in a callback, other than by a roll-back */
+    uint64_t failed_ms;           /* when a callback last failed, other than by a roll-back; or 0 */
+    bool may_be_signalled, may_be_put_to_sleep; /* by an operator */
     bool was_deleted, may_be_deleted, has_dead_tick;
 };
 
 extern struct history {
     struct process processes[PROCESSES];
     uint32_t op_count, version_count, reservation_count;
-    uint32_t key_ms;         /* the lifetime of idempotency keys */
-    uint32_t deaths;         /* of nodes */
-    uint32_t stops;          /* in progress */
-    uint32_t lost_in_a_stop; /* an answered version; one of those stops must report that */
+    uint32_t key_ms; /* the lifetime of idempotency keys */
+    uint32_t deaths; /* of nodes */
+    uint32_t stops;  /* in progress */
 } history;
 
 void history_begin(void);
@@ -177,10 +176,17 @@ static inline char letter_of(int process)
 
 mesh_request request_to(int process);
 
+/* Returns the version in a state or a row. */
+uint32_t version_in(mesh_bytes encoded);
+
 /* Version 0 is empty. */
 struct version *version_at(uint32_t number);
 struct version *version_add(int process, uint32_t parent);
 bool version_descends(uint32_t version, uint32_t ancestor);
+
+/* Loops over all ops, oldest first, in a variable called `op`. */
+#define FOR_EACH_OP() for (struct op *op = op_after(NULL); op != NULL; op = op_after(op))
+struct op *op_after(struct op *op);
 
 struct op *op_at(uint32_t number);
 struct op *op_add(enum via via, int process, struct script script, uint32_t origin);
@@ -202,6 +208,9 @@ void history_on_state(int process, uint32_t version);
 /* A handler has ended with this version, without a crash. */
 void history_on_return(uint32_t version);
 
+/* The step of an op that only reads is discarded, with the casts that it has sent. */
+void history_on_discarded_step(struct op *op);
+
 /* A handler rolls back at this version. op may be NULL. */
 void history_on_roll_back(uint32_t version, struct op *op);
 
@@ -213,13 +222,7 @@ mesh_bytes history_tag_of(uint32_t version, mesh_buf *key);
 
 void history_on_run(struct op *op, int node);
 void history_on_outcome(struct op *op, int error, const mesh_result *result);
-void history_on_save(int node, const struct store_save *save, const struct memory *memory);
-void history_on_refused_save(int node, const struct store_save *save);
 void history_on_death(int node);
-
-/* Allows the loss of the changes until then, for one process that is not durable or for all of them. */
-void history_excuse(int process, uint64_t until_ms);
-void history_excuse_all(uint64_t until_ms);
 
 /* Checks that no refused call has had an effect. */
 void history_check_refusals(void);

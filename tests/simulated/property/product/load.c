@@ -7,8 +7,12 @@
 
 #include "base/util/alloc.h"
 #include "simulated/property/product/actions.h"
+#include "simulated/property/product/applications/clerks.h"
+#include "simulated/property/product/applications/counters.h"
+#include "simulated/property/product/applications/team.h"
 #include "simulated/property/product/beam.h"
-#include "simulated/property/product/counters.h"
+#include "simulated/property/product/endings/casts.h"
+#include "simulated/property/product/endings/custody.h"
 #include "simulated/property/product/modules.h"
 #include "simulated/property/product/plan.h"
 
@@ -34,8 +38,8 @@ static void on_done(void *context, int error, const mesh_result *result)
     if (call->op == NULL)
         run_fail("a call has a second outcome");
     /* A completion needs a stack and a worker. */
-    EXPECT(mesh_test_now_ms() <= call->deadline_ms + LATE_MAX_MS || run.occurred[FAULT_SHORTAGE] ||
-               run.occurred[FAULT_PAUSE],
+    EXPECT(mesh_test_now_ms() <= call->deadline_ms + LATE_MAX_MS || run_was_active(FAULT_SHORTAGE, call->op->made_ms) ||
+               call->node->paused_ms >= call->deadline_ms,
            "%c has ended op%u after its deadline", letter_of(call->op->process), call->op->number);
     history_on_outcome(call->op, error, result);
     plan_on_outcome(call->node, call->op, error);
@@ -102,6 +106,8 @@ static void send_from(struct node *node, struct op *op, const struct client *cli
     to.timeout_ms = run.has[USES_ONLY_PLANS] ? PLAN_TIMEOUT_MS : to.timeout_ms;
     to.init_arg = op->via <= VIA_CAST ? run_draw_ballast() : to.init_arg;
     run_trace("[%c] n%d sends op%u, with %u ms", letter_of(op->process), node->number, op->number, to.timeout_ms);
+    if (op->via == VIA_CAST)
+        (void)casts_add(node, op->process, op);
     if (op->via == VIA_CAST)
         plan_on_outcome(node, op, mesh_cast(node->handle, &to));
     else if (op->via == VIA_JOIN)
@@ -248,9 +254,17 @@ void load_start_stream(uint64_t duration_ms)
     run_spawn(stream, must_copy(&c, sizeof c));
 }
 
+void load_give_work(struct node *node)
+{
+    team_give_work(node);
+    clerks_call_export(node);
+}
+
 void load_surge(void)
 {
     counters_start_stream();
+    FOR_EACH_NODE (NODE_DRAINING)
+        load_give_work(node);
     for (int i = 0; i < SURGE_CALLERS; i++) {
         struct caller c = draw_caller();
         c.interval_ms = run_duration(40);
@@ -301,8 +315,10 @@ static void command_process(void)
     run_trace("[%c] gets the command %s", letter_of(process), functions[which]);
     if (which == 5) {
         history.processes[process].may_be_deleted = true;
-        history_excuse(process, UINT64_MAX);
+        custody_excuse(process, UINT64_MAX);
     }
+    history.processes[process].may_be_signalled |= which == 3;
+    history.processes[process].may_be_put_to_sleep |= which == 2 || which == 4; /* `activate` ends it again */
     FOR_EACH_NODE (NODE_DRAINING)
         nodes_command(node, functions[which], mesh_buf_term(&args));
     mesh_buf_fini(&args);
@@ -346,6 +362,13 @@ void load_add(void)
         send_crowd(node);
     } else if (choice == 18 && run.has[USES_OVERLOAD] && run_one_in(4)) {
         start_overload();
+    } else if (choice == 19 && run.has[USES_SUPERVISORS]) {
+        clerks_crash(node);
+    } else if (choice == 20 && run.has[USES_SWEEPS] && node->life == NODE_SERVING) {
+        team_link();
+        team_passivate(node);
+    } else if (choice == 21) {
+        load_give_work(node);
     } else if (choice >= 35 && run.has[USES_HOOKS]) {
         send_hook();
     } else {

@@ -7,22 +7,19 @@
 
 #include <mesh_test.h>
 
-#include "actor/durable/gate.h"
-#include "actor/runtime/actor.h"
-#include "actor/runtime/process/process_activation.h"
-#include "actor/runtime/process/state_pins.h"
-#include "actor/runtime/runtime.h"
-#include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
-#include "base/util/clock.h"
-#include "simulated/property/product/actions.h"
-#include "simulated/property/product/causes.h"
-#include "simulated/property/product/fetches.h"
+#include "simulated/property/product/browsers.h"
+#include "simulated/property/product/endings/custody.h"
+#include "simulated/property/product/endings/observed.h"
+#include "simulated/property/product/endings/stops.h"
+#include "simulated/property/product/fetches/causes.h"
+#include "simulated/property/product/fetches/fetches.h"
 #include "simulated/property/product/nodes.h"
 #include "simulated/property/product/plan.h"
 #include "simulated/property/product/schedules.h"
 #include "simulated/property/product/stamps.h"
+#include "simulated/property/product/steps.h"
 
 static struct {
     struct script start, tick;
@@ -33,54 +30,6 @@ static struct {
 
 static const struct script no_script;
 
-static int process_of(const mesh_process *self)
-{
-    return *(const char *)mesh_id(self).data - 'a';
-}
-
-static struct script_step step_begin(mesh_process *self, void *state, const struct script *script, const char *name)
-{
-    const struct script_step s = {self, mesh_process_node(self), process_of(self), state, .script = script};
-    const struct node *node = nodes_find(s.node);
-    run_trace("[%c] n%d begins %s at v%u", letter_of(s.process), node->number, name, *s.state);
-    history.processes[s.process].active_ms = mesh_now_ms();
-    if (node->life != NODE_KILLED)
-        history_on_state(s.process, *s.state);
-    return s;
-}
-
-static int step_end(struct script_step *s)
-{
-    struct version *v = step_change(s);
-    v->is_boundary |= !s->is_void;
-    v->forgets |= v->request == END_FORGET && s->site == SITE_HANDLER && !s->script->only_reads;
-    run_trace("[%c] v%u returns", letter_of(s->process), *s->state);
-    return MESH_OK;
-}
-
-static int step_fail(struct script_step *s, int error)
-{
-    run_trace("[%c] v%u fails", letter_of(s->process), *s->state);
-    history.processes[s->process].has_failed = version_at(*s->state)->has_failed = true;
-    if (run.has[FAULT_BUGS])
-        run_note(FAULT_BUGS);
-    return error;
-}
-
-/* Fails a handler with the error of an action, or else by a bug. An error that a stop has caused is no crash. */
-static int step_pass_on(struct script_step *s, int error)
-{
-    const bool is_refused = error == MESH_ESTOPPING || error == MESH_ENOCAPABILITY;
-    const bool keeps_state = plan_is_smooth() || (is_refused && nodes_find(s->node)->life == NODE_STOPPING);
-    const bool is_interrupted = error != MESH_OK && ending_excuses(s->self->coroutine, error);
-    if (error != MESH_OK)
-        run_note(USES_RETURNED_ERRORS);
-    if (!keeps_state)
-        history_excuse(s->process, mesh_test_now_ms());
-    version_at(*s->state)->is_boundary |= (keeps_state || is_interrupted) && !is_durable(s->process);
-    return step_fail(s, error != MESH_OK ? error : MESH_EINVAL);
-}
-
 static bool has_bug(void)
 {
     return run.phase == PHASE_FAULTS && run.has[FAULT_BUGS] && run_one_in(12);
@@ -90,21 +39,6 @@ static bool draws_roll_back(const struct script_step *s)
 {
     return run.has[USES_ROLL_BACKS] && run.phase == PHASE_FAULTS && is_durable(s->process) &&
            s->script->stamp == STAMP_NOWHERE && run_one_in(settings.roll_back_one_in);
-}
-
-/* Neither a request to end nor the handler's result may make a difference. */
-static int step_roll_back(const struct script_step *s)
-{
-    run_trace("[%c] v%u rolls back", letter_of(s->process), *s->state);
-    run_note(USES_ROLL_BACKS);
-    history_on_roll_back(*s->state, s->op);
-    /* A handler that only reads has no version of its own, but undoes the start that shares its step. */
-    if (s->script->only_reads && !s->self->coroutine->step->gate->has_snapshot)
-        history.processes[s->process].running[nodes_find(s->node)->number] = 0;
-    if (!s->script->only_reads && run_one_in(8))
-        EXPECT_OK(run_one_in(2) ? mesh_forget(s->self) : mesh_stop(s->self, (mesh_term){0}));
-    const int rc = mesh_roll_backf(s->self, ROLL_BACK_STATUS, "%{run: ~u}", s->op != NULL ? s->op->runs : 0);
-    return run_one_in(4) ? MESH_OK : rc;
 }
 
 /* ---- Starts and ends ---- */
@@ -151,15 +85,18 @@ static int start(struct script_step *s)
     if (run.has[USES_FORGETTING] && run.phase == PHASE_FAULTS && run_one_in(12))
         end_process(s, run_one_in(2) ? END_STOP : END_FORGET);
     if (!fails)
-        return step_end(s);
+        return step_succeed(s);
     history.processes[s->process].running[nodes_find(s->node)->number] = mesh_is_reloading(s->self) ? v->parent : 0;
-    if (!mesh_is_reloading(s->self) || s->self->is_terminated) /* no old state is left to terminate */
+    if (!mesh_is_reloading(s->self) || observed_termination(s->self)) { /* no old state is left to terminate */
         causes_on_exit(s->process, nodes_find(s->node), (mesh_term){0});
-    return step_fail(s, MESH_EINVAL);
+        custody_on_failed_start(s->process, s->self);
+    }
+    return step_return_error(s, MESH_EINVAL);
 }
 
 static int on_init(mesh_process *self, void *state, mesh_term init_arg)
 {
+    custody_on_start(process_of(self), self);
     struct script_step s = step_begin(self, state, &settings.start, "init");
     (void)init_arg;
     return start(&s);
@@ -174,6 +111,7 @@ static bool is_large(const mesh_process *self)
 static int on_restore(mesh_process *self, void *state, mesh_term snapshot)
 {
     EXPECT_OK(mesh_match(snapshot, is_large(self) ? "{~u, _}" : "~u", (uint32_t *)state));
+    custody_on_start(process_of(self), self);
     struct script_step s = step_begin(self, state, &settings.start, mesh_is_reloading(self) ? "a reload" : "restore");
     if (mesh_is_reloading(self))
         run_note(USES_RELOADS);
@@ -189,12 +127,29 @@ static int on_snapshot(mesh_process *self, const void *state, mesh_buf *out)
     return mesh_build(out, "{~u, ~t}", *(const uint32_t *)state, run_ballast());
 }
 
-/* Then it runs no more handlers. A worker that gets no stack loses the lease, as a paused one does. */
-static bool has_lost_its_shard(const mesh_process *self)
+/* A node that has lost its lease runs no more handlers of the process. A worker that gets no stack loses it too. */
+static bool may_have_lost_its_shard(const mesh_process *self)
 {
-    return (run.occurred[FAULT_PAUSE] || run.occurred[FAULT_SHORTAGE]) &&
-           lease_has_lapsed(&self->runtime->lease, 0, clock_now_ns()) &&
-           (atomic_load(&self->actor->flags) & ACTOR_SUPERSEDED) != 0;
+    const uint64_t since_ms = custody_used_ms(process_of(self), self);
+    return nodes_find(mesh_process_node(self))->paused_ms > since_ms || run_was_active(FAULT_SHORTAGE, since_ms);
+}
+
+static bool has_task(int process, const struct node *node)
+{
+    FOR_EACH_OP ()
+        if (op->task_node == node && version_at(op->origin)->process == process)
+            return true;
+    return false;
+}
+
+/* A limit on processes passivates the one that is idle longest. */
+static void check_passivation(const mesh_process *self)
+{
+    const int process = process_of(self);
+    EXPECT(custody_was_idle(process, self, settings.idle_ms) || history.processes[process].may_be_put_to_sleep ||
+               run.has[TINY_PROCESSES] || run.has[TINY_SHARD],
+           "%c is passivated, although it is not idle", letter_of(process));
+    run_note(USES_PASSIVATION);
 }
 
 /* A process that only refused clients have started ends by itself. */
@@ -212,26 +167,27 @@ static void on_terminate(mesh_process *self, void *state, mesh_term reason)
     EXPECT(plan_allows_exit(reason), "%c has crashed with %s", letter_of(process), text);
     EXPECT(mesh_match(reason, ":normal") != MESH_OK || may_stop(version_at(*(uint32_t *)state)),
            "%c stops without a request", letter_of(process));
-    actions_run_outside_step(self, process, *(uint32_t *)state, SITE_TERMINATE);
     if (mesh_match(reason, ":passivate") == MESH_OK)
-        run_note(USES_PASSIVATION);
+        check_passivation(self);
+    custody_on_terminate(process, self, reason);
+    actions_run_outside_step(self, process, *(uint32_t *)state, SITE_TERMINATE);
     if (mesh_match(reason, ":killed") == MESH_OK ||
         (mesh_match(reason, ":normal") == MESH_OK && history.processes[process].may_be_deleted))
-        history_excuse(process, mesh_test_now_ms());
-    if (step_is_undoing(self) && !self->actor->class->reloadable && state_pins_has(self->runtime, state))
+        custody_excuse(process, mesh_test_now_ms());
+    if (observed_undo(self) && !run.has[USES_RELOADS] && has_task(process, &nodes.all[node]))
         causes_on_exit(process, &nodes.all[node], reason); /* a task outlives the state, so no restore follows */
     uint32_t *running = &history.processes[process].running[node];
-    while (step_is_undoing(self) && *running != 0 && !version_at(*running)->is_boundary)
+    while (observed_undo(self) && *running != 0 && !version_at(*running)->is_boundary)
         *running = version_at(*running)->parent; /* the restore may come only after an operator's edit */
     if (mesh_is_reloading(self))
         return;
     *running = 0;
-    if (self->coroutine->ending == NULL) /* a merge does not end the process */
+    if (!observed_ending(self)) /* a merge does not end the process */
         return;
     const bool is_interrupted =
         is_durable(process) && version_at(*(uint32_t *)state)->has_failed; /* and has not moved */
     causes_on_exit(process, &nodes.all[node], is_interrupted ? (mesh_term){0} : reason);
-    if (!has_lost_its_shard(self))
+    if (!may_have_lost_its_shard(self))
         fetches_on_terminate(process, node, reason);
 }
 
@@ -291,11 +247,11 @@ static int kill_node(const struct script_step *s)
     if (node->life >= NODE_STOPPING || run.phase == PHASE_OVER)
         return mesh_retry_after(s->self, 1000);
     run_note(FAULT_POISON);
-    if (s->op->kills == 1 && nodes_markers_have_ended(node)) /* the first death may have left no marker */
+    if (s->op->kills == 1 && stops_markers_have_ended(node)) /* the first death may have left no marker */
         s->op->kills = 0;
-    EXPECT(++s->op->kills <= nodes_poison_limit(), "%c has killed %u nodes with op%u", letter_of(s->process),
-           s->op->kills, s->op->number);
-    nodes_kill(node);
+    EXPECT(++s->op->kills <= stops_poison_limit(s->op->made_ms), "%c has killed %u nodes with op%u",
+           letter_of(s->process), s->op->kills, s->op->number);
+    stops_kill(node);
     return MESH_OK;
 }
 
@@ -303,7 +259,7 @@ static int kill_node(const struct script_step *s)
 static bool is_bare_refusal(const struct script_step *s)
 {
     return s->script->refuses && s->script->delay_ms == 0 && is_durable(s->process) &&
-           version_at(version_at(*s->state)->parent)->parent == 0 && !s->self->coroutine->step->gate->has_snapshot;
+           version_at(version_at(*s->state)->parent)->parent == 0 && observed_first_step(s->self);
 }
 
 /* from.call is NULL unless the op is a call. */
@@ -314,8 +270,9 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
     struct script_step s = step_begin(self, state, &op->script, name);
     const enum ending ending = op->script.ending;
     s.op = op;
+    custody_on_message(s.process, self);
     s.may_split = op->via != VIA_KEY && op->via < VIA_POST && !op->is_keyed_request;
-    op->has_started |= op->is_keyed_request && !self->coroutine->step->gate->has_snapshot;
+    op->has_started |= op->is_keyed_request && observed_first_step(self);
     if (op->is_hook) /* a retry after a conflict finds the state of another node */
         op->has_started = is_bare_refusal(&s);
     fetches_check_names(&s);
@@ -343,13 +300,13 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
     if (run.has[USES_UNDO] && run.phase == PHASE_FAULTS && is_durable(s.process) && op->via >= VIA_REQUEST &&
         op->via <= VIA_PUSH && !op->script.only_reads && run_one_in(4)) {
         run_note(USES_UNDO);
-        return step_fail(&s, MESH_ETOOBIG);
+        return step_return_error(&s, MESH_ETOOBIG);
     }
     if (draws_roll_back(&s))
         return step_roll_back(&s);
     if (op->script.only_reads && op->number % 3 == 1) /* the declaration may come late, or not at all */
         EXPECT_OK(mesh_read_only(self));
-    (void)step_end(&s);
+    (void)step_succeed(&s);
     if (!op->script.only_reads)
         history_on_return(*s.state);
     if (from.call != NULL)
@@ -387,23 +344,6 @@ static int end_probe(mesh_process *self, uint32_t version, mesh_bytes call)
     return mesh_replyf(from, "{~u, ~u}", version, clients);
 }
 
-/* A join carries its own id as data, and each event changes its metadata. */
-static void use_join_data(mesh_process *self, mesh_term message)
-{
-    mesh_term term, payload;
-    uint64_t id = 0, kept = 0;
-    if (mesh_match(message, "{:join, %{id: ~t}, _}", &term) == MESH_OK) {
-        EXPECT_OK(mesh_match(term, "~u", &id));
-        EXPECT_OK(mesh_client_set_data(self, id, term));
-    } else if (mesh_match(message, "{:event, %{id: ~u}, _, ~t}", &id, &payload) == MESH_OK) {
-        LOCAL_BUF(metadata);
-        EXPECT(mesh_client_data(self, id, &term) == MESH_OK && mesh_match(term, "~u", &kept) == MESH_OK && kept == id,
-               "a join has lost its data");
-        EXPECT_OK(mesh_build(&metadata, "%{op: ~t}", payload));
-        EXPECT_OK(mesh_client_set_presence(self, id, mesh_buf_term(&metadata)));
-    }
-}
-
 static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     uint32_t number = 0;
@@ -417,7 +357,7 @@ static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term me
     if (mesh_match(message, "~u", &number) != MESH_OK && mesh_match(message, "{:join, _, ~u}", &number) != MESH_OK)
         EXPECT_OK(mesh_match(message, "{_, _, _, ~u}", &number)); /* an event or a request */
     if (run.has[USES_PRESENCE])
-        use_join_data(self, message);
+        browsers_use_join_data(self, message);
     return handle_op(self, state, from, op_at(number));
 }
 
@@ -428,7 +368,7 @@ static int on_tick(mesh_process *self, void *state)
     step_change(&s)->is_tick = true;
     if (run.phase != PHASE_QUIET)
         (void)step_act(&s);
-    return step_end(&s);
+    return step_succeed(&s);
 }
 
 static int on_cron(mesh_process *self, void *state, uint64_t at_ms, uint64_t missed)
@@ -438,7 +378,7 @@ static int on_cron(mesh_process *self, void *state, uint64_t at_ms, uint64_t mis
     schedules_on_cron(&s, at_ms, missed);
     if (mesh_attempt(self) == 1 && draws_roll_back(&s))
         return step_roll_back(&s);
-    return mesh_attempt(self) == 1 && has_bug() ? step_fail(&s, MESH_EINVAL) : step_end(&s);
+    return mesh_attempt(self) == 1 && has_bug() ? step_return_error(&s, MESH_EINVAL) : step_succeed(&s);
 }
 
 /* Handles a message about a fetch. The start of a stream and its events run no script. */
@@ -469,7 +409,7 @@ static int on_fetch(mesh_process *self, void *state, struct fetch *f, mesh_term 
     }
     if (signs)
         fetches_sign(&s, message);
-    (void)step_end(&s);
+    (void)step_succeed(&s);
     if (ending == END_STOP || ending == END_FORGET)
         end_process(&s, ending);
     return MESH_OK;
@@ -487,7 +427,7 @@ static int on_notice(mesh_process *self, void *state, mesh_term message)
         EXPECT_OK(mesh_match(message, "{:returned, :crashed, _, ~u}", &number));
         v->returned = op_at(number);
     }
-    return step_end(&s);
+    return step_succeed(&s);
 }
 
 static int on_message(mesh_process *self, void *state, mesh_term message)

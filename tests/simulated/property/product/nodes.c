@@ -1,8 +1,7 @@
-/* Starts and ends the nodes of the product test: see nodes.h. */
+/* Starts the nodes of the product test: see nodes.h. */
 #include "simulated/property/product/nodes.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include <mesh_test.h>
@@ -14,9 +13,7 @@
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_window.h"
 #include "actor/fetch/transfer.h"
-#include "actor/runtime/crash/quarantine.h"
 #include "actor/state/store_adapter.h"
-#include "base/util/bytes.h"
 #include "base/util/defs/defaults.h"
 #include "base/util/log/limits.h"
 #include "net/remote/remote_state.h"
@@ -25,17 +22,20 @@
 #include "node/core/node.h"
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
-#include "simulated/property/product/backlog.h"
+#include "simulated/property/product/applications/backlog.h"
+#include "simulated/property/product/applications/clerks.h"
+#include "simulated/property/product/applications/counters.h"
+#include "simulated/property/product/applications/team.h"
 #include "simulated/property/product/browsers.h"
-#include "simulated/property/product/causes.h"
-#include "simulated/property/product/counters.h"
 #include "simulated/property/product/faults.h"
+#include "simulated/property/product/fetches/provider.h"
+#include "simulated/property/product/logs.h"
 #include "simulated/property/product/modules.h"
 #include "simulated/property/product/plan.h"
-#include "simulated/property/product/provider.h"
+#include "simulated/property/product/saves.h"
+#include "simulated/property/product/shelves.h"
 
-enum { STOP_MAX_MS = 600000, MARKERS_MS = 300000, LATENCY_MAX_MS = 20 };
-enum { FIRST_COMMITS_MS = 10 }; /* until the store knows that a new node holds shards */
+enum { LATENCY_MAX_MS = 20, REMOVAL_MAX_MS = 3000 };
 
 struct nodes nodes;
 
@@ -80,19 +80,21 @@ static void lower_limits(mesh_node *n)
     LOWER(TINY_UNSAVED_SNAPSHOTS, n->state.unsaved.max_bytes);
     LOWER(TINY_CLIENTS, n->clients.max_clients);
     LOWER(TINY_UNANSWERED_JOINS, n->clients.max_unanswered);
-    LOWER(TINY_BEAM_JOINS, n->remote->limits.joins);
     LOWER(TINY_FETCHES, n->runtime.fetches.context->process_max);
     LOWER(TINY_FETCH_BYTES, n->runtime.fetches.context->lane_bytes);
     LOWER(TINY_FETCH_RESPONSES, n->runtime.fetches.context->response_max);
     LOWER(TINY_FETCH_WAITERS, n->runtime.fetches.context->waiters_max);
-    LOWER(TINY_WAITING_REQUESTS, n->membership->max_requests);
+    if (!run.has[USES_STANDALONE]) {
+        LOWER(TINY_BEAM_JOINS, n->remote->limits.joins);
+        LOWER(TINY_WAITING_REQUESTS, n->membership->max_requests);
+    }
     n->durable.watermark.is_written = true;
     n->durable.posts_window = run.has[USES_PEERS_WITHOUT_WINDOWS] && run_one_in(2) ? 0
                               : run_one_in(3)                                      ? 1 + run_below(4)
                                                                                    : POSTS_WINDOW_MAX;
 }
 
-static void note_limits(const struct node *node)
+void nodes_note_limits(const struct node *node)
 {
 #define NOTE(name) run.occurred[TINY_##name] |= run.has[TINY_##name] && limit_count(limits, LIMIT_##name) > 0;
     const struct limits *limits = node->handle->runtime.limits;
@@ -104,7 +106,7 @@ static void note_limits(const struct node *node)
 bool nodes_have_lacked_capacity(void)
 {
     FOR_EACH_NODE (NODE_DRAINING)
-        note_limits(node);
+        nodes_note_limits(node);
     return run.occurred[TINY_PROCESSES] || run.occurred[TINY_SHARD] || run.occurred[TINY_SUSPENDED] ||
            run.occurred[TINY_THREADS] || run.occurred[TINY_DUE_ITEMS];
 }
@@ -148,6 +150,11 @@ int nodes_count(enum life latest)
     return count;
 }
 
+bool nodes_were_split(uint64_t since_ms)
+{
+    return nodes.is_cut || (nodes.merged_ms != 0 && nodes.merged_ms >= since_ms);
+}
+
 struct node *nodes_pick(enum life latest)
 {
     while (nodes_count(latest) > 0) {
@@ -188,103 +195,14 @@ void nodes_command(struct node *node, const char *function, mesh_term args)
 
 /* ---- Starts ---- */
 
-/* All untaken bytes count as one message. The number of a peer follows the first letter of its name. */
-static void on_undelivered(struct node *node, const mesh_log_event *event)
-{
-    for (const mesh_log_field *f = event->fields; f < event->fields + event->count; f++) {
-        if (strcmp(f->key, "casts") == 0 || strcmp(f->key, "replies") == 0)
-            node->undelivered += (uint64_t)f->number;
-        else if (strcmp(f->key, "bytes") == 0)
-            node->undelivered += f->number > 0;
-        else if (strcmp(f->key, "peer") == 0 && f->bytes.len > 0)
-            node->owes_stopped_peer =
-                nodes.all[strtol((const char *)f->bytes.data + 1, NULL, 10)].life >= NODE_STOPPING;
-    }
-}
-
-static mesh_bytes field_of(const mesh_log_event *event, const char *key)
-{
-    for (const mesh_log_field *f = event->fields; f < event->fields + event->count; f++)
-        if (strcmp(f->key, key) == 0)
-            return f->bytes;
-    return mesh_str("");
-}
-
-/* Whether the scripts of this seed can have the hazard. */
-static bool may_have_hazard(mesh_bytes hazard, mesh_bytes module)
-{
-    const bool *has = run.has;
-    const bool has_steps = bytes_equal_text(module, "Durable") || bytes_equal_text(module, "ShortLived");
-    const bool is_counter = bytes_equal_text(module, "Counter"); /* its builds omit some fields, or all */
-    const bool is_stateless = is_counter || bytes_equal_text(module, "Stateless");
-    const struct {
-        const char *name;
-        bool is_possible;
-    } hazards[] = {
-        {"unlisted_member", is_counter},
-        {"plain_payload", !is_counter && has[USES_RELOADS]},
-        {"discarded_state", is_stateless},
-        {"not_renewed", is_stateless},
-        {"committed_refusal", has_steps && (has[USES_PUBLIC] || has[USES_PUBLIC_KEYS] || has[USES_CLIENTS])},
-        {"split_step", has_steps && (has[USES_NESTED_CALLS] || has[USES_TASKS] || has[USES_BLOCKING])},
-        {"unsaved_cast", has_steps || is_counter},
-        {"postponed_reminder", has_steps && has[USES_REPEATS]},
-        {"unsent_fetch", has[USES_FETCHES] && has[USES_FORGETTING]},
-        {"work_in_terminate", has[USES_BUSY_ENDS]},
-        {"missing_module", has[USES_UPGRADES]},
-        {"unserved_states", has[USES_UPGRADES]},
-    };
-    for (size_t i = 0; i < sizeof hazards / sizeof hazards[0]; i++)
-        if (bytes_equal_text(hazard, hazards[i].name))
-            return hazards[i].is_possible;
-    return false;
-}
-
-/* The first field of a hazard is its place. */
-static void check_hazard(struct node *node, const mesh_log_event *event)
-{
-    const mesh_bytes hazard = field_of(event, "hazard"), module = field_of(event, "module");
-    const mesh_log_field *place = event->fields;
-    char entry[160];
-    if (hazard.len == 0)
-        return;
-    snprintf(entry, sizeof entry, "(%.*s of %.*s, %s=%.*s)", (int)hazard.len, (const char *)hazard.data,
-             (int)module.len, (const char *)module.data, place->key, (int)place->bytes.len,
-             (const char *)place->bytes.data);
-    EXPECT(may_have_hazard(hazard, module), "n%d logs a hazard that no script has %s", node->number, entry);
-    EXPECT(strstr(node->hazards, entry) == NULL, "n%d logs a hazard twice %s", node->number, entry);
-    const size_t at = strlen(node->hazards), room = sizeof node->hazards - at;
-    EXPECT((size_t)snprintf(node->hazards + at, room, "%s", entry) < room, "n%d logs too many hazards", node->number);
-}
-
-static void on_log(void *context, const mesh_log_event *event)
-{
-    char line[1024] = "";
-    if (strcmp(event->message, "stopping with undelivered messages") == 0)
-        on_undelivered(context, event);
-    if (strstr(event->message, "claim timed out") != NULL)
-        faults_on_forced_claim();
-    for (const mesh_log_field *f = event->fields; f < event->fields + event->count; f++)
-        provider_check_secret(f->kind != MESH_LOG_NUMBER ? f->bytes : mesh_str(""), "the log");
-    for (const mesh_log_field *f = event->fields; run_is_traced() && f < event->fields + event->count; f++) {
-        const size_t at = strlen(line);
-        if (f->kind == MESH_LOG_NUMBER)
-            snprintf(line + at, sizeof line - at, " %s=%" PRId64, f->key, f->number);
-        else
-            snprintf(line + at, sizeof line - at, " %s=%.*s", f->key, (int)f->bytes.len, (const char *)f->bytes.data);
-    }
-    run_trace("n%d logs: %s%s", ((struct node *)context)->number, event->message, line);
-    check_hazard(context, event);
-}
-
 static void on_save(struct fake *fake, const struct store_save *save)
 {
-    history_on_save(((struct node *)fake)->number, save, nodes.states.memory);
+    saves_on_save(((struct node *)fake)->number, save, nodes.states.memory);
 }
 
 static void on_refusal(struct fake *fake, const struct store_save *save)
 {
-    history_on_refused_save(((struct node *)fake)->number, save);
+    saves_on_refusal(((struct node *)fake)->number, save);
 }
 
 static const mesh_store *open_store(struct node *node)
@@ -292,6 +210,10 @@ static const mesh_store *open_store(struct node *node)
     fake_init(&node->fake);
     if (run.has[USES_MEMORY])
         return NULL;
+    if (run.has[USES_CUSTOM_STORE]) {
+        node->adapter = shelves_store_of(node);
+        return &node->adapter;
+    }
     node->fake.at = &nodes.states;
     node->fake.is_database = run.has[USES_DATABASE];
     node->fake.keys = node->fake.marks = node->fake.batch_max = tiny[TINY_CACHES];
@@ -314,7 +236,10 @@ static void delay_links(const struct node *newcomer)
 
 static void join_cluster(struct node *node)
 {
-    EXPECT(wires_join(world_wires(world_here(__func__)), node->handle), "n%d cannot join", node->number);
+    if (run.has[USES_STANDALONE])
+        run_note(USES_STANDALONE);
+    else
+        EXPECT(wires_join(world_wires(world_here(__func__)), node->handle), "n%d cannot join", node->number);
     lower_limits(node->handle);
     if (run.has[USES_LATENCY])
         delay_links(node);
@@ -331,7 +256,7 @@ static bool is_known_to_peers(const struct node *one)
         mesh_names *names = NULL;
         EXPECT_OK(mesh_nodes_for(node->handle, CAPABILITY, &names));
         for (size_t i = 0; i < names->count; i++)
-            aware += strcmp(names->name[i], one->handle->runtime.name) == 0;
+            aware += strcmp(names->name[i], mesh_node_name(one->handle)) == 0;
         mesh_names_free(names);
     }
     return aware == nodes_count(NODE_SERVING);
@@ -350,9 +275,16 @@ static void await_readiness(const struct node *node)
     } while (health.state != MESH_HEALTH_SERVING || !is_known_to_peers(node));
 }
 
+static void serve_scripts_and_counters(const struct node *node)
+{
+    const mesh_capability_options shards = {.size = sizeof shards, .shards = SHARDS};
+    EXPECT_OK(mesh_register_capability(node->handle, CAPABILITY, &shards));
+    counters_serve(node);
+}
+
 void nodes_start(void)
 {
-    if (run.has[USES_FILE_STORE] && nodes_count(NODE_STOPPING) > 0)
+    if (run_has_single_node() && nodes_count(NODE_STOPPING) > 0)
         return;
     EXPECT(nodes.started < STARTS_MAX, "the test has started too many nodes");
     struct node *node = &nodes.all[nodes.started];
@@ -361,7 +293,7 @@ void nodes_start(void)
     snprintf(name, sizeof name, "n%d@test", node->number);
     const mesh_node_options options = {.size = sizeof options,
                                        .name = name,
-                                       .log = on_log,
+                                       .log = logs_on_event,
                                        .log_context = node,
                                        .store = open_store(node),
                                        .drain_ms = nodes.drain_ms,
@@ -372,7 +304,6 @@ void nodes_start(void)
                                        .max_shard = tiny[TINY_SHARD],
                                        .max_threads = tiny[TINY_THREADS],
                                        .max_table_cache = tiny[TINY_CACHES]};
-    const mesh_capability_options shards = {.size = sizeof shards, .shards = SHARDS};
     run_trace("n%d starts", node->number);
     faults_end_shortage(); /* a start that fails is not a subject of this test */
     EXPECT_OK(mesh_node_start(&options, &node->handle));
@@ -381,6 +312,7 @@ void nodes_start(void)
     modules_register(node->handle);
     counters_deploy(node);
     backlog_deploy(node);
+    team_deploy(node);
     node->lacks_service = run.has[FAULT_NO_SERVICE] && run.phase == PHASE_FAULTS && run_one_in(3);
     if (!node->lacks_service)
         provider_add_service(node->handle, nodes.max_transfers);
@@ -388,9 +320,10 @@ void nodes_start(void)
     browsers_open(node);
     node->life = NODE_SERVING;
     node->started_ms = mesh_test_now_ms();
-    EXPECT_OK(mesh_register_capability(node->handle, CAPABILITY, &shards));
-    counters_serve(node);
+    serve_scripts_and_counters(node);
     backlog_serve(node);
+    team_serve(node);
+    clerks_deploy(node);
     mesh_test_settle();
     if (run.has[USES_ONLY_PLANS])
         await_readiness(node);
@@ -424,8 +357,11 @@ static void draw_speeds(void)
 
 void nodes_begin(void)
 {
-    nodes = (struct nodes){.wanted = run.has[USES_FILE_STORE] ? 1 : 1 + (int)run_below(3)};
-    run_note(run.has[USES_MEMORY] ? USES_MEMORY : run.has[USES_DATABASE] ? USES_DATABASE : USES_FILE_STORE);
+    static const enum trait stores[] = {USES_MEMORY, USES_CUSTOM_STORE, USES_FILE_STORE, USES_DATABASE};
+    nodes = (struct nodes){.wanted = run_has_single_node() ? 1 : 1 + (int)run_below(3)};
+    for (size_t i = 0; i < sizeof stores / sizeof *stores; i++)
+        run.occurred[stores[i]] = run.has[stores[i]];
+    shelves_begin();
     fake_init(&nodes.states);
     draw_limits();
     nodes.max_transfers = tiny[TINY_TRANSFERS];
@@ -434,102 +370,35 @@ void nodes_begin(void)
         nodes_start();
 }
 
-/* ---- Ends ---- */
-
-void nodes_drain(struct node *node)
-{
-    run_trace("n%d drains", node->number);
-    node->life = NODE_DRAINING;
-    node->has_lost_peers |= nodes.is_cut;
-    (void)mesh_drain(node->handle, MESH_NO_WAIT);
-}
+/* ---- Returns and the end ---- */
 
 void nodes_undrain(struct node *node)
 {
     run_trace("n%d is undrained", node->number);
     nodes_command(node, "undrain", mesh_constant("[]"));
     node->life = NODE_SERVING;
+    node->draining_ms = 0;
+    node->has_lost_peers = false;
     if (run.has[USES_ONLY_PLANS])
         await_readiness(node);
 }
 
-/* Whether a stop has a reason to leave states behind. */
-static bool may_lose_states(const struct node *node)
+void nodes_remove_capabilities(struct node *node, bool all)
 {
-    return node->has_lost_peers || run.has[FAULT_HASTE] || run.occurred[FAULT_SLOW_PROVIDER] ||
-           run.occurred[FAULT_STORE_STALL] || run.occurred[FAULT_STORE_ERROR] || run.occurred[FAULT_SHORTAGE];
-}
-
-static void stop_node(void *arg)
-{
-    struct node *node = arg;
-    const uint64_t began_ms = mesh_test_now_ms();
-    uint64_t unsaved = 0;
-    bool reports = false;
-    browsers_close(node);
-    while (mesh_node_finish_stop(node->handle, &unsaved) == MESH_ESTUCK) {
-        EXPECT(mesh_test_now_ms() < began_ms + STOP_MAX_MS, "n%d does not stop", node->number);
-        reports = true;
-    }
-    run_trace("n%d has stopped, with %" PRIu64 " unsaved", node->number, unsaved);
-    node->life = NODE_STOPPED;
-    causes_on_node_end(node);
-    reports |= unsaved > node->undelivered;
-    EXPECT(!reports || may_lose_states(node), "n%d has not handed over its states", node->number);
-    if (reports) {
-        history_excuse_all(mesh_test_now_ms());
-        history.lost_in_a_stop = 0;
-    }
-    EXPECT(--history.stops > 0 || history.lost_in_a_stop == 0, "%c has lost the answered v%u in a stop, unreported",
-           letter_of(version_at(history.lost_in_a_stop)->process), history.lost_in_a_stop);
-    /* A peer that stops does not wait for its replies. If the bytes held a cast, its own check fails. */
-    plan_on_stop(node, reports || unsaved > (plan_is_smooth() && node->owes_stopped_peer ? 1u : 0u));
-}
-
-void nodes_stop(struct node *node)
-{
-    run_trace("n%d stops", node->number);
-    note_limits(node);
-    backlog_check_resends(node);
-    causes_watch_nodes();
-    node->life = NODE_STOPPING;
-    node->stopping_ms = mesh_test_now_ms();
-    node->has_lost_peers |= nodes.is_cut;
-    history.stops++;
-    run.occurred[FAULT_HASTE] = run.has[FAULT_HASTE];
-    run_spawn(stop_node, node);
-}
-
-void nodes_kill(struct node *node)
-{
-    run_trace("n%d is killed", node->number);
-    note_limits(node);
-    node->life = NODE_KILLED;
-    node->fake.dead = true;
-    nodes.unseen_deaths += nodes_count(NODE_STOPPING) == 0 && mesh_test_now_ms() < node->started_ms + FIRST_COMMITS_MS;
-    nodes.killed_ms = mesh_test_now_ms();
-    for (struct node *other = nodes.all; other < nodes.all + nodes.started; other++)
-        other->has_lost_peers |= other->life != NODE_SERVING;
-    history_on_death(node->number);
-    causes_on_node_end(node);
-    (void)world_crash(world_require(__func__), node->handle);
-}
-
-/* Three deaths are promised. A death does not count if the nodes could not tell it from a partition, or could not
- * record it. */
-uint32_t nodes_poison_limit(void)
-{
-    return nodes.was_cut || run.occurred[FAULT_STORE_STALL] || run.occurred[FAULT_STORE_ERROR]
-               ? 6
-               : 3 + (nodes.unseen_deaths > 0);
-}
-
-/* A node that has the time of the death from the store depends on two wall clocks. */
-bool nodes_markers_have_ended(const struct node *node)
-{
-    const uint64_t believed_ms = quarantine_since_unclean_ms(&node->handle->runtime);
-    return mesh_test_now_ms() - nodes.killed_ms >= MARKERS_MS ||
-           (run.occurred[FAULT_CLOCK] && believed_ms >= MARKERS_MS && believed_ms != UINT64_MAX);
+    static const char *const names[] = {TEAM, CAPABILITY, COUNTERS};
+    run_trace("n%d removes %s", node->number, all ? "its capabilities" : "the team");
+    if (nodes_count(NODE_SERVING) == 1)
+        team_on_outage();
+    node->has_left_before = true;
+    (void)mesh_unregister_capabilities(node->handle, names, all ? 3 : 1);
+    mesh_test_advance(run_duration(REMOVAL_MAX_MS));
+    run_trace("n%d registers again", node->number);
+    faults_end_shortage();
+    team_serve(node);
+    if (all)
+        serve_scripts_and_counters(node);
+    if (run.has[USES_ONLY_PLANS])
+        mesh_test_advance(UINT64_C(10) * LATENCY_MAX_MS);
 }
 
 void nodes_adopt_task(mesh_task *task)
@@ -540,7 +409,7 @@ void nodes_adopt_task(mesh_task *task)
 void nodes_end(void)
 {
     FOR_EACH_NODE (NODE_DRAINING)
-        note_limits(node);
+        nodes_note_limits(node);
     FOR_EACH_NODE (NODE_DRAINING)
         node->handle->runtime.options.drain_ms = DEFAULT_DRAIN_MS; /* the kit does not repeat a hasty stop */
     mesh_test_end();
@@ -553,4 +422,5 @@ void nodes_end(void)
         fake_fini(&node->fake);
     }
     fake_fini(&nodes.states);
+    shelves_end();
 }

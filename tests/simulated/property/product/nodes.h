@@ -1,9 +1,10 @@
-/* The nodes of the product test: their limits, their starts and their ends. */
+/* The nodes of the product test: their limits and their starts. stops.h ends them. */
 #ifndef TESTS_PROPERTY_PRODUCT_NODES_H
 #define TESTS_PROPERTY_PRODUCT_NODES_H
 
 #include <mesh/endpoint.h>
 
+#include "simulated/property/product/endings/discards.h"
 #include "simulated/property/product/history.h"
 #include "support/store/fake.h"
 
@@ -20,7 +21,15 @@ struct node {
     mesh_store adapter;
     mesh_endpoint *endpoint;
     struct functions *admin;
-    uint64_t started_ms, stopping_ms;
+    uint64_t started_ms, draining_ms, stopping_ms, stopped_ms;
+    uint64_t paused_ms; /* the end of its last pause */
+    struct discard_counts before_drain;
+    uint64_t spoiled_casts; /* whose handlers have begun after their ending, and failed */
+    char owed_report[96];   /* why its stop must fail, or empty */
+
+    bool has_begun_stop;       /* after closing its endpoint */
+    bool is_late;              /* its stop has given up the handover or its output */
+    bool has_left_before;      /* by a drain or a removal */
     uint64_t stalled_until_ms; /* its store does not respond */
     uint64_t undelivered;      /* the messages among the losses that its stop reports */
     char hazards[4096];        /* those that it has logged */
@@ -35,12 +44,13 @@ extern struct nodes {
     int started, wanted;
     struct fake states; /* the store that they share */
     uint32_t drain_ms;
-    uint32_t max_transfers; /* of the provider's service; 0: the default */
-    bool is_cut;            /* a link is cut now */
-    bool is_split;          /* by a partition, which applies to new nodes too */
-    bool was_cut;           /* a link has ever been cut or broken */
-    uint64_t killed_ms;     /* when a node was last killed */
-    int unseen_deaths;      /* of a node without peers, of which the store did not know yet */
+    uint32_t max_transfers;  /* of the provider's service; 0: the default */
+    bool is_cut;             /* a link is cut now */
+    bool is_split;           /* by a partition, which applies to new nodes too */
+    uint64_t merged_ms;      /* from when each process has one state again, after the last heal; or 0 */
+    uint64_t failed_stop_ms; /* when a late stop last reported a failure, or 0 */
+    uint64_t killed_ms;      /* when a node was last killed */
+    int unseen_deaths;       /* of a node without peers, of which the store did not know yet */
 } nodes;
 
 /* Returns the first node from `from` on whose life is at most `latest`, or NULL. */
@@ -62,7 +72,10 @@ struct node *nodes_find(const mesh_node *handle);
 int nodes_count(enum life latest);
 struct node *nodes_pick(enum life latest);
 
-/* Starts a node, unless another one has the file store open. */
+/* Whether a process may have run on two nodes since then. */
+bool nodes_were_split(uint64_t since_ms);
+
+/* Starts a node, unless it would be the second of a seed with a single one. */
 void nodes_start(void);
 
 /* Starts a node if fewer than wanted are running, as a supervisor would. */
@@ -71,17 +84,16 @@ void nodes_supervise(void);
 /* Gives the service of the provider to the nodes that lack it. */
 void nodes_add_services(void);
 
-void nodes_drain(struct node *node);
 void nodes_undrain(struct node *node);
 
-/* Stops a node in the background, and checks its report of lost states. */
-void nodes_stop(struct node *node);
-
-/* Allowed in the node's own handlers. */
-void nodes_kill(struct node *node);
+/* Removes the team's capability from a serving node, or all of them, and registers them again after a while. */
+void nodes_remove_capabilities(struct node *node, bool all);
 
 /* Starts a function of mesh_admin, as a command of an operator does. */
 void nodes_command(struct node *node, const char *function, mesh_term args);
+
+/* Records the limits that a node has reached. */
+void nodes_note_limits(const struct node *node);
 
 /* Whether a node has reached a limit that delays the start or the wake-up of a process. */
 bool nodes_have_lacked_capacity(void);
@@ -91,11 +103,5 @@ void nodes_note_windows(void);
 
 /* Takes over a task that its handler could not await. */
 void nodes_adopt_task(mesh_task *task);
-
-/* Returns how many nodes one saved message may kill. */
-uint32_t nodes_poison_limit(void);
-
-/* Whether the period after a death, in which the node commits a marker before each saved message, is over. */
-bool nodes_markers_have_ended(const struct node *node);
 
 #endif

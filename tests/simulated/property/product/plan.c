@@ -1,18 +1,12 @@
 /* The promises of planned changes: see plan.h. */
 #include "simulated/property/product/plan.h"
 
-#include <stdarg.h>
-
-static struct plan {
-    bool has_report;
-    char unreported[128]; /* a loss, or empty */
-} plan;
-
 void plan_begin(void)
 {
-    plan = (struct plan){0};
     if (run.has[USES_ONLY_PLANS])
         run_note(USES_ONLY_PLANS);
+    if (run.has[USES_TIGHT_PLANS])
+        run_note(USES_TIGHT_PLANS);
 }
 
 bool plan_is_smooth(void)
@@ -20,14 +14,16 @@ bool plan_is_smooth(void)
     return run.has[USES_ONLY_PLANS] && !run.has[FAULT_HASTE];
 }
 
-bool plan_is_lossless(void)
+bool plan_is_refusal(int error)
 {
-    return run.has[USES_ONLY_PLANS] && !plan.has_report;
+    if (error == MESH_EBUSY)
+        return run.has[USES_TIGHT_PLANS];
+    return error == MESH_ESUSPENDED && run.has[USES_TIGHT_PLANS] && run.has[TINY_SUSPENDED];
 }
 
 bool plan_allows_error(const struct node *node, int error)
 {
-    return error == MESH_OK || !plan_is_smooth() || node->life >= NODE_STOPPING;
+    return error == MESH_OK || !plan_is_smooth() || node->life >= NODE_STOPPING || plan_is_refusal(error);
 }
 
 bool plan_allows_exit(mesh_term reason)
@@ -49,26 +45,4 @@ void plan_on_outcome(const struct node *node, struct op *op, int error)
     EXPECT(plan_allows_error(node, error) || error == MESH_ECONTEXT ||
                (op->via == VIA_PUSH && error == MESH_ENOPROCESS),
            "%c fails op%u with %s", letter_of(op->process), op->number, mesh_error_name(error));
-}
-
-static void check_report(void)
-{
-    EXPECT(plan.unreported[0] == '\0' || !plan_is_lossless() || (history.stops > 0 && !plan_is_smooth()),
-           "%s, and no stop has reported a loss", plan.unreported);
-}
-
-void plan_on_loss(const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(plan.unreported, sizeof plan.unreported, format, args);
-    va_end(args);
-    check_report();
-}
-
-void plan_on_stop(const struct node *node, bool reports_loss)
-{
-    EXPECT(!reports_loss || !plan_is_smooth(), "n%d reports a loss", node->number);
-    plan.has_report |= reports_loss;
-    check_report();
 }

@@ -20,17 +20,22 @@
 #include "base/util/minmax.h"
 #include "node/core/node.h"
 #include "simulated/property/product/actions.h"
-#include "simulated/property/product/backlog.h"
+#include "simulated/property/product/applications/backlog.h"
+#include "simulated/property/product/applications/clerks.h"
+#include "simulated/property/product/applications/counters.h"
+#include "simulated/property/product/applications/team.h"
 #include "simulated/property/product/browsers.h"
 #include "simulated/property/product/bursts.h"
-#include "simulated/property/product/causes.h"
-#include "simulated/property/product/counters.h"
+#include "simulated/property/product/endings/casts.h"
+#include "simulated/property/product/endings/custody.h"
+#include "simulated/property/product/endings/stops.h"
 #include "simulated/property/product/faults.h"
-#include "simulated/property/product/fetches.h"
+#include "simulated/property/product/fetches/causes.h"
+#include "simulated/property/product/fetches/fetches.h"
+#include "simulated/property/product/fetches/provider.h"
 #include "simulated/property/product/load.h"
 #include "simulated/property/product/modules.h"
 #include "simulated/property/product/plan.h"
-#include "simulated/property/product/provider.h"
 #include "simulated/property/product/schedules.h"
 #include "simulated/property/product/stamps.h"
 #include "simulated/property/product/stored.h"
@@ -41,6 +46,7 @@ enum {
     SEEDS_COVERING = 200, /* a short run continues up to here while a feature or fault has not occurred */
     SEEDS_LONG = 2000,
     MOVES_MAX = 300,
+    WATCH_MOVES = 4,
     PAUSE_MAX_MS = 180000,
     PATIENCE_MS = 300000, /* for the work that the faults have left */
     DRAIN_MS = 90000,
@@ -51,8 +57,8 @@ enum {
         3 * DELAY_MAX_MS, /* longer than an action or the delay of a retry, and far shorter than a poll's period */
 };
 
-/* These have failed in the long form. The short one adds them. */
-static const uint64_t found_seeds[] = {372, 405, 493, 603, 1096, 1397, 1778};
+/* These have found faults that the first seeds miss. The short form adds them. */
+static const uint64_t found_seeds[] = {72, 236, 2397};
 
 static char missing[256];            /* why the last condition did not hold */
 static uint64_t quiet_ms;            /* when the last fault ended */
@@ -106,6 +112,8 @@ static bool calls_have_ended(void)
     const struct op *op = load_find_open_call();
     if (op != NULL)
         return lacks("%c gives op%u no outcome", letter_of(op->process), op->number);
+    if (clerks_find_open_export() != NULL)
+        return lacks("n%d does not answer an exported call", clerks_find_open_export()->number);
     return run.jobs == 0 || lacks("a node does not stop");
 }
 
@@ -120,15 +128,10 @@ static bool saved_messages_are_handled(void)
     return fake_count_due(&nodes.states, STORE_POST, UINT64_MAX) == 0 || lacks("a handled post stays in the store");
 }
 
-static bool casts_are_handled(void)
+static bool casts_are_accounted_for(void)
 {
-    uint32_t id;
-    if (!plan_is_lossless())
-        return true;
-    for (uint32_t number = 1; number <= history.op_count; number++)
-        if (op_is_open_cast(op_at(number)))
-            return lacks("%c does not get the cast op%u", letter_of(op_at(number)->process), number);
-    return !counters_find_open_cast(&id) || lacks("#%u does not get each cast once", id);
+    const char *mismatch = casts_find_mismatch();
+    return mismatch == NULL || lacks("%s", mismatch);
 }
 
 static bool payers_have_posted(void)
@@ -137,9 +140,11 @@ static bool payers_have_posted(void)
     return !backlog_find_late_payer(&payer) || lacks("$%u does not get its reminder", payer);
 }
 
-static bool counters_tick(void)
+static bool awake_processes_tick(void)
 {
     uint32_t id;
+    if (team_find_silent(quiet_ms, &id))
+        return lacks("&%u does not tick", id);
     return !counters_find_silent(quiet_ms, &id) || lacks("#%u does not tick", id);
 }
 
@@ -199,7 +204,7 @@ static bool nodes_are_healthy(void)
 
 static bool drain_has_ended(void)
 {
-    return mesh_drain(leaving->handle, MESH_NO_WAIT) == MESH_OK || lacks("n%d does not drain", leaving->number);
+    return stops_check_drain(leaving) || lacks("n%d does not drain", leaving->number);
 }
 
 static bool stop_has_ended(void)
@@ -244,6 +249,13 @@ static bool counters_answer(void)
     return rc == MESH_OK || lacks("#%u does not answer: %s", id, mesh_error_name(rc));
 }
 
+static bool team_answers(void)
+{
+    uint32_t id;
+    const int rc = team_probe(&id);
+    return rc == MESH_OK || lacks("&%u does not answer: %s", id, mesh_error_name(rc));
+}
+
 static bool backlog_is_paid(void)
 {
     uint32_t payer;
@@ -268,6 +280,7 @@ static void expect_answers(void)
         if (run.has[USES_DURABLE + probed / IDS])
             await(process_answers, PATIENCE_MS);
     await(counters_answer, PATIENCE_MS);
+    await(team_answers, PATIENCE_MS);
     await(backlog_is_paid, PATIENCE_MS);
     FOR_EACH_NODE (NODE_SERVING)
         backlog_check_resends(node);
@@ -312,12 +325,22 @@ static void play_calm(void)
     }
 }
 
+static void watch_discards(void)
+{
+    casts_watch();
+    FOR_EACH_NODE (NODE_DRAINING)
+        if (node->life == NODE_DRAINING)
+            (void)stops_check_drain(node);
+}
+
 static void play_faults(void)
 {
     const uint32_t moves_max = run.has[USES_ONLY_PLANS] ? MOVES_MAX / 2 : MOVES_MAX; /* each change brings a load */
     enter(PHASE_FAULTS);
     for (uint32_t moves = 30 + run_below(moves_max); moves > 0; moves--) {
         const uint32_t choice = run_below(100);
+        if (moves % WATCH_MOVES == 0)
+            watch_discards();
         if (choice < 50)
             load_add();
         else if (choice < 65)
@@ -338,8 +361,8 @@ static void await_rest(void)
     await(calls_have_ended, PATIENCE_MS);
     await(payers_have_posted, PATIENCE_MS);
     await(saved_messages_are_handled, PATIENCE_MS);
-    await(casts_are_handled, PATIENCE_MS);
-    await(counters_tick, PATIENCE_MS);
+    await(casts_are_accounted_for, PATIENCE_MS);
+    await(awake_processes_tick, PATIENCE_MS);
     await(fetches_have_ended, PATIENCE_MS);
     await(repeats_have_fired, PATIENCE_MS);
     await(saved_messages_are_handled, PATIENCE_MS);
@@ -372,11 +395,13 @@ static void play_drain(void)
     mesh_test_advance(2000);
     counters_start_stream();
     (void)backlog_start();
+    team_link();
+    load_give_work(leaving);
     if (!run_one_in(3)) {
-        nodes_drain(leaving);
+        stops_drain(leaving);
         await(drain_has_ended, DRAIN_MS);
     }
-    nodes_stop(leaving);
+    stops_stop(leaving);
     await(stop_has_ended, DRAIN_MS);
     enter(PHASE_QUIET);
     await_rest();
@@ -403,6 +428,10 @@ static uint64_t play(uint64_t seed)
 {
     run_begin(seed);
     history_begin();
+    custody_begin();
+    discards_begin();
+    casts_begin();
+    team_begin();
     actions_begin();
     fetches_begin();
     causes_begin();
@@ -419,11 +448,12 @@ static uint64_t play(uint64_t seed)
     bursts_begin();
     nodes_begin();
     await(counters_answer, PATIENCE_MS);
+    await(team_answers, PATIENCE_MS);
     if (run.has[USES_DURABLE])
         play_calm();
     play_faults();
     play_recovery();
-    if (!run.has[USES_FILE_STORE])
+    if (!run_has_single_node())
         play_drain();
     if (run.has[USES_DURABLE])
         play_cleanup();

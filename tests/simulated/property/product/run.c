@@ -84,6 +84,8 @@ static void draw_subset(int first, int end, uint32_t percent)
 /* Leaves only what plan.h allows. Many states take long to move, and are costly. */
 static void draw_plan(void)
 {
+    static const enum trait small[] = {TINY_MAILBOX,          TINY_SUSPENDED,  TINY_THREADS,
+                                       TINY_WAITING_REQUESTS, TINY_DUE_WINDOW, TINY_CACHES};
     bool *has = run.has;
     draw_subset(FIRST_LIMIT, TRAITS, 0);
     draw_subset(FIRST_FAULT, FAULT_KILL, 60);
@@ -95,6 +97,40 @@ static void draw_plan(void)
     has[USES_BANDWIDTH] |= has[USES_MANY_STATES];
     has[USES_PASSIVATION] &= !has[USES_MANY_STATES] || run_one_in(4); /* a state in the store need not move */
     has[USES_COUNTERS] = true;
+    has[USES_TEAM] |= run_one_in(2);
+    has[USES_TIGHT_PLANS] = !has[USES_MANY_STATES] && run_one_in(3);
+    for (size_t i = 0; i < sizeof small / sizeof *small; i++)
+        has[small[i]] = has[USES_TIGHT_PLANS] && run_one_in(2);
+}
+
+static void draw_store(void)
+{
+    bool *has = run.has;
+    const uint32_t store = run_below(20);
+    has[USES_MEMORY] = store < 3;
+    has[USES_CUSTOM_STORE] = store >= 3 && store < 6;
+    has[USES_FILE_STORE] = store >= 6 && store < 8;
+    has[USES_DATABASE] = store >= 8;
+    has[USES_CALLING_STORE] = has[USES_CUSTOM_STORE] && run_one_in(2);
+    has[USES_DURABLE] = run_has_built_in_store() && !run_one_in(8);
+    has[USES_STANDALONE] = run_one_in(has[USES_DATABASE] ? 16 : 4);
+    if (!has[USES_STANDALONE])
+        return;
+    has[USES_BEAM_CLIENTS] = has[USES_EXPORTS] = has[USES_BANDWIDTH] = has[USES_MANY_STATES] = false;
+    has[FAULT_PARTITION] = false;
+    has[FAULT_OUTAGE] = true;
+}
+
+/* Supervised processes, and members that tick, keep their places. A poison message could kill a node in a removal. */
+static void draw_team(void)
+{
+    bool *has = run.has;
+    const bool has_room = !has[TINY_PROCESSES] && !has[TINY_SHARD] && !has[TINY_TIMERS];
+    has[USES_TEAM] &= has_room;
+    has[USES_SUPERVISORS] &= has_room && !has[FAULT_SHORTAGE];   /* a child without a stack uses up its restarts */
+    has[USES_LINKS] &= has[USES_TEAM] && !has[USES_MANY_STATES]; /* a slow link could miss its process */
+    has[USES_SWEEPS] &= has[USES_TEAM] && !has[FAULT_POISON];
+    has[FAULT_REMOVAL] &= has[USES_TEAM] && !has[FAULT_POISON];
 }
 
 static void draw_traits(void)
@@ -104,7 +140,8 @@ static void draw_traits(void)
     draw_subset(FIRST_LIMIT, FIRST_FAULT, run_below(40));
     draw_subset(FIRST_FAULT, TRAITS, 10 + run_below(50));
     has[USES_ONLY_PLANS] = run_one_in(3);
-    has[USES_MANY_STATES] = has[FAULT_HASTE] = false;
+    has[USES_MANY_STATES] = has[USES_TIGHT_PLANS] = has[FAULT_HASTE] = false;
+    has[USES_TEAM] &= run_one_in(2);
     has[USES_COUNTERS] &= run_one_in(2);
     has[USES_LATENCY] &= has[USES_ONLY_PLANS];                    /* the others have FAULT_SLOW_LINK */
     has[USES_BANDWIDTH] &= has[USES_ONLY_PLANS] || run_one_in(3); /* it multiplies the steps of the clock */
@@ -115,11 +152,7 @@ static void draw_traits(void)
         draw_plan();
     has[USES_COUNTERS] &= !has[TINY_PROCESSES] && !has[TINY_SHARD] && !has[TINY_TIMERS]; /* tickers keep their places */
     has[USES_LARGE_MESSAGES] &= !has[TINY_QUEUED_BYTES];
-    const uint32_t store = run_below(10);
-    has[USES_MEMORY] = store < 2;
-    has[USES_FILE_STORE] = store == 2;
-    has[USES_DATABASE] = store > 2;
-    has[USES_DURABLE] = !has[USES_MEMORY] && !run_one_in(8);
+    draw_store();
     has[USES_POSTS] |= has[TINY_POSTS]; /* the limit is on the reserved posts of short-lived processes */
     has[USES_POSTS] |= has[USES_POST_WINDOWS];
     has[USES_SHORT_LIVED] |= has[TINY_POSTS];
@@ -130,8 +163,9 @@ static void draw_traits(void)
     has[USES_SNAPSHOTS] |= !has[USES_DURABLE];
     has[USES_PASSIVATION] |= has[TINY_SHARD];                        /* nothing else makes room in a shard */
     has[FAULT_BURST] = has[USES_BANDWIDTH] && !has[USES_ONLY_PLANS]; /* a plan allows no refusal */
-    has[FAULT_BACKLOG] &= !has[USES_MEMORY];
+    has[FAULT_BACKLOG] &= run_has_built_in_store() && !has[USES_TIGHT_PLANS];
     has[FAULT_POISON] &= has[USES_DATABASE]; /* the fake file store does not record that it was left open */
+    draw_team();
 }
 
 /* ---- Simulated threads ---- */
@@ -260,7 +294,33 @@ void run_begin(uint64_t seed)
 
 void run_note(enum trait trait)
 {
+    run_note_until(trait, mesh_test_now_ms());
+}
+
+void run_note_until(enum trait trait, uint64_t until_ms)
+{
     run.occurred[trait] = true;
+    run.until_ms[trait] = max_u64(run.until_ms[trait], until_ms);
+}
+
+bool run_was_active(enum trait trait, uint64_t since_ms)
+{
+    return run.occurred[trait] && run.until_ms[trait] >= since_ms;
+}
+
+bool run_store_was_down(uint64_t since_ms)
+{
+    return run_was_active(FAULT_STORE_STALL, since_ms) || run_was_active(FAULT_STORE_ERROR, since_ms);
+}
+
+bool run_has_built_in_store(void)
+{
+    return run.has[USES_FILE_STORE] || run.has[USES_DATABASE];
+}
+
+bool run_has_single_node(void)
+{
+    return run.has[USES_FILE_STORE] || run.has[USES_STANDALONE];
 }
 
 void run_end(void)

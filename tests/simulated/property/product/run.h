@@ -18,7 +18,8 @@
     X(POST_WINDOWS) X(PEERS_WITHOUT_WINDOWS) X(OVERLOAD) X(FETCHES) X(STREAMS) X(CANCELS) X(HOOKS) X(CRON) \
     X(REPEATING_TIMERS) X(ONLY_PLANS) X(RETURNED_ERRORS) X(BANDWIDTH) X(LARGE_MESSAGES) X(LARGE_STATES) X(COUNTERS) \
     X(MANY_STATES) X(UPGRADES) X(LATENCY) X(ONLY_ROWS) X(ONLY_TAGS) X(SHORT_KEYS) X(BUSY_SNAPSHOTS) \
-    X(BUSY_ENDS) X(SLOW_ANSWERS) X(CONFLICTS) X(SIGNATURES) X(ROLL_BACKS)
+    X(BUSY_ENDS) X(SLOW_ANSWERS) X(CONFLICTS) X(SIGNATURES) X(ROLL_BACKS) X(STANDALONE) X(CUSTOM_STORE) \
+    X(CALLING_STORE) X(TIGHT_PLANS) X(TEAM) X(LINKS) X(NAMES) X(SWEEPS) X(SUPERVISORS) X(EXPORTS)
 
 /* Each has the name of its entry in base/util/log/limits.h. */
 #define TINY_LIMITS(X) \
@@ -28,7 +29,7 @@
 
 /* Those before KILL are planned changes. HASTE gives stops too little time, and an OUTAGE then stops all at once. */
 #define FAULTS(X) \
-    X(STOP) X(DRAIN) X(JOIN) X(RESTART) X(OUTAGE) X(BACKLOG) \
+    X(STOP) X(DRAIN) X(JOIN) X(RESTART) X(OUTAGE) X(BACKLOG) X(REMOVAL) \
     X(KILL) X(PARTITION) X(CUT) X(SLOW_LINK) X(BURST) X(STORE_STALL) X(STORE_ERROR) X(SLOW_STORE) \
     X(CLOCK) X(SHORTAGE) X(PAUSE) X(BUGS) X(POISON) X(SLOW_PROVIDER) X(BAD_SERVER) X(NO_SERVICE) X(HASTE)
 
@@ -54,7 +55,8 @@ extern struct run {
     enum phase phase;
     bool has[TRAITS];
     bool occurred[TRAITS];
-    uint32_t jobs; /* of run_spawn, unfinished */
+    uint64_t until_ms[TRAITS]; /* the end of the latest occurrence */
+    uint32_t jobs;             /* of run_spawn, unfinished */
 } run;
 
 /* Starts the test kit, and draws the traits. */
@@ -83,6 +85,19 @@ mesh_term run_draw_ballast(void);
 
 /* Records that a feature was used, a limit reached or a fault injected. */
 void run_note(enum trait trait);
+
+/* Likewise for a fault that lasts. */
+void run_note_until(enum trait trait, uint64_t until_ms);
+
+/* Whether a fault has been in effect at any time since then. An excuse needs this, and not only run.occurred. */
+bool run_was_active(enum trait trait, uint64_t since_ms);
+bool run_store_was_down(uint64_t since_ms);
+
+/* Whether the nodes have a file store or a database. */
+bool run_has_built_in_store(void);
+
+/* Whether only one node can run at a time. */
+bool run_has_single_node(void);
 
 /* Runs fn(arg) as a simulated thread, which may call run_sleep and the blocking functions of Mesh. */
 void run_spawn(void (*fn)(void *arg), void *arg);

@@ -1,5 +1,5 @@
 /* The causes of failed attempts: see causes.h. The attempts of a fetch follow each other, so only its last is kept. */
-#include "simulated/property/product/causes.h"
+#include "simulated/property/product/fetches/causes.h"
 
 #include "actor/durable/delivery/fetch_record.h"
 #include "actor/runtime/routing/route_pid.h"
@@ -9,12 +9,13 @@
 #include "base/util/clock.h"
 #include "base/util/minmax.h"
 #include "node/core/node.h"
-#include "simulated/property/product/provider.h"
+#include "simulated/property/product/fetches/provider.h"
 
 #define NEVER UINT64_MAX
 
 enum {
     MOVE_DRAINS = 5,        /* the wait of a move for a whole request of a durable process, in units of drain_ms */
+    RENEWAL_MS = 10000,     /* of a lease, after a fault */
     UNSAVED_WAIT_MS = 2000, /* the longest wait for a process that is not durable */
 };
 
@@ -139,7 +140,9 @@ static void note_leaving(const struct node *node, uint32_t shard)
 /* Without a lease, the processes of a shard that leaves run no more handlers. */
 static void note_lapse(const struct node *node)
 {
-    EXPECT(run.occurred[FAULT_PAUSE] || run.occurred[FAULT_SHORTAGE], "n%d has lost its lease", node->number);
+    const uint64_t since_ms = mesh_test_now_ms() - min_u64(mesh_test_now_ms(), RENEWAL_MS);
+    EXPECT(run_was_active(FAULT_PAUSE, since_ms) || run_was_active(FAULT_SHORTAGE, since_ms), "n%d has lost its lease",
+           node->number);
     FOR_EACH_ATTEMPT () {
         if (a->node == node && is_leaving(a))
             lose(a, "lease");

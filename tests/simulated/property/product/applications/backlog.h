@@ -3,8 +3,8 @@
  *
  * Each post arrives once and in order, or returns after deaths of nodes. The backlog drains without help. In a smooth
  * plan (plan.h) no call to the bank fails, and the resends stay proportional to the posts. */
-#ifndef TESTS_PROPERTY_PRODUCT_BACKLOG_H
-#define TESTS_PROPERTY_PRODUCT_BACKLOG_H
+#ifndef TESTS_PROPERTY_PRODUCT_APPLICATIONS_BACKLOG_H
+#define TESTS_PROPERTY_PRODUCT_APPLICATIONS_BACKLOG_H
 
 #include "simulated/property/product/nodes.h"
 

@@ -1,15 +1,13 @@
 /* The model of fetches: see fetches.h. The message of a fetch, and its path, are its number. */
-#include "simulated/property/product/fetches.h"
+#include "simulated/property/product/fetches/fetches.h"
 
 #include "actor/durable/delivery/fetch_record.h"
 #include "actor/durable/delivery/letter_rows.h"
-#include "actor/runtime/actor.h"
-#include "actor/runtime/scheduler/coroutine.h"
 #include "base/util/bytes.h"
 #include "base/util/quote.h"
-#include "simulated/property/product/causes.h"
+#include "simulated/property/product/fetches/causes.h"
+#include "simulated/property/product/fetches/provider.h"
 #include "simulated/property/product/nodes.h"
-#include "simulated/property/product/provider.h"
 #include "store/memory/memory.h"
 
 enum { FETCH_ATTEMPTS_MAX = 4, FETCH_EVENTS_MAX = 5 };
@@ -195,7 +193,8 @@ static void on_outcome(struct fetch *f, const struct pending_fetch *p, mesh_term
     const bool is_final = status == 200 || status == 404 || status == 409 || is_interrupted || is_unsigned;
     EXPECT(!is_unsigned || (f->is_signed && may_give_up(f, &f->attempt)),
            "%c gives up an attempt of fetch%u after %u failures", id, f->number, f->attempt.failures);
-    EXPECT(attempts <= f->attempts && (attempts == f->attempts || is_final || run.occurred[FAULT_SHORTAGE]),
+    EXPECT(attempts <= f->attempts &&
+               (attempts == f->attempts || is_final || run_was_active(FAULT_SHORTAGE, version_at(f->origin)->made_ms)),
            "%c gives up fetch%u after %u of %u attempts", id, f->number, attempts, f->attempts);
     EXPECT(status == 0 || f->sends > 0, "%c has a response to fetch%u, which was not sent", id, f->number);
     EXPECT(!is_interrupted || !is_durable(f->process), "%c is durable, but fetch%u is interrupted", id, f->number);
@@ -235,9 +234,11 @@ void fetches_on_message(const struct script_step *s, struct fetch *f, mesh_term 
 void fetches_on_start(const struct script_step *s)
 {
     struct activation *a = &activations[nodes_find(s->node)->number][s->process];
-    if (a->number == actor_number(s->self->actor))
+    mesh_pid me;
+    mesh_self(s->self, &me);
+    if (a->number == me.number)
         return;
-    *a = (struct activation){.number = actor_number(s->self->actor)};
+    *a = (struct activation){.number = me.number};
     causes_on_activation(s->process, nodes_find(s->node), a->number);
 }
 

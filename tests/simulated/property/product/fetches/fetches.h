@@ -2,8 +2,8 @@
  *
  * A process has a few names for fetches. The pending ones of a durable process are part of its version, so an undone or
  * unsaved step takes them back. Those of any other process belong to its activation. */
-#ifndef TESTS_PROPERTY_PRODUCT_FETCHES_H
-#define TESTS_PROPERTY_PRODUCT_FETCHES_H
+#ifndef TESTS_PROPERTY_PRODUCT_FETCHES_FETCHES_H
+#define TESTS_PROPERTY_PRODUCT_FETCHES_FETCHES_H
 
 #include "simulated/property/product/actions.h"
 

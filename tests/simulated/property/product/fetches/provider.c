@@ -1,5 +1,5 @@
 /* Plays the server of fetches: see provider.h. Each request is answered by a simulated thread. */
-#include "simulated/property/product/provider.h"
+#include "simulated/property/product/fetches/provider.h"
 
 #include <stdlib.h>
 
@@ -9,8 +9,8 @@
 #include "base/util/bytes.h"
 #include "node/testkit/servers.h"
 #include "node/testkit/world.h"
-#include "simulated/property/product/causes.h"
-#include "simulated/property/product/fetches.h"
+#include "simulated/property/product/fetches/causes.h"
+#include "simulated/property/product/fetches/fetches.h"
 
 #define SECRET "s3cr3t-of-the-provider"
 
@@ -122,7 +122,7 @@ static void check_signature(const mesh_test_fetch *request, const struct fetch *
     snprintf(text, sizeof text, "%.*s", (int)header.len, (const char *)header.data);
     const uint32_t number = (uint32_t)strtoul(text + strlen(PROVIDER_SIGNATURE), &end, 10);
     const uint32_t signer = (uint32_t)strtoul(end, NULL, 10);
-    EXPECT(number == f->claims || (number < f->claims && nodes.was_cut),
+    EXPECT(number == f->claims || (number < f->claims && nodes_were_split(version_at(f->origin)->made_ms)),
            "%c sends attempt %u of fetch%u with the signature of attempt %u", id, f->claims, f->number, number);
     history_on_output(signer);
     run_note(USES_SIGNATURES);

@@ -1,6 +1,6 @@
 /* The outside server of the product test. It checks each request, and may be slow, refuse, cut or stay silent. */
-#ifndef TESTS_PROPERTY_PRODUCT_PROVIDER_H
-#define TESTS_PROPERTY_PRODUCT_PROVIDER_H
+#ifndef TESTS_PROPERTY_PRODUCT_FETCHES_PROVIDER_H
+#define TESTS_PROPERTY_PRODUCT_FETCHES_PROVIDER_H
 
 #include "simulated/property/product/history.h"
 

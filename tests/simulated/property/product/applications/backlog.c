@@ -1,5 +1,5 @@
 /* The modules and the model of the backlog: see backlog.h. A post is {Payer, Number}. */
-#include "simulated/property/product/backlog.h"
+#include "simulated/property/product/applications/backlog.h"
 
 #include <inttypes.h>
 

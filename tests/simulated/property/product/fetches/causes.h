@@ -14,13 +14,13 @@
  *   leaving     It was sent, and its shard is leaving while a crash or a stop of the process has left it no activation.
  *
  * An event that follows the node's cancel, or the move of the process, is no cause. */
-#ifndef TESTS_PROPERTY_PRODUCT_CAUSES_H
-#define TESTS_PROPERTY_PRODUCT_CAUSES_H
+#ifndef TESTS_PROPERTY_PRODUCT_FETCHES_CAUSES_H
+#define TESTS_PROPERTY_PRODUCT_FETCHES_CAUSES_H
 
 #include <mesh_test.h>
 
 #include "base/web/web_engine.h"
-#include "simulated/property/product/fetches.h"
+#include "simulated/property/product/fetches/fetches.h"
 #include "simulated/property/product/nodes.h"
 
 struct fetch_record;

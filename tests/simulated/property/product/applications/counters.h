@@ -3,10 +3,12 @@
  * Their model is only a number, so it allows what that of history.h does not: hundreds of ids with large states, and a
  * module whose definition differs between nodes. A *build* of it may save no fields, some or more, be durable or awake,
  * or be absent. Some counters tick, and each may pass a message on to another. */
-#ifndef TESTS_PROPERTY_PRODUCT_COUNTERS_H
-#define TESTS_PROPERTY_PRODUCT_COUNTERS_H
+#ifndef TESTS_PROPERTY_PRODUCT_APPLICATIONS_COUNTERS_H
+#define TESTS_PROPERTY_PRODUCT_APPLICATIONS_COUNTERS_H
 
 #include "simulated/property/product/nodes.h"
+
+#define COUNTERS "counters"
 
 /* Draws the seed's settings and its first build. */
 void counters_begin(void);
@@ -28,8 +30,5 @@ int counters_probe(uint32_t *id);
 
 /* Finds a counter that must be ticking, but has not ticked after since_ms. A durable one must also after a crash. */
 bool counters_find_silent(uint64_t since_ms, uint32_t *id);
-
-/* Finds a counter that has yet to handle an accepted cast. */
-bool counters_find_open_cast(uint32_t *id);
 
 #endif

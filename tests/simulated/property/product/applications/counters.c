@@ -1,16 +1,24 @@
 /* The module, the builds and the model of the counters: see counters.h. A message {Hops, Ballast} adds one, and is
- * passed on that many times in the same way. */
-#include "simulated/property/product/counters.h"
+ * passed on that many times in the same way. A cast also has its number. */
+#include "simulated/property/product/applications/counters.h"
 
 #include <mesh_test.h>
 
 #include "base/util/minmax.h"
+#include "simulated/property/product/endings/casts.h"
+#include "simulated/property/product/endings/custody.h"
 #include "simulated/property/product/plan.h"
 
-#define COUNTERS "counters"
-
 /* The ids below TICKERS tick, and get no other load, which would wake them. Those from ACTIVE on only have a state. */
-enum { TICKERS = 3, ACTIVE = 12, MANY = 200, FEW_SHARDS = 8, MANY_SHARDS = 256, HOPS_MAX = 2, STREAM_LENGTH = 30 };
+enum {
+    TICKERS = 3,
+    ACTIVE = 12,
+    MANY = COUNTERS_MAX,
+    FEW_SHARDS = 8,
+    MANY_SHARDS = 256,
+    HOPS_MAX = 2,
+    STREAM_LENGTH = 30
+};
 enum { SLOW_CHAINS_MAX = 2 }; /* open chains of calls in a run with many states */
 
 struct counter {
@@ -30,9 +38,8 @@ struct build {
 
 struct model {
     uint32_t count, answered;
-    int open_casts;
-    uint64_t ticked_ms;
-    bool is_known; /* its count, which a build without fields does not keep */
+    uint64_t changed_ms, ticked_ms, seen_ms; /* seen: by a start or a tick */
+    bool is_known;                           /* its count, which a build without fields does not keep */
     bool must_tick;
 };
 
@@ -40,13 +47,18 @@ static struct counters {
     struct build current, builds[STARTS_MAX];
     struct model models[MANY];
     uint32_t ids, tick_ms, open_chains;
-    bool repeats;                              /* the timer; otherwise each tick sets the next one */
-    bool was_absent, was_volatile, was_asleep; /* some build */
+    bool repeats;                                           /* the timer; otherwise each tick sets the next one */
+    bool was_absent, was_volatile, was_durable, was_asleep; /* some build */
 } counters;
 
 static uint32_t id_of(const mesh_process *self)
 {
     return *(const uint8_t *)mesh_id(self).data;
+}
+
+static int identity_of_counter(const mesh_process *self)
+{
+    return FIRST_COUNTER + (int)id_of(self);
 }
 
 static const struct build *build_of(const mesh_process *self)
@@ -91,10 +103,13 @@ static int call_counter(mesh_node *node, uint32_t id, uint32_t hops)
 static int cast_to_counter(mesh_node *node, uint32_t id, uint32_t hops)
 {
     const mesh_request to = request_to_counter(id);
-    const int rc = mesh_castf(node, &to, "{~u, ~t}", hops, run_draw_ballast());
+    const uint32_t cast = casts_add(nodes_find(node), FIRST_COUNTER + (int)id, NULL);
+    const int rc = mesh_castf(node, &to, "{~u, ~t, ~u}", hops, run_draw_ballast(), cast);
     run_trace("[#%u] n%d casts", id, nodes_find(node)->number);
     check_outcome(nodes_find(node), id, rc);
-    counters.models[id].open_casts += rc == MESH_OK;
+    casts_on_result(cast, rc);
+    if (run.has[USES_UPGRADES]) /* the next build may be absent */
+        casts_allow_discard(cast);
     return rc;
 }
 
@@ -144,25 +159,34 @@ static bool all_builds_are_awake(void)
 /* After an outage, only the store knows which processes ran, and only if they have fields. */
 static bool store_knows_tickers(void)
 {
-    return counters.builds[0].layout != NO_FIELDS;
+    return counters.builds[0].layout != NO_FIELDS && run_has_built_in_store();
 }
 
-/* Checks the state with which a handler has run, and adds to it. */
+/* Checks the state with which a handler has run, and adds to it. A fault may discard a durable step that has not
+ * answered, so counters_probe checks those. */
 static void add(mesh_process *self, struct counter *c, uint32_t amount)
 {
     const uint32_t id = id_of(self);
     struct model *m = &counters.models[id];
     run_trace("[#%u] n%d adds %u to %u", id, nodes_find(mesh_process_node(self))->number, amount, c->count);
-    if (m->is_known && c->count != m->count)
-        plan_on_loss("#%u has the count %u instead of %u", id, c->count, m->count);
+    if (m->is_known && c->count != m->count && (run.has[USES_ONLY_PLANS] || !counters.was_durable))
+        custody_on_loss(identity_of_counter(self), m->changed_ms);
+    if (c->count != m->count || amount > 0)
+        m->changed_ms = mesh_test_now_ms();
     m->count = c->count += amount;
     m->is_known = build_of(self)->layout != NO_FIELDS;
 }
 
 /* An error that the plan does not explain is the program's to handle. */
-static int pass_on(int error)
+static int pass_on(const mesh_process *self, int error)
 {
-    return counters.was_absent || (run.has[USES_ONLY_PLANS] && !plan_is_smooth()) ? MESH_OK : error;
+    if (error == MESH_OK || counters.was_absent || plan_is_refusal(error) || run.has[FAULT_HASTE])
+        return MESH_OK;
+    const enum verdict verdict = verdict_on_error(self, error, false);
+    custody_on_error(identity_of_counter(self), self, error, verdict);
+    if (verdict != VERDICT_SURVIVES)
+        run_note(FAULT_BUGS);
+    return error;
 }
 
 static int set_counter_timer(mesh_process *self)
@@ -186,7 +210,8 @@ static int on_counter_start(mesh_process *self, void *state, mesh_term term)
     (void)term;
     run_trace("[#%u] n%d starts it with %u", id_of(self), nodes_find(mesh_process_node(self))->number, c->count);
     run_note(USES_COUNTERS);
-    c->started_ms = mesh_test_now_ms();
+    custody_on_start(identity_of_counter(self), self);
+    c->started_ms = m->seen_ms = mesh_test_now_ms();
     m->is_known &= build_of(self)->layout != NO_FIELDS;
     m->must_tick = is_ticker(self) && all_builds_are_awake();
     if (id_of(self) >= ACTIVE && c->ballast.data == NULL && build_of(self)->layout != NO_FIELDS) {
@@ -201,7 +226,8 @@ static int on_counter_call(mesh_process *self, void *state, mesh_from from, mesh
     struct counter *c = state;
     uint32_t hops = 0;
     EXPECT_OK(mesh_match(message, "{~u, _}", &hops));
-    const int rc = hops > 0 ? pass_on(call_counter(mesh_process_node(self), id_of(self) + 1, hops - 1)) : MESH_OK;
+    custody_on_message(identity_of_counter(self), self);
+    const int rc = hops > 0 ? pass_on(self, call_counter(mesh_process_node(self), id_of(self) + 1, hops - 1)) : MESH_OK;
     if (rc != MESH_OK)
         return rc;
     add(self, c, 1);
@@ -211,10 +237,13 @@ static int on_counter_call(mesh_process *self, void *state, mesh_from from, mesh
 static int on_counter_cast(mesh_process *self, void *state, mesh_term message)
 {
     uint32_t hops = 0;
-    EXPECT_OK(mesh_match(message, "{~u, _}", &hops));
+    uint32_t cast = 0;
+    EXPECT_OK(mesh_match(message, "{~u, _, ~u}", &hops, &cast));
     run_trace("[#%u] gets a cast", id_of(self));
-    counters.models[id_of(self)].open_casts--;
-    const int rc = hops > 0 ? pass_on(cast_to_counter(mesh_process_node(self), id_of(self) + 1, hops - 1)) : MESH_OK;
+    casts_on_handled(cast, true);
+    custody_on_message(identity_of_counter(self), self);
+    const int rc =
+        hops > 0 ? pass_on(self, cast_to_counter(mesh_process_node(self), id_of(self) + 1, hops - 1)) : MESH_OK;
     if (rc == MESH_OK)
         add(self, state, 1);
     return rc;
@@ -223,7 +252,7 @@ static int on_counter_cast(mesh_process *self, void *state, mesh_term message)
 /* A state that a merge has restored may inherit a queued tick and the timer's phase, but no second timer. */
 static void count_tick(uint32_t id, struct counter *c)
 {
-    counters.models[id].ticked_ms = mesh_test_now_ms();
+    counters.models[id].ticked_ms = counters.models[id].seen_ms = mesh_test_now_ms();
     EXPECT(++c->ticks <= 2 + (mesh_test_now_ms() - c->started_ms) / counters.tick_ms, "#%u ticks too often", id);
 }
 
@@ -232,8 +261,9 @@ static int on_counter_tick(mesh_process *self, void *state, mesh_term message)
     const int rc = counters.repeats ? MESH_OK : set_counter_timer(self);
     (void)message;
     count_tick(id_of(self), state);
+    custody_on_message(identity_of_counter(self), self);
     if (run.phase == PHASE_FAULTS && run.has[FAULT_BUGS] && run_one_in(16))
-        return MESH_EINVAL;
+        return pass_on(self, MESH_EINVAL);
     if (rc == MESH_OK)
         add(self, state, id_of(self) == 0); /* the others only poll */
     return rc;
@@ -247,6 +277,12 @@ static void on_counter_end(mesh_process *self, void *state, mesh_term reason)
     mesh_inspect_text(reason, text, sizeof text);
     run_trace("[#%u] n%d terminates it with %u: %s", id, node->number, ((struct counter *)state)->count, text);
     EXPECT(plan_allows_exit(reason), "#%u has crashed with %s", id, text);
+    custody_on_terminate(identity_of_counter(self), self, reason);
+    const bool is_unused = !build_of(self)->is_awake &&
+                           custody_used_ms(identity_of_counter(self), self) < ((struct counter *)state)->started_ms;
+    EXPECT(mesh_match(reason, ":passivate") != MESH_OK || is_unused ||
+               custody_was_idle(identity_of_counter(self), self, 2 * counters.tick_ms),
+           "#%u is passivated, although it is not idle", id);
     EXPECT(!is_ticker(self) || !plan_is_smooth() || mesh_match(reason, ":passivate") != MESH_OK,
            "#%u is passivated, although it ticks", id);
     if (!run.has[USES_ONLY_PLANS] && mesh_match(reason, ":passivate") == MESH_OK) /* a fault has delayed its tick */
@@ -279,7 +315,7 @@ static void register_build(const struct node *node)
 
 static bool may_be_durable(const struct build *b)
 {
-    return b->layout != NO_FIELDS && !run.has[USES_MEMORY];
+    return b->layout != NO_FIELDS && run_has_built_in_store();
 }
 
 void counters_begin(void)
@@ -321,6 +357,7 @@ void counters_deploy(const struct node *node)
     counters.was_absent |= b->is_absent;
     counters.was_asleep |= !b->is_awake;
     counters.was_volatile |= !b->is_durable;
+    counters.was_durable |= b->is_durable;
     for (uint32_t id = 0; id < TICKERS; id++)
         counters.models[id].must_tick &= b->is_awake && !b->is_absent && !forgets_tickers;
     if (!b->is_absent)
@@ -367,16 +404,11 @@ int counters_probe(uint32_t *id)
 bool counters_find_silent(uint64_t since_ms, uint32_t *id)
 {
     const bool survives_faults = !counters.was_volatile && !counters.was_asleep && !counters.was_absent;
-    for (*id = 0; *id < TICKERS && (survives_faults || plan_is_lossless()); ++*id)
-        if (counters.models[*id].must_tick && counters.models[*id].ticked_ms <= since_ms)
+    for (*id = 0; *id < TICKERS; ++*id) {
+        const struct model *m = &counters.models[*id];
+        if (m->must_tick && m->ticked_ms <= since_ms &&
+            (survives_faults || !custody_was_disturbed(FIRST_COUNTER + (int)*id, m->seen_ms)))
             return true;
-    return false;
-}
-
-bool counters_find_open_cast(uint32_t *id)
-{
-    for (*id = 0; *id < ACTIVE && !counters.was_absent; ++*id)
-        if (counters.models[*id].open_casts != 0)
-            return true;
+    }
     return false;
 }

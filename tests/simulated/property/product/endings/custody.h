@@ -1,0 +1,68 @@
+/* Follows the ids of all the test's applications from node to node, and checks the promises about their endings:
+ *
+ * - An id runs on one node at a time, unless a fault has separated the nodes or a stop fails.
+ * - A passivated process was idle.
+ * - A process crashes only if its handler's error allows that (verdict.h).
+ * - An ending keeps the state, or the node counts its loss (discards.h).
+ *
+ * A fault excuses only the ids that it has touched, and only their changes until it ends. A kill touches those that
+ * run on no other node. A partition touches those that start before it has healed. */
+#ifndef TESTS_PROPERTY_PRODUCT_ENDINGS_CUSTODY_H
+#define TESTS_PROPERTY_PRODUCT_ENDINGS_CUSTODY_H
+
+#include "simulated/property/product/endings/verdict.h"
+#include "simulated/property/product/nodes.h"
+
+/* `who` is a process of history.h, a counter or a member of the team. */
+enum { FIRST_COUNTER = PROCESSES, COUNTERS_MAX = 200, FIRST_MEMBER = FIRST_COUNTER + COUNTERS_MAX, MEMBERS = 8 };
+enum { IDENTITIES = FIRST_MEMBER + MEMBERS };
+
+void custody_begin(void);
+
+/* Returns the name that the trace has for it, such as "c", "#3" or "&3". */
+const char *custody_name(int who);
+
+/* ---- Callbacks ---- */
+
+void custody_on_start(int who, const mesh_process *self);
+void custody_on_failed_start(int who, const mesh_process *self);
+
+/* A handler begins. It keeps the process from being idle. */
+void custody_on_message(int who, const mesh_process *self);
+
+/* A handler is about to return an error. */
+void custody_on_error(int who, const mesh_process *self, int error, enum verdict verdict);
+
+void custody_on_terminate(int who, const mesh_process *self, mesh_term reason);
+
+/* Returns when its last handler began on the node. */
+uint64_t custody_used_ms(int who, const mesh_process *self);
+
+/* Whether no handler of it has begun on the node for idle_ms. 0 is never reached. */
+bool custody_was_idle(int who, const mesh_process *self, uint32_t idle_ms);
+
+/* It runs with a state that lacks a change which was made at changed_ms. */
+void custody_on_loss(int who, uint64_t changed_ms);
+
+/* ---- Faults ---- */
+
+/* Allows the loss of its changes until then. */
+void custody_excuse(int who, uint64_t until_ms);
+
+void custody_on_death(const struct node *dead);
+
+/* Call it when nodes.is_cut or nodes.merged_ms has changed. */
+void custody_on_split(void);
+
+/* Whether it may have had two states since then. */
+bool custody_was_split(int who, uint64_t since_ms);
+
+/* Whether a fault or a counted loss since then may have kept an awake process from restarting. */
+bool custody_was_disturbed(int who, uint64_t since_ms);
+
+bool custody_runs_on(int who, const struct node *node);
+
+/* Returns an id that runs on the node, or -1. */
+int custody_find_running(const struct node *node);
+
+#endif

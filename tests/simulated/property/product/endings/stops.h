@@ -1,0 +1,25 @@
+/* The drains, stops and kills of nodes. A drain or a stop reports each loss that its node has counted meanwhile. It
+ * reports a state or a reply only if it is hasty, or if a fault has touched it. casts.h checks the reported casts. */
+#ifndef TESTS_PROPERTY_PRODUCT_ENDINGS_STOPS_H
+#define TESTS_PROPERTY_PRODUCT_ENDINGS_STOPS_H
+
+#include "simulated/property/product/nodes.h"
+
+void stops_drain(struct node *node);
+
+/* Returns whether the drain of a node is complete, and then checks its result. */
+bool stops_check_drain(struct node *node);
+
+/* Stops a node in the background. */
+void stops_stop(struct node *node);
+
+/* Allowed in the node's own handlers. */
+void stops_kill(struct node *dead);
+
+/* Returns how many nodes one saved message may kill, if it was made at since_ms. */
+uint32_t stops_poison_limit(uint64_t since_ms);
+
+/* Whether the period after a death, in which the node commits a marker before each saved message, may be over. */
+bool stops_markers_have_ended(const struct node *node);
+
+#endif

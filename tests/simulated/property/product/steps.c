@@ -1,0 +1,73 @@
+/* Tells the models how a scripted callback begins and ends: see steps.h. */
+#include "simulated/property/product/steps.h"
+
+#include <mesh_test.h>
+
+#include "simulated/property/product/endings/custody.h"
+#include "simulated/property/product/endings/observed.h"
+
+int process_of(const mesh_process *self)
+{
+    return *(const char *)mesh_id(self).data - 'a';
+}
+
+struct script_step step_begin(mesh_process *self, void *state, const struct script *script, const char *name)
+{
+    const struct script_step s = {self, mesh_process_node(self), process_of(self), state, .script = script};
+    const struct node *node = nodes_find(s.node);
+    run_trace("[%c] n%d begins %s at v%u", letter_of(s.process), node->number, name, *s.state);
+    history.processes[s.process].active_ms = mesh_now_ms();
+    if (node->life != NODE_KILLED)
+        history_on_state(s.process, *s.state);
+    return s;
+}
+
+int step_succeed(struct script_step *s)
+{
+    struct version *v = step_change(s);
+    v->is_boundary |= !s->is_void;
+    v->forgets |= v->request == END_FORGET && s->site == SITE_HANDLER && !s->script->only_reads;
+    run_trace("[%c] v%u returns", letter_of(s->process), *s->state);
+    return MESH_OK;
+}
+
+int step_return_error(struct script_step *s, int error)
+{
+    run_trace("[%c] v%u fails", letter_of(s->process), *s->state);
+    history.processes[s->process].failed_ms = mesh_test_now_ms();
+    version_at(*s->state)->has_failed = true;
+    if (s->op != NULL && is_durable(s->process))
+        history_on_discarded_step(s->op);
+    if (run.has[FAULT_BUGS])
+        run_note(FAULT_BUGS);
+    return error;
+}
+
+/* A half-made change stays with a state that survives. */
+int step_pass_on(struct script_step *s, int error)
+{
+    const int rc = error != MESH_OK ? error : MESH_EINVAL;
+    const enum verdict verdict = verdict_on_error(s->self, rc, history.processes[s->process].may_be_signalled);
+    if (error != MESH_OK)
+        run_note(USES_RETURNED_ERRORS);
+    if (verdict != VERDICT_SURVIVES)
+        run_note(FAULT_BUGS);
+    custody_on_error(s->process, s->self, rc, verdict);
+    version_at(*s->state)->is_boundary |= verdict != VERDICT_CRASHES && !is_durable(s->process);
+    return step_return_error(s, rc);
+}
+
+/* Neither a request to end nor the handler's result may make a difference. */
+int step_roll_back(const struct script_step *s)
+{
+    run_trace("[%c] v%u rolls back", letter_of(s->process), *s->state);
+    run_note(USES_ROLL_BACKS);
+    history_on_roll_back(*s->state, s->op);
+    /* A handler that only reads has no version of its own, but undoes the start that shares its step. */
+    if (s->script->only_reads && observed_first_step(s->self))
+        history.processes[s->process].running[nodes_find(s->node)->number] = 0;
+    if (!s->script->only_reads && run_one_in(8))
+        EXPECT_OK(run_one_in(2) ? mesh_forget(s->self) : mesh_stop(s->self, (mesh_term){0}));
+    const int rc = mesh_roll_backf(s->self, ROLL_BACK_STATUS, "%{run: ~u}", s->op != NULL ? s->op->runs : 0);
+    return run_one_in(4) ? MESH_OK : rc;
+}

@@ -1,0 +1,20 @@
+/* The beginning of a scripted callback, and its three ends: it returns, fails or rolls back. */
+#ifndef TESTS_PROPERTY_PRODUCT_STEPS_H
+#define TESTS_PROPERTY_PRODUCT_STEPS_H
+
+#include "simulated/property/product/actions.h"
+
+int process_of(const mesh_process *self);
+
+/* name: for the trace. */
+struct script_step step_begin(mesh_process *self, void *state, const struct script *script, const char *name);
+
+/* Each returns the result of the callback. */
+int step_succeed(struct script_step *s);
+int step_return_error(struct script_step *s, int error);
+int step_roll_back(const struct script_step *s);
+
+/* Fails a handler with the error of an action or, if that is MESH_OK, by a bug. */
+int step_pass_on(struct script_step *s, int error);
+
+#endif
