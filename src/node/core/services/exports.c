@@ -97,6 +97,8 @@ static void exports_on_reply(void *context, const uint64_t tags[2], int error, c
     const mesh_bytes no_head = {NULL, 0};
     LOCAL_BUF(reason);
     (void)tags;
+    if (error != MESH_OK && atomic_load_explicit(&e->runtime->stopping, memory_order_relaxed)) /* past its deadline */
+        discard(e->runtime, NULL, DISCARD_REPLY, DISCARD_INTERRUPTED);
     if (error != MESH_OK)
         exports_put_error(&reason, error);
     if (error == MESH_OK)
@@ -340,8 +342,6 @@ void exports_close(struct exports *e)
     while (exports_first_open(e, &from))
         if (ticket_drop(from) == MESH_EREPLIED) /* another thread is replying, and will unlink the call */
             sched_yield();
-        else
-            discard(e->runtime, NULL, DISCARD_REPLY, DISCARD_INTERRUPTED);
 }
 
 void exports_destroy(struct exports *e)

@@ -277,6 +277,32 @@ static void test_shutdown_fails_unanswered_calls(void **state)
         answered(&a, 10, i, SPAWN_EXIT, ":noreply");
 }
 
+static int fail_when_stopping(void *context, mesh_node *node, mesh_from from, mesh_term args)
+{
+    (void)from, (void)args;
+    gate_add(&((struct place *)context)->entered);
+    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; now_ms() < until_ms; sched_yield())
+        if (atomic_load(&node->runtime.stopping))
+            break;
+    return MESH_ESTOPPING;
+}
+
+static void test_a_call_that_fails_after_the_deadline_of_a_stop_is_a_loss(void **state)
+{
+    struct requester a = ASKER_INIT;
+    struct place p = {.entered = GATE_INIT, .leave = GATE_INIT};
+    mesh_node *node = agent_node(&(mesh_node_options){.size = sizeof(mesh_node_options), .drain_ms = 100});
+    const uint64_t until_ms = now_ms() + PATIENCE_MS;
+    uint64_t lost;
+    (void)state;
+    assert_int_equal(mesh_export(node, "m", "fail", 1, fail_when_stopping, &p), MESH_OK);
+    assert_int_equal(ask(node, &a, "fail", 1, "[1]"), SPAWN_LATER);
+    gate_await(&p.entered, 1);
+    while (mesh_node_finish_stop(node, &lost) == MESH_ESTUCK)
+        assert_true(now_ms() < until_ms);
+    assert_int_equal(lost, 1);
+}
+
 static void *stop_without_loss(void *node)
 {
     uint64_t lost = 1;
@@ -350,6 +376,7 @@ int main(void)
                                        cmocka_unit_test(test_call_outcomes),
                                        cmocka_unit_test(test_unexport_waits_for_running_calls),
                                        cmocka_unit_test(test_shutdown_fails_unanswered_calls),
+                                       cmocka_unit_test(test_a_call_that_fails_after_the_deadline_of_a_stop_is_a_loss),
                                        cmocka_unit_test(test_a_stop_waits_for_running_and_deferred_calls),
                                        cmocka_unit_test(test_concurrent_calls_and_changes)};
     return cmocka_run_group_tests(tests, NULL, NULL);
