@@ -211,6 +211,8 @@ static bool agenda_has_work_before(const struct gate *g, uint64_t now_ms, uint64
     const struct agenda_item next = agenda_next(g, now_ms);
     if (next.at_ms >= until_ms || next.source->run != keys_expire)
         return next.at_ms < until_ms;
+    if (g->rows->keys_incomplete) /* an earlier activation may have left a key that it lacked to a poll */
+        until_ms -= DUE_POLL_MS;
     const struct store_row *key = rows_next(g->rows, STORE_KEY, NULL);
     while (key != NULL && key->due_ms >= until_ms)
         key = rows_next(g->rows, STORE_KEY, key);
