@@ -14,6 +14,7 @@
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
+#include "actor/state/awake.h"
 #include "actor/state/awake_beacon.h"
 #include "base/placement/phash2.h"
 #include "base/term/local_buf.h"
@@ -94,9 +95,13 @@ static int awake_scan(struct background *job)
     const uint32_t passes = ++rt->durable->awake.passes;
     struct awake_pass pass = {.rt = rt, .is_first = passes == 1, .delay_ms = UINT64_MAX};
     int rc = MESH_OK;
-    for (struct capability *cap = awake_has_marked_module(rt) ? rt->capabilities : NULL; cap != NULL; cap = cap->next)
-        if (!cap->supervised && awake_scan_capability(&pass, cap) != MESH_OK)
+    const bool reads_store = rt->durable->store != NULL && awake_has_marked_module(rt);
+    for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next) {
+        for (uint32_t shard = 0; shard < cap->shards; shard++) /* the beacons in memory */
+            awake_start(rt, cap, shard);
+        if (reads_store && !cap->supervised && awake_scan_capability(&pass, cap) != MESH_OK)
             rc = MESH_ESYSTEM;
+    }
     if (pass.incomplete || rc != MESH_OK)
         pass.delay_ms = min_u64(pass.delay_ms, retry_delay_ms(&job->type->retry, passes, 0));
     if (pass.delay_ms != UINT64_MAX)

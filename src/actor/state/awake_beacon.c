@@ -4,6 +4,7 @@
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
+#include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
 #include "actor/state/state.h"
 #include "actor/state/store_adapter.h"
@@ -139,7 +140,10 @@ void awake_beacon_on_end(struct coroutine *c)
     } else if (c->ending->cause == ENDING_LINK_ENDED) { /* if its shard is leaving too, the beacon goes along */
         const struct saved_state beacon = saved_beacon(state_hold_epoch(a));
         (void)snapshots_adopt(&rt->state->snapshots, &key, &beacon, &(bool){false});
-        process_wake_next(c, term_nil());
+        if (shard_has_just_started(a)) /* each start may make a link that ends it */
+            rt->kinds.restart_awake(rt, AWAKE_AFTER_CRASH_MS);
+        else
+            process_wake_next(c, term_nil());
     }
     if (!awake_beacon_is_stored(c))
         return;

@@ -29,6 +29,11 @@ void shard_note_start(struct actor *a)
     spin_unlock(&local->lock);
 }
 
+bool shard_has_just_started(struct actor *a)
+{
+    return memcmp(shard_start_tick(a), &(uint32_t){tick_now()}, sizeof(uint32_t)) == 0;
+}
+
 uint32_t shard_idle_since(struct actor *a, uint32_t last_use)
 {
     uint32_t started = 0;

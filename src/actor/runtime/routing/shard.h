@@ -61,6 +61,9 @@ enum { SHARD_USE_OUTDATED = 1 }; /* the last_use that merge_outdate sets */
 void shard_note_start(struct actor *a);
 uint32_t shard_idle_since(struct actor *a, uint32_t last_use);
 
+/* Whether an awake process has started in the current tick. Owner only. */
+bool shard_has_just_started(struct actor *a);
+
 /* A process as a scan found it. It may have ended since. */
 struct shard_member {
     uint64_t number;

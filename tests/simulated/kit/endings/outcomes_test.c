@@ -252,11 +252,34 @@ static void an_awake_process_restarts_at_once_after_an_orderly_end_of_its_link(v
         mesh_node *node = subject_node("a@test", true);
         subject_serve(node, "d");
         assert_string_equal(subject_call(node, "s", "{:link, :d}"), "0");
-        mesh_test_advance(100);
+        mesh_test_advance(1000);
         assert_int_equal(mesh_passivate(node, "d", 0, NULL), MESH_OK);
         mesh_test_advance(100);
         assert_string_equal(subject.reason, ":passivate");
         assert_int_equal(subject.starts, 2);
+    }
+}
+
+static int link_to_a_process_that_ends(mesh_process *self)
+{
+    if (mesh_id(self).len > 1)
+        return MESH_OK;
+    assert_in_range(subject.starts, 0, 100);
+    const int rc = subject_run(self, "{:link, :c}");
+    subject_cast(mesh_process_node(self), "other", ":shut_down");
+    return rc;
+}
+
+static void a_link_that_ends_every_start_causes_no_busy_loop(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        subject_begin(kinds[i]);
+        mesh_node *node = subject_node("a@test", true);
+        subject.on_start = link_to_a_process_that_ends;
+        subject_cast(node, "s", "{:add, 1}");
+        mesh_test_advance(10000);
+        assert_in_range(subject.starts, 5, 30);
     }
 }
 
@@ -373,6 +396,7 @@ int main(void)
         TEST(an_exit_signal_is_the_cause_of_the_step_that_it_interrupts),
         TEST(an_awake_process_restarts_at_once_after_an_orderly_end_of_its_link),
         TEST(the_orderly_end_of_a_link_marks_a_busy_process),
+        TEST(a_link_that_ends_every_start_causes_no_busy_loop),
         TEST(linked_awake_processes_restart_where_their_shard_goes),
         TEST(an_awake_process_restarts_after_the_failure_of_its_link),
         TEST(a_wake_up_does_not_start_a_process_that_has_stopped),

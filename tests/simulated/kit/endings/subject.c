@@ -82,6 +82,8 @@ static int on_cast(mesh_process *self, void *state, mesh_term message)
         return link_to_other(self, mesh_match(message, "{:link, :c}") == MESH_OK ? "c" : "d");
     if (mesh_match(message, "{:return, ~i}", &n) == MESH_OK)
         return (int)n;
+    if (mesh_match(message, ":shut_down") == MESH_OK)
+        return mesh_stopf(self, ":shutdown");
     return mesh_match(message, ":stop") == MESH_OK ? mesh_stop(self, (mesh_term){0}) : mesh_crashf(self, ":bug");
 }
 

@@ -1,7 +1,7 @@
 /* A module and its nodes, for the tests of endings.
  *
  * A call or a cast is one of these. A call is answered with the count.
- *     {:add, n}  :stop  :crash  {:return, error}
+ *     {:add, n}  :stop  :shut_down  :crash  {:return, error}
  *     {:wait, error}          waits up to SUBJECT_WAIT_MS in a call, adds 1, and returns the error; -1: calls
  * mesh_crash :ask                    calls the process "other", and adds 1 if that succeeds
  *     {:link, capability}     links to the process "other" of that capability
