@@ -139,6 +139,7 @@ enum actor_fact {
     ACTOR_HAS_TRANSFERS = 2, /* an attempt of a fetch is pending: fetch_hooks.h */
     ACTOR_FAILED_POST = 4,   /* the attempt of a post has ended its last activation: posts_receive.c */
     ACTOR_MAY_RELATE = 8,    /* a link, a monitor or a call by pid was queued; set by its sender: route_to_pid */
+    ACTOR_HAS_STOPPED = 16,  /* its last activation has ended by mesh_stop or mesh_forget */
 };
 
 struct relations;

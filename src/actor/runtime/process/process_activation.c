@@ -334,6 +334,7 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
     const int error = e->cause == ENDING_REFUSED_START ? e->refusal : rule->error;
     const bool dormant = actor_is_dormant(a); /* its start was not counted, and it has nothing to terminate */
     c->ending = e;
+    actor_set_fact(a, ACTOR_HAS_STOPPED, e->cause == ENDING_STOP);
     if (e->started && !dormant) {
         losses_check_end(c, e);
         ending_account_state(c, e->cause);
@@ -482,7 +483,7 @@ struct process_ending process_note_crash(struct coroutine *c, struct message *m,
     }
     if ((e.cause == ENDING_INTERRUPTED_STEP || e.cause == ENDING_LINK_ENDED) && message_has_trait(m, IS_ORDINARY))
         process_discard(c->worker, class, m, DISCARD_INTERRUPTED, MESH_ESTOPPING);
-    else if (m->conflict || (class->durable && m->kind == MESSAGE_CAST)) /* otherwise it counts with the state */
+    else if (m->conflict || (class->state_ops->put == NULL && m->kind == MESSAGE_CAST)) /* or the snapshot counts */
         process_discard(c->worker, class, m, ending_mailbox_cause(c, e.cause, MESH_ECRASHED), MESH_OK);
     message_finish(c->self.runtime, c->worker, m);
     return e;

@@ -174,7 +174,8 @@ static bool process_ends_by(const struct actor *a, const struct message *signal)
 const struct message *process_find_exit(struct actor *a)
 {
     struct message **at = &a->pending;
-    while ((*at != NULL || (*at = actor_take(a)) != NULL) && !((*at)->kind == MESSAGE_EXIT && process_ends_by(a, *at)))
+    while ((*at != NULL || (*at = actor_take(a)) != NULL) &&
+           !((*at)->kind == MESSAGE_EXIT && (*at)->pid == actor_number(a) && process_ends_by(a, *at)))
         at = (struct message **)&(*at)->item.next;
     return *at;
 }

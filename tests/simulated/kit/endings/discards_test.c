@@ -102,7 +102,7 @@ static void a_removal_counts_the_queued_casts_that_it_spoils(void **state)
     for (unsigned traits = 0; traits <= MEMBER; traits += MEMBER) {
         mesh_node *node = queue_casts_behind_a_wait(traits);
         assert_int_equal(mesh_unregister_capabilities(node, (const char *[]){"c"}, 1), MESH_OK);
-        mesh_test_advance(2 * SUBJECT_WAIT_MS);
+        mesh_test_advance(UINT64_C(2) * SUBJECT_WAIT_MS);
         assert_int_equal(subject_discards(node, "cast", "excused_error"), 1);
         assert_int_equal(subject_discards(node, "cast", "interrupted"), QUEUED);
         assert_logged("WARN cast dropped capability=c module=Subject error=*");
@@ -125,6 +125,40 @@ static void a_cast_is_lost_if_the_ending_begins_during_the_start_that_it_causes(
     subject_cast(node, "s", ":ask");
     mesh_test_advance(10);
     assert_int_equal(subject_stop(node), 1);
+}
+
+static void the_crash_of_a_marked_process_without_snapshots_loses_its_cast(void **state)
+{
+    (void)state;
+    subject_begin(NO_SNAPSHOTS);
+    mesh_node *node = subject_node("a@test", true);
+    subject_serve(node, "gate");
+    subject_cast(node, "s", "{:wait, -1}");
+    mesh_test_advance(10);
+    assert_int_equal(subject_stop(node), 1);
+}
+
+static void a_cast_to_a_pid_that_has_stopped_fails_no_drain(void **state)
+{
+    const mesh_request to = {.capability = "c", .module = "Subject", .id = mesh_str("s")};
+    mesh_result result;
+    (void)state;
+    subject_begin(MEMBER);
+    mesh_node *a = subject_node("a@test", true);
+    subject_serve(a, "gate");
+    assert_int_equal(mesh_callf(a, &to, &result, ":pid"), MESH_OK);
+    const mesh_server server = mesh_server_pid(&result.pid);
+    subject_cast(a, "s", "{:wait, 0}");
+    subject_cast(a, "s", ":stop");
+    assert_int_equal(mesh_gen_castf(a, &server, "{:add, 1}"), MESH_OK);
+    mesh_result_release(&result);
+    mesh_test_advance(SUBJECT_WAIT_MS - 1000);
+    mesh_node *b = subject_node("b@test", false);
+    assert_int_equal(mesh_register_capability(
+                         b, "c", &(mesh_capability_options){.size = sizeof(mesh_capability_options), .shards = 1}),
+                     MESH_OK);
+    assert_int_equal(mesh_drain(a, SUBJECT_WAIT_MS), MESH_OK);
+    assert_int_equal(subject_discards(a, "cast", "no_process"), 1);
 }
 
 static void the_last_node_is_expected_to_lose_the_states_in_its_memory(void **state)
@@ -150,6 +184,8 @@ int main(void)
         TEST(a_stop_reports_the_queued_casts_that_it_spoils),
         TEST(a_removal_counts_the_queued_casts_that_it_spoils),
         TEST(a_cast_is_lost_if_the_ending_begins_during_the_start_that_it_causes),
+        TEST(the_crash_of_a_marked_process_without_snapshots_loses_its_cast),
+        TEST(a_cast_to_a_pid_that_has_stopped_fails_no_drain),
         TEST(the_last_node_is_expected_to_lose_the_states_in_its_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
