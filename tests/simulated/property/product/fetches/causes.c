@@ -315,12 +315,15 @@ void causes_on_row(struct fetch *f, const struct node *node, const struct fetch_
     }
 }
 
-/* In a partition, a request may belong to an attempt that the other side has used up. */
+/* In a partition, a request may belong to an attempt that the other side has used up, and its sender cannot know of the
+ * Retry-After that the other side has received. */
 void causes_on_request(struct fetch *f, const struct node *node, const mesh_test_fetch *request)
 {
     struct attempt *a = &causes.attempts[f->number];
     if (!is_durable(f->process))
         begin_attempt(a, node);
+    if (a->node != node && is_durable(f->process) && nodes_were_split(version_at(f->origin)->made_ms))
+        f->not_before_ms = 0;
     if (a->node != node)
         return;
     a->request = request;
