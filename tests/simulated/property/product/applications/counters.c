@@ -214,11 +214,14 @@ static int on_counter_start(mesh_process *self, void *state, mesh_term term)
     c->started_ms = m->seen_ms = mesh_test_now_ms();
     m->is_known &= build_of(self)->layout != NO_FIELDS;
     m->must_tick = is_ticker(self) && all_builds_are_awake();
+    int rc = is_ticker(self) ? set_counter_timer(self) : MESH_OK;
     if (id_of(self) >= ACTIVE && c->ballast.data == NULL && build_of(self)->layout != NO_FIELDS) {
         run_note(USES_MANY_STATES);
-        return mesh_term_keep(run_ballast(), &c->ballast);
+        rc = mesh_term_keep(run_ballast(), &c->ballast);
     }
-    return is_ticker(self) ? set_counter_timer(self) : MESH_OK;
+    if (rc != MESH_OK)
+        custody_on_failed_start(identity_of_counter(self), self);
+    return rc;
 }
 
 static int on_counter_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
