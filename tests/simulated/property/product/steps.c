@@ -5,6 +5,7 @@
 
 #include "simulated/property/product/endings/custody.h"
 #include "simulated/property/product/endings/observed.h"
+#include "simulated/property/product/fetches/causes.h"
 
 int process_of(const mesh_process *self)
 {
@@ -17,6 +18,7 @@ struct script_step step_begin(mesh_process *self, void *state, const struct scri
     const struct node *node = nodes_find(s.node);
     run_trace("[%c] n%d begins %s at v%u", letter_of(s.process), node->number, name, *s.state);
     history.processes[s.process].active_ms = mesh_now_ms();
+    causes_on_step(s.process, node, false);
     if (node->life != NODE_KILLED)
         history_on_state(s.process, *s.state);
     return s;
@@ -28,6 +30,7 @@ int step_succeed(struct script_step *s)
     v->is_boundary |= !s->is_void;
     v->forgets |= v->request == END_FORGET && s->site == SITE_HANDLER && !s->script->only_reads;
     run_trace("[%c] v%u returns", letter_of(s->process), *s->state);
+    causes_on_step(s->process, nodes_find(s->node), v->request != END_RETURN);
     return MESH_OK;
 }
 
@@ -36,6 +39,7 @@ int step_return_error(struct script_step *s, int error)
     run_trace("[%c] v%u fails", letter_of(s->process), *s->state);
     history.processes[s->process].failed_ms = mesh_test_now_ms();
     version_at(*s->state)->has_failed = true;
+    causes_on_step(s->process, nodes_find(s->node), true);
     if (s->op != NULL && is_durable(s->process))
         history_on_discarded_step(s->op);
     if (run.has[FAULT_BUGS])
@@ -63,6 +67,7 @@ int step_roll_back(const struct script_step *s)
     run_trace("[%c] v%u rolls back", letter_of(s->process), *s->state);
     run_note(USES_ROLL_BACKS);
     history_on_roll_back(*s->state, s->op);
+    causes_on_step(s->process, nodes_find(s->node), true);
     /* A handler that only reads has no version of its own, but undoes the start that shares its step. */
     if (s->script->only_reads && observed_first_step(s->self))
         history.processes[s->process].running[nodes_find(s->node)->number] = 0;

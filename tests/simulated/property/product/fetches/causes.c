@@ -46,6 +46,7 @@ static struct causes {
         uint64_t epochs[SHARDS];        /* of the holds */
         uint64_t pids[PROCESSES];       /* of its last activation */
         uint64_t leaving_ms[PROCESSES]; /* of the shard of its last activation, or NEVER */
+        bool may_be_ending[PROCESSES];  /* by its last step */
     } nodes[STARTS_MAX];
 } causes;
 
@@ -188,6 +189,11 @@ void causes_on_activation(int process, const struct node *node, uint64_t pid)
     }
 }
 
+void causes_on_step(int process, const struct node *node, bool may_end)
+{
+    causes.nodes[node->number].may_be_ending[process] = may_end;
+}
+
 void causes_on_exit(int process, const struct node *node, mesh_term reason)
 {
     const bool is_moved = reason.data != NULL && mesh_match(reason, ":shutdown") == MESH_OK;
@@ -269,6 +275,12 @@ static void use_up(struct attempt *a, bool is_unknown)
     a->node = NULL;
 }
 
+/* A process that ends or leaves gives back its unsent claims. Their places pass on before that is saved. */
+static bool may_be_given_back(const struct attempt *a)
+{
+    return causes.nodes[a->node->number].may_be_ending[fetch_of(a)->process] || is_leaving(a);
+}
+
 /* A kill uses up all claims, so the fetches that have no place must wait without one. A claim that waits for its
  * process to handle a response gives up its place. */
 static void check_claims(const struct node *node)
@@ -278,7 +290,7 @@ static void check_claims(const struct node *node)
         const struct fetch *f = fetch_of(a);
         const struct version *stored = version_at(history.processes[f->process].stored);
         unsent += a->node == node && a->request == NULL && !f->is_absolute && !causes.was_revoked[f->number] &&
-                  a->loss == NULL && stored->fetches[f->name].number == f->number;
+                  a->loss == NULL && !may_be_given_back(a) && stored->fetches[f->name].number == f->number;
     }
     EXPECT(nodes.max_transfers == 0 || run.has[TINY_FETCH_RESPONSES] || unsent <= 2 * nodes.max_transfers,
            "n%d has %u claims that it cannot send", node->number, unsent);

@@ -48,6 +48,9 @@ void causes_watch_nodes(void);
 /* pid: its number. */
 void causes_on_activation(int process, const struct node *node, uint64_t pid);
 
+/* A callback begins, or is about to return. may_end: it fails, rolls back or has asked to end the process. */
+void causes_on_step(int process, const struct node *node, bool may_end);
+
 /* reason: that of terminate; data is NULL if the start has failed. */
 void causes_on_exit(int process, const struct node *node, mesh_term reason);
 
