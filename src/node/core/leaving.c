@@ -208,14 +208,22 @@ static void leaving_finish_mailboxes(struct mesh_node *node)
     }
 }
 
-/* Whether peers may still route a shard here. A grant is queued behind the states of its shard. Requires the lock. */
-static bool leaving_is_unconfirmed(const struct membership *m)
+static uint64_t leaving_allow_step(struct mesh_node *node)
+{
+    return leaving_allow(node, min_u64(state_stop_wait_ms(&node->runtime), LEAVING_LAST_STEP_MS));
+}
+
+/* Whether casts of peers may still be on their way at the deadline. A grant is queued behind the states of its shard.
+ * If all grants are sent, but the drain has yet to ask for a confirmation, the peers get one last step to give it. */
+static bool leaving_is_unconfirmed(struct membership *m)
 {
     struct cluster_stats stats;
-    if (!m->handover.has_taker || m->stats.links == 0)
-        return false;
+    pthread_mutex_lock(&m->lock);
     cluster_read_stats(m->cluster, &stats);
-    return m->drained ? !m->handover.confirmed : stats.held + stats.releasing + stats.handoffs_queued > 0;
+    const bool needs_confirmation = m->handover.has_taker && m->stats.links > 0 && !m->handover.confirmed;
+    const bool may_ask = !m->drained && stats.held + stats.releasing + stats.handoffs_queued == 0;
+    pthread_mutex_unlock(&m->lock);
+    return needs_confirmation && !(may_ask && membership_confirm(m, leaving_allow_step(m->node)));
 }
 
 bool leaving_is_last(struct mesh_node *node)
@@ -256,7 +264,6 @@ static void leaving_hand_over(struct mesh_node *node)
         rest = leaving_await(m, 0, OWED_KINDS - 1, until_ns);
         pthread_mutex_lock(&m->lock);
         m->handover.has_backlog |= rest.kind == OWED_CONFIRMATION; /* it follows the peer's casts */
-        node->is_unconfirmed = leaving_is_unconfirmed(m);
         pthread_mutex_unlock(&m->lock);
         until_ns = node->stop_deadline_ns = max_u64(until_ns, handover_extension_ns(m));
     } while (rest.count > 0 && clock_now_ns() < until_ns && !crash_has_happened(&node->runtime));
@@ -268,6 +275,7 @@ static void leaving_hand_over(struct mesh_node *node)
                   log_bytes("busy", mesh_str(handover_name_busy(&node->runtime, busy))),
                   log_bytes("awaits", mesh_str(leaving_kind_names[rest.kind])),
                   log_number("count", (int64_t)rest.count), log_name("peer", mesh_str(rest.peer)));
+    node->is_unconfirmed = leaving_is_unconfirmed(m);
 }
 
 void leaving_finish_replies(struct mesh_node *node, uint64_t until_ns)
@@ -311,11 +319,10 @@ void leaving_finish_work(struct mesh_node *node)
     /* Only now: casts that a client sends through its next node would overtake those that wait for the handover. */
     if (node->remote != NULL)
         leaving_sleep_until(remote_end_leases(node->remote));
-    const uint64_t step_ms = min_u64(state_stop_wait_ms(&node->runtime), LEAVING_LAST_STEP_MS);
-    leaving_finish_replies(node, leaving_allow(node, step_ms));
+    leaving_finish_replies(node, leaving_allow_step(node));
     crash_await_end(&node->runtime); /* the emergency drain closes the membership when it no longer needs it */
     /* Casts to new Elixir actors leave at the peer's pace. No more are accepted, so the stop waits while they do. */
-    uint64_t before = leaving_finish_casts(node, 0), rest = leaving_finish_casts(node, leaving_allow(node, step_ms));
+    uint64_t before = leaving_finish_casts(node, 0), rest = leaving_finish_casts(node, leaving_allow_step(node));
     while (rest > 0 && rest < before) {
         before = rest;
         rest = leaving_finish_casts(node, leaving_allow(node, state_stop_wait_ms(&node->runtime)));

@@ -79,10 +79,9 @@ static int room_step(mesh_process *self, int64_t *sum, int64_t steps)
     return rc == MESH_OK && steps > 1 ? cast_room(node, next_room(self), "step", steps - 1) : rc;
 }
 
-static void block(void *arg)
+static void block(void *ms)
 {
-    (void)arg;
-    const uint64_t until_ns = clock_now_ns() + QUICK_MS * NS_PER_MS;
+    const uint64_t until_ns = clock_now_ns() + *(const uint64_t *)ms * NS_PER_MS;
     for (uint64_t now_ns; (now_ns = clock_now_ns()) < until_ns;)
         wait_ns(until_ns - now_ns);
 }
@@ -98,9 +97,11 @@ static int room_cast(mesh_process *self, void *sum, mesh_term message)
     if (mesh_match(message, "{:block, ~i}", &n) == MESH_OK) {
         run.steps++;
         ++*(int64_t *)sum;
-        assert_int_equal(mesh_blocking(node, block, NULL), MESH_OK);
+        assert_int_equal(mesh_blocking(node, block, &(uint64_t){QUICK_MS}), MESH_OK);
         return cast_room(node, n, "block", n);
     }
+    if (mesh_match(message, "{:hang, ~i}", &n) == MESH_OK)
+        return mesh_blocking(node, block, &(uint64_t){(uint64_t)n});
     if (mesh_match(message, "{:every, ~i}", &n) == MESH_OK)
         return mesh_send_everyf(node, (uint32_t)n, &pid, NULL, "{:step, 1}");
     if (mesh_match(message, "{:cancel, ~i}", &n) == MESH_OK) {
@@ -546,6 +547,40 @@ static void a_stop_fails_if_casts_may_still_be_on_their_way(void **state)
     assert_logged("WARN stopping before handover is complete *");
 }
 
+/* The shards move at once, but their rooms outlast the deadline. */
+static uint64_t stop_late_before_casts(uint32_t delay_ms)
+{
+    mesh_node *caller = start_caller("caller@test");
+    (void)start("b@test");
+    cast_all(run.node, "hang", DRAIN_MS + 3 * QUICK_MS / 2);
+    mesh_test_delay(caller, run.node, delay_ms);
+    cast_all(caller, "step", 1);
+    const uint64_t lost = stop_within(run.node, 2 * DRAIN_MS);
+    assert_logged("WARN stopping before handover is complete * awaits=\"states\" *");
+    mesh_test_advance(DRAIN_MS);
+    return lost;
+}
+
+static void a_late_stop_succeeds_if_its_peers_confirm(void **state)
+{
+    (void)state;
+    assert_int_equal(stop_late_before_casts(STEP_MS), 0);
+    assert_int_equal(run.steps, ROOMS);
+}
+
+static void a_late_stop_counts_the_casts_that_arrive_too_late(void **state)
+{
+    (void)state;
+    const uint64_t lost = stop_late_before_casts(DRAIN_MS + 2 * QUICK_MS);
+    assert_int_equal(lost, ROOMS - run.steps);
+}
+
+static void a_late_stop_fails_if_casts_are_still_on_their_way(void **state)
+{
+    (void)state;
+    assert_int_equal(stop_late_before_casts(4 * DRAIN_MS), 1);
+}
+
 static int call_patiently(mesh_node *node, void *room)
 {
     mesh_request r = request_to(room);
@@ -635,6 +670,9 @@ int main(void)
         TEST(a_drain_fails_until_its_receiver_returns, MEMBER | IN_MEMORY),
         TEST(a_drain_names_the_peer_that_has_yet_to_confirm, MEMBER),
         TEST(a_stop_fails_if_casts_may_still_be_on_their_way, MEMBER),
+        TEST(a_late_stop_succeeds_if_its_peers_confirm, MEMBER),
+        TEST(a_late_stop_counts_the_casts_that_arrive_too_late, MEMBER),
+        TEST(a_late_stop_fails_if_casts_are_still_on_their_way, MEMBER),
         TEST(a_stop_awaits_no_recall_from_a_departed_caller, MEMBER),
         TEST(a_keyed_call_waits_for_the_hello_of_its_holder, MEMBER | DURABLE),
         TEST(an_idle_node_waits_for_no_fixed_time, MEMBER),
