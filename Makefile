@@ -1,6 +1,6 @@
 # The commands of this project; CMake does the work (CMakePresets.json).
 .DEFAULT_GOAL := help
-.PHONY: help deps build all dev demo demo-cluster demo-beam demo-durable demo-chat demo-agent check test test-aarch64 test-newer-otp chaos benchmark benchmark-cluster benchmark-beam benchmark-durable benchmark-conditions benchmark-gateway fuzz format lint exports clean
+.PHONY: help deps build all dev demo demo-cluster demo-beam demo-durable demo-chat demo-agent check test test-aarch64 test-newer-otp chaos benchmark benchmark-cluster benchmark-beam benchmark-durable benchmark-conditions benchmark-gateway benchmark-savina fuzz format lint exports clean
 export JOBS ?= $(shell nproc)
 SECONDS ?= 60
 PREFIX ?= /usr/local
@@ -95,6 +95,9 @@ benchmark-conditions: ## Benchmark overload, a distant database and skewed ids
 
 benchmark-gateway: ## Benchmark the CPU time of the HTTP server
 	@scripts/benchmark.sh --suite gateway
+
+benchmark-savina: ## Benchmark the Savina suite beside Erlang and CAF
+	@scripts/benchmark.sh --suite savina
 
 fuzz: ## Fuzz every decoder for SECONDS=60 seconds each
 	@scripts/deps.sh test-all

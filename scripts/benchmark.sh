@@ -11,7 +11,7 @@ usage: benchmark.sh [--suite SUITE] [--only BENCH[,BENCH]] [--runs N] [--quick]
 
   --suite SUITE     local (default): one node; cluster: nodes of two programs; beam: C and a BEAM;
                     durable: states that are saved; conditions: overload, distance and skew;
-                    gateway: HTTP and WebSocket clients
+                    gateway: HTTP and WebSocket clients; savina: the Savina suite
   --only BENCH,...  these benchmarks only; bench/README.md lists the rows of each suite
   --runs N          how often each program runs, 1 to 99 (default 5)
   --quick           once and shorter, to try things out: writes SUITE-quick.jsonl and SUITE-quick.svg
@@ -46,7 +46,11 @@ done
 
 scripts/deps.sh benchmark
 mkdir -p build/benchmark
-TARGET=benchmarks scripts/build.sh release >&2
+case " $* " in
+*" --suite savina "*) target=savina runner=bench/savina/run.py ;;
+*) target=benchmarks runner=build/release/bench/mesh_benchmark ;;
+esac
+TARGET=$target scripts/build.sh release >&2
 
 case " $* " in
 *" --suite gateway "*)
@@ -59,4 +63,4 @@ case " $* " in
         echo "benchmark.sh: cannot install Bun" >&2
     ;;
 esac
-exec build/release/bench/mesh_benchmark --programs build/release/bench --out build/benchmark "$@"
+exec "$runner" --programs build/release/bench --out build/benchmark "$@"

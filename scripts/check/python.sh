@@ -5,7 +5,7 @@
 set -eu
 cd "$(dirname "$0")/../.."
 case "$*" in
-lint) find docs examples tests -name '*.py' -exec pyflakes3 {} + ;;
+lint) find bench docs examples tests -name '*.py' -exec pyflakes3 {} + ;;
 types)
     scripts/check/tested.sh mypy || exit 0
     mypy --strict --no-error-summary --cache-dir build/mypy docs/site/hooks.py examples/chat/demo.py \
@@ -19,6 +19,7 @@ types)
     mypy --strict --no-error-summary --cache-dir build/mypy tests/chaos/runner/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/project/deploy/counter.py \
         tests/project/deploy/kubernetes/*.py
+    mypy --strict --no-error-summary --cache-dir build/mypy bench/savina/*.py
     ;;
 *)
     echo "usage: python.sh lint | types" >&2
