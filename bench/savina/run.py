@@ -117,6 +117,10 @@ def print_row(label: str, cells: Iterable[str]) -> None:
     print(f"{label:28}" + "".join(f"{cell:>11}" for cell in cells), flush=True)
 
 
+def print_target(what: str, value: float, limit: float) -> None:
+    print(f"  target: at most {limit} {what}: {'met' if value <= limit else 'NOT MET'}")
+
+
 def print_heading(title: str, cores: int, commands: Commands) -> None:
     print()
     print_row(f"{title}, {cores} {'core' if cores == 1 else 'cores'}",
@@ -155,6 +159,7 @@ def compare_million(commands: Commands, cores: int, runs: int) -> None:
     print_heading("A million leaves", cores, commands)
     samples = measure("skynet_1m", commands, SUITE["skynet"], 1_000_000, cores, runs)
     print_samples("skynet_1m", samples, ratio_to_best(samples))
+    print_target("MB", samples["mesh"].mb, 150)
 
 
 def print_bursts(mesh: list[str], runs: int) -> None:
@@ -169,6 +174,8 @@ def print_bursts(mesh: list[str], runs: int) -> None:
         short_ns = record(f"short_bursts_{cores}", "mesh", [short.ms * 1e6 / n for _, short in pairs], "ns")
         print_row(f"burst, {cores} {'core' if cores == 1 else 'cores'}",
                   [f"{peak:,.0f}", f"{long_ns:,.0f}", f"{short_ns:,.0f}", f"{long_ns / short_ns:.2f}"])
+        print_target("MB", peak, 70)
+        print_target("times the time", long_ns / short_ns, 1.2)
 
 
 def print_instructions(mesh: list[str], scratch: Path) -> None:
@@ -185,7 +192,9 @@ def print_clause(mesh: list[str], scratch: Path) -> None:
     print("\nInstructions for a clause that does not match")
     n = workloads.FIRST_CLAUSE.n
     first, fifth = (count_instructions(mesh, w, n, scratch) for w in (workloads.FIRST_CLAUSE, workloads.FIFTH_CLAUSE))
-    print_row("clause", [f"{record('clause', 'mesh', [(fifth - first) / (4 * n)], 'count'):,.0f}"])
+    each = record("clause", "mesh", [(fifth - first) / (4 * n)], "count")
+    print_row("clause", [f"{each:,.0f}"])
+    print_target("instructions", each, 40)
 
 
 # ---- The command ----
