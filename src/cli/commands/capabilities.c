@@ -59,16 +59,17 @@ static int cli_capabilities_compare(mesh_term list, const struct view *view, mes
     return at.rc ? at.rc : rc;
 }
 
-static int cli_capabilities_print(struct client *c, struct view *view)
+static int cli_capabilities_run(struct invocation *in)
 {
+    struct client *c = in->client;
     LOCAL_BUF(own);
     LOCAL_BUF(compared);
     if (client_call(c, "capabilities", client_no_args(), c->timeout_ms, &own) != EXIT_DONE)
         return EXIT_FAILED;
     const uint32_t timeout_ms = (uint32_t)min_u64(c->timeout_ms, CLI_CAPABILITIES_COMPARE_MS);
     const struct admin_request request = client_request(c, "capabilities", client_no_args(), timeout_ms);
-    view_call(view, &request);
-    struct columns *t = cli_capabilities_compare(mesh_buf_term(&own), view, &compared) == MESH_OK
+    view_call(&in->view, &request);
+    struct columns *t = cli_capabilities_compare(mesh_buf_term(&own), &in->view, &compared) == MESH_OK
                             ? table_capabilities(mesh_buf_term(&compared))
                             : NULL;
     if (t == NULL)
@@ -77,19 +78,9 @@ static int cli_capabilities_print(struct client *c, struct view *view)
     return EXIT_DONE;
 }
 
-static int cli_capabilities_run(struct invocation *in)
-{
-    struct view view;
-    int code = view_begin(&view, in->client);
-    if (code == EXIT_DONE)
-        code = cli_capabilities_print(in->client, &view);
-    view_fini(&view);
-    return code;
-}
-
 const struct command command_capabilities = {"capabilities",
                                              "[FLAGS]",
                                              "List the capabilities of a cluster",
                                              cli_capabilities_description,
-                                             .traits = COMMAND_CLIENT,
+                                             .traits = COMMAND_CLIENT | COMMAND_VIEWS_CLUSTER,
                                              .run = cli_capabilities_run};

@@ -9,6 +9,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/utf8.h"
+#include "cli/client/view.h"
 #include "cli/config/flags.h"
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"
@@ -292,8 +293,11 @@ int invocation_run(const struct command *command, int count, char **words)
     int code = invocation_parse(&p);
     if (code == EXIT_DONE && (command->traits & COMMAND_CLIENT) && !(command->traits & COMMAND_CONNECTS_ITSELF))
         code = client_connect(&client);
+    if (code == EXIT_DONE && (command->traits & COMMAND_VIEWS_CLUSTER))
+        code = view_begin(&p.in.view, &client);
     if (code == EXIT_DONE)
         code = command->run(&p.in);
+    view_fini(&p.in.view);
     client_fini(&client);
     free(p.in.options);
     free(p.in.words);

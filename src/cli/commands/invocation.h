@@ -11,6 +11,7 @@ struct invocation {
     const char **setting_words; /* the flags of node settings and their values, as given, and then NULL */
     void *options;              /* the struct of the command's own flags */
     struct client *client;      /* has the settings of any command, and the connection of a client */
+    struct view view;           /* with COMMAND_VIEWS_CLUSTER */
 };
 
 /* Like FLAG_FIELD, for a field of struct client. */

@@ -83,24 +83,18 @@ static int cli_log_check(struct invocation *in)
 static int cli_log_run(struct invocation *in)
 {
     struct client *c = in->client;
-    struct view view;
-    int code = view_begin(&view, c);
     const char *only = in->words[0] != NULL && c->node_name == NULL ? c->target : in->words[0];
-    if (code == EXIT_DONE && only != NULL && !view_keep_only(&view, only))
-        code = client_fail(c, "the node of --node has no peer with this name");
-    if (code == EXIT_DONE) {
-        view_query(&view, c, "log", mesh_constant("[0]"));
-        code = cli_log_show(c, &view);
-    }
-    view_fini(&view);
-    return code;
+    if (only != NULL && !view_keep_only(&in->view, only))
+        return client_fail(c, "the node of --node has no peer with this name");
+    view_query(&in->view, c, "log", mesh_constant("[0]"));
+    return cli_log_show(c, &in->view);
 }
 
 const struct command command_log = {"log",
                                     "[NODE] [FLAGS]",
                                     "Show the recent log lines of the nodes",
                                     cli_log_description,
-                                    .traits = COMMAND_CLIENT,
+                                    .traits = COMMAND_CLIENT | COMMAND_VIEWS_CLUSTER,
                                     .words.max = 1,
                                     .check = cli_log_check,
                                     .run = cli_log_run};

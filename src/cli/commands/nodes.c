@@ -39,25 +39,20 @@ static struct columns *cli_nodes_table(const struct view *info, struct client *c
 static int cli_nodes_run(struct invocation *in)
 {
     struct client *c = in->client;
-    struct view view;
     LOCAL_BUF(capabilities);
-    int code = view_begin(&view, c);
-    if (code == EXIT_DONE)
-        code = cli_nodes_query_capabilities(&view, c, &capabilities);
-    if (code == EXIT_DONE) {
-        view_query(&view, c, "info", client_no_args());
-        struct columns *t = cli_nodes_table(&view, c, mesh_buf_term(&capabilities));
-        if (t != NULL)
-            client_print(c, t);
-        code = t != NULL ? view_report_failures(&view, c) : client_bad_reply(c, "info");
-    }
-    view_fini(&view);
-    return code;
+    if (cli_nodes_query_capabilities(&in->view, c, &capabilities) != EXIT_DONE)
+        return EXIT_FAILED;
+    view_query(&in->view, c, "info", client_no_args());
+    struct columns *t = cli_nodes_table(&in->view, c, mesh_buf_term(&capabilities));
+    if (t == NULL)
+        return client_bad_reply(c, "info");
+    client_print(c, t);
+    return view_report_failures(&in->view, c);
 }
 
 const struct command command_nodes = {"nodes",
                                       "[FLAGS]",
                                       "List the nodes of a cluster",
                                       cli_nodes_description,
-                                      .traits = COMMAND_CLIENT,
+                                      .traits = COMMAND_CLIENT | COMMAND_VIEWS_CLUSTER,
                                       .run = cli_nodes_run};

@@ -36,19 +36,15 @@ static int cli_ps_run(struct invocation *in)
     struct client *c = in->client;
     const bool busy = ((const struct cli_ps *)in->options)->busy;
     const char *function = busy ? "busy" : "waits";
-    struct view view;
     uint64_t omitted = 0;
-    int code = view_begin(&view, c);
-    if (code == EXIT_DONE) {
-        view_query(&view, c, function, client_no_args());
-        struct columns *t = busy ? cli_ps_table_busy(&view, c->json) : table_waits(&view, 0, &omitted);
-        if (t != NULL)
-            client_print(c, t);
-        code = t != NULL ? view_report_failures(&view, c) : client_bad_reply(c, function);
-        if (t != NULL && omitted > 0)
-            fprintf(stderr, "mesh ps: %" PRIu64 " more waiting processes are not shown\n", omitted);
-    }
-    view_fini(&view);
+    view_query(&in->view, c, function, client_no_args());
+    struct columns *t = busy ? cli_ps_table_busy(&in->view, c->json) : table_waits(&in->view, 0, &omitted);
+    if (t == NULL)
+        return client_bad_reply(c, function);
+    client_print(c, t);
+    const int code = view_report_failures(&in->view, c);
+    if (omitted > 0)
+        fprintf(stderr, "mesh ps: %" PRIu64 " more waiting processes are not shown\n", omitted);
     return code;
 }
 
@@ -64,7 +60,7 @@ const struct command command_ps = {"ps",
                                    "--waiting | --busy [FLAGS]",
                                    "List waiting or busy processes",
                                    cli_ps_description,
-                                   .traits = COMMAND_CLIENT,
+                                   .traits = COMMAND_CLIENT | COMMAND_VIEWS_CLUSTER,
                                    .words.surplus = "expected flags, got %s",
                                    .flags = cli_ps_flags,
                                    .options_size = sizeof(struct cli_ps),

@@ -23,26 +23,18 @@ static int cli_stats_run(struct invocation *in)
 {
     struct client *c = in->client;
     const char *capability = in->words[0];
-    struct view view;
     LOCAL_BUF(args);
-    int code = view_begin(&view, c);
-    if (code == EXIT_DONE) {
-        view_query(&view, c, "stats", capability != NULL ? CLIENT_ARGS(&args, "[~s]", capability) : client_no_args());
-        if (cli_stats_any_has(&view)) {
-            client_print(c, table_stats(&view, c->json));
-            code = view_report_failures(&view, c);
-        } else {
-            code = client_fail(c, mesh_strerror(MESH_ENOCAPABILITY));
-        }
-    }
-    view_fini(&view);
-    return code;
+    view_query(&in->view, c, "stats", capability != NULL ? CLIENT_ARGS(&args, "[~s]", capability) : client_no_args());
+    if (!cli_stats_any_has(&in->view))
+        return client_fail(c, mesh_strerror(MESH_ENOCAPABILITY));
+    client_print(c, table_stats(&in->view, c->json));
+    return view_report_failures(&in->view, c);
 }
 
 const struct command command_stats = {"stats",
                                       "[CAPABILITY] [FLAGS]",
                                       "Show statistics for all nodes",
                                       cli_stats_description,
-                                      .traits = COMMAND_CLIENT,
+                                      .traits = COMMAND_CLIENT | COMMAND_VIEWS_CLUSTER,
                                       .words = {.max = 1, .of_process = 1},
                                       .run = cli_stats_run};

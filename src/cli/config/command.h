@@ -54,14 +54,15 @@ struct command_words {
 };
 
 enum command_trait {
-    COMMAND_CLIENT = 1,            /* has the flags that select a node, and is connected before it runs */
-    COMMAND_CONNECTS_ITSELF = 2,   /* a client that calls client_connect when it needs to */
-    COMMAND_OFFLINE = 4,           /* a client that also works on --store */
-    COMMAND_SETTINGS = 8,          /* accepts the flags of all node settings */
-    COMMAND_LISTS_SETTINGS = 16,   /* its help lists them, apart from the gateway's */
-    COMMAND_LISTS_GATEWAY = 32,    /* and those too */
-    COMMAND_HIDES_URLS = 64,       /* it accepts a URL as a path, and hides the credentials in its own reports */
-    COMMAND_UNCHECKED_OUTPUT = 128 /* a failed write to stdout is harmless, or the command reports it */
+    COMMAND_CLIENT = 1,             /* has the flags that select a node, and is connected before it runs */
+    COMMAND_CONNECTS_ITSELF = 2,    /* a client that calls client_connect when it needs to */
+    COMMAND_OFFLINE = 4,            /* a client that also works on --store */
+    COMMAND_SETTINGS = 8,           /* accepts the flags of all node settings */
+    COMMAND_LISTS_SETTINGS = 16,    /* its help lists them, apart from the gateway's */
+    COMMAND_LISTS_GATEWAY = 32,     /* and those too */
+    COMMAND_HIDES_URLS = 64,        /* it accepts a URL as a path, and hides the credentials in its own reports */
+    COMMAND_UNCHECKED_OUTPUT = 128, /* a failed write to stdout is harmless, or the command reports it */
+    COMMAND_VIEWS_CLUSTER = 256     /* a client that gets the list of the target and its peers */
 };
 
 struct invocation;
