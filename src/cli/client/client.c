@@ -60,12 +60,15 @@ int client_check_process(const struct client *c, const char *capability, const c
     return code;
 }
 
-bool client_set_target(struct client *c, const char *name, mesh_reason *reason)
+int client_set_target(struct client *c, const char *name, const char *prefix)
 {
+    mesh_reason reason;
     const char *at = strchr(name, '@');
     enum setting which = at != NULL && strchr(at, '.') != NULL ? SETTING_NAME : SETTING_SNAME;
-    return settings_begin(&c->resolved.settings, which, FROM_FLAG, 0, reason) &&
-           settings_put(&c->resolved.settings, which, name, strlen(name), reason);
+    if (settings_begin(&c->resolved.settings, which, FROM_FLAG, 0, &reason) &&
+        settings_put(&c->resolved.settings, which, name, strlen(name), &reason))
+        return EXIT_DONE;
+    return command_usage_error(c->command, "%s%s", prefix, reason.text);
 }
 
 /* ---- Hidden node ---- */
@@ -305,8 +308,7 @@ mesh_term client_built_args(const mesh_buf *buf, int rc)
 
 mesh_term client_no_args(void)
 {
-    static const uint8_t empty[] = {106};
-    return (mesh_term){.data = empty, .len = sizeof empty};
+    return mesh_constant("[]");
 }
 
 /* ---- Target selection ---- */

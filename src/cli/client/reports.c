@@ -345,7 +345,7 @@ struct columns *table_stats(const struct view *view, bool full)
     struct columns *t = report_create(columns);
     for (size_t i = 0; i < view->count; i++) {
         const struct view_node *s = &view->nodes[i];
-        if (s->beam || view_lacks_capability(s))
+        if (s->beam || view_lacks_capability(&s->value))
             continue;
         columns_text(t, mesh_str(s->name));
         for (const struct report_column *c = &columns[1]; c->heading != NULL; c++)

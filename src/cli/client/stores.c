@@ -83,11 +83,6 @@ const char *stores_member(const struct stores *stores, const struct stores_store
     return NULL;
 }
 
-static bool stores_lacks_capability(const mesh_buf *value)
-{
-    return value->len > 0 && mesh_match(mesh_buf_term(value), "{:error, %{error: :MESH_ENOCAPABILITY}}") == MESH_OK;
-}
-
 /* The node that replies becomes the target, for the next page. */
 int stores_call_holder(struct client *c, const char *function, mesh_term args, mesh_buf *value)
 {
@@ -95,7 +90,7 @@ int stores_call_holder(struct client *c, const char *function, mesh_term args, m
     mesh_reason reason;
     mesh_buf_init(value);
     bool done = client_try_holder(c, c->target, function, args, value, &reason);
-    const int code = done || !stores_lacks_capability(value) ? EXIT_DONE : view_begin(&view, c);
+    const int code = done || !view_lacks_capability(value) ? EXIT_DONE : view_begin(&view, c);
     for (size_t i = 0; code == EXIT_DONE && i < view.count && !done; i++) {
         const struct view_node *n = &view.nodes[i];
         mesh_reason other;
@@ -104,7 +99,7 @@ int stores_call_holder(struct client *c, const char *function, mesh_term args, m
         done = client_try_holder(c, n->name, function, args, value, &other);
         if (done)
             memcpy(c->target, n->name, sizeof c->target);
-        else if (!stores_lacks_capability(value))
+        else if (!view_lacks_capability(value))
             reason = other;
     }
     view_fini(&view);

@@ -102,10 +102,9 @@ void view_query(struct view *view, struct client *c, const char *function, mesh_
     view_call(view, &request);
 }
 
-bool view_lacks_capability(const struct view_node *node)
+bool view_lacks_capability(const mesh_buf *reply)
 {
-    return node->value.len > 0 &&
-           mesh_match(mesh_buf_term(&node->value), "{:error, %{error: :MESH_ENOCAPABILITY}}") == MESH_OK;
+    return reply->len > 0 && mesh_match(mesh_buf_term(reply), "{:error, %{error: :MESH_ENOCAPABILITY}}") == MESH_OK;
 }
 
 int view_report_failures(const struct view *view, const struct client *c)
@@ -113,7 +112,7 @@ int view_report_failures(const struct view *view, const struct client *c)
     int code = EXIT_DONE;
     for (size_t i = 0; i < view->count; i++) {
         const struct view_node *s = &view->nodes[i];
-        if (!s->beam && !s->answered && !view_lacks_capability(s))
+        if (!s->beam && !s->answered && !view_lacks_capability(&s->value))
             code = client_fail(c, s->why.text);
     }
     return code;

@@ -29,7 +29,7 @@ void view_query(struct view *view, struct client *c, const char *function, mesh_
 /* Prints the error of each node that did not respond. Returns EXIT_FAILED if there is one. */
 int view_report_failures(const struct view *view, const struct client *c);
 
-/* Returns true if the node replied MESH_ENOCAPABILITY. */
-bool view_lacks_capability(const struct view_node *node);
+/* Returns true if a node's reply is the error MESH_ENOCAPABILITY. */
+bool view_lacks_capability(const mesh_buf *reply);
 
 #endif

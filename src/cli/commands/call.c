@@ -62,8 +62,7 @@ static int cli_call_parse(const struct client *c, const char *text, const char *
 static int cli_call_make_request(const struct client *c, const char *subject, mesh_buf *payload)
 {
     static const char format[] = "{:request, %{id: 0, subject: ~s, claims: %{}}, ~b, ~t}";
-    static const uint8_t empty_map[] = {116, 0, 0, 0, 0};
-    mesh_term argument = {.data = empty_map, .len = sizeof empty_map};
+    mesh_term argument = mesh_constant("%{}");
     mesh_bytes name;
     if (mesh_match(mesh_buf_term(payload), "nil") == MESH_OK ||
         (mesh_match(mesh_buf_term(payload), "~a", &name) != MESH_OK &&

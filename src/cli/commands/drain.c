@@ -106,15 +106,13 @@ static int cli_drain_check(struct invocation *in)
 {
     struct client *c = in->client;
     struct cli_drain *o = in->options;
-    mesh_reason reason;
     o->timeout_ms = c->timeout_ms;
     c->timeout_ms = CLIENT_TIMEOUT_MS; /* --timeout-ms applies only to the drain itself */
     if (o->force && o->undo)
         return command_usage_error(&command_drain, "expected --force or --undo, not both");
     if (c->node_name != NULL)
         return command_usage_error(&command_drain, "give the node as NODE, not with --node");
-    return client_set_target(c, in->words[0], &reason) ? EXIT_DONE
-                                                       : command_usage_error(&command_drain, "%s", reason.text);
+    return client_set_target(c, in->words[0], "");
 }
 
 static int cli_drain_run(struct invocation *in)

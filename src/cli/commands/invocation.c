@@ -241,7 +241,6 @@ static void invocation_accept_late_switch(const struct invocation_parser *p, str
 static int invocation_parse(struct invocation_parser *p)
 {
     struct client *c = p->in.client;
-    mesh_reason reason;
     for (struct arg arg, previous = {.word = ""}; args_next(&p->args, &arg); previous = arg) {
         invocation_accept_late_switch(p, &arg);
         if (arg.flag[0] == '\0' && p->word_count == p->command->words.max)
@@ -251,8 +250,8 @@ static int invocation_parse(struct invocation_parser *p)
         else if (invocation_parse_flag(p, &arg) != EXIT_DONE)
             return EXIT_USAGE;
     }
-    if (c->node_name != NULL && !client_set_target(c, c->node_name, &reason))
-        return command_usage_error(p->command, "--node: %s", reason.text);
+    if (c->node_name != NULL && client_set_target(c, c->node_name, "--node: ") != EXIT_DONE)
+        return EXIT_USAGE;
     if (invocation_check_words(p) != EXIT_DONE)
         return EXIT_USAGE;
     for (size_t i = 0; i < p->flag_count; i++) {

@@ -74,10 +74,8 @@ static int cli_log_show(const struct client *c, const struct view *view)
 
 static int cli_log_check(struct invocation *in)
 {
-    mesh_reason reason;
-    if (in->words[0] != NULL && in->client->node_name == NULL && !client_set_target(in->client, in->words[0], &reason))
-        return command_usage_error(&command_log, "%s", reason.text);
-    return EXIT_DONE;
+    const bool names_target = in->words[0] != NULL && in->client->node_name == NULL;
+    return names_target ? client_set_target(in->client, in->words[0], "") : EXIT_DONE;
 }
 
 static int cli_log_run(struct invocation *in)

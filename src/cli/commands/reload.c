@@ -396,15 +396,12 @@ static int cli_reload_check(struct invocation *in)
     struct client *c = in->client;
     struct cli_reload *r = in->options;
     const char *node = in->words[0];
-    mesh_reason reason;
     r->client = c;
     r->canary_ms = c->timeout_ms;
     c->timeout_ms = CLIENT_TIMEOUT_MS;
     if (node != NULL && c->node_name != NULL)
         return command_usage_error(c->command, "expected NODE or --node, not both");
-    if (node != NULL && !client_set_target(c, node, &reason))
-        return command_usage_error(c->command, "%s", reason.text);
-    return EXIT_DONE;
+    return node != NULL ? client_set_target(c, node, "") : EXIT_DONE;
 }
 
 static int cli_reload_run(struct invocation *in)

@@ -15,7 +15,7 @@ static bool cli_stats_any_has(const struct view *view)
 {
     bool any = false;
     for (size_t i = 0; i < view->count && !any; i++)
-        any = !view->nodes[i].beam && !view_lacks_capability(&view->nodes[i]);
+        any = !view->nodes[i].beam && !view_lacks_capability(&view->nodes[i].value);
     return any;
 }
 

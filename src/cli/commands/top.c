@@ -142,22 +142,14 @@ static void *cli_top_poll_thread(void *arg)
 {
     struct cli_top *top = arg;
     top->answered = cli_top_poll(top);
-    ssize_t written = write(top->pipe[1], "", 1); /* cannot fail: the pipe is empty */
-    (void)written;
+    (void)!write(top->pipe[1], "", 1); /* cannot fail: the pipe is empty */
     return NULL;
-}
-
-/* If the thread cannot be created, the next interval retries. */
-static void cli_top_begin_poll(struct cli_top *top)
-{
-    top->polling = pthread_create(&top->poller, NULL, cli_top_poll_thread, top) == 0;
 }
 
 static void cli_top_end_poll(struct cli_top *top)
 {
     char byte;
-    ssize_t n = read(top->pipe[0], &byte, 1);
-    (void)n;
+    (void)!read(top->pipe[0], &byte, 1);
     pthread_join(top->poller, NULL);
     top->polling = false;
     cli_top_rotate_samples(top, top->answered);
@@ -214,7 +206,8 @@ static void cli_top_watch_screen(struct cli_top *top)
     for (enum screen_event event = SCREEN_RESIZE; event != SCREEN_QUIT;) {
         if (event == SCREEN_TIMEOUT) {
             due_ns = os_now_ns() + top->interval_s * SECOND_NS;
-            cli_top_begin_poll(top);
+            /* If the thread cannot be created, the next interval retries. */
+            top->polling = pthread_create(&top->poller, NULL, cli_top_poll_thread, top) == 0;
         } else {
             if (event == SCREEN_READABLE) {
                 cli_top_end_poll(top);

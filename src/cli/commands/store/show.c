@@ -77,12 +77,11 @@ static struct show_tables_list show_tables_read_list(mesh_term maps, const char 
     mesh_term map;
     for (struct item_cursor at = items_of(maps); items_next(&at, &map); list.listed++)
         for (size_t i = 0; i < count; i++) {
-            char pattern[32];
-            mesh_term cell = mesh_constant("\"\"");
+            mesh_term cell;
             mesh_bytes text;
             int64_t number;
-            snprintf(pattern, sizeof pattern, "%%{%s: ~t}", i > 0 ? headings[i] : "name");
-            (void)mesh_match(map, pattern, &cell);
+            if (!items_find(map, i > 0 ? headings[i] : "name", &cell))
+                cell = mesh_constant("\"\"");
             if (mesh_match(cell, "~b", &text) == MESH_OK || mesh_match(cell, "~a", &text) == MESH_OK)
                 columns_text(list.columns, text);
             else
