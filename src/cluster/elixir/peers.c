@@ -370,7 +370,7 @@ static void elixir_peer_start_call(struct elixir *e, struct elixir_peer *p, bool
     }
 }
 
-static void elixir_peer_run(struct elixir *e, uint64_t now_ms)
+void elixir_tick(struct elixir *e, uint64_t now_ms)
 {
     const mesh_term nothing = {NULL, 0, NULL};
     for (struct elixir_peer *p = e->peers; p != NULL; p = p->next)
@@ -399,7 +399,7 @@ void elixir_peer_up(struct elixir *e, mesh_bytes peer, uint64_t now_ms)
     e->peers = p;
     e->met_ms = now_ms;
     checkup_plan(e, now_ms);
-    elixir_peer_run(e, now_ms);
+    elixir_tick(e, now_ms);
 }
 
 void elixir_peer_down(struct elixir *e, mesh_bytes peer, uint64_t now_ms)
@@ -412,7 +412,7 @@ void elixir_peer_down(struct elixir *e, mesh_bytes peer, uint64_t now_ms)
     *at = p->next;
     elixir_peer_free(e, p);
     checkup_plan(e, now_ms);
-    elixir_peer_run(e, now_ms);
+    elixir_tick(e, now_ms);
 }
 
 void elixir_update(struct elixir *e, mesh_bytes from, mesh_bytes origin, const struct elixir_names *names,
@@ -428,7 +428,7 @@ void elixir_update(struct elixir *e, mesh_bytes from, mesh_bytes origin, const s
         elixir_peer_set_capabilities(e, p, names);
         checkup_plan(e, now_ms);
     }
-    elixir_peer_run(e, now_ms);
+    elixir_tick(e, now_ms);
 }
 
 void elixir_handle_lookup(struct elixir *e, mesh_bytes from, uint64_t now_ms)
@@ -438,7 +438,7 @@ void elixir_handle_lookup(struct elixir *e, mesh_bytes from, uint64_t now_ms)
         return;
     p->probe_ms = now_ms;
     p->failed_probes = 0;
-    elixir_peer_run(e, now_ms);
+    elixir_tick(e, now_ms);
 }
 
 void elixir_handle_registration(struct elixir *e, mesh_bytes from, uint64_t now_ms)
@@ -449,7 +449,7 @@ void elixir_handle_registration(struct elixir *e, mesh_bytes from, uint64_t now_
     p->registered_ms = now_ms;
     elixir_peer_starts_mesh(e, p, now_ms);
     checkup_plan(e, now_ms);
-    elixir_peer_run(e, now_ms);
+    elixir_tick(e, now_ms);
 }
 
 void elixir_handle_reply(struct elixir *e, uint32_t number, bool ok, mesh_term value, uint64_t now_ms)
@@ -460,12 +460,7 @@ void elixir_handle_reply(struct elixir *e, uint32_t number, bool ok, mesh_term v
     if (p == NULL)
         return;
     elixir_peer_end_call(e, p, ok, value, now_ms);
-    elixir_peer_run(e, now_ms);
-}
-
-void elixir_tick(struct elixir *e, uint64_t now_ms)
-{
-    elixir_peer_run(e, now_ms);
+    elixir_tick(e, now_ms);
 }
 
 /* ---- this node's capabilities ---- */
@@ -545,7 +540,7 @@ void elixir_set_own(struct elixir *e, const struct elixir_view *views, size_t co
     e->preparing &= !renamed; /* it begins again */
     if (renamed || changed)
         checkup_plan(e, now_ms);
-    elixir_peer_run(e, now_ms);
+    elixir_tick(e, now_ms);
 }
 
 /* ---- queries ---- */

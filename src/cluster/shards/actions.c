@@ -110,8 +110,8 @@ void action_shard(struct cluster *c, enum cluster_action_kind kind, const struct
     a->is.abandoned = (kind == CLUSTER_HOLD && cap->abandoned) || (kind == CLUSTER_RENEW && c->replaced);
 }
 
-static struct cluster_action *action_add_snapshot(struct cluster *c, enum cluster_action_kind kind, uint16_t peer,
-                                                  const struct cluster_key *key, const struct cluster_state *state)
+void action_snapshot(struct cluster *c, enum cluster_action_kind kind, uint16_t peer, const struct cluster_key *key,
+                     const struct cluster_state *state)
 {
     struct block *block = action_block_of(key->capability.len + key->module.len + key->id.len + state->snapshot.len);
     uint8_t *at = block->bytes;
@@ -122,18 +122,12 @@ static struct cluster_action *action_add_snapshot(struct cluster *c, enum cluste
     a->is.key.module = bytes_pack(&at, key->module);
     a->is.key.id = bytes_pack(&at, key->id);
     a->is.state.snapshot = bytes_pack(&at, state->snapshot);
-    return &a->is;
-}
-
-void action_snapshot(struct cluster *c, enum cluster_action_kind kind, uint16_t peer, const struct cluster_key *key,
-                     const struct cluster_state *state)
-{
-    (void)action_add_snapshot(c, kind, peer, key, state);
 }
 
 void action_stranded(struct cluster *c, uint16_t peer, const struct cluster_key *key, const struct cluster_state *state)
 {
-    action_add_snapshot(c, CLUSTER_ADOPT, peer, key, state)->stranded = true;
+    action_snapshot(c, CLUSTER_ADOPT, peer, key, state);
+    c->last->is.stranded = true;
 }
 
 void action_note(struct cluster *c, enum cluster_note note, uint16_t peer, const struct cluster_cap *cap,

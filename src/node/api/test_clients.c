@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "actor/live/presence.h"
+#include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
@@ -97,13 +98,9 @@ static void test_apply_presence(mesh_test_client *c, mesh_term entries, bool joi
     uint32_t keys = 0;
     (void)mesh_read_map(&r, &keys);
     while (keys-- > 0 && mesh_read_binary(&r, &key) == MESH_OK && mesh_read_term(&r, &value) == MESH_OK &&
-           mesh_match(value, "%{metas: ~t}", &metas) == MESH_OK) {
-        mesh_reader list = mesh_reader_of(metas);
-        uint32_t count = 0;
-        (void)mesh_read_list(&list, &count);
-        while (count-- > 0 && mesh_read_term(&list, &meta) == MESH_OK)
+           mesh_match(value, "%{metas: ~t}", &metas) == MESH_OK)
+        for (struct item_cursor at = items_of(metas); items_next(&at, &meta);)
             test_change_presence(c, key, meta, joins);
-    }
 }
 
 static void test_follow_presence(mesh_test_client *c, mesh_bytes name, mesh_term payload)

@@ -119,7 +119,7 @@ void tools_peer_down(struct tools *t, mesh_bytes peer)
 enum spawn_outcome tools_whereis(struct tools *t, const struct spawn_call *call, mesh_buf *result)
 {
     const struct tool_call q = tools_make_call(t, call->peer, 0, call->args);
-    return tool_process_whereis(&q, result);
+    return tool_whereis(&q, "nil", result);
 }
 
 /* ---- shared helpers ---------------------------------------------------------------------------------------------- */

@@ -65,8 +65,8 @@ void tool_handle_appmon(const struct tool_call *q, mesh_term message);
 
 /* ---- names (tools_names.c) ---- */
 
-/* [Name]: the pid of the process, or nil. */
-enum spawn_outcome tool_process_whereis(const struct tool_call *q, mesh_buf *result);
+/* [Name]: the pid of the process, or the atom `missing`. */
+enum spawn_outcome tool_whereis(const struct tool_call *q, const char *missing, mesh_buf *result);
 
 /* ---- statistics (tools_statistics.c) ---- */
 

@@ -101,7 +101,7 @@ static uint64_t tools_find_name(const struct tool_call *q, mesh_bytes name)
     return number != 0 && route_inspect(&q->node->runtime, number, &info, NULL) && tool_may_see(q, &info) ? number : 0;
 }
 
-static enum spawn_outcome tools_put_whereis(const struct tool_call *q, const char *missing, mesh_buf *result)
+enum spawn_outcome tool_whereis(const struct tool_call *q, const char *missing, mesh_buf *result)
 {
     mesh_bytes name;
     if (mesh_match(q->args, "[~a]", &name) != MESH_OK)
@@ -113,12 +113,7 @@ static enum spawn_outcome tools_put_whereis(const struct tool_call *q, const cha
 
 static enum spawn_outcome tools_erlang_whereis(const struct tool_call *q, mesh_buf *result)
 {
-    return tools_put_whereis(q, "undefined", result);
-}
-
-enum spawn_outcome tool_process_whereis(const struct tool_call *q, mesh_buf *result)
-{
-    return tools_put_whereis(q, "nil", result);
+    return tool_whereis(q, "undefined", result);
 }
 
 struct tools_registered {

@@ -228,11 +228,6 @@ int join_discovery_start(struct join *j, const mesh_cluster_options *options, co
     return rc;
 }
 
-static void join_discovery_on_closed(uv_handle_t *handle)
-{
-    join_part_closed(handle->data);
-}
-
 void join_discovery_stop(struct join *j)
 {
     struct join_discovery *d = &j->discovery;
@@ -246,6 +241,6 @@ void join_discovery_stop(struct join *j)
         discovery_stop(d->strategies[i].running, join_part_closed, j);
     d->strategy_count = 0;
     roster_fini(&d->roster);
-    uv_close((uv_handle_t *)&d->timer, join_discovery_on_closed);
-    uv_close((uv_handle_t *)&d->wake, join_discovery_on_closed);
+    uv_close((uv_handle_t *)&d->timer, join_handle_closed);
+    uv_close((uv_handle_t *)&d->wake, join_handle_closed);
 }

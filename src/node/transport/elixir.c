@@ -33,11 +33,6 @@ enum { STOP_TIMEOUT_MS = 9500 /* the caller times out after 10 s */ };
 #define JOIN_ELIXIR_REBALANCING "Elixir.Mesh.Cluster.Rebalancing"
 #define JOIN_ELIXIR_OWNERS "Elixir.Mesh.Actors.ActorOwnerSupervisor"
 
-static enum spawn_outcome join_elixir_put_ok(mesh_buf *result)
-{
-    return outcome_of(mesh_put_atom(result, mesh_str("ok")), result);
-}
-
 /* ---- node detection ---------------------------------------------------------------------------------------------- */
 
 /* Process.whereis/1. The names that Mesh 0.1.4 registers have no process here, so they resolve to the pid of rex, which
@@ -68,7 +63,7 @@ static enum spawn_outcome join_elixir_update(void *context, const struct spawn_c
     if (!elixir_read_update(call->args, &origin, &names))
         return outcome_badarg(result);
     elixir_update(j->elixir, call->peer, origin, &names, clock_now_ms());
-    return join_elixir_put_ok(result);
+    return OUTCOME_BUILD(result, ":ok");
 }
 
 /* Frees names. */
@@ -115,9 +110,8 @@ static enum spawn_outcome join_elixir_owner_node(void *context, const struct spa
     int rc = membership_owner(j->node->membership, capability, shard, owner, sizeof owner);
     if (rc == MESH_EINVAL)
         return outcome_badarg(result);
-    return outcome_of(rc == MESH_OK ? mesh_build(result, "{:ok, ~a}", mesh_str(owner))
-                                    : mesh_build(result, "{:error, :no_nodes}"),
-                      result);
+    return rc == MESH_OK ? OUTCOME_BUILD(result, "{:ok, ~a}", mesh_str(owner))
+                         : OUTCOME_BUILD(result, "{:error, :no_nodes}");
 }
 
 static enum spawn_outcome join_elixir_shard_for(void *context, const struct spawn_call *call, mesh_buf *result)
@@ -170,21 +164,21 @@ static enum spawn_outcome join_elixir_enter(void *context, const struct spawn_ca
         return outcome_badarg(result);
     elixir_handle_registration(j->elixir, call->peer, clock_now_ms());
     join_elixir_forget(j, &names);
-    return join_elixir_put_ok(result);
+    return OUTCOME_BUILD(result, ":ok");
 }
 
 static enum spawn_outcome join_elixir_leave(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct elixir_names names;
     (void)context;
-    return elixir_read_mode(call->args, &names) ? join_elixir_put_ok(result) : outcome_badarg(result);
+    return elixir_read_mode(call->args, &names) ? OUTCOME_BUILD(result, ":ok") : outcome_badarg(result);
 }
 
 static enum spawn_outcome join_elixir_sync_shards(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     (void)context;
     (void)call;
-    return join_elixir_put_ok(result);
+    return OUTCOME_BUILD(result, ":ok");
 }
 
 /* A pending request to stop actors. */
@@ -199,7 +193,7 @@ static void join_elixir_stopped(void *context, bool vacant)
     struct join *j = s->join;
     LOCAL_BUF(result);
     const enum spawn_outcome outcome =
-        vacant ? join_elixir_put_ok(&result) : outcome_of(mesh_build(&result, "{:error, :timeout}"), &result);
+        vacant ? OUTCOME_BUILD(&result, ":ok") : OUTCOME_BUILD(&result, "{:error, :timeout}");
     pthread_mutex_lock(&j->services_lock);
     (void)spawn_answer(&j->system.spawn, s->token, outcome, mesh_buf_term(&result)); /* the caller may be gone */
     pthread_mutex_unlock(&j->services_lock);
@@ -218,7 +212,7 @@ static enum spawn_outcome join_elixir_stop_actors(void *context, const struct sp
     for (size_t i = 0; i < count; i++) {
         if (!rights_may_serve(j->node->rights, call->peer, sets[i].capability)) {
             free(sets);
-            return outcome_of(mesh_build(result, "{:error, :denied}"), result);
+            return OUTCOME_BUILD(result, "{:error, :denied}");
         }
     }
     struct join_elixir_stopping *s = must_calloc(1, sizeof *s);
@@ -232,7 +226,7 @@ static enum spawn_outcome join_elixir_stop_actors(void *context, const struct sp
     if (rc == MESH_OK)
         return SPAWN_LATER; // NOLINT(clang-analyzer-unix.Malloc): the membership owns s until the callback
     free(s);
-    return join_elixir_put_ok(result); /* the node is stopping, and so are its actors */
+    return OUTCOME_BUILD(result, ":ok"); /* the node is stopping, and so are its actors */
 }
 
 /* ---- the table --------------------------------------------------------------------------------------------------- */
@@ -309,9 +303,8 @@ static size_t join_elixir_get_view(struct join *j, const char *capability, struc
     if (membership_nodes_for(j->node->membership, capability, nodes) != MESH_OK)
         return 0;
     *view = (struct elixir_view){capability, (*nodes)->name, (*nodes)->count};
-    for (size_t i = 0; i < view->count; i++)
-        if (strcmp(view->nodes[i], j->node->runtime.name) == 0)
-            return 1;
+    if (bytes_text_is_among(j->node->runtime.name, view->nodes, view->count))
+        return 1;
     free(*nodes);
     return 0;
 }

@@ -50,13 +50,6 @@ int join_wait(struct join *j, uint64_t until_ns)
     return MESH_OK;
 }
 
-static void join_init_lock(struct join *j)
-{
-    wait_init_cond(&j->changed);
-    pthread_mutex_init(&j->lock, NULL);
-    pthread_mutex_init(&j->services_lock, NULL);
-}
-
 /* ---- worker 0's part: the tick and discovery --------------------------------------------------------------------- */
 
 static void join_on_tick(uv_timer_t *timer)
@@ -84,7 +77,7 @@ void join_part_closed(void *context)
     pthread_mutex_unlock(&j->lock);
 }
 
-static void join_on_tick_closed(uv_handle_t *handle)
+void join_handle_closed(uv_handle_t *handle)
 {
     join_part_closed(handle->data);
 }
@@ -94,7 +87,7 @@ static void join_run_close(struct worker *w, struct poll_callback *e)
     struct join *j = container_of(e, struct join, close);
     (void)w;
     join_discovery_stop(j);
-    uv_close((uv_handle_t *)&j->tick, join_on_tick_closed);
+    uv_close((uv_handle_t *)&j->tick, join_handle_closed);
 }
 
 static void join_open_parts(struct join *j)
@@ -251,7 +244,9 @@ static int join_begin_prepared(struct mesh_node *node, const mesh_cluster_option
     const bool is_tool = options->hidden && options->unregistered && options->discovery_count == 0;
     j->log_dial = (struct log_limit)LOG_LIMIT(is_tool ? TOOL_DIAL_LOGS_PER_SECOND : DIAL_LOGS_PER_SECOND);
     mesh_buf_init(&j->to_mesh);
-    join_init_lock(j);
+    wait_init_cond(&j->changed);
+    pthread_mutex_init(&j->lock, NULL);
+    pthread_mutex_init(&j->services_lock, NULL);
     int rc = net_create(&node->runtime, &net, &join_net_ops, j, &j->net, &net_error);
     j->startup = NULL;
     if (rc == MESH_OK)

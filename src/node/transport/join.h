@@ -181,6 +181,7 @@ int join_expect(struct net_link *link);
 
 /* Call when one of join->parts has closed. context is the struct join. */
 void join_part_closed(void *context);
+void join_handle_closed(uv_handle_t *handle); /* the same, for a handle whose data is the join */
 
 /* transport_ops callbacks. */
 uint64_t join_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE]);

@@ -52,11 +52,6 @@ bool join_has_visible_peer(struct join *j)
     return p != NULL;
 }
 
-static struct worker *join_link_running_worker(void)
-{
-    return thread_slot_current()->worker;
-}
-
 static void join_link_notify_waiters(struct join *j, const char *name, bool up)
 {
     for (struct waiter *w = j->waiters; w != NULL; w = w->next) {
@@ -96,7 +91,7 @@ static void join_link_on_up(void *context, struct net_link *link)
     rotation_on_link_up(j, link);
     rights_peer_up(j->node->rights, mesh_str(net_link_peer(link)), join_link_is_named, link);
     services_up(p);
-    remote_peer_up(j->node->remote, join_link_running_worker(), mesh_str(net_link_peer(link)));
+    remote_peer_up(j->node->remote, thread_slot_current()->worker, mesh_str(net_link_peer(link)));
     if (p->visible && !j->hidden) {
         admission_on_link_up(j, link);
         node_link_up(j->node, mesh_str(net_link_peer(link)), net_link_creation(link), p->kind, peer_hold(p),
@@ -137,17 +132,17 @@ static void join_link_on_message(void *context, struct net_link *link, const str
     (void)context;
     (void)hold;
     if (join_link_is_for_requests(p, message)) {
-        node_link_control(p->member, join_link_running_worker(), message);
+        node_link_control(p->member, thread_slot_current()->worker, message);
         return;
     }
     if (p->kind != CLUSTER_C || p->member == NULL || !join_link_is_to_mesh(message)) {
-        if (!incoming_handle(p, join_link_running_worker(), message) &&
+        if (!incoming_handle(p, thread_slot_current()->worker, message) &&
             !processes_try_deliver(p->join, mesh_str(net_link_peer(link)), message))
             services_message(p, message);
         return;
     }
     const mesh_bytes bytes = {message->message.data, message->message.len};
-    if (node_link_message(p->member, join_link_running_worker(), bytes) != MESH_OK)
+    if (node_link_message(p->member, thread_slot_current()->worker, bytes) != MESH_OK)
         net_abort(link);
 }
 
@@ -156,7 +151,7 @@ static enum refusal join_link_on_expected(void *context, struct net_link *link, 
     const struct join_peer *p = net_link_user(link);
     (void)context;
     (void)hold;
-    int rc = p->member != NULL ? node_link_message(p->member, join_link_running_worker(), message) : MESH_OK;
+    int rc = p->member != NULL ? node_link_message(p->member, thread_slot_current()->worker, message) : MESH_OK;
     return rc == MESH_OK ? REFUSAL_NONE : rc == MESH_ETOOBIG ? REFUSAL_TOO_BIG : REFUSAL_TERM;
 }
 
@@ -166,14 +161,14 @@ static void join_link_on_skipped(void *context, struct net_link *link, const str
     struct join_peer *p = net_link_user(link);
     struct control instead;
     if (p->kind == CLUSTER_C && p->member != NULL && join_link_is_to_mesh(control)) {
-        if (!oversized_handle_envelope(p, join_link_running_worker(), control->message))
+        if (!oversized_handle_envelope(p, thread_slot_current()->worker, control->message))
             net_abort(link);
         return;
     }
     mesh_pid to;
     if (control->kind == CONTROL_SEND && mesh_match(control->to, "~p", &to) == MESH_OK) {
         struct runtime *rt = &((struct join *)context)->node->runtime;
-        clients_on_dropped(rt, join_link_running_worker(), runtime_number(rt, &to), control->message);
+        clients_on_dropped(rt, thread_slot_current()->worker, runtime_number(rt, &to), control->message);
     }
     LOCAL_BUF(buf);
     if (oversized_replace(p, control, &instead, &buf))
@@ -213,8 +208,8 @@ static void join_link_on_down(void *context, struct net_link *link, const struct
     pthread_mutex_unlock(&j->lock);
     incoming_close(p);
     if (p->member != NULL)
-        node_link_down(p->member, join_link_running_worker());
-    remote_peer_down(j->node->remote, join_link_running_worker(), mesh_str(net_link_peer(link)));
+        node_link_down(p->member, thread_slot_current()->worker);
+    remote_peer_down(j->node->remote, thread_slot_current()->worker, mesh_str(net_link_peer(link)));
     rpc_fail(j, net_link_peer(link), MESH_ELOST);
     rights_peer_down(j->node->rights, mesh_str(net_link_peer(link)));
     join_discovery_on_link_down(j, link, reason, p->kind == CLUSTER_C && !j->hidden);
@@ -243,7 +238,7 @@ static void join_link_on_dial_failed(void *context, const char *name, const stru
     if (reason->why == NET_STOPPING || reason->why == NET_TIMEOUT) /* otherwise there is no such recipient */
         join_link_note_lost(j, name, remote_count_queued(j->node->remote, mesh_str(name)));
     services_down(j, name);
-    remote_peer_down(j->node->remote, join_link_running_worker(), mesh_str(name));
+    remote_peer_down(j->node->remote, thread_slot_current()->worker, mesh_str(name));
     pthread_mutex_lock(&j->lock);
     join_link_notify_waiters(j, name, false);
     pthread_mutex_unlock(&j->lock);

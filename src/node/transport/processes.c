@@ -60,11 +60,6 @@ void processes_begin(struct join *j)
     j->node->remote = remote_create(&j->node->runtime, &ops, j, NULL);
 }
 
-static struct worker *processes_running_worker(void)
-{
-    return thread_slot_current()->worker;
-}
-
 void processes_become_visible(struct join *j, const char *pubsub)
 {
     const struct groups_transport transport = {processes_on_send, link_disconnect, j};
@@ -76,7 +71,7 @@ bool processes_deliver(struct join *j, mesh_bytes peer, const struct control *me
     uint64_t number = 0;
     const bool is_own = service_is_own(&j->system.service, message->to, &number);
     if ((!is_own || (uint32_t)number == PIDS_GROUPS || number == PIDS_TOPICS) &&
-        groups_deliver(j->node->groups, processes_running_worker(), peer, is_own ? number : 0, message))
+        groups_deliver(j->node->groups, thread_slot_current()->worker, peer, is_own ? number : 0, message))
         return true;
     if (message->kind == CONTROL_SEND && is_own) {
         if ((uint32_t)number == PIDS_CALLERS)
@@ -86,7 +81,7 @@ bool processes_deliver(struct join *j, mesh_bytes peer, const struct control *me
         if ((uint32_t)number == PIDS_CALLERS || (uint32_t)number == PIDS_ELIXIR)
             return true;
     }
-    return remote_deliver(j->node->remote, processes_running_worker(), peer, message);
+    return remote_deliver(j->node->remote, thread_slot_current()->worker, peer, message);
 }
 
 bool processes_try_deliver(struct join *j, mesh_bytes peer, const struct control *message)
