@@ -13,7 +13,6 @@
 #include "actor/runtime/process/fate.h"
 #include "actor/runtime/scheduler/background.h"
 
-struct actor;
 struct coroutine;
 struct gate;
 struct message;

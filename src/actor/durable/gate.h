@@ -27,7 +27,6 @@
 #include "base/util/threads/lock.h"
 #include "store/store.h"
 
-struct block;
 struct class;
 struct coroutine;
 struct keys;

@@ -66,10 +66,8 @@ static struct rows_entry *rows_copy(const struct rows *rows, const struct store_
         return NULL;
     *k = (struct rows_entry){.row = *row, .hashed.hash = siphash13(rows->key, row->name.data, row->name.len)};
     atomic_init(&k->refs, 1);
-    if (row->name.len > 0)
-        memcpy(k->bytes, row->name.data, row->name.len);
-    if (row->value.len > 0)
-        memcpy(k->bytes + row->name.len, row->value.data, row->value.len);
+    bytes_put(k->bytes, row->name.data, row->name.len);
+    bytes_put(k->bytes + row->name.len, row->value.data, row->value.len);
     k->row.name.data = k->bytes;
     if (row->value.data != NULL)
         k->row.value.data = k->bytes + row->name.len;

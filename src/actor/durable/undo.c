@@ -31,8 +31,7 @@ void undo_begin(struct step *s, struct undo *u)
 {
     const mesh_bytes object = undo_object_of(s->coroutine);
     u->object_len = object.len;
-    if (object.len > 0)
-        memcpy(u->object, object.data, object.len);
+    bytes_put(u->object, object.data, object.len);
     u->speculation = (struct reload_speculation){0};
     s->undo = u;
     s->coroutine->speculation = &u->speculation;

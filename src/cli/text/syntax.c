@@ -41,8 +41,7 @@ static bool syntax_is_address(int family, const char *text, size_t len)
     struct in6_addr parsed; /* large enough for both families */
     if (len >= sizeof address)
         return false;
-    memcpy(address, text, len);
-    address[len] = '\0';
+    bytes_to_text(address, (mesh_bytes){text, len});
     return inet_pton(family, address, &parsed) == 1;
 }
 

@@ -89,12 +89,9 @@ struct elixir_names *elixir_names_copy(const struct elixir_names *names)
     for (size_t i = 0; i < names->count; i++)
         bytes += names->at[i].len;
     struct elixir_names *copy = must_calloc(1, sizeof *copy + bytes);
-    char *text = (char *)(copy + 1);
-    for (; copy->count < names->count; copy->count++) {
-        const mesh_bytes name = names->at[copy->count];
-        copy->at[copy->count] = (mesh_bytes){memcpy(text, name.data, name.len), name.len};
-        text += name.len;
-    }
+    uint8_t *text = (uint8_t *)(copy + 1);
+    for (; copy->count < names->count; copy->count++)
+        copy->at[copy->count] = bytes_pack(&text, names->at[copy->count]);
     return copy;
 }
 
@@ -390,7 +387,6 @@ void elixir_peer_up(struct elixir *e, mesh_bytes peer, uint64_t now_ms)
     struct elixir_peer *p = must_calloc(1, sizeof *p);
     memcpy(p->name, peer.data, peer.len);
     p->probe_ms = now_ms;
-    p->failed_probes = 0;
     p->shards = ELIXIR_SHARDS;
     mesh_buf_init(&p->checkup.names);
     mesh_buf_init(&p->checkup.modes);

@@ -15,19 +15,12 @@ static bool elixir_read_is_name(mesh_bytes name)
 
 bool elixir_read_names(mesh_term list, struct elixir_names *names)
 {
-    mesh_reader r = mesh_reader_of(list);
+    struct item_cursor at = items_of(list);
     struct elixir_names found = {.count = 0};
-    uint32_t count;
-    if (mesh_read_list(&r, &count) != MESH_OK)
-        return false;
-    for (uint32_t i = 0; i < count; i++) {
-        mesh_bytes name;
-        if (mesh_read_atom(&r, &name) != MESH_OK || !elixir_read_is_name(name))
-            return false;
+    for (mesh_bytes name; elixir_read_next(&at, &name);)
         if (found.count < ELIXIR_CAPABILITIES_MAX)
             found.at[found.count++] = name;
-    }
-    if (mesh_read_empty(&r) != MESH_OK)
+    if (!items_ended(at))
         return false;
     *names = found;
     return true;

@@ -174,8 +174,7 @@ bool head_is_local(const char *host)
     if (len >= sizeof name ||
         (rest[0] != '\0' && (rest[0] != ':' || strspn(rest + 1, "0123456789") != strlen(rest + 1))))
         return false;
-    memcpy(name, begin, len);
-    name[len] = '\0';
+    bytes_to_text(name, (mesh_bytes){begin, len});
     return v6 ? begin[len] == ']' && inet_pton(AF_INET6, name, &address) == 1
               : strcasecmp(name, "localhost") == 0 || inet_pton(AF_INET, name, &address) == 1;
 }

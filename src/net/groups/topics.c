@@ -105,8 +105,7 @@ static struct topics_stripe *topics_stripe_of(struct topics_stripe stripes[TOPIC
 static struct topic *topics_find(const struct topics_stripe *stripe, uint64_t hash, mesh_bytes name)
 {
     struct hash_node *b = hash_table_find(&stripe->table, hash);
-    while (b != NULL && (((struct topic *)b)->len != name.len ||
-                         (name.len > 0 && memcmp(((struct topic *)b)->name, name.data, name.len) != 0)))
+    while (b != NULL && !bytes_equal((mesh_bytes){((struct topic *)b)->name, ((struct topic *)b)->len}, name))
         b = hash_table_find_next(b);
     return (struct topic *)b;
 }
@@ -117,8 +116,7 @@ static struct topic *topics_insert(struct topics_stripe *stripe, uint64_t hash, 
     if (topic == NULL)
         return NULL;
     *topic = (struct topic){.hashed = {.hash = hash}, .len = name.len};
-    if (name.len > 0)
-        memcpy(topic->name, name.data, name.len);
+    copy_bytes(topic->name, name.data, name.len);
     if (hash_table_add(&stripe->table, &topic->hashed))
         return topic;
     free(topic);

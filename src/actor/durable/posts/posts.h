@@ -34,7 +34,6 @@ struct coroutine;
 struct message;
 struct posts;
 struct runtime;
-struct worker;
 
 enum {
     POSTS_CRASHES = 8,   /* after this many MESH_ECRASHED from an older receiver, the sender takes a post back */
