@@ -7,6 +7,7 @@ mesh_test_library(test_support STATIC
     random_term.c
     scripted.c
     shelf.c
+    kit/fibers.c
     net/beam.c
     net/certificates.c
     net/epmd_loop.c

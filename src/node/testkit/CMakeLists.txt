@@ -1,5 +1,4 @@
 mesh_sources(
-    fibers.c
     servers.c
     throttle.c
     wires.c

@@ -2,6 +2,7 @@
  * clock. */
 #include "node/testkit/world.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -11,10 +12,11 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/state/store_adapter.h"
 #include "base/util/alloc.h"
+#include "base/util/container_of.h"
+#include "base/util/list.h"
 #include "base/util/minmax.h"
 #include "base/util/threads/simulation.h"
 #include "node/core/node.h"
-#include "node/testkit/fibers.h"
 #include "node/testkit/servers.h"
 #include "node/testkit/wires.h"
 #include "store/store.h"
@@ -42,6 +44,11 @@ struct world_store {
     bool is_own; /* from world_add_store; otherwise it is held for a killed node */
 };
 
+struct world_queued_job {
+    struct list link;
+    struct world_job job;
+};
+
 struct world {
     struct simulation simulation; /* must be the first member */
     uint64_t seed;
@@ -51,7 +58,8 @@ struct world {
     uint64_t killed[UINT16_MAX / 64 + 1]; /* a bit for each node's number */
     struct world_store *stores;
     struct world_cleanup *cleanups;
-    struct fibers *fibers;
+    struct list jobs;                    /* those that have not started */
+    const struct world_threads *threads; /* or NULL */
     struct wires *wires;
     struct servers *servers;
     uint32_t source; /* next event source to try: 0 jobs, 1 links and servers, then the nodes */
@@ -164,11 +172,30 @@ static void world_count_step(struct world *world)
         world_fail_with_waits(world, "livelock: 10,000,000 steps have run without the clock advancing");
 }
 
+/* Resumes a job whose wait has timed out, or starts one. Returns false if there is none. */
+static bool world_step_jobs(struct world *world)
+{
+    if (world->threads != NULL && world->threads->step())
+        return true;
+    if (list_is_empty(&world->jobs))
+        return false;
+    struct world_queued_job *queued = container_of(world->jobs.next, struct world_queued_job, link);
+    list_unlink(&queued->link);
+    world->simulation.skew_ms = queued->job.skew_ms;
+    world->simulation.origin = queued->job.origin;
+    if (world->threads != NULL)
+        world->threads->start(&queued->job);
+    else
+        queued->job.fn(queued->job.arg);
+    free(queued);
+    return true;
+}
+
 static enum worker_turn_result world_take_turn(struct world *world, uint32_t source, uint64_t choice)
 {
     world->simulation.origin = 0;
     if (source == 0)
-        return fibers_step(world->fibers) ? TURN_USER : TURN_IDLE;
+        return world_step_jobs(world) ? TURN_USER : TURN_IDLE;
     if (source == 1)
         return wires_step(world->wires, world->simulation.now_ns, choice) || servers_step(world->servers) ? TURN_USER
                                                                                                           : TURN_IDLE;
@@ -203,7 +230,7 @@ static enum worker_turn_result world_next_turn(struct world *world)
     if (turn == TURN_IDLE) /* the alarm of an idle worker may have started a job */
         turn = world_take_turn(world, 0, 0);
     if (turn == TURN_IDLE && world->simulation.bounds_pools) /* a job may queue work, and wait as before */
-        turn = fibers_poll(world->fibers) ? TURN_USER : world_offer_turn(world);
+        turn = world->threads != NULL && world->threads->poll() ? TURN_USER : world_offer_turn(world);
     world->simulation.skew_ms = own_skew_ms;
     world->simulation.origin = own_origin;
     if (turn == TURN_IDLE)
@@ -227,8 +254,9 @@ bool world_step(struct world *world)
 /* Returns the time of the next timer or delivery, or UINT64_MAX if there is none. */
 static uint64_t world_next_ns(const struct world *world)
 {
-    uint64_t next = min_u64(wires_next_ns(world->wires), fibers_next_ns(world->fibers));
-    next = min_u64(next, servers_next_ns(world->servers));
+    uint64_t next = min_u64(wires_next_ns(world->wires), servers_next_ns(world->servers));
+    if (world->threads != NULL)
+        next = min_u64(next, world->threads->next_ns());
     for (struct world_member *m = world->members; m != NULL; m = m->next)
         if (!m->frozen)
             next = min_u64(next, worker_next_ns(m->runtime->workers));
@@ -272,16 +300,19 @@ static void world_wait_turn(struct simulation *s, uint64_t until_ns, bool for_ev
     struct world *world = (struct world *)s;
     if (thread_slot_current() != NULL)
         world_fail(world, "mesh_test", "a handler blocks its thread, for example by awaiting a task of another node");
-    if (!fibers_wait(world->fibers, until_ns, for_event))
+    if (world->threads == NULL || !world->threads->wait(until_ns, for_event))
         world_step_or_advance(world, until_ns);
 }
 
 static void world_run(struct simulation *s, void (*fn)(void *arg), void *arg)
 {
-    const struct world_member *m = ((struct world *)s)->members;
+    struct world *world = (struct world *)s;
+    const struct world_member *m = world->members;
     while (m != NULL && m->number != s->origin)
         m = m->next;
-    fibers_add(((struct world *)s)->fibers, fn, arg, m != NULL ? m->skew_ms : s->skew_ms);
+    struct world_queued_job *queued = must_calloc(1, sizeof *queued);
+    queued->job = (struct world_job){fn, arg, m != NULL ? m->skew_ms : s->skew_ms, s->origin};
+    list_append(&world->jobs, &queued->link);
 }
 
 static void world_begin(struct simulation *s, void *runtime)
@@ -352,17 +383,17 @@ void world_create(uint64_t seed)
                                             .end = world_end,
                                             .is_killed = world_is_killed,
                                             .fail = world_on_failure};
-    world->fibers = fibers_create(&world->simulation);
+    list_init(&world->jobs);
     world->wires = wires_create();
     world->servers = servers_create();
     mesh_buf_init(&world->text);
     simulation_set(&world->simulation);
 }
 
-void world_model_threads(struct world *world)
+void world_set_threads(struct world *world, const struct world_threads *threads)
 {
-    world->simulation.bounds_pools = true;
-    fibers_use_stacks(world->fibers);
+    assert(world->threads == NULL);
+    world->threads = threads;
 }
 
 void world_add_cleanup(struct world *world, struct world_cleanup *cleanup)
@@ -386,9 +417,10 @@ void world_destroy(struct world *world)
         cleanup->run(cleanup);
     }
     world_close_stores(world);
-    while (!fibers_are_done(world->fibers))
+    while (!list_is_empty(&world->jobs) || (world->threads != NULL && !world->threads->are_done()))
         world_step_or_advance(world, UINT64_MAX);
-    fibers_destroy(world->fibers);
+    if (world->threads != NULL)
+        world->threads->end();
     wires_destroy(world->wires);
     servers_destroy(world->servers);
     simulation_set(NULL);
@@ -462,6 +494,17 @@ bool world_crash(struct world *world, struct mesh_node *node)
     return true;
 }
 
+static void world_set_skew_of_jobs(struct world *world, uint16_t origin, int64_t skew_ms)
+{
+    for (struct list *at = world->jobs.next; at != &world->jobs; at = at->next) {
+        struct world_job *job = &container_of(at, struct world_queued_job, link)->job;
+        if (job->origin == origin)
+            job->skew_ms = skew_ms;
+    }
+    if (world->threads != NULL)
+        world->threads->set_skew(origin, skew_ms);
+}
+
 void world_set_skew(struct world *world, const struct mesh_node *node, int64_t skew_ms)
 {
     if (node == NULL)
@@ -469,7 +512,7 @@ void world_set_skew(struct world *world, const struct mesh_node *node, int64_t s
     for (struct world_member *m = world->members; m != NULL; m = m->next)
         if (m->runtime->owner == node) {
             m->skew_ms = skew_ms;
-            fibers_set_skew(world->fibers, m->number, skew_ms);
+            world_set_skew_of_jobs(world, m->number, skew_ms);
             due_ring(m->runtime);
         }
 }

@@ -30,9 +30,30 @@ struct world *world_require(const char *function);
 /* Creates the calling thread's world. */
 void world_create(uint64_t seed);
 
-/* Makes thread pools keep their bounds, and lets jobs take simulated time (fibers.h). For Mesh's own tests;
- * call it before the first node starts. */
-void world_model_threads(struct world *world);
+/* A function that would run on a helper thread in production. By default a job runs to its end on the test's stack, and
+ * its waits run the scheduler recursively. So jobs end in the reverse order of their starts, and a long one holds up
+ * the test. */
+struct world_job {
+    void (*fn)(void *arg);
+    void *arg;
+    int64_t skew_ms; /* wall-clock offset of the node that started the job */
+    uint16_t origin; /* the number of that node */
+};
+
+/* Runs jobs so that a wait suspends only its job. Mesh's own tests implement it, in tests/support/kit/fibers.c. */
+struct world_threads {
+    void (*start)(const struct world_job *job);
+    bool (*step)(void); /* resumes a job whose wait has timed out; false if there is none */
+    bool (*poll)(void); /* wakes each job that waits for an event; true if one has ended, or begun another wait */
+    bool (*wait)(uint64_t until_ns, bool for_event); /* false, without waiting, if the caller is not a job */
+    uint64_t (*next_ns)(void);                       /* the earliest timeout of a job, or UINT64_MAX */
+    void (*set_skew)(uint16_t origin, int64_t skew_ms);
+    bool (*are_done)(void);
+    void (*end)(void);
+};
+
+/* Applies to the jobs that start from now on. Call it once. */
+void world_set_threads(struct world *world, const struct world_threads *threads);
 
 /* Disconnects the world's nodes, stops them (newest first), and frees the world. */
 void world_destroy(struct world *world);

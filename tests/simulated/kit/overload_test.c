@@ -9,8 +9,8 @@
 #include "actor/state/store_adapter.h"
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
-#include "node/testkit/world.h"
 #include "simulated/property/slow_store.h"
+#include "support/kit/fibers.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
 
@@ -132,7 +132,7 @@ static void begin(const char *module, const char *work, uint32_t store_ms)
     durable.snapshot = clerk_snapshot;
     durable.restore = clerk_restore;
     mesh_test_begin(1);
-    world_model_threads(world_here(__func__));
+    fibers_model_threads();
     fake_init(&database);
     front = fake_open(&database, true);
     store = store_adapter_of(front);

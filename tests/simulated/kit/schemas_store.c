@@ -6,8 +6,8 @@
 #include "actor/durable/schemas/schema_rows.h"
 #include "actor/state/store_adapter.h"
 #include "base/term/local_buf.h"
-#include "node/testkit/world.h"
 #include "store/memory/memory.h"
+#include "support/kit/fibers.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
 
@@ -27,7 +27,7 @@ static void check_order(struct fake *fake, const struct store_save *save)
 const mesh_store *lab_open_store(bool is_database)
 {
     if (latest == NULL)
-        world_model_threads(world_here(__func__));
+        fibers_model_threads();
     latest = latest != NULL ? latest + 1 : connections;
     fake_init(&latest->fake);
     latest->fake.at = latest != connections ? &connections->fake : NULL;

@@ -12,7 +12,7 @@
 #include "actor/state/store_adapter.h"
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
-#include "node/testkit/world.h"
+#include "support/kit/fibers.h"
 #include "support/limits.h"
 #include "support/store/fake.h"
 
@@ -143,7 +143,7 @@ static int set_up(void **state)
 {
     (void)state;
     mesh_test_begin(1);
-    world_model_threads(world_here(__func__));
+    fibers_model_threads();
     return 0;
 }
 

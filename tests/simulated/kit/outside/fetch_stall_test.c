@@ -6,7 +6,7 @@
 #include "base/util/durations.h"
 #include "base/util/threads/shortage.h"
 #include "base/util/threads/simulation.h"
-#include "node/testkit/world.h"
+#include "support/kit/fibers.h"
 #include "support/logged.h"
 
 enum { STALL_MS = 1500 };
@@ -34,7 +34,7 @@ static void a_process_that_loses_its_shard_during_a_stall_drops_its_fetches(void
 {
     (void)state;
     scene_begin(NULL);
-    world_model_threads(world_here(__func__));
+    fibers_model_threads();
     scene.node = scene_add_node("a@test");
     mesh_node *peer = scene_add_node("b@test");
     scene.module = "Plain";

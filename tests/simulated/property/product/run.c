@@ -19,7 +19,7 @@
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
 #include "net/distribution/codec/frame.h"
-#include "node/testkit/world.h"
+#include "support/kit/fibers.h"
 #include "support/random.h"
 
 #ifdef __SANITIZE_ADDRESS__
@@ -285,7 +285,7 @@ void run_begin(uint64_t seed)
     prepare_replay();
     set_cpu_deadline();
     mesh_test_begin(seed);
-    world_model_threads(world_here(__func__));
+    fibers_model_threads();
     draw_traits();
     for (int trait = 0; trait < TRAITS; trait++)
         if (run.has[trait])

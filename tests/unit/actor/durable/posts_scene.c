@@ -9,7 +9,7 @@
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "base/util/durations.h"
 #include "base/util/threads/wait.h"
-#include "node/testkit/world.h"
+#include "support/kit/fibers.h"
 
 struct scene scene;
 struct fake fake;
@@ -149,7 +149,7 @@ int scene_begin_with(uint32_t receivers_mailbox)
 {
     memset(&scene, 0, sizeof scene);
     mesh_test_begin(1);
-    world_model_threads(world_here(__func__));
+    fibers_model_threads();
     fake_init(&fake);
     fake.reach = reach_distant_store;
     store = fake_open(&fake, true);

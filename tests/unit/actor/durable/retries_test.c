@@ -21,7 +21,7 @@
 #include "base/util/clock.h"
 #include "base/util/threads/wait.h"
 #include "node/core/node.h"
-#include "node/testkit/world.h"
+#include "support/kit/fibers.h"
 #include "support/store/fake.h"
 
 enum { RUNS_MAX = 256 };
@@ -579,7 +579,7 @@ static int remind_from_task(mesh_node *node, void *due)
 static void remind_behind_a_save(mesh_task *tasks[2])
 {
     static bool is_due[2] = {false, true};
-    world_model_threads(world_here(__func__));
+    fibers_model_threads();
     start_node();
     call("x", "nil");
     t.fake.reach = take_a_second;

@@ -14,7 +14,7 @@
 #include "node/core/membership.h"
 #include "node/core/node.h"
 #include "node/core/storage/durable_capabilities.h"
-#include "node/testkit/world.h"
+#include "support/kit/fibers.h"
 #include "support/shortage.h"
 #include "support/store/fake.h"
 
@@ -67,7 +67,7 @@ static int begin(void **state)
     (void)state;
     memset(&lab, 0, sizeof lab);
     mesh_test_begin(0);
-    world_model_threads(world_here("begin"));
+    fibers_model_threads();
     fake_init(&lab.fake);
     fake_init(&lab.peer_fake);
     lab.peer_fake.at = &lab.fake;
