@@ -8,6 +8,7 @@ mesh_test_library(test_support STATIC
     scripted.c
     shelf.c
     kit/fibers.c
+    kit/throttle.c
     net/beam.c
     net/certificates.c
     net/epmd_loop.c

@@ -1,5 +1,4 @@
 mesh_sources(
     servers.c
-    throttle.c
     wires.c
     world.c)

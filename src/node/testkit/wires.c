@@ -17,7 +17,6 @@
 #include "node/core/membership.h"
 #include "node/core/node.h"
 #include "node/core/storage/find.h"
-#include "node/testkit/throttle.h"
 
 #define SILENCE_NS (UINT64_C(1000000) * WIRES_SILENCE_MS)
 #define WIRES_FLUSH_POLL_NS UINT64_C(1000000)
@@ -62,7 +61,7 @@ struct wire_end {
     struct wire_end *other;
     struct node_link *link;            /* the membership's handle for this link */
     struct wire_packet *first, **last; /* FIFO of packets in flight to this end */
-    struct throttle *throttle;         /* for the messages from this end; NULL without a bandwidth */
+    struct wires_throttle *throttle;   /* for the messages from this end; NULL without a bandwidth */
     bool up;                           /* the node was notified that the link is up */
     bool down;                         /* the node was notified that the link is down, or never will be */
     bool closed;                       /* this end accepts no more sends */
@@ -82,10 +81,9 @@ struct wires {
     struct wire_end *ends; /* including those of ended links */
     struct wires_dial *dials;
     uint64_t packets;
-    uint64_t bytes_per_s; /* of new links; 0: unlimited */
-    struct outbox_limits limits;
-    bool relink; /* a new link may have become possible */
-    bool ended;  /* the test is ending: create no more links */
+    struct wires_throttle *(*create_throttle)(void); /* for new links; or NULL */
+    bool relink;                                     /* a new link may have become possible */
+    bool ended;                                      /* the test is ending: create no more links */
 };
 
 /* ---- Paths ---- */
@@ -211,28 +209,18 @@ static int wires_send_copy(struct wire_end *from, enum packet_kind kind, mesh_by
     return MESH_OK;
 }
 
-/* In a throttle, the kind of the packet precedes the message. */
 static int wires_send(struct wire_end *e, uint8_t kind, struct outbox_message m)
 {
     if (e->closed || e->other->lost) /* if only the peer's end is lost, e does not know yet */
         return e->closed ? MESH_ENOPROCESS : MESH_OK;
-    if (e->throttle == NULL)
-        return wires_send_copy(e, kind, m.control, m.message);
-    uint8_t *head = must_calloc(1, 1 + m.control.len);
-    head[0] = kind;
-    bytes_put(head + 1, m.control.data, m.control.len);
-    m.control = (mesh_bytes){head, 1 + m.control.len};
-    const int rc = throttle_put(e->throttle, &m);
-    free(head);
-    return rc;
+    return e->throttle != NULL ? e->throttle->put(e->throttle, kind, m)
+                               : wires_send_copy(e, kind, m.control, m.message);
 }
 
-static void wires_on_passed(void *context, mesh_bytes body)
+static void wires_on_passed(void *context, uint8_t kind, mesh_bytes body)
 {
-    struct wire_end *e = context;
-    const uint8_t *kind = body.data;
-    if (wires_send_copy(e, *kind, (mesh_bytes){kind + 1, body.len - 1}, (mesh_bytes){0}) != MESH_OK)
-        wires_close_link(e);
+    if (wires_send_copy(context, kind, body, (mesh_bytes){0}) != MESH_OK)
+        wires_close_link(context);
 }
 
 static int wires_on_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
@@ -371,8 +359,8 @@ static struct wire_end *wires_make_end(struct wires_node *at)
     struct wire_end *e = must_calloc(1, sizeof *e);
     *e = (struct wire_end){.next = at->wires->ends, .at = at};
     e->last = &e->first;
-    if (at->wires->bytes_per_s != 0)
-        e->throttle = throttle_create(at->wires->bytes_per_s, &at->wires->limits);
+    if (at->wires->create_throttle != NULL)
+        e->throttle = at->wires->create_throttle();
     at->wires->ends = e;
     return e;
 }
@@ -476,11 +464,9 @@ bool wires_step(struct wires *wires, uint64_t now_ns, uint64_t random)
         return true;
     }
     for (struct wire_end *e = wires->ends; e != NULL; e = e->next) {
-        while (wires_throttle_due_ns(e) <= now_ns) {
-            if (e->other->throttle->batch.large != NULL)
+        while (wires_throttle_due_ns(e) <= now_ns)
+            if (e->other->throttle->advance(e->other->throttle, wires_on_passed, e->other))
                 e->at->fragment_ns = e->other->at->fragment_ns = now_ns;
-            throttle_advance(e->other->throttle, wires_on_passed, e->other);
-        }
         if (e->first == NULL || e->first->due_ns > now_ns || wires_is_blocked(e))
             continue;
         count++;
@@ -595,10 +581,9 @@ bool wires_has(const struct wires *wires, const struct mesh_node *node)
 
 /* ---- Faults ---- */
 
-void wires_set_bandwidth(struct wires *wires, uint64_t bytes_per_s, size_t backlog_bytes)
+void wires_set_throttles(struct wires *wires, struct wires_throttle *(*create)(void))
 {
-    wires->bytes_per_s = bytes_per_s;
-    wires->limits = (struct outbox_limits){.bytes = backlog_bytes, .large_bytes = backlog_bytes};
+    wires->create_throttle = create;
 }
 
 void wires_cut(struct wires *wires, struct mesh_node *from, struct mesh_node *to)
@@ -665,7 +650,8 @@ void wires_destroy(struct wires *wires)
         wires->ends = e->next;
         while (e->first != NULL)
             wires_free_packet(wires_dequeue(e));
-        throttle_destroy(e->throttle);
+        if (e->throttle != NULL)
+            e->throttle->destroy(e->throttle);
         free(e);
     }
     for (struct wires_node *m; (m = wires->members) != NULL;) {

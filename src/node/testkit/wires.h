@@ -5,13 +5,14 @@
  * of silence the link ends on both sides and they are dropped. No new link comes up while either path is cut.
  *
  * Packets are delivered one at a time, in order for each end of a link. If links have a bandwidth, a message first
- * passes a throttle (throttle.h), where others may overtake it. It counts as taken by the peer once it has passed. */
+ * passes a throttle, where others may overtake it. It counts as taken by the peer once it has passed. */
 #ifndef NODE_TESTKIT_WIRES_H
 #define NODE_TESTKIT_WIRES_H
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
+
+#include "net/distribution/outbox.h"
 
 enum { WIRES_SILENCE_MS = 3000 }; /* equals NET_PROBE_MS in net/distribution/net.h */
 
@@ -23,9 +24,21 @@ struct wires *wires_create(void);
 /* All nodes must have stopped. */
 void wires_destroy(struct wires *wires);
 
-/* Gives each direction of later links a bandwidth. backlog_bytes limits its queued small messages, and likewise the
- * large ones; 0: as on a real link. */
-void wires_set_bandwidth(struct wires *wires, uint64_t bytes_per_s, size_t backlog_bytes);
+typedef void (*wires_take_fn)(void *context, uint8_t kind, mesh_bytes body);
+
+/* The bandwidth of one direction of a link. Mesh's own tests implement it, in tests/support/kit/throttle.c. */
+struct wires_throttle {
+    struct outbox outbox;
+    uint64_t due_ns; /* when the batch in transit has passed; UINT64_MAX if there is none */
+    int (*put)(struct wires_throttle *t, uint8_t kind, struct outbox_message m); /* errors as for outbox_put */
+    /* Call it from due_ns on. Passes each completed message, valid during the call, to `take`, and starts the next
+     * batch. Returns whether a part of a large message has passed. */
+    bool (*advance)(struct wires_throttle *t, wires_take_fn take, void *context);
+    void (*destroy)(struct wires_throttle *t); /* drops the remaining messages */
+};
+
+/* Gives each direction of later links a throttle. */
+void wires_set_throttles(struct wires *wires, struct wires_throttle *(*create)(void));
 
 /* Adds a node to the cluster. Returns false if it has joined one, has had a capability, or its name is taken. */
 bool wires_join(struct wires *wires, struct mesh_node *node);

@@ -8,8 +8,7 @@
 #include <mesh_test.h>
 
 #include "net/distribution/outbox.h"
-#include "node/testkit/wires.h"
-#include "node/testkit/world.h"
+#include "support/kit/throttle.h"
 #include "support/limits.h"
 #include "support/logged.h"
 
@@ -149,7 +148,7 @@ static void begin(enum way way, uint32_t bytes)
     run = (struct run){.way = way, .bytes = bytes};
     logged_clear();
     mesh_test_begin(1);
-    wires_set_bandwidth(world_wires(world_here(__func__)), BYTES_PER_S, LIMIT_BYTES);
+    throttle_links(BYTES_PER_S, LIMIT_BYTES);
     run.sender = start_node("a@h", "near");
     run.receiver = start_node("b@h", "far");
     mesh_test_advance(SETTLE_MS);

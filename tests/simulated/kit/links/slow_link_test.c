@@ -9,8 +9,7 @@
 
 #include "node/core/membership.h"
 #include "node/core/node.h"
-#include "node/testkit/wires.h"
-#include "node/testkit/world.h"
+#include "support/kit/throttle.h"
 #include "support/logged.h"
 
 enum {
@@ -180,7 +179,7 @@ static int begin(void **state)
     (void)state;
     logged_clear();
     mesh_test_begin(1);
-    wires_set_bandwidth(world_wires(world_here(__func__)), BYTES_PER_S, 0);
+    throttle_links(BYTES_PER_S, 0);
     return 0;
 }
 

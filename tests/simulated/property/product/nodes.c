@@ -34,6 +34,7 @@
 #include "simulated/property/product/plan.h"
 #include "simulated/property/product/saves.h"
 #include "simulated/property/product/shelves.h"
+#include "support/kit/throttle.h"
 
 enum { LATENCY_MAX_MS = 20, REMOVAL_MAX_MS = 3000 };
 
@@ -350,7 +351,7 @@ static void draw_speeds(void)
     if (!run.has[USES_BANDWIDTH])
         return;
     run_trace("links carry %" PRIu64 " bytes a second", bytes_per_s);
-    wires_set_bandwidth(world_wires(world_here(__func__)), bytes_per_s, tiny[TINY_BACKLOG]);
+    throttle_links(bytes_per_s, tiny[TINY_BACKLOG]);
     run_note(USES_BANDWIDTH);
     run.occurred[TINY_BACKLOG] = run.has[TINY_BACKLOG];
 }
