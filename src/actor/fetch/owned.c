@@ -285,9 +285,7 @@ void owned_on_tick(struct worker *w, struct actor *a)
     owned_notice_stop(w->runtime, a);
     if (owned->leave_ns != 0)
         next_ns = owned_continue_leaving(w, a, now_ns);
-    for (struct list *at = owned->unsubmitted.next; at != &owned->unsubmitted;) {
-        struct transfer *t = container_of(at, struct transfer, unsubmitted);
-        at = at->next;
+    LIST_FOR_EACH_SAFE (struct transfer, t, &owned->unsubmitted, unsubmitted) {
         if (t->start_ns > now_ns) {
             next_ns = min_u64(next_ns, t->start_ns);
             continue;

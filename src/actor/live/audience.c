@@ -38,11 +38,6 @@ static struct audience_event *audience_event_at(struct list *link)
     return container_of(link, struct audience_event, link);
 }
 
-static struct outlet *audience_outlet_at(struct list *link)
-{
-    return container_of(link, struct outlet, link);
-}
-
 /* ---- The audience ---- */
 
 static struct audience *audience_if_any(const struct actor *a)
@@ -65,15 +60,6 @@ struct audience *audience_of(struct actor *a)
     return r;
 }
 
-/* offset: of the link in the elements. */
-static void audience_free_list(struct list *list, size_t offset)
-{
-    for (struct list *next, *link = list->next; link != list; link = next) {
-        next = link->next;
-        free((char *)link - offset);
-    }
-}
-
 static void audience_free_client(struct audience_client *client)
 {
     if (client != NULL)
@@ -83,10 +69,8 @@ static void audience_free_client(struct audience_client *client)
 
 static void audience_free_clients(struct list *list)
 {
-    for (struct list *next, *link = list->next; link != list; link = next) {
-        next = link->next;
-        audience_free_client(audience_client_at(link));
-    }
+    LIST_FOR_EACH_SAFE (struct audience_client, client, list, link)
+        audience_free_client(client);
 }
 
 void audience_destroy(struct runtime *rt, struct actor *a)
@@ -99,8 +83,10 @@ void audience_destroy(struct runtime *rt, struct actor *a)
     audience_free_clients(&r->departed);
     audience_free_client(r->leaving);
     presence_destroy(r->presence);
-    audience_free_list(&r->outlets, offsetof(struct outlet, link));
-    audience_free_list(&r->held, offsetof(struct audience_event, link));
+    LIST_FOR_EACH_SAFE (struct outlet, o, &r->outlets, link)
+        free(o);
+    LIST_FOR_EACH_SAFE (struct audience_event, e, &r->held, link)
+        free(e);
     free(r);
     a->relations->audience = NULL;
     actor_set_fact(a, ACTOR_HAS_CLIENTS, false);
@@ -130,11 +116,11 @@ static struct outlet *audience_find_outlet(const struct actor *a, uint64_t strea
                                            const mesh_pid *endpoint)
 {
     struct audience *r = audience_if_any(a);
-    for (struct list *link = r != NULL ? r->outlets.next : NULL; r != NULL && link != &r->outlets; link = link->next) {
-        struct outlet *o = audience_outlet_at(link);
+    if (r == NULL)
+        return NULL;
+    LIST_FOR_EACH (struct outlet, o, &r->outlets, link)
         if (o->stream == stream || o->monitor == monitor || (endpoint != NULL && outlet_leads_to(o, endpoint)))
             return o;
-    }
     return NULL;
 }
 
@@ -154,12 +140,11 @@ struct outlet *audience_find_monitor(const struct actor *a, uint64_t monitor)
 static void audience_trim_held(struct audience *r)
 {
     const uint64_t needed = list_is_empty(&r->pending) ? UINT64_MAX : audience_client_at(r->pending.next)->first_held;
-    for (struct list *next, *link = r->held.next; link != &r->held && audience_event_at(link)->number < needed;
-         link = next) {
-        struct audience_event *e = audience_event_at(link);
-        next = link->next;
+    LIST_FOR_EACH_SAFE (struct audience_event, e, &r->held, link) {
+        if (e->number >= needed)
+            break;
         r->held_bytes -= sizeof *e + e->name_len + e->payload_len;
-        list_unlink(link);
+        list_unlink(&e->link);
         free(e);
     }
 }
@@ -362,9 +347,7 @@ void audience_end(struct coroutine *c, struct worker *w, struct audience_client 
 
 static void audience_close_list(struct coroutine *c, struct worker *w, struct list *list, uint64_t stream, bool tells)
 {
-    for (struct list *next, *link = list->next; link != list; link = next) {
-        struct audience_client *client = audience_client_at(link);
-        next = link->next;
+    LIST_FOR_EACH_SAFE (struct audience_client, client, list, link) {
         if (stream != 0 && client->outlet->stream != stream)
             continue;
         if (tells && (client->state == AUDIENCE_PENDING || client->outlet->joined == 1))
@@ -402,9 +385,9 @@ static int audience_send_to_all(struct coroutine *c, struct worker *w, mesh_byte
     const bool is_missed =
         !list_is_empty(&r->pending) && audience_client_at(r->pending.next)->first_missed != UINT64_MAX;
     const int rc = is_missed ? audience_hold(c, w, 0, name, payload) : MESH_OK;
-    for (struct list *link = r->outlets.next; rc == MESH_OK && link != &r->outlets; link = link->next)
-        if (audience_outlet_at(link)->joined > 0)
-            outlet_send(c, w, audience_outlet_at(link), MESH_OK, body);
+    LIST_FOR_EACH (struct outlet, o, &r->outlets, link)
+        if (rc == MESH_OK && o->joined > 0)
+            outlet_send(c, w, o, MESH_OK, body);
     return rc;
 }
 

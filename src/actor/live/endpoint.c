@@ -15,7 +15,6 @@
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/alloc.h"
-#include "base/util/container_of.h"
 #include "base/util/log/limits.h"
 #include "base/util/threads/wait.h"
 
@@ -35,9 +34,9 @@ void endpoint_release(mesh_endpoint *e)
 /* Returns the open endpoint with this number, or NULL. The caller holds the lock. */
 static mesh_endpoint *endpoint_find(struct clients *clients, uint64_t number)
 {
-    for (struct list *link = clients->endpoints.next; link != &clients->endpoints; link = link->next)
-        if (container_of(link, mesh_endpoint, in_node)->number == number)
-            return container_of(link, mesh_endpoint, in_node);
+    LIST_FOR_EACH (mesh_endpoint, e, &clients->endpoints, in_node)
+        if (e->number == number)
+            return e;
     return NULL;
 }
 

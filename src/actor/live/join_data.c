@@ -9,7 +9,6 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
-#include "base/util/container_of.h"
 
 struct join_data {
     struct join_data_slot {
@@ -92,9 +91,7 @@ static bool join_data_settle(struct join_data_slot *slot, bool has_switched)
 
 static void join_data_settle_all(struct coroutine *c, struct list *clients, bool has_switched)
 {
-    for (struct list *next, *link = clients->next; link != clients; link = next) {
-        struct audience_client *client = container_of(link, struct audience_client, link);
-        next = link->next;
+    LIST_FOR_EACH_SAFE (struct audience_client, client, clients, link) {
         if (client->data == NULL)
             continue;
         (void)join_data_settle(&client->data->slots[JOIN_DATA_PRIVATE], has_switched);

@@ -104,12 +104,9 @@ void joins_on_gap(mesh_endpoint *e, uint64_t stream)
 void joins_on_tick(mesh_endpoint *e)
 {
     const uint64_t now_ns = clock_now_ns();
-    for (struct list *next, *link = e->pending.next; link != &e->pending; link = next) {
-        mesh_join *join = container_of(link, mesh_join, link);
-        next = link->next;
+    LIST_FOR_EACH_SAFE (mesh_join, join, &e->pending, link)
         if (join->deadline_ns != 0 && join->deadline_ns < now_ns)
             joins_end(e, join, MESH_JOIN_REFUSED, joins_failure(MESH_ETIMEOUT), true);
-    }
     list_prepend_all(&e->leaving, &e->retrying);
 }
 
@@ -121,10 +118,8 @@ void joins_end_all(mesh_endpoint *e)
 
 void joins_fini(mesh_endpoint *e)
 {
-    for (struct list *next, *link = e->ended.next; link != &e->ended; link = next) {
-        next = link->next;
-        free(container_of(link, mesh_join, link));
-    }
+    LIST_FOR_EACH_SAFE (mesh_join, join, &e->ended, link)
+        free(join);
     hash_table_fini(&e->joins, NULL);
     hash_table_fini(&e->streams, NULL);
     hash_table_fini(&e->monitors, NULL);

@@ -18,7 +18,6 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
-#include "base/util/container_of.h"
 #include "base/util/log/limits.h"
 
 enum {
@@ -140,11 +139,6 @@ static struct presence_entry *presence_create_entry(const struct audience_client
     return e;
 }
 
-static struct presence_entry *presence_entry_at(struct list *link)
-{
-    return container_of(link, struct presence_entry, link);
-}
-
 static void presence_free_entry(struct presence *p, struct presence_entry *e)
 {
     list_unlink(&e->link);
@@ -198,9 +192,9 @@ static int presence_put_part(mesh_buf *out, struct presence *p, enum presence_pa
     size_t count = 0;
     if (entries == NULL)
         return MESH_ENOMEM;
-    for (struct list *link = p->entries.next; link != &p->entries; link = link->next)
-        if ((presence_entry_at(link)->parts & part) != 0)
-            entries[count++] = presence_entry_at(link);
+    LIST_FOR_EACH (struct presence_entry, e, &p->entries, link)
+        if ((e->parts & part) != 0)
+            entries[count++] = e;
     qsort(entries, count, sizeof(struct presence_entry *), presence_compare);
     const int rc = presence_put_entries(out, entries, count);
     free(entries);
@@ -232,8 +226,7 @@ static void presence_broadcast(struct coroutine *c, int built, const mesh_buf *b
 {
     struct audience *r = audience_of(c->self.actor);
     const int rc = built ? built : clients_check_size(c->self.runtime, mesh_buf_term(body));
-    for (struct list *link = r->outlets.next; link != &r->outlets; link = link->next) {
-        struct outlet *o = container_of(link, struct outlet, link);
+    LIST_FOR_EACH (struct outlet, o, &r->outlets, link) {
         o->has_presence = false;
         if (o->joined > 0)
             outlet_send(c, c->worker, o, rc, body);
@@ -277,9 +270,7 @@ void presence_send_state(struct coroutine *c, struct worker *w, struct audience_
 static bool presence_apply_batch(struct presence *p)
 {
     bool has_changed = false;
-    for (struct list *next, *link = p->entries.next; link != &p->entries; link = next) {
-        struct presence_entry *e = presence_entry_at(link);
-        next = link->next;
+    LIST_FOR_EACH_SAFE (struct presence_entry, e, &p->entries, link) {
         has_changed = has_changed || e->parts != PRESENCE_STATE;
         if ((e->parts & PRESENCE_LEAVES) != 0)
             presence_free_entry(p, e);
@@ -408,10 +399,8 @@ void presence_destroy(struct presence *p)
 {
     if (p == NULL)
         return;
-    for (struct list *next, *link = p->entries.next; link != &p->entries; link = next) {
-        next = link->next;
-        free(presence_entry_at(link));
-    }
+    LIST_FOR_EACH_SAFE (struct presence_entry, e, &p->entries, link)
+        free(e);
     mesh_term_release(&p->state);
     free(p);
 }
@@ -426,9 +415,7 @@ void presence_on_reload(struct coroutine *c)
     presence_broadcast(c, presence_build_state_event(&body, 0, mesh_constant("%{}")), &body);
     presence_destroy(r->presence);
     r->presence = NULL;
-    for (struct list *next, *link = r->joined.next; link != &r->joined; link = next) {
-        struct audience_client *client = container_of(link, struct audience_client, link);
-        next = link->next;
+    LIST_FOR_EACH_SAFE (struct audience_client, client, &r->joined, link) {
         client->entry = NULL;
         const int rc = presence_track(c, c->worker, client, join_data_get(client, JOIN_DATA_PRESENCE));
         if (rc != MESH_OK)

@@ -209,9 +209,7 @@ static void rooms_send_batch(mesh_endpoint *e, struct endpoint_room *room)
 
 void rooms_send_leaves(mesh_endpoint *e)
 {
-    for (struct list *next, *link = e->leaving.next; link != &e->leaving; link = next) {
-        struct endpoint_room *room = container_of(link, struct endpoint_room, due);
-        next = link->next;
+    LIST_FOR_EACH_SAFE (struct endpoint_room, room, &e->leaving, due) {
         list_unlink(&room->due);
         while (room->left != NULL && room->leaves_in_flight < ROOMS_LEAVES_IN_FLIGHT)
             rooms_send_batch(e, room);

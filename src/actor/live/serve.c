@@ -328,12 +328,9 @@ void serve_reset(struct coroutine *c)
 /* Makes the clients of a list join again: all, or those whose data the running step has set. */
 static void serve_lose_changed(struct coroutine *c, struct list *clients, bool all)
 {
-    for (struct list *next, *link = clients->next; link != clients; link = next) {
-        struct audience_client *client = container_of(link, struct audience_client, link);
-        next = link->next;
+    LIST_FOR_EACH_SAFE (struct audience_client, client, clients, link)
         if (all || join_data_is_of_step(client, c->step->gate->step))
             audience_end(c, c->worker, client, MESH_ELOST);
-    }
 }
 
 /* The held events may be of the undone step, and so may the presence that was last sent to a gateway. */
@@ -345,8 +342,8 @@ void serve_on_undo(struct coroutine *c, bool restores)
     audience_schedule(c, c->worker);
     serve_lose_changed(c, &r->pending, !list_is_empty(&r->held));
     serve_lose_changed(c, &r->joined, false);
-    for (struct list *link = r->outlets.next; link != &r->outlets; link = link->next)
-        container_of(link, struct outlet, link)->has_presence = false;
+    LIST_FOR_EACH (struct outlet, o, &r->outlets, link)
+        o->has_presence = false;
 }
 
 bool serve_handles_leave(struct actor *a)

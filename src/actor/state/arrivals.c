@@ -89,11 +89,9 @@ static struct arrival *arrivals_find(struct runtime *rt, const mesh_store_key *k
 
 static struct arrivals_capability *arrivals_find_capability(const struct arrivals *s, const char *name)
 {
-    for (struct list *link = s->capabilities.next; link != &s->capabilities; link = link->next) {
-        struct arrivals_capability *capability = container_of(link, struct arrivals_capability, link);
+    LIST_FOR_EACH (struct arrivals_capability, capability, &s->capabilities, link)
         if (strcmp(capability->name, name) == 0)
             return capability;
-    }
     return NULL;
 }
 

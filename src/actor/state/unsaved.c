@@ -365,10 +365,8 @@ void unsaved_init(struct unsaved *u)
 
 void unsaved_fini(struct unsaved *u)
 {
-    for (struct list *link = u->by_age.next, *next; link != &u->by_age; link = next) {
-        next = link->next;
-        unsaved_free_entry(container_of(link, struct unsaved_entry, aged));
-    }
+    LIST_FOR_EACH_SAFE (struct unsaved_entry, e, &u->by_age, aged)
+        unsaved_free_entry(e);
     if (u->index != NULL) {
         id_table_fini(&u->index->table);
         slab_fini(&u->index->arrays);
@@ -584,10 +582,8 @@ void unsaved_take_shard(struct runtime *rt, const char *capability, uint32_t sha
         return;
     list_init(&keys);
     unsaved_list_shard(&rt->state->unsaved, capability, shard, shards, &keys);
-    for (struct list *link = keys.next, *next; link != &keys; link = next) {
-        struct unsaved_entry *listed = container_of(link, struct unsaved_entry, queued);
+    LIST_FOR_EACH_SAFE (struct unsaved_entry, listed, &keys, queued) {
         struct saved_state state;
-        next = link->next;
         LOCAL_BUF(snapshot);
         if (taker->filter(taker->context, &listed->key) && unsaved_take(rt, &listed->key, &snapshot, &state))
             taker->take(taker->context, &listed->key, &state);

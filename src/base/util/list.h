@@ -54,4 +54,25 @@ static inline void list_prepend_all(struct list *list, struct list *from)
     list_init(from);
 }
 
+/* Returns the element that has `link` at this offset, or NULL if `link` is the head. */
+static inline void *list_element(const struct list *list, struct list *link, size_t offset)
+{
+    return link != list ? (char *)link - offset : NULL;
+}
+
+#define LIST_AFTER(link, list, type, member) ((type *)list_element(list, (link)->next, offsetof(type, member)))
+
+// NOLINTBEGIN(bugprone-macro-parentheses): they declare variables
+/* Declares `type *each`, and runs the next statement for each element. `member` is the link. `list` is evaluated in
+ * every round. The statement must not remove `each`, unless it then leaves the loop. */
+#define LIST_FOR_EACH(type, each, list, member)                                                                        \
+    for (type *each = LIST_AFTER(list, list, type, member); each != NULL;                                              \
+         each = LIST_AFTER(&each->member, list, type, member))
+
+/* The same, but the statement may remove and free `each`. It must not remove the element after it. */
+#define LIST_FOR_EACH_SAFE(type, each, list, member)                                                                   \
+    for (type *each = LIST_AFTER(list, list, type, member), *after_##each = NULL;                                      \
+         each != NULL && (after_##each = LIST_AFTER(&each->member, list, type, member), true); each = after_##each)
+// NOLINTEND(bugprone-macro-parentheses)
+
 #endif

@@ -190,10 +190,8 @@ static void web_engine_end_lookup(struct web_job *job, const char *failure)
 {
     list_remove(&job->link);
     job->is_resolving = false;
-    for (struct list *at = job->waiters.next, *next; at != &job->waiters; at = next) {
-        struct web_job *waiter = container_of(at, struct web_job, link);
-        next = at->next;
-        list_unlink(at);
+    LIST_FOR_EACH_SAFE (struct web_job, waiter, &job->waiters, link) {
+        list_unlink(&waiter->link);
         if (failure != NULL)
             web_job_fail(waiter, WEB_ERROR_CONNECT, failure);
         web_engine_resume(job->engine, waiter->transfer);
@@ -241,10 +239,9 @@ static int web_engine_on_connect(void *context, int purpose, const struct web_cu
  * job without a response is not watched while it is removed. The sockets that it still has afterwards are shared. */
 static void web_engine_watch_unanswered(struct web_job *job, bool watches)
 {
-    for (struct list *at = job->sockets.next; at != &job->sockets && !job->has_head; at = at->next) {
-        const struct web_socket *s = container_of(at, struct web_socket, link);
-        web_engine_watch(job->engine, s->fd, watches ? s->wanted : 0);
-    }
+    if (!job->has_head)
+        LIST_FOR_EACH (const struct web_socket, s, &job->sockets, link)
+            web_engine_watch(job->engine, s->fd, watches ? s->wanted : 0);
 }
 
 static void web_engine_detach(struct web_job *job, bool keeps_handle)
@@ -441,8 +438,7 @@ static void web_engine_try_next_address(struct web_job *job)
 /* Asks the kernel for activity without an event: libcurl also reads on its timers, and this thread may have stalled. */
 static bool web_engine_is_overdue(const struct web_engine *e, struct web_job *job)
 {
-    for (struct list *at = job->sockets.next; at != &job->sockets; at = at->next) {
-        const struct web_socket *s = container_of(at, struct web_socket, link);
+    LIST_FOR_EACH (const struct web_socket, s, &job->sockets, link) {
         struct tcp_info tcp = {0};
         (void)getsockopt(s->fd, IPPROTO_TCP, TCP_INFO, &tcp, &(socklen_t){sizeof tcp});
         if (poll(&(struct pollfd){.fd = s->fd, .events = (short)s->events}, 1, 0) > 0)

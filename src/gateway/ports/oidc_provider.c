@@ -8,7 +8,6 @@
 
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
-#include "base/util/container_of.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/os/os_thread.h"
 #include "base/util/reason.h"
@@ -110,22 +109,18 @@ static bool oidc_provider_decide(struct oidc_provider *p, struct oidc_waiter *w,
 
 static void oidc_provider_resume(struct oidc_provider *p, uint64_t now_ms)
 {
-    struct list over, *next;
+    struct list over;
     list_init(&over);
     pthread_mutex_lock(&p->lock);
-    for (struct list *at = p->waiters.next; at != &p->waiters; at = next) {
-        next = at->next;
-        if (!oidc_provider_decide(p, container_of(at, struct oidc_waiter, link), now_ms))
+    LIST_FOR_EACH_SAFE (struct oidc_waiter, w, &p->waiters, link) {
+        if (!oidc_provider_decide(p, w, now_ms))
             continue;
-        list_unlink(at);
-        list_append(&over, at);
+        list_unlink(&w->link);
+        list_append(&over, &w->link);
     }
     pthread_mutex_unlock(&p->lock);
-    for (struct list *at = over.next; at != &over; at = next) {
-        struct oidc_waiter *w = container_of(at, struct oidc_waiter, link);
-        next = at->next;
+    LIST_FOR_EACH_SAFE (struct oidc_waiter, w, &over, link)
         w->resume(w);
-    }
 }
 
 void oidc_provider_await(struct oidc_provider *p, struct oidc_waiter *waiter)

@@ -121,12 +121,9 @@ void ws_room_uncork_all(struct ws_hub *hub)
 static void ws_room_uncork_due(struct loop_task *task)
 {
     struct ws_hub *hub = container_of(task, struct ws_hub, uncork);
-    for (struct list *at = hub->corked.next; at != &hub->corked;) {
-        struct ws_group *g = container_of(at, struct ws_group, corked);
-        at = at->next;
+    LIST_FOR_EACH_SAFE (struct ws_group, g, &hub->corked, corked)
         if (!ws_room_has_burst(g) || ws_hub_now_ms(hub) >= g->cork_end_ms)
             ws_room_uncork(g);
-    }
     if (!list_is_empty(&hub->corked))
         loop_delay(hub->loop, task);
 }

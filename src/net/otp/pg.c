@@ -8,7 +8,6 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
-#include "base/util/container_of.h"
 #include "base/util/log/limits.h"
 
 enum {
@@ -88,11 +87,9 @@ static void pg_send(const struct pg *pg, const struct pg_peer *p, int built, con
 /* Sends to all peers that have received a sync. */
 static void pg_broadcast(const struct pg *pg, int built, const mesh_buf *message)
 {
-    for (struct list *at = pg->peers.next; at != &pg->peers; at = at->next) {
-        const struct pg_peer *p = container_of(at, struct pg_peer, in);
+    LIST_FOR_EACH (const struct pg_peer, p, &pg->peers, in)
         if (p->sync_sent)
             pg_send(pg, p, built, message);
-    }
 }
 
 static void pg_discover(const struct pg *pg, const struct pg_peer *p)
@@ -144,8 +141,7 @@ static void pg_send_down(const struct pg *pg, const struct pg_peer *p)
 void pg_exit(struct pg *pg)
 {
     assert(!pg_has_local_members(pg));
-    for (struct list *at = pg->peers.next; at != &pg->peers; at = at->next) {
-        const struct pg_peer *p = container_of(at, struct pg_peer, in);
+    LIST_FOR_EACH (const struct pg_peer, p, &pg->peers, in) {
         if (p->name_monitor != 0 && !p->is_mesh)
             pg_send_monitor(pg, p, CONTROL_DEMONITOR, p->name_monitor, false);
         if (p->pid_monitor != 0)
@@ -194,8 +190,7 @@ static void pg_send_joins(const struct pg *pg, const struct pg_peer *p, const st
 static int pg_put_sets(struct pg *pg, mesh_buf *out)
 {
     LOCAL_ITEMS(sets);
-    for (struct list *at = pg->self.sets.next; at != &pg->self.sets; at = at->next) {
-        struct pg_member_set *s = (struct pg_member_set *)at;
+    LIST_FOR_EACH (struct pg_member_set, s, &pg->self.sets, in) {
         s->late = s->numbers.count > pg_room_for_pids(pg, sets.all.len + s->group->len);
         if (s->late)
             continue;
@@ -217,9 +212,9 @@ static void pg_send_sync(struct pg *pg, struct pg_peer *p)
     int built = pg_put_sets(pg, &list);
     built = built ? built : mesh_build(&message, "{:\"$gen_cast\", {:sync, ~p, ~t}}", &self, mesh_buf_term(&list));
     pg_send(pg, p, built, &message);
-    for (struct list *at = pg->self.sets.next; at != &pg->self.sets; at = at->next)
-        if (((struct pg_member_set *)at)->late)
-            pg_send_joins(pg, p, (struct pg_member_set *)at);
+    LIST_FOR_EACH (struct pg_member_set, s, &pg->self.sets, in)
+        if (s->late)
+            pg_send_joins(pg, p, s);
     p->sync_sent = true;
 }
 
@@ -434,8 +429,8 @@ void pg_process_exited(struct pg *pg, uint64_t number)
 
 bool pg_is_settled(const struct pg *pg)
 {
-    for (struct list *at = pg->peers.next; at != &pg->peers; at = at->next)
-        if (!container_of(at, struct pg_peer, in)->settled)
+    LIST_FOR_EACH (struct pg_peer, p, &pg->peers, in)
+        if (!p->settled)
             return false;
     return true;
 }

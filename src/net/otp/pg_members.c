@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "base/term/hash.h"
-#include "base/util/container_of.h"
 #include "base/util/log/limits.h"
 
 struct pg_group *pg_group_find(const struct pg *pg, mesh_term name)
@@ -121,9 +120,7 @@ void pg_remove(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t nu
 
 void pg_clear(struct pg *pg, struct pg_peer *peer)
 {
-    for (struct list *next, *at = peer->sets.next; at != &peer->sets; at = next) {
-        struct pg_member_set *s = (struct pg_member_set *)at;
-        next = at->next;
+    LIST_FOR_EACH_SAFE (struct pg_member_set, s, &peer->sets, in) {
         pg_count_members(pg, peer, -(int64_t)s->numbers.count);
         index_set_fini(&s->numbers);
         pg_member_set_trim(pg, s);
@@ -221,8 +218,8 @@ static void pg_members_drop_own(struct hash_node *b)
 
 void pg_members_fini(struct pg *pg)
 {
-    for (struct list *at = pg->peers.next; at != &pg->peers; at = at->next)
-        pg_clear(pg, container_of(at, struct pg_peer, in));
+    LIST_FOR_EACH (struct pg_peer, p, &pg->peers, in)
+        pg_clear(pg, p);
     pg_clear(pg, &pg->self);
     hash_table_fini(&pg->own, pg_members_drop_own);
     hash_table_fini(&pg->groups, NULL); /* a group is freed with its last member set */

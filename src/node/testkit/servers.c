@@ -7,7 +7,6 @@
 #include "actor/runtime/runtime.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
-#include "base/util/container_of.h"
 #include "base/util/minmax.h"
 #include "base/web/web_url.h"
 #include "node/testkit/world.h"
@@ -137,13 +136,9 @@ static void servers_end(struct servers_exchange *e, enum web_error error)
 static void servers_detach(void *context)
 {
     struct servers_client *client = context;
-    struct list *open = &client->servers->open;
-    for (struct list *at = open->next; at != open;) {
-        struct servers_exchange *e = container_of(at, struct servers_exchange, open);
-        at = at->next;
+    LIST_FOR_EACH_SAFE (struct servers_exchange, e, &client->servers->open, open)
         if (e->client == client)
             servers_end(e, WEB_ERROR_CANCELLED);
-    }
     free(client);
 }
 
@@ -212,8 +207,8 @@ static bool servers_advance(struct servers *s, struct servers_exchange *e)
 
 bool servers_step(struct servers *s)
 {
-    for (struct list *at = s->open.next; at != &s->open; at = at->next)
-        if (servers_advance(s, container_of(at, struct servers_exchange, open)))
+    LIST_FOR_EACH (struct servers_exchange, e, &s->open, open)
+        if (servers_advance(s, e))
             return true;
     if (s->observer != NULL)
         s->observer->on_idle();
@@ -223,11 +218,9 @@ bool servers_step(struct servers *s)
 uint64_t servers_next_ns(const struct servers *s)
 {
     uint64_t next_ns = UINT64_MAX;
-    for (const struct list *at = s->open.next; at != &s->open; at = at->next) {
-        const struct servers_exchange *e = container_of(at, const struct servers_exchange, open);
+    LIST_FOR_EACH (const struct servers_exchange, e, &s->open, open)
         if (!world_has_killed(e->client->node))
             next_ns = min_u64(next_ns, servers_deadline_ns(e));
-    }
     return next_ns;
 }
 

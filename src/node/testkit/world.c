@@ -496,11 +496,9 @@ bool world_crash(struct world *world, struct mesh_node *node)
 
 static void world_set_skew_of_jobs(struct world *world, uint16_t origin, int64_t skew_ms)
 {
-    for (struct list *at = world->jobs.next; at != &world->jobs; at = at->next) {
-        struct world_job *job = &container_of(at, struct world_queued_job, link)->job;
-        if (job->origin == origin)
-            job->skew_ms = skew_ms;
-    }
+    LIST_FOR_EACH (struct world_queued_job, queued, &world->jobs, link)
+        if (queued->job.origin == origin)
+            queued->job.skew_ms = skew_ms;
     if (world->threads != NULL)
         world->threads->set_skew(origin, skew_ms);
 }

@@ -9,7 +9,6 @@
 #include "actor/runtime/process/state_pins.h"
 #include "base/containers/context.h"
 #include "base/util/alloc.h"
-#include "base/util/container_of.h"
 #include "base/util/list.h"
 #include "base/util/minmax.h"
 #include "base/util/threads/simulation.h"
@@ -77,8 +76,7 @@ static void fibers_start(const struct world_job *job)
 
 static bool fibers_step(void)
 {
-    for (struct list *at = fibers.suspended.next; at != &fibers.suspended; at = at->next) {
-        struct fiber *f = container_of(at, struct fiber, link);
+    LIST_FOR_EACH (struct fiber, f, &fibers.suspended, link) {
         if (f->until_ns <= simulation_here()->now_ns) {
             (void)fibers_resume(f);
             return true;
@@ -90,10 +88,8 @@ static bool fibers_step(void)
 static bool fibers_poll(void)
 {
     bool has_advanced = false;
-    for (struct list *next, *at = fibers.suspended.next; at != &fibers.suspended; at = next) {
-        struct fiber *f = container_of(at, struct fiber, link);
+    LIST_FOR_EACH_SAFE (struct fiber, f, &fibers.suspended, link) {
         const uint64_t until_ns = f->until_ns;
-        next = at->next;
         if (f->for_event && (fibers_resume(f) || f->until_ns != until_ns))
             has_advanced = true;
     }
@@ -116,16 +112,16 @@ static bool fibers_wait(uint64_t until_ns, bool for_event)
 static uint64_t fibers_next_ns(void)
 {
     uint64_t next_ns = UINT64_MAX;
-    for (struct list *at = fibers.suspended.next; at != &fibers.suspended; at = at->next)
-        next_ns = min_u64(next_ns, container_of(at, struct fiber, link)->until_ns);
+    LIST_FOR_EACH (struct fiber, f, &fibers.suspended, link)
+        next_ns = min_u64(next_ns, f->until_ns);
     return next_ns;
 }
 
 static void fibers_set_skew(uint16_t origin, int64_t skew_ms)
 {
-    for (struct list *at = fibers.suspended.next; at != &fibers.suspended; at = at->next)
-        if (container_of(at, struct fiber, link)->job.origin == origin)
-            container_of(at, struct fiber, link)->job.skew_ms = skew_ms;
+    LIST_FOR_EACH (struct fiber, f, &fibers.suspended, link)
+        if (f->job.origin == origin)
+            f->job.skew_ms = skew_ms;
 }
 
 static bool fibers_are_done(void)

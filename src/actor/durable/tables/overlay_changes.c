@@ -158,11 +158,9 @@ static void overlay_release_confirmed(struct overlay *o)
     o->released = o->confirmed;
     while (!list_is_empty(&o->log) && overlay_entry_in(o->log.next)->batch <= o->released)
         overlay_settle(o, overlay_entry_in(o->log.next));
-    for (struct list *next, *link = o->retained.next; link != &o->retained; link = next) {
-        next = link->next;
-        if (overlay_entry_in(link)->until <= o->released)
-            overlay_settle(o, overlay_entry_in(link));
-    }
+    LIST_FOR_EACH_SAFE (struct overlay_entry, e, &o->retained, link)
+        if (e->until <= o->released)
+            overlay_settle(o, e);
 }
 
 void overlay_end_load(struct overlay *o)

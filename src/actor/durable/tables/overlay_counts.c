@@ -22,10 +22,8 @@ static void overlay_free_doubt(struct overlay_table *t, struct overlay_entry *do
 
 void overlay_drop_count(struct overlay_table *t)
 {
-    for (struct list *next, *link = t->doubts.next; link != &t->doubts; link = next) {
-        next = link->next;
-        overlay_free_doubt(t, overlay_entry_in(link));
-    }
+    LIST_FOR_EACH_SAFE (struct overlay_entry, doubt, &t->doubts, link)
+        overlay_free_doubt(t, doubt);
     t->has_count = false;
 }
 
@@ -81,9 +79,9 @@ void overlay_resolve_doubt(struct overlay *o, struct overlay_table *t, const str
         return;
     struct overlay_entry *doubt = overlay_entry_in(t->doubts.next);
     struct store_key_range rest = overlay_range_of(doubt);
-    for (struct list *link = rows->next; link != rows; link = link->next) {
-        t->count -= overlay_is_before(overlay_key(overlay_entry_in(link)), rest.to);
-        rest.from = overlay_successor(overlay_entry_in(link));
+    LIST_FOR_EACH (struct overlay_entry, row, rows, link) {
+        t->count -= overlay_is_before(overlay_key(row), rest.to);
+        rest.from = overlay_successor(row);
     }
     if (!list_is_empty(rows) && overlay_is_before(rest.from, rest.to))
         overlay_insert_doubt(t, doubt->link.next, rest.from, rest.to, true);
@@ -97,8 +95,7 @@ int overlay_list_pending(struct overlay *o, struct overlay_table *t, struct over
     if (pending->ranges == NULL)
         return MESH_ENOMEM;
     overlay_drop_count(t);
-    for (struct list *link = o->log.next; link != &o->log; link = link->next) {
-        struct overlay_entry *e = overlay_entry_in(link);
+    LIST_FOR_EACH (struct overlay_entry, e, &o->log, link) {
         if (e->table != t || (!e->in_set && !e->is_range))
             continue;
         pending->rows += e->point == OVERLAY_ROW;

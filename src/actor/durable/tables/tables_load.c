@@ -108,10 +108,8 @@ static void tables_init_page(struct tables_page *page, const struct gate *g, con
 
 static void tables_free_page(struct tables_page *page)
 {
-    for (struct list *next, *link = page->rows.next; link != &page->rows; link = next) {
-        next = link->next;
-        free(overlay_entry_in(link));
-    }
+    LIST_FOR_EACH_SAFE (struct overlay_entry, row, &page->rows, link)
+        free(row);
 }
 
 /* Adds a page to the overlay. If it is full, it covers the keys only as far as its last row. */
@@ -180,8 +178,8 @@ static bool tables_load_ahead(struct coroutine *c, struct tables_reader *r)
         return false;
     tables_init_page(&page, c->step->gate, r->table, keys, rows);
     const int rc = tables_try_load(c, &page.read, &page.rc);
-    for (struct list *link = page.rows.next; link != &page.rows; link = link->next)
-        overlay_entry_in(link)->is_unused = true;
+    LIST_FOR_EACH (struct overlay_entry, row, &page.rows, link)
+        row->is_unused = true;
     if (rc == MESH_OK)
         tables_fill(c->step->gate->overlay, r, keys, &page);
     else
