@@ -190,13 +190,10 @@ struct join_elixir_stopping {
 static void join_elixir_stopped(void *context, bool vacant)
 {
     struct join_elixir_stopping *s = context;
-    struct join *j = s->join;
     LOCAL_BUF(result);
     const enum spawn_outcome outcome =
         vacant ? OUTCOME_BUILD(&result, ":ok") : OUTCOME_BUILD(&result, "{:error, :timeout}");
-    pthread_mutex_lock(&j->services_lock);
-    (void)spawn_answer(&j->system.spawn, s->token, outcome, mesh_buf_term(&result)); /* the caller may be gone */
-    pthread_mutex_unlock(&j->services_lock);
+    services_answer(s->join, s->token, outcome, mesh_buf_term(&result));
     free(s);
 }
 

@@ -196,6 +196,8 @@ void services_down(struct join *j, const char *name);
 void services_message(struct join_peer *p, const struct control *message);
 void services_own_message(struct join *j, const struct control *message); /* from this node to itself */
 void services_tick(struct join *j);
+/* Completes a deferred remote call. context is the struct join. */
+void services_answer(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result);
 void services_on_exit(struct join *j, uint64_t number); /* a process with a global name has exited */
 
 /* names.c. Reports the result of a name change. Requires services_lock. */

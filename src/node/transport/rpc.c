@@ -148,7 +148,6 @@ int join_rpc(struct join *j, const char *target, const char *module, const char 
     const uint64_t until_ns = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
     struct rpc_call call = {.target = target, .value = value};
     struct net_link *link;
-    mesh_buf message;
     int rc = rpc_connect(j, target, timeout_ms, &link);
     if (rc != MESH_OK)
         return rc;
@@ -158,12 +157,11 @@ int join_rpc(struct join *j, const char *target, const char *module, const char 
     j->calls = &call;
     bool stopping = j->stopping;
     pthread_mutex_unlock(&j->lock);
-    mesh_buf_init(&message);
+    LOCAL_BUF(message);
     rc = stopping ? MESH_ESTOPPING
                   : rpc_write(j, (uint64_t)call.number << 32 | PIDS_CALLERS, module, function, args, &message);
     if (rc == MESH_OK)
         rc = rpc_send_call(j, link, call.number, mesh_buf_term(&message), rpc_left_ms(until_ns));
-    mesh_buf_fini(&message);
     if (link != NULL)
         net_link_release(link);
     if (rc == MESH_OK)

@@ -65,8 +65,7 @@ static void services_on_done(void *context, uint64_t token, bool yes)
     names_done(context, token, yes);
 }
 
-/* Completes a deferred remote call. */
-static void services_on_outcome(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result)
+void services_answer(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result)
 {
     struct join *j = context;
     pthread_mutex_lock(&j->services_lock);
@@ -167,7 +166,7 @@ void services_begin(struct join *j, uint32_t creation)
     (void)random_bytes(&seed, sizeof seed); /* seeds back-off; the creation is an adequate fallback */
     size_t count = 0;
     const struct tools_sources sources = {j, services_on_nodes, services_on_traffic, services_on_self};
-    j->functions = functions_create(j->node, services_on_outcome, j);
+    j->functions = functions_create(j->node, services_answer, j);
     functions_set_cluster(j->functions, services_on_cluster_stats);
     j->tools = tools_create(j->functions, &sources);
     if (!j->hidden)
