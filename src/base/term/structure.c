@@ -107,7 +107,8 @@ static bool structure_is_term(struct match *m, const uint8_t *a, size_t len, con
 {
     if ((size_t)(end - b) >= len && memcmp(a, b, len) == 0)
         return true;
-    return (a[0] != TAG_SMALL_ATOM_UTF8 || b[0] != TAG_SMALL_ATOM_UTF8) && structure_is_same(m, a, a + len, b, end);
+    return b < end && (a[0] != TAG_SMALL_ATOM_UTF8 || b[0] != TAG_SMALL_ATOM_UTF8) &&
+           structure_is_same(m, a, a + len, b, end);
 }
 
 /* Cursor of a key search in a map. Each search resumes after the previous hit, and wraps around. */
