@@ -142,10 +142,11 @@ MESH_API mesh_term mesh_constant_at(void **cache, const char *literal);
 
 /* The per-call-site cache of a compiled pattern: the encoded term, with a marker byte that is not a valid tag in place
  * of each hole. The thread that changes state from 0 to 1 writes it; other threads read it only after seeing a later
- * state. Internal. */
+ * state, or a signature. Programs contain this struct and inline code that reads it, so its size and all members but
+ * flag_column and hole are part of the ABI. Internal. */
 struct mesh_pattern {
     uint32_t state; /* 0 empty, 1 being compiled, 2 ready, 3 too long to cache */
-    uint16_t len;   /* bytes used in code, whose last 16 bytes stay unused so that copies may over-read */
+    uint16_t len;   /* bytes used in code */
     uint8_t count;  /* number of holes that take an argument */
     uint8_t flags;
     const char *text;     /* the string literal that was compiled */
@@ -154,7 +155,13 @@ struct mesh_pattern {
         uint32_t at;     /* the hole's offset in code */
         uint32_t column; /* the hole's 1-based position in text */
     } hole[MESH_PATTERN_MAX_HOLES];
-    uint8_t code[MESH_PATTERN_BYTES];
+    uint8_t code[MESH_PATTERN_BYTES - 16]; /* copies may read up to 16 bytes past it */
+    /* For the fast paths. Bit n of decisive and tags is about a term that first differs from code at offset n. */
+    uint32_t signature; /* mesh_signature_ of the arguments that a match takes; 0 disables the fast path */
+    uint64_t compared;  /* the bits to compare of the first word: all but the size of a map, which may be larger */
+    uint32_t decisive;  /* the term does not match */
+    uint16_t tags;      /* the term does not match, unless it has another encoding there */
+    uint16_t holes_at;  /* the offset in code from which there are only holes, or UINT16_MAX */
 };
 
 MESH_API int mesh_build_compiled(struct mesh_pattern *site, size_t *column, mesh_buf *buf, const char *pattern,
@@ -172,17 +179,27 @@ MESH_API int mesh_match_compiled(struct mesh_pattern *site, size_t *column, cons
                                    : (struct mesh_pattern *)NULL)
 #define MESH_FIRST_(first, ...) first
 
-/* Inline fast paths that build or match a short constant or a single integer without calling the library. Each returns
- * false, having written nothing, if the library must do the work. Internal. */
-#if defined(__OPTIMIZE__) && !defined(MESH_BUILDING)
+/* Inline fast paths. They build a short constant or a single integer, refuse most terms that do not match, and match a
+ * short constant that up to three integers follow, such as {:add, ~i, ~i}. They write nothing if the library must do
+ * the work, and assume little-endian words, like both supported architectures. Internal. */
+#if defined(__OPTIMIZE__) && !defined(__OPTIMIZE_SIZE__) && !defined(MESH_BUILDING)
 #define MESH_SHORT_PATH_ 1
-#define MESH_INLINE_ __attribute__((always_inline)) inline
 #else
 #define MESH_SHORT_PATH_ 0
+#endif
+#ifdef __OPTIMIZE__
+#define MESH_INLINE_ __attribute__((always_inline)) inline
+#else
 #define MESH_INLINE_ inline
 #endif
+#if MESH_SHORT_PATH_ && !defined(__clang__) /* clang unrolls by itself */
+#define MESH_UNROLL_ _Pragma("GCC unroll 7")
+#else
+#define MESH_UNROLL_
+#endif
 
-enum { MESH_SHORT_BYTES_ = 32, MESH_TAG_BYTE_ = 97, MESH_TAG_INT32_ = 98 };
+enum { MESH_SHORT_BYTES_ = 32, MESH_SHORT_ARGS_ = 7, MESH_UNDECIDED_ = MESH_EINVAL };
+enum { MESH_HOLE_INT_ = 1, MESH_TAG_BYTE_ = 97, MESH_TAG_INT32_ = 98 };
 
 static MESH_INLINE_ bool mesh_site_is_short_(const struct mesh_pattern *site, const char *pattern)
 {
@@ -210,45 +227,149 @@ static MESH_INLINE_ bool mesh_build_short_(const struct mesh_pattern *site, mesh
         return false;
     const uint32_t value = (uint32_t)args->as.i;
     const bool is_byte = value <= UINT8_MAX;
-    const uint64_t bytes = /* assumes little-endian, like both supported architectures */
+    const uint64_t bytes =
         is_byte ? (uint64_t)value << 8 | MESH_TAG_BYTE_ : (uint64_t)__builtin_bswap32(value) << 8 | MESH_TAG_INT32_;
     __builtin_memcpy(buf->data, &bytes, sizeof bytes);
     buf->len = buf->sound = is_byte ? 2 : 5;
     return true;
 }
 
-/* Compares up to 32 bytes for equality, using two fixed-size comparisons that may overlap. Internal. */
-static MESH_INLINE_ bool mesh_is_same_short_(const uint8_t *a, const uint8_t *b, size_t len)
+/* Packs the number and types of a match's arguments into a word, which is usually a compile-time constant. All pointers
+ * to integers are alike. No site has the signature of too many arguments, or of one that no hole accepts. */
+static MESH_INLINE_ uint32_t mesh_signature_(const mesh_arg *args, size_t count)
 {
-    if (len >= 16)
-        return __builtin_memcmp(a, b, 16) == 0 && __builtin_memcmp(a + len - 16, b + len - 16, 16) == 0;
-    if (len >= 8)
-        return __builtin_memcmp(a, b, 8) == 0 && __builtin_memcmp(a + len - 8, b + len - 8, 8) == 0;
-    return __builtin_memcmp(a, b, len) == 0;
+    uint32_t signature = 1;
+    if (count > MESH_SHORT_ARGS_)
+        return UINT32_MAX;
+    MESH_UNROLL_
+    for (size_t i = 0; i < count; i++) {
+        const unsigned type = args[i].type;
+        if (type < MESH_ARG_TO_INT8 || type > MESH_ARG_TO_STRUCT || args[i].as.to == NULL)
+            return UINT32_MAX;
+        signature = signature << 4 | (type <= MESH_ARG_TO_UINT64 ? 0 : type - MESH_ARG_TO_UINT64);
+    }
+    return signature;
 }
 
-static MESH_INLINE_ bool mesh_match_short_(const struct mesh_pattern *site, const uint8_t *data, size_t len,
-                                           const char *pattern, const mesh_arg *args, size_t count)
+/* Returns the bits that differ between two words of `size` bytes, at most 8. */
+static MESH_INLINE_ uint64_t mesh_difference_(const uint8_t *a, const uint8_t *b, size_t size)
 {
-    uint32_t value;
-    if (site == NULL || count > 1)
-        return false;
-    if (count == 0)
-        return mesh_site_is_short_(site, pattern) && len == site->len && mesh_is_same_short_(data, site->code, len);
-    if (!mesh_pattern_is_int_(pattern) || (args->type != MESH_ARG_TO_INT64 && args->type != MESH_ARG_TO_INT32) ||
-        args->as.to == NULL)
-        return false;
-    if (len == 2 && data[0] == MESH_TAG_BYTE_) {
-        value = data[1];
-    } else if (len == 5 && data[0] == MESH_TAG_INT32_) {
-        __builtin_memcpy(&value, data + 1, sizeof value);
-        value = __builtin_bswap32(value);
-    } else {
-        return false;
+    uint64_t x = 0, y = 0;
+    __builtin_memcpy(&x, a, size);
+    __builtin_memcpy(&y, b, size);
+    return x ^ y;
+}
+
+/* Returns the offset at which a term first differs from the site's code, or else the length compared: at most
+ * MESH_SHORT_BYTES_. The size of a map may be passed over. */
+static MESH_INLINE_ size_t mesh_first_difference_(const struct mesh_pattern *site, const uint8_t *data, size_t len)
+{
+    const uint8_t *code = site->code;
+    uint64_t bits;
+    size_t at = 0;
+    if (len >= 8) {
+        if ((bits = mesh_difference_(code, data, 8) & site->compared) != 0)
+            return (unsigned)__builtin_ctzll(bits) / 8;
+        const size_t last = (len < MESH_SHORT_BYTES_ ? len : (size_t)MESH_SHORT_BYTES_) - 8;
+        for (at = 8; at < last; at += 8)
+            if ((bits = mesh_difference_(code + at, data + at, 8)) != 0)
+                return at + (unsigned)__builtin_ctzll(bits) / 8;
+        bits = mesh_difference_(code + last, data + last, 8);
+        return last + (bits != 0 ? (unsigned)__builtin_ctzll(bits) / 8 : 8);
     }
-    const int64_t wide = (int32_t)value;
-    __builtin_memcpy(args->as.to, &wide, args->type == MESH_ARG_TO_INT64 ? sizeof wide : sizeof value);
-    return true;
+    if (len >= 4) {
+        if ((bits = mesh_difference_(code, data, 4)) != 0)
+            return (unsigned)__builtin_ctzll(bits) / 8;
+        bits = mesh_difference_(code + len - 4, data + len - 4, 4);
+        return bits != 0 ? len - 4 + (unsigned)__builtin_ctzll(bits) / 8 : len;
+    }
+    while (at < len && code[at] == data[at])
+        at++;
+    return at;
+}
+
+/* Whether the tag is an alternative for a binary (77), an atom (100, 115, 118), a tuple (105) or a list (107). */
+static MESH_INLINE_ bool mesh_is_other_encoding_(uint8_t tag)
+{
+    return tag == 77 || tag == 100 || tag == 105 || tag == 107 || tag == 115 || tag == 118;
+}
+
+/* Decodes an integer of up to 32 bits at *at, and advances *at. Returns false if the library must decide. */
+static MESH_INLINE_ bool mesh_take_int_(const uint8_t *data, size_t len, size_t *at, enum mesh_arg_type type,
+                                        uint8_t hole, int64_t *value)
+{
+    const bool is_signed = type == MESH_ARG_TO_INT64 || type == MESH_ARG_TO_INT32;
+    uint32_t word;
+    if (!is_signed && type != MESH_ARG_TO_UINT64 && type != MESH_ARG_TO_UINT32)
+        return false;
+    if (*at + 2 > len)
+        return false;
+    if (data[*at] == MESH_TAG_BYTE_) {
+        *value = data[*at + 1];
+        *at += 2;
+        return true;
+    }
+    if (data[*at] != MESH_TAG_INT32_ || *at + 5 > len)
+        return false;
+    __builtin_memcpy(&word, data + *at + 1, sizeof word);
+    *value = (int32_t)__builtin_bswap32(word);
+    *at += 5;
+    return *value >= 0 || (is_signed && hole == MESH_HOLE_INT_);
+}
+
+static MESH_INLINE_ void mesh_store_int_(void *to, enum mesh_arg_type type, int64_t value)
+{
+    if (type == MESH_ARG_TO_INT64 || type == MESH_ARG_TO_UINT64)
+        __builtin_memcpy(to, &value, sizeof value);
+    else
+        *(int32_t *)to = (int32_t)value;
+}
+
+/* Matches the pattern "~i", which needs no site. Returns MESH_OK or MESH_UNDECIDED_. */
+static MESH_INLINE_ int mesh_match_int_(const uint8_t *data, size_t len, const mesh_arg *arg)
+{
+    int64_t value;
+    size_t at = 0;
+    if (arg->as.to == NULL || !mesh_take_int_(data, len, &at, arg->type, MESH_HOLE_INT_, &value) || at != len)
+        return MESH_UNDECIDED_;
+    mesh_store_int_(arg->as.to, arg->type, value);
+    return MESH_OK;
+}
+
+/* Returns MESH_OK, MESH_ENOMATCH or MESH_UNDECIDED_. Wrong arguments are undecided, so the library reports them. If the
+ * site is ready and the arguments are right, an undecided call sets *same to a length up to which the term equals the
+ * site's code. */
+static MESH_INLINE_ int mesh_match_short_(const struct mesh_pattern *site, const uint8_t *data, size_t len,
+                                          const char *pattern, const mesh_arg *args, size_t count, size_t *same)
+{
+    /* The types are read before the acquire, after which the compiler would not know that they are constants. */
+    const uint32_t signature = mesh_signature_(args, count);
+    const enum mesh_arg_type a = count > 0 ? args[0].type : MESH_ARG_NONE, b = count > 1 ? args[1].type : a,
+                             c = count > 2 ? args[2].type : a;
+    int64_t x = 0, y = 0, z = 0;
+    /* Acquire: pairs with the release store by which the library sets the signature, after the other members. */
+    if (site == NULL || __atomic_load_n(&site->signature, __ATOMIC_ACQUIRE) != signature || site->text != pattern)
+        return MESH_UNDECIDED_;
+    size_t at = mesh_first_difference_(site, data, len);
+    const uint8_t *holes = site->code + at;
+    if (((uint64_t)site->decisive >> at & 1) != 0 ||
+        (((uint64_t)site->tags >> at & 1) != 0 && (at == len || !mesh_is_other_encoding_(data[at]))))
+        return MESH_ENOMATCH;
+    *same = 0;
+    if (site->compared != UINT64_MAX && (len < 5 || data[4] != site->code[4])) /* a map of another size */
+        return MESH_UNDECIDED_;
+    *same = at;
+    if (count > 3 || at != site->holes_at || (count > 0 && !mesh_take_int_(data, len, &at, a, holes[0], &x)) ||
+        (count > 1 && !mesh_take_int_(data, len, &at, b, holes[1], &y)) ||
+        (count > 2 && !mesh_take_int_(data, len, &at, c, holes[2], &z)) || at != len)
+        return MESH_UNDECIDED_;
+    if (count > 0)
+        mesh_store_int_(args[0].as.to, a, x);
+    if (count > 1)
+        mesh_store_int_(args[1].as.to, b, y);
+    if (count > 2)
+        mesh_store_int_(args[2].as.to, c, z);
+    return MESH_OK;
 }
 
 static MESH_INLINE_ int mesh_build_here_(struct mesh_pattern *site, size_t *column, mesh_buf *buf, const char *pattern,
@@ -262,8 +383,14 @@ static MESH_INLINE_ int mesh_build_here_(struct mesh_pattern *site, size_t *colu
 static MESH_INLINE_ int mesh_match_here_(struct mesh_pattern *site, size_t *column, mesh_term term, const char *pattern,
                                          const mesh_arg *args, size_t count)
 {
-    if (MESH_SHORT_PATH_ && mesh_match_short_(site, term.data, term.len, pattern, args, count))
-        return MESH_OK;
+#if MESH_SHORT_PATH_
+    size_t same;
+    const int result = site != NULL && count == 1 && mesh_pattern_is_int_(pattern)
+                           ? mesh_match_int_(term.data, term.len, args)
+                           : mesh_match_short_(site, term.data, term.len, pattern, args, count, &same);
+    if (result != MESH_UNDECIDED_)
+        return result;
+#endif
     const mesh_term stored = term; /* copied here, so that the fast path never takes the term's address */
     return mesh_match_compiled(site, column, &stored, pattern, args, count);
 }

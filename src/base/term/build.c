@@ -1,8 +1,8 @@
 /* mesh_build: encodes a term from a compiled pattern, by copying the pattern's bytes and filling each placeholder
  * ("hole") with an argument.
  *
- * The first pass validates the arguments and sums their sizes, so the second writes without bounds checks. Copies move
- * 16 bytes at a time and may overrun their end; source and destination are padded for that. */
+ * In general a first pass validates the arguments and sums their sizes, so the second writes without bounds checks.
+ * Copies move 16 bytes at a time and may overrun their end; source and destination are padded for that. */
 #include <math.h>
 
 #include "base/term/fields.h"
@@ -19,7 +19,8 @@
 
 static inline uint8_t *build_copy(uint8_t *to, const uint8_t *from, size_t len)
 {
-    for (size_t i = 0; i < len; i += BUILD_SLACK)
+    memcpy(to, from, BUILD_SLACK);
+    for (size_t i = BUILD_SLACK; __builtin_expect(i < len, 0); i += BUILD_SLACK)
         memcpy(to + i, from + i, BUILD_SLACK);
     return to + len;
 }
@@ -60,7 +61,7 @@ static bool build_fits_identifier(uint8_t hole, const mesh_arg *arg)
 }
 
 /* Returns an upper bound of the argument's encoded size, or 0 if it is invalid for the hole. */
-static inline size_t build_size_of(uint8_t hole, const mesh_arg *arg)
+static ON_PATH size_t build_size_of(uint8_t hole, const mesh_arg *arg)
 {
     mesh_bytes text;
     switch (hole) {
@@ -126,7 +127,7 @@ static uint8_t *build_write_ref(uint8_t *p, const mesh_ref *ref)
     return p + 4 + 4 * (size_t)ref->count;
 }
 
-static inline uint8_t *build_write_hole(uint8_t *p, uint8_t hole, const mesh_arg *arg)
+static ON_PATH uint8_t *build_write_hole(uint8_t *p, uint8_t hole, const mesh_arg *arg)
 {
     mesh_bytes text = {NULL, 0};
     switch (hole) {
@@ -159,8 +160,8 @@ static inline uint8_t *build_write_hole(uint8_t *p, uint8_t hole, const mesh_arg
 }
 
 /* Encodes a term from a compiled pattern. args has one element per hole. */
-static inline int build_term(const struct mesh_pattern *p, const uint8_t *code, size_t len, size_t *column,
-                             mesh_buf *buf, const mesh_arg *args)
+static OFF_PATH int build_term(const struct mesh_pattern *p, const uint8_t *code, size_t len, size_t *column,
+                               mesh_buf *buf, const mesh_arg *args)
 {
     size_t need = len + BUILD_SLACK;
     bool sound = true;
@@ -232,8 +233,8 @@ static int build_check_keys(const struct mesh_pattern *p, size_t *column, mesh_b
     return error == MESH_EBADTERM ? pattern_reject(column, p->flag_column) : error;
 }
 
-static int build_general(struct mesh_pattern *site, size_t *column, mesh_buf *buf, const char *pattern,
-                         const mesh_arg *args, size_t count)
+static OFF_PATH int build_general(struct mesh_pattern *site, size_t *column, mesh_buf *buf, const char *pattern,
+                                  const mesh_arg *args, size_t count)
 {
     struct program program;
     size_t at = 0;
@@ -258,38 +259,50 @@ static int build_general(struct mesh_pattern *site, size_t *column, mesh_buf *bu
     return error;
 }
 
-/* Fast path for the most common reply: the pattern "~i" with a 32-bit value. */
-static inline bool build_small(const struct mesh_pattern *p, mesh_buf *buf, const mesh_arg *arg)
+/* Whether the hole is for an integer, and the argument is one from 0 to INT32_MAX. */
+static inline bool build_is_usual_int(uint8_t hole, const mesh_arg *arg)
 {
-    if (p->len != 1 || p->code[0] != HOLE_INT || arg->type != MESH_ARG_INT || arg->as.i != (int32_t)arg->as.i)
-        return false;
-    uint32_t value = (uint32_t)arg->as.i;
-    if (value <= UINT8_MAX) {
-        buf->data[0] = TAG_SMALL_INTEGER;
-        buf->data[1] = (uint8_t)value;
-        buf->len = buf->sound = 2;
-    } else {
-        buf->data[0] = TAG_INTEGER;
-        store_be32(buf->data + 1, value);
-        buf->len = buf->sound = 5;
+    return hole <= HOLE_UINT && (arg->type == MESH_ARG_INT || arg->type == MESH_ARG_UINT) && arg->as.u <= INT32_MAX;
+}
+
+/* Builds in one pass a pattern that ends with all its holes, into a buffer that has room for the part before them. */
+static OFF_PATH int build_flat(const struct mesh_pattern *site, size_t *column, mesh_buf *buf, const mesh_arg *args)
+{
+    const uint8_t *hole = site->code + site->holes_at, *last = site->code + site->len, *end = buf->data + buf->cap;
+    uint8_t *to = build_copy(buf->data, site->code, site->holes_at);
+    bool sound = true;
+    for (const mesh_arg *arg = args; hole != last; hole++, arg++) {
+        if (__builtin_expect(build_is_usual_int(*hole, arg) && end - to >= WIRE_INT_MAX, 1)) {
+            to = wire_put_int(to, arg->as.i);
+            continue;
+        }
+        const size_t size = build_size_of(*hole, arg);
+        if (size == 0 || size > (size_t)(end - to))
+            return build_term(site, site->code, site->len, column, buf, args);
+        sound = sound && *hole != HOLE_TERM;
+        to = build_write_hole(to, *hole, arg);
     }
-    return true;
+    buf->len = (size_t)(to - buf->data);
+    buf->sound = sound ? buf->len : 0;
+    return MESH_OK;
 }
 
 int mesh_build_compiled(struct mesh_pattern *site, size_t *column, mesh_buf *buf, const char *pattern,
                         const mesh_arg *args, size_t count)
 {
-    if (__builtin_expect(pattern_is_ready(site, pattern) && site->count == count && site->flags == 0, 1)) {
-        if (count == 0 && (size_t)site->len + BUILD_SLACK <= buf->cap) {
-            build_copy(buf->data, site->code, site->len);
-            buf->len = buf->sound = site->len;
-            return MESH_OK;
-        }
-        if (count == 1 && build_small(site, buf, args))
-            return MESH_OK;
-        return build_term(site, site->code, site->len, column, buf, args);
-    }
-    return build_general(site, column, buf, pattern, args, count);
+    if (!pattern_is_ready(site, pattern) || site->count != count)
+        return build_general(site, column, buf, pattern, args, count);
+    const size_t at = site->holes_at;
+    if (at > sizeof buf->local - BUILD_SLACK || buf->cap < sizeof buf->local)
+        return site->flags == 0 ? build_term(site, site->code, site->len, column, buf, args)
+                                : build_general(site, column, buf, pattern, args, count);
+    /* The most common messages need no stack frame: a constant, which one integer may follow. */
+    if (count > 1 || (count == 1 && !build_is_usual_int(site->code[at], args)))
+        return build_flat(site, column, buf, args);
+    const int64_t value = count == 0 ? 0 : args->as.i;
+    uint8_t *to = build_copy(buf->data, site->code, at);
+    buf->len = buf->sound = (size_t)((count == 0 ? to : wire_put_int(to, value)) - buf->data);
+    return MESH_OK;
 }
 
 int mesh_build_args(mesh_buf *buf, const char *pattern, const mesh_arg *args, size_t count, size_t *column)

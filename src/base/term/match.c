@@ -1,8 +1,8 @@
 /* mesh_match: matches a term against a compiled pattern, and extracts the values at its placeholders ("holes").
  *
- * Usually the term equals the pattern byte for byte outside the holes, so a linear comparison is tried first. Other
- * cases (extra or reordered map keys, list tails, `_`, legacy encodings) are matched by structure in structure.c.
- * Captures are buffered, and written to the arguments only if the whole pattern matches. */
+ * The first difference from the pattern rules out most terms (mesh/pattern.h). Most others equal it outside the holes,
+ * and are compared linearly. structure.c matches the rest: extra or reordered map keys, list tails, `_` and legacy
+ * encodings. Captures are buffered, and written to the arguments only if the whole pattern matches. */
 #include "base/term/match.h"
 #include "base/term/block.h"
 #include "base/term/fields.h"
@@ -10,23 +10,14 @@
 #include "base/term/wire.h"
 
 #include <float.h>
-
-static inline bool match_is_integer_target(enum mesh_arg_type type)
-{
-    return type >= MESH_ARG_TO_INT8 && type <= MESH_ARG_TO_UINT64;
-}
+#include <math.h>
 
 /* Whether the argument is a valid destination for the hole. */
 static inline bool match_fits(uint8_t hole, const mesh_arg *arg)
 {
-    static const uint8_t expected[HOLE_END] = {
-        [HOLE_FLOAT] = MESH_ARG_TO_DOUBLE, [HOLE_BINARY] = MESH_ARG_TO_BYTES,  [HOLE_ATOM] = MESH_ARG_TO_BYTES,
-        [HOLE_BOOL] = MESH_ARG_TO_BOOL,    [HOLE_TERM] = MESH_ARG_TO_TERM,     [HOLE_PID] = MESH_ARG_TO_PID,
-        [HOLE_REF] = MESH_ARG_TO_REF,      [HOLE_STRUCT] = MESH_ARG_TO_STRUCT,
-    };
     if (hole <= HOLE_UINT)
-        return match_is_integer_target(arg->type) && arg->as.to;
-    return expected[hole] != MESH_ARG_NONE && arg->type == (enum mesh_arg_type)expected[hole] && arg->as.to;
+        return arg->type >= MESH_ARG_TO_INT8 && arg->type <= MESH_ARG_TO_UINT64 && arg->as.to;
+    return arg->type == pattern_target_of(hole) && arg->type != MESH_ARG_NONE && arg->as.to;
 }
 
 /* Relies on MESH_ARG_TO_INT8 to MESH_ARG_TO_INT64 being consecutive and 1, 2, 4 and 8 bytes wide. */
@@ -42,7 +33,7 @@ static bool match_in_unsigned_range(uint64_t value, enum mesh_arg_type type)
     return value <= UINT64_MAX >> (64 - (8u << (type - MESH_ARG_TO_UINT8)));
 }
 
-static bool match_capture_big(struct capture *f, const struct head *h, uint8_t hole, enum mesh_arg_type type)
+static bool match_capture_integer(struct capture *f, const struct head *h, uint8_t hole, enum mesh_arg_type type)
 {
     uint64_t u;
     int64_t i;
@@ -56,27 +47,6 @@ static bool match_capture_big(struct capture *f, const struct head *h, uint8_t h
         return false;
     f->as.i = i;
     return true;
-}
-
-static inline bool match_capture_integer(struct capture *f, const uint8_t **t, const uint8_t *end, uint8_t hole,
-                                         enum mesh_arg_type type)
-{
-    const uint8_t *at = *t;
-    struct head h;
-    if (end - at >= 2 && at[0] == TAG_SMALL_INTEGER && type != MESH_ARG_TO_INT8) {
-        f->as.i = at[1];
-        *t = at + 2;
-        return true;
-    }
-    if (end - at >= 5 && at[0] == TAG_INTEGER && type == MESH_ARG_TO_INT64 && hole == HOLE_INT) {
-        f->as.i = (int32_t)load_be32(at + 1);
-        *t = at + 5;
-        return true;
-    }
-    if (head_read(at, end, &h) != MESH_OK || h.type != MESH_TYPE_INT)
-        return false;
-    *t = h.next;
-    return match_capture_big(f, &h, hole, type);
 }
 
 static bool match_capture_atom(struct capture *f, const struct head *h)
@@ -115,90 +85,96 @@ static bool match_capture_double(struct capture *f, const struct head *h)
     return true;
 }
 
-static bool match_capture_scalar(struct capture *f, const uint8_t **t, const uint8_t *end, uint8_t hole)
+static OFF_PATH const uint8_t *match_capture_scalar(struct capture *f, const uint8_t *at, const uint8_t *end,
+                                                    uint8_t hole, enum mesh_arg_type type)
 {
     static const uint8_t expected[HOLE_END] = {
-        [HOLE_FLOAT] = MESH_TYPE_FLOAT, [HOLE_BINARY] = MESH_TYPE_BINARY, [HOLE_ATOM] = MESH_TYPE_ATOM,
-        [HOLE_BOOL] = MESH_TYPE_ATOM,   [HOLE_PID] = MESH_TYPE_PID,       [HOLE_REF] = MESH_TYPE_REF,
+        [HOLE_INT] = MESH_TYPE_INT,       [HOLE_UINT] = MESH_TYPE_INT,  [HOLE_FLOAT] = MESH_TYPE_FLOAT,
+        [HOLE_BINARY] = MESH_TYPE_BINARY, [HOLE_ATOM] = MESH_TYPE_ATOM, [HOLE_BOOL] = MESH_TYPE_ATOM,
+        [HOLE_PID] = MESH_TYPE_PID,       [HOLE_REF] = MESH_TYPE_REF,
     };
     struct head h;
-    const uint8_t *at = *t;
     if (head_read(at, end, &h) != MESH_OK || (h.type != (enum mesh_type)expected[hole] && hole != HOLE_FLOAT))
-        return false;
-    *t = h.next;
+        return NULL;
     switch (hole) {
+    case HOLE_INT:
+    case HOLE_UINT:
+        return match_capture_integer(f, &h, hole, type) ? h.next : NULL;
     case HOLE_FLOAT:
-        return match_capture_double(f, &h);
+        return match_capture_double(f, &h) ? h.next : NULL;
     case HOLE_BINARY:
         f->as.bytes = (mesh_bytes){h.data, h.count};
-        return true;
+        return h.next;
     case HOLE_ATOM:
-        return match_capture_atom(f, &h);
+        return match_capture_atom(f, &h) ? h.next : NULL;
     case HOLE_BOOL:
-        return match_capture_bool(f, &h);
+        return match_capture_bool(f, &h) ? h.next : NULL;
     default:
-        return match_capture_identifier(f, at, &h);
+        return match_capture_identifier(f, at, &h) ? h.next : NULL;
     }
+}
+
+/* Captures a scalar in its usual encoding without a call. Returns its size, or 0 for anything else. */
+static ON_PATH size_t match_capture_usual(struct capture *f, uint8_t hole, enum mesh_arg_type type, const uint8_t *t,
+                                          size_t left)
+{
+    size_t size = 0;
+    if (hole <= HOLE_UINT && mesh_take_int_(t, left, &size, type, hole, &f->as.i))
+        return size;
+    if (hole <= HOLE_UINT) { /* timestamps */
+        const bool is_wide = type == MESH_ARG_TO_INT64 || type == MESH_ARG_TO_UINT64;
+        if (!is_wide || left < 3 || t[0] != TAG_SMALL_BIG || t[1] > 7 || t[2] != 0 || t[1] > left - 3)
+            return 0;
+        f->as.i = (int64_t)load_le_part(t + 3, t[1]);
+        return 3u + t[1];
+    }
+    if (hole == HOLE_FLOAT && left >= 9 && t[0] == TAG_NEW_FLOAT) {
+        f->as.f = wire_double(t + 1);
+        return isfinite(f->as.f) ? 9 : 0;
+    }
+    if (hole == HOLE_BINARY && left >= 5 && t[0] == TAG_BINARY && load_be32(t + 1) <= left - 5)
+        f->as.bytes = (mesh_bytes){t + 5, load_be32(t + 1)};
+    else if (hole == HOLE_ATOM && left >= 2 && t[0] == TAG_SMALL_ATOM_UTF8 && t[1] <= left - 2)
+        f->as.bytes = (mesh_bytes){t + 2, t[1]};
+    else
+        return 0;
+    return (hole == HOLE_BINARY ? 5 : 2) + f->as.bytes.len;
 }
 
 /* Inline body of match_capture. */
-static inline bool match_capture_here(struct match *m, uint32_t i, uint8_t hole, const uint8_t **t, const uint8_t *end)
+static ON_PATH const uint8_t *match_capture_here(struct capture *f, uint8_t hole, enum mesh_arg_type type,
+                                                 const uint8_t *t, const uint8_t *end)
 {
-    struct capture *f = &m->capture[i];
-    f->rest = false;
-    if (hole <= HOLE_UINT)
-        return match_capture_integer(f, t, end, hole, m->args[i].type);
+    const size_t size = match_capture_usual(f, hole, type, t, (size_t)(end - t));
+    if (size != 0)
+        return t + size;
     if (hole != HOLE_TERM && hole != HOLE_STRUCT)
-        return match_capture_scalar(f, t, end, hole);
-    const uint8_t *at = *t;
-    if (head_skip(t, end) != MESH_OK)
-        return false;
-    f->as.bytes = (mesh_bytes){at, (size_t)(*t - at)};
-    return true;
+        return match_capture_scalar(f, t, end, hole, type);
+    f->end = t;
+    if (head_skip_short(&f->end, end) != MESH_OK)
+        return NULL;
+    f->as.bytes = (mesh_bytes){t, (size_t)(f->end - t)};
+    return f->end;
 }
 
-bool match_capture(struct match *m, uint32_t i, uint8_t hole, const uint8_t **t, const uint8_t *end)
+const uint8_t *match_capture(struct capture *f, uint8_t hole, enum mesh_arg_type type, const uint8_t *t,
+                             const uint8_t *end)
 {
-    return match_capture_here(m, i, hole, t, end);
+    f->rest = false;
+    return match_capture_here(f, hole, type, t, end);
 }
 
 /* Inline memcmp for the short runs between holes. */
-static inline bool match_same_bytes(const uint8_t *a, const uint8_t *b, size_t n)
+static ON_PATH bool match_same_bytes(const uint8_t *a, const uint8_t *b, size_t n)
 {
-    uint64_t x, y;
-    if (n >= 8) {
-        for (size_t i = 0; i + 8 < n; i += 8) {
-            memcpy(&x, a + i, 8);
-            memcpy(&y, b + i, 8);
-            if (x != y)
-                return false;
-        }
-        memcpy(&x, a + n - 8, 8);
-        memcpy(&y, b + n - 8, 8);
-        return x == y;
-    }
-    for (size_t i = 0; i < n; i++)
-        if (a[i] != b[i])
+    if (n < 4)
+        return n == 0 || (a[0] == b[0] && a[n / 2] == b[n / 2] && a[n - 1] == b[n - 1]);
+    if (n < 8)
+        return load_le32(a) == load_le32(b) && load_le32(a + n - 4) == load_le32(b + n - 4);
+    for (size_t i = 0; i + 8 < n; i += 8)
+        if (load_le64(a + i) != load_le64(b + i))
             return false;
-    return true;
-}
-
-static inline bool match_try_linear(struct match *m, const uint8_t *code, size_t len, const mesh_term *term)
-{
-    const struct mesh_pattern *p = m->pattern;
-    const uint8_t *t = term->data;
-    const uint8_t *end = t + term->len;
-    size_t from = 0;
-    for (uint32_t i = 0; i < p->count; i++) {
-        size_t at = p->hole[i].at;
-        if ((size_t)(end - t) < at - from || !match_same_bytes(code + from, t, at - from))
-            return false;
-        t += at - from;
-        if (!match_capture_here(m, i, code[at], &t, end))
-            return false;
-        from = at + 1;
-    }
-    return (size_t)(end - t) == len - from && match_same_bytes(code + from, t, len - from);
+    return load_le64(a + n - 8) == load_le64(b + n - 8);
 }
 
 /* Copies the rest of a list into a new term, with a header of its own. */
@@ -219,26 +195,6 @@ static int match_make_rest(const struct capture *f, mesh_term *out)
     return MESH_OK;
 }
 
-static inline void match_write_integer(const mesh_arg *arg, int64_t value)
-{
-    switch (arg->type) {
-    case MESH_ARG_TO_INT64:
-    case MESH_ARG_TO_UINT64:
-        *(int64_t *)arg->as.to = value;
-        break;
-    case MESH_ARG_TO_INT32:
-    case MESH_ARG_TO_UINT32:
-        *(int32_t *)arg->as.to = (int32_t)value;
-        break;
-    case MESH_ARG_TO_INT16:
-    case MESH_ARG_TO_UINT16:
-        *(int16_t *)arg->as.to = (int16_t)value;
-        break;
-    default:
-        *(int8_t *)arg->as.to = (int8_t)value;
-    }
-}
-
 static void match_write_identifier(const mesh_arg *arg, const struct capture *f)
 {
     struct head h;
@@ -250,9 +206,21 @@ static void match_write_identifier(const mesh_arg *arg, const struct capture *f)
         head_ref(&h, arg->as.to);
 }
 
-static inline void match_write_capture(const mesh_arg *arg, const struct capture *f)
+static ON_PATH void match_write_capture(const mesh_arg *arg, const struct capture *f)
 {
     switch (arg->type) {
+    case MESH_ARG_TO_INT64:
+    case MESH_ARG_TO_UINT64:
+        *(int64_t *)arg->as.to = f->as.i;
+        break;
+    case MESH_ARG_TO_INT32:
+    case MESH_ARG_TO_UINT32:
+        *(int32_t *)arg->as.to = (int32_t)f->as.i;
+        break;
+    case MESH_ARG_TO_INT16:
+    case MESH_ARG_TO_UINT16:
+        *(int16_t *)arg->as.to = (int16_t)f->as.i;
+        break;
     case MESH_ARG_TO_DOUBLE:
         *(double *)arg->as.to = f->as.f;
         break;
@@ -270,7 +238,7 @@ static inline void match_write_capture(const mesh_arg *arg, const struct capture
         match_write_identifier(arg, f);
         break;
     default:
-        match_write_integer(arg, f->as.i);
+        *(int8_t *)arg->as.to = (int8_t)f->as.i;
     }
 }
 
@@ -315,48 +283,50 @@ static int match_write_staged(const struct match *m, size_t *column)
     return error;
 }
 
-/* Fast path for the most common reply: the pattern "~i" and a 32-bit integer. */
-static inline bool match_small(const struct mesh_pattern *p, const mesh_term *term, const mesh_arg *arg)
+static OFF_PATH int match_by_structure(const struct mesh_pattern *p, const uint8_t *code, size_t len, size_t *column,
+                                       const mesh_term *term, const mesh_arg *args)
 {
-    if (p->len != 1 || p->code[0] != HOLE_INT || arg->type != MESH_ARG_TO_INT64 || !arg->as.to)
-        return false;
-    if (term->len == 2 && term->data[0] == TAG_SMALL_INTEGER)
-        *(int64_t *)arg->as.to = term->data[1];
-    else if (term->len == 5 && term->data[0] == TAG_INTEGER)
-        *(int64_t *)arg->as.to = (int32_t)load_be32(term->data + 1);
-    else
-        return false;
-    return true;
-}
-
-static int match_pattern(const struct mesh_pattern *p, const uint8_t *code, size_t len, size_t *column,
-                         const mesh_term *term, const mesh_arg *args)
-{
-    struct match m;
+    struct match m; /* not zeroed, because the captures are large */
     m.pattern = p;
     m.code_end = code + len;
     m.args = args;
-    for (uint32_t i = 0; i < p->count; i++)
-        if (!match_fits(code[p->hole[i].at], &args[i]))
-            return pattern_reject_argument(p, column, i);
-    if (term->len == 0)
-        return MESH_ENOMATCH;
-    if ((p->flags & ~PATTERN_HAS_TAIL) == 0 && match_try_linear(&m, code, len, term)) {
-        for (uint32_t i = 0; i < p->count; i++)
-            match_write_capture(&args[i], &m.capture[i]);
-        return MESH_OK;
-    }
-    const uint8_t *t = term->data;
-    const uint8_t *end = t + term->len;
     m.next = 0;
     m.error = MESH_OK;
+    const uint8_t *t = term->data;
+    const uint8_t *end = t + term->len;
     if (!match_structure(&m, &code, &t, end) || t != end)
         return m.error ? m.error : MESH_ENOMATCH;
     return match_write_staged(&m, column);
 }
 
-static int match_general(struct mesh_pattern *site, size_t *column, const mesh_term *term, const char *pattern,
-                         const mesh_arg *args, size_t count)
+/* Matches with arguments that fit their holes. The term's first `from` bytes, which are before the first hole, are
+ * known to equal the code. */
+static ON_PATH int match_checked(const struct mesh_pattern *p, const uint8_t *code, size_t len, size_t *column,
+                                 const mesh_term *term, const mesh_arg *args, size_t count, size_t from)
+{
+    struct capture captures[MESH_PATTERN_MAX_HOLES];
+    if (term->len == 0)
+        return MESH_ENOMATCH;
+    if ((p->flags & ~PATTERN_HAS_TAIL) != 0)
+        return match_by_structure(p, code, len, column, term, args);
+    const uint8_t *t = term->data + from, *end = term->data + term->len;
+    for (size_t i = 0; i < count; i++) {
+        const size_t at = p->hole[i].at, run = at - from;
+        if (run != 0 && ((size_t)(end - t) < run || !match_same_bytes(code + from, t, run)))
+            return match_by_structure(p, code, len, column, term, args);
+        if ((t = match_capture_here(&captures[i], code[at], args[i].type, t + run, end)) == NULL)
+            return MESH_ENOMATCH;
+        from = at + 1;
+    }
+    if ((size_t)(end - t) != len - from || (t != end && !match_same_bytes(code + from, t, len - from)))
+        return match_by_structure(p, code, len, column, term, args);
+    for (size_t i = 0; i < count; i++)
+        match_write_capture(&args[i], &captures[i]);
+    return MESH_OK;
+}
+
+static OFF_PATH int match_general(struct mesh_pattern *site, size_t *column, const mesh_term *term, const char *pattern,
+                                  const mesh_arg *args, size_t count)
 {
     struct program program;
     size_t at = 0;
@@ -366,27 +336,45 @@ static int match_general(struct mesh_pattern *site, size_t *column, const mesh_t
         error = pattern_reject(&at, p->flag_column);
     if (!error && count != p->count)
         error = pattern_reject(&at, count < p->count ? p->hole[count].column : (uint32_t)strlen(pattern) + 1);
+    for (uint32_t i = 0; !error && i < count; i++)
+        if (!match_fits(program.code[p->hole[i].at], &args[i]))
+            error = pattern_reject_argument(p, &at, i);
     if (!error)
-        error = match_pattern(p, program.code, program.len, &at, term, args);
+        error = match_checked(p, program.code, program.len, &at, term, args, count, 0);
     if (error == MESH_EINVAL)
         pattern_reject_call(site, pattern, column, at);
     pattern_close(&program);
     return error;
 }
 
+static OFF_PATH int match_cached(const struct mesh_pattern *site, size_t *column, const mesh_term *term, size_t same,
+                                 const mesh_arg *args)
+{
+    const size_t from = same <= site->hole[0].at ? same : 0;
+    return site->count == 1 ? match_checked(site, site->code, site->len, column, term, args, 1, from)
+                            : match_checked(site, site->code, site->len, column, term, args, site->count, from);
+}
+
+/* Runs the fast path of mesh/pattern.h, which unoptimized programs and those of older releases do not contain. */
+static ON_PATH int match_short(struct mesh_pattern *site, size_t *column, const mesh_term *term, const char *pattern,
+                               const mesh_arg *args, size_t count)
+{
+    size_t same = SIZE_MAX;
+    const int result = mesh_match_short_(site, term->data, term->len, pattern, args, count, &same);
+    if (result != MESH_UNDECIDED_)
+        return result;
+    return same != SIZE_MAX ? match_cached(site, column, term, same, args)
+                            : match_general(site, column, term, pattern, args, count);
+}
+
 int mesh_match_compiled(struct mesh_pattern *site, size_t *column, const mesh_term *term, const char *pattern,
                         const mesh_arg *args, size_t count)
 {
-    if (__builtin_expect(
-            pattern_is_ready(site, pattern) && site->count == count && !(site->flags & PATTERN_HAS_KEY_HOLE), 1)) {
-        if (count == 0 && site->flags == 0 && term->len == site->len &&
-            match_same_bytes(site->code, term->data, site->len))
-            return MESH_OK;
-        if (count == 1 && match_small(site, term, args))
-            return MESH_OK;
-        return match_pattern(site, site->code, site->len, column, term, args);
-    }
-    return match_general(site, column, term, pattern, args, count);
+    /* A constant count removes the loops. */
+    return count == 0   ? match_short(site, column, term, pattern, args, 0)
+           : count == 1 ? match_short(site, column, term, pattern, args, 1)
+           : count == 2 ? match_short(site, column, term, pattern, args, 2)
+                        : match_short(site, column, term, pattern, args, count);
 }
 
 int mesh_match_args(mesh_term term, const char *pattern, const mesh_arg *args, size_t count, size_t *column)

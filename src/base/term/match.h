@@ -27,8 +27,10 @@ struct match {
     struct capture capture[MESH_PATTERN_MAX_HOLES];
 };
 
-/* Captures the term at *t for hole number i, and advances *t. Returns false if its type or range is wrong. */
-bool match_capture(struct match *m, uint32_t i, uint8_t hole, const uint8_t **t, const uint8_t *end);
+/* Captures the term at t for a hole and its type of argument. Returns its end, or NULL if its type or range is wrong.
+ */
+const uint8_t *match_capture(struct capture *f, uint8_t hole, enum mesh_arg_type type, const uint8_t *t,
+                             const uint8_t *end);
 
 /* Matches the term at *t against the pattern at *code by structure, and advances both. Recurses over the pattern. */
 bool match_structure(struct match *m, const uint8_t **code, const uint8_t **t, const uint8_t *end);

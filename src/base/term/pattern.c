@@ -7,7 +7,10 @@
 #include <stdatomic.h>
 
 #include "base/term/block.h"
+#include "base/term/head.h"
 #include "base/term/local_buf.h"
+
+_Static_assert(sizeof(struct mesh_pattern) == 360 && offsetof(struct mesh_pattern, code) == 148, "the ABI has changed");
 
 int pattern_reject(size_t *column, uint32_t at)
 {
@@ -76,6 +79,52 @@ static int pattern_compile(struct mesh_pattern *p, mesh_buf *code, const char *t
     return MESH_OK;
 }
 
+/* Returns a bit for each byte of the site's code before `at`, as far as the fast path compares it. */
+static uint32_t pattern_bits_before(const struct mesh_pattern *site, const uint8_t *at)
+{
+    return at - site->code < MESH_SHORT_BYTES_ ? (UINT32_C(1) << (at - site->code)) - 1 : UINT32_MAX;
+}
+
+/* Marks the bytes of the term at *at in which a first difference rules out a match, and advances *at. Those are not the
+ * size and keys of a map, nor numbers that have several encodings under one tag. Returns false at a hole or a list. */
+static bool pattern_mark(struct mesh_pattern *site, const uint8_t **at)
+{
+    const uint8_t *end = site->code + site->len;
+    struct head h;
+    if (head_read(*at, end, &h) != MESH_OK)
+        return false;
+    const bool is_plain = h.tag == TAG_SMALL_ATOM_UTF8 || h.tag == TAG_SMALL_TUPLE || h.tag == TAG_BINARY;
+    if (is_plain || h.tag == TAG_MAP || h.tag == TAG_LIST || h.tag == TAG_NIL)
+        site->tags |= (uint16_t)(pattern_bits_before(site, *at + 1) & ~pattern_bits_before(site, *at));
+    if (is_plain || h.tag == TAG_SMALL_INTEGER || h.tag == TAG_INTEGER)
+        site->decisive |= pattern_bits_before(site, h.next) & ~pattern_bits_before(site, *at + 1);
+    *at = h.next;
+    bool goes_on = h.tag != TAG_LIST;
+    for (uint64_t i = 0; goes_on && i < head_children(&h); i++)
+        goes_on = h.tag == TAG_MAP && i % 2 == 0 ? head_skip(at, end) == MESH_OK : pattern_mark(site, at);
+    return goes_on;
+}
+
+/* Fills the members that the fast paths read, apart from the signature, which it returns. */
+static uint32_t pattern_prepare(struct mesh_pattern *site)
+{
+    mesh_arg targets[MESH_PATTERN_MAX_HOLES] = {0};
+    const uint8_t *at = site->code;
+    const uint32_t first = (uint32_t)site->len - site->count;
+    bool is_valid = site->count <= MESH_SHORT_ARGS_ && !(site->flags & PATTERN_HAS_KEY_HOLE);
+    bool is_flat = site->flags == 0;
+    for (uint32_t i = 0; i < site->count; i++) {
+        const uint8_t hole = site->code[site->hole[i].at];
+        targets[i] = (mesh_arg){.type = pattern_target_of(hole), .as.to = site};
+        is_valid = is_valid && targets[i].type != MESH_ARG_NONE;
+        is_flat = is_flat && site->hole[i].at == first + i;
+    }
+    site->holes_at = is_flat ? (uint16_t)first : UINT16_MAX;
+    site->compared = site->code[0] == TAG_MAP ? ~((uint64_t)UINT8_MAX << 32) : UINT64_MAX;
+    pattern_mark(site, &at);
+    return is_valid ? mesh_signature_(targets, site->count) : 0;
+}
+
 /* Returns true if this thread won the right to fill site. */
 static bool pattern_claim(struct mesh_pattern *site)
 {
@@ -111,14 +160,16 @@ int pattern_open(struct program *program, struct mesh_pattern *site, const char 
         return error;
     if (error) {
         pattern_publish(site, PATTERN_EMPTY);
-    } else if (program->len > MESH_PATTERN_BYTES - 16) {
+    } else if (program->len > sizeof site->code) {
         program->local = *site;
         program->pattern = &program->local;
         pattern_publish(site, PATTERN_TOO_LONG);
     } else {
         memcpy(site->code, program->code, program->len);
         site->len = (uint16_t)program->len;
+        const uint32_t signature = pattern_prepare(site);
         pattern_publish(site, PATTERN_READY);
+        __atomic_store_n(&site->signature, signature, __ATOMIC_RELEASE); /* pairs with mesh_match_short_ */
     }
     return error;
 }

@@ -35,6 +35,18 @@ static inline bool pattern_is_ready(const struct mesh_pattern *site, const char 
     return site && __atomic_load_n(&site->state, __ATOMIC_ACQUIRE) == PATTERN_READY && site->text == text;
 }
 
+/* Returns the type of argument that a match fills for a hole, or MESH_ARG_NONE. One integer type stands for all. */
+static inline enum mesh_arg_type pattern_target_of(uint8_t hole)
+{
+    static const uint8_t targets[HOLE_END] = {
+        [HOLE_INT] = MESH_ARG_TO_INT64,     [HOLE_UINT] = MESH_ARG_TO_INT64, [HOLE_FLOAT] = MESH_ARG_TO_DOUBLE,
+        [HOLE_BINARY] = MESH_ARG_TO_BYTES,  [HOLE_ATOM] = MESH_ARG_TO_BYTES, [HOLE_BOOL] = MESH_ARG_TO_BOOL,
+        [HOLE_TERM] = MESH_ARG_TO_TERM,     [HOLE_PID] = MESH_ARG_TO_PID,    [HOLE_REF] = MESH_ARG_TO_REF,
+        [HOLE_STRUCT] = MESH_ARG_TO_STRUCT,
+    };
+    return (enum mesh_arg_type)targets[hole];
+}
+
 /* Initializes program from site (may be NULL), or compiles text and caches it in an empty site. Call pattern_close even
  * after a failure. Returns the errors of parse_text, and sets *column (may be NULL) on MESH_EINVAL. */
 int pattern_open(struct program *program, struct mesh_pattern *site, const char *text, size_t *column);

@@ -168,7 +168,10 @@ bool match_structure(struct match *m, const uint8_t **p, const uint8_t **t, cons
     uint8_t hole = **p;
     if (hole < HOLE_END) {
         ++*p;
-        return hole == HOLE_ANY ? head_skip(t, end) == MESH_OK : match_capture(m, m->next++, hole, t, end);
+        if (hole == HOLE_ANY)
+            return head_skip(t, end) == MESH_OK;
+        const uint32_t i = m->next++;
+        return (*t = match_capture(&m->capture[i], hole, m->args[i].type, *t, end)) != NULL;
     }
     if (hole == TAG_SMALL_ATOM_UTF8 && *t < end && **t == TAG_SMALL_ATOM_UTF8) {
         size_t len = 2 + (size_t)(*p)[1];

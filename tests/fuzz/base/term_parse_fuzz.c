@@ -18,7 +18,12 @@ static void as_pattern(const char *text)
             abort();
         if (error != MESH_OK && b.len != 0)
             abort();
-        mesh_match_args((mesh_term){given, sizeof given, NULL}, text, targets, count, NULL);
+        struct mesh_pattern site = {0};
+        const mesh_term term = {given, sizeof given, NULL};
+        for (int turn = 0; turn < 2; turn++) /* the second finds the site ready */
+            if (mesh_match_compiled(&site, NULL, &term, text, targets, count) !=
+                mesh_match_args(term, text, targets, count, NULL))
+                abort();
         if (error == MESH_OK && mesh_match_args(mesh_buf_term(&b), text, targets, count, NULL) == MESH_ENOMATCH)
             abort();
         n = 7;

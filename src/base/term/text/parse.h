@@ -6,7 +6,7 @@
 
 /* A hole is a placeholder such as ~i. In a compiled pattern it is one of these bytes; none of them is an ETF tag. */
 enum hole {
-    HOLE_INT = 1,
+    HOLE_INT = 1, /* MESH_HOLE_INT_ of mesh/pattern.h */
     HOLE_UINT,
     HOLE_FLOAT,
     HOLE_BINARY,

@@ -91,12 +91,45 @@ static void a_call_site_may_have_several_literals(void **state)
     mesh_buf_fini(&b);
 }
 
+static inline __attribute__((always_inline)) int match_inlined(mesh_term term, const char *pattern, mesh_arg arg)
+{
+    return mesh_match(term, pattern, arg);
+}
+
+static void a_refusal_holds_only_for_the_cached_literal(void **state)
+{
+    (void)state;
+    int n = 0;
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(match_inlined(mesh_constant("{:two, 2}"), "{:one, ~i}", mesh_arg_to_int(&n)), MESH_ENOMATCH);
+        assert_int_equal(match_inlined(mesh_constant("{:two, 2}"), "{:two, ~i}", mesh_arg_to_int(&n)), MESH_OK);
+    }
+}
+
+static void a_wrong_argument_is_reported_by_a_clause_that_does_not_match(void **state)
+{
+    (void)state;
+    int n;
+    double f;
+    const mesh_arg args[] = {mesh_arg_to_int(&n), mesh_arg_to_int(&n), mesh_arg_to_double(&f), mesh_arg_to_int(NULL)};
+    atomic_store(&told, 0);
+    pattern_set_error_callback(count_mistake);
+    for (size_t i = 0; i < 4; i++) {
+        assert_int_equal(mesh_match(mesh_constant(":other"), "{:wrong, ~i}", args[i]),
+                         i < 2 ? MESH_ENOMATCH : MESH_EINVAL);
+        assert_int_equal(atomic_load(&told), i >= 2);
+    }
+    pattern_set_error_callback(NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(threads_share_a_call_site),
         cmocka_unit_test(equal_errors_are_reported_for_each_call_site),
         cmocka_unit_test(a_call_site_may_have_several_literals),
+        cmocka_unit_test(a_refusal_holds_only_for_the_cached_literal),
+        cmocka_unit_test(a_wrong_argument_is_reported_by_a_clause_that_does_not_match),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
