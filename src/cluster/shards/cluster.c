@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/util/minmax.h"
 #include "cluster/shards/state.h"
 
 static uint32_t cluster_or_default(uint32_t ms, uint32_t otherwise)
@@ -98,7 +99,7 @@ static void cluster_run_capability(struct cluster *c, struct cluster_cap *cap)
 
 void cluster_run(struct cluster *c)
 {
-    if (!c->dirty && c->now_ms < c->wake_ms)
+    if (c->now_ms < cluster_wake_ms(c))
         return;
     /* A round may create more work. Each round completes something, so a few suffice. */
     for (int round = 0; round < 4 && (round == 0 || c->dirty); round++) {
@@ -120,13 +121,18 @@ void cluster_run(struct cluster *c)
     }
     if (c->dirty)
         c->wake_ms = c->now_ms;
-    /* An idle gap longer than suspect_ms would look like a pause. */
-    wake_by(c, c->now_ms + c->config.suspect_ms / 2);
+    c->idle_ms = c->now_ms + c->config.suspect_ms / 2; /* a gap longer than suspect_ms would look like a pause */
 }
 
 uint64_t cluster_wake_ms(const struct cluster *c)
 {
-    return c->dirty ? c->now_ms : c->wake_ms;
+    return c->dirty ? c->now_ms : min_u64(c->wake_ms, c->idle_ms);
+}
+
+/* While links differ, time alone can make a peer a bridge. */
+bool cluster_is_steady(const struct cluster *c)
+{
+    return !c->dirty && c->now_ms < c->wake_ms && c->differing == 0 && c->unlinked_count == 0;
 }
 
 static int (*const cluster_handlers[OP_COUNT])(struct cluster *c, uint16_t peer, const struct cluster_message *m) = {

@@ -73,8 +73,11 @@ void cluster_run(struct cluster *c);
 /* Sets the age of the oldest message that has arrived but was not passed to cluster_receive yet; 0 if there is none. */
 void cluster_set_backlog(struct cluster *c, uint64_t age_ms);
 
-/* Returns the deadline for the next cluster_run, or UINT64_MAX. */
+/* Returns the deadline for the next cluster_run. */
 uint64_t cluster_wake_ms(const struct cluster *c);
+
+/* Whether no event or deadline awaits a run. A run then changes no route, unless it has an action. */
+bool cluster_is_steady(const struct cluster *c);
 
 /* Discovery has delivered its first result, and each of those nodes has been dialled once. */
 void cluster_discovered(struct cluster *c);

@@ -354,6 +354,7 @@ struct action_queued; /* actions.c */
 struct cluster {
     struct cluster_config config; /* name is unused: see members[SELF] */
     uint64_t now_ms, wall_ms, wake_ms;
+    uint64_t idle_ms;        /* when to run even if nothing is due */
     bool dirty;              /* a run is needed before wake_ms */
     uint64_t clock;          /* hybrid: Unix ms << 16 | counter */
     uint64_t renewal;        /* the pending fencing token for held shards, or 0 */

@@ -20,9 +20,9 @@
 bool membership_has_changed(struct membership *m, uint64_t *seen)
 {
     pthread_mutex_lock(&m->lock);
-    bool changed = m->runner.running || m->runner.changed || m->routes.generation != *seen;
+    bool changed = m->runner.running || m->runner.changed || m->runner.runs != *seen;
     if (!m->runner.running)
-        *seen = m->routes.generation;
+        *seen = m->runner.runs;
     pthread_mutex_unlock(&m->lock);
     return changed;
 }

@@ -50,6 +50,7 @@ static void runner_take_action(struct membership *m, struct runner_step *step)
 {
     const struct cluster_action *a = &step->action;
     struct node_link *link = m->links[a->peer];
+    m->runner.changed = true;
     step->kind = RUNNER_STEP_ACTION;
     step->link = link != NULL ? link_hold(link) : NULL;
     if (m->closed && !action_outlasts_close(m, a))
@@ -109,10 +110,11 @@ static bool runner_defers_run(const struct membership *m)
 static void runner_run_cluster(struct membership *m)
 {
     runner_check_cluster(m);
+    m->runner.changed |= m->runner.needs_run;
     m->runner.needs_run = false;
-    m->runner.changed = true;
     membership_refresh(m);
     store_proof_before_run(m);
+    m->runner.changed |= !cluster_is_steady(m->cluster);
     if (!runner_defers_run(m)) {
         m->runner.ran_ns = m->updated_ns;
         m->runner.runs++;

@@ -582,14 +582,46 @@ static void check_invariants(struct sim *sim, struct node *n)
         check_broken(sim, &sim->result.invariants, "%s violates the invariant: %s", n->name, violated);
 }
 
+/* Hashes where this node would send its own requests to a sample of the ids. Never 0. */
+static uint64_t digest_routes(const struct sim *sim, struct node *n)
+{
+    enum { SAMPLED_IDS = 16 };
+    uint64_t digest = 0;
+    for (uint32_t i = 0; i < sim->caps * SAMPLED_IDS; i++) {
+        char id[16];
+        const uint32_t number = i / sim->caps % sim->ids;
+        const struct cluster_request r = {
+            .key = {sim_capability(i % sim->caps), mesh_str("Counter"), sim_id(number, id), sim_shard(sim, number)}};
+        uint16_t peer = 0;
+        int error = MESH_OK;
+        const enum cluster_decision where = cluster_route(n->cluster, &r, &peer, &error);
+        digest = digest * 1000003 + (uint64_t)where * CLUSTER_MEMBERS_MAX + peer;
+    }
+    return digest << 1 | 1;
+}
+
+/* A node keeps its cached routes across the runs of a steady cluster that have no action. */
+static void settle_steady(struct sim *sim, struct node *n)
+{
+    const uint64_t before = n->routes != 0 ? n->routes : digest_routes(sim, n), actions = sim->actions;
+    node_settle(sim, n);
+    if (sim->actions != actions)
+        return;
+    n->routes = digest_routes(sim, n);
+    if (n->routes != before)
+        check_broken(sim, &sim->result.invariants, "%s has changed a route while it was steady", n->name);
+}
+
 void node_settle(struct sim *sim, struct node *n)
 {
     struct cluster_action a;
+    n->routes = 0;
     do {
         n->unchecked |= cluster_wake_ms(n->cluster) <= sim->now_ms;
         cluster_run(n->cluster);
         while (cluster_next(n->cluster, &a)) {
             act(sim, n, &a);
+            sim->actions++;
             n->unchecked = true;
         }
         check_invariants(sim, n);
@@ -663,7 +695,11 @@ static void handle(struct sim *sim, struct node *n, struct event *e)
         process_release_now(sim, n, e->a, e->b);
     else if (e->kind == EVENT_RELEASED)
         cluster_released(n->cluster, sim_capability(e->a), e->b);
-    if (!sim->at_once || e->kind == EVENT_TICK) {
+    if (e->kind != EVENT_TICK)
+        n->routes = 0;
+    if (e->kind == EVENT_TICK && cluster_is_steady(n->cluster)) {
+        settle_steady(sim, n);
+    } else if (!sim->at_once || e->kind == EVENT_TICK) {
         node_settle(sim, n);
     } else if (n->tick_ms != sim->now_ms + 1) { /* much is to come in this millisecond */
         n->tick_ms = sim->now_ms + 1;

@@ -210,6 +210,7 @@ struct node {
     uint32_t creation;
     struct cluster *cluster;
     bool unchecked;              /* it may have changed since cluster_check */
+    uint64_t routes;             /* their digest after an idle run, until anything else happens; or 0 */
     uint16_t *peer_of, *node_of; /* link numbers of this node's cluster; by node, and back */
     uint64_t tick_ms, started_ms, drain_ms;
     uint64_t founded_ms;           /* since when there is the cluster that it is in */
@@ -281,6 +282,7 @@ struct sim {
     struct node *nodes; /* all that ever join */
     uint16_t node_count;
     uint32_t caps, ids;
+    uint64_t actions;   /* of all clusters */
     struct wire *wires; /* node_count * node_count: the place (lower, higher) is used */
     struct call *calls;
     uint32_t next_call;
