@@ -18,6 +18,10 @@
 /* Prevents inlining of a rare case, so that the common case saves no registers for it. */
 #define OFF_PATH __attribute__((noinline))
 
+/* Marks a function into which a long hot path is inlined. The compiler would guess that the code behind its many
+ * branches is cold, and optimize that for size. */
+#define PATH_ENTRY __attribute__((hot))
+
 /* States a condition that the compiler cannot prove and would test again. Sanitizer builds verify it. */
 #define PATH_ASSUME(condition) ((condition) ? (void)0 : __builtin_unreachable())
 

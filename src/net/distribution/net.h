@@ -245,6 +245,9 @@ int net_send(struct net_link *link, const struct outbox_message *m, uint32_t wai
  * contention. The sender must send nothing else until it has the reply, or its messages could be reordered. */
 int net_send_packed(struct net_link *link, struct worker *w, const struct outbox_message *m);
 
+/* Adds a compact frame to output that already awaits a flush. False: use net_send or, with w, net_send_packed. */
+bool net_append(struct net_link *link, const struct worker *w, mesh_bytes frame);
+
 /* As outbox_admit, but true if the link has ended. Thread-safe, so each thread may add a message beyond the limit. */
 bool net_admit(struct net_link *link, size_t bytes, enum send_rank rank);
 

@@ -35,8 +35,15 @@ void link_close_outbox(struct net_link *link)
     atomic_store_explicit(&link->takes_packs, false, memory_order_relaxed);
 }
 
-static void net_link_queue_flush(struct net_link *link)
+/* Releases link->lock. With new output, it then schedules a flush, unless one is pending. */
+static void net_link_unlock(struct net_link *link, bool has_output)
 {
+    const bool enqueue = has_output && !link->flush_queued;
+    link->flush_queued |= has_output;
+    link_update_takes_packs(link);
+    spin_unlock(&link->lock);
+    if (!enqueue)
+        return;
     net_link_hold(link);
     worker_defer_to_poll(link->part->worker, &link->flush);
 }
@@ -44,45 +51,38 @@ static void net_link_queue_flush(struct net_link *link)
 void link_schedule_flush(struct net_link *link)
 {
     spin_lock(&link->lock);
-    bool enqueue = !link->flush_queued;
-    link->flush_queued = true;
-    spin_unlock(&link->lock);
-    if (enqueue)
-        net_link_queue_flush(link);
+    net_link_unlock(link, true);
 }
 
 static int net_link_put(struct net_link *link, const struct outbox_message *m)
 {
     spin_lock(&link->lock);
-    int error = link->closed ? MESH_ESTOPPED : outbox_put(&link->outbox, m);
-    bool enqueue = error == MESH_OK && !link->flush_queued;
-    if (enqueue)
-        link->flush_queued = true;
-    link_update_takes_packs(link);
-    spin_unlock(&link->lock);
-    if (enqueue)
-        net_link_queue_flush(link);
-    else if (error == MESH_EBUSY)
+    const int error = link->closed ? MESH_ESTOPPED : outbox_put(&link->outbox, m);
+    net_link_unlock(link, error == MESH_OK);
+    if (error == MESH_EBUSY)
         limit_reached(link->net->runtime->limits, LIMIT_SEND_QUEUE);
     return error;
 }
 
+ON_PATH bool net_append(struct net_link *link, const struct worker *w, mesh_bytes frame)
+{
+    if (w != NULL && w != link->part->worker)
+        return false;
+    spin_lock(&link->lock);
+    const bool appended = link->flush_queued && !link->closed && outbox_append(&link->outbox, frame);
+    spin_unlock(&link->lock);
+    return appended;
+}
+
 static void net_link_put_pack(struct net_link *link, struct outbox_pack *pack)
 {
-    bool enqueue = false;
     if (pack->chunk == NULL)
         return;
     spin_lock(&link->lock);
-    if (!link->closed) {
+    if (!link->closed)
         outbox_put_pack(&link->outbox, pack);
-        enqueue = !link->flush_queued;
-        link->flush_queued = true;
-        link_update_takes_packs(link);
-    }
-    spin_unlock(&link->lock);
+    net_link_unlock(link, !link->closed);
     outbox_pack_fini(pack); /* drops the messages if the link has ended */
-    if (enqueue)
-        net_link_queue_flush(link);
 }
 
 void link_run_pack(struct worker *w, struct poll_callback *e)

@@ -191,12 +191,15 @@ static ON_PATH int outbox_put_whole(struct outbox *o, const struct outbox_messag
 {
     if (o->large_count > 0 && m->fence && outbox_blocks_fence(o, m))
         return outbox_put_fence(o, m);
-    struct outbox_list *list = outbox_list_for(o, m);
-    const size_t len = outbox_whole_bytes(m);
+    struct outbox_list *list = o->plain ? NULL : outbox_list_for(o, m);
+    const size_t len = o->plain ? frame_plain_bytes(m->control, m->message) : outbox_whole_bytes(m);
     uint8_t *to = outbox_reserve(list ? list : &o->ready, m, len);
     if (to == NULL)
         return MESH_ENOMEM;
-    frame_put_whole(to, m->control, m->message);
+    if (o->plain)
+        frame_put_plain(to, m->control, m->message);
+    else
+        frame_put_whole(to, m->control, m->message);
     o->bytes += len;
     if (list == NULL)
         o->enqueued += len;
@@ -301,18 +304,6 @@ ON_PATH bool outbox_admit(struct outbox *o, size_t bytes, enum send_rank rank)
     return !outbox_is_full(o) || outbox_admit_beyond_limit(o, rank);
 }
 
-static OFF_PATH int outbox_put_plain(struct outbox *o, const struct outbox_message *m)
-{
-    const size_t len = frame_plain_bytes(m->control, m->message);
-    uint8_t *to = outbox_reserve(&o->ready, m, len);
-    if (to == NULL)
-        return MESH_ENOMEM;
-    frame_put_plain(to, m->control, m->message);
-    o->bytes += len;
-    o->enqueued += len;
-    return MESH_OK;
-}
-
 ON_PATH int outbox_put(struct outbox *o, const struct outbox_message *m)
 {
     size_t body = m->control.len + m->message.len;
@@ -320,9 +311,7 @@ ON_PATH int outbox_put(struct outbox *o, const struct outbox_message *m)
         return MESH_ETOOBIG;
     if (!outbox_admit(o, body, m->rank))
         return MESH_EBUSY;
-    if (o->plain)
-        return outbox_put_plain(o, m);
-    int error = outbox_is_large(body) ? outbox_put_large(o, m, o->sequence + 1) : outbox_put_whole(o, m);
+    int error = outbox_is_large(body) && !o->plain ? outbox_put_large(o, m, o->sequence + 1) : outbox_put_whole(o, m);
     if (error == MESH_OK)
         o->sequence++;
     return error;
@@ -330,22 +319,37 @@ ON_PATH int outbox_put(struct outbox *o, const struct outbox_message *m)
 
 /* ---- packs ------------------------------------------------------------------------------------------------------- */
 
+/* Returns false if there is no chunk, or it has no room. */
+static ON_PATH bool outbox_chunk_add(struct outbox_item *chunk, mesh_bytes control, mesh_bytes message)
+{
+    const size_t len = FRAME_WHOLE_BYTES + control.len + message.len;
+    if (chunk == NULL || chunk->cap - chunk->len < len)
+        return false;
+    chunk->len += len;
+    chunk->owed += len;
+    frame_put_whole(chunk->bytes + chunk->len - len, control, message);
+    return true;
+}
+
+ON_PATH bool outbox_append(struct outbox *o, mesh_bytes frame)
+{
+    if (!outbox_takes_packs(o) || !outbox_chunk_add(outbox_list_last(&o->ready), (mesh_bytes){NULL, 0}, frame))
+        return false;
+    o->bytes += FRAME_WHOLE_BYTES + frame.len;
+    o->enqueued += FRAME_WHOLE_BYTES + frame.len;
+    return true;
+}
+
 bool outbox_pack_add(struct outbox_pack *pack, const struct outbox_message *m)
 {
     if (m->control.len + m->message.len > PACKED_BYTES)
         return false;
     if (pack->chunk == NULL)
         pack->chunk = outbox_create_chunk(0);
-    const size_t len = outbox_whole_bytes(m);
-    if (pack->chunk == NULL || pack->chunk->cap - pack->chunk->len < len)
-        return false;
-    uint8_t *to = pack->chunk->bytes + pack->chunk->len;
-    frame_put_whole(to, m->control, m->message);
-    pack->chunk->len += len;
-    return true;
+    return outbox_chunk_add(pack->chunk, m->control, m->message);
 }
 
-bool outbox_takes_packs(const struct outbox *o)
+ON_PATH bool outbox_takes_packs(const struct outbox *o)
 {
     return !o->plain && o->large_count == 0 && !outbox_is_full(o);
 }
@@ -353,7 +357,6 @@ bool outbox_takes_packs(const struct outbox *o)
 void outbox_put_pack(struct outbox *o, struct outbox_pack *pack)
 {
     const size_t len = pack->chunk->len;
-    pack->chunk->owed = len;
     outbox_list_append(&o->ready, pack->chunk);
     pack->chunk = NULL;
     o->bytes += len;

@@ -133,6 +133,9 @@ void outbox_fini(struct outbox *o);
  * MESH_EBUSY (the queue is full), MESH_ETOOBIG (over max_message), MESH_ENOMEM. */
 int outbox_put(struct outbox *o, const struct outbox_message *m);
 
+/* The common case of outbox_put: a compact frame that fits into the last chunk. Otherwise returns false. */
+bool outbox_append(struct outbox *o, mesh_bytes frame);
+
 /* Small messages collected outside the outbox and enqueued together. All zero means empty. They keep their order, but
  * messages enqueued directly in the meantime overtake them. */
 struct outbox_pack {

@@ -47,6 +47,8 @@ struct transport_ops {
      * (ENCODED_INLINE_BYTES) and must be copied. Errors: MESH_EBUSY (backlog full), MESH_ETOOBIG, MESH_ENOMEM,
      * MESH_ENOPROCESS (the link is down, and node_link_down was or will be called). */
     int (*send)(void *peer, mesh_bytes message, struct block *block, struct send_options opts);
+    /* The common case of `send` for a compact frame; batch is as in send_options. False: use `send`. May be NULL. */
+    bool (*append)(void *peer, mesh_bytes frame, const struct worker *batch);
     /* Sends a control message from PIDS_REQUESTS to a BEAM node. Its terms are valid only during the call. Errors as
      * for `send`. NULL if the transport has no BEAM peers. */
     int (*send_control)(void *peer, const struct control *message, struct send_options opts);

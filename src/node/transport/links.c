@@ -359,6 +359,11 @@ static int join_link_transport_send(void *peer, mesh_bytes message, struct block
                                                   : net_send(p->link, &m, 0));
 }
 
+static PATH_ENTRY bool join_link_transport_append(void *peer, mesh_bytes frame, const struct worker *batch)
+{
+    return net_append(((struct join_peer *)peer)->link, batch, frame);
+}
+
 static int join_link_transport_send_control(void *peer, const struct control *message, struct send_options opts)
 {
     struct outbox_message m = {.block = join_link_block_of(message),
@@ -434,6 +439,7 @@ static int join_link_transport_ask(void *context, const char *peer, const char *
 }
 
 const struct transport_ops join_transport_ops = {.send = join_link_transport_send,
+                                                 .append = join_link_transport_append,
                                                  .send_control = join_link_transport_send_control,
                                                  .has_room = join_link_transport_has_room,
                                                  .has_compact = join_link_transport_has_compact,

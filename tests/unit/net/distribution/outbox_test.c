@@ -423,6 +423,27 @@ static void a_pack_is_bounded(void **state)
     outbox_pack_fini(&pack);
 }
 
+static void frames_are_appended_in_order_and_within_the_limit(void **state)
+{
+    (void)state;
+    struct wire w;
+    begin(&w, &(struct outbox_limits){.bytes = 30});
+    assert_false(outbox_append(&w.box, mesh_str("xxx"))); /* there is no chunk */
+    assert_int_equal(put(&w, 'a', 0, 1), MESH_OK);
+    assert_true(outbox_append(&w.box, mesh_str("bbb")));
+    assert_true(outbox_append(&w.box, mesh_str("ccc")));
+    assert_false(outbox_append(&w.box, mesh_str("xxx")));
+    assert_int_equal(outbox_count_owed(&w.box, true), w.box.bytes);
+    assert_int_equal(put(&w, 'L', LARGE, 1), MESH_OK); /* starts after the appended bytes */
+    write_all(&w);
+    assert_int_equal(put(&w, 'd', 0, 1), MESH_OK);
+    assert_int_equal(put(&w, 'M', LARGE, 1), MESH_OK);
+    assert_false(outbox_append(&w.box, mesh_str("xxx"))); /* it might overtake its sender's large message */
+    write_all(&w);
+    assert_string_equal(w.order, "abcLdM");
+    end(&w);
+}
+
 /* Or they would pass a large message of their own sender, or what waits could grow without end. */
 static void packs_are_refused_when_full_or_fragmenting(void **state)
 {
@@ -501,6 +522,7 @@ int main(void)
         cmocka_unit_test(raw_bytes_stay_in_order),
         cmocka_unit_test(a_pack_is_enqueued_as_a_whole),
         cmocka_unit_test(a_pack_is_bounded),
+        cmocka_unit_test(frames_are_appended_in_order_and_within_the_limit),
         cmocka_unit_test(packs_are_refused_when_full_or_fragmenting),
         cmocka_unit_test(a_peer_without_fragments_gets_whole_messages),
     };
