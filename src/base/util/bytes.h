@@ -116,7 +116,7 @@ static ON_PATH void copy_bytes(void *to, const void *from, size_t len)
     if (len <= COPY_FEW_MAX)
         copy_few(to, from, len);
     else
-        memcpy(to, from, len);
+        __builtin_memcpy(to, from, len);
 }
 
 #endif

@@ -10,21 +10,21 @@
 
 #include "base/util/hot_path.h"
 
-static inline uint32_t load_le32(const unsigned char *p)
+static ON_PATH uint32_t load_le32(const unsigned char *p)
 {
     uint32_t v;
     memcpy(&v, p, sizeof v);
     return le32toh(v);
 }
 
-static inline uint64_t load_le64(const unsigned char *p)
+static ON_PATH uint64_t load_le64(const unsigned char *p)
 {
     uint64_t v;
     memcpy(&v, p, sizeof v);
     return le64toh(v);
 }
 
-static inline void store_le64(unsigned char *p, uint64_t v)
+static ON_PATH void store_le64(unsigned char *p, uint64_t v)
 {
     v = htole64(v);
     memcpy(p, &v, sizeof v);
@@ -35,14 +35,14 @@ static inline uint16_t load_be16(const uint8_t *p)
     return (uint16_t)(p[0] << 8 | p[1]);
 }
 
-static inline uint32_t load_be32(const uint8_t *p)
+static ON_PATH uint32_t load_be32(const uint8_t *p)
 {
-    return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 | p[3];
+    return __builtin_bswap32(load_le32(p));
 }
 
-static inline uint64_t load_be64(const uint8_t *p)
+static ON_PATH uint64_t load_be64(const uint8_t *p)
 {
-    return (uint64_t)load_be32(p) << 32 | load_be32(p + 4);
+    return __builtin_bswap64(load_le64(p));
 }
 
 static inline void store_be16(uint8_t *p, uint16_t v)
@@ -51,18 +51,15 @@ static inline void store_be16(uint8_t *p, uint16_t v)
     p[1] = (uint8_t)v;
 }
 
-static inline void store_be32(uint8_t *p, uint32_t v)
+static ON_PATH void store_be32(uint8_t *p, uint32_t v)
 {
-    p[0] = (uint8_t)(v >> 24);
-    p[1] = (uint8_t)(v >> 16);
-    p[2] = (uint8_t)(v >> 8);
-    p[3] = (uint8_t)v;
+    v = htobe32(v);
+    memcpy(p, &v, sizeof v);
 }
 
-static inline void store_be64(uint8_t *p, uint64_t v)
+static ON_PATH void store_be64(uint8_t *p, uint64_t v)
 {
-    store_be32(p, (uint32_t)(v >> 32));
-    store_be32(p + 4, (uint32_t)v);
+    store_le64(p, __builtin_bswap64(v));
 }
 
 /* Loads n little-endian bytes, 0 to 7, without reading outside them. Uses overlapping loads instead of a loop. */

@@ -12,6 +12,7 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/hot_path.h"
 #include "base/util/os/os_clock.h"
 #include "net/groups/groups.h"
 #include "node/core/beam/beam.h"
@@ -44,13 +45,13 @@ void link_drop(struct node_link *link)
     free(link);
 }
 
-void link_hold_share(struct node_link *link, uint32_t share)
+ON_PATH void link_hold_share(struct node_link *link, uint32_t share)
 {
     if (atomic_fetch_add_explicit(&link->shares[share].refs, 1, memory_order_relaxed) == 0)
         link_hold(link);
 }
 
-void link_drop_share(struct node_link *link, uint32_t share)
+ON_PATH void link_drop_share(struct node_link *link, uint32_t share)
 {
     /* As in link_drop. */
     if (atomic_fetch_sub_explicit(&link->shares[share].refs, 1, memory_order_acq_rel) == 1)
@@ -183,7 +184,7 @@ static int link_queue_message(struct node_link *link, mesh_bytes message)
     return link_queue_block(link, EVENT_MESSAGE, block, 0);
 }
 
-static int link_receive_sync(struct node_link *link, const struct envelope *e)
+static OFF_PATH int link_receive_sync(struct node_link *link, const struct envelope *e)
 {
     struct membership *m = link->m;
     int rc = MESH_OK;
@@ -199,7 +200,7 @@ static int link_receive_sync(struct node_link *link, const struct envelope *e)
     return rc;
 }
 
-static int link_receive_recall(struct node_link *link, const struct envelope *e)
+static OFF_PATH int link_receive_recall(struct node_link *link, const struct envelope *e)
 {
     struct membership *m = link->m;
     pthread_mutex_lock(&m->lock);
@@ -248,7 +249,7 @@ void links_announce_crash(struct membership *m)
     membership_drop_peers(links, count);
 }
 
-static int link_receive_other(struct node_link *link, struct worker *w, mesh_bytes message)
+static OFF_PATH int link_receive_other(struct node_link *link, struct worker *w, mesh_bytes message)
 {
     struct runtime *rt = link->m->runtime;
     if (bytes_equal(message, link_drop_message())) {
@@ -264,10 +265,18 @@ static int link_receive_other(struct node_link *link, struct worker *w, mesh_byt
     return rc == MESH_ENOMATCH ? link_queue_message(link, message) : rc;
 }
 
-static int link_receive(struct node_link *link, struct worker *w, mesh_bytes message)
+static uint64_t link_reply_number(mesh_bytes message)
+{
+    return compact_is_frame(message) ? compact_reply_number(message) : envelope_reply_number(message);
+}
+
+static PATH_ENTRY OFF_PATH int link_receive(struct node_link *link, struct worker *w, mesh_bytes message,
+                                            bool may_batch)
 {
     struct envelope e;
     struct membership *m = link->m;
+    if (may_batch && reply_batches_add(link, w, link_reply_number(message), message))
+        return MESH_OK;
     if (link->kind != CLUSTER_C)
         return MESH_OK;
     int rc = link->compact && compact_is_frame(message) ? compact_read(message, &e)
@@ -292,19 +301,14 @@ static int link_receive(struct node_link *link, struct worker *w, mesh_bytes mes
 
 int node_link_message(struct node_link *link, struct worker *w, mesh_bytes message)
 {
-    const bool batched =
-        link->m->replies.count > 1 &&
-        reply_batches_add(link, w,
-                          compact_is_frame(message) ? compact_reply_number(message) : envelope_reply_number(message),
-                          message);
-    return batched ? MESH_OK : link_receive(link, w, message);
+    return link_receive(link, w, message, link->m->replies.count > 1);
 }
 
 void link_handle_reply(struct node_link *link, struct worker *w, mesh_bytes message)
 {
     if (link->kind == CLUSTER_BEAM)
         beam_handle_reply(link, w, message);
-    else if (link_receive(link, w, message) != MESH_OK)
+    else if (link_receive(link, w, message, false) != MESH_OK)
         link->m->transport.ops->close(link->peer);
 }
 

@@ -5,7 +5,6 @@
 #include "actor/runtime/call/incoming.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/result.h"
@@ -23,7 +22,7 @@
 
 /* ---- Replies ---- */
 
-static void incoming_reply_to_peer(struct runtime *rt, struct worker *w, struct message *m)
+static ON_PATH void incoming_reply_to_peer(struct runtime *rt, struct worker *w, struct message *m)
 {
     const bool is_to_id = m->waiter == WAITER_PEER;
     mesh_result result;
@@ -38,7 +37,7 @@ static void incoming_reply_to_peer(struct runtime *rt, struct worker *w, struct 
 }
 
 /* The value's `owner` names its block, so that it can be forwarded without a copy. */
-static void incoming_reply_to_pid_call(struct runtime *rt, struct worker *w, struct message *m)
+static OFF_PATH void incoming_reply_to_pid_call(struct runtime *rt, struct worker *w, struct message *m)
 {
     mesh_result result = {0};
     result_read(rt, m, &result);
@@ -61,10 +60,10 @@ __attribute__((noinline)) void incoming_on_reply(struct runtime *rt, struct work
 
 /* ---- Messages to an id ---- */
 
-static int incoming_fill(struct message *m, const struct incoming_request *s)
+static ON_PATH int incoming_fill(struct message *m, const struct incoming_request *s)
 {
     if (__builtin_expect(s->class->absent, 0)) {
-        absent_hold(s->class);
+        class_hold(s->class);
         m->absent = s->class;
     }
     m->class_index = class_index_of(s->class);
@@ -82,23 +81,24 @@ static int incoming_fill(struct message *m, const struct incoming_request *s)
         m->chain = malloc(s->chain_count * sizeof *m->chain);
     if (m->chain == NULL)
         return MESH_ENOMEM;
-    memcpy(m->chain, s->chain, s->chain_count * sizeof *m->chain);
+    for (uint32_t i = 0; i < s->chain_count; i++)
+        m->chain[i] = (struct chain_entry){s->chain[i].pid, s->chain[i].call ^ s->chain_hash};
     m->chain_count = (uint8_t)s->chain_count;
     return MESH_OK;
 }
 
-static void incoming_expect_reply(struct worker *w, struct message *m, const struct incoming_request *s)
+/* Opens a call. The caller sets its callback. */
+static ON_PATH void incoming_expect_reply(struct worker *w, struct message *m, enum message_waiter waiter,
+                                          void *context)
 {
-    m->waiter = WAITER_PEER;
-    m->peer_done = s->done;
-    m->done_context = s->context;
-    memcpy(m->tags, s->tags, sizeof m->tags);
+    m->waiter = (uint8_t)waiter;
+    m->done_context = context;
     m->since_ns = w != NULL ? w->now_ns : clock_now_ns();
     atomic_store_explicit(&m->refs, 2, memory_order_relaxed);
     ticket_open(m);
 }
 
-int incoming_send_to_id(struct runtime *rt, struct worker *w, const struct incoming_request *s)
+ON_PATH int incoming_send_inline(struct runtime *rt, struct worker *w, const struct incoming_request *s)
 {
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
@@ -112,8 +112,12 @@ int incoming_send_to_id(struct runtime *rt, struct worker *w, const struct incom
         return MESH_ENOMEM;
     m->kind = s->done != NULL ? MESSAGE_CALL : s->signal != 0 ? s->signal : MESSAGE_CAST;
     int rc = incoming_fill(m, s);
-    if (rc == MESH_OK && s->done != NULL)
-        incoming_expect_reply(w, m, s);
+    if (rc == MESH_OK && s->done != NULL) {
+        m->peer_done = s->done;
+        m->tags[0] = s->tags[0];
+        m->tags[1] = s->tags[1];
+        incoming_expect_reply(w, m, WAITER_PEER, s->context);
+    }
     if (rc == MESH_OK)
         rc = s->via_routing ? route_to_cluster(rt, w, &r) : route_to_id(rt, w, &r);
     if (rc == MESH_OK)
@@ -122,6 +126,11 @@ int incoming_send_to_id(struct runtime *rt, struct worker *w, const struct incom
         stats_note_refused(rt, w, s->class, rc);
     message_put(&rt->messages, worker_messages(w), m);
     return rc;
+}
+
+int incoming_send_to_id(struct runtime *rt, struct worker *w, const struct incoming_request *s)
+{
+    return incoming_send_inline(rt, w, s);
 }
 
 /* ---- Calls to a pid ---- */
@@ -138,14 +147,10 @@ int incoming_send_to_pid(struct runtime *rt, struct worker *w, uint64_t number, 
     m->from = call->from;
     m->ref = call->ref;
     tracing_attach(m, call->trace);
-    m->waiter = WAITER_PID_CALL;
     m->done = done;
-    m->done_context = call->context;
-    m->since_ns = w != NULL ? w->now_ns : clock_now_ns();
-    atomic_store_explicit(&m->refs, 2, memory_order_relaxed);
     int rc = payload_set(&m->body, m->inline_body, call->term);
     if (rc == MESH_OK) {
-        ticket_open(m);
+        incoming_expect_reply(w, m, WAITER_PID_CALL, call->context);
         atomic_fetch_add_explicit(&rt->async, 1, memory_order_relaxed);
         rc = route_to_pid(rt, w, number, m);
         if (rc == MESH_EBUSY)
@@ -166,11 +171,8 @@ int incoming_open(struct runtime *rt, struct worker *w, peer_done_fn done, void 
     if (m == NULL)
         return MESH_ENOMEM;
     m->kind = MESSAGE_CALL;
-    m->waiter = WAITER_OPEN;
     m->peer_done = done;
-    m->done_context = context;
-    atomic_store_explicit(&m->refs, 2, memory_order_relaxed);
-    ticket_open(m);
+    incoming_expect_reply(w, m, WAITER_OPEN, context);
     *from = (mesh_from){m, ticket_value(m)};
     return MESH_OK;
 }

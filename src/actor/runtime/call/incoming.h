@@ -26,6 +26,7 @@ struct incoming_request {
     uint64_t permit;             /* as in struct route */
     const mesh_trace *trace;     /* NULL: none */
     const struct chain_entry *chain;
+    uint64_t chain_hash;  /* XORed into each element's `call` */
     uint32_t chain_count; /* at most MESSAGE_CHAIN_MAX */
     peer_done_fn done;    /* NULL: a cast */
     bool conflict;        /* a cast for state_ops.merge */
@@ -41,6 +42,7 @@ struct incoming_request {
  * is called once, possibly before the return. The origin node enforces the deadline; done is called only when the
  * process replies or ends. MESH_EMOVED: the shard is not held. */
 int incoming_send_to_id(struct runtime *rt, struct worker *w, const struct incoming_request *s);
+int incoming_send_inline(struct runtime *rt, struct worker *w, const struct incoming_request *s); /* for the hot path */
 
 /* Delivers a remote MESSAGE_CALL or MESSAGE_SYSTEM to a process by number, without a deadline. call->from and call->ref
  * are the caller's monitor (0: none), whose removal ends the call. The replying thread calls done once, with

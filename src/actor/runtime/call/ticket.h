@@ -45,7 +45,7 @@ static inline bool ticket_is_open(struct message *m)
 
 /* Closes the ticket if it is open and has this number; the caller must then write the reply. *deferred: the handler has
  * returned. Acquire: pairs with ticket_return, so that TICKET_RETURNED implies that the list entry is visible. */
-static inline bool ticket_close(struct message *m, uint64_t ticket, bool *deferred)
+static ON_PATH bool ticket_close(struct message *m, uint64_t ticket, bool *deferred)
 {
     uint64_t now = atomic_load_explicit(&m->ticket, memory_order_relaxed);
     perturb();

@@ -28,6 +28,8 @@ static ON_PATH bool route_same_id(const char *a, const char *b, size_t len)
     uint64_t x = 0, y = 0;
     if (len > 32)
         return memcmp(a, b, len) == 0;
+    if (len - 4 < 4)
+        return memcmp(a, b, 4) == 0 && memcmp(a + len - 4, b + len - 4, 4) == 0;
     if (len < 8)
         return load_le_part((const uint8_t *)a, len) == load_le_part((const uint8_t *)b, len);
     for (size_t i = 0; i + 8 < len; i += 8) {

@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/util/hot_path.h"
 #include "base/util/threads/perturb.h"
 
 enum { SPIN_TURNS = 100 };
@@ -28,13 +29,13 @@ static inline void spin_pause(void)
 #endif
 }
 
-static inline bool spin_trylock(struct spin *spin)
+static ON_PATH bool spin_trylock(struct spin *spin)
 {
     /* Acquire: pairs with the release in spin_unlock. */
     return atomic_exchange_explicit(&spin->locked, 1, memory_order_acquire) == 0;
 }
 
-static inline void spin_lock(struct spin *spin)
+static ON_PATH void spin_lock(struct spin *spin)
 {
     perturb();
     while (!spin_trylock(spin)) {

@@ -97,7 +97,7 @@ static struct pending_entry *pending_find_entry(const struct pending_part *t, ui
     return matches ? &t->entries[index] : NULL;
 }
 
-static void pending_add_calls(struct pending_part *t, uint32_t by)
+static ON_PATH void pending_add_calls(struct pending_part *t, uint32_t by)
 {
     uint32_t count = atomic_load_explicit(&t->count, memory_order_relaxed);
     atomic_store_explicit(&t->count, count + by, memory_order_relaxed);
@@ -271,7 +271,7 @@ ON_PATH int pending_reserve(struct pending_calls *calls, const struct worker *w,
     return rc;
 }
 
-void pending_release(const struct reservation *res)
+ON_PATH void pending_release(const struct reservation *res)
 {
     link_drop_share(res->link, (uint32_t)(res->part - res->calls->parts));
 }

@@ -113,19 +113,17 @@ static ON_PATH int relay_send_call(struct membership *m, struct request *q, cons
     return rc;
 }
 
-/* Encodes a local message for its first hop. */
-static int relay_write_message(struct membership *m, struct worker *w, const struct route *r,
-                               const struct reservation *res, struct encoded_message *encoded)
+/* Encodes and sends a local cast to a C node, on its first hop. */
+static int relay_cast_as_term(struct membership *m, const struct route *r, uint32_t hash, const struct reservation *res)
 {
     const struct message *message = r->message;
-    uint64_t now_ns = w != NULL ? w->now_ns : clock_now_ns();
+    struct encoded_message encoded;
     struct envelope e;
-    envelope_clear(&e, res->call ? ENVELOPE_CALL : ENVELOPE_CAST);
-    e.number = res->call ? res->number : 0;
+    envelope_clear(&e, ENVELOPE_CAST);
     e.clock = membership_clock(m);
     e.once = message_once_of(message);
     e.traceparent = tracing_of_message(message);
-    e.left_ms = res->call ? relay_left_ms(message->deadline_ns, now_ns) : CAST_WAIT_MS;
+    e.left_ms = CAST_WAIT_MS;
     e.hops = 1;
     e.capability = r->class->capability_name;
     e.module = r->class->module_name;
@@ -135,56 +133,40 @@ static int relay_write_message(struct membership *m, struct worker *w, const str
         e.init_arg = payload_term(&message->init_arg);
     e.chain_count = message->chain_count;
     relay_copy_chain(m->self_hash, message->chain, message->chain_count, e.chain);
-    return envelope_write(&e, encoded);
-}
-
-/* Sends a message that has a table entry: a call, or any request to a BEAM node, for which `encoded` is NULL. */
-static int relay_begin_request(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
-                               const struct reservation *res, const struct encoded_message *encoded)
-{
-    struct request *q = request_from_message(r, hash);
-    if (q == NULL) {
-        pending_cancel(res);
-        return MESH_ENOMEM;
-    }
-    const int rc = encoded != NULL ? relay_send_call(m, q, res, encoded, relay_batch_worker(r->message, w))
-                                   : beam_send(m, w, q, res);
-    if (rc != MESH_OK)
-        request_free(q); /* the caller keeps the message */
-    return rc;
+    int rc = relay_check_once(m, res->link, e.once);
+    if (rc != MESH_OK || (rc = envelope_write(&e, &encoded)) != MESH_OK)
+        return rc;
+    rc = relay_send_cast(m, res, hash, &encoded, SEND_ONE_WAY);
+    encoded_fini(&encoded);
+    return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;
 }
 
 static OFF_PATH int relay_send_as_term(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
                                        struct pending_calls *calls, uint64_t version)
 {
     struct reservation res;
-    struct encoded_message encoded;
     const bool call = r->message->kind == MESSAGE_CALL;
     int rc = pending_reserve(calls, call ? r->message->home : w, call, m->max_requests, &res);
     if (rc != MESH_OK)
         return rc;
-    rc = relay_is_stale(m, version) ? MESH_EMOVED : relay_check_once(m, res.link, message_once_of(r->message));
-    if (rc != MESH_OK) {
-        relay_cancel(&res);
-        return rc;
-    }
-    if (res.link->kind == CLUSTER_BEAM) {
-        rc = relay_begin_request(m, w, r, hash, &res, NULL);
+    const bool is_stale = relay_is_stale(m, version);
+    if (!is_stale && !res.call) {
+        rc = relay_cast_as_term(m, r, hash, &res);
+        if (rc == MESH_OK)
+            message_finish(m->runtime, w, r->message);
         pending_release(&res);
         return rc;
     }
-    rc = relay_write_message(m, w, r, &res, &encoded);
-    if (rc != MESH_OK) {
+    struct request *q = is_stale ? NULL : request_from_message(r, hash);
+    if (q == NULL) {
         relay_cancel(&res);
-        return rc;
+        return is_stale ? MESH_EMOVED : MESH_ENOMEM;
     }
-    rc = res.call ? relay_begin_request(m, w, r, hash, &res, &encoded)
-                  : relay_send_cast(m, &res, hash, &encoded, SEND_ONE_WAY);
-    if (rc == MESH_OK && !res.call)
-        message_finish(m->runtime, w, r->message);
-    pending_release(&res);
-    encoded_fini(&encoded);
-    return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;
+    q->ordered = true; /* only such routes are cached */
+    rc = relay_forward(m, w, q, &res, false);
+    if (rc != MESH_OK)
+        request_free(q); /* the caller keeps the message */
+    return rc;
 }
 
 /* Encodes a local message as a compact frame, except for its number. Returns 0 if it needs a term. */
@@ -210,78 +192,56 @@ static ON_PATH size_t relay_write_compact(struct membership *m, struct worker *w
 }
 
 /* Takes back an unsent call. Returns false if another thread has ended it. */
-static OFF_PATH bool relay_take_back(const struct reservation *res)
+static OFF_PATH bool relay_take_back(struct pending_calls *calls, uint64_t number)
 {
-    struct request *q = pending_take(res->calls, res->number);
+    struct request *q = pending_take(calls, number);
     if (q != NULL)
         request_free(q); /* the caller keeps the message */
     return q != NULL;
 }
 
-static ON_PATH int relay_call_compact(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
-                                      struct pending_calls *calls, uint64_t version, uint8_t *frame, size_t len)
+ON_PATH int relay_send_frame(const struct node_link *to, mesh_bytes frame, uint64_t order, enum send_rank rank,
+                             struct worker *batch)
 {
-    struct reservation res;
-    uint64_t due_ns = UINT64_MAX;
-    /* Read the message first: once in the table, the call may end at any moment. */
-    const struct send_options opts = {relay_order(hash), .rank = SEND_CALL, .frame = true,
-                                      .batch = relay_batch_worker(r->message, w)};
-    int rc = pending_put(calls, r, opts.batch != NULL ? r->message->coroutine : NULL, m->max_requests, &res, &due_ns);
-    if (rc != MESH_OK)
-        return rc;
-    if (due_ns != UINT64_MAX)
-        runner_wake_at(m, due_ns);
-    compact_put_number(frame, res.number);
-    rc = relay_is_stale(m, version) ? MESH_EMOVED
-                                    : m->transport.ops->send(res.link->peer, (mesh_bytes){frame, len}, NULL, opts);
-    if (rc != MESH_OK && !relay_take_back(&res))
-        rc = MESH_OK;
-    pending_release(&res);
-    return rc;
-}
-
-static ON_PATH int relay_cast_compact(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
-                                      struct pending_calls *calls, uint64_t version, uint8_t *frame, size_t len)
-{
-    struct reservation res;
-    int rc = pending_reserve(calls, w, false, m->max_requests, &res);
-    if (rc != MESH_OK)
-        return rc;
-    if (relay_is_stale(m, version) || !res.link->compact) { /* the link may have been replaced */
-        relay_cancel(&res);
-        return MESH_EMOVED;
-    }
-    compact_put_number(frame, res.number);
-    rc = m->transport.ops->send(res.link->peer, (mesh_bytes){frame, len}, NULL,
-                                (struct send_options){relay_order(hash), .frame = true});
-    if (rc == MESH_OK)
-        message_finish(m->runtime, w, r->message);
-    if (w != NULL)
-        w->turns++; /* the poll writes the casts; tasks would otherwise all run first, while the peer is idle */
-    pending_release(&res);
-    return rc;
-}
-
-/* Returns MESH_ENOMATCH if the message needs a term. Not inlined, so that both paths' buffers never share the stack. */
-static OFF_PATH int relay_send_compact(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
-                                       struct pending_calls *calls, uint64_t version)
-{
-    uint8_t frame[COMPACT_MAX_BYTES];
-    const size_t len = relay_write_compact(m, w, r, frame);
-    if (len == 0)
-        return MESH_ENOMATCH;
-    const int rc = r->message->kind == MESSAGE_CALL ? relay_call_compact(m, w, r, hash, calls, version, frame, len)
-                                                    : relay_cast_compact(m, w, r, hash, calls, version, frame, len);
-    return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;
+    const struct transport_ops *ops = to->m->transport.ops;
+    if (ops->append != NULL && ops->append(to->peer, frame, batch))
+        return MESH_OK;
+    return ops->send(to->peer, frame, NULL, (struct send_options){order, (uint8_t)rank, .frame = true, .batch = batch});
 }
 
 ON_PATH int relay_send(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
                        struct pending_calls *calls, uint64_t version)
 {
-    const int rc = atomic_load_explicit(&calls->compact, memory_order_relaxed)
-                       ? relay_send_compact(m, w, r, hash, calls, version)
-                       : MESH_ENOMATCH;
-    return rc != MESH_ENOMATCH ? rc : relay_send_as_term(m, w, r, hash, calls, version);
+    uint8_t frame[COMPACT_MAX_BYTES];
+    const bool is_compact = atomic_load_explicit(&calls->compact, memory_order_relaxed);
+    const size_t len = is_compact ? relay_write_compact(m, w, r, frame) : 0;
+    if (len == 0)
+        return relay_send_as_term(m, w, r, hash, calls, version);
+    struct reservation res;
+    uint64_t due_ns = UINT64_MAX;
+    /* Read the message first: once in the table, a call may end at any moment. */
+    const bool call = r->message->kind == MESSAGE_CALL;
+    struct worker *batch = call ? relay_batch_worker(r->message, w) : NULL;
+    int rc = call ? pending_put(calls, r, batch != NULL ? r->message->coroutine : NULL, m->max_requests, &res, &due_ns)
+                  : pending_reserve(calls, w, false, m->max_requests, &res);
+    if (rc != MESH_OK)
+        return rc;
+    if (due_ns != UINT64_MAX)
+        runner_wake_at(m, due_ns);
+    compact_put_number(frame, res.number);
+    const enum send_rank rank = call ? SEND_CALL : SEND_ONE_WAY;
+    const bool is_stale = relay_is_stale(m, version) || !res.link->compact; /* the link may have been replaced */
+    rc = is_stale ? MESH_EMOVED : relay_send_frame(res.link, (mesh_bytes){frame, len}, relay_order(hash), rank, batch);
+    if (rc != MESH_OK && call)
+        rc = relay_take_back(calls, res.number) ? rc : MESH_OK;
+    else if (rc != MESH_OK)
+        pending_cancel(&res); /* a cast has an entry if the new link is to a BEAM node */
+    else if (!call)
+        message_finish(m->runtime, w, r->message);
+    if (!call && w != NULL)
+        w->turns++; /* the poll writes the casts; tasks would otherwise all run first, while the peer is idle */
+    pending_release(&res);
+    return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;
 }
 
 static void relay_fill_envelope(struct membership *m, const struct request *q, struct envelope *e)
@@ -334,7 +294,7 @@ int relay_return_cast(struct membership *m, const struct request *q, mesh_bytes 
     return rc;
 }
 
-int relay_forward(struct membership *m, struct request *q, const struct reservation *res, bool follow)
+int relay_forward(struct membership *m, struct worker *w, struct request *q, const struct reservation *res, bool follow)
 {
     struct encoded_message encoded;
     int rc = relay_check_once(m, res->link, q->once);
@@ -343,7 +303,7 @@ int relay_forward(struct membership *m, struct request *q, const struct reservat
         return rc;
     }
     if (res->link->kind == CLUSTER_BEAM) {
-        int sent = beam_send(m, NULL, q, res);
+        int sent = beam_send(m, w, q, res);
         pending_release(res);
         return sent;
     }
@@ -352,7 +312,7 @@ int relay_forward(struct membership *m, struct request *q, const struct reservat
         relay_cancel(res);
         return rc;
     }
-    rc = res->call ? relay_send_call(m, q, res, &encoded, NULL)
+    rc = res->call ? relay_send_call(m, q, res, &encoded, w != NULL ? relay_batch_worker(q->message, w) : NULL)
                    : relay_send_cast(m, res, q->hash, &encoded, relay_rank(q));
     if (rc == MESH_OK && !res->call)
         request_finish_cast(m, NULL, q);

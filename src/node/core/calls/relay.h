@@ -40,8 +40,9 @@ enum send_rank relay_rank(const struct request *q);
 int relay_check_room(const struct node_link *link, const struct request *q);
 
 /* Sends a request and releases its reservation. follow: as in struct request_decision. MESH_OK takes ownership of q.
- * MESH_EMOVED: the link is down, and nothing was sent. */
-int relay_forward(struct membership *m, struct request *q, const struct reservation *res, bool follow);
+ * With w, q must be local, and a call may be batched. MESH_EMOVED: the link is down, and nothing was sent. */
+int relay_forward(struct membership *m, struct worker *w, struct request *q, const struct reservation *res,
+                  bool follow);
 
 /* Delivers a peer's request to its local process; the caller still frees q. permit: as in struct route. MESH_EMOVED:
  * the shard is not held here. */
@@ -94,8 +95,12 @@ void relay_handle_reply(struct node_link *from, struct worker *w, const struct e
 /* Stamps an envelope with the clock and sends it as a term. Closes the link if that fails. */
 void relay_send_envelope(struct membership *m, struct node_link *to, struct envelope *e);
 
-/* Copies a call chain between a local message and an envelope, in either direction. On the wire each `call` is XORed
- * with its node's hash, so this restores local call numbers and makes other nodes' numbers match none here. */
+/* Sends a compact frame. The other arguments are those of struct send_options. Errors: the transport's. */
+int relay_send_frame(const struct node_link *to, mesh_bytes frame, uint64_t order, enum send_rank rank,
+                     struct worker *batch);
+
+/* Copies a call chain from a local message to an envelope. On the wire each `call` is XORed with its node's hash. The
+ * receiver XORs its own, which restores its call numbers and makes other nodes' numbers match none. */
 static inline void relay_copy_chain(uint64_t self_hash, const struct chain_entry *from, uint32_t count,
                                     struct chain_entry *to)
 {

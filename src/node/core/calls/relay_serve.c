@@ -141,8 +141,8 @@ static OFF_PATH void relay_reply_as_term(struct node_link *to, uint64_t number, 
     relay_send_envelope(to->m, to, &e);
 }
 
-/* Returns false if the reply needs a term. Not inlined, so that both paths' buffers never share the stack. */
-static OFF_PATH bool relay_reply_compact(struct node_link *to, uint64_t number, const mesh_result *result)
+/* Returns false if the reply needs a term. */
+static ON_PATH bool relay_reply_compact(struct node_link *to, uint64_t number, const mesh_result *result)
 {
     struct membership *m = to->m;
     uint8_t frame[COMPACT_MAX_BYTES];
@@ -150,14 +150,14 @@ static OFF_PATH bool relay_reply_compact(struct node_link *to, uint64_t number, 
         return false;
     const size_t len = compact_put_reply(frame, number, membership_clock(m), result->pid.number,
                                          (mesh_bytes){result->value.data, result->value.len});
-    const struct send_options opts = {relay_reply_order(number), .rank = SEND_FORCED, .frame = true};
-    if (len > 0 && m->transport.ops->send(to->peer, (mesh_bytes){frame, len}, NULL, opts) != MESH_OK)
+    if (len > 0 &&
+        relay_send_frame(to, (mesh_bytes){frame, len}, relay_reply_order(number), SEND_FORCED, NULL) != MESH_OK)
         m->transport.ops->close(to->peer);
     return len > 0;
 }
 
 /* Completion callback of a peer's call. tags[0] is the call's number. */
-static void relay_on_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
+static PATH_ENTRY void relay_on_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
     struct node_link *to = context;
     if (error != MESH_OK || !relay_reply_compact(to, tags[0], result))
@@ -179,24 +179,22 @@ struct relay_sender {
     uint64_t number; /* number is 0 for a cast */
 };
 
-/* Completes s with the chain, given in wire form, and the reply callback, then delivers it. */
+/* Completes s with the reply callback, then delivers it. */
 static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, struct incoming_request *s,
-                                       const struct relay_sender *sender, const struct chain_entry *chain)
+                                       const struct relay_sender *sender)
 {
-    struct chain_entry own[MESSAGE_CHAIN_MAX];
     const bool durable = s->class->durable && sender->number != 0;
     if (durable && !half_quota_acquire(&sender->from->durable, m->max_requests)) {
         limit_reached(m->runtime->limits, LIMIT_INCOMING_CALLS);
         return stats_note_refused(m->runtime, w, s->class, MESH_EBUSY);
     }
-    relay_copy_chain(m->self_hash, chain, s->chain_count, own);
-    s->chain = own;
+    s->chain_hash = m->self_hash;
     if (sender->number != 0) {
         s->done = durable ? relay_on_durable_reply : relay_on_reply;
         s->context = link_hold(sender->from);
         s->tags[0] = sender->number;
     }
-    int rc = incoming_send_to_id(m->runtime, w, s);
+    int rc = incoming_send_inline(m->runtime, w, s);
     if (rc != MESH_OK && durable)
         half_quota_release(&sender->from->durable);
     if (rc != MESH_OK && sender->number != 0)
@@ -223,10 +221,11 @@ int relay_serve(struct membership *m, struct worker *w, struct request *q, uint6
                                  .has_waited = q->cast && request_has_waited(q),
                                  .once = q->once,
                                  .trace = q->traceparent,
+                                 .chain = q->chain,
                                  .chain_count = q->chain_count};
     const struct relay_sender sender = {q->from, q->from_number};
     int rc = relay_find_class(m, q->module, q->capability, &s.class);
-    return rc == MESH_OK ? relay_serve_message(m, w, &s, &sender, q->chain) : rc;
+    return rc == MESH_OK ? relay_serve_message(m, w, &s, &sender) : rc;
 }
 
 static ON_PATH bool relay_is_named(mesh_bytes name, mesh_bytes bytes)
@@ -234,36 +233,32 @@ static ON_PATH bool relay_is_named(mesh_bytes name, mesh_bytes bytes)
     return name.len == bytes.len && route_same_id(name.data, bytes.data, name.len);
 }
 
-/* Looks up a request's class, nearly always in the link's cache. */
-static ON_PATH int relay_find_cached_class(struct node_link *from, const struct envelope *e, struct class **class)
+/* Looks up a request's class, nearly always in the link's cache. NULL: this node lacks it. */
+static ON_PATH struct class *relay_find_cached_class(struct node_link *from, const struct envelope *e)
 {
     const uint8_t *last = (const uint8_t *)e->module.data + e->module.len - 1;
     struct class **class_cache = &from->class_cache[(*last + e->module.len + e->capability.len) % LINK_CLASSES];
     if (*class_cache != NULL && relay_is_named((*class_cache)->module_name, e->module) &&
-        relay_is_named((*class_cache)->capability_name, e->capability)) {
-        *class = *class_cache;
-        return MESH_OK;
-    }
-    int rc = relay_find_class(from->m, e->module, e->capability, class);
-    if (rc == MESH_OK)
-        *class_cache = *class;
-    return rc;
+        relay_is_named((*class_cache)->capability_name, e->capability))
+        return *class_cache;
+    struct class *class;
+    return relay_find_class(from->m, e->module, e->capability, &class) == MESH_OK ? *class_cache = class : NULL;
 }
 
 ON_PATH int relay_serve_envelope(struct node_link *from, struct worker *w, const struct envelope *e,
                                  uint64_t deadline_ns)
 {
-    struct incoming_request s = {.id = e->id,
+    struct incoming_request s = {.class = relay_find_cached_class(from, e),
+                                 .id = e->id,
                                  .payload = e->payload,
                                  .init_arg = e->init_arg,
                                  .deadline_ns = deadline_ns,
                                  .permit = 1,
                                  .once = e->once,
                                  .trace = e->traceparent,
+                                 .chain = e->chain,
                                  .chain_count = e->chain_count};
     const struct relay_sender sender = {from, e->op == ENVELOPE_CALL ? e->number : 0};
     /* If this node lacks the class, the cluster routes the request. */
-    if (relay_find_cached_class(from, e, &s.class) != MESH_OK)
-        return MESH_EMOVED;
-    return relay_serve_message(from->m, w, &s, &sender, e->chain);
+    return s.class != NULL ? relay_serve_message(from->m, w, &s, &sender) : MESH_EMOVED;
 }

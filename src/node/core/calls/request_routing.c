@@ -323,7 +323,7 @@ int request_execute(struct membership *m, struct worker *w, struct request *q, c
             q->found_full_mailbox = true;
         break;
     case DECISION_SEND:
-        rc = relay_forward(m, q, &d->res, d->follow);
+        rc = relay_forward(m, NULL, q, &d->res, d->follow);
         break;
     }
     if (rc == MESH_EMOVED) /* the decision is stale */
@@ -333,18 +333,9 @@ int request_execute(struct membership *m, struct worker *w, struct request *q, c
 
 /* ---- entry points ---- */
 
-int request_route_message(void *context, struct worker *w, const struct route *r)
+static OFF_PATH int request_route_uncached(struct membership *m, struct worker *w, const struct route *r, uint32_t hash)
 {
-    struct membership *m = context;
     struct request_decision d;
-    uint32_t hash = phash2_binary(r->id);
-    const uint64_t version = routes_state(&m->routes);
-    uint16_t peer = r->permit == 0 ? routes_find(&m->routes, r->class, hash) : 0;
-    if (peer != 0) {
-        int sent = relay_send(m, w, r, hash, pending_tables_find(&m->pending, peer), version);
-        if (sent != MESH_EMOVED)
-            return sent;
-    }
     struct request *q = request_from_message(r, hash);
     if (q == NULL)
         return MESH_ENOMEM;
@@ -358,7 +349,17 @@ int request_route_message(void *context, struct worker *w, const struct route *r
     return rc;
 }
 
-bool request_needs_cluster(struct membership *m, uint64_t now_ns)
+PATH_ENTRY int request_route_message(void *context, struct worker *w, const struct route *r)
+{
+    struct membership *m = context;
+    const uint32_t hash = phash2_binary(r->id);
+    const uint64_t version = routes_state(&m->routes);
+    const uint16_t peer = r->permit == 0 ? routes_find(&m->routes, r->class, hash) : 0;
+    const int rc = peer != 0 ? relay_send(m, w, r, hash, pending_tables_find(&m->pending, peer), version) : MESH_EMOVED;
+    return rc != MESH_EMOVED ? rc : request_route_uncached(m, w, r, hash);
+}
+
+ON_PATH bool request_needs_cluster(struct membership *m, uint64_t now_ns)
 {
     return !routes_serve(&m->routes) || now_ns >= atomic_load_explicit(&m->fresh_until_ns, memory_order_relaxed);
 }
@@ -374,7 +375,7 @@ static void request_reject_envelope(struct node_link *from, const struct envelop
 
 /* Fast path: delivers a peer's request without consulting the cluster. Open routes imply that everything earlier on
  * this link has been executed. Returns false if the request must be routed. */
-static bool request_serve_at_once(struct node_link *from, struct worker *w, const struct envelope *e)
+static ON_PATH bool request_serve_at_once(struct node_link *from, struct worker *w, const struct envelope *e)
 {
     struct membership *m = from->m;
     struct pending_calls *calls = link_pending(from);
@@ -412,18 +413,11 @@ static OFF_PATH bool request_take_returned(struct node_link *from, mesh_bytes by
     return taken;
 }
 
-void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes, const struct envelope *e)
+static OFF_PATH void request_route_received(struct node_link *from, struct worker *w, mesh_bytes bytes,
+                                            const struct envelope *e)
 {
     struct membership *m = from->m;
     struct request_decision d;
-    if (e->way == ENVELOPE_RETURNED && request_take_returned(from, bytes, e))
-        return;
-    if (m->node->rights != NULL && !rights_may_call(m->node->rights, mesh_str(from->self.node), e->capability)) {
-        request_reject_envelope(from, e, MESH_EDENIED);
-        return;
-    }
-    if (request_serve_at_once(from, w, e))
-        return;
     struct request *q = request_from_peer(from, bytes, e);
     if (q == NULL) {
         request_reject_envelope(from, e, MESH_ENOMEM);
@@ -439,3 +433,14 @@ void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes,
     if (rc != MESH_OK)
         request_end(m, w, q, rc);
 } // NOLINT(clang-analyzer-unix.Malloc): q is in a list
+
+ON_PATH void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes, const struct envelope *e)
+{
+    struct rights *rights = from->m->node->rights;
+    if (e->way == ENVELOPE_RETURNED && request_take_returned(from, bytes, e))
+        return;
+    if (rights != NULL && !rights_may_call(rights, mesh_str(from->self.node), e->capability))
+        request_reject_envelope(from, e, MESH_EDENIED);
+    else if (!request_serve_at_once(from, w, e))
+        request_route_received(from, w, bytes, e);
+}

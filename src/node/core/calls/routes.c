@@ -3,6 +3,8 @@
 
 #include <assert.h>
 
+#include "base/util/hot_path.h"
+
 static _Atomic uint64_t *routes_cell(struct routes *routes, uint32_t index, uint32_t shard)
 {
     return &routes->cells[(shard + index * ROUTES_CLASS_STEP) % (1u << ROUTES_CELL_BITS)];
@@ -31,7 +33,7 @@ void routes_store(struct routes *routes, const struct class *class, uint32_t sha
                           memory_order_relaxed);
 }
 
-uint16_t routes_find(struct routes *routes, const struct class *class, uint32_t hash)
+ON_PATH uint16_t routes_find(struct routes *routes, const struct class *class, uint32_t hash)
 {
     const uint32_t index = class_index_of(class);
     uint64_t state = routes_state(routes);

@@ -89,25 +89,25 @@ static ON_PATH int compact_read_request(struct cursor *c, struct envelope *e)
     const uint8_t *head = cursor_take(c, COMPACT_REQUEST_BYTES);
     if (head == NULL || head[3] > MESSAGE_CHAIN_MAX)
         return MESH_EBADTERM;
+    const uint64_t number = load_be64(head + COMPACT_NUMBER_AT);
+    const size_t capability_len = head[1], names_len = capability_len + head[2];
+    const size_t id_len = load_be16(head + 4), init_len = load_be16(head + 6);
+    const uint8_t *links = cursor_take(c, (size_t)head[3] * COMPACT_LINK_BYTES);
+    const uint8_t *names = cursor_take(c, names_len + id_len + init_len);
+    if (c->failed || number == 0 || head[1] == 0 || head[2] == 0 || id_len == 0 || memchr(names, 0, names_len) != NULL)
+        return MESH_EBADTERM;
     envelope_clear(e, head[0] == COMPACT_CALL ? ENVELOPE_CALL : ENVELOPE_CAST);
+    e->capability = (mesh_bytes){names, capability_len};
+    e->module = (mesh_bytes){names + capability_len, names_len - capability_len};
+    e->id = (mesh_bytes){names + names_len, id_len};
     e->hops = 1;
     e->left_ms = load_be32(head + 8);
-    const uint64_t number = load_be64(head + COMPACT_NUMBER_AT);
     e->number = head[0] == COMPACT_CALL ? number : 0;
     e->clock = load_be64(head + 20);
     e->chain_count = head[3];
-    for (uint32_t i = 0; i < e->chain_count; i++) {
-        e->chain[i].pid = cursor_u64(c);
-        e->chain[i].call = cursor_u64(c);
-    }
-    e->capability = cursor_bytes(c, head[1]);
-    e->module = cursor_bytes(c, head[2]);
-    e->id = cursor_bytes(c, load_be16(head + 4));
-    const mesh_bytes init_arg = cursor_bytes(c, load_be16(head + 6));
-    if (c->failed || number == 0 || e->capability.len == 0 || e->module.len == 0 || e->id.len == 0 ||
-        memchr(e->capability.data, 0, e->capability.len + e->module.len) != NULL)
-        return MESH_EBADTERM;
-    const int rc = compact_take_term(init_arg, &e->init_arg);
+    for (uint32_t i = 0; i < e->chain_count; i++, links += COMPACT_LINK_BYTES)
+        e->chain[i] = (struct chain_entry){load_be64(links), load_be64(links + 8)};
+    const int rc = compact_take_term((mesh_bytes){names + names_len + id_len, init_len}, &e->init_arg);
     return rc == MESH_OK ? compact_take_term(cursor_rest(c), &e->payload) : rc;
 }
 
