@@ -294,8 +294,8 @@ static ON_PATH bool class_is_current(struct runtime *rt, const struct class *cla
 }
 
 /* The slow path of runtime_class. cached: the cache entry to fill, or NULL. */
-__attribute__((noinline)) static int class_look_up(struct runtime *rt, struct class_cache_entry *cached,
-                                                   const char *module, const char *capability, struct class **class)
+static OFF_PATH int class_look_up(struct runtime *rt, const struct worker *w, struct class_cache_entry *cached,
+                                  const char *module, const char *capability, struct class **class)
 {
     const uint32_t known = atomic_load_explicit(&rt->known, memory_order_acquire);
     struct absent_names names = {.module_name = module, .capability_name = capability};
@@ -309,8 +309,8 @@ __attribute__((noinline)) static int class_look_up(struct runtime *rt, struct cl
     }
     /* An unlisted class is looked up again each time, because its capability may appear. */
     if (cached != NULL && class_index_of(*class) != CLASS_UNLISTED) {
-        class_release(cached->class);
-        class_hold(*class);
+        class_set_keeper(cached->class, NULL);
+        class_set_keeper(*class, w);
         *cached = (struct class_cache_entry){module, capability, *class,
                                              literals_contain(module) && literals_contain(capability)};
     }
@@ -321,15 +321,15 @@ ON_PATH int runtime_class(struct runtime *rt, struct worker *w, const char *modu
                           struct class **class)
 {
     if (w == NULL)
-        return class_look_up(rt, NULL, module, capability, class);
+        return class_look_up(rt, NULL, NULL, module, capability, class);
     const uint32_t address = (uint32_t)((uintptr_t)module + (uintptr_t)capability * 8);
     struct class_cache_entry *cached = w->classes + address * 0x9e3779b1U / (UINT32_MAX / CLASS_CACHE + 1);
     if (__builtin_expect(cached->module != module || cached->capability != capability ||
                              (!cached->literal && !class_is_of(cached->class, module, capability)) ||
                              !class_is_current(rt, cached->class),
                          0))
-        return class_look_up(rt, cached, module, capability, class);
-    class_hold(cached->class);
+        return class_look_up(rt, w, cached, module, capability, class);
+    class_count(w, cached->class, 1);
     *class = cached->class;
     return MESH_OK;
 }
@@ -343,7 +343,7 @@ bool runtime_is_durable(struct runtime *rt, const char *module, const char *capa
 void classes_clear_cache(struct worker *w)
 {
     for (size_t i = 0; i < CLASS_CACHE; i++)
-        class_release(w->classes[i].class);
+        class_set_keeper(w->classes[i].class, NULL);
     memset(w->classes, 0, sizeof w->classes);
 }
 

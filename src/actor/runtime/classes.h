@@ -33,7 +33,7 @@ enum {
 struct class_cache_entry {
     const char *module;
     const char *capability;
-    struct class *class; /* holds a reference */
+    struct class *class; /* see class_set_keeper */
     bool literal;        /* both names are string literals, so their text need not be compared */
 };
 

@@ -127,6 +127,36 @@ static void capabilities_that_have_gone_pass_on_their_statistics(void **state)
     assert_int_equal(call(client, "passing_1", "Diary"), MESH_OK);
 }
 
+static int call_passing(mesh_node *node, void *name)
+{
+    return call(node, name, "Diary");
+}
+
+/* A worker's cache keeps a class alive, and with it the index. Every reference must be back once it is emptied. */
+static void a_worker_releases_the_classes_that_it_has_called(void **state)
+{
+    enum { PASSING = 100 };
+    (void)state;
+    const mesh_capability_options options = {.size = sizeof options, .shards = 1};
+    char name[16];
+    for (int i = 0; i < PASSING; i++) {
+        mesh_task *task;
+        int rc = -1;
+        snprintf(name, sizeof name, "passing_%d", i);
+        assert_int_equal(mesh_register_capability(server, name, &options), MESH_OK);
+        mesh_test_advance(1000);
+        for (int k = 0; k < 2; k++) { /* the second call finds the class and its route in the caches */
+            assert_int_equal(mesh_spawn(client, call_passing, name, &task), MESH_OK);
+            assert_int_equal(mesh_await(task, MESH_NEVER, &rc), MESH_OK);
+            assert_int_equal(rc, MESH_OK);
+        }
+        assert_int_equal(mesh_unregister_capabilities(server, (const char *[]){name}, 1), MESH_OK);
+        read_diary();
+    }
+    assert_int_equal(calls_timed(client, "passing_0"), UINT64_MAX); /* its index was free for reuse */
+    assert_int_equal(calls_timed(client, NULL), 2 * PASSING);
+}
+
 static uint32_t index_at_client(int module, int capability)
 {
     char module_name[16], capability_name[16];
@@ -169,6 +199,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(unknown_names_do_not_lock_out_a_local_module, set_up, tear_down),
         cmocka_unit_test_setup_teardown(unknown_names_do_not_lock_out_a_remote_module, set_up, tear_down),
         cmocka_unit_test_setup_teardown(capabilities_that_have_gone_pass_on_their_statistics, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_worker_releases_the_classes_that_it_has_called, set_up, tear_down),
         cmocka_unit_test_setup_teardown(remote_classes_beyond_the_limit_share_an_index, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

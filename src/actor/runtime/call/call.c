@@ -172,7 +172,7 @@ static OFF_PATH int call_check_overrunning(struct runtime *rt, struct coroutine 
 static ON_PATH void call_open(struct worker *w, struct coroutine *c, const struct dispatch *d, struct route *r)
 {
     struct message *m = r->message;
-    class_hold(r->class); /* after a timeout, the route may outlive the message */
+    class_count(w, r->class, 1); /* after a timeout, the route may outlive the message */
     r->timeout_ms = d->timeout_ms;
     tracing_attach(m, tracing_of(c));
     m->waiter = WAITER_COROUTINE;
@@ -220,7 +220,7 @@ static ON_PATH int call_end_answered(struct coroutine *c, const struct route *r,
         call_note_error(w->runtime, w, c->self.actor, r, m->error);
     if (r->class != NULL)
         stats_count_call(w, m);
-    class_release(r->class);
+    class_count(w, r->class, -1);
     result_read(w->runtime, m, result);
     result_track(c, m);
     return m->error;

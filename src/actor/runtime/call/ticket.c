@@ -13,6 +13,7 @@
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/routing/absent.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -264,6 +265,9 @@ ON_PATH bool ticket_end_fast(struct runtime *rt, struct worker *w, struct messag
     m->init_arg = (struct payload){.data = m->inline_body, .len = place->len};
     m->kind = MESSAGE_ANSWERED;
     m->pid = number;
+    m->local = true; /* the other reference is the caller's */
+    class_count(w, m->absent, -1);
+    m->absent = NULL;
     ticket_write(rt, w, m, MESH_OK, &(struct payload){.data = value.data, .len = value.len}, deferred);
     message_unref(rt, w, m);
     return true;

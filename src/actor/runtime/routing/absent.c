@@ -10,6 +10,7 @@
 #include "actor/runtime/runtime.h"
 #include "base/util/alloc.h"
 #include "base/util/hash_table.h"
+#include "base/util/hot_path.h"
 #include "base/util/log/limits.h"
 
 enum {
@@ -42,10 +43,12 @@ struct absent_table {
 };
 
 struct absent_object {
-    struct class class; /* must be first */
-    _Atomic uint32_t refs;
-    struct absent_slot *slot; /* NULL for CLASS_UNLISTED */
-    struct module module;     /* this and the next are placeholders that have only a name */
+    struct class class;                    /* must be first */
+    _Atomic uint64_t refs;                 /* including the stock */
+    _Atomic(const struct worker *) keeper; /* of the stock, or NULL. Relaxed: only the keeper finds itself here */
+    uint64_t stock;                        /* the references that the keeper has not handed out */
+    struct absent_slot *slot;              /* NULL for CLASS_UNLISTED */
+    struct module module;                  /* this and the next are placeholders that have only a name */
     struct capability capability;
     char names[];
 };
@@ -179,20 +182,37 @@ struct class *absent_class(struct runtime *rt, const struct absent_names *names)
     return c;
 }
 
-void absent_hold(const struct class *class)
+static OFF_PATH void absent_drop(struct absent_object *o, uint64_t refs)
 {
-    atomic_fetch_add_explicit(&((struct absent_object *)class)->refs, 1, memory_order_relaxed);
-}
-
-void absent_release(const struct class *class)
-{
-    struct absent_object *o = (struct absent_object *)class;
     /* Acquire-release: the other owners' accesses happen before the free. */
-    if (atomic_fetch_sub_explicit(&o->refs, 1, memory_order_acq_rel) > 1)
+    if (atomic_fetch_sub_explicit(&o->refs, refs, memory_order_acq_rel) > refs)
         return;
     if (o->slot != NULL)
         atomic_fetch_sub_explicit(&o->slot->classes, 1, memory_order_release);
     free(o);
+}
+
+ON_PATH void absent_count(const struct worker *w, const struct class *class, int change)
+{
+    struct absent_object *o = (struct absent_object *)class;
+    if (w != NULL && atomic_load_explicit(&o->keeper, memory_order_relaxed) == w)
+        o->stock -= (uint64_t)change;
+    else if (change > 0)
+        atomic_fetch_add_explicit(&o->refs, 1, memory_order_relaxed);
+    else
+        absent_drop(o, 1);
+}
+
+void class_set_keeper(const struct class *class, const struct worker *w)
+{
+    struct absent_object *o = (struct absent_object *)class;
+    if (class == NULL || !class->absent)
+        return;
+    atomic_store_explicit(&o->keeper, w, memory_order_relaxed);
+    if (w != NULL)
+        atomic_fetch_add_explicit(&o->refs, o->stock = UINT64_C(1) << 62, memory_order_relaxed);
+    else
+        absent_drop(o, o->stock);
 }
 
 uint32_t absent_each_index(struct runtime *rt, const char *capability, const struct module *module,

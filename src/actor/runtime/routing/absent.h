@@ -16,6 +16,7 @@
 
 struct absent_table;
 struct runtime;
+struct worker;
 
 struct absent_table *absent_create(void);
 /* Call it after the last absent class was released. NULL is allowed. */
@@ -31,21 +32,29 @@ struct absent_names {
 /* Returns a new absent class with one reference. Thread-safe; the caller must hold no lock. */
 struct class *absent_class(struct runtime *rt, const struct absent_names *names);
 
-void absent_hold(const struct class *class);
-void absent_release(const struct class *class);
+void absent_count(const struct worker *w, const struct class *class, int change); /* for class_count */
 
-/* Take and drop a reference to a class, which may be NULL. Only absent classes count them. Thread-safe. */
-static inline void class_hold(const struct class *class)
+/* Takes (1) or drops (-1) a reference to a class, which may be NULL. Only absent classes count them. w: the running
+ * worker, entered, or NULL. Thread-safe. */
+static ON_PATH void class_count(const struct worker *w, const struct class *class, int change)
 {
     if (__builtin_expect(class != NULL && class->absent, 0))
-        absent_hold(class);
+        absent_count(w, class, change);
+}
+
+static inline void class_hold(const struct class *class)
+{
+    class_count(NULL, class, 1);
 }
 
 static inline void class_release(const struct class *class)
 {
-    if (__builtin_expect(class != NULL && class->absent, 0))
-        absent_release(class);
+    class_count(NULL, class, -1);
 }
+
+/* Gives the worker that caches a new class an inexhaustible stock of references, which class_count takes and returns
+ * without atomic operations. With w NULL, that worker drops the stock. class may be NULL. */
+void class_set_keeper(const struct class *class, const struct worker *w);
 
 /* Calls visit for each index of a capability and a module (NULL: any), under a lock that keeps the statistics of all
  * indexes in place. Returns how many there were. */
