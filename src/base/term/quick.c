@@ -15,12 +15,14 @@ static ON_PATH size_t quick_ascii_name(const uint8_t *p, size_t left)
 {
     if (left - 2 < p[1])
         return 0;
-    uint64_t any = 0;
-    size_t i = 0;
-    for (; p[1] - i >= 8; i += 8)
-        any |= load_le64(p + 2 + i);
-    any |= load_le_part(p + 2 + i, p[1] - i);
-    return (any & UINT64_C(0x8080808080808080)) == 0 ? 2u + p[1] : 0;
+    const uint8_t *name = p + 2;
+    const size_t len = p[1];
+    if (len < 4)
+        return len == 0 || (name[0] | name[len / 2] | name[len - 1]) < 0x80 ? 2 + len : 0;
+    for (size_t i = 0; i < len - 4; i += 4)
+        if ((load_le32(name + i) & 0x80808080) != 0)
+            return 0;
+    return (load_le32(name + len - 4) & 0x80808080) == 0 ? 2 + len : 0;
 }
 
 /* Returns the encoded size of an ASCII atom, which needs no UTF-8 or length check, or 0 for anything else. */
@@ -32,6 +34,8 @@ static ON_PATH size_t quick_ascii_atom(const uint8_t *p, size_t left)
 /* Returns the encoded size of a valid common scalar, or 0. */
 static ON_PATH size_t quick_scalar(const uint8_t *p, size_t left)
 {
+    if (p[0] == TAG_SMALL_ATOM_UTF8)
+        return quick_ascii_atom(p, left);
     switch (p[0]) {
     case TAG_SMALL_INTEGER:
         return left >= 2 ? 2 : 0;
@@ -46,12 +50,12 @@ static ON_PATH size_t quick_scalar(const uint8_t *p, size_t left)
     case TAG_BINARY:
         return left >= 5 && left - 5 >= load_be32(p + 1) ? 5 + (size_t)load_be32(p + 1) : 0;
     default:
-        return quick_ascii_atom(p, left);
+        return 0;
     }
 }
 
 /* Returns the encoded size of a flat map's pairs, or 0. */
-static size_t quick_flat_pairs(const uint8_t *p, size_t left, uint32_t pairs)
+static ON_PATH size_t quick_flat_pairs(const uint8_t *p, size_t left, uint32_t pairs)
 {
     const uint8_t *key[KEYS_MAX];
     size_t at = 0;
@@ -75,7 +79,7 @@ static size_t quick_flat_pairs(const uint8_t *p, size_t left, uint32_t pairs)
 }
 
 /* Returns the encoded size of a flat map, or 0. */
-static size_t quick_flat_map(const uint8_t *p, size_t left)
+static ON_PATH size_t quick_flat_map(const uint8_t *p, size_t left)
 {
     if (p[0] != TAG_MAP || left < 5 || load_be32(p + 1) > KEYS_MAX)
         return 0;
@@ -101,18 +105,20 @@ size_t quick_length(const uint8_t *data, size_t len)
         if (at >= len || elements == QUICK_ELEMENTS_MAX)
             return 0;
         const uint8_t *p = data + at;
-        size_t left = len - at, step = quick_scalar(p, left);
+        size_t left = len - at, step;
         remaining--;
-        if (step == 0 && p[0] == TAG_MAP) {
-            step = quick_flat_map(p, left);
-        } else if (step == 0 && p[0] == TAG_SMALL_TUPLE && left >= 2) {
+        if (p[0] == TAG_SMALL_TUPLE && left >= 2) {
             step = 2;
             remaining += p[1];
-        } else if (step == 0 && p[0] == TAG_LIST && left >= 5 && load_be32(p + 1) - 1 < QUICK_ELEMENTS_MAX) {
+        } else if (p[0] == TAG_MAP) {
+            step = quick_flat_map(p, left);
+        } else if (p[0] == TAG_LIST && left >= 5 && load_be32(p + 1) - 1 < QUICK_ELEMENTS_MAX) {
             step = 5;
             remaining += load_be32(p + 1) + 1;
-        } else if (step == 0 && p[0] == TAG_ATOM_UTF8 && left >= 3 && p[1] == 0) { /* base/json/annotation.h */
+        } else if (p[0] == TAG_ATOM_UTF8 && left >= 3 && p[1] == 0) { /* base/json/annotation.h */
             step = quick_ascii_name(p + 1, left - 1) != 0 ? 3u + p[2] : 0;
+        } else {
+            step = quick_scalar(p, left);
         }
         if (step == 0)
             return 0;
