@@ -222,7 +222,8 @@ bool link_read_some(struct net_link *link)
 void link_read_stream(struct reply_stream *s)
 {
     struct net_link *link = container_of(s, struct net_link, stream);
-    link_read_some(link);
+    if (link_read_some(link))
+        worker_deliver(link->part->worker); /* the callbacks that the messages have deferred until now */
     if (link->poll != NULL && channel_has_output(&link->channel)) /* TLS has generated or buffered output */
         link_set_polled(link, link->polled | UV_WRITABLE);
     if (link->poll != NULL && read_delay_should_pause(&link->read_delay, uv_now(&link->part->worker->loop)))

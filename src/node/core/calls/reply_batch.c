@@ -59,6 +59,13 @@ static void reply_batch_on_post(struct worker *w, struct deferred *p)
     reply_batch_deliver(container_of(p, struct reply_batch, deferred), w, true);
 }
 
+/* Runs on the reading worker, once it has handled its input. */
+static void reply_batch_on_read(struct worker *w, struct deferred *p)
+{
+    p->deliver = reply_batch_on_post;
+    worker_defer(&w->runtime->workers[container_of(p, struct reply_batch, deferred)->worker], p);
+}
+
 void reply_batches_init(struct reply_batches *replies, uint32_t workers)
 {
     replies->batch = must_align(_Alignof(struct reply_batch), workers * sizeof *replies->batch);
@@ -66,7 +73,7 @@ void reply_batches_init(struct reply_batches *replies, uint32_t workers)
     for (uint32_t i = 0; i < workers; i++) {
         replies->batch[i].in = must_calloc(1, REPLY_BATCH_BYTES);
         replies->batch[i].out = must_calloc(1, REPLY_BATCH_BYTES);
-        replies->batch[i].deferred.deliver = reply_batch_on_post;
+        replies->batch[i].worker = i;
     }
 }
 
@@ -90,7 +97,7 @@ static bool reply_batch_put(struct reply_batch *batch, const struct reply_batch_
     return true;
 }
 
-bool reply_batches_add(struct node_link *link, const struct worker *w, uint64_t number, mesh_bytes reply)
+bool reply_batches_add(struct node_link *link, struct worker *w, uint64_t number, mesh_bytes reply)
 {
     struct reply_batches *replies = &link->m->replies;
     const uint32_t to = w != NULL ? pending_worker(number) : 0;
@@ -102,8 +109,10 @@ bool reply_batches_add(struct node_link *link, const struct worker *w, uint64_t 
     const bool batched = reply_batch_put(batch, &header, reply.data), notify = batched && !batch->posted;
     batch->posted |= notify;
     spin_unlock(&batch->lock);
-    if (notify)
-        worker_defer(&w->runtime->workers[to - 1], &batch->deferred);
+    if (notify) {
+        batch->deferred.deliver = reply_batch_on_read;
+        worker_defer(w, &batch->deferred);
+    }
     return batched;
 }
 

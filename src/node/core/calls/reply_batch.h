@@ -2,7 +2,8 @@
  *
  * A reply touches the pending-call entry, the message and the caller's stack, which are all in the calling worker's CPU
  * cache. The reading worker therefore only copies the reply's bytes into that worker's batch, which moves a few
- * adjacent cache lines instead of a dozen scattered ones.
+ * adjacent cache lines instead of a dozen scattered ones. It notifies that worker only after the whole read: on a
+ * shared core, the woken thread would otherwise preempt it after each reply.
  *
  * A batched reply holds no reference to its link. Instead, all batches are flushed before a link ends. */
 #ifndef NODE_CORE_CALLS_REPLY_BATCH_H
@@ -24,6 +25,7 @@ struct reply_batch {
     uint8_t *out;             /* the buffer being delivered */
     _Atomic bool delivering;  /* a thread is delivering, and owns `out`; set under the lock */
     bool posted;              /* the deferred callback is in flight */
+    uint32_t worker;          /* its index */
     struct deferred deferred; /* makes the worker deliver the batch */
 };
 
@@ -37,7 +39,7 @@ void reply_batches_fini(struct reply_batches *replies);
 
 /* Adds a reply that w has read to the batch of the worker that made call `number`. Returns false if w must deliver it
  * itself: the call came from w or a plain thread, or the batch is full. */
-bool reply_batches_add(struct node_link *link, const struct worker *w, uint64_t number, mesh_bytes reply);
+bool reply_batches_add(struct node_link *link, struct worker *w, uint64_t number, mesh_bytes reply);
 
 /* Delivers all batched replies before it returns. Call on a link's worker, so that the link adds none meanwhile. */
 void reply_batches_flush(struct reply_batches *replies, struct worker *w);

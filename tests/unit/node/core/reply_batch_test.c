@@ -84,7 +84,7 @@ static uint64_t call(struct fixture *f, const struct worker *w)
     return res.number;
 }
 
-static bool leave(struct fixture *f, const struct worker *reader, uint64_t number, enum envelope_op op)
+static bool leave(struct fixture *f, struct worker *reader, uint64_t number, enum envelope_op op)
 {
     struct envelope e;
     struct encoded_message encoded;
@@ -109,9 +109,13 @@ static void test_replies_go_to_calling_worker(void **state)
     assert_true(leave(&f, &w[0], other, ENVELOPE_REPLY));
     assert_true(leave(&f, &w[1], own, ENVELOPE_REPLY));
     assert_int_equal(sent, 0);
-    worker_deliver(&w[1]);
+    worker_deliver(&w[2]);
+    assert_int_equal(sent, 0); /* it is not disturbed while the reader reads on */
+    worker_deliver(&w[0]);
     assert_int_equal(sent, 0);
     worker_deliver(&w[2]);
+    assert_int_equal(sent, 1);
+    worker_deliver(&w[1]);
     assert_int_equal(sent, 1);
     worker_deliver(&w[0]);
     assert_int_equal(sent, 2);
@@ -132,6 +136,7 @@ static void test_a_link_that_ends(void **state)
     assert_int_equal(sent, 3);
     /* The post is still on its way, and brings what has come since. */
     assert_true(leave(&f, &w[0], call(&f, &w[1]), ENVELOPE_REPLY));
+    worker_deliver(&w[0]);
     worker_deliver(&w[1]);
     assert_int_equal(sent, 4);
     worker_deliver(&w[2]);
@@ -150,9 +155,11 @@ static void test_full_batch(void **state)
     for (numbers[0] = call(&f, &w[1]); leave(&f, &w[0], numbers[left], ENVELOPE_REPLY); numbers[left] = call(&f, &w[1]))
         assert_true(++left < MOST);
     assert_true(left > 100);
+    worker_deliver(&w[0]);
     worker_deliver(&w[1]);
     assert_int_equal(sent, left);
     more = leave(&f, &w[0], numbers[left], ENVELOPE_REPLY);
+    worker_deliver(&w[0]);
     worker_deliver(&w[1]);
     assert_int_equal(more, 1);
     assert_int_equal(sent, left + 1);
