@@ -241,18 +241,18 @@ struct runtime {
     _Atomic uint64_t started;            /* processes that plain threads have started; workers count their own */
     _Atomic uint32_t next;               /* round-robin counter for work from plain threads */
 
+    /* Each of these groups has its own frequent writers, and so its own line. */
     _Alignas(64) _Atomic uint32_t on_durable; /* coroutines that wait for a durable process to reply or start */
-
-    _Alignas(64) _Atomic uint64_t limited; /* live processes, if there is a limit (max_processes) */
-    _Atomic uint64_t tasks;                /* that have not ended */
-    _Atomic uint32_t services;             /* those of mesh_spawn_service; relaxed */
-    _Atomic uint64_t blocking;             /* functions that block a helper thread */
-    _Atomic uint32_t probes;               /* deadlock probes queued at workers */
-    _Atomic uint64_t refs;                 /* the last number of a reference or timer */
-    _Atomic uint64_t epoch;                /* the latest that was returned or observed: epochs.h */
-    _Atomic uint64_t ahead_us;             /* the sum of the epoch clock's jumps */
-    _Atomic uint64_t min_token;            /* of all shards */
-    _Atomic uint64_t stuck;                /* handlers that were reported as stuck */
+    _Alignas(64) _Atomic uint64_t limited;    /* live processes, if there is a limit (max_processes) */
+    _Alignas(64) _Atomic uint64_t refs;       /* the last number of a reference or timer */
+    _Alignas(64) _Atomic uint64_t tasks;      /* that have not ended */
+    _Atomic uint32_t services;                /* those of mesh_spawn_service; relaxed */
+    _Alignas(64) _Atomic uint64_t blocking;   /* functions that block a helper thread */
+    _Atomic uint32_t probes;                  /* deadlock probes queued at workers */
+    _Atomic uint64_t stuck;                   /* handlers that were reported as stuck */
+    _Alignas(64) _Atomic uint64_t epoch;      /* the latest that was returned or observed: epochs.h */
+    _Atomic uint64_t ahead_us;                /* the sum of the epoch clock's jumps */
+    _Atomic uint64_t min_token;               /* of all shards */
 
     struct discards discards;
 };
