@@ -50,22 +50,38 @@ static void note_answer(void *record, int error, const mesh_result *result)
     run.pending--;
 }
 
+/* While a node's cluster catches up, ids with the same hash share one small mailbox's worth of places. */
+static bool waits_for_room(int rc, uint32_t *waited_ms)
+{
+    if (rc != MESH_EBUSY || ++*waited_ms > AWAIT_MS)
+        return false;
+    run.world->pass_time(1);
+    return true;
+}
+
 static void call(mesh_node *node, size_t group, enum role role, mesh_term message)
 {
     char id[ID_SIZE];
     mesh_request to = process_address(group, role, id);
+    uint32_t waited_ms = 0;
+    int rc;
     to.payload = message;
     run.pending++;
-    MUST(mesh_call_async(node, &to, note_answer, &run.groups[group].of[role]));
+    do
+        rc = mesh_call_async(node, &to, note_answer, &run.groups[group].of[role]);
+    while (waits_for_room(rc, &waited_ms));
+    MUST(rc);
 }
 
 /* Casts come from the subject's node, because a remote mailbox may drop those that it has no room for. */
-static void cast(mesh_node *node, size_t group, mesh_term message)
+static int cast(mesh_node *node, size_t group, mesh_term message)
 {
     char id[ID_SIZE];
     mesh_request to = process_address(group, SUBJECT, id);
     to.payload = message;
-    run.groups[group].accepted += mesh_cast(node, &to) == MESH_OK;
+    const int rc = mesh_cast(node, &to);
+    run.groups[group].accepted += rc == MESH_OK;
+    return rc;
 }
 
 static int stream_casts(mesh_node *node, void *unused)
@@ -153,7 +169,9 @@ static void give_work(size_t group)
     } else if (run.is[WORK] == REMINDER) {
         call(subjects_node(), group, SUBJECT, mesh_constant(":remind"));
     } else {
-        for (int i = 0; i <= (run.is[WORK] == BACKLOG ? BACKLOG_CASTS : 0); i++)
+        for (uint32_t waited_ms = 0; waits_for_room(cast(subjects_node(), group, mesh_constant(":use")), &waited_ms);)
+            continue;
+        for (int i = 0; run.is[WORK] == BACKLOG && i < BACKLOG_CASTS; i++)
             cast(subjects_node(), group, mesh_constant(":use"));
     }
 }
