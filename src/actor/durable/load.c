@@ -42,7 +42,7 @@ static void durable_on_row(void *context, const struct store_row *row)
         q->rc = rows_add_loaded(gate_rows(q->gate), row);
 }
 
-/* Whether the step has kept its worker for long. The watchdog takes each load for progress, so a scan must yield. */
+/* Whether the step has kept its worker for long. A scan then yields, which is cheaper than the watchdog's takeover. */
 static bool durable_should_yield(const struct coroutine *c)
 {
     return c->step->gate->overlay != NULL && clock_now_ns() > c->worker->now_ns + DURABLE_READ_SLICE_NS;

@@ -245,7 +245,7 @@ static ON_PATH int call_in_coroutine(struct runtime *rt, struct worker *w, struc
     int rc = call_admit(rt, w, c, d, &r);
     if (__builtin_expect(rc != MESH_OK, 0)) {
         result_clear(result);
-        worker_leave(w); /* nothing else has run, so the watchdog goes on timing the handler */
+        worker_leave(w);
         return rc;
     }
     call_open(w, c, d, &r);

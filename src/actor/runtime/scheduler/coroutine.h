@@ -296,12 +296,11 @@ static inline struct coroutine *coroutine_here(void)
     return thread != NULL ? thread->running : NULL;
 }
 
-/* Leaves the runtime for user code on the running coroutine, which the watchdog times anew. */
+/* Leaves the runtime for user code on the running coroutine. */
 static ON_PATH void user_begin(struct worker *w)
 {
     struct thread_slot *thread = atomic_load_explicit(&w->thread, memory_order_relaxed);
-    atomic_store_explicit(&thread->turn, atomic_load_explicit(&thread->turn, memory_order_relaxed) + 1,
-                          memory_order_relaxed);
+    thread->has_run_user_code = true;
     thread_slot_leave_runtime(thread);
 }
 

@@ -92,8 +92,8 @@ static int task_spawn_as(struct runtime *rt, bool is_service, mesh_task_fn fn, v
     return MESH_OK;
 }
 
-/* Returns false if the caller is a handler or task that could not wait now. The watchdog goes on timing it, and an
- * overrunning one stays on its thread, so that retries do not block the worker. */
+/* Returns false if the caller is a handler or task that could not wait now. An overrunning one stays on its thread, so
+ * that retries do not block the worker. */
 static bool task_reserve_wait(struct runtime *rt)
 {
     const struct coroutine *c = coroutine_here();

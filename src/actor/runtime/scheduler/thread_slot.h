@@ -41,7 +41,8 @@ struct thread_slot {
     int *errno_at;         /* the thread's errno: compilers cache that address across a change of threads */
     _Atomic uint32_t inside;
     _Atomic uint32_t taken;
-    _Atomic uint32_t turn;      /* counts entries into user code */
+    _Atomic uint32_t turn;      /* counts the thread's polls, so the watchdog times the work since the last one */
+    bool has_run_user_code;     /* for worker_turn */
     struct coroutine *running;  /* NULL on the thread's own stack. Stored atomically, for samples_take */
     struct coroutine *returned; /* an overrunning coroutine, to be handed back to the worker */
     _Atomic long tid;

@@ -77,7 +77,7 @@ static void watchdog_lower_if_due(struct thread_slot *thread)
         threads_lower((pid_t)tid);
 }
 
-/* Gives a slot's worker to another thread, if the same user code is still running. */
+/* Gives a slot's worker to another thread, if it is in user code and has still not polled. */
 static void watchdog_take(struct runtime *rt, struct thread_slot *thread)
 {
     struct worker *w = thread->worker;

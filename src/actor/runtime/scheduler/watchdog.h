@@ -1,9 +1,10 @@
 /* The watchdog: a thread that keeps an overrunning handler from delaying other processes.
  *
- * It checks the thread slots every few milliseconds. After WATCHDOG_TAKE_NS, a handler loses its worker to another
- * thread (thread_slot.h). After stuck_ms, it is logged once with its module and id. Without membarrier, as in some
- * emulators and sandboxes, the watchdog warns at start and then only logs, without module and id. It parks while no
- * handlers run, takes samples on request (samples.h), and logs the limits that were reached (base/util/log/limits.h).
+ * It checks the thread slots every few milliseconds. A handler that keeps its worker from polling for WATCHDOG_TAKE_NS
+ * loses it to another thread (thread_slot.h), whichever functions of the runtime it calls. After stuck_ms, it is logged
+ * once with its module and id. Without membarrier, as in some emulators and sandboxes, the watchdog warns at start and
+ * then only logs, without module and id. It parks while no handlers run, takes samples on request (samples.h), and logs
+ * the limits that were reached (base/util/log/limits.h).
  *
  * Each computing thread lengthens a worker's wait for the CPU, until its links miss their heartbeats. So after a
  * takeover that has kept a worker from polling for WATCHDOG_STARVED_NS, the overrunning threads beyond the number of

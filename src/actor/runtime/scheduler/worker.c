@@ -373,7 +373,6 @@ void worker_run(void *arg)
         worker_expect_more(w);
         if (w->trim_stacks_ns == UINT64_MAX)
             w->trim_stacks_ns = w->now_ns + WORKER_TRIM_STACKS_NS;
-        /* A handler may resume without user_begin, and must not inherit the time of an earlier one. */
         atomic_fetch_add_explicit(&thread->turn, 1, memory_order_relaxed);
         own = worker_run_coroutines(w, thread);
     }
@@ -388,7 +387,7 @@ enum worker_turn_result worker_turn(struct worker *w, uint64_t any)
     if (worker_is_stackless(w) && clock_now_ns() < worker_retry_ns(w))
         return TURN_IDLE; /* the nap of worker_await_stack */
     struct thread_slot *thread = thread_slot_acquire(w->runtime, w);
-    const uint32_t before = atomic_load_explicit(&thread->turn, memory_order_relaxed);
+    thread->has_run_user_code = false;
     bool busy = worker_has_work(w);
     worker_poll_once(w);
     /* Tests need timers to fire at the exact nanosecond, not at the wheel's granularity. */
@@ -405,7 +404,7 @@ enum worker_turn_result worker_turn(struct worker *w, uint64_t any)
         coroutine_cache_trim(w, 1); /* so that every wait requests a stack, which can fail */
     limits_report(w->runtime->limits, &w->runtime->log, w->now_ns); /* a simulation has no watchdog */
     log_report(&w->runtime->log, w->now_ns);
-    bool user = atomic_load_explicit(&thread->turn, memory_order_relaxed) != before;
+    const bool user = thread->has_run_user_code;
     thread_slot_release(thread);
     return user ? TURN_USER : busy ? TURN_INNER : TURN_IDLE;
 }

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include <mesh.h>
-#include <mesh_test.h>
 
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -104,40 +103,6 @@ static void test_a_worker_that_wakes_just_before_the_watchdog_parks_is_watched(v
     free(rt);
 }
 
-struct reader {
-    int reads;
-};
-
-/* Replies with the number of times that the watchdog would have started to time it anew. */
-static int read_a_row(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    assert_int_equal(mesh_table_put(self, "rows", mesh_str("key"), message), MESH_OK);
-    const uint32_t turn = thread_slot_current()->turn;
-    for (struct reader *reader = state; reader->reads < 3; reader->reads++) {
-        mesh_result row;
-        assert_int_equal(mesh_table_get(self, "rows", mesh_str("key"), &row), MESH_OK);
-        mesh_result_release(&row);
-    }
-    return mesh_replyf(from, "~i", (int)(thread_slot_current()->turn - turn));
-}
-
-static void test_reading_rows_does_not_hide_a_handler(void **state)
-{
-    (void)state;
-    static const mesh_field fields[] = {MESH_FIELD(struct reader, reads), {0}};
-    const mesh_module module = {
-        .size = sizeof module, .name = "Reader", .fields = fields, .durable = true, .handle_call = read_a_row};
-    mesh_node *node;
-    mesh_test_begin(0);
-    const mesh_node_options options = {.size = sizeof options, .store = mesh_test_store()};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "shop", NULL), MESH_OK);
-    assert_string_equal(mesh_test_call(node, "shop", "Reader", "r", "1"), "0");
-    assert_int_equal(mesh_node_stop(node), MESH_OK);
-    mesh_test_end();
-}
-
 /* ---- Loops that must not keep the only worker ---- */
 
 static int set_flag(mesh_node *node, void *flag)
@@ -179,6 +144,66 @@ static void test_short_waits_let_other_work_run(void **state)
     const mesh_node_options options = {.size = sizeof options, .workers = 1};
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     run_task(node, wait_briefly, &flag);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+}
+
+static int never_reply(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self, (void)state, (void)from, (void)message;
+    return MESH_OK;
+}
+
+static atomic_bool has_timed_out;
+
+static void note_timeout(void *context, int error, const mesh_result *result)
+{
+    (void)context, (void)result;
+    has_timed_out = error == MESH_ETIMEOUT;
+}
+
+/* Makes a call that only a poll of the worker ends. */
+static int start_timeout(mesh_node *node)
+{
+    const mesh_request to = {.capability = "shop", .module = "Silent", .id = mesh_str("s"), .timeout_ms = 5};
+    has_timed_out = false;
+    return mesh_call_async(node, &to, note_timeout, NULL);
+}
+
+static mesh_node *start_with_silent_module(void)
+{
+    const mesh_module module = {.size = sizeof module, .name = "Silent", .handle_call = never_reply};
+    const mesh_node_options options = {.size = sizeof options, .workers = 1};
+    mesh_node *node;
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, "shop", NULL), MESH_OK);
+    return node;
+}
+
+/* Computes for a while after each await, and fails if the worker has not polled by the last one. */
+static int await_finished_tasks(mesh_node *node, void *unused)
+{
+    enum { TASKS = 5000 };
+    static mesh_task *tasks[TASKS];
+    static atomic_bool flag;
+    (void)unused;
+    for (size_t i = 0; i < TASKS; i++)
+        assert_int_equal(mesh_spawn(node, set_flag, &flag, &tasks[i]), MESH_OK);
+    assert_int_equal(mesh_await(tasks[TASKS - 1], 0, NULL), MESH_OK);
+    assert_int_equal(start_timeout(node), MESH_OK);
+    for (size_t i = 0; i < TASKS - 1; i++) {
+        assert_int_equal(mesh_await(tasks[i], 0, NULL), MESH_OK);
+        for (const uint64_t until_ns = clock_now_ns() + 500000; !has_timed_out && clock_now_ns() < until_ns;)
+            continue;
+    }
+    return has_timed_out || node->runtime.watchdog.only_reports ? MESH_OK : MESH_ETIMEOUT;
+}
+
+static void test_awaiting_finished_tasks_does_not_stall_timers(void **state)
+{
+    (void)state;
+    mesh_node *node = start_with_silent_module();
+    run_task(node, await_finished_tasks, NULL);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
@@ -274,8 +299,8 @@ int main(void)
         cmocka_unit_test(test_a_worker_may_wake_a_stopped_watchdog),
         cmocka_unit_test(test_suppressed_messages_are_reported_when_idle_and_at_a_stop),
         cmocka_unit_test(test_a_worker_that_wakes_just_before_the_watchdog_parks_is_watched),
-        cmocka_unit_test(test_reading_rows_does_not_hide_a_handler),
         cmocka_unit_test(test_short_waits_let_other_work_run),
+        cmocka_unit_test(test_awaiting_finished_tasks_does_not_stall_timers),
         cmocka_unit_test(test_retrying_a_refused_call_is_one_long_handler),
         cmocka_unit_test(test_retrying_at_max_suspended_is_one_long_handler),
     };
