@@ -516,11 +516,11 @@ static struct worker *process_callers_worker(struct worker *w, struct actor *a)
     return newest->home;
 }
 
-/* Moves a process that has more messages to a run queue, if it has used up its turn (count messages since began_ns) or
- * its callers are on another worker. Returns true if it did; the caller has then lost ownership. */
+/* Moves a process that has more messages to a run queue, if it has used up its turn (count messages since began_ns), a
+ * poll is overdue, or its callers are on another worker. Returns true if it did; the caller has then lost ownership. */
 static OFF_PATH bool process_yield(struct worker *w, struct actor *a, uint32_t count, uint64_t began_ns)
 {
-    if (count >= w->batch && w->now_ns - began_ns >= w->batch_ns) {
+    if ((count >= w->batch && w->now_ns - began_ns >= w->batch_ns) || w->now_ns >= w->poll_ns) {
         worker_queue(w->runtime, w, (struct work){.actor = a});
         return true;
     }

@@ -106,10 +106,12 @@ static void worker_fire_deadlines(struct worker *w)
     }
 }
 
-/* Protects this worker's queue from stealing for STEAL_NS. */
-static void worker_keep_work(struct worker *w)
+/* Renews the budget until the next poll, and protects this worker's queue from stealing for STEAL_NS. */
+static void worker_begin_turns(struct worker *w)
 {
     atomic_store_explicit(&w->busy_ns, worker_clock(w) + STEAL_NS, memory_order_relaxed);
+    w->poll_ns = w->now_ns + TURNS_NS;
+    w->turns = 0;
 }
 
 /* Runs the callbacks that are due. The worker's own handles are unreferenced, so the loop is alive only while a layer
@@ -124,7 +126,6 @@ static void worker_poll_once(struct worker *w)
 {
     cycles_sync(&w->clock);
     atomic_store_explicit(&w->busy_ns, worker_clock(w) + POLL_NS, memory_order_relaxed);
-    w->turns = 0;
     w->polls = true;
     if (atomic_load_explicit(&w->inbound, memory_order_relaxed) != NULL) {
         worker_expect_more(w);
@@ -146,7 +147,7 @@ static void worker_poll_once(struct worker *w)
     worker_run_poll_callbacks(w);
     worker_poll_loop(w);
     w->polls = false;
-    worker_keep_work(w);
+    worker_begin_turns(w);
 }
 
 /* ---- Connections on which replies arrive ---- */
@@ -368,7 +369,7 @@ void worker_run(void *arg)
             worker_idle(w);
             if (!worker_has_runnable(w))
                 continue;
-            worker_keep_work(w); /* it has just polled, so skip another poll */
+            worker_begin_turns(w); /* it has just polled, so skip another poll */
         }
         worker_expect_more(w);
         if (w->trim_stacks_ns == UINT64_MAX)

@@ -4,8 +4,8 @@
  * (thread_slot.h), so its private fields need no lock.
  *
  * Scheduling. A coroutine that finishes its work picks the next itself (coroutine_main): batched calls, then ready
- * coroutines, then the run queue. When nothing is left, or after 64 to 256 handlers, the thread's own stack polls
- * deferred callbacks, timers and the loop.
+ * coroutines, then the run queue. When nothing is left, after 64 to 256 handlers, or after TURNS_NS, the thread's own
+ * stack polls deferred callbacks, timers and the loop.
  *
  * Stealing. Moving a process to another core's cache takes longer than a short handler. So an idle worker steals only
  * from one that has not polled for STEAL_NS, because its handlers are long or its thread is descheduled. */
@@ -42,6 +42,7 @@ enum {
     POLL_TURNS = 256,        /* the budget between two polls. A handler costs one turn, … */
     TURNS_EACH_NS = 256,     /* … plus one for each such period that it runs, … */
     TURNS_MAX = 4,           /* … up to this many. A poll writes to sockets, and costs as much as 50 short handlers */
+    TURNS_NS = 1000000,      /* the time after which that budget is spent, however few handlers have run */
     POLL_NS = 1000000,       /* how long a poll may take before others steal the worker's work */
     STEAL_NS = 100000,       /* how long after a poll its work is protected */
     NAP_NS = 250000,         /* the sleep of a worker that found only work which it may not steal yet */
@@ -117,6 +118,7 @@ struct worker {
     uint32_t streak;                                 /* see STREAK_MAX */
     uint32_t burst;                                  /* callers that resumed out of turn: coroutine_resume_next */
     uint32_t turns;                                  /* since the last poll: POLL_TURNS */
+    uint64_t poll_ns;                                /* when the next poll is due: TURNS_NS */
     struct call_batch call_batch;
     const struct actor *fetched; /* the last prefetched actor: route_prepare */
     bool starts;                 /* the last lookup started a process, so the next may too */
@@ -263,12 +265,14 @@ void worker_run_poll_callbacks(struct worker *w);
 /* Whether another worker has queued work. late: count only work that may be stolen. */
 bool worker_others_have_work(struct worker *w, bool late);
 
-/* Reads the clock into w->now_ns, which is monotonic. Worker's thread only. */
+/* Reads the clock into w->now_ns, which is monotonic, and notices when a poll is due. Worker's thread only. */
 static ON_PATH uint64_t worker_clock(struct worker *w)
 {
     uint64_t now = cycles_now(&w->clock);
     if (now > w->now_ns)
         w->now_ns = now;
+    if (__builtin_expect(now >= w->poll_ns, 0))
+        w->turns = POLL_TURNS;
     return w->now_ns;
 }
 

@@ -207,6 +207,50 @@ static void test_awaiting_finished_tasks_does_not_stall_timers(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
+/* ---- Handlers that are long, but too short for the watchdog ---- */
+
+enum { SLOW_MESSAGES = 60, SLOW_NS = 1500000 };
+
+static atomic_int slow_handled, slow_before_timeout;
+
+static int work_slowly(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self, (void)state, (void)message;
+    slow_before_timeout += !has_timed_out;
+    for (const uint64_t until_ns = clock_now_ns() + SLOW_NS; !has_timed_out && clock_now_ns() < until_ns;)
+        continue;
+    slow_handled++;
+    return MESH_OK;
+}
+
+static int queue_slow_messages(mesh_node *node, void *processes)
+{
+    int rc = start_timeout(node);
+    for (int i = 0; i < SLOW_MESSAGES && rc == MESH_OK; i++) {
+        const int id = i % *(int *)processes;
+        rc = mesh_cast(node, &(mesh_request){.capability = "shop", .module = "Slow", .id = {&id, sizeof id}});
+    }
+    return rc;
+}
+
+/* Counts handlers, each of which lasts at least SLOW_NS, so a slow machine only lowers the count. */
+static void test_a_timeout_does_not_wait_for_a_batch_of_long_handlers(void **state)
+{
+    (void)state;
+    const mesh_module module = {.size = sizeof module, .name = "Slow", .handle_cast = work_slowly};
+    mesh_node *node = start_with_silent_module();
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    for (int processes = 1; processes <= SLOW_MESSAGES; processes *= SLOW_MESSAGES) {
+        slow_handled = slow_before_timeout = 0;
+        run_task(node, queue_slow_messages, &processes);
+        AWAIT(slow_handled == SLOW_MESSAGES && has_timed_out);
+        assert_in_range(slow_before_timeout, 0, SLOW_MESSAGES / 2);
+    }
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+}
+
+/* ---- Refusals ---- */
+
 static void do_nothing(void *arg)
 {
     (void)arg;
@@ -301,6 +345,7 @@ int main(void)
         cmocka_unit_test(test_a_worker_that_wakes_just_before_the_watchdog_parks_is_watched),
         cmocka_unit_test(test_short_waits_let_other_work_run),
         cmocka_unit_test(test_awaiting_finished_tasks_does_not_stall_timers),
+        cmocka_unit_test(test_a_timeout_does_not_wait_for_a_batch_of_long_handlers),
         cmocka_unit_test(test_retrying_a_refused_call_is_one_long_handler),
         cmocka_unit_test(test_retrying_at_max_suspended_is_one_long_handler),
     };
