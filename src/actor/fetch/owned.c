@@ -204,7 +204,7 @@ static uint64_t owned_wait_ns(struct runtime *rt, const struct actor *a)
 
 static bool owned_owes_reply(const struct actor *a)
 {
-    return a->class->durable && atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0;
+    return a->class->durable && actor_has_deferred(a);
 }
 
 /* Returns when all transfers of a leaving process end. A move has no such time until its node stops. */

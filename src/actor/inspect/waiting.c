@@ -65,7 +65,7 @@ static void waiting_record_coroutine(struct waiting_part *p, struct waiting_reco
     if (a != NULL) {
         n->number = actor_number(a);
         n->class = a->class;
-        n->queued = atomic_load_explicit(&a->queued, memory_order_relaxed);
+        n->queued = actor_queued(a);
         n->id_len = a->id_len;
         memcpy(p->bytes + p->len_bytes, actor_id(a), n->id_len);
         p->len_bytes += n->id_len;

@@ -217,8 +217,7 @@ static struct deferred *turns_reorder(struct turns *t, struct deferred *first)
 
 void turns_arrange(struct worker *w, struct actor *a, const struct message *m)
 {
-    if (w->now_ns < m->since_ns + TURNS_LATE_NS ||
-        atomic_load_explicit(&a->queued, memory_order_relaxed) < BACKLOG_SHORT ||
+    if (w->now_ns < m->since_ns + TURNS_LATE_NS || actor_queued(a) < BACKLOG_SHORT ||
         turns_count(w->runtime, a, 0, w->now_ns / TURNS_PERIOD_NS) > 0)
         return;
     struct turns *t = calloc(1, sizeof *t);
@@ -227,10 +226,7 @@ void turns_arrange(struct worker *w, struct actor *a, const struct message *m)
     t->runtime = w->runtime;
     t->actor = a;
     turns_note_join(t, m);
-    struct deferred *first = (struct deferred *)a->pending, **end = &first;
-    while (*end != NULL)
-        end = &(*end)->next;
-    *end = (struct deferred *)actor_take(a);
-    a->pending = (struct message *)turns_reorder(t, first);
+    actor_take_all(a);
+    a->pending = (struct message *)turns_reorder(t, (struct deferred *)a->pending);
     free(t);
 }

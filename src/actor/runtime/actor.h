@@ -140,6 +140,7 @@ enum actor_fact {
     ACTOR_FAILED_POST = 4,   /* the attempt of a post has ended its last activation: posts_receive.c */
     ACTOR_MAY_RELATE = 8,    /* a link, a monitor or a call by pid was queued; set by its sender: route_to_pid */
     ACTOR_HAS_STOPPED = 16,  /* its last activation has ended by mesh_stop or mesh_forget */
+    ACTOR_HAS_DEFERRED = 32, /* it has deferred replies; written under their lock: deferred_reply.h */
 };
 
 struct relations;
@@ -150,14 +151,14 @@ struct actor {
     _Atomic uint16_t flags;
     struct class *class;
     _Atomic(struct message *) inbox;
-    struct message *pending;    /* taken from the inbox, oldest first; owner only */
-    _Atomic uint32_t queued;    /* messages in inbox and pending */
-    uint32_t slot;              /* index in the pid table */
-    _Atomic uint32_t serial;    /* of this activation; the pid's number is serial << 32 | slot */
-    uint32_t place;             /* index in the shard list; under the shard's lock */
-    _Atomic uint32_t last_use;  /* in ticks (TICK_SHIFT) */
-    _Atomic uint32_t waiting;   /* where its handler is suspended (waiting_at in coroutine.h), or 0 */
-    _Atomic uint32_t unreplied; /* number of deferred replies: deferred_reply.h */
+    struct message *pending;   /* taken from the inbox, oldest first; owner only */
+    _Atomic uint32_t pushed;   /* counts the messages that enter the mailbox; written under the stripe lock */
+    _Atomic uint32_t taken;    /* … and those that leave it; written by the owner. See actor_queued */
+    uint32_t slot;             /* index in the pid table */
+    _Atomic uint32_t serial;   /* of this activation; the pid's number is serial << 32 | slot */
+    uint32_t place;            /* index in the shard list; under the shard's lock */
+    _Atomic uint32_t last_use; /* in ticks (TICK_SHIFT) */
+    _Atomic uint32_t waiting;  /* where its handler is suspended (waiting_at in coroutine.h), or 0 */
     uint16_t id_len;
     _Atomic uint8_t facts;       /* enum actor_fact. Relaxed */
     _Atomic uint8_t late_posts;  /* admitted to a long mailbox, less the posts that have left it: route.c. Relaxed */
@@ -199,7 +200,7 @@ static inline bool actor_has_fact(const struct actor *a, enum actor_fact fact)
     return (atomic_load_explicit(&a->facts, memory_order_relaxed) & fact) != 0;
 }
 
-/* Owner only, except to set ACTOR_MAY_RELATE. */
+/* Owner only, unless the fact names another writer. */
 static inline void actor_set_fact(struct actor *a, enum actor_fact fact, bool holds)
 {
     if (actor_has_fact(a, fact) == holds)
@@ -218,6 +219,12 @@ static inline bool actor_has_clients(const struct actor *a)
 static inline bool actor_has_transfers(const struct actor *a)
 {
     return actor_has_fact(a, ACTOR_HAS_TRANSFERS);
+}
+
+/* Sequentially consistent: pairs with deferred_reply_unlink, and see lru.h. */
+static inline bool actor_has_deferred(const struct actor *a)
+{
+    return (atomic_load_explicit(&a->facts, memory_order_seq_cst) & ACTOR_HAS_DEFERRED) != 0;
 }
 
 /* Whether an idle process is exempt from passivation. */
@@ -277,6 +284,27 @@ static inline uint64_t actor_number(const struct actor *a)
     return (uint64_t)atomic_load_explicit(&a->serial, memory_order_relaxed) << 32 | a->slot;
 }
 
+/* Returns the number of messages in the mailbox. Each counter has one writer at a time, which saves a message two
+ * atomic additions. Acquire: pairs with actor_count_taken, so that the difference is never negative. */
+static inline uint32_t actor_queued(const struct actor *a)
+{
+    const uint32_t taken = atomic_load_explicit(&a->taken, memory_order_acquire);
+    return atomic_load_explicit(&a->pushed, memory_order_relaxed) - taken;
+}
+
+/* Counts a message before the owner can see it. Under the stripe lock. */
+static inline void actor_count_pushed(struct actor *a)
+{
+    atomic_store_explicit(&a->pushed, atomic_load_explicit(&a->pushed, memory_order_relaxed) + 1, memory_order_relaxed);
+}
+
+/* change: 1 for a message that leaves the mailbox, and -1 for one that the owner puts in. */
+static inline void actor_count_taken(struct actor *a, int change)
+{
+    const uint32_t taken = atomic_load_explicit(&a->taken, memory_order_relaxed);
+    atomic_store_explicit(&a->taken, taken + (uint32_t)change, memory_order_release);
+}
+
 /* Takes ownership of an idle actor. Acquire: pairs with actor_rest, to see the previous handler's writes. */
 static inline bool actor_acquire(struct actor *a)
 {
@@ -290,11 +318,11 @@ static inline bool actor_acquire(struct actor *a)
 static inline bool actor_push(struct actor *a, struct message *m)
 {
     struct message *head = atomic_load_explicit(&a->inbox, memory_order_relaxed);
+    actor_count_pushed(a);
     do {
         m->item.next = inbox_is_empty(head) ? NULL : (struct deferred *)head;
     } while (!atomic_compare_exchange_weak_explicit(&a->inbox, &head, m, memory_order_acq_rel, memory_order_relaxed));
     perturb();
-    atomic_fetch_add_explicit(&a->queued, 1, memory_order_relaxed);
     return head == INBOX_IDLE;
 }
 
@@ -315,6 +343,15 @@ static inline struct message *actor_take(struct actor *a)
     return list;
 }
 
+/* Moves the inbox to the end of `pending`, which it walks. Owner only. */
+static inline void actor_take_all(struct actor *a)
+{
+    struct message **end = &a->pending;
+    while (*end != NULL)
+        end = (struct message **)&(*end)->item.next;
+    *end = actor_take(a);
+}
+
 /* Dequeues the oldest message, or returns NULL. Owner only. w: the running worker or NULL. */
 static inline struct message *actor_next_on(struct actor *a, struct worker *w)
 {
@@ -322,7 +359,7 @@ static inline struct message *actor_next_on(struct actor *a, struct worker *w)
     while (m == NULL && (a->pending != NULL || (a->pending = actor_take(a)) != NULL)) {
         m = a->pending;
         a->pending = (struct message *)m->item.next;
-        atomic_fetch_sub_explicit(&a->queued, 1, memory_order_relaxed);
+        actor_count_taken(a, 1);
         if (__builtin_expect(atomic_load_explicit(&a->late_posts, memory_order_relaxed) > 0, 0) && message_is_post(m))
             atomic_fetch_sub_explicit(&a->late_posts, 1, memory_order_relaxed);
         if (__builtin_expect(m->kind == MESSAGE_SHORT, 0))
@@ -343,7 +380,7 @@ static inline void actor_put_first(struct actor *a, struct message *m)
 {
     m->item.next = (struct deferred *)a->pending;
     a->pending = m;
-    atomic_fetch_add_explicit(&a->queued, 1, memory_order_relaxed);
+    actor_count_taken(a, -1);
 }
 
 /* Gives up ownership; `pending` must be empty. Fails, keeping ownership, if a message has arrived. Sequentially

@@ -148,16 +148,12 @@ static void deadlock_print_cycle(mesh_term ring, char *text, size_t size)
  * there, because its link field is needed to deliver the reply. */
 static void deadlock_dequeue(struct actor *a, const struct message *m)
 {
-    struct deferred *first = (struct deferred *)a->pending, **at = &first;
-    while (*at != NULL)
-        at = &(*at)->next;
-    *at = (struct deferred *)actor_take(a); /* keeps the order of arrival */
-    for (at = &first; *at != NULL && *at != &m->item;)
-        at = &(*at)->next;
-    if (*at != NULL) /* always true */
-        *at = m->item.next;
-    a->pending = (struct message *)first;
-    atomic_fetch_sub_explicit(&a->queued, 1, memory_order_relaxed);
+    struct message **at = &a->pending;
+    actor_take_all(a);
+    while (*at != m)
+        at = (struct message **)&(*at)->item.next;
+    *at = message_of_item(m->item.next);
+    actor_count_taken(a, 1);
 }
 
 /* Fails the call m, which is queued at a and closes a cycle, with MESH_ECYCLE and the cycle as the reason. */

@@ -50,7 +50,8 @@ static struct message *deferred_reply_unlink(struct actor *a, struct message *m)
     if (m->reply_next != NULL)
         m->reply_next->reply_prev = m->reply_prev;
     m->replier = NULL;
-    atomic_fetch_sub_explicit(&a->unreplied, 1, memory_order_seq_cst); /* see lru.h */
+    if (a->relations->deferred_replies == NULL)
+        atomic_fetch_and_explicit(&a->facts, (uint8_t)~ACTOR_HAS_DEFERRED, memory_order_seq_cst); /* see lru.h */
     struct message *releases = a->relations->deferred_replies == NULL ? a->relations->releases : NULL;
     if (releases != NULL)
         a->relations->releases = NULL;
@@ -100,7 +101,7 @@ static void deferred_reply_add(struct runtime *rt, struct worker *w, struct acto
     if (relations->deferred_replies != NULL)
         relations->deferred_replies->reply_prev = m;
     relations->deferred_replies = m;
-    atomic_fetch_add_explicit(&a->unreplied, 1, memory_order_relaxed);
+    actor_set_fact(a, ACTOR_HAS_DEFERRED, true);
     bool deferred = ticket_return(m, ticket);
     struct message *releases = NULL;
     if (!deferred) /* answered meanwhile */
@@ -253,12 +254,24 @@ void deferred_reply_expire(struct runtime *rt, struct worker *w, struct actor *a
         deferred_schedule_check(w, a, late.next_ns);
 }
 
+static bool deferred_are_few(struct runtime *rt, const struct actor *a)
+{
+    struct spin *lock = deferred_reply_lock(rt, a);
+    spin_lock(lock);
+    const struct message *m = a->relations->deferred_replies;
+    for (int i = 0; m != NULL && i < DEFERRED_SCAN_MAX; i++)
+        m = m->reply_next;
+    spin_unlock(lock);
+    return m == NULL;
+}
+
 void deferred_reply_on_demonitor(struct runtime *rt, struct worker *w, struct actor *a)
 {
-    const uint32_t count = atomic_load_explicit(&a->unreplied, memory_order_relaxed);
-    if (count > 0 && count <= DEFERRED_SCAN_MAX)
+    if (!actor_has_deferred(a))
+        return;
+    if (deferred_are_few(rt, a))
         deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.unmonitored = true});
-    else if (count > 0 && !a->relations->check_pending)
+    else if (!a->relations->check_pending)
         deferred_schedule_check(w, a, w->now_ns + DEFERRED_CHECK_NS);
 }
 
@@ -306,7 +319,7 @@ static bool deferred_keep_release(struct runtime *rt, struct actor *a, struct me
 bool deferred_reply_delay_release(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
     assert(m->kind == MESSAGE_RELEASE || m->kind == MESSAGE_RELOAD);
-    if (atomic_load_explicit(&a->unreplied, memory_order_acquire) == 0) /* pairs with deferred_reply_unlink */
+    if (!actor_has_deferred(a))
         return false;
     const uint64_t now_ns = clock_now_ns();
     if (m->deadline_ns == 0) {

@@ -88,8 +88,8 @@ static bool backlog_is_repeatable(const struct actor *a, const struct message *m
 
 int backlog_admit_signal(struct runtime *rt, const struct actor *a, const struct message *m)
 {
-    if (atomic_load_explicit(&a->queued, memory_order_relaxed) >= a->class->max_mailbox &&
-        backlog_is_repeatable(a, m) && backlog_exceeds(rt, backlog_bound_of(rt, a->class)))
+    if (actor_queued(a) >= a->class->max_mailbox && backlog_is_repeatable(a, m) &&
+        backlog_exceeds(rt, backlog_bound_of(rt, a->class)))
         return limit_refuse(rt->limits, LIMIT_QUEUED_BYTES, MESH_EBUSY);
     return MESH_OK;
 }

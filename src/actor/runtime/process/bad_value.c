@@ -105,7 +105,7 @@ bool bad_value_fail_message(struct coroutine *c, struct message *m, int rc)
     if (ends_chain || !bad_value_explains(c, m, rc, &refusal))
         return false;
     /* The stop of a tentative process that has refused its last client is not the handler's request. */
-    if (!actor_is_tentative(c->self.actor) || atomic_load_explicit(&c->self.actor->unreplied, memory_order_relaxed) > 0)
+    if (!actor_is_tentative(c->self.actor) || actor_has_deferred(c->self.actor))
         c->self.requests.stop = false;
     c->self.requests.checkpoint = false;
     if (m->client)

@@ -162,8 +162,7 @@ bool lru_remove(struct lru *lru, struct actor *a)
 static bool lru_is_idle(struct actor *a)
 {
     return atomic_load_explicit(&a->inbox, memory_order_seq_cst) == INBOX_IDLE && !actor_has_listeners(a) &&
-           atomic_load_explicit(&a->unreplied, memory_order_seq_cst) == 0 &&
-           (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_EVICTING) == 0;
+           !actor_has_deferred(a) && (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_EVICTING) == 0;
 }
 
 /* Marks a process as unlisted unless it is idle, and returns whether it did. */

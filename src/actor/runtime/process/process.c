@@ -320,7 +320,7 @@ __attribute__((noinline, cold)) static bool process_divert_paused(struct runtime
         } else {
             *last_kept = m;
             last_kept = (struct message **)&m->item.next;
-            atomic_fetch_add_explicit(&a->queued, 1, memory_order_relaxed);
+            actor_count_taken(a, -1);
         }
     }
     return true;
@@ -355,7 +355,7 @@ static OFF_PATH enum fate process_handle_unleased(struct worker *w, struct corou
     if (!process_is_routable(m))
         return process_reject_stale_pid(rt, w, a, m);
     /* The cluster routes m back here until a release has closed the mailbox, so none may wait for deferred replies. */
-    if (atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0)
+    if (actor_has_deferred(a))
         deferred_reply_retry_releases(rt, w, a, NULL);
     if (actor_is_overdue(a) && actor_has_transfers(a)) /* a release that waits for them has reopened the mailbox */
         atomic_fetch_or_explicit(&a->flags, ACTOR_CLOSED, memory_order_relaxed);
@@ -511,7 +511,7 @@ static struct worker *process_callers_worker(struct worker *w, struct actor *a)
     /* Acquire: pairs with the release in actor_push. */
     const struct message *newest = atomic_load_explicit(&a->inbox, memory_order_acquire);
     if (inbox_is_empty(newest) || newest->kind != MESSAGE_CALL || newest->waiter != WAITER_COROUTINE ||
-        atomic_load_explicit(&a->queued, memory_order_relaxed) < FOLLOW_MIN)
+        actor_queued(a) < FOLLOW_MIN)
         return w;
     return newest->home;
 }

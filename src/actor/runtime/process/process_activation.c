@@ -355,7 +355,7 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
     struct message *refused = error != MESH_OK ? process_take_mailbox(a) : NULL;
     if (kind->on_dropped != NULL)
         kind->on_dropped(rt, a, e->failed, refused);
-    if (rule->error != MESH_ECRASHED && atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0)
+    if (rule->error != MESH_ECRASHED && actor_has_deferred(a))
         process_notify_links(rt, w, a, e->reason); /* which marks a linked caller before it gets its error */
     deferred_reply_fail_all(rt, w, a);
     process_notify_exit(rt, w, a, e->reason);

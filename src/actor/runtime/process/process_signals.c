@@ -82,8 +82,7 @@ static bool process_save_idle(struct coroutine *c, struct actor *a, struct wait_
 bool process_is_idle(struct runtime *rt, struct actor *a, bool has_timed_out)
 {
     const struct state_ops *kind = a->class->state_ops;
-    return !process_has_messages(a) && !actor_has_listeners(a) &&
-           atomic_load_explicit(&a->unreplied, memory_order_acquire) == 0 &&
+    return !process_has_messages(a) && !actor_has_listeners(a) && !actor_has_deferred(a) &&
            (kind->is_busy == NULL || !kind->is_busy(rt, a, has_timed_out));
 }
 
@@ -270,7 +269,7 @@ void process_take_relations(struct runtime *rt, struct worker *w, struct actor *
             continue;
         }
         *at = (struct message *)m->item.next;
-        atomic_fetch_sub_explicit(&a->queued, 1, memory_order_relaxed);
+        actor_count_taken(a, 1);
         signal_settled(rt, m);
         message_unref(rt, w, m);
     }

@@ -180,7 +180,7 @@ static bool reload_is_due(struct runtime *rt, const struct actor *a)
 /* Acquire: pairs with the release by the thread that sent the last reply, which may have used the state. */
 static bool reload_owes_reply(const struct actor *a)
 {
-    return atomic_load_explicit(&a->unreplied, memory_order_acquire) > 0;
+    return actor_has_deferred(a);
 }
 
 /* Disposes of a MESSAGE_RELOAD, unless the process can switch now. One at a time waits for the deferred replies, and

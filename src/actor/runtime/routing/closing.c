@@ -60,7 +60,7 @@ static void closing_scan_shard(struct runtime *rt, struct capability *cap, uint3
     struct local_shard *local = shard_lock(cap, shard);
     for (uint32_t i = 0; i < local->count; i++) {
         const struct actor *a = local->actors[i];
-        const uint32_t queued = atomic_load_explicit(&a->queued, memory_order_relaxed);
+        const uint32_t queued = actor_queued(a);
         work->queued += queued;
         if (cap->supervised) {
             work->suspended = work->suspended || queued > 0;
@@ -72,7 +72,7 @@ static void closing_scan_shard(struct runtime *rt, struct capability *cap, uint3
             work->running = true;
         else
             fetches |= actor_has_transfers(a);
-        if (atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0)
+        if (actor_has_deferred(a))
             work->deferred = true;
     }
     spin_unlock(&local->lock);

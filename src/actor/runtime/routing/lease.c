@@ -38,16 +38,15 @@ bool lease_stall(struct runtime *rt, struct actor *a, uint64_t now_ns)
 static void lease_put_conflicts_first(struct actor *a)
 {
     struct message *conflicts = NULL, **last_conflict = &conflicts, *others = NULL, **last_other = &others;
-    uint32_t count = 0;
-    for (struct message *m; (m = actor_next(a)) != NULL; count++) {
-        struct message ***last = m->conflict ? &last_conflict : &last_other;
+    actor_take_all(a);
+    for (struct message *m = a->pending; m != NULL; m = message_of_item(m->item.next)) {
+        struct message ***last = m->kind == MESSAGE_CAST && m->conflict ? &last_conflict : &last_other;
         **last = m;
         *last = (struct message **)&m->item.next;
     }
     *last_other = NULL;
     *last_conflict = others;
     a->pending = conflicts;
-    atomic_fetch_add_explicit(&a->queued, count, memory_order_relaxed);
 }
 
 /* The caller holds the shard's lock. */

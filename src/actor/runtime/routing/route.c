@@ -58,7 +58,7 @@ static bool route_queue_known(struct worker *w, const struct route *r)
 static bool route_may_append(const struct route *r)
 {
     const struct actor *a = r->known;
-    const uint32_t queued = atomic_load_explicit(&a->queued, memory_order_relaxed);
+    const uint32_t queued = actor_queued(a);
     return route_key_matches(&a->entry, &(struct route_key){r->class, r->id}) && a->pending != NULL &&
            atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_RUNNING &&
            (atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_CLOSED | ACTOR_FRESH)) == 0 &&
@@ -80,7 +80,7 @@ static bool route_append_to_queued(struct worker *w, const struct route *r)
             last = last->next;
         last->next = &r->message->item;
         r->message->item.next = NULL;
-        atomic_fetch_add_explicit(&a->queued, 1, memory_order_relaxed);
+        actor_count_taken(a, -1);
     }
     spin_unlock(&q->lock);
     return appends;
@@ -173,7 +173,7 @@ int route_admit(struct runtime *rt, struct actor *a, struct message *m)
         return MESH_EMOVED;
     if (!message_has_trait(m, IS_ORDINARY))
         return backlog_admit_signal(rt, a, m);
-    const uint32_t queued = atomic_load_explicit(&a->queued, memory_order_relaxed);
+    const uint32_t queued = actor_queued(a);
     const uint32_t max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
     if (queued >= max && !route_may_exceed_mailbox(m, queued))
         return limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);

@@ -52,11 +52,11 @@ bool route_inspect(struct runtime *rt, uint64_t number, struct process_info *inf
     if (a == NULL)
         return false;
     *info = (struct process_info){.class = a->class,
-                                  .messages = atomic_load_explicit(&a->queued, memory_order_relaxed),
+                                  .messages = actor_queued(a),
                                   .waiting = atomic_load_explicit(&a->waiting, memory_order_acquire),
                                   .id_len = a->id_len,
                                   .last_use = atomic_load_explicit(&a->last_use, memory_order_relaxed),
-                                  .has_deferred = atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0};
+                                  .has_deferred = actor_has_deferred(a)};
     if (info->waiting != 0)
         info->activity = ACTIVITY_SUSPENDED;
     else if (atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_IDLE)

@@ -203,7 +203,7 @@ static int route_enter(struct runtime *rt, struct worker *w, struct id_table_str
         r->actor = a;
     } else {
         r->message->item.next = NULL;
-        atomic_store_explicit(&a->queued, 1, memory_order_relaxed);
+        actor_count_pushed(a);
         atomic_store_explicit(&a->inbox, r->message, memory_order_release);
     }
     return MESH_OK;
@@ -338,7 +338,7 @@ bool route_remove(struct runtime *rt, struct worker *w, struct actor *a)
         state_pins_reset(rt, a);
         return false;
     }
-    assert(atomic_load_explicit(&a->unreplied, memory_order_relaxed) == 0);
+    assert(!actor_has_deferred(a));
     id_table_remove(&rt->table, stripe, hash, &a->entry);
     route_shard_remove(rt, a);
     const bool counted_out = rt->options.max_processes != 0 && lru_remove(&rt->lru, a);

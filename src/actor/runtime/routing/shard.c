@@ -58,7 +58,7 @@ static uint32_t shard_read_members(struct capability *cap, uint32_t shard, uint3
         seen[n].last_use = atomic_load_explicit(&a->last_use, memory_order_relaxed);
         seen[n].busy = atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_IDLE;
         seen[n].idle_since = seen[n].busy ? 0 : shard_idle_since(a, seen[n].last_use);
-        seen[n].has_deferred = atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0;
+        seen[n].has_deferred = actor_has_deferred(a);
         seen[n].has_clients = actor_has_clients(a);
         seen[n].has_transfers = actor_has_transfers(a);
     }

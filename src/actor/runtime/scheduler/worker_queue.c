@@ -277,8 +277,7 @@ uint32_t worker_inspect_queue(struct worker *w, uint32_t at, uint32_t step, stru
     for (uint32_t looked = 0; looked < max && at < count; looked++, at += step) {
         struct actor *a = runq_actor_at(q, at);
         if (a != NULL)
-            found[n++] =
-                (struct queued_process){actor_number(a), atomic_load_explicit(&a->queued, memory_order_relaxed)};
+            found[n++] = (struct queued_process){actor_number(a), actor_queued(a)};
     }
     *end = at >= count;
     spin_unlock(&q->lock);
