@@ -150,12 +150,13 @@ struct actor {
     uint16_t shard;
     _Atomic uint16_t flags;
     struct class *class;
+    /* Stale hints read the next three fields, even in a free cell. */
+    uint32_t slot;           /* index in the pid table; stored atomically */
+    _Atomic uint32_t serial; /* of this activation; the pid's number is serial << 32 | slot */
     _Atomic(struct message *) inbox;
     struct message *pending;   /* taken from the inbox, oldest first; owner only */
     _Atomic uint32_t pushed;   /* counts the messages that enter the mailbox; written under the stripe lock */
     _Atomic uint32_t taken;    /* … and those that leave it; written by the owner. See actor_queued */
-    uint32_t slot;             /* index in the pid table */
-    _Atomic uint32_t serial;   /* of this activation; the pid's number is serial << 32 | slot */
     uint32_t place;            /* index in the shard list; under the shard's lock */
     _Atomic uint32_t last_use; /* in ticks (TICK_SHIFT) */
     _Atomic uint32_t waiting;  /* where its handler is suspended (waiting_at in coroutine.h), or 0 */
@@ -281,7 +282,8 @@ static inline bool actor_is_overdue(const struct actor *a)
 
 static inline uint64_t actor_number(const struct actor *a)
 {
-    return (uint64_t)atomic_load_explicit(&a->serial, memory_order_relaxed) << 32 | a->slot;
+    return (uint64_t)atomic_load_explicit(&a->serial, memory_order_relaxed) << 32 |
+           __atomic_load_n(&a->slot, __ATOMIC_RELAXED);
 }
 
 /* Returns the number of messages in the mailbox. Each counter has one writer at a time, which saves a message two

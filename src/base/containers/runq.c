@@ -8,7 +8,7 @@
 
 enum { RUNQ_MIN_CAPACITY = 64 };
 
-uint32_t runq_push(struct runq *q, struct work work)
+void runq_push(struct runq *q, struct work work)
 {
     spin_lock(&q->lock);
     if (q->tail - q->head > q->mask || q->ring == NULL) {
@@ -21,12 +21,10 @@ uint32_t runq_push(struct runq *q, struct work work)
         q->ring = ring;
         q->mask = size - 1;
     }
-    const uint32_t position = q->tail++;
-    q->ring[position & q->mask] = work;
+    q->ring[q->tail++ & q->mask] = work;
     /* Sequentially consistent: pairs with the worker's `sleeping` flag, so that no wake-up is lost. */
     atomic_store_explicit(&q->count, q->tail - q->head, memory_order_seq_cst);
     spin_unlock(&q->lock);
-    return position;
 }
 
 uint32_t runq_take_locked(struct runq *q, struct work *work, uint32_t max)

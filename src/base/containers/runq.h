@@ -29,7 +29,7 @@ struct runq {
 
 /* Enqueues work, and returns its position, which counts like `tail`. Sequentially consistent with the caller's
  * subsequent load of worker->sleeping. */
-uint32_t runq_push(struct runq *q, struct work work);
+void runq_push(struct runq *q, struct work work);
 
 /* Dequeues up to max entries into work, and returns their number. */
 uint32_t runq_take(struct runq *q, struct work *work, uint32_t max);

@@ -1,8 +1,8 @@
 /* Routing by id: finds the process, and pushes the message or takes ownership of the actor.
  *
- * A hint (route_hints.h) finds an idle actor without a lock, and one in the worker's run queue under that queue's lock.
- * Otherwise the id table is searched under the stripe lock, which keeps a found actor from being freed. Shards and
- * limits are consulted only to start a process (route_start.c). */
+ * A hint (route_hints.h) finds an idle actor without a lock, and a busy one without hashing its id. Otherwise the id
+ * table is searched. The stripe lock keeps a found actor from being freed. Shards and limits are consulted only to
+ * start a process (route_start.c). */
 #include "actor/runtime/routing/route.h"
 
 #include "actor/runtime/actor.h"
@@ -31,7 +31,7 @@ static OFF_PATH void route_put_back(struct worker *w, struct actor *a)
 static ON_PATH bool route_acquire_known(struct worker *w, const struct route *r)
 {
     struct actor *a = r->known;
-    if (!actor_acquire(a))
+    if (atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_IDLE || !actor_acquire(a))
         return false;
     if (__builtin_expect(route_has_key(a, r->class, r->id), 1))
         return true;
@@ -49,41 +49,8 @@ static bool route_queue_known(struct worker *w, const struct route *r)
         return false;
     }
     actor_put_first(a, r->message);
-    w->queued_at[route_hint_index(r->hint)] = (uint16_t)worker_queue_own(w, (struct work){.actor = a});
+    worker_queue_own(w, (struct work){.actor = a});
     return true;
-}
-
-/* Whether the message may follow the pending ones of a queued actor without route_admit. With an empty inbox it
- * overtakes nothing, and precedes any release. */
-static bool route_may_append(const struct route *r)
-{
-    const struct actor *a = r->known;
-    const uint32_t queued = actor_queued(a);
-    return route_key_matches(&a->entry, &(struct route_key){r->class, r->id}) && a->pending != NULL &&
-           atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_RUNNING &&
-           (atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_CLOSED | ACTOR_FRESH)) == 0 &&
-           queued < BACKLOG_SHORT && queued < atomic_load_explicit(&r->class->max_mailbox, memory_order_relaxed);
-}
-
-/* Adds the message to the hinted actor if that still waits where route_queue_known has put it, as in a burst of
- * messages. The lock of the worker's own queue then replaces the hash of the id and the lock of a shared stripe. */
-static bool route_append_to_queued(struct worker *w, const struct route *r)
-{
-    struct runq *q = &w->queue;
-    struct actor *a = r->known;
-    spin_lock(&q->lock);
-    const uint16_t ahead = (uint16_t)(w->queued_at[route_hint_index(r->hint)] - q->head);
-    const bool appends = runq_actor_at(q, ahead) == a && route_may_append(r);
-    if (appends) {
-        struct deferred *last = &a->pending->item;
-        while (last->next != NULL)
-            last = last->next;
-        last->next = &r->message->item;
-        r->message->item.next = NULL;
-        actor_count_taken(a, -1);
-    }
-    spin_unlock(&q->lock);
-    return appends;
 }
 
 /* Whether the receiver is suspended in a call that led to m. Under the stripe lock. */
@@ -262,14 +229,29 @@ int route_to_cluster(struct runtime *rt, struct worker *w, struct route *r)
     return rc == MESH_OK ? rt->routing.take(rt->routing.context, w, r) : rc;
 }
 
+/* Locks the stripe of the route's id, and returns its process or NULL. */
+static ON_PATH struct actor *route_lock_id(struct runtime *rt, struct route *r, struct id_table_stripe **stripe)
+{
+    if (r->known != NULL) {
+        struct actor *a = route_lock_actor(rt, actor_number(r->known), stripe);
+        if (__builtin_expect(a != NULL && route_has_key(a, r->class, r->id), 1))
+            return a;
+        if (a != NULL)
+            id_table_unlock(*stripe);
+        route_prepare_lookup(rt, r);
+    }
+    *stripe = id_table_stripe_of(&rt->table, r->hash);
+    id_table_lock(*stripe);
+    return route_find(*stripe, r->hash, r->class, r->id);
+}
+
 /* The slow path, for a process that has no hint, is busy, or has not started. */
 __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct worker *w, struct route *r)
 {
-    struct id_table_stripe *stripe = id_table_stripe_of(&rt->table, r->hash);
+    struct id_table_stripe *stripe;
     struct worker *home = w == NULL ? r->message->home : NULL; /* of a plain thread's asynchronous call */
     bool queue = false;
-    id_table_lock(stripe);
-    struct actor *a = route_find(stripe, r->hash, r->class, r->id);
+    struct actor *a = route_lock_id(rt, r, &stripe);
     int rc = a != NULL ? route_deliver(rt, a, r, &queue) : MESH_OK;
     id_table_unlock(stripe);
     if (w != NULL)
@@ -307,9 +289,6 @@ ON_PATH int route_to_id(struct runtime *rt, struct worker *w, struct route *r)
         if (r->direct || route_queue_known(w, r))
             return MESH_OK;
     }
-    if (!r->direct && !route_needs_init_arg(r) && route_append_to_queued(w, r))
-        return MESH_OK;
-    route_prepare_lookup(rt, r);
     return route_by_table(rt, w, r);
 }
 

@@ -1,8 +1,8 @@
 /* Hints: a worker's private, set-associative cache from class and id to actor.
  *
  * A hint may be stale, and its memory may hold another actor. So the worker first acquires the actor, which succeeds
- * only for a live, idle one (slab.h), and then compares the id. The hash is cheap and unkeyed: colliding ids only lose
- * their own hints. */
+ * only for a live, idle one (slab.h), or locks the process that has its number. It then compares the id. The hash is
+ * cheap and unkeyed: colliding ids only lose their own hints. */
 #ifndef ACTOR_RUNTIME_ROUTING_ROUTE_HINTS_H
 #define ACTOR_RUNTIME_ROUTING_ROUTE_HINTS_H
 
@@ -34,14 +34,9 @@ static ON_PATH uint64_t route_hint_hash(const struct class *class, mesh_bytes id
     return ((uint64_t)product ^ (uint64_t)(product >> 64)) * 0xbf58476d1ce4e5b9U;
 }
 
-static inline size_t route_hint_index(uint64_t hash)
-{
-    return (hash >> 32) % HINT_SETS;
-}
-
 static inline uint64_t *route_hint_set(struct worker *w, uint64_t hash)
 {
-    return w->hints[route_hint_index(hash)];
+    return w->hints[(hash >> 32) % HINT_SETS];
 }
 
 static inline uint64_t route_hint_tag(uint64_t hash)

@@ -9,30 +9,12 @@
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/routing/route.h"
+#include "actor/runtime/routing/route_table.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/containers/id_table.h"
-#include "base/containers/pids.h"
-
-/* Returns the process of a number with its stripe locked, or NULL with nothing locked. It may not have run yet. */
-static inline struct actor *route_lock_actor(struct runtime *rt, uint64_t number, struct id_table_stripe **stripe)
-{
-    struct pid_slot *slot = pids_slot(&rt->pids, (uint32_t)number);
-    uint32_t index = slot == NULL ? UINT32_MAX : atomic_load_explicit(&slot->stripe, memory_order_acquire);
-    if (number == 0 || index >= rt->table.stripe_count)
-        return NULL;
-    *stripe = &rt->table.stripes[index];
-    id_table_lock(*stripe);
-    struct actor *a = atomic_load_explicit(&slot->actor, memory_order_relaxed);
-    if (atomic_load_explicit(&slot->stripe, memory_order_relaxed) == index && a != NULL &&
-        atomic_load_explicit(&slot->serial, memory_order_relaxed) == (uint32_t)(number >> 32) &&
-        actor_number(a) == number)
-        return a;
-    id_table_unlock(*stripe);
-    return NULL;
-}
 
 bool route_is_alive(struct runtime *rt, uint64_t number)
 {

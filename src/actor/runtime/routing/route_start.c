@@ -252,15 +252,17 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
     if (r->init_arg.data != NULL && r->message->init_arg.data == NULL) /* otherwise route_to_cluster has copied it */
         rc = payload_set_slow(&r->message->init_arg, r->init_arg);
     struct actor *a = NULL;
+    uint32_t slot = 0;
     if (rc == MESH_OK) {
         a = route_create(rt, w, r->class, r->id, route_shard(r));
-        rc = a == NULL ? MESH_ENOMEM : pids_acquire_slot(&rt->pids, route_slots_of(w), &a->slot);
+        rc = a == NULL ? MESH_ENOMEM : pids_acquire_slot(&rt->pids, route_slots_of(w), &slot);
     }
     if (rc != MESH_OK) {
         if (a != NULL)
             route_discard(rt, w, a);
         return rc;
     }
+    __atomic_store_n(&a->slot, slot, __ATOMIC_RELAXED);
     bool queue = false, used = false;
     struct id_table_stripe *stripe = id_table_stripe_of(&rt->table, r->hash);
     id_table_lock(stripe);

@@ -1,4 +1,4 @@
-/* Lookup of a process in the id table, for route*.c and call_batch.c. */
+/* Lookup of a process in the id table, by id or by number, for route*.c and call_batch.c. */
 #ifndef ACTOR_RUNTIME_ROUTING_ROUTE_TABLE_H
 #define ACTOR_RUNTIME_ROUTING_ROUTE_TABLE_H
 
@@ -11,6 +11,7 @@
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
 #include "base/containers/id_table.h"
+#include "base/containers/pids.h"
 #include "base/placement/phash2.h"
 #include "base/util/hot_path.h"
 #include "base/util/load.h"
@@ -77,6 +78,24 @@ static inline struct actor *route_find(const struct id_table_stripe *stripe, uin
 {
     const struct route_key want = {class, id};
     return (struct actor *)id_table_find(stripe, hash, route_key_matches, &want);
+}
+
+/* Returns the process of a number with its stripe locked, or NULL with nothing locked. It may not have run yet. */
+static ON_PATH struct actor *route_lock_actor(struct runtime *rt, uint64_t number, struct id_table_stripe **stripe)
+{
+    struct pid_slot *slot = pids_slot(&rt->pids, (uint32_t)number);
+    uint32_t index = slot == NULL ? UINT32_MAX : atomic_load_explicit(&slot->stripe, memory_order_acquire);
+    if (number == 0 || index >= rt->table.stripe_count)
+        return NULL;
+    *stripe = &rt->table.stripes[index];
+    id_table_lock(*stripe);
+    struct actor *a = atomic_load_explicit(&slot->actor, memory_order_relaxed);
+    if (atomic_load_explicit(&slot->stripe, memory_order_relaxed) == index && a != NULL &&
+        atomic_load_explicit(&slot->serial, memory_order_relaxed) == (uint32_t)(number >> 32) &&
+        actor_number(a) == number)
+        return a;
+    id_table_unlock(*stripe);
+    return NULL;
 }
 
 #endif

@@ -131,15 +131,14 @@ struct worker {
     uint64_t call_counter;     /* numbers the calls of handlers */
     struct class_cache_entry classes[CLASS_CACHE];
     _Alignas(32) uint64_t hints[HINT_SETS][HINT_WAYS]; /* newest first: see route_hints.h */
-    uint16_t queued_at[HINT_SETS]; /* the run queue position of the last actor that a hint of the set has queued */
-    _Atomic(struct class_stats *) *stats; /* CLASS_INDEXES, by class index; allocated on first use */
-    struct sweep sweep;                   /* worker 0 */
-    uint64_t sweep_ns;                    /* the time of the next sweep_turn */
-    uint64_t trim_stacks_ns;              /* see worker_trim_stacks; UINT64_MAX: none is due */
-    struct reply_stream *streams;         /* see worker_add_stream */
-    _Atomic uint32_t stream_count;        /* read by others */
-    bool polls;                           /* it is polling, and will run what it finds next */
-    bool expects_more;                    /* see worker_expect_more */
+    _Atomic(struct class_stats *) *stats;              /* CLASS_INDEXES, by class index; allocated on first use */
+    struct sweep sweep;                                /* worker 0 */
+    uint64_t sweep_ns;                                 /* the time of the next sweep_turn */
+    uint64_t trim_stacks_ns;                           /* see worker_trim_stacks; UINT64_MAX: none is due */
+    struct reply_stream *streams;                      /* see worker_add_stream */
+    _Atomic uint32_t stream_count;                     /* read by others */
+    bool polls;                                        /* it is polling, and will run what it finds next */
+    bool expects_more;                                 /* see worker_expect_more */
     struct spin_backoff spins;
     struct poll_callback *poll_callbacks, **poll_callbacks_tail;
     uint32_t batch; /* ACTOR_BATCH and ACTOR_BATCH_NS, but in a simulation one message */
@@ -240,8 +239,8 @@ uint32_t worker_inspect_queue(struct worker *w, uint32_t at, uint32_t step, stru
 /* Enqueues work, and wakes a worker if necessary. from: the calling worker or NULL. */
 void worker_queue(struct runtime *rt, struct worker *from, struct work work);
 
-/* The same for a calling worker. Returns the position in its run queue. */
-uint32_t worker_queue_own(struct worker *w, struct work work);
+/* The same for a calling worker. */
+void worker_queue_own(struct worker *w, struct work work);
 
 /* Picks a worker for a plain thread's message: the spinning one, or else the first sleeping one, so that a single
  * caller always finds a warm cache, or else round-robin. Thread-safe. */

@@ -174,18 +174,17 @@ void worker_queue_at(struct worker *to, struct work work)
     worker_wake(to);
 }
 
-uint32_t worker_queue_own(struct worker *w, struct work work)
+void worker_queue_own(struct worker *w, struct work work)
 {
-    const uint32_t position = runq_push(&w->queue, work);
+    runq_push(&w->queue, work);
     if (!w->polls || atomic_load_explicit(&w->queue.count, memory_order_relaxed) > 1)
         worker_wake_one(w->runtime, w); /* otherwise this worker runs it at once */
-    return position;
 }
 
 void worker_queue(struct runtime *rt, struct worker *from, struct work work)
 {
     if (from != NULL)
-        (void)worker_queue_own(from, work);
+        worker_queue_own(from, work);
     else
         worker_queue_at(work.actor != NULL ? worker_choose_for_actor(rt) : worker_choose_for_task(rt), work);
 }
