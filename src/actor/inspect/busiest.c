@@ -74,7 +74,7 @@ static void busiest_visit_mailbox(void *context, uint64_t number, uint32_t messa
 static void busiest_scan_queue(struct worker *w, uint64_t now_ns, struct busiest_longest *longest)
 {
     struct queued_process found[BUSIEST_SCAN_BATCH];
-    uint32_t step = atomic_load_explicit(&w->queue.count, memory_order_relaxed) / BUSIEST_SCAN_MAX + 1;
+    uint32_t step = runq_count(&w->queue) / BUSIEST_SCAN_MAX + 1;
     uint32_t at = (uint32_t)(now_ns / 1000 % step);
     for (bool end = false; !end; at += step * BUSIEST_SCAN_BATCH) {
         uint32_t n = worker_inspect_queue(w, at, step, found, BUSIEST_SCAN_BATCH, &end);

@@ -1,65 +1,107 @@
-/* A worker's queue of runnable actors and tasks, as a growing ring buffer: see runq.h. */
+/* A worker's queue of runnable actors and tasks, as two growing ring buffers: see runq.h. */
 #include "base/containers/runq.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
+#include "base/util/hot_path.h"
 
 enum { RUNQ_MIN_CAPACITY = 64 };
 
-void runq_push(struct runq *q, struct work work)
+static ON_PATH uint32_t runq_length(const struct runq_ring *ring)
+{
+    return ring->tail - ring->head;
+}
+
+static ON_PATH struct work *runq_entry(const struct runq_ring *ring, uint32_t index)
+{
+    return &ring->entries[index & (ring->capacity - 1)];
+}
+
+static ON_PATH void runq_add_to_count(struct runq *q, int change)
+{
+    atomic_store_explicit(&q->count, runq_count(q) + (uint32_t)change, memory_order_relaxed);
+}
+
+static OFF_PATH void runq_grow(struct runq_ring *ring)
+{
+    const struct runq_ring old = *ring;
+    ring->capacity = old.capacity == 0 ? RUNQ_MIN_CAPACITY : 2 * old.capacity;
+    ring->entries = must_calloc(ring->capacity, sizeof *ring->entries);
+    for (uint32_t i = old.head; i != old.tail; i++)
+        *runq_entry(ring, i) = *runq_entry(&old, i);
+    free(old.entries);
+}
+
+static ON_PATH void runq_push_to(struct runq *q, struct runq_ring *ring, struct work work)
 {
     spin_lock(&q->lock);
-    if (q->tail - q->head > q->mask || q->ring == NULL) {
-        uint32_t size = q->ring == NULL ? RUNQ_MIN_CAPACITY : 2 * (q->mask + 1);
-        struct work *ring = must_calloc(size, sizeof *ring);
-        assert(q->ring != NULL || q->head == q->tail);
-        for (uint32_t i = q->head; i != q->tail; i++)
-            ring[i & (size - 1)] = q->ring[i & q->mask];
-        free(q->ring);
-        q->ring = ring;
-        q->mask = size - 1;
+    if (__builtin_expect(runq_length(ring) == ring->capacity, 0))
+        runq_grow(ring);
+    *runq_entry(ring, ring->tail++) = work;
+    runq_add_to_count(q, 1);
+    spin_unlock(&q->lock);
+}
+
+ON_PATH void runq_push(struct runq *q, struct work work)
+{
+    runq_push_to(q, &q->fifo, work);
+}
+
+void runq_push_child(struct runq *q, struct actor *child)
+{
+    runq_push_to(q, &q->children, (struct work){.actor = child});
+}
+
+ON_PATH bool runq_take_locked(struct runq *q, struct work *work)
+{
+    struct runq_ring *fifo = &q->fifo, *children = &q->children;
+    if (runq_length(children) > 0 && (++q->turns % 2 == 0 || runq_length(fifo) == 0))
+        *work = *runq_entry(children, q->turns % RUNQ_OLDEST_TURNS == 0 ? children->head++ : --children->tail);
+    else if (runq_length(fifo) > 0)
+        *work = *runq_entry(fifo, fifo->head++);
+    else
+        return false;
+    runq_add_to_count(q, -1);
+    return true;
+}
+
+uint32_t runq_steal(struct runq *q, struct work *work, uint32_t max)
+{
+    uint32_t count = 0;
+    spin_lock(&q->lock);
+    for (; count < max && runq_count(q) > 0; runq_add_to_count(q, -1)) {
+        struct runq_ring *ring = runq_length(&q->fifo) > 0 ? &q->fifo : &q->children;
+        work[count++] = *runq_entry(ring, ring->head++);
     }
-    q->ring[q->tail++ & q->mask] = work;
-    /* Sequentially consistent: pairs with the worker's `sleeping` flag, so that no wake-up is lost. */
-    atomic_store_explicit(&q->count, q->tail - q->head, memory_order_seq_cst);
     spin_unlock(&q->lock);
-}
-
-uint32_t runq_take_locked(struct runq *q, struct work *work, uint32_t max)
-{
-    uint32_t n = 0;
-    while (n < max && q->head != q->tail)
-        work[n++] = q->ring[q->head++ & q->mask];
-    atomic_store_explicit(&q->count, q->tail - q->head, memory_order_relaxed);
-    return n;
-}
-
-uint32_t runq_take(struct runq *q, struct work *work, uint32_t max)
-{
-    spin_lock(&q->lock);
-    const uint32_t n = runq_take_locked(q, work, max);
-    spin_unlock(&q->lock);
-    return n;
+    return count;
 }
 
 void runq_trim(struct runq *q)
 {
-    struct work *ring = NULL;
+    struct runq unused = {0};
     spin_lock(&q->lock);
-    if (q->head == q->tail) {
-        ring = q->ring;
-        q->ring = NULL;
+    if (runq_count(q) == 0) {
+        unused.fifo = q->fifo;
+        unused.children = q->children;
+        q->fifo = (struct runq_ring){.head = q->fifo.head, .tail = q->fifo.tail};
+        q->children = (struct runq_ring){0};
     }
     spin_unlock(&q->lock);
-    free(ring);
+    runq_fini(&unused);
+}
+
+void runq_fini(struct runq *q)
+{
+    free(q->fifo.entries);
+    free(q->children.entries);
 }
 
 uint32_t runq_position(struct runq *q)
 {
     spin_lock(&q->lock);
-    const uint32_t position = q->tail;
+    const uint32_t position = q->fifo.tail;
     spin_unlock(&q->lock);
     return position;
 }
@@ -67,7 +109,7 @@ uint32_t runq_position(struct runq *q)
 bool runq_has_passed(struct runq *q, uint32_t position)
 {
     spin_lock(&q->lock);
-    const bool passed = q->tail - position >= q->tail - q->head;
+    const bool passed = q->fifo.tail - position >= runq_length(&q->fifo);
     spin_unlock(&q->lock);
     return passed;
 }
@@ -75,10 +117,10 @@ bool runq_has_passed(struct runq *q, uint32_t position)
 void runq_choose_next(struct runq *q, uint64_t random)
 {
     spin_lock(&q->lock);
-    uint32_t count = q->tail - q->head;
+    const uint32_t count = runq_length(&q->fifo);
     if (count > 1) {
-        struct work *first = &q->ring[q->head & q->mask];
-        struct work *chosen = &q->ring[(q->head + (uint32_t)(random % count)) & q->mask];
+        struct work *first = runq_entry(&q->fifo, q->fifo.head);
+        struct work *chosen = runq_entry(&q->fifo, q->fifo.head + (uint32_t)(random % count));
         const struct work work = *first;
         *first = *chosen;
         *chosen = work;

@@ -1,16 +1,22 @@
-/* Run queue: a worker's FIFO of runnable actors and tasks. Thread-safe. */
+/* Run queue: a worker's runnable actors and tasks. Thread-safe.
+ *
+ * Work runs in the order of its arrival, except for *children*, which are processes that a cast from the same worker
+ * has started. The newest of them runs first, so a tree of processes unfolds depth first, and only a few of its
+ * branches are alive at a time. Children get every second turn while other work waits, and the oldest child gets one
+ * turn in RUNQ_OLDEST_TURNS. So no work starves. */
 #ifndef BASE_CONTAINERS_RUNQ_H
 #define BASE_CONTAINERS_RUNQ_H
 
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
-#include <stdlib.h>
 
 #include "base/util/threads/lock.h"
 
 struct actor;
 struct mesh_task;
+
+enum { RUNQ_OLDEST_TURNS = 64 };
 
 /* Either an actor with messages or a task that has not started. */
 struct work {
@@ -18,51 +24,60 @@ struct work {
     struct mesh_task *task;
 };
 
-/* The owning worker pushes and takes; other threads push and steal. A zeroed struct is empty. */
-struct runq {
-    struct spin lock;  /* protects all fields */
-    struct work *ring; /* mask + 1 entries, a power of two */
-    uint32_t mask;
-    uint32_t head, tail;    /* free-running indices, masked on use */
-    _Atomic uint32_t count; /* may be read without the lock */
+struct runq_ring {
+    struct work *entries;
+    uint32_t capacity;   /* a power of two, or 0 */
+    uint32_t head, tail; /* free-running indices, masked on use */
 };
 
-/* Enqueues work, and returns its position, which counts like `tail`. Sequentially consistent with the caller's
- * subsequent load of worker->sleeping. */
+/* The owning worker pushes and takes; other threads push and steal. A zeroed struct is empty. */
+struct runq {
+    struct spin lock;       /* protects all fields */
+    _Atomic uint32_t count; /* of both rings; may be read without the lock */
+    struct runq_ring fifo, children;
+    uint32_t turns; /* that were taken while a child waited */
+};
+
 void runq_push(struct runq *q, struct work work);
+void runq_push_child(struct runq *q, struct actor *child);
 
-/* Dequeues up to max entries into work, and returns their number. */
-uint32_t runq_take(struct runq *q, struct work *work, uint32_t max);
+/* Dequeues the work whose turn it is, or returns false. The caller holds the lock. */
+bool runq_take_locked(struct runq *q, struct work *work);
 
-/* The same for a caller that holds the lock. */
-uint32_t runq_take_locked(struct runq *q, struct work *work, uint32_t max);
+/* Dequeues up to max of the oldest entries into work, and returns their number. */
+uint32_t runq_steal(struct runq *q, struct work *work, uint32_t max);
 
-/* Returns the actor that has `at` entries before it, or NULL for a task or beyond the end. The caller holds the lock,
- * which keeps the actor from running, and so from ending. */
+/* Returns the actor that has `at` entries before it in the FIFO, or NULL for a task or beyond the end. The caller holds
+ * the lock, which keeps the actor from running, and so from ending. */
 static inline struct actor *runq_actor_at(const struct runq *q, uint32_t at)
 {
-    return at < q->tail - q->head ? q->ring[(q->head + at) & q->mask].actor : NULL;
+    const struct runq_ring *ring = &q->fifo;
+    return at < ring->tail - ring->head ? ring->entries[(ring->head + at) & (ring->capacity - 1)].actor : NULL;
 }
 
-/* Frees the ring of an empty queue. */
+/* Frees the memory of an empty queue. */
 void runq_trim(struct runq *q);
+void runq_fini(struct runq *q);
 
-/* runq_position returns the queue's current end; runq_has_passed tests whether all work before it has been dequeued. */
+/* runq_position returns the FIFO's current end; runq_has_passed tests whether all work before it has been dequeued. */
 uint32_t runq_position(struct runq *q);
 bool runq_has_passed(struct runq *q, uint32_t position);
 
-/* Swaps the entry selected by a random number to the front, for simulations. */
+/* Swaps the entry of the FIFO that a random number selects to the front, for simulations. */
 void runq_choose_next(struct runq *q, uint64_t random);
 
-/* Sequentially consistent with runq_push. */
-static inline uint32_t runq_count(struct runq *q)
+/* Relaxed: see runq_synchronize. */
+static inline uint32_t runq_count(const struct runq *q)
 {
-    return atomic_load_explicit(&q->count, memory_order_seq_cst);
+    return atomic_load_explicit(&q->count, memory_order_relaxed);
 }
 
-static inline void runq_fini(struct runq *q)
+/* Orders the caller with every push: either runq_count now includes it, or the pushing thread sees the caller's earlier
+ * writes. A worker that goes to sleep thus pays for the barrier, and not each push. */
+static inline void runq_synchronize(struct runq *q)
 {
-    free(q->ring);
+    spin_lock(&q->lock);
+    spin_unlock(&q->lock);
 }
 
 #endif

@@ -98,7 +98,7 @@ uint64_t tool_queued(struct mesh_node *node)
 {
     uint64_t queued = 0;
     for (uint32_t i = 0; i < node->runtime.worker_count; i++)
-        queued += atomic_load_explicit(&node->runtime.workers[i].queue.count, memory_order_relaxed);
+        queued += runq_count(&node->runtime.workers[i].queue);
     return queued;
 }
 

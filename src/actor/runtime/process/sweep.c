@@ -33,7 +33,7 @@ static bool sweep_has_room(struct runtime *rt)
 {
     uint32_t waiting = 0;
     for (uint32_t i = 0; i < rt->worker_count; i++)
-        waiting += atomic_load_explicit(&rt->workers[i].queue.count, memory_order_relaxed);
+        waiting += runq_count(&rt->workers[i].queue);
     return waiting < SWEEP_AHEAD * rt->worker_count;
 }
 
@@ -49,7 +49,7 @@ static bool sweep_chunk_has_run(struct runtime *rt)
 /* Whether worker 0 may enqueue more: its queue is short, or the previous chunk has run. */
 static bool sweep_has_room_here(struct worker *w)
 {
-    return atomic_load_explicit(&w->queue.count, memory_order_relaxed) < SWEEP_AHEAD * w->runtime->worker_count ||
+    return runq_count(&w->queue) < SWEEP_AHEAD * w->runtime->worker_count ||
            runq_has_passed(&w->queue, w->sweep.queue_position);
 }
 
@@ -157,7 +157,7 @@ static uint64_t sweep_jobs(struct worker *w)
     if (!sweep_has_jobs(&w->sweep))
         return UINT64_MAX;
     /* Also if this worker's own queue is full, because a pause in its loop would take a whole millisecond. */
-    if (steps > 0 || atomic_load_explicit(&w->queue.count, memory_order_relaxed) > 0)
+    if (steps > 0 || runq_count(&w->queue) > 0)
         sweep_wake(w);
     return w->now_ns + SWEEP_PAUSE_NS;
 }

@@ -263,6 +263,7 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
         return rc;
     }
     __atomic_store_n(&a->slot, slot, __ATOMIC_RELAXED);
+    const bool is_child = w != NULL && r->message->kind == MESSAGE_CAST;
     bool queue = false, used = false;
     struct id_table_stripe *stripe = id_table_stripe_of(&rt->table, r->hash);
     id_table_lock(stripe);
@@ -280,7 +281,9 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
         pids_release_slot(&rt->pids, route_slots_of(w), a->slot);
         route_discard(rt, w, a);
     }
-    if (queue)
+    if (queue && used && is_child)
+        worker_queue_child(w, a);
+    else if (queue)
         worker_queue(rt, w, (struct work){.actor = queued});
     return rc;
 }

@@ -210,7 +210,7 @@ ON_PATH struct coroutine *coroutine_take_ready(struct worker *w)
 /* After STREAK_MAX consecutive resumptions and handovers, the run queue gets a turn. */
 static bool coroutine_others_wait(struct worker *w)
 {
-    return w->streak >= STREAK_MAX && atomic_load_explicit(&w->queue.count, memory_order_relaxed) > 0;
+    return w->streak >= STREAK_MAX && runq_count(&w->queue) > 0;
 }
 
 static void coroutine_run_work(struct worker *w, struct coroutine *self, struct work work)

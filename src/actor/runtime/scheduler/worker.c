@@ -278,7 +278,8 @@ static void worker_block(struct worker *w)
     atomic_store_explicit(&w->naps, naps, memory_order_relaxed);
     atomic_fetch_add_explicit(sleepers, 1, memory_order_seq_cst);
     atomic_store_explicit(&w->sleeping, in_loop ? WORKER_IN_LOOP : WORKER_ON_FUTEX, memory_order_seq_cst);
-    perturb();
+    for (uint32_t i = 0; i < rt->worker_count; i++)
+        runq_synchronize(&rt->workers[i].queue);
     if (in_loop)
         worker_sleep_in_loop(w);
     else

@@ -242,6 +242,9 @@ void worker_queue(struct runtime *rt, struct worker *from, struct work work);
 /* The same for a calling worker. */
 void worker_queue_own(struct worker *w, struct work work);
 
+/* The same for a process that a cast of the calling worker has started: see runq.h. */
+void worker_queue_child(struct worker *w, struct actor *child);
+
 /* Picks a worker for a plain thread's message: the spinning one, or else the first sleeping one, so that a single
  * caller always finds a warm cache, or else round-robin. Thread-safe. */
 struct worker *worker_choose_for_actor(struct runtime *rt);
@@ -252,7 +255,7 @@ void worker_queue_at(struct worker *to, struct work work);
 /* Wakes a worker if it sleeps. Any thread. */
 void worker_wake(struct worker *w);
 
-/* Takes the oldest work from the worker's own queue, or steals some. Worker's thread only. */
+/* Takes the next work from the worker's own queue, or steals some. Worker's thread only. */
 bool worker_take(struct worker *w, struct work *work);
 
 /* Runs all queued deferred callbacks, oldest first. Worker's thread only. */

@@ -1,7 +1,8 @@
 /* Distribution of work to workers: enqueueing, waking and stealing.
  *
  * A worker sets `sleeping`, checks for work, and blocks. A producer adds work and then reads `sleeping`. Both are
- * sequentially consistent, so no wake-up is lost, and a system call is made only for a sleeping worker. */
+ * sequentially consistent, or ordered by runq_synchronize. So no wake-up is lost, and a system call is made only for a
+ * sleeping worker. */
 #include "actor/runtime/scheduler/worker.h"
 
 #include <linux/futex.h>
@@ -28,11 +29,8 @@ void worker_wake(struct worker *w)
         uv_async_send(&w->async);
 }
 
-static void worker_wake_one(struct runtime *rt, struct worker *except)
+static OFF_PATH void worker_wake_sleeper(struct runtime *rt, struct worker *except)
 {
-    if (atomic_load_explicit(&rt->sleepers, memory_order_seq_cst) == 0 ||
-        atomic_load_explicit(&rt->polling, memory_order_seq_cst) != 0)
-        return;
     for (uint32_t i = 0; i < rt->worker_count; i++) {
         struct worker *w = &rt->workers[i];
         if (w != except && !atomic_load_explicit(&w->naps, memory_order_relaxed) &&
@@ -41,6 +39,13 @@ static void worker_wake_one(struct runtime *rt, struct worker *except)
             return;
         }
     }
+}
+
+static ON_PATH void worker_wake_one(struct runtime *rt, struct worker *except)
+{
+    if (atomic_load_explicit(&rt->sleepers, memory_order_seq_cst) != 0 &&
+        atomic_load_explicit(&rt->polling, memory_order_seq_cst) == 0)
+        worker_wake_sleeper(rt, except);
 }
 
 /* ---- Deferred callbacks ---- */
@@ -174,11 +179,22 @@ void worker_queue_at(struct worker *to, struct work work)
     worker_wake(to);
 }
 
-void worker_queue_own(struct worker *w, struct work work)
+ON_PATH void worker_queue_own(struct worker *w, struct work work)
 {
     runq_push(&w->queue, work);
-    if (!w->polls || atomic_load_explicit(&w->queue.count, memory_order_relaxed) > 1)
+    if (!w->polls || runq_count(&w->queue) > 1)
         worker_wake_one(w->runtime, w); /* otherwise this worker runs it at once */
+}
+
+/* A poll runs no handler, and the test kit has promised the order of arrival. */
+void worker_queue_child(struct worker *w, struct actor *child)
+{
+    if (w->polls || w->runtime->simulation != NULL) {
+        worker_queue(w->runtime, w, (struct work){.actor = child});
+        return;
+    }
+    runq_push_child(&w->queue, child);
+    worker_wake_one(w->runtime, w);
 }
 
 void worker_queue(struct runtime *rt, struct worker *from, struct work work)
@@ -197,7 +213,7 @@ static bool worker_has_stealable_work(struct worker *w, uint64_t now_ns)
     return runq_count(&w->queue) > 0 && now_ns > atomic_load_explicit(&w->busy_ns, memory_order_relaxed);
 }
 
-static bool worker_steal(struct worker *w, struct work *work)
+static OFF_PATH bool worker_steal(struct worker *w, struct work *work)
 {
     struct runtime *rt = w->runtime;
     enum { WORKER_STEAL_MAX = 32 };
@@ -208,7 +224,7 @@ static bool worker_steal(struct worker *w, struct work *work)
             continue;
         struct work taken[WORKER_STEAL_MAX];
         uint32_t n =
-            runq_take(&from->queue, taken, count / 2 + 1 < WORKER_STEAL_MAX ? count / 2 + 1 : WORKER_STEAL_MAX);
+            runq_steal(&from->queue, taken, count / 2 + 1 < WORKER_STEAL_MAX ? count / 2 + 1 : WORKER_STEAL_MAX);
         if (n == 0)
             continue;
         for (uint32_t k = 1; k < n; k++)
@@ -239,18 +255,19 @@ static void worker_prefetch_queue(const struct runq *q)
         path_fetch_lines(first->relations->gate, 7);
 }
 
-static bool worker_take_own(struct runq *q, struct work *work)
+static ON_PATH bool worker_take_own(struct runq *q, struct work *work)
 {
     spin_lock(&q->lock);
-    const bool taken = runq_take_locked(q, work, 1) == 1;
-    worker_prefetch_queue(q);
+    const bool taken = runq_take_locked(q, work);
+    if (runq_count(q) > 0)
+        worker_prefetch_queue(q);
     spin_unlock(&q->lock);
     return taken;
 }
 
-bool worker_take(struct worker *w, struct work *work)
+ON_PATH bool worker_take(struct worker *w, struct work *work)
 {
-    if (atomic_load_explicit(&w->queue.count, memory_order_relaxed) > 0 && worker_take_own(&w->queue, work))
+    if (runq_count(&w->queue) > 0 && worker_take_own(&w->queue, work))
         return true;
     return w->ready == NULL && worker_steal(w, work);
 }
@@ -272,7 +289,7 @@ uint32_t worker_inspect_queue(struct worker *w, uint32_t at, uint32_t step, stru
     struct runq *q = &w->queue;
     uint32_t n = 0;
     spin_lock(&q->lock);
-    uint32_t count = q->tail - q->head;
+    const uint32_t count = q->fifo.tail - q->fifo.head;
     for (uint32_t looked = 0; looked < max && at < count; looked++, at += step) {
         struct actor *a = runq_actor_at(q, at);
         if (a != NULL)

@@ -1,4 +1,4 @@
-/* Tests of the run queue: FIFO order during growth, and positions. */
+/* Tests of the run queue: FIFO order during growth, positions, and the turns of children. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -20,7 +20,7 @@ static void push(struct runq *q, int i)
 static void take(struct runq *q, int expected)
 {
     struct work work;
-    assert_int_equal(runq_take(q, &work, 1), 1);
+    assert_true(runq_take_locked(q, &work));
     assert_ptr_equal(work.task, &things[expected]);
 }
 
@@ -29,7 +29,7 @@ static void a_position_is_passed_once_earlier_work_is_dequeued(void **state)
     (void)state;
     const uint32_t beginnings[] = {0, 60, UINT32_MAX - 10};
     for (size_t b = 0; b < sizeof beginnings / sizeof *beginnings; b++) {
-        struct runq q = {.head = beginnings[b], .tail = beginnings[b]};
+        struct runq q = {.fifo = {.head = beginnings[b], .tail = beginnings[b]}};
         assert_true(runq_has_passed(&q, runq_position(&q)));
         for (int i = 0; i < 20; i++)
             push(&q, i);
@@ -45,8 +45,59 @@ static void a_position_is_passed_once_earlier_work_is_dequeued(void **state)
     }
 }
 
+static void push_child(struct runq *q, int i)
+{
+    runq_push_child(q, (struct actor *)&things[i]);
+}
+
+static void the_newest_child_runs_first_and_the_oldest_is_stolen(void **state)
+{
+    (void)state;
+    struct runq q = {0};
+    struct work work[MANY];
+    for (int i = 0; i < 200; i++)
+        push_child(&q, i);
+    assert_true(runq_take_locked(&q, work));
+    assert_ptr_equal(work[0].actor, &things[199]);
+    assert_int_equal(runq_steal(&q, work, MANY), 199);
+    for (int i = 0; i < 199; i++)
+        assert_ptr_equal(work[i].actor, &things[i]);
+    assert_false(runq_take_locked(&q, work));
+    runq_trim(&q);
+    runq_fini(&q);
+}
+
+/* Each child starts another one, without end. */
+static void a_chain_of_children_starves_nobody(void **state)
+{
+    (void)state;
+    enum { WAITING = 10, CHAIN = MANY - 1 };
+    struct runq q = {0};
+    int tasks = 0, children = 0;
+    for (int i = 0; i < WAITING; i++) {
+        push(&q, i);
+        push_child(&q, i);
+    }
+    push_child(&q, CHAIN);
+    for (int turn = 1; turn <= WAITING * RUNQ_OLDEST_TURNS; turn++) {
+        struct work work;
+        assert_true(runq_take_locked(&q, &work));
+        if (work.task != NULL)
+            assert_ptr_equal(work.task, &things[tasks++]);
+        else if (work.actor != (struct actor *)&things[CHAIN])
+            assert_ptr_equal(work.actor, &things[children++]);
+        else
+            push_child(&q, CHAIN);
+        assert_true(turn < 2 * WAITING || tasks == WAITING);
+    }
+    assert_int_equal(children, WAITING);
+    runq_fini(&q);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_position_is_passed_once_earlier_work_is_dequeued)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_position_is_passed_once_earlier_work_is_dequeued),
+                                       cmocka_unit_test(the_newest_child_runs_first_and_the_oldest_is_stolen),
+                                       cmocka_unit_test(a_chain_of_children_starves_nobody)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
