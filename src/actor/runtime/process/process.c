@@ -77,6 +77,27 @@ static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struc
     return process_end_handler(c, a, stats, began_ns, rc);
 }
 
+/* Runs the handler of a cast, an info or a conflict. */
+static ON_PATH int process_run_one_way(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
+                                       mesh_term term)
+{
+    const mesh_module *ops = &a->class->module->ops;
+    struct class_stats *stats = worker_stats(w, class_index_of(a->class));
+    const uint64_t began_ns = w->now_ns;
+    int (*handle)(mesh_process *, void *, mesh_term) = ops->conflict;
+    c->interrupted = false;
+    c->current = m;
+    c->deadline_ns = 0;
+    message_set_owed(m, false);
+    if (__builtin_expect(!m->conflict, 1)) {
+        stats_count(stats, m->kind == MESSAGE_CAST ? COUNT_CASTS : COUNT_INFOS);
+        handle = m->kind == MESSAGE_CAST ? ops->handle_cast : ops->handle_info;
+    }
+    callback_enter(w, c, IN_HANDLER);
+    const int rc = handle != NULL ? handle(&c->self, actor_state(a), term) : callback_drop_message(&c->self, term);
+    return process_end_handler(c, a, stats, began_ns, rc);
+}
+
 int process_run_client_call(struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
 {
     const int rc = process_run_call(c->worker, c, a, m, term, false);
@@ -144,21 +165,7 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
     if (m->kind == MESSAGE_CALL)
         return process_result_of(
             c, m, &term, m->client ? w->runtime->clients.run(c, a, m, term) : process_run_call(w, c, a, m, term, true));
-    const mesh_module *ops = &a->class->module->ops;
-    struct class_stats *stats = worker_stats(w, class_index_of(a->class));
-    const uint64_t began_ns = w->now_ns;
-    int (*handle)(mesh_process *, void *, mesh_term) = ops->conflict;
-    c->interrupted = false;
-    c->current = m;
-    c->deadline_ns = 0;
-    message_set_owed(m, false);
-    if (__builtin_expect(!m->conflict, 1)) {
-        stats_count(stats, m->kind == MESSAGE_CAST ? COUNT_CASTS : COUNT_INFOS);
-        handle = m->kind == MESSAGE_CAST ? ops->handle_cast : ops->handle_info;
-    }
-    callback_enter(w, c, IN_HANDLER);
-    const int rc = handle != NULL ? handle(&c->self, actor_state(a), term) : callback_drop_message(&c->self, term);
-    return process_result_of(c, m, &term, process_end_handler(c, a, stats, began_ns, rc));
+    return process_result_of(c, m, &term, process_run_one_way(w, c, a, m, term));
 }
 
 /* Whether a handler's error is no crash. MESH_EREPLIED only passes on that a caller gave up. An interrupted process
@@ -470,22 +477,29 @@ __attribute__((noinline)) static enum fate process_admit_traced(struct worker *w
     return fate;
 }
 
-/* Whether process_admit would only run the call's handler. */
-static ON_PATH bool process_is_plain_call(struct worker *w, struct actor *a, const struct message *m)
+/* Whether process_admit would only run the message's handler. */
+static ON_PATH bool process_is_plain(struct worker *w, struct actor *a, const struct message *m)
 {
-    return m->kind == MESSAGE_CALL && !m->by_pid && !m->traced && !m->client && !process_call_has_expired(w, m) &&
-           (atomic_load_explicit(&a->flags, memory_order_relaxed) & PROCESS_UNUSUAL) == 0 &&
-           !process_needs_baseline(w, a) && !lease_has_expired(&w->runtime->lease, w->now_ns);
+    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & PROCESS_UNUSUAL) != 0 || m->traced ||
+        process_needs_baseline(w, a) || lease_has_expired(&w->runtime->lease, w->now_ns))
+        return false;
+    if (m->kind == MESSAGE_CALL)
+        return !m->by_pid && !m->client && !process_call_has_expired(w, m);
+    return message_has_trait(m, IS_ORDINARY) && !m->conflict && !runtime_is_leaving(w->runtime) &&
+           (!m->by_pid || (m->pid == actor_number(a) && !m->expired));
 }
 
 /* Handles a message in its trace. The coroutine goes on to other processes, so it keeps no request, reason or trace. */
 static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
     enum fate fate;
-    if (__builtin_expect(process_is_plain_call(w, a, m), 1)) {
+    if (__builtin_expect(process_is_plain(w, a, m), 1)) {
+        const bool is_call = m->kind == MESSAGE_CALL;
         c->self.requests = (struct process_requests){.access = ACCESS_UNDECLARED};
-        process_accept_call(w, a, m);
-        const int rc = process_run_call(w, c, a, m, payload_term(&m->body), true);
+        if (is_call)
+            process_accept_call(w, a, m);
+        const int rc = is_call ? process_run_call(w, c, a, m, payload_term(&m->body), true)
+                               : process_run_one_way(w, c, a, m, payload_term(&m->body));
         fate = process_after_handler(c->self.runtime, c, a, m, rc);
     } else {
         c->self.requests = (struct process_requests){0};
