@@ -36,6 +36,7 @@ mesh_sources(
     process/lru.c
     message/message.c
     message/message_pool.c
+    message/pack.c
     modules.c
     routing/overdue.c
     process/overload.c

@@ -21,6 +21,7 @@
 
 #include "actor/runtime/message/fanout.h"
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/message/pack.h"
 #include "actor/runtime/process/fate.h"
 #include "actor/runtime/state_ops.h"
 #include "base/containers/id_table.h"
@@ -135,12 +136,13 @@ enum actor_flags {
 };
 
 enum actor_fact {
-    ACTOR_HAS_CLIENTS = 1,   /* relations->audience exists */
-    ACTOR_HAS_TRANSFERS = 2, /* an attempt of a fetch is pending: fetch_hooks.h */
-    ACTOR_FAILED_POST = 4,   /* the attempt of a post has ended its last activation: posts_receive.c */
-    ACTOR_MAY_RELATE = 8,    /* a link, a monitor or a call by pid was queued; set by its sender: route_to_pid */
-    ACTOR_HAS_STOPPED = 16,  /* its last activation has ended by mesh_stop or mesh_forget */
-    ACTOR_HAS_DEFERRED = 32, /* it has deferred replies; written under their lock: deferred_reply.h */
+    ACTOR_HAS_CLIENTS = 1,    /* relations->audience exists */
+    ACTOR_HAS_TRANSFERS = 2,  /* an attempt of a fetch is pending: fetch_hooks.h */
+    ACTOR_FAILED_POST = 4,    /* the attempt of a post has ended its last activation: posts_receive.c */
+    ACTOR_MAY_RELATE = 8,     /* a link, a monitor or a call by pid was queued; set by its sender: route_to_pid */
+    ACTOR_HAS_STOPPED = 16,   /* its last activation has ended by mesh_stop or mesh_forget */
+    ACTOR_HAS_DEFERRED = 32,  /* it has deferred replies; written under their lock: deferred_reply.h */
+    ACTOR_HAS_OPEN_PACK = 64, /* the last message that was pushed is a pack; written by its sender: pack.h */
 };
 
 struct relations;
@@ -321,6 +323,7 @@ static inline bool actor_push(struct actor *a, struct message *m)
 {
     struct message *head = atomic_load_explicit(&a->inbox, memory_order_relaxed);
     actor_count_pushed(a);
+    actor_set_fact(a, ACTOR_HAS_OPEN_PACK, m->kind == MESSAGE_PACK);
     do {
         m->item.next = inbox_is_empty(head) ? NULL : (struct deferred *)head;
     } while (!atomic_compare_exchange_weak_explicit(&a->inbox, &head, m, memory_order_acq_rel, memory_order_relaxed));
@@ -354,14 +357,18 @@ static inline void actor_take_all(struct actor *a)
     *end = actor_take(a);
 }
 
-/* Dequeues the oldest message, or returns NULL. Owner only. w: the running worker or NULL. */
-static inline struct message *actor_next_on(struct actor *a, struct worker *w)
+/* Dequeues the oldest message, or returns NULL. Owner only, with no lock held. w: the running worker or NULL. */
+static ON_PATH struct message *actor_next_on(struct actor *a, struct worker *w)
 {
     struct message *m = NULL;
     while (m == NULL && (a->pending != NULL || (a->pending = actor_take(a)) != NULL)) {
         m = a->pending;
-        a->pending = (struct message *)m->item.next;
         actor_count_taken(a, 1);
+        if (m->kind == MESSAGE_PACK) {
+            m = pack_take(w, a);
+            continue;
+        }
+        a->pending = (struct message *)m->item.next;
         if (__builtin_expect(atomic_load_explicit(&a->late_posts, memory_order_relaxed) > 0, 0) && message_is_post(m))
             atomic_fetch_sub_explicit(&a->late_posts, 1, memory_order_relaxed);
         if (__builtin_expect(m->kind == MESSAGE_SHORT, 0))

@@ -97,37 +97,28 @@ static struct actor *api_test_find_process(const struct class *class, mesh_bytes
     return NULL;
 }
 
-/* Sets *kind to a message's public kind. Returns false for the runtime's internal messages. */
-static bool api_test_read_kind(const struct message *m, mesh_test_kind *kind)
+/* Returns the number of messages for handlers that m stands for. */
+static size_t api_test_count_messages(const struct message *m)
+{
+    if (m->kind == MESSAGE_PACK)
+        return m->pack.count;
+    return message_has_trait(m, RUNS_HANDLER) && !(m->kind == MESSAGE_CAST && m->conflict);
+}
+
+/* Stores those messages from the index `at` on. */
+static void api_test_read_messages(const struct message *m, size_t at, mesh_test_message *messages, size_t max)
 {
     static const mesh_test_kind kinds[] = {
         [MESSAGE_CALL] = MESH_TEST_CALL, [MESSAGE_CAST] = MESH_TEST_CAST, [MESSAGE_INFO] = MESH_TEST_INFO,
         [MESSAGE_EXIT] = MESH_TEST_EXIT, [MESSAGE_DOWN] = MESH_TEST_DOWN, [MESSAGE_SHORT] = MESH_TEST_INFO,
     };
-    if (!message_has_trait(m, RUNS_HANDLER) || (m->kind == MESSAGE_CAST && m->conflict))
-        return false;
-    *kind = kinds[m->kind];
-    return true;
-}
-
-/* Appends a chain of messages at index `at`, oldest first, and returns the new total. */
-static size_t api_test_append_messages(const struct message *chain, bool newest_first, size_t at,
-                                       mesh_test_message *messages, size_t max)
-{
-    mesh_test_kind kind;
-    size_t end = at;
-    for (const struct message *m = chain; m != NULL; m = (const struct message *)m->item.next)
-        end += api_test_read_kind(m, &kind);
-    size_t next = newest_first ? end : at;
-    for (const struct message *m = chain; m != NULL; m = (const struct message *)m->item.next) {
-        if (!api_test_read_kind(m, &kind))
-            continue;
-        const size_t index = newest_first ? --next : next++;
-        if (index < max)
-            messages[index] = (mesh_test_message){
-                .kind = kind, .term = m->kind == MESSAGE_SHORT ? fanout_term(m) : payload_term(&m->body)};
-    }
-    return end;
+    const bool is_pack = m->kind == MESSAGE_PACK;
+    uint16_t offset = is_pack ? m->pack.taken : 0;
+    for (const size_t end = at + api_test_count_messages(m); at < end && at < max; at++)
+        messages[at] = (mesh_test_message){.kind = kinds[is_pack ? m->pack.kind : m->kind],
+                                           .term = is_pack                    ? pack_read(m, &offset)
+                                                   : m->kind == MESSAGE_SHORT ? fanout_term(m)
+                                                                              : payload_term(&m->body)};
 }
 
 /* Takes no locks, because a test has one thread and no handler is running. */
@@ -138,12 +129,17 @@ size_t mesh_test_mailbox(mesh_node *node, const char *capability, const char *mo
     struct class *class;
     if (runtime_class_here(&node->runtime, module, capability, &class) != MESH_OK)
         return 0;
-    const struct actor *a = api_test_find_process(class, mesh_str(id));
+    struct actor *a = api_test_find_process(class, mesh_str(id));
     if (a == NULL)
         return 0;
-    const struct message *newest = atomic_load_explicit(&a->inbox, memory_order_acquire);
-    const size_t count = api_test_append_messages(a->pending, false, 0, messages, max);
-    return inbox_is_empty(newest) ? count : api_test_append_messages(newest, true, count, messages, max);
+    size_t count = 0;
+    if (atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_IDLE)
+        actor_take_all(a);
+    for (const struct message *m = a->pending; m != NULL; m = message_of_item(m->item.next)) {
+        api_test_read_messages(m, count, messages, max);
+        count += api_test_count_messages(m);
+    }
+    return count;
 }
 
 /* ---- Clusters ---- */

@@ -100,12 +100,6 @@ ON_PATH struct message *message_get(struct message_pool *pool, struct message_ca
     return m;
 }
 
-static ON_PATH bool message_has_references(const struct message *m)
-{
-    return ((uintptr_t)m->body.block | (uintptr_t)m->init_arg.block | (uintptr_t)m->reply.block |
-            (uintptr_t)m->absent) != 0;
-}
-
 static void message_drop_references(struct message *m)
 {
     if (m->charged_bytes != 0)

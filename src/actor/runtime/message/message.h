@@ -134,6 +134,13 @@ struct payload {
     struct block *block; /* NULL: data is in the message, or constant */
 };
 
+/* The contents of a MESSAGE_PACK: pack.h. */
+struct message_pack {
+    uint16_t filled, taken; /* bytes of its entries, and of those that have left the mailbox */
+    uint16_t count;         /* of the other entries */
+    uint8_t kind;           /* of all entries */
+};
+
 struct message {
     /* A call touches only the first four cache lines, because its two sides are often on different cores. Line 1: */
     _Alignas(64) struct deferred item; /* must be first; `next` links mailboxes, inbound lists and caches */
@@ -168,7 +175,10 @@ struct message {
     uint64_t pid;            /* number of the process that took the call or is its target; 0: none */
 
     /* Line 2. The thread that closes the ticket writes reply and error, and the caller reads them. */
-    struct payload body;
+    union {
+        struct payload body;
+        struct message_pack pack;
+    };
     struct payload reply;
     int16_t error;
     bool client; /* MESSAGE_CALL: it is from a live client: client_hooks.h */
@@ -247,6 +257,13 @@ static ON_PATH bool message_has_trait(const struct message *m, enum message_trai
 static inline bool message_is_post(const struct message *m)
 {
     return m->kind == MESSAGE_CALL && m->once == MESSAGE_ONCE_POST;
+}
+
+/* Whether freeing m releases anything else. */
+static ON_PATH bool message_has_references(const struct message *m)
+{
+    return ((uintptr_t)m->body.block | (uintptr_t)m->init_arg.block | (uintptr_t)m->reply.block |
+            (uintptr_t)m->absent) != 0;
 }
 
 /* Returns a cleared message with one reference, or NULL without memory. cache: the running worker's, or NULL. */

@@ -132,7 +132,7 @@ static bool route_may_exceed_mailbox(const struct message *m, uint32_t queued)
     return m->kind == MESSAGE_CAST && (m->conflict || (m->has_waited && queued < ROUTE_WAITED_MAX));
 }
 
-int route_admit(struct runtime *rt, struct actor *a, struct message *m)
+ON_PATH int route_admit(struct runtime *rt, struct actor *a, struct message *m)
 {
     if (m->chain_count > 0 && route_is_cycle(rt, a, m))
         return MESH_ECYCLE;
@@ -160,7 +160,7 @@ static ON_PATH bool route_needs_init_arg(const struct route *r)
     return r->init_arg.data != NULL && !r->direct;
 }
 
-int route_deliver(struct runtime *rt, struct actor *a, struct route *r, bool *queue)
+ON_PATH int route_deliver(struct runtime *rt, struct worker *w, struct actor *a, struct route *r, bool *queue)
 {
     if (r->direct && actor_acquire(a)) {
         r->actor = a;
@@ -170,7 +170,7 @@ int route_deliver(struct runtime *rt, struct actor *a, struct route *r, bool *qu
     if (rc == MESH_OK && r->init_arg.data != NULL && r->message->init_arg.data == NULL)
         rc = payload_set_slow(&r->message->init_arg, r->init_arg);
     if (rc == MESH_OK)
-        *queue = actor_push(a, r->message);
+        *queue = pack_push(w, a, r->message);
     return rc;
 }
 
@@ -252,7 +252,7 @@ __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct w
     struct worker *home = w == NULL ? r->message->home : NULL; /* of a plain thread's asynchronous call */
     bool queue = false;
     struct actor *a = route_lock_id(rt, r, &stripe);
-    int rc = a != NULL ? route_deliver(rt, a, r, &queue) : MESH_OK;
+    int rc = a != NULL ? route_deliver(rt, w, a, r, &queue) : MESH_OK;
     id_table_unlock(stripe);
     if (w != NULL)
         w->starts = a == NULL;

@@ -93,6 +93,6 @@ int route_admit(struct runtime *rt, struct actor *a, struct message *m);
 
 /* Acquires a found actor, or pushes the message. Sets *queue if the caller must enqueue the actor after unlocking.
  * Fails like route_admit. Under the stripe lock. */
-int route_deliver(struct runtime *rt, struct actor *a, struct route *r, bool *queue);
+int route_deliver(struct runtime *rt, struct worker *w, struct actor *a, struct route *r, bool *queue);
 
 #endif

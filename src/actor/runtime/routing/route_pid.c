@@ -132,7 +132,7 @@ int route_to_pid(struct runtime *rt, struct worker *w, uint64_t number, struct m
             m->kind == MESSAGE_DEMONITOR || message_has_trait(m, HAS_TICKET))
             actor_set_fact(a, ACTOR_MAY_RELATE, true);
         route_interrupt_if_ending(rt, a, m);
-        queue = actor_push(a, m);
+        queue = pack_push(w, a, m);
     }
     id_table_unlock(stripe);
     if (queue)

@@ -269,7 +269,7 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
     id_table_lock(stripe);
     struct actor *other = route_find(stripe, r->hash, r->class, r->id);
     if (other != NULL) {
-        rc = route_deliver(rt, other, r, &queue);
+        rc = route_deliver(rt, w, other, r, &queue);
     } else {
         rc = route_enter(rt, w, stripe, a, r, spare, full);
         used = rc == MESH_OK;

@@ -184,14 +184,28 @@ static void many_mailboxes_together_are_bounded(void **state)
 {
     (void)state;
     int sent = 0;
-    while (mesh_send(node, &pids[sent % RECEIVERS], numbered(sent, 0)) == MESH_OK)
+    while (mesh_send(node, &pids[sent % RECEIVERS], numbered(sent, MESSAGE_INLINE)) == MESH_OK)
         sent++;
     assert_true(sent >= RECEIVERS * BACKLOG_SHORT && sent <= BOUND_BYTES / (int)sizeof(struct message));
     assert_int_equal(times_reached(node, "queued_bytes"), 1);
     assert_int_equal(times_reached(node, "max_mailbox"), 0);
     mesh_test_settle();
     for (int i = sent; i < 2 * sent - 4 * MESSAGE_BATCH; i++) /* the worker's cache counts too */
-        assert_int_equal(mesh_send(node, &pids[i % RECEIVERS], numbered(i, 0)), MESH_OK);
+        assert_int_equal(mesh_send(node, &pids[i % RECEIVERS], numbered(i, MESSAGE_INLINE)), MESH_OK);
+}
+
+static void packed_messages_are_bounded_by_their_bytes(void **state)
+{
+    (void)state;
+    enum { PADDING = 40 };
+    int sent = 0;
+    while (mesh_send(node, &pids[sent % RECEIVERS], numbered(sent, PADDING)) == MESH_OK)
+        sent++;
+    assert_true(sent > BOUND_BYTES / (int)sizeof(struct message) && sent < BOUND_BYTES / PADDING);
+    assert_int_equal(times_reached(node, "queued_bytes"), 1);
+    assert_int_equal(times_reached(node, "max_mailbox"), 0);
+    mesh_test_settle();
+    assert_int_equal(heard, sent);
 }
 
 static void a_timer_that_meets_a_full_mailbox_is_counted(void **state)
@@ -242,6 +256,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_process_that_ends_drops_its_share_of_a_fanout, set_up, tear_down),
         cmocka_unit_test_setup_teardown(large_messages_count_with_their_size, set_up, tear_down),
         cmocka_unit_test_setup_teardown(many_mailboxes_together_are_bounded, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(packed_messages_are_bounded_by_their_bytes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_timer_that_meets_a_full_mailbox_is_counted, set_up, tear_down),
         cmocka_unit_test_setup_teardown(timers_are_limited_and_go_with_their_process, set_up, tear_down),
     };

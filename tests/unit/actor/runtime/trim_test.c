@@ -78,7 +78,8 @@ static void the_memory_of_a_long_mailbox_returns(void **state)
     gate_await(&entered, 1);
     const int64_t before = resident_bytes(node);
     act_message(&message, act_nothing, NULL);
-    const mesh_request request = act_request("a", &message);
+    mesh_request request = act_request("a", &message);
+    request.init_arg = request.payload; /* so that the casts are not packed */
     for (int i = 0; i < MESSAGES; i++) {
         if (i == MESSAGES / 2)
             act_abandon(node, "b", &parked);

@@ -1,0 +1,128 @@
+/* Packs of small casts and infos: see pack.h. */
+#include "actor/runtime/message/pack.h"
+
+#include <assert.h>
+#include <stddef.h>
+#include <string.h>
+
+#include "actor/runtime/actor.h"
+#include "actor/runtime/message/message.h"
+#include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/worker.h"
+#include "base/util/hot_path.h"
+
+enum { PACK_AT = offsetof(struct message, inline_body), PACK_BYTES = sizeof(struct message) - PACK_AT };
+
+static ON_PATH uint8_t *pack_bytes(const struct message *pack)
+{
+    return (uint8_t *)pack + PACK_AT;
+}
+
+/* ---- Appending; under the stripe lock ---- */
+
+/* Whether the fields of a pack and a term are all that m consists of. */
+static ON_PATH bool pack_may_hold(const struct message *m)
+{
+    return (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO) && !m->expired && !m->traced && !m->conflict &&
+           m->once == MESSAGE_ONCE_NONE && m->body.len <= MESSAGE_INLINE && m->ref == 0 && m->init_arg.data == NULL &&
+           !message_has_references(m);
+}
+
+/* Returns the newest message if it is a pack with room for a term, or NULL. Relaxed: senders wrote it under this lock.
+ */
+static ON_PATH struct message *pack_with_room(struct actor *a, size_t len)
+{
+    struct message *pack = atomic_load_explicit(&a->inbox, memory_order_relaxed);
+    const bool is_open = actor_has_fact(a, ACTOR_HAS_OPEN_PACK) && !inbox_is_empty(pack);
+    return is_open && pack->pack.filled + 1 + len <= PACK_BYTES ? pack : NULL;
+}
+
+static ON_PATH void pack_append(struct actor *a, struct message *pack, mesh_bytes term)
+{
+    uint8_t *entry = pack_bytes(pack) + pack->pack.filled;
+    pack->pack.filled = (uint16_t)(pack->pack.filled + 1 + term.len);
+    pack->pack.count++;
+    entry[0] = (uint8_t)term.len;
+    copy_few(entry + 1, term.data, term.len);
+    actor_count_pushed(a);
+}
+
+/* Turns m into a pack whose only entry is m. */
+static OFF_PATH void pack_begin(struct message *m)
+{
+    const mesh_bytes term = payload_bytes(&m->body);
+    if (term.len > 0)
+        memmove(pack_bytes(m) + 1, term.data, term.len);
+    pack_bytes(m)[0] = (uint8_t)term.len;
+    m->pack = (struct message_pack){.filled = (uint16_t)(1 + term.len), .count = 1, .kind = m->kind};
+    m->kind = MESSAGE_PACK;
+}
+
+ON_PATH bool pack_push(struct worker *w, struct actor *a, struct message *m)
+{
+    if (actor_queued(a) < PACK_MIN_QUEUED || !pack_may_hold(m))
+        return actor_push(a, m);
+    const mesh_bytes term = payload_bytes(&m->body);
+    struct message *pack = pack_with_room(a, term.len);
+    if (pack == NULL || pack->pack.kind != m->kind || pack->by_pid != m->by_pid || pack->pid != m->pid ||
+        pack->allowed != m->allowed) {
+        pack_begin(m);
+        return actor_push(a, m);
+    }
+    pack_append(a, pack, term);
+    message_finish(m->runtime, w, m);
+    return false;
+}
+
+/* ---- Reading ---- */
+
+ON_PATH mesh_term pack_read(const struct message *pack, uint16_t *offset)
+{
+    const uint8_t *entry = pack_bytes(pack) + *offset;
+    assert(*offset < pack->pack.filled);
+    *offset = (uint16_t)(*offset + 1 + entry[0]);
+    return entry[0] == 0 ? term_nil() : (mesh_term){entry + 1, entry[0], MESH_TERM_SOUND};
+}
+
+/* Waits for a sender that may have found the pack in the inbox just before the owner took it. */
+static OFF_PATH void pack_close(struct runtime *rt, const struct actor *a)
+{
+    const uint32_t stripe = atomic_load_explicit(&pids_slot(&rt->pids, a->slot)->stripe, memory_order_relaxed);
+    id_table_lock(&rt->table.stripes[stripe]);
+    id_table_unlock(&rt->table.stripes[stripe]);
+}
+
+/* The entries have overwritten fields that a free message must have empty. */
+static OFF_PATH void pack_free(struct worker *w, struct message *pack)
+{
+    memset(pack_bytes(pack), 0, PACK_BYTES);
+    pack->body = (struct payload){0};
+    message_put(&pack->runtime->messages, worker_messages(w), pack);
+}
+
+ON_PATH struct message *pack_take(struct worker *w, struct actor *a)
+{
+    struct message *pack = a->pending;
+    struct runtime *rt = pack->runtime;
+    if (pack->pack.taken == 0)
+        pack_close(rt, a);
+    const mesh_term term = pack_read(pack, &pack->pack.taken);
+    struct message *m = message_get(&rt->messages, worker_messages(w));
+    if (__builtin_expect(m != NULL, 1)) {
+        m->kind = pack->pack.kind;
+        m->class_index = pack->class_index;
+        m->by_pid = pack->by_pid;
+        m->pid = pack->pid;
+        m->allowed = pack->allowed;
+        m->body = (struct payload){.data = m->inline_body, .len = term.len};
+        copy_few(m->inline_body, term.data, term.len);
+    } else {
+        discard_message(rt, w, pack->class_index, pack->pack.kind == MESSAGE_CAST ? DISCARD_CAST : DISCARD_INFO,
+                        DISCARD_LIMIT);
+    }
+    if (--pack->pack.count == 0) {
+        a->pending = message_of_item(pack->item.next);
+        pack_free(w, pack);
+    }
+    return m;
+}

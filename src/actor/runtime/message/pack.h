@@ -1,0 +1,33 @@
+/* Packs: the small casts and infos of a long mailbox, stored one after another in a single message.
+ *
+ * A whole message takes 512 bytes, so a burst would spend most of its time on page faults and cache misses. A pack is a
+ * message of the kind MESSAGE_PACK. Its first two cache lines hold the fields that its *entries* share, and the rest
+ * holds their terms, each after a byte with its length. An entry becomes a whole message when it leaves the mailbox.
+ *
+ * Senders append to the newest message of an inbox, under the stripe lock, while ACTOR_HAS_OPEN_PACK says that it is a
+ * pack. The owner passes through that lock once before it reads a pack. */
+#ifndef ACTOR_RUNTIME_MESSAGE_PACK_H
+#define ACTOR_RUNTIME_MESSAGE_PACK_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <mesh/term.h>
+
+struct actor;
+struct message;
+struct worker;
+
+enum { PACK_MIN_QUEUED = 16 }; /* a shorter mailbox stays in the cache, and whole messages are faster */
+
+/* actor_push for a message that may become an entry, and is then freed. w: the running worker or NULL. */
+bool pack_push(struct worker *w, struct actor *a, struct message *m);
+
+/* Returns the next entry of the pack at the front of a->pending as a whole message, and dequeues the pack after its
+ * last one. Without memory it counts a drop and returns NULL. Owner only, with no lock held. */
+struct message *pack_take(struct worker *w, struct actor *a);
+
+/* Returns the term of the entry at *offset, and advances that. Begin with pack->pack.taken. */
+mesh_term pack_read(const struct message *pack, uint16_t *offset);
+
+#endif
