@@ -1,7 +1,7 @@
 /* Registry of capabilities and classes: see classes.h. modules.c has the modules.
  *
  * Lists change under runtime->lock; the class buckets are read without it. Names are usually constants, so each worker
- * caches classes by the addresses of their names. */
+ * caches classes by the addresses of their names. Other threads share one such cache, which has no absent classes. */
 #include "actor/runtime/classes.h"
 
 #include <assert.h>
@@ -293,9 +293,14 @@ static ON_PATH bool class_is_current(struct runtime *rt, const struct class *cla
     return !class->absent || class->known == atomic_load_explicit(&rt->known, memory_order_acquire);
 }
 
-/* The slow path of runtime_class. cached: the cache entry to fill, or NULL. */
-static OFF_PATH int class_look_up(struct runtime *rt, const struct worker *w, struct class_cache_entry *cached,
-                                  const char *module, const char *capability, struct class **class)
+static ON_PATH uint32_t class_cache_index(const char *module, const char *capability)
+{
+    return (uint32_t)((uintptr_t)module + (uintptr_t)capability * 8) * 0x9e3779b1U / (UINT32_MAX / CLASS_CACHE + 1);
+}
+
+/* The slow path of runtime_class, which fills a cache. */
+static OFF_PATH int class_look_up(struct runtime *rt, struct worker *w, const char *module, const char *capability,
+                                  struct class **class)
 {
     const uint32_t known = atomic_load_explicit(&rt->known, memory_order_acquire);
     struct absent_names names = {.module_name = module, .capability_name = capability};
@@ -308,7 +313,11 @@ static OFF_PATH int class_look_up(struct runtime *rt, const struct worker *w, st
         (*class)->known = known;
     }
     /* An unlisted class is looked up again each time, because its capability may appear. */
-    if (cached != NULL && class_index_of(*class) != CLASS_UNLISTED) {
+    const uint32_t index = class_cache_index(module, capability);
+    if (w == NULL && rc == MESH_OK) {
+        atomic_store_explicit(&rt->recent_classes[index], *class, memory_order_release);
+    } else if (w != NULL && class_index_of(*class) != CLASS_UNLISTED) {
+        struct class_cache_entry *cached = &w->classes[index];
         class_set_keeper(cached->class, NULL);
         class_set_keeper(*class, w);
         *cached = (struct class_cache_entry){module, capability, *class,
@@ -317,20 +326,33 @@ static OFF_PATH int class_look_up(struct runtime *rt, const struct worker *w, st
     return MESH_OK;
 }
 
+/* Acquire: pairs with the release in class_look_up. */
+static OFF_PATH struct class *class_find_recent(struct runtime *rt, const char *module, const char *capability)
+{
+    struct class *c =
+        atomic_load_explicit(&rt->recent_classes[class_cache_index(module, capability)], memory_order_acquire);
+    return c != NULL && class_index_of(c) != CLASS_UNLISTED && class_is_of(c, module, capability) ? c : NULL;
+}
+
+ON_PATH struct class *runtime_cached_class(struct runtime *rt, struct worker *w, const char *module,
+                                           const char *capability)
+{
+    if (w == NULL)
+        return class_find_recent(rt, module, capability);
+    const struct class_cache_entry *cached = &w->classes[class_cache_index(module, capability)];
+    const bool is_hit = cached->module == module && cached->capability == capability &&
+                        (cached->literal || class_is_of(cached->class, module, capability));
+    return __builtin_expect(is_hit, 1) ? cached->class : NULL;
+}
+
 ON_PATH int runtime_class(struct runtime *rt, struct worker *w, const char *module, const char *capability,
                           struct class **class)
 {
-    if (w == NULL)
-        return class_look_up(rt, NULL, NULL, module, capability, class);
-    const uint32_t address = (uint32_t)((uintptr_t)module + (uintptr_t)capability * 8);
-    struct class_cache_entry *cached = w->classes + address * 0x9e3779b1U / (UINT32_MAX / CLASS_CACHE + 1);
-    if (__builtin_expect(cached->module != module || cached->capability != capability ||
-                             (!cached->literal && !class_is_of(cached->class, module, capability)) ||
-                             !class_is_current(rt, cached->class),
-                         0))
-        return class_look_up(rt, w, cached, module, capability, class);
-    class_count(w, cached->class, 1);
-    *class = cached->class;
+    struct class *cached = runtime_cached_class(rt, w, module, capability);
+    if (__builtin_expect(cached == NULL || !class_is_current(rt, cached), 0))
+        return class_look_up(rt, w, module, capability, class);
+    class_count(w, cached, 1);
+    *class = cached;
     return MESH_OK;
 }
 

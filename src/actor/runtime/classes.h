@@ -73,6 +73,9 @@ const struct class *runtime_class_at(struct runtime *rt, uint32_t index);
 int runtime_class(struct runtime *rt, struct worker *w, const char *module, const char *capability,
                   struct class **class);
 
+/* The fast path of runtime_class, which returns NULL if it misses. An absent class is borrowed, and may be outdated. */
+struct class *runtime_cached_class(struct runtime *rt, struct worker *w, const char *module, const char *capability);
+
 /* Like runtime_class, for names from a peer: never returns an absent class, so there is nothing to release. */
 int runtime_class_here(struct runtime *rt, const char *module, const char *capability, struct class **class);
 

@@ -205,7 +205,8 @@ struct runtime {
     _Atomic uint32_t class_count;            /* of the indexes that were ever used */
     _Atomic(struct class *) *class_by_index; /* CLASSES_MAX entries: see runtime_class_at */
     _Atomic(struct class *) buckets[CLASS_BUCKETS];
-    _Atomic uint32_t known; /* the number of modules and capabilities added */
+    _Atomic(struct class *) recent_classes[CLASS_CACHE]; /* the cache of threads that run no worker; not locked */
+    _Atomic uint32_t known;                              /* the number of modules and capabilities added */
 
     /* Read by every call and rarely written, so kept apart from the counters below. */
     _Alignas(64) _Atomic bool stopping; /* new calls are refused */

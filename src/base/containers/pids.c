@@ -6,6 +6,7 @@
 #include <mesh/error.h>
 
 #include "base/util/alloc.h"
+#include "base/util/hot_path.h"
 #include "base/util/pages.h"
 
 void pids_init(struct pids *pids)
@@ -23,7 +24,7 @@ void pids_fini(struct pids *pids)
     *pids = (struct pids){0};
 }
 
-struct pid_slot *pids_slot(const struct pids *pids, uint32_t slot)
+ON_PATH struct pid_slot *pids_slot(const struct pids *pids, uint32_t slot)
 {
     uint32_t segment = slot / PIDS_SEGMENT;
     if (segment >= PIDS_SEGMENTS)

@@ -76,27 +76,22 @@ static ON_PATH void message_reset(struct message *m)
     atomic_store_explicit(&m->refs, 1, memory_order_relaxed);
 }
 
+static OFF_PATH struct message *message_take_from_pool(struct message_pool *pool, struct message_cache *cache)
+{
+    spin_lock(&pool->lock);
+    if (cache == NULL)
+        cache = &pool->loose;
+    struct message *m = cache->free != NULL || message_pool_take_batch(pool, cache) ? message_pop(cache) : NULL;
+    spin_unlock(&pool->lock);
+    return m;
+}
+
 ON_PATH struct message *message_get(struct message_pool *pool, struct message_cache *cache)
 {
-    struct message *m = NULL;
-    if (cache != NULL) {
-        if (cache->free == NULL) {
-            spin_lock(&pool->lock);
-            bool filled = message_pool_take_batch(pool, cache);
-            spin_unlock(&pool->lock);
-            if (!filled)
-                return NULL;
-        }
-        m = message_pop(cache);
-    } else {
-        spin_lock(&pool->lock);
-        if (pool->loose.free != NULL || message_pool_take_batch(pool, &pool->loose))
-            m = message_pop(&pool->loose);
-        spin_unlock(&pool->lock);
-        if (m == NULL)
-            return NULL;
-    }
-    message_reset(m);
+    const bool is_cached = __builtin_expect(cache != NULL && cache->free != NULL, 1);
+    struct message *m = is_cached ? message_pop(cache) : message_take_from_pool(pool, cache);
+    if (is_cached || m != NULL)
+        message_reset(m);
     return m;
 }
 

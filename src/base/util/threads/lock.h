@@ -35,10 +35,9 @@ static ON_PATH bool spin_trylock(struct spin *spin)
     return atomic_exchange_explicit(&spin->locked, 1, memory_order_acquire) == 0;
 }
 
-static ON_PATH void spin_lock(struct spin *spin)
+__attribute__((unused)) static OFF_PATH void spin_lock_contended(struct spin *spin)
 {
-    perturb();
-    while (!spin_trylock(spin)) {
+    do {
         /* Spin on a load, so that the cache line stays shared until the owner writes it. */
         for (unsigned turn = 0; atomic_load_explicit(&spin->locked, memory_order_relaxed) != 0; turn++) {
             if (turn < SPIN_TURNS)
@@ -46,7 +45,14 @@ static ON_PATH void spin_lock(struct spin *spin)
             else
                 sched_yield();
         }
-    }
+    } while (!spin_trylock(spin));
+}
+
+static ON_PATH void spin_lock(struct spin *spin)
+{
+    perturb();
+    if (__builtin_expect(!spin_trylock(spin), 0))
+        spin_lock_contended(spin);
 }
 
 static inline void spin_unlock(struct spin *spin)
