@@ -56,6 +56,7 @@ mesh_sources(
     reload/reload_timers.c
     call/result.c
     routing/route.c
+    routing/route_cast.c
     routing/route_pid.c
     routing/route_start.c
     runtime.c

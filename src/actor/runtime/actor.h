@@ -198,13 +198,13 @@ static inline bool actor_is_member(const struct actor *a)
     return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_MEMBER) != 0;
 }
 
-static inline bool actor_has_fact(const struct actor *a, enum actor_fact fact)
+static ON_PATH bool actor_has_fact(const struct actor *a, enum actor_fact fact)
 {
     return (atomic_load_explicit(&a->facts, memory_order_relaxed) & fact) != 0;
 }
 
 /* Owner only, unless the fact names another writer. */
-static inline void actor_set_fact(struct actor *a, enum actor_fact fact, bool holds)
+static ON_PATH void actor_set_fact(struct actor *a, enum actor_fact fact, bool holds)
 {
     if (actor_has_fact(a, fact) == holds)
         return;
@@ -282,7 +282,7 @@ static inline bool actor_is_overdue(const struct actor *a)
     return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_OVERDUE) == ACTOR_OVERDUE;
 }
 
-static inline uint64_t actor_number(const struct actor *a)
+static ON_PATH uint64_t actor_number(const struct actor *a)
 {
     return (uint64_t)atomic_load_explicit(&a->serial, memory_order_relaxed) << 32 |
            __atomic_load_n(&a->slot, __ATOMIC_RELAXED);
@@ -290,20 +290,20 @@ static inline uint64_t actor_number(const struct actor *a)
 
 /* Returns the number of messages in the mailbox. Each counter has one writer at a time, which saves a message two
  * atomic additions. Acquire: pairs with actor_count_taken, so that the difference is never negative. */
-static inline uint32_t actor_queued(const struct actor *a)
+static ON_PATH uint32_t actor_queued(const struct actor *a)
 {
     const uint32_t taken = atomic_load_explicit(&a->taken, memory_order_acquire);
     return atomic_load_explicit(&a->pushed, memory_order_relaxed) - taken;
 }
 
 /* Counts a message before the owner can see it. Under the stripe lock. */
-static inline void actor_count_pushed(struct actor *a)
+static ON_PATH void actor_count_pushed(struct actor *a)
 {
     atomic_store_explicit(&a->pushed, atomic_load_explicit(&a->pushed, memory_order_relaxed) + 1, memory_order_relaxed);
 }
 
 /* change: 1 for a message that leaves the mailbox, and -1 for one that the owner puts in. */
-static inline void actor_count_taken(struct actor *a, int change)
+static ON_PATH void actor_count_taken(struct actor *a, int change)
 {
     const uint32_t taken = atomic_load_explicit(&a->taken, memory_order_relaxed);
     atomic_store_explicit(&a->taken, taken + (uint32_t)change, memory_order_release);
@@ -317,9 +317,15 @@ static inline bool actor_acquire(struct actor *a)
                                                    memory_order_relaxed);
 }
 
+/* Spares a busy actor the compare-exchange. */
+static ON_PATH bool actor_acquire_if_idle(struct actor *a)
+{
+    return atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_IDLE && actor_acquire(a);
+}
+
 /* Adds m to the inbox, which then owns it. The caller holds the stripe lock, and must enqueue the actor if and only if
  * this returns true (it was idle). Release: pairs with actor_take. Acquire: pairs with actor_rest. */
-static inline bool actor_push(struct actor *a, struct message *m)
+static ON_PATH bool actor_push(struct actor *a, struct message *m)
 {
     struct message *head = atomic_load_explicit(&a->inbox, memory_order_relaxed);
     actor_count_pushed(a);
@@ -385,7 +391,7 @@ static inline struct message *actor_next(struct actor *a)
 }
 
 /* Makes m the next message. Owner only. */
-static inline void actor_put_first(struct actor *a, struct message *m)
+static ON_PATH void actor_put_first(struct actor *a, struct message *m)
 {
     m->item.next = (struct deferred *)a->pending;
     a->pending = m;

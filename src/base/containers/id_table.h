@@ -83,7 +83,7 @@ static inline struct id_table_stripe *id_table_stripe_of(const struct id_table *
     return &table->stripes[(hash >> 1) >> table->shift]; /* two steps avoid a shift by 64 with one stripe */
 }
 
-static inline void id_table_lock(struct id_table_stripe *stripe)
+static ON_PATH void id_table_lock(struct id_table_stripe *stripe)
 {
     spin_lock(&stripe->lock);
 }

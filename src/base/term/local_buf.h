@@ -4,9 +4,17 @@
 
 #include <mesh/term.h>
 
+#include "base/util/hot_path.h"
+
+static ON_PATH void local_buf_end(mesh_buf *buf)
+{
+    if (buf->data != buf->local)
+        mesh_buf_fini(buf);
+}
+
 /* Declares an empty mesh_buf. No view of it may outlive the block, and no goto may enter its scope. */
 #define LOCAL_BUF(name)                                                                                                \
-    __attribute__((cleanup(mesh_buf_fini))) mesh_buf name; /* NOLINT(bugprone-macro-parentheses): a declarator */      \
+    __attribute__((cleanup(local_buf_end))) mesh_buf name; /* NOLINT(bugprone-macro-parentheses): a declarator */      \
     mesh_buf_init(&(name))
 
 #endif

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include <mesh/endpoint.h>
+#include <mesh/messages.h>
 
 #include "actor/durable/keys/keys.h"
 #include "actor/runtime/call/call.h"
@@ -15,6 +16,7 @@
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/hot_path.h"
 #include "net/distribution/codec/names.h"
@@ -71,12 +73,38 @@ void mesh_result_release(mesh_result *result)
         result_release(result);
 }
 
+static OFF_PATH int api_call_cast_slow(mesh_node *node, const mesh_request *to, mesh_term payload)
+{
+    mesh_request request = *to;
+    request.payload = payload;
+    int rc = api_call_check_request(node, "mesh_cast", &request, NULL);
+    if (rc == MESH_OK)
+        rc = call_cast(&node->runtime, &request);
+    return rc == MESH_OK ? rc : api_call_public_error("mesh_cast", &request, rc);
+}
+
+/* Casts to the address in `to`, which is not NULL, and ignores its payload. */
+static ON_PATH int api_call_cast(mesh_node *node, const mesh_request *to, mesh_term payload)
+{
+    const bool is_sent = check_is_valid_address(node, to) && to->init_arg.data == NULL && to->init_arg.len == 0 &&
+                         check_is_short(&node->runtime, payload) &&
+                         call_cast_fast(&node->runtime, to, (mesh_bytes){payload.data, payload.len});
+    return __builtin_expect(is_sent, 1) ? MESH_OK : api_call_cast_slow(node, to, payload);
+}
+
 int mesh_cast(mesh_node *node, const mesh_request *request)
 {
-    int rc = api_call_check_request(node, "mesh_cast", request, NULL);
-    if (rc == MESH_OK)
-        rc = call_cast(&node->runtime, request);
-    return rc == MESH_OK ? rc : api_call_public_error(__func__, request, rc);
+    return request != NULL ? api_call_cast(node, request, request->payload)
+                           : api_call_check_fully(node, __func__, NULL, NULL);
+}
+
+/* It is here, and not in messages.c, so that the cast is inlined. */
+int mesh_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, const char *pattern,
+                    const mesh_arg *args, size_t count)
+{
+    LOCAL_BUF(buf);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc != MESH_OK ? rc : to != NULL ? api_call_cast(node, to, mesh_buf_term(&buf)) : mesh_cast(node, NULL);
 }
 
 int mesh_call_async(mesh_node *node, const mesh_request *request, mesh_done_fn done, void *context)
@@ -150,8 +178,7 @@ static OFF_PATH int api_call_reply(mesh_from from, const uint8_t *data, size_t l
 int mesh_reply(mesh_from from, mesh_term value)
 {
     const struct message *m = from.call;
-    const bool is_short = m != NULL && value.owner == MESH_TERM_SOUND && value.len - 1 < MESSAGE_INLINE &&
-                          value.len <= message_runtime(m)->options.max_message;
+    const bool is_short = m != NULL && check_is_short(message_runtime(m), value);
     if (__builtin_expect(is_short && ticket_answer_fast(from, value.data, value.len) == MESH_OK, 1))
         return MESH_OK;
     return api_call_reply(from, value.data, value.len, value.owner);

@@ -54,10 +54,20 @@ void log_rejected_term(struct runtime *rt, const char *function, const char *arg
               log_number("offset", (int64_t)offset));
 }
 
+ON_PATH bool check_is_short(const struct runtime *rt, mesh_term term)
+{
+    return term.owner == MESH_TERM_SOUND && term.len - 1 < MESSAGE_INLINE && term.len <= rt->options.max_message;
+}
+
+ON_PATH bool check_is_valid_address(const mesh_node *node, const mesh_request *r)
+{
+    return is_live(node) && r->module != NULL && r->capability != NULL && r->reserved == 0 && r->id.data != NULL &&
+           r->id.len - 1 < MESH_ID_MAX;
+}
+
 ON_PATH bool check_is_trusted_request(const mesh_node *node, const mesh_request *r)
 {
-    return node != NULL && r != NULL && !is_stopped(node) && r->module != NULL && r->capability != NULL &&
-           r->reserved == 0 && r->id.data != NULL && r->id.len - 1 < MESH_ID_MAX &&
+    return r != NULL && check_is_valid_address(node, r) &&
            check_is_trusted(r->payload, node->runtime.options.max_message) &&
            check_is_trusted(r->init_arg, node->runtime.options.max_message);
 }

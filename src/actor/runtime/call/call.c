@@ -26,6 +26,7 @@
 #include "actor/runtime/routing/absent.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route.h"
+#include "actor/runtime/routing/route_cast.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
@@ -426,6 +427,32 @@ int call_cast(struct runtime *rt, const mesh_request *request)
         call_note_refused_cast(c, request);
     worker_leave(w);
     return rc;
+}
+
+static OFF_PATH bool call_cast_overrunning(struct runtime *rt, struct thread_slot *thread, const mesh_request *to,
+                                           mesh_bytes term)
+{
+    struct worker *w = thread_slot_enter_slow(thread) ? thread->worker : NULL;
+    const bool is_sent = route_cast(rt, w, thread->worker, to, term);
+    worker_leave(w);
+    return is_sent;
+}
+
+ON_PATH bool call_cast_fast(struct runtime *rt, const mesh_request *to, mesh_bytes term)
+{
+    struct thread_slot *thread = thread_slot_current();
+    const struct coroutine *c = thread != NULL ? thread->running : NULL;
+    if (__builtin_expect(c == NULL || c->self.runtime != rt || c->step != NULL || c->traced || runtime_is_leaving(rt) ||
+                             atomic_load_explicit(&rt->stopping, memory_order_relaxed),
+                         0))
+        return false;
+    if (!thread_slot_enter_runtime(thread))
+        return call_cast_overrunning(rt, thread, to, term);
+    struct worker *w = thread->worker;
+    PATH_ASSUME(w != NULL);
+    const bool is_sent = route_cast(rt, w, w, to, term);
+    thread_slot_leave_runtime(thread);
+    return is_sent;
 }
 
 /* Casts on behalf of the running process. */

@@ -54,6 +54,9 @@ int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t t
 int call_cast(struct runtime *rt, const mesh_request *request);
 int call_server_cast(struct runtime *rt, const struct call_server *to);
 
+/* Tries route_cast from user code, for a request without init_arg. False: nothing was sent. */
+bool call_cast_fast(struct runtime *rt, const mesh_request *to, mesh_bytes term);
+
 /* Casts from inside the runtime. w: the running worker, entered, or NULL. trace may be NULL. */
 int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace);
 

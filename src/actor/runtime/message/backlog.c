@@ -72,10 +72,15 @@ static OFF_PATH int backlog_admit_slow(struct runtime *rt, const struct actor *a
     return MESH_OK;
 }
 
+ON_PATH bool backlog_has_room(struct runtime *rt)
+{
+    return backlog_bytes(rt) <= rt->backlog.max_bytes;
+}
+
 ON_PATH int backlog_admit(struct runtime *rt, const struct actor *a, struct message *m)
 {
     const bool is_small = m->kind == MESSAGE_SHORT || m->body.block == NULL;
-    return is_small && backlog_bytes(rt) <= rt->backlog.max_bytes ? MESH_OK : backlog_admit_slow(rt, a, m);
+    return is_small && backlog_has_room(rt) ? MESH_OK : backlog_admit_slow(rt, a, m);
 }
 
 static bool backlog_is_repeatable(const struct actor *a, const struct message *m)

@@ -45,6 +45,9 @@ bool backlog_is_nearly_full(struct runtime *rt, const struct class *class);
 /* Charges a large payload until its message is freed. */
 void backlog_charge_payload(struct runtime *rt, struct message *m);
 
+/* Whether backlog_admit is certain to accept a small message. */
+bool backlog_has_room(struct runtime *rt);
+
 /* Decides on a message to a mailbox that is not short. MESH_EBUSY: the node is full. */
 int backlog_admit(struct runtime *rt, const struct actor *a, struct message *m);
 

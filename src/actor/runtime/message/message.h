@@ -304,6 +304,14 @@ static ON_PATH int payload_set(struct payload *p, uint8_t *space, mesh_term term
     return MESH_OK;
 }
 
+/* The same for a term of 1 to MESSAGE_INLINE bytes, and a payload that has no block. */
+static ON_PATH void payload_set_short(struct payload *p, uint8_t *space, mesh_bytes term)
+{
+    p->data = space;
+    p->len = term.len;
+    copy_few(space, term.data, term.len);
+}
+
 /* Returns the payload as a term, which lives as long as the message. */
 static inline mesh_term payload_term(const struct payload *p)
 {

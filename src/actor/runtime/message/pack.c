@@ -47,8 +47,7 @@ static ON_PATH void pack_append(struct actor *a, struct message *pack, mesh_byte
     actor_count_pushed(a);
 }
 
-/* Turns m into a pack whose only entry is m. */
-static OFF_PATH void pack_begin(struct message *m)
+OFF_PATH struct message *pack_begin(struct message *m)
 {
     const mesh_bytes term = payload_bytes(&m->body);
     if (term.len > 0)
@@ -56,6 +55,17 @@ static OFF_PATH void pack_begin(struct message *m)
     pack_bytes(m)[0] = (uint8_t)term.len;
     m->pack = (struct message_pack){.filled = (uint16_t)(1 + term.len), .count = 1, .kind = m->kind};
     m->kind = MESSAGE_PACK;
+    return m;
+}
+
+ON_PATH bool pack_append_cast(struct actor *a, mesh_bytes term)
+{
+    struct message *pack = pack_with_room(a, term.len);
+    if (pack == NULL || pack->by_pid || pack->allowed)
+        return false;
+    assert(pack->pack.kind == MESSAGE_CAST); /* infos go to pids */
+    pack_append(a, pack, term);
+    return true;
 }
 
 ON_PATH bool pack_push(struct worker *w, struct actor *a, struct message *m)
@@ -65,10 +75,8 @@ ON_PATH bool pack_push(struct worker *w, struct actor *a, struct message *m)
     const mesh_bytes term = payload_bytes(&m->body);
     struct message *pack = pack_with_room(a, term.len);
     if (pack == NULL || pack->pack.kind != m->kind || pack->by_pid != m->by_pid || pack->pid != m->pid ||
-        pack->allowed != m->allowed) {
-        pack_begin(m);
-        return actor_push(a, m);
-    }
+        pack->allowed != m->allowed)
+        return actor_push(a, pack_begin(m));
     pack_append(a, pack, term);
     message_finish(m->runtime, w, m);
     return false;
@@ -114,8 +122,7 @@ ON_PATH struct message *pack_take(struct worker *w, struct actor *a)
         m->by_pid = pack->by_pid;
         m->pid = pack->pid;
         m->allowed = pack->allowed;
-        m->body = (struct payload){.data = m->inline_body, .len = term.len};
-        copy_few(m->inline_body, term.data, term.len);
+        payload_set_short(&m->body, m->inline_body, (mesh_bytes){term.data, term.len});
     } else {
         discard_message(rt, w, pack->class_index, pack->pack.kind == MESSAGE_CAST ? DISCARD_CAST : DISCARD_INFO,
                         DISCARD_LIMIT);

@@ -23,6 +23,11 @@ enum { PACK_MIN_QUEUED = 16 }; /* a shorter mailbox stays in the cache, and whol
 /* actor_push for a message that may become an entry, and is then freed. w: the running worker or NULL. */
 bool pack_push(struct worker *w, struct actor *a, struct message *m);
 
+/* The parts of pack_push, for a plain cast to an id. The first returns false if the inbox has no such pack with room.
+ * The second turns m into a pack whose only entry is m, and returns it. */
+bool pack_append_cast(struct actor *a, mesh_bytes term);
+struct message *pack_begin(struct message *m);
+
 /* Returns the next entry of the pack at the front of a->pending as a whole message, and dequeues the pack after its
  * last one. Without memory it counts a drop and returns NULL. Owner only, with no lock held. */
 struct message *pack_take(struct worker *w, struct actor *a);

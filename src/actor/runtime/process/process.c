@@ -94,7 +94,8 @@ static ON_PATH int process_run_one_way(struct worker *w, struct coroutine *c, st
         handle = m->kind == MESSAGE_CAST ? ops->handle_cast : ops->handle_info;
     }
     callback_enter(w, c, IN_HANDLER);
-    const int rc = handle != NULL ? handle(&c->self, actor_state(a), term) : callback_drop_message(&c->self, term);
+    const int rc = __builtin_expect(handle != NULL, 1) ? handle(&c->self, actor_state(a), term)
+                                                       : callback_drop_message(&c->self, term);
     return process_end_handler(c, a, stats, began_ns, rc);
 }
 
@@ -480,13 +481,15 @@ __attribute__((noinline)) static enum fate process_admit_traced(struct worker *w
 /* Whether process_admit would only run the message's handler. */
 static ON_PATH bool process_is_plain(struct worker *w, struct actor *a, const struct message *m)
 {
-    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & PROCESS_UNUSUAL) != 0 || m->traced ||
-        process_needs_baseline(w, a) || lease_has_expired(&w->runtime->lease, w->now_ns))
+    if (__builtin_expect((atomic_load_explicit(&a->flags, memory_order_relaxed) & PROCESS_UNUSUAL) != 0 || m->traced ||
+                             process_needs_baseline(w, a) || lease_has_expired(&w->runtime->lease, w->now_ns),
+                         0))
         return false;
     if (m->kind == MESSAGE_CALL)
         return !m->by_pid && !m->client && !process_call_has_expired(w, m);
-    return message_has_trait(m, IS_ORDINARY) && !m->conflict && !runtime_is_leaving(w->runtime) &&
-           (!m->by_pid || (m->pid == actor_number(a) && !m->expired));
+    const bool is_one_way = (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO) && !m->conflict;
+    return __builtin_expect(is_one_way, 1) && !runtime_is_leaving(w->runtime) &&
+           (__builtin_expect(!m->by_pid, 1) || (m->pid == actor_number(a) && !m->expired));
 }
 
 /* Handles a message in its trace. The coroutine goes on to other processes, so it keeps no request, reason or trace. */
@@ -518,30 +521,28 @@ static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, str
     return fate;
 }
 
-/* Picks the worker on which a busy process continues: that of its latest caller. Calls and replies then stay in one
+/* Moves a busy process to the worker of its latest caller, if that is another one. Calls and replies then stay in one
  * core's cache, while the callers on other workers prepare their next calls. Owner only; `pending` is empty. */
-static struct worker *process_callers_worker(struct worker *w, struct actor *a)
+static OFF_PATH bool process_follow_callers(struct worker *w, struct actor *a)
 {
     /* Acquire: pairs with the release in actor_push. */
     const struct message *newest = atomic_load_explicit(&a->inbox, memory_order_acquire);
     if (inbox_is_empty(newest) || newest->kind != MESSAGE_CALL || newest->waiter != WAITER_COROUTINE ||
-        actor_queued(a) < FOLLOW_MIN)
-        return w;
-    return newest->home;
+        actor_queued(a) < FOLLOW_MIN || newest->home == w)
+        return false;
+    worker_queue_at(newest->home, (struct work){.actor = a});
+    return true;
 }
 
 /* Moves a process that has more messages to a run queue, if it has used up its turn (count messages since began_ns), a
  * poll is overdue, or its callers are on another worker. Returns true if it did; the caller has then lost ownership. */
-static OFF_PATH bool process_yield(struct worker *w, struct actor *a, uint32_t count, uint64_t began_ns)
+static ON_PATH bool process_yield(struct worker *w, struct actor *a, uint32_t count, uint64_t began_ns)
 {
-    if ((count >= w->batch && w->now_ns - began_ns >= w->batch_ns) || w->now_ns >= w->poll_ns) {
+    if ((w->now_ns - began_ns >= w->batch_ns && count >= w->batch) || w->now_ns >= w->poll_ns) {
         worker_queue(w->runtime, w, (struct work){.actor = a});
         return true;
     }
-    struct worker *to = a->pending == NULL ? process_callers_worker(w, a) : w;
-    if (to != w)
-        worker_queue_at(to, (struct work){.actor = a});
-    return to != w;
+    return a->pending == NULL && process_follow_callers(w, a);
 }
 
 /* Returns the next message, or NULL after giving up ownership. */

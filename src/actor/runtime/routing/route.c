@@ -17,25 +17,24 @@
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
 
-/* Gives up an actor that was acquired in vain. */
-static OFF_PATH void route_put_back(struct worker *w, struct actor *a)
+OFF_PATH void route_put_back(struct runtime *rt, struct worker *w, struct actor *a)
 {
     const uint32_t slot = a->slot;
     if (actor_rest(a))
-        lru_note_rest(&w->runtime->lru, slot);
+        lru_note_rest(&rt->lru, slot);
     else
-        worker_queue(w->runtime, w, (struct work){.actor = a});
+        worker_queue(rt, w, (struct work){.actor = a});
 }
 
 /* Acquires the hinted actor, if it is idle and has the wanted id. */
 static ON_PATH bool route_acquire_known(struct worker *w, const struct route *r)
 {
     struct actor *a = r->known;
-    if (atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_IDLE || !actor_acquire(a))
+    if (!actor_acquire_if_idle(a))
         return false;
     if (__builtin_expect(route_has_key(a, r->class, r->id), 1))
         return true;
-    route_put_back(w, a);
+    route_put_back(w->runtime, w, a);
     return false;
 }
 
@@ -45,11 +44,11 @@ static bool route_queue_known(struct worker *w, const struct route *r)
 {
     struct actor *a = r->known;
     if (__builtin_expect((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) != 0, 0)) {
-        route_put_back(w, a);
+        route_put_back(w->runtime, w, a);
         return false;
     }
     actor_put_first(a, r->message);
-    worker_queue_own(w, (struct work){.actor = a});
+    worker_queue_inline(w->runtime, w, a);
     return true;
 }
 

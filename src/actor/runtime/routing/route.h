@@ -83,7 +83,10 @@ void route_discard(struct runtime *rt, struct worker *w, struct actor *a);
 /* Whether the mailbox has a request that could be overtaken if it were forwarded to another node. Owner only. */
 bool route_has_ordered_requests(const struct actor *a);
 
-/* ---- For route_start.c and route_pid.c ---- */
+/* ---- For the other route_*.c ---- */
+
+/* Gives up an actor that was acquired in vain. */
+void route_put_back(struct runtime *rt, struct worker *w, struct actor *a);
 
 /* Reopens a mailbox that a release had closed. Owner only. */
 void route_reopen(struct runtime *rt, struct actor *a);

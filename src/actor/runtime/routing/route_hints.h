@@ -1,4 +1,4 @@
-/* Hints: a worker's private, set-associative cache from class and id to actor.
+/* Hints: a worker's set-associative cache from class and id to actor. Its overrunning handlers also read it.
  *
  * A hint may be stale, and its memory may hold another actor. So the worker first acquires the actor, which succeeds
  * only for a live, idle one (slab.h), or locks the process that has its number. It then compares the id. The hash is
@@ -15,6 +15,7 @@
 #include "base/containers/id_table.h"
 #include "base/containers/slab.h"
 #include "base/util/hot_path.h"
+#include "base/util/minmax.h"
 
 static ON_PATH uint64_t route_hint_hash(const struct class *class, mesh_bytes id)
 {
@@ -48,9 +49,10 @@ static ON_PATH struct actor *route_hint_find(struct worker *w, uint64_t hash)
 {
     const uint64_t *set = route_hint_set(w, hash), tag = route_hint_tag(hash);
     /* Branch-free: the way with this tag gives the smallest XOR. */
-    uint64_t min = set[0] ^ tag;
+    uint64_t min = __atomic_load_n(&set[0], __ATOMIC_RELAXED) ^ tag;
+#pragma GCC unroll 4
     for (int way = 1; way < HINT_WAYS; way++)
-        min = (set[way] ^ tag) < min ? set[way] ^ tag : min;
+        min = min_u64(min, __atomic_load_n(&set[way], __ATOMIC_RELAXED) ^ tag);
     return min >> ID_TABLE_POINTER_BITS == 0 ? (struct actor *)(uintptr_t)min : NULL;
 }
 
@@ -64,8 +66,8 @@ static inline void route_hint_note(struct worker *w, const struct route *r, stru
     while (way < HINT_WAYS - 1 && (set[way] ^ hint) >> ID_TABLE_POINTER_BITS != 0)
         way++;
     for (; way > 0; way--)
-        set[way] = set[way - 1];
-    set[0] = hint;
+        __atomic_store_n(&set[way], set[way - 1], __ATOMIC_RELAXED);
+    __atomic_store_n(&set[0], hint, __ATOMIC_RELAXED);
 }
 
 #endif

@@ -239,8 +239,8 @@ uint32_t worker_inspect_queue(struct worker *w, uint32_t at, uint32_t step, stru
 /* Enqueues work, and wakes a worker if necessary. from: the calling worker or NULL. */
 void worker_queue(struct runtime *rt, struct worker *from, struct work work);
 
-/* The same for a calling worker. */
-void worker_queue_own(struct worker *w, struct work work);
+/* The same for a process, on a hot path. */
+void worker_queue_inline(struct runtime *rt, struct worker *from, struct actor *a);
 
 /* The same for a process that a cast of the calling worker has started: see runq.h. */
 void worker_queue_child(struct worker *w, struct actor *child);

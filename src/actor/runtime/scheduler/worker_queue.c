@@ -179,7 +179,7 @@ void worker_queue_at(struct worker *to, struct work work)
     worker_wake(to);
 }
 
-ON_PATH void worker_queue_own(struct worker *w, struct work work)
+static ON_PATH void worker_queue_own(struct worker *w, struct work work)
 {
     runq_push(&w->queue, work);
     if (!w->polls || runq_count(&w->queue) > 1)
@@ -203,6 +203,14 @@ void worker_queue(struct runtime *rt, struct worker *from, struct work work)
         worker_queue_own(from, work);
     else
         worker_queue_at(work.actor != NULL ? worker_choose_for_actor(rt) : worker_choose_for_task(rt), work);
+}
+
+ON_PATH void worker_queue_inline(struct runtime *rt, struct worker *from, struct actor *a)
+{
+    if (from != NULL)
+        worker_queue_own(from, (struct work){.actor = a});
+    else
+        worker_queue(rt, NULL, (struct work){.actor = a});
 }
 
 /* ---- Taking work ---- */
