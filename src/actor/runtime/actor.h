@@ -50,12 +50,12 @@ struct module {
 
 /* This node's state for one shard of a capability: the hold, and the list of its actors. */
 struct local_shard {
-    struct spin lock; /* guards all fields; nests inside a stripe lock */
-    bool held;        /* this node holds the shard: processes may start, … */
-    bool guarded;     /* but each start needs a permit from routing.take: some may still run on the old holder */
-    bool paused;      /* some processes have ACTOR_PAUSED */
-    bool stalls;      /* some processes may have ACTOR_STALLED */
-    uint32_t count;   /* live processes. Like `actors`, stored atomically for route_fetch */
+    struct spin lock;  /* guards all fields; nests inside a stripe lock */
+    _Atomic bool held; /* also read without the lock. This node holds the shard: processes may start, … */
+    bool guarded;      /* but each start needs a permit from routing.take: some may still run on the old holder */
+    bool paused;       /* some processes have ACTOR_PAUSED */
+    bool stalls;       /* some processes may have ACTOR_STALLED */
+    uint32_t count;    /* live processes. Like `actors`, stored atomically for route_fetch */
     uint32_t capacity;
     struct actor **actors; /* unordered; actor->place is the index */
     uint64_t epoch;        /* of the hold */

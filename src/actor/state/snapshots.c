@@ -254,10 +254,9 @@ static void snapshots_set_awake(struct snapshots *s, struct snapshot_entry *k, b
     k->awake = awake;
 }
 
-static void snapshots_remove(struct snapshots *s, struct id_table_stripe *stripe, uint64_t hash,
-                             struct snapshot_entry *k)
+static void snapshots_remove(struct snapshots *s, struct id_table_stripe *stripe, struct snapshot_entry *k)
 {
-    id_table_remove(&s->table, stripe, hash, &k->entry);
+    id_table_remove(&s->table, stripe, &k->entry);
     if (s->max_bytes != 0) {
         spin_lock(&s->list_lock);
         snapshots_unlink(s, k);
@@ -281,7 +280,7 @@ static struct snapshot_entry *snapshots_take_oldest(struct snapshots *s)
             struct id_table_stripe *stripe = id_table_stripe_of(&s->table, hash);
             taken = spin_trylock(&stripe->lock);
             if (taken) {
-                id_table_remove(&s->table, stripe, hash, &k->entry);
+                id_table_remove(&s->table, stripe, &k->entry);
                 snapshots_unlink(s, k);
                 id_table_unlock(stripe);
             }
@@ -368,7 +367,7 @@ static int snapshots_put(struct snapshots *s, const mesh_store_key *key, const s
     if (rc == MESH_OK) {
         unused = old;
         if (old != NULL)
-            snapshots_remove(s, stripe, flat.hash, old);
+            snapshots_remove(s, stripe, old);
     } else if (old != NULL && rc == MESH_EMOVED && state->awake) {
         snapshots_set_awake(s, old, true);
     }
@@ -507,7 +506,7 @@ struct snapshot_entry *snapshots_take(struct snapshots *s, const mesh_store_key 
     struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
     if (k == NULL)
         return NULL;
-    snapshots_remove(s, stripe, flat.hash, k);
+    snapshots_remove(s, stripe, k);
     id_table_unlock(stripe);
     *state = snapshots_view(k);
     return k;
@@ -522,7 +521,7 @@ int snapshots_forget(struct snapshots *s, const mesh_store_key *key, uint64_t ep
         return MESH_OK;
     bool newer = k->epoch > epoch;
     if (!newer)
-        snapshots_remove(s, stripe, flat.hash, k);
+        snapshots_remove(s, stripe, k);
     id_table_unlock(stripe);
     if (!newer)
         snapshots_free(s, k);
@@ -538,7 +537,7 @@ bool snapshots_clear_awake(struct snapshots *s, const mesh_store_key *key)
         return false;
     const bool was_awake = k->awake, deletes = k->len == 0;
     if (deletes)
-        snapshots_remove(s, stripe, flat.hash, k);
+        snapshots_remove(s, stripe, k);
     else
         snapshots_set_awake(s, k, false);
     id_table_unlock(stripe);

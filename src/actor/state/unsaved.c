@@ -125,7 +125,7 @@ static int unsaved_insert(struct runtime *rt, const mesh_store_key *key, uint64_
 static void unsaved_unlink(struct unsaved *u, struct unsaved_entry *e)
 {
     assert(atomic_load_explicit(&u->count, memory_order_relaxed) > 0);
-    id_table_remove(&u->index->table, id_table_stripe_of(&u->index->table, e->hash), e->hash, &e->entry);
+    id_table_remove(&u->index->table, id_table_stripe_of(&u->index->table, e->hash), &e->entry);
     list_remove(&e->queued);
     list_unlink(&e->aged);
     atomic_fetch_sub_explicit(&u->count, 1, memory_order_relaxed);

@@ -141,12 +141,11 @@ static void id_table_close_gap(struct id_table_stripe *stripe, uint32_t gap)
     slots[gap] = 0;
 }
 
-bool id_table_remove(struct id_table *table, struct id_table_stripe *stripe, uint64_t hash,
-                     const struct id_table_entry *entry)
+bool id_table_remove(struct id_table *table, struct id_table_stripe *stripe, const struct id_table_entry *entry)
 {
     if (stripe->capacity == 0)
         return false;
-    uint64_t slot = hash << ID_TABLE_POINTER_BITS | (uint64_t)(uintptr_t)entry;
+    uint64_t slot = (uint64_t)entry->check << ID_TABLE_POINTER_BITS | (uint64_t)(uintptr_t)entry;
     uint32_t i = id_table_home_of(slot, stripe->capacity);
     while (stripe->slots[i] != slot) {
         if (stripe->slots[i] == 0)

@@ -4,7 +4,7 @@
  * resizing short. The caller owns the entries, which embed a struct id_table_entry. A slot packs an entry's address
  * with a 16-bit tag from the hash, so lookups rarely dereference a wrong entry and resizing dereferences none.
  *
- *      hash   63 … stripe … 48 | 47 … check (in the entry) … 16 | 15 … tag (in the slot) … 0
+ *      hash   63 … stripe … 48 | 47 … unused … 32 | 31 … check (in the entry), with 15 … tag (in the slot) … 0
  *
  * The hash must be keyed (SipHash with a secret), or an attacker could fill one stripe. Usage:
  *
@@ -69,10 +69,8 @@ void id_table_fini(struct id_table *table);
 int id_table_insert(struct id_table *table, struct id_table_stripe *stripe, uint64_t hash,
                     struct id_table_entry *entry);
 
-/* Removes an entry that was inserted with this hash, and returns whether it was present. The caller holds the stripe's
- * lock. */
-bool id_table_remove(struct id_table *table, struct id_table_stripe *stripe, uint64_t hash,
-                     const struct id_table_entry *entry);
+/* Removes an entry, and returns whether it was present. The caller holds the stripe's lock. */
+bool id_table_remove(struct id_table *table, struct id_table_stripe *stripe, const struct id_table_entry *entry);
 
 /* Iterates over a stripe in no particular order, and returns NULL at the end. *cursor starts at 0. The caller holds the
  * stripe's lock throughout, and neither inserts nor removes. */
@@ -95,7 +93,7 @@ static inline void id_table_unlock(struct id_table_stripe *stripe)
 
 static inline uint32_t id_table_check(uint64_t hash)
 {
-    return (uint32_t)(hash >> ID_TABLE_TAG_BITS);
+    return (uint32_t)hash;
 }
 
 /* Returns the first slot to probe for a tag. It is monotonic in the tag, and works for any capacity. */

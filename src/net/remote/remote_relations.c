@@ -26,7 +26,7 @@ static void remote_table_remove(struct id_table *table, uint64_t hash, struct id
 {
     struct id_table_stripe *stripe = id_table_stripe_of(table, hash);
     id_table_lock(stripe);
-    id_table_remove(table, stripe, hash, entry);
+    id_table_remove(table, stripe, entry);
     id_table_unlock(stripe);
 }
 

@@ -105,8 +105,8 @@ static OFF_PATH struct quarantine_status quarantine_search(struct runtime *rt, c
     return status;
 }
 
-struct quarantine_status quarantine_look_up(struct runtime *rt, const struct class *class, mesh_bytes id,
-                                            uint64_t saved_message)
+ON_PATH struct quarantine_status quarantine_look_up(struct runtime *rt, const struct class *class, mesh_bytes id,
+                                                    uint64_t saved_message)
 {
     if (__builtin_expect(atomic_load_explicit(&rt->quarantine_records, memory_order_relaxed) == 0, 1))
         return (struct quarantine_status){0};
@@ -119,7 +119,8 @@ static bool quarantine_is_housekeeping(const struct class *class, const struct m
            (class->durable && (m->kind == MESSAGE_DUE || m->kind == MESSAGE_POSTS || m->once == MESSAGE_ONCE_POST));
 }
 
-const char *quarantine_refusal(struct runtime *rt, const struct class *class, mesh_bytes id, const struct message *m)
+ON_PATH const char *quarantine_refusal(struct runtime *rt, const struct class *class, mesh_bytes id,
+                                       const struct message *m)
 {
     const struct quarantine_status status = quarantine_look_up(rt, class, id, 0);
     return status.remaining_ms > 0 && !quarantine_is_housekeeping(class, m) ? status.signal : NULL;

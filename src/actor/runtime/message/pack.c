@@ -7,6 +7,7 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/routing/route_table.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/hot_path.h"
@@ -95,9 +96,9 @@ ON_PATH mesh_term pack_read(const struct message *pack, uint16_t *offset)
 /* Waits for a sender that may have found the pack in the inbox just before the owner took it. */
 static OFF_PATH void pack_close(struct runtime *rt, const struct actor *a)
 {
-    const uint32_t stripe = atomic_load_explicit(&pids_slot(&rt->pids, a->slot)->stripe, memory_order_relaxed);
-    id_table_lock(&rt->table.stripes[stripe]);
-    id_table_unlock(&rt->table.stripes[stripe]);
+    struct id_table_stripe *stripe = route_stripe_of(rt, a);
+    id_table_lock(stripe);
+    id_table_unlock(stripe);
 }
 
 /* The entries have overwritten fields that a free message must have empty. */

@@ -3,7 +3,7 @@
 
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/routing/closing.h"
-#include "actor/runtime/routing/shard.h"
+#include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/scheduler/coroutine.h"
 
 /* A test compares this table with the manual. */
@@ -28,7 +28,7 @@ const struct ending_rule ending_rules[ENDING_CAUSES] = {
 
 bool ending_has_begun(const struct runtime *rt, const struct actor *a)
 {
-    return atomic_load_explicit(&rt->stopping, memory_order_relaxed) || !shard_is_held(a->class->capability, a->shard);
+    return atomic_load_explicit(&rt->stopping, memory_order_relaxed) || !atomic_load(&actor_shard(a)->held);
 }
 
 bool ending_is_near(const struct runtime *rt, struct actor *a)

@@ -187,7 +187,7 @@ static int route_enter(struct runtime *rt, struct worker *w, struct id_table_str
     if (rc == MESH_OK) {
         rc = route_shard_add(rt, a, r);
         if (rc != MESH_OK)
-            id_table_remove(&rt->table, stripe, r->hash, &a->entry);
+            id_table_remove(&rt->table, stripe, &a->entry);
     }
     if (rc != MESH_OK) {
         route_return_capacity(rt);
@@ -327,8 +327,7 @@ static void route_retire_pid(struct runtime *rt, struct actor *a)
 
 bool route_remove(struct runtime *rt, struct worker *w, struct actor *a)
 {
-    uint64_t hash = route_hash_of(rt, a->class, (mesh_bytes){actor_id(a), a->id_len});
-    struct id_table_stripe *stripe = id_table_stripe_of(&rt->table, hash);
+    struct id_table_stripe *stripe = route_stripe_of(rt, a);
     id_table_lock(stripe);
     assert(atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_IDLE);
     route_retire_pid(rt, a);
@@ -344,7 +343,7 @@ bool route_remove(struct runtime *rt, struct worker *w, struct actor *a)
         return false;
     }
     assert(!actor_has_deferred(a));
-    id_table_remove(&rt->table, stripe, hash, &a->entry);
+    id_table_remove(&rt->table, stripe, &a->entry);
     route_shard_remove(rt, a);
     const bool counted_out = rt->options.max_processes != 0 && lru_remove(&rt->lru, a);
     struct pid_slot *slot = pids_slot(&rt->pids, a->slot);

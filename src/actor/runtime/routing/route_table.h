@@ -80,6 +80,12 @@ static inline struct actor *route_find(const struct id_table_stripe *stripe, uin
     return (struct actor *)id_table_find(stripe, hash, route_key_matches, &want);
 }
 
+/* Returns the stripe of an actor that the caller owns. */
+static inline struct id_table_stripe *route_stripe_of(struct runtime *rt, const struct actor *a)
+{
+    return &rt->table.stripes[atomic_load_explicit(&pids_slot(&rt->pids, a->slot)->stripe, memory_order_relaxed)];
+}
+
 /* Returns the process of a number with its stripe locked, or NULL with nothing locked. It may not have run yet. */
 static ON_PATH struct actor *route_lock_actor(struct runtime *rt, uint64_t number, struct id_table_stripe **stripe)
 {

@@ -122,7 +122,7 @@ static void beam_unlist(struct beam_actor *a)
 {
     if (!a->listed)
         return;
-    id_table_remove(&a->beams->actors, id_table_stripe_of(&a->beams->actors, a->hash), a->hash, &a->entry);
+    id_table_remove(&a->beams->actors, id_table_stripe_of(&a->beams->actors, a->hash), &a->entry);
     a->listed = false;
     atomic_fetch_sub_explicit(&a->refs, 1, memory_order_relaxed); /* not the last: the caller holds one */
 }

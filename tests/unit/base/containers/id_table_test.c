@@ -71,7 +71,7 @@ static bool take_out(struct id_table *table, const struct item *item)
 {
     struct id_table_stripe *stripe = id_table_stripe_of(table, item->hash);
     id_table_lock(stripe);
-    bool removed = id_table_remove(table, stripe, item->hash, &item->entry);
+    bool removed = id_table_remove(table, stripe, &item->entry);
     id_table_unlock(stripe);
     return removed;
 }
