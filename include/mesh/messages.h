@@ -77,6 +77,10 @@
 #define mesh_castf(node, to, ...)                                                                                      \
     MESH_FORMAT_(mesh_castf_args, 2, (mesh_node *, const mesh_request *), void *, (node, to), __VA_ARGS__)
 
+/* int mesh_cast_waitf(mesh_node *node, const mesh_request *to, const char *pattern, …): see mesh_cast_wait. */
+#define mesh_cast_waitf(node, to, ...)                                                                                 \
+    MESH_FORMAT_(mesh_cast_waitf_args, 2, (mesh_node *, const mesh_request *), void *, (node, to), __VA_ARGS__)
+
 /* int mesh_postf(mesh_process *self, const mesh_request *to, const char *pattern, …): see mesh_post. */
 #define mesh_postf(self, to, ...)                                                                                      \
     MESH_FORMAT_(mesh_postf_args, 2, (mesh_process *, const mesh_request *), void *, (self, to), __VA_ARGS__)
@@ -169,6 +173,8 @@ MESH_API int mesh_call_once_asyncf_args(struct mesh_pattern *site, mesh_node *no
                                         const mesh_arg *args, size_t count);
 MESH_API int mesh_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, const char *pattern,
                              const mesh_arg *args, size_t count);
+MESH_API int mesh_cast_waitf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to,
+                                  const char *pattern, const mesh_arg *args, size_t count);
 MESH_API int mesh_postf_args(struct mesh_pattern *site, mesh_process *self, const mesh_request *to, const char *pattern,
                              const mesh_arg *args, size_t count);
 MESH_API int mesh_gen_callf_args(struct mesh_pattern *site, mesh_node *node, const mesh_server *to, uint32_t timeout_ms,

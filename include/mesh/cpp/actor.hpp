@@ -163,6 +163,13 @@ template <class T> class actor : public detail::reference
         check_no_key("casting with an idempotency key");
         node_.cast(address(), detail::invocation_of<T>(method, std::forward<Args>(args)...), given());
     }
+    // Like cast, but waits for room if the mailbox or link is full; see mesh_cast_wait.
+    template <class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>
+    void cast_wait(M method, Args &&...args) const MESH_IF_LISTED_(T)
+    {
+        check_no_key("casting with an idempotency key");
+        node_.cast_wait(address(), detail::invocation_of<T>(method, std::forward<Args>(args)...), given());
+    }
     // Invokes a method exactly once, from the running durable process; see mesh_post. Elsewhere: MESH_ECONTEXT.
     template <class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>
     void post(M method, Args &&...args) const MESH_IF_LISTED_(T)

@@ -224,6 +224,21 @@ class node_ref
         check(try_cast(to, message, options), "casting to a process");
     }
 
+    // Casts, and waits for room if the mailbox or link is full; see mesh_cast_wait.
+    template <class M>
+    int try_cast_wait(const address &to, const M &message, const call_options &options = {}) const noexcept
+    {
+        const detail::message_of<M> encoded(message);
+        if (encoded.error() != MESH_OK)
+            return encoded.error();
+        const mesh_request request = detail::request_of(to, encoded.view(), options);
+        return mesh_cast_wait(node_, &request);
+    }
+    template <class M> void cast_wait(const address &to, const M &message, const call_options &options = {}) const
+    {
+        check(try_cast_wait(to, message, options), "casting to a process");
+    }
+
     // Publishes a message to a topic's subscribers on all nodes; see mesh_publish.
     template <class M> void publish(std::string_view topic, const M &message) const
     {

@@ -55,6 +55,7 @@ mesh_sources(
     reload/reload_sweep.c
     reload/reload_timers.c
     call/result.c
+    call/offer.c
     routing/route.c
     routing/route_cast.c
     routing/route_pid.c

@@ -143,6 +143,7 @@ enum actor_fact {
     ACTOR_HAS_STOPPED = 16,   /* its last activation has ended by mesh_stop or mesh_forget */
     ACTOR_HAS_DEFERRED = 32,  /* it has deferred replies; written under their lock: deferred_reply.h */
     ACTOR_HAS_OPEN_PACK = 64, /* the last message that was pushed is a pack; written by its sender: pack.h */
+    ACTOR_HAS_OFFERS = 128,   /* senders may be waiting for room; set by them: offer.h */
 };
 
 struct relations;

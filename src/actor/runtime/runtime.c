@@ -235,6 +235,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     rt->shared_stats = must_calloc(CLASS_INDEXES, sizeof *rt->shared_stats);
     rt->absent = absent_create();
     pids_init(&rt->pids);
+    list_init(&rt->offers.waiters);
     slab_init(&rt->cells, offsetof(struct actor, inbox), offsetof(struct actor, pending));
     slab_init(&rt->arrays, 0, sizeof(void *));
     message_pool_init(&rt->messages, rt);

@@ -15,6 +15,7 @@
 #include <mesh/term.h>
 
 #include "actor/runtime/call/deferred_reply.h"
+#include "actor/runtime/call/offer.h"
 #include "actor/runtime/classes.h"
 #include "actor/runtime/client_hooks.h"
 #include "actor/runtime/crash/crash_drain.h"
@@ -192,6 +193,7 @@ struct runtime {
     struct samples samples;
     struct crash_state crash;
     struct hazards hazards;
+    struct offer_queue offers;
     struct spin deferred_replies[DEFERRED_REPLY_LOCKS];
 
     /* See classes.h. Written under the lock. Nothing is freed, so the atomic links are followed without it. */

@@ -260,7 +260,7 @@ enum spawn_outcome admin_send_cast(struct functions *f, mesh_term args, mesh_buf
         return outcome_badarg(result);
     int rc = jobs_make_request(f, &a, &request);
     if (rc == MESH_OK)
-        rc = call_cast(&f->node->runtime, &request);
+        rc = call_cast(&f->node->runtime, &request, NULL);
     return rc == MESH_OK ? OUTCOME_BUILD(result, ":ok") : outcome_failed(rc, NULL, result);
 }
 

@@ -9,6 +9,7 @@
 #include "actor/durable/keys/keys.h"
 #include "actor/runtime/call/call.h"
 #include "actor/runtime/call/call_async.h"
+#include "actor/runtime/call/offer.h"
 #include "actor/runtime/call/queue.h"
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/call/ticket.h"
@@ -73,29 +74,31 @@ void mesh_result_release(mesh_result *result)
         result_release(result);
 }
 
-static OFF_PATH int api_call_cast_slow(mesh_node *node, const mesh_request *to, mesh_term payload)
+static OFF_PATH int api_call_cast_slow(mesh_node *node, const mesh_request *to, mesh_term payload, bool waits)
 {
+    const char *function = waits ? "mesh_cast_wait" : "mesh_cast";
+    if (to == NULL)
+        return api_call_check_fully(node, function, NULL, NULL);
     mesh_request request = *to;
     request.payload = payload;
-    int rc = api_call_check_request(node, "mesh_cast", &request, NULL);
+    int rc = api_call_check_request(node, function, &request, NULL);
     if (rc == MESH_OK)
-        rc = call_cast(&node->runtime, &request);
-    return rc == MESH_OK ? rc : api_call_public_error("mesh_cast", &request, rc);
+        rc = waits ? offer_cast_wait(&node->runtime, &request) : call_cast(&node->runtime, &request, NULL);
+    return rc == MESH_OK ? rc : api_call_public_error(function, &request, rc);
 }
 
-/* Casts to the address in `to`, which is not NULL, and ignores its payload. */
-static ON_PATH int api_call_cast(mesh_node *node, const mesh_request *to, mesh_term payload)
+/* Casts to the address in `to`, and ignores its payload. */
+static ON_PATH int api_call_cast(mesh_node *node, const mesh_request *to, mesh_term payload, bool waits)
 {
-    const bool is_sent = check_is_valid_address(node, to) && to->init_arg.data == NULL && to->init_arg.len == 0 &&
-                         check_is_short(&node->runtime, payload) &&
+    const bool is_sent = to != NULL && check_is_valid_address(node, to) && to->init_arg.data == NULL &&
+                         to->init_arg.len == 0 && check_is_short(&node->runtime, payload) &&
                          call_cast_fast(&node->runtime, to, (mesh_bytes){payload.data, payload.len});
-    return __builtin_expect(is_sent, 1) ? MESH_OK : api_call_cast_slow(node, to, payload);
+    return __builtin_expect(is_sent, 1) ? MESH_OK : api_call_cast_slow(node, to, payload, waits);
 }
 
 int mesh_cast(mesh_node *node, const mesh_request *request)
 {
-    return request != NULL ? api_call_cast(node, request, request->payload)
-                           : api_call_check_fully(node, __func__, NULL, NULL);
+    return api_call_cast(node, request, request != NULL ? request->payload : term_nil(), false);
 }
 
 /* It is here, and not in messages.c, so that the cast is inlined. */
@@ -104,7 +107,17 @@ int mesh_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_reque
 {
     LOCAL_BUF(buf);
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc != MESH_OK ? rc : to != NULL ? api_call_cast(node, to, mesh_buf_term(&buf)) : mesh_cast(node, NULL);
+    return rc == MESH_OK ? api_call_cast(node, to, mesh_buf_term(&buf), false) : rc;
+}
+
+/* It fails where it could not wait even if there is room, so that the first test shows the mistake. */
+int mesh_cast_wait(mesh_node *node, const mesh_request *request)
+{
+    const struct coroutine *c = coroutine_here();
+    if (c != NULL && (c->must_not_suspend || c->step != NULL))
+        return diagnosis_explain(__func__, MESH_ECONTEXT, "%s",
+                                 c->must_not_suspend ? "" : "a durable process casts after its save; use mesh_post");
+    return api_call_cast(node, request, request != NULL ? request->payload : term_nil(), true);
 }
 
 int mesh_call_async(mesh_node *node, const mesh_request *request, mesh_done_fn done, void *context)

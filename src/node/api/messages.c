@@ -98,6 +98,15 @@ int mesh_call_once_asyncf_args(struct mesh_pattern *site, mesh_node *node, const
                          : rc;
 }
 
+int mesh_cast_waitf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, const char *pattern,
+                         const mesh_arg *args, size_t count)
+{
+    LOCAL_BUF(buf);
+    mesh_request request;
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    return rc == MESH_OK ? mesh_cast_wait(node, api_messages_request(to, &buf, &request)) : rc;
+}
+
 int mesh_postf_args(struct mesh_pattern *site, mesh_process *self, const mesh_request *to, const char *pattern,
                     const mesh_arg *args, size_t count)
 {

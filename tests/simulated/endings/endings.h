@@ -104,13 +104,14 @@ enum {
     NEEDS_CLIENT = 1 << 6,
     NEEDS_CALL = 1 << 7, /* which it answers, without a change of the state */
     NEEDS_REMINDER = 1 << 8,
+    NEEDS_VOLATILE = 1 << 9, /* a process that is not durable */
     /* What it does. */
-    WAITS = 1 << 9,         /* for the target or a thread, and any number of processes may call it at once */
-    CASTS = 1 << 10,        /* to the target's id */
-    CASTS_TO_PID = 1 << 11, /* which is not promised to arrive */
-    LINKS = 1 << 12,        /* to the target */
-    CRASHES = 1 << 13,      /* on purpose */
-    STOPS = 1 << 14
+    WAITS = 1 << 10,        /* for the target or a thread, and any number of processes may call it at once */
+    CASTS = 1 << 11,        /* to the target's id */
+    CASTS_TO_PID = 1 << 12, /* which is not promised to arrive */
+    LINKS = 1 << 13,        /* to the target */
+    CRASHES = 1 << 14,      /* on purpose */
+    STOPS = 1 << 15
 };
 
 /* The arguments of one call of a function. */

@@ -377,7 +377,8 @@ int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t t
 
 /* ---- Casts ---- */
 
-int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace)
+static int call_route_cast(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace,
+                           struct route_obstacle *obstacle)
 {
     struct route r;
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
@@ -388,12 +389,21 @@ int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *r
     tracing_attach(r.message, trace);
     if (runtime_is_leaving(rt) && capability_is_closing(r.class->capability))
         r.message->ref = CAST_FOLLOW_UP;
+    r.obstacle = obstacle;
     rc = route_to_id(rt, w, &r);
-    if (rc != MESH_OK) {
+    if (rc == MESH_OK)
+        return rc;
+    if (rc == MESH_EBUSY && obstacle != NULL)
+        obstacle->ref = (uint8_t)r.message->ref;
+    else
         stats_note_error(rt, w, r.class, stats_note_refused(rt, w, r.class, rc));
-        message_put(&rt->messages, worker_messages(w), r.message);
-    }
+    message_put(&rt->messages, worker_messages(w), r.message);
     return rc;
+}
+
+int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace)
+{
+    return call_route_cast(rt, w, request, trace, NULL);
 }
 
 /* Whether the casts of c (may be NULL) are delayed until its durable step is saved. */
@@ -412,7 +422,7 @@ static OFF_PATH void call_note_refused_cast(const struct coroutine *c, const mes
         c->current->ref = CAST_FOLLOW_UP;
 }
 
-int call_cast(struct runtime *rt, const mesh_request *request)
+int call_cast(struct runtime *rt, const mesh_request *request, struct route_obstacle *obstacle)
 {
     /* Not in call_cast_traced, which also sends the accepted casts of durable steps. */
     const int refusal = runtime_is_leaving(rt) ? closing_refusal(rt, request->capability) : MESH_OK;
@@ -422,7 +432,7 @@ int call_cast(struct runtime *rt, const mesh_request *request)
     struct worker *own = w != NULL && w->runtime == rt ? w : NULL;
     struct coroutine *c = w != NULL ? worker_running(w) : coroutine_here();
     int rc = call_is_gated(rt, c) ? coroutine_step_ops(c)->cast(rt, own, c, request)
-                                  : call_cast_traced(rt, own, request, c != NULL ? tracing_of(c) : tracing_here());
+                                  : call_route_cast(rt, own, request, tracing_here(), obstacle);
     if (rc != MESH_OK && own != NULL && c->self.actor != NULL)
         call_note_refused_cast(c, request);
     worker_leave(w);

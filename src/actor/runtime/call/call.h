@@ -7,6 +7,8 @@
 #include <mesh/call.h>
 #include <mesh/trace.h>
 
+struct offer_waiter;
+struct route_obstacle;
 struct runtime;
 struct worker;
 
@@ -16,7 +18,8 @@ struct call_server {
     const mesh_pid *pid; /* NULL: by name */
     mesh_bytes name, node;
     mesh_term message;
-    const mesh_trace *trace; /* of a cast; NULL: none */
+    const mesh_trace *trace;     /* of a cast; NULL: none */
+    struct offer_waiter *waiter; /* if not NULL, the call is an offer, which goes nowhere without a number: offer.h */
 };
 
 /* Returns the node of a remote server. */
@@ -50,8 +53,8 @@ int call_edit(struct runtime *rt, const mesh_request *request, mesh_result *resu
 /* Like call_run, to a server. timeout_ms: as in a request. */
 int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t timeout_ms, mesh_result *result);
 
-/* Implement mesh_cast and its form for servers, in user code on any thread. They never wait. */
-int call_cast(struct runtime *rt, const mesh_request *request);
+/* Implement mesh_cast and its form for servers, in user code on any thread. They never wait. obstacle may be NULL. */
+int call_cast(struct runtime *rt, const mesh_request *request, struct route_obstacle *obstacle);
 int call_server_cast(struct runtime *rt, const struct call_server *to);
 
 /* Tries route_cast from user code, for a request without init_arg. False: nothing was sent. */

@@ -58,23 +58,29 @@ static void call_thread_spin(const struct runtime *rt, struct message *m)
     call_thread_spins = spin_backoff_after_spin(call_thread_spins, is_answered);
 }
 
-/* Sleeps until the reply. Returns false at the deadline; the thread has then lost m. */
-static bool call_thread_wait(struct message *m)
+/* Sleeps until the reply. Returns false at the deadline; the thread has then lost the message. */
+static bool call_thread_wait(struct runtime *rt, const struct route *r)
 {
+    struct message *m = r->message;
     uint32_t state;
-    for (;;) {
+    for (uint64_t until_ns = m->deadline_ns != 0 ? m->deadline_ns : UINT64_MAX;;) {
         /* Acquire: pairs with call_thread_wake, so that the reply is visible. */
         state = atomic_load_explicit(&m->thread, memory_order_acquire);
         if (state == CALL_THREAD_ANSWERED)
             return true;
-        uint64_t now = clock_now_ns();
-        if (m->deadline_ns != 0 && now >= m->deadline_ns) {
+        const bool is_late = clock_now_ns() >= until_ns;
+        if (is_late && dispatch_is_offer(r)) {
+            ticket_fail(rt, NULL, m, MESH_ETIMEOUT, (mesh_term){0});
+            until_ns = UINT64_MAX; /* the thread that has closed the ticket is about to answer */
+            continue;
+        }
+        if (is_late) {
             perturb();
             return atomic_exchange_explicit(&m->thread, CALL_THREAD_GAVE_UP, memory_order_acq_rel) ==
                    CALL_THREAD_ANSWERED;
         }
         if (state == CALL_THREAD_SLEEPS) {
-            wait_on_word(&m->thread, CALL_THREAD_SLEEPS, m->deadline_ns != 0 ? m->deadline_ns : UINT64_MAX);
+            wait_on_word(&m->thread, CALL_THREAD_SLEEPS, until_ns);
         } else {
             atomic_compare_exchange_strong_explicit(&m->thread, &state, CALL_THREAD_SLEEPS, memory_order_relaxed,
                                                     memory_order_relaxed);
@@ -88,7 +94,7 @@ static int call_thread_finish(struct runtime *rt, const struct route *r, bool wa
     const bool skips_spin = wants_spin && call_thread_spins.skips > 0;
     if (wants_spin && !skips_spin)
         call_thread_spin(rt, m);
-    bool answered = call_thread_wait(m);
+    bool answered = call_thread_wait(rt, r);
     int rc = answered ? m->error : MESH_ETIMEOUT; /* the callee may notice the timeout first */
     if (rc == MESH_ETIMEOUT && r->class != NULL)
         stats_note(rt, NULL, class_index_of(r->class), COUNT_TIMEOUTS);

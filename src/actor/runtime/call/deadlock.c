@@ -50,7 +50,7 @@ static uint64_t deadlock_age_us(const struct worker *w, const struct coroutine *
 static bool deadlock_is_call(const struct runtime *rt, struct message *m, const struct deadlock_probe *q)
 {
     const struct probe_wait *at = &q->probe.at;
-    if (m == NULL || m->kind != MESSAGE_CALL || !ticket_is_open(m))
+    if (m == NULL || (m->kind != MESSAGE_CALL && m->kind != MESSAGE_OFFER) || !ticket_is_open(m))
         return false;
     if (q->ref != 0)
         return m->waiter == WAITER_PID_CALL && m->from == q->from && m->ref == q->ref;

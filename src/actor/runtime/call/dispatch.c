@@ -6,6 +6,7 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/call.h"
+#include "actor/runtime/call/offer.h"
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/routing/absent.h"
@@ -60,6 +61,8 @@ static int dispatch_make_to_server(struct runtime *rt, struct worker *w, const s
     *r = (struct route){.server = to, .message = m, .id = to->name.data != NULL ? to->name : mesh_str("")};
     m->kind = MESSAGE_CALL;
     int rc = payload_set(&m->body, m->inline_body, to->message);
+    if (rc == MESH_OK && to->waiter != NULL)
+        rc = offer_make(to->waiter, m);
     if (rc != MESH_OK)
         message_put(&rt->messages, worker_messages(w), m);
     return rc;
@@ -85,10 +88,17 @@ ON_PATH int dispatch_send(struct runtime *rt, struct worker *w, const struct act
         return route_to_id(rt, w, r);
     if (r->server->number != 0)
         return route_to_pid(rt, w, r->server->number, r->message);
+    if (r->server->waiter != NULL)
+        return offer_begin_sleep(rt, w, r->server->waiter, r->message);
     if (rt->remote.call == NULL)
         return MESH_ELOST;
     return rt->remote.call(rt->remote.context, w, r->server, from != NULL ? actor_number(from) : 0, r->message,
                            &r->remote_call);
+}
+
+bool dispatch_is_offer(const struct route *r)
+{
+    return r->server != NULL && r->server->waiter != NULL;
 }
 
 void dispatch_abandon(struct runtime *rt, struct worker *w, const struct route *r)

@@ -40,6 +40,9 @@ int dispatch_make_request(struct runtime *rt, struct worker *w, const mesh_reque
  * route_to_id, route_to_pid and remote.call, or with MESH_ELOST if the node has no peers. */
 int dispatch_send(struct runtime *rt, struct worker *w, const struct actor *from, struct route *r);
 
+/* Whether the message of a route is an offer, which its sender withdraws instead of giving up: offer.h. */
+bool dispatch_is_offer(const struct route *r);
+
 /* Abandons a call to a remote server after its caller has given up. */
 void dispatch_abandon(struct runtime *rt, struct worker *w, const struct route *r);
 

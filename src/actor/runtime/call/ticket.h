@@ -86,7 +86,7 @@ void ticket_answer_on(struct runtime *rt, struct worker *w, mesh_from from, mesh
  * NULL. */
 void ticket_fail(struct runtime *rt, struct worker *w, struct message *m, int error, mesh_term reason);
 
-/* Fails a call whose ticket the caller has closed, and which is on no list of deferred replies. */
+/* Ends, with no value, a call whose ticket the caller has closed, and which is on no list of deferred replies. */
 void ticket_refuse(struct runtime *rt, struct worker *w, struct message *m, int error);
 
 /* Completes a message that routing.take or remote.call has taken, and drops the taker's reference. value, the reply or

@@ -6,6 +6,7 @@
 #include "actor/runtime/routing/route.h"
 
 #include "actor/runtime/actor.h"
+#include "actor/runtime/call/offer.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/process/lru.h"
 #include "actor/runtime/routing/route_hints.h"
@@ -138,7 +139,7 @@ ON_PATH int route_admit(struct runtime *rt, struct actor *a, struct message *m)
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) != 0 && route_is_closed_to(a, m))
         return MESH_EMOVED;
     if (!message_has_trait(m, IS_ORDINARY))
-        return backlog_admit_signal(rt, a, m);
+        return m->kind == MESSAGE_OFFER ? offer_admit(rt, a, m) : backlog_admit_signal(rt, a, m);
     const uint32_t queued = actor_queued(a);
     const uint32_t max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
     if (queued >= max && !route_may_exceed_mailbox(m, queued))
@@ -164,6 +165,10 @@ ON_PATH int route_deliver(struct runtime *rt, struct worker *w, struct actor *a,
     if (r->direct && actor_acquire(a)) {
         r->actor = a;
         return MESH_OK;
+    }
+    if (r->obstacle != NULL && actor_queued(a) >= atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed)) {
+        r->obstacle->pid = actor_number(a);
+        return MESH_EBUSY;
     }
     int rc = route_admit(rt, a, r->message);
     if (rc == MESH_OK && r->init_arg.data != NULL && r->message->init_arg.data == NULL)

@@ -16,6 +16,13 @@ struct local_shard;
 struct runtime;
 struct worker;
 
+/* The cause of MESH_EBUSY, for a cast that can wait for room. Such a refusal is not counted. */
+struct route_obstacle {
+    uint64_t pid;  /* the number of the process whose mailbox is full, or 0 */
+    uint16_t peer; /* the slot of the peer whose link is full, or 0 */
+    uint8_t ref;   /* of the cast's message */
+};
+
 /* A message and its destination. */
 struct route {
     struct class *class;
@@ -26,8 +33,9 @@ struct route {
     /* if not 0, routing.take has allowed a start under this epoch (1: the shard has none), and is not consulted
      * again */
     uint64_t permit;
-    uint32_t timeout_ms; /* as in a request; for call_batch.h */
-    struct actor *actor; /* out: the acquired actor; the message was not pushed then */
+    uint32_t timeout_ms;             /* as in a request; for call_batch.h */
+    struct actor *actor;             /* out: the acquired actor; the message was not pushed then */
+    struct route_obstacle *obstacle; /* out; may be NULL */
 
     /* Set by route_prepare. */
     uint64_t hash, hint;       /* hash is 0 until the id table is needed */
@@ -48,6 +56,7 @@ static inline void route_init(struct route *r, struct class *class, mesh_bytes i
     r->init_arg = init_arg;
     r->direct = false;
     r->permit = permit;
+    r->obstacle = NULL;
     r->server = NULL;
     r->remote_call = 0;
 }

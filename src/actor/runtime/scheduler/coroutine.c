@@ -10,6 +10,7 @@
 #include "actor/runtime/call/call_batch.h"
 #include "actor/runtime/call/deadlock.h"
 #include "actor/runtime/call/dispatch.h"
+#include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/samples.h"
 #include "actor/runtime/process/process.h"
@@ -438,6 +439,18 @@ void coroutine_arm_waits(struct worker *w)
     w->arm_ns = w->now_ns + ARM_NS;
 }
 
+/* Ends a wait with an error. If an offer was accepted just before, its answer ends the wait instead. */
+static void coroutine_give_up(struct worker *w, struct coroutine *c, int error)
+{
+    if (c->call != NULL && c->route == NULL && dispatch_is_offer(c->on_route)) {
+        ticket_fail(w->runtime, w, c->call, error, (mesh_term){0});
+        return;
+    }
+    if (c->call != NULL)
+        c->call->coroutine = NULL;
+    coroutine_resume(w, c, error);
+}
+
 static void coroutine_wait_expired(struct worker *w, struct deadline *d)
 {
     struct coroutine *c = container_of(d, struct coroutine, deadline);
@@ -452,9 +465,7 @@ static void coroutine_wait_expired(struct worker *w, struct deadline *d)
         coroutine_set_timer(w, c, deadlock_start_probe(w, c));
         return;
     }
-    if (c->call != NULL)
-        c->call->coroutine = NULL;
-    coroutine_resume(w, c, MESH_ETIMEOUT);
+    coroutine_give_up(w, c, MESH_ETIMEOUT);
 }
 
 OFF_PATH bool coroutine_grant_grace(struct coroutine *c)
@@ -476,9 +487,7 @@ void coroutine_stop_waiting(struct worker *w, struct coroutine *c)
         coroutine_set_timer(w, c, timer_pending(&c->deadline.timer) ? c->deadline.timer.deadline_ns : UINT64_MAX);
         return;
     }
-    if (c->call != NULL)
-        c->call->coroutine = NULL;
-    coroutine_resume(w, c, MESH_ESTOPPING);
+    coroutine_give_up(w, c, MESH_ESTOPPING);
 }
 
 void coroutine_interrupt_all(struct worker *w, struct deferred *p)

@@ -356,6 +356,8 @@ PATH_ENTRY int request_route_message(void *context, struct worker *w, const stru
     const uint64_t version = routes_state(&m->routes);
     const uint16_t peer = r->permit == 0 ? routes_find(&m->routes, r->class, hash) : 0;
     const int rc = peer != 0 ? relay_send(m, w, r, hash, pending_tables_find(&m->pending, peer), version) : MESH_EMOVED;
+    if (rc == MESH_EBUSY && r->obstacle != NULL)
+        r->obstacle->peer = peer;
     return rc != MESH_EMOVED ? rc : request_route_uncached(m, w, r, hash);
 }
 

@@ -1,0 +1,239 @@
+/* Waiting for room: see offer.h. */
+#include "actor/runtime/call/offer.h"
+
+#include "actor/runtime/actor.h"
+#include "actor/runtime/call/call.h"
+#include "actor/runtime/call/dispatch.h"
+#include "actor/runtime/call/result.h"
+#include "actor/runtime/call/ticket.h"
+#include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/coroutine.h"
+#include "base/util/container_of.h"
+#include "base/util/durations.h"
+#include "base/util/log/limits.h"
+#include "base/util/minmax.h"
+
+enum { OFFER_RETRY_MS = 1, OFFER_BATCHES = 4 /* in which the senders of a full mailbox are woken */ };
+
+/* ---- The queue for links ---- */
+
+static void offer_leave_queue(struct offer_queue *q, struct offer_waiter *waiter)
+{
+    mesh_from sleeper = {0};
+    if (waiter->peer == 0)
+        return;
+    spin_lock(&q->lock);
+    for (struct list *at = waiter->link.next; !waiter->is_behind && at != &q->waiters; at = at->next) {
+        struct offer_waiter *next = container_of(at, struct offer_waiter, link);
+        if (next->peer == waiter->peer) {
+            next->is_behind = false;
+            sleeper = next->sleep;
+            break;
+        }
+    }
+    list_remove(&waiter->link);
+    spin_unlock(&q->lock);
+    waiter->peer = 0;
+    if (sleeper.call != NULL)
+        (void)ticket_drop(sleeper); /* it may have woken by itself */
+}
+
+/* Queues a sender for the link that has refused its last try. It keeps its place if that try names no obstacle. Returns
+ * whether it is behind another sender. */
+static bool offer_join_queue(struct offer_queue *q, struct offer_waiter *waiter)
+{
+    const uint16_t peer =
+        waiter->obstacle.peer != 0 || waiter->obstacle.pid != 0 ? waiter->obstacle.peer : waiter->peer;
+    if (waiter->peer != peer)
+        offer_leave_queue(q, waiter);
+    if (peer == 0)
+        return false;
+    spin_lock(&q->lock);
+    if (waiter->peer == 0) {
+        waiter->peer = peer;
+        waiter->is_behind = false;
+        for (const struct list *at = q->waiters.prev; !waiter->is_behind && at != &q->waiters; at = at->prev)
+            waiter->is_behind = container_of(at, struct offer_waiter, link)->peer == waiter->peer;
+        list_append(&q->waiters, &waiter->link);
+    }
+    const bool is_behind = waiter->is_behind;
+    spin_unlock(&q->lock);
+    return is_behind;
+}
+
+int offer_begin_sleep(struct runtime *rt, struct worker *w, struct offer_waiter *waiter, struct message *offer)
+{
+    spin_lock(&rt->offers.lock);
+    const bool is_woken = waiter->sleeps_long && !waiter->is_behind;
+    waiter->sleep = (mesh_from){offer, ticket_value(offer)};
+    spin_unlock(&rt->offers.lock);
+    if (is_woken)
+        return MESH_EBUSY;
+    message_unref(rt, w, offer);
+    return MESH_OK;
+}
+
+/* ---- The sender ---- */
+
+int offer_make(const struct offer_waiter *waiter, struct message *m)
+{
+    const mesh_term init_arg = waiter->request->init_arg;
+    m->kind = MESSAGE_OFFER;
+    m->ref = waiter->obstacle.ref;
+    return init_arg.data != NULL && waiter->obstacle.pid != 0 ? payload_set_slow(&m->init_arg, init_arg) : MESH_OK;
+}
+
+/* Offers the cast to the process of the obstacle, or sleeps if it has none. */
+static int offer_send(struct runtime *rt, struct offer_waiter *waiter, uint32_t timeout_ms)
+{
+    const uint64_t pid = waiter->obstacle.pid;
+    const struct call_server to = {
+        .number = pid, .message = pid != 0 ? waiter->request->payload : term_nil(), .waiter = waiter};
+    mesh_result result;
+    const int rc = call_server_run(rt, &to, timeout_ms, &result);
+    result_release(&result);
+    return rc;
+}
+
+/* Waits once. MESH_OK: the cast is sent. MESH_EBUSY: try again. Any other result is the sender's. */
+static int offer_wait(struct runtime *rt, struct offer_waiter *waiter, uint32_t left_ms)
+{
+    waiter->sleeps_long = offer_join_queue(&rt->offers, waiter);
+    int rc = waiter->obstacle.pid != 0 ? offer_send(rt, waiter, left_ms) : MESH_EBUSY;
+    if (rc == MESH_EBUSY) {
+        waiter->obstacle.pid = 0;
+        rc = offer_send(rt, waiter, waiter->sleeps_long ? left_ms : OFFER_RETRY_MS);
+    }
+    const bool is_final =
+        rc == MESH_OK || rc == MESH_ECYCLE || rc == MESH_ESTOPPING || rc == MESH_ESUSPENDED || rc == MESH_ENOMEM;
+    return is_final ? rc : MESH_EBUSY;
+}
+
+static int offer_try(struct runtime *rt, struct offer_waiter *waiter)
+{
+    waiter->obstacle = (struct route_obstacle){0};
+    return call_cast(rt, waiter->request, &waiter->obstacle);
+}
+
+/* Only the last try is an ordinary cast, which counts a refusal. latest_ns: a bound for the deadline, or 0. */
+static int offer_cast_by(struct runtime *rt, const mesh_request *request, uint64_t latest_ns)
+{
+    struct offer_waiter waiter = {.request = request};
+    int rc = offer_try(rt, &waiter);
+    if (rc != MESH_EBUSY)
+        return rc;
+    const uint64_t deadline_ns = dispatch_deadline_ns(clock_now_ns(), request->timeout_ms, latest_ns);
+    for (uint64_t now_ns; rc == MESH_EBUSY && ((now_ns = clock_now_ns()) < deadline_ns || deadline_ns == 0);) {
+        const uint64_t left_ms = deadline_ns == 0 ? MESH_NEVER : (deadline_ns - now_ns + NS_PER_MS - 1) / NS_PER_MS;
+        rc = offer_wait(rt, &waiter, (uint32_t)left_ms);
+        if (rc == MESH_EBUSY)
+            rc = offer_try(rt, &waiter);
+    }
+    offer_leave_queue(&rt->offers, &waiter);
+    if (rc == MESH_EBUSY)
+        rc = call_cast(rt, request, NULL);
+    return rc == MESH_EBUSY ? MESH_ETIMEOUT : rc;
+}
+
+int offer_cast_wait(struct runtime *rt, const mesh_request *request)
+{
+    const struct coroutine *c = coroutine_here();
+    const uint64_t latest_ns = c != NULL ? c->deadline_ns : 0;
+    if (c != NULL && c->self.runtime == rt)
+        return offer_cast_by(rt, request, latest_ns);
+    atomic_fetch_add_explicit(&rt->callers, 1, memory_order_seq_cst); /* keeps the node alive, as in call_in_thread */
+    const int rc = offer_cast_by(rt, request, latest_ns);
+    atomic_fetch_sub_explicit(&rt->callers, 1, memory_order_release);
+    return rc;
+}
+
+/* ---- The mailbox ---- */
+
+/* Withdrawn offers stay until the process takes messages again, so they need a bound. */
+int offer_admit(struct runtime *rt, struct actor *a, struct message *offer)
+{
+    const uint32_t queued = actor_queued(a), max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
+    if (queued < max || (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) != 0)
+        return MESH_EBUSY; /* the cast itself will do better */
+    if (queued - max >= rt->options.max_suspended)
+        return limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
+    actor_set_fact(a, ACTOR_HAS_OFFERS, true);
+    return queued < BACKLOG_SHORT ? MESH_OK : backlog_admit(rt, a, offer);
+}
+
+static void offer_move_cast(struct message *cast, struct message *offer)
+{
+    cast->kind = MESSAGE_CAST;
+    cast->class_index = offer->class_index;
+    cast->ref = offer->ref;
+    cast->traced = offer->traced;
+    cast->trace = offer->trace;
+    cast->traced_ns = offer->traced_ns;
+    cast->init_arg = offer->init_arg;
+    cast->charged_bytes = offer->charged_bytes;
+    if (offer->body.block != NULL)
+        cast->body = offer->body;
+    else
+        (void)payload_set(&cast->body, cast->inline_body, payload_term(&offer->body)); /* it is short */
+    offer->body = offer->init_arg = (struct payload){0};
+    offer->charged_bytes = 0;
+}
+
+/* Consumes and answers an offer. Returns its cast, or NULL if it is withdrawn or there is no memory. */
+static struct message *offer_accept(struct worker *w, struct message *offer)
+{
+    struct runtime *rt = w->runtime;
+    struct message *cast = NULL;
+    bool deferred;
+    if (ticket_close(offer, ticket_value(offer), &deferred)) {
+        cast = message_get(&rt->messages, worker_messages(w));
+        if (cast != NULL)
+            offer_move_cast(cast, offer);
+        ticket_refuse(rt, w, offer, cast != NULL ? MESH_OK : MESH_ENOMEM);
+    }
+    message_unref(rt, w, offer);
+    return cast;
+}
+
+void offer_accept_next(struct worker *w, struct actor *a, struct message *offer)
+{
+    struct message *cast = offer_accept(w, offer);
+    if (cast != NULL)
+        actor_put_first(a, cast);
+}
+
+/* Replaces the offer at *at with its cast, or removes it. */
+static void offer_accept_at(struct worker *w, struct actor *a, struct message **at)
+{
+    struct deferred *next = (*at)->item.next;
+    struct message *cast = offer_accept(w, *at);
+    if (cast != NULL)
+        cast->item.next = next;
+    else
+        actor_count_taken(a, 1);
+    *at = cast != NULL ? cast : message_of_item(next);
+}
+
+/* The walk stops at a signal that may end the process, which would drop the casts behind it. If ACTOR_HAS_OFFERS is
+ * cleared just after a sender has set it, that offer is accepted when it leaves the mailbox. */
+OFF_PATH void offer_accept_due(struct worker *w, struct actor *a)
+{
+    const uint32_t max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
+    if (atomic_load_explicit(&a->taken, memory_order_relaxed) % max_u64(max / OFFER_BATCHES, 1) != 0)
+        return;
+    struct message **at = &a->pending;
+    for (uint64_t ahead = 0; *at != NULL || (*at = actor_take(a)) != NULL;) {
+        struct message *m = *at;
+        if (ahead >= max || !message_has_trait(m, MAY_BE_PASSED))
+            return;
+        if (m->kind == MESSAGE_OFFER) {
+            offer_accept_at(w, a, at);
+            continue;
+        }
+        at = (struct message **)&m->item.next;
+        if (*at == NULL && (*at = actor_take(a)) == NULL) /* a sender may still append to the newest pack */
+            break;
+        ahead += m->kind == MESSAGE_PACK ? m->pack.count : 1;
+    }
+    actor_set_fact(a, ACTOR_HAS_OFFERS, false);
+}

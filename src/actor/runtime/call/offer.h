@@ -1,0 +1,62 @@
+/* Waiting for room: the casts of mesh_cast_wait that a full mailbox or link has refused.
+ *
+ * The sender waits in a call whose message is a MESSAGE_OFFER, so stops, deadlines, limits and deadlock probes treat it
+ * like any caller. It does not give up an offer, but fails its ticket. So it always learns whether the cast was sent.
+ *
+ * Mailboxes. The offer carries the cast, and joins the mailbox beyond max_mailbox. Each time the process has taken a
+ * quarter of that many messages, it turns the offers that are now within the limit into casts, and answers them.
+ *
+ * Links, and other limits. Nothing reports room there, so the sender sleeps in an offer that goes nowhere, and tries
+ * again. The senders for one link form a queue, of which only the first tries. It wakes the next one when it leaves. */
+#ifndef ACTOR_RUNTIME_CALL_OFFER_H
+#define ACTOR_RUNTIME_CALL_OFFER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <mesh/call.h>
+
+#include "actor/runtime/routing/route.h"
+#include "base/util/list.h"
+#include "base/util/threads/lock.h"
+
+/* The senders of a node that wait for links, oldest first. */
+struct offer_queue {
+    struct spin lock; /* a leaf lock; also guards the last three fields of the waiters */
+    struct list waiters;
+};
+
+/* A waiting sender; on its stack. */
+struct offer_waiter {
+    const mesh_request *request;
+    struct route_obstacle obstacle; /* of the last try */
+    bool sleeps_long;               /* until the waiter before it leaves */
+    uint16_t peer;                  /* for whose link it is queued, or 0 */
+    struct list link;
+    bool is_behind;  /* another waiter of that peer */
+    mesh_from sleep; /* its latest offer */
+};
+
+/* Implements mesh_cast_wait for validated arguments, in user code on any thread. */
+int offer_cast_wait(struct runtime *rt, const mesh_request *request);
+
+/* ---- For dispatch.c and route.c ---- */
+
+/* Makes an offer of a new message that has the cast's term. MESH_ENOMEM. */
+int offer_make(const struct offer_waiter *waiter, struct message *m);
+
+/* Consumes an offer that goes nowhere. MESH_EBUSY: the sender need not sleep, and keeps it. */
+int offer_begin_sleep(struct runtime *rt, struct worker *w, struct offer_waiter *waiter, struct message *offer);
+
+/* route_admit for an offer. */
+int offer_admit(struct runtime *rt, struct actor *a, struct message *offer);
+
+/* ---- For the owner of a process ---- */
+
+/* Accepts the offers that are due, after an ordinary message has left a mailbox with ACTOR_HAS_OFFERS. */
+void offer_accept_due(struct worker *w, struct actor *a);
+
+/* Consumes an offer that has left the mailbox. Unless it is withdrawn, its cast becomes the next message. */
+void offer_accept_next(struct worker *w, struct actor *a, struct message *offer);
+
+#endif
