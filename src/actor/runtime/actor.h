@@ -153,7 +153,7 @@ struct actor {
     uint16_t shard;
     _Atomic uint16_t flags;
     struct class *class;
-    /* Stale hints read the next three fields, even in a free cell. */
+    /* Stale hints read `slot` and `inbox`, even in a free cell. */
     uint32_t slot;           /* index in the pid table; stored atomically */
     _Atomic uint32_t serial; /* of this activation; the pid's number is serial << 32 | slot */
     _Atomic(struct message *) inbox;
@@ -285,8 +285,7 @@ static inline bool actor_is_overdue(const struct actor *a)
 
 static ON_PATH uint64_t actor_number(const struct actor *a)
 {
-    return (uint64_t)atomic_load_explicit(&a->serial, memory_order_relaxed) << 32 |
-           __atomic_load_n(&a->slot, __ATOMIC_RELAXED);
+    return (uint64_t)atomic_load_explicit(&a->serial, memory_order_relaxed) << 32 | a->slot;
 }
 
 /* Returns the number of messages in the mailbox. Each counter has one writer at a time, which saves a message two

@@ -71,8 +71,8 @@ static uint32_t pids_move(const struct pids *pids, uint32_t *from, uint32_t *to,
     for (; count < max && *from != 0; count++) {
         const uint32_t head = *from;
         _Atomic uint32_t *link = &pids_slot(pids, head - 1)->stripe;
-        *from = atomic_load_explicit(link, memory_order_relaxed);
-        atomic_store_explicit(link, *to, memory_order_relaxed);
+        *from = atomic_load_explicit(link, memory_order_relaxed) & ~PIDS_FREE;
+        atomic_store_explicit(link, PIDS_FREE | *to, memory_order_relaxed);
         *to = head;
     }
     return count;
@@ -98,7 +98,7 @@ int pids_acquire_slot(struct pids *pids, struct pids_cache *cache, uint32_t *slo
     }
     if (own->count > 0) {
         *slot = own->free - 1;
-        own->free = atomic_load_explicit(&pids_slot(pids, *slot)->stripe, memory_order_relaxed);
+        own->free = atomic_load_explicit(&pids_slot(pids, *slot)->stripe, memory_order_relaxed) & ~PIDS_FREE;
         own->count--;
     } else {
         *slot = own->next++;
@@ -111,7 +111,7 @@ int pids_acquire_slot(struct pids *pids, struct pids_cache *cache, uint32_t *slo
 void pids_release_slot(struct pids *pids, struct pids_cache *cache, uint32_t slot)
 {
     struct pids_cache one = {0}, *own = cache != NULL ? cache : &one;
-    atomic_store_explicit(&pids_slot(pids, slot)->stripe, own->free, memory_order_relaxed);
+    atomic_store_explicit(&pids_slot(pids, slot)->stripe, PIDS_FREE | own->free, memory_order_relaxed);
     own->free = slot + 1;
     if (++own->count < 2 * PIDS_BATCH && cache != NULL)
         return;

@@ -37,6 +37,8 @@ enum pids_reserved {
 
 #define PIDS_REMOTE (UINT64_C(1) << 31)
 
+#define PIDS_FREE (UINT32_C(1) << 31) /* so that a link is never taken for a stripe */
+
 static inline bool pids_is_remote(uint64_t number)
 {
     return (number & PIDS_REMOTE) != 0;
@@ -45,7 +47,7 @@ static inline bool pids_is_remote(uint64_t number)
 struct pid_slot {
     _Atomic(struct actor *) actor; /* NULL if free, or between activations */
     _Atomic uint32_t serial;
-    _Atomic uint32_t stripe; /* while free: index + 1 of the next free slot */
+    _Atomic uint32_t stripe; /* while free: PIDS_FREE, and the index + 1 of the next free slot */
 };
 
 struct pids {

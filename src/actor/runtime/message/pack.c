@@ -50,9 +50,8 @@ static ON_PATH void pack_append(struct actor *a, struct message *pack, mesh_byte
 
 OFF_PATH struct message *pack_begin(struct message *m)
 {
-    const mesh_bytes term = payload_bytes(&m->body);
-    if (term.len > 0)
-        memmove(pack_bytes(m) + 1, term.data, term.len);
+    const mesh_term term = payload_term(&m->body);
+    memmove(pack_bytes(m) + 1, term.data, term.len);
     pack_bytes(m)[0] = (uint8_t)term.len;
     m->pack = (struct message_pack){.filled = (uint16_t)(1 + term.len), .count = 1, .kind = m->kind};
     m->kind = MESSAGE_PACK;
@@ -73,12 +72,12 @@ ON_PATH bool pack_push(struct worker *w, struct actor *a, struct message *m)
 {
     if (actor_queued(a) < PACK_MIN_QUEUED || !pack_may_hold(m))
         return actor_push(a, m);
-    const mesh_bytes term = payload_bytes(&m->body);
+    const mesh_term term = payload_term(&m->body);
     struct message *pack = pack_with_room(a, term.len);
     if (pack == NULL || pack->pack.kind != m->kind || pack->by_pid != m->by_pid || pack->pid != m->pid ||
         pack->allowed != m->allowed)
         return actor_push(a, pack_begin(m));
-    pack_append(a, pack, term);
+    pack_append(a, pack, (mesh_bytes){term.data, term.len});
     message_finish(m->runtime, w, m);
     return false;
 }
@@ -88,9 +87,9 @@ ON_PATH bool pack_push(struct worker *w, struct actor *a, struct message *m)
 ON_PATH mesh_term pack_read(const struct message *pack, uint16_t *offset)
 {
     const uint8_t *entry = pack_bytes(pack) + *offset;
-    assert(*offset < pack->pack.filled);
-    *offset = (uint16_t)(*offset + 1 + entry[0]);
-    return entry[0] == 0 ? term_nil() : (mesh_term){entry + 1, entry[0], MESH_TERM_SOUND};
+    const mesh_term term = {entry + 1, entry[0], MESH_TERM_SOUND};
+    *offset = (uint16_t)(*offset + 1 + term.len);
+    return term;
 }
 
 /* Waits for a sender that may have found the pack in the inbox just before the owner took it. */
@@ -104,6 +103,7 @@ static OFF_PATH void pack_close(struct runtime *rt, const struct actor *a)
 /* The entries have overwritten fields that a free message must have empty. */
 static OFF_PATH void pack_free(struct worker *w, struct message *pack)
 {
+    assert(pack->pack.taken == pack->pack.filled);
     memset(pack_bytes(pack), 0, PACK_BYTES);
     pack->body = (struct payload){0};
     message_put(&pack->runtime->messages, worker_messages(w), pack);

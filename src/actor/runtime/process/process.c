@@ -31,6 +31,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/hot_path.h"
 #include "base/util/log/limits.h"
+#include "base/util/minmax.h"
 
 /* Returns the time at which a long handler counts as having changed its state. If the node was paused meanwhile, the
  * state must not look later than the changes that other nodes made. */
@@ -46,8 +47,8 @@ static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, str
     struct worker *w = process_after_user(c);
     c->self.callback = IN_RUNTIME;
     c->current = NULL;
-    const uint64_t now_ns = worker_clock(w), took_ns = now_ns - began_ns, turns = 1 + took_ns / TURNS_EACH_NS;
-    w->turns += turns < TURNS_MAX ? (uint32_t)turns : TURNS_MAX;
+    const uint64_t now_ns = worker_clock(w), took_ns = now_ns - began_ns;
+    w->turns += 1 + (uint32_t)min_u64(took_ns / TURNS_EACH_NS, TURNS_MAX - 1);
     const size_t bucket = histogram_add(&stats->handler_ns, took_ns); /* c is back on its worker */
     const bool is_long = __builtin_expect(bucket >= histogram_bucket((uint64_t)1 << TICK_SHIFT), 0);
     const uint64_t used_ns = is_long ? process_changed_ns(w->runtime, began_ns, now_ns) : now_ns;
@@ -568,7 +569,7 @@ static ON_PATH struct message *process_next(struct worker *w, struct actor *a, u
         if (waits && __builtin_expect(actor_has_fact(a, ACTOR_HAS_OFFERS), 0) && m != NULL &&
             message_has_trait(m, IS_ORDINARY))
             offer_accept_due(w, a);
-        if (m != NULL)
+        if (__builtin_expect(m != NULL, 1))
             return m;
         const uint32_t slot = a->slot;
         if (actor_rest(a)) {

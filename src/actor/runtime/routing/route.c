@@ -237,11 +237,9 @@ int route_to_cluster(struct runtime *rt, struct worker *w, struct route *r)
 static ON_PATH struct actor *route_lock_id(struct runtime *rt, struct route *r, struct id_table_stripe **stripe)
 {
     if (r->known != NULL) {
-        struct actor *a = route_lock_actor(rt, actor_number(r->known), stripe);
-        if (__builtin_expect(a != NULL && route_has_key(a, r->class, r->id), 1))
+        struct actor *a = route_lock_hinted(rt, r->known, r->class, r->id, stripe);
+        if (__builtin_expect(a != NULL, 1))
             return a;
-        if (a != NULL)
-            id_table_unlock(*stripe);
         route_prepare_lookup(rt, r);
     }
     *stripe = id_table_stripe_of(&rt->table, r->hash);

@@ -12,9 +12,9 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/hot_path.h"
 
-static ON_PATH bool route_cast_is_open_to(struct actor *a, const struct class *class, mesh_bytes id)
+static ON_PATH bool route_cast_is_open(const struct actor *a)
 {
-    return route_has_key(a, class, id) && (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) == 0;
+    return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) == 0;
 }
 
 static ON_PATH struct message *route_cast_make(struct runtime *rt, struct worker *w, const struct class *class,
@@ -33,7 +33,8 @@ static ON_PATH struct message *route_cast_make(struct runtime *rt, struct worker
 static ON_PATH bool route_cast_to_idle(struct runtime *rt, struct worker *w, struct actor *a, const struct class *class,
                                        mesh_bytes id, mesh_bytes term)
 {
-    struct message *m = route_cast_is_open_to(a, class, id) ? route_cast_make(rt, w, class, term) : NULL;
+    struct message *m =
+        route_has_key(a, class, id) && route_cast_is_open(a) ? route_cast_make(rt, w, class, term) : NULL;
     if (__builtin_expect(m == NULL, 0)) {
         route_put_back(rt, w, a);
         return false;
@@ -58,15 +59,15 @@ static ON_PATH bool route_cast_push(struct runtime *rt, struct worker *w, struct
     return m != NULL;
 }
 
-static ON_PATH bool route_cast_to_busy(struct runtime *rt, struct worker *w, uint64_t number, const struct class *class,
-                                       mesh_bytes id, mesh_bytes term)
+static ON_PATH bool route_cast_to_busy(struct runtime *rt, struct worker *w, const struct actor *hinted,
+                                       const struct class *class, mesh_bytes id, mesh_bytes term)
 {
     struct id_table_stripe *stripe;
-    struct actor *a = route_lock_actor(rt, number, &stripe);
+    struct actor *a = route_lock_hinted(rt, hinted, class, id, &stripe);
     bool queue = false;
     if (__builtin_expect(a == NULL, 0))
         return false;
-    const bool is_sent = route_cast_is_open_to(a, class, id) && route_cast_push(rt, w, a, term, &queue);
+    const bool is_sent = route_cast_is_open(a) && route_cast_push(rt, w, a, term, &queue);
     id_table_unlock(stripe);
     if (__builtin_expect(queue, 0))
         worker_queue(rt, w, (struct work){.actor = a});
@@ -77,11 +78,11 @@ ON_PATH bool route_cast(struct runtime *rt, struct worker *w, struct worker *hom
                         mesh_bytes term)
 {
     const struct class *class = runtime_cached_class(rt, w, to->module, to->capability);
-    if (class == NULL || class->absent || routing_has_waiting(&rt->routing))
+    if (__builtin_expect(class == NULL || class->absent, 0) || routing_has_waiting(&rt->routing))
         return false;
     struct actor *a = route_hint_find(home, route_hint_hash(class, to->id));
     if (a == NULL)
         return false;
     return actor_acquire_if_idle(a) ? route_cast_to_idle(rt, w, a, class, to->id, term)
-                                    : route_cast_to_busy(rt, w, actor_number(a), class, to->id, term);
+                                    : route_cast_to_busy(rt, w, a, class, to->id, term);
 }

@@ -1,7 +1,7 @@
 /* Hints: a worker's set-associative cache from class and id to actor. Its overrunning handlers also read it.
  *
  * A hint may be stale, and its memory may hold another actor. So the worker first acquires the actor, which succeeds
- * only for a live, idle one (slab.h), or locks the process that has its number. It then compares the id. The hash is
+ * only for a live, idle one (slab.h), or locks the process that has its pid slot. It then compares the id. The hash is
  * cheap and unkeyed: colliding ids only lose their own hints. */
 #ifndef ACTOR_RUNTIME_ROUTING_ROUTE_HINTS_H
 #define ACTOR_RUNTIME_ROUTING_ROUTE_HINTS_H

@@ -16,6 +16,16 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/containers/id_table.h"
 
+/* Like route_lock_slot, for the process of a number. */
+static ON_PATH struct actor *route_lock_actor(struct runtime *rt, uint64_t number, struct id_table_stripe **stripe)
+{
+    struct actor *a = route_lock_slot(rt, (uint32_t)number, stripe);
+    if (a == NULL || actor_number(a) == number)
+        return a;
+    id_table_unlock(*stripe);
+    return NULL;
+}
+
 bool route_is_alive(struct runtime *rt, uint64_t number)
 {
     struct id_table_stripe *stripe;

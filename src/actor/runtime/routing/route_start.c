@@ -195,7 +195,7 @@ static int route_enter(struct runtime *rt, struct worker *w, struct id_table_str
     }
     perturb();
     route_count_started(rt, w);
-    atomic_store_explicit(&slot->actor, a, memory_order_relaxed);
+    atomic_store_explicit(&slot->actor, a, memory_order_release); /* after `stripe`: see route_lock_slot */
     if (rt->options.max_processes != 0)
         lru_add(&rt->lru, a, w != NULL ? w->now_ns : clock_now_ns());
     if (r->direct) {

@@ -1,4 +1,4 @@
-/* Lookup of a process in the id table, by id or by number, for route*.c and call_batch.c. */
+/* Lookup of a process in the id table, by id or by pid slot, for route*.c and call_batch.c. */
 #ifndef ACTOR_RUNTIME_ROUTING_ROUTE_TABLE_H
 #define ACTOR_RUNTIME_ROUTING_ROUTE_TABLE_H
 
@@ -86,19 +86,30 @@ static inline struct id_table_stripe *route_stripe_of(struct runtime *rt, const 
     return &rt->table.stripes[atomic_load_explicit(&pids_slot(&rt->pids, a->slot)->stripe, memory_order_relaxed)];
 }
 
-/* Returns the process of a number with its stripe locked, or NULL with nothing locked. It may not have run yet. */
-static ON_PATH struct actor *route_lock_actor(struct runtime *rt, uint64_t number, struct id_table_stripe **stripe)
+/* Returns the process in a slot of the pid table with its stripe locked, or NULL with nothing locked. It may not have
+ * run yet. index may be any number. Acquire: a process of another stripe is seen with that stripe, or a later one. */
+static ON_PATH struct actor *route_lock_slot(struct runtime *rt, uint32_t index, struct id_table_stripe **stripe)
 {
-    struct pid_slot *slot = pids_slot(&rt->pids, (uint32_t)number);
-    uint32_t index = slot == NULL ? UINT32_MAX : atomic_load_explicit(&slot->stripe, memory_order_acquire);
-    if (number == 0 || index >= rt->table.stripe_count)
+    struct pid_slot *slot = pids_slot(&rt->pids, index);
+    const uint32_t at = slot == NULL ? UINT32_MAX : atomic_load_explicit(&slot->stripe, memory_order_acquire);
+    if (__builtin_expect(at >= rt->table.stripe_count, 0))
         return NULL;
-    *stripe = &rt->table.stripes[index];
+    *stripe = &rt->table.stripes[at];
     id_table_lock(*stripe);
-    struct actor *a = atomic_load_explicit(&slot->actor, memory_order_relaxed);
-    if (atomic_load_explicit(&slot->stripe, memory_order_relaxed) == index && a != NULL &&
-        atomic_load_explicit(&slot->serial, memory_order_relaxed) == (uint32_t)(number >> 32) &&
-        actor_number(a) == number)
+    struct actor *a = atomic_load_explicit(&slot->actor, memory_order_acquire);
+    if (__builtin_expect(a != NULL && atomic_load_explicit(&slot->stripe, memory_order_relaxed) == at, 1))
+        return a;
+    id_table_unlock(*stripe);
+    return NULL;
+}
+
+/* The same for the slot of a hinted actor, if its process has this key. */
+static ON_PATH struct actor *route_lock_hinted(struct runtime *rt, const struct actor *hinted,
+                                               const struct class *class, mesh_bytes id,
+                                               struct id_table_stripe **stripe)
+{
+    struct actor *a = route_lock_slot(rt, __atomic_load_n(&hinted->slot, __ATOMIC_RELAXED), stripe);
+    if (a == NULL || __builtin_expect(route_has_key(a, class, id), 1))
         return a;
     id_table_unlock(*stripe);
     return NULL;

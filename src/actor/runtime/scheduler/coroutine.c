@@ -241,10 +241,10 @@ static void coroutine_main(void *arg, void *data)
         struct coroutine *next;
         if (coroutine_must_send(w)) {
             call_batch_send_next(w, self);
-        } else if (w->turns >= POLL_TURNS) { // NOLINT(bugprone-branch-clone): the order of the branches matters
+        } else if (__builtin_expect(w->turns >= POLL_TURNS, 0)) { // NOLINT(bugprone-branch-clone): the order matters
             coroutine_put(w, self);
             coroutine_switch(w, self, NULL);
-        } else if (w->completions != NULL) {
+        } else if (__builtin_expect(w->completions != NULL, 0)) {
             call_async_complete(w, self);
         } else if (!coroutine_others_wait(w) && (next = coroutine_take_ready(w)) != NULL) {
             coroutine_put(w, self);
@@ -254,7 +254,7 @@ static void coroutine_main(void *arg, void *data)
             if (w->runtime->simulation == NULL) /* a simulated turn has a budget of one handler */
                 w->turns += TURNS_MAX;
             worker_deliver(w);
-        } else if (worker_take(w, &work)) {
+        } else if (__builtin_expect(worker_take(w, &work), 1)) {
             coroutine_run_work(w, self, work);
         } else if (w->ready == NULL) {
             coroutine_put(w, self);

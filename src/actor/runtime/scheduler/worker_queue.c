@@ -275,7 +275,7 @@ static ON_PATH bool worker_take_own(struct runq *q, struct work *work)
 
 ON_PATH bool worker_take(struct worker *w, struct work *work)
 {
-    if (runq_count(&w->queue) > 0 && worker_take_own(&w->queue, work))
+    if (__builtin_expect(runq_count(&w->queue) > 0 && worker_take_own(&w->queue, work), 1))
         return true;
     return w->ready == NULL && worker_steal(w, work);
 }
