@@ -78,13 +78,13 @@ static int producer_cast(mesh_process *self, void *state, mesh_term message)
     }
     savina_must(mesh_match(message, ":start"));
     for (int64_t i = 0; i < savina_n; i++)
-        SAVINA_CAST("Counter", 0, ":increment");
-    return SAVINA_CAST("Counter", 0, "{:retrieve, ~i}", savina_id(self));
+        SAVINA_CAST_WAIT("Counter", 0, ":increment");
+    return SAVINA_CAST_WAIT("Counter", 0, "{:retrieve, ~i}", savina_id(self));
 }
 
 static const mesh_module counting_producer = {.name = "Producer", .handle_cast = producer_cast};
 static const mesh_module counting_counter = {
-    .name = "Counter", .state_size = sizeof(int64_t), .handle_cast = counter_cast, .max_mailbox = SAVINA_LARGE_MAILBOX};
+    .name = "Counter", .state_size = sizeof(int64_t), .handle_cast = counter_cast};
 
 static void counting_start(void)
 {
@@ -110,13 +110,13 @@ static int dealer_cast(mesh_process *self, void *state, mesh_term message)
     savina_must(mesh_match(message, ":start"));
     for (int64_t i = 0; i < savina_n; i++)
         for (int64_t worker = 0; worker < FORK_WORKERS; worker++)
-            SAVINA_CAST("Worker", worker, ":work");
+            SAVINA_CAST_WAIT("Worker", worker, ":work");
     return MESH_OK;
 }
 
 static const mesh_module fjthroughput_dealer = {.name = "Dealer", .handle_cast = dealer_cast};
 static const mesh_module fjthroughput_worker = {
-    .name = "Worker", .state_size = sizeof(int64_t), .handle_cast = worker_cast, .max_mailbox = SAVINA_LARGE_MAILBOX};
+    .name = "Worker", .state_size = sizeof(int64_t), .handle_cast = worker_cast};
 
 static void fjthroughput_start(void)
 {

@@ -60,6 +60,8 @@ static inline int64_t savina_id(const mesh_process *self)
 
 /* mesh_castf and mesh_callf by module and number. They end the program after an error. */
 #define SAVINA_CAST(name, number, ...) savina_must(mesh_castf(savina_node, SAVINA_TO(name, number), __VA_ARGS__))
+#define SAVINA_CAST_WAIT(name, number, ...)                                                                            \
+    savina_must(mesh_cast_waitf(savina_node, SAVINA_TO(name, number), __VA_ARGS__))
 #define SAVINA_CALL(name, number, result, ...)                                                                         \
     savina_must(mesh_callf(savina_node, SAVINA_TO(name, number), result, __VA_ARGS__))
 
