@@ -242,6 +242,15 @@ static void incoming_on_outcome(struct spawn_requester *requester, uint64_t toke
     peer_release(p);
 }
 
+static bool incoming_is_awaited(struct spawn_requester *requester, uint64_t token)
+{
+    struct incoming_calls *incoming = container_of(requester, struct incoming_calls, requester);
+    spin_lock(&incoming->lock);
+    const bool is_awaited = token != 0 && incoming_find(incoming, token) != NULL;
+    spin_unlock(&incoming->lock);
+    return is_awaited;
+}
+
 static struct incoming_entry *incoming_create(const struct control *request, const struct erpc_call *call)
 {
     const size_t len = request->from.len + request->ref.len + call->res.len;
@@ -446,7 +455,9 @@ void incoming_close(struct join_peer *p)
 
 void incoming_init(struct incoming_calls *incoming)
 {
-    *incoming = (struct incoming_calls){
-        .requester = {.answer = incoming_on_outcome, .limit = incoming_set_deadline, .max_calls = INCOMING_CALLS_MAX}};
+    *incoming = (struct incoming_calls){.requester = {.answer = incoming_on_outcome,
+                                                      .limit = incoming_set_deadline,
+                                                      .is_awaited = incoming_is_awaited,
+                                                      .max_calls = INCOMING_CALLS_MAX}};
     list_init(&incoming->timed);
 }

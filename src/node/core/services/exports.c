@@ -46,7 +46,7 @@ struct exports {
 struct exports_call {
     struct list in; /* in exports->open until the reply */
     struct exports_entry *export;
-    struct spawn_requester *requester;
+    struct spawn_requester *requester; /* set to NULL under the lock before the reply, which may free it */
     uint64_t token;
     mesh_export_fn fn;
     void *context;
@@ -90,6 +90,13 @@ static void exports_put_error(mesh_buf *out, int error)
     (void)mesh_put_atom(out, service_error(error, name)); /* fits the inline buffer, so it cannot fail */
 }
 
+/* Whether a stop must wait for an open call: its function still runs, its reply is leaving, or its caller waits. */
+static bool exports_is_owed(const struct exports_call *o)
+{
+    return atomic_load_explicit(&o->refs, memory_order_relaxed) > 1 || o->requester == NULL ||
+           o->requester->is_awaited == NULL || o->requester->is_awaited(o->requester, o->token);
+}
+
 static void exports_on_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
     struct exports_call *o = context;
@@ -97,15 +104,19 @@ static void exports_on_reply(void *context, const uint64_t tags[2], int error, c
     const mesh_bytes no_head = {NULL, 0};
     LOCAL_BUF(reason);
     (void)tags;
-    if (error != MESH_OK && atomic_load_explicit(&e->runtime->stopping, memory_order_relaxed)) /* past its deadline */
-        discard(e->runtime, NULL, DISCARD_REPLY, DISCARD_INTERRUPTED);
+    if (error != MESH_OK && atomic_load_explicit(&e->runtime->stopping, memory_order_relaxed) && exports_is_owed(o))
+        discard(e->runtime, NULL, DISCARD_REPLY, DISCARD_INTERRUPTED); /* the stop is past its deadline */
     if (error != MESH_OK)
         exports_put_error(&reason, error);
+    pthread_mutex_lock(&e->lock);
+    struct spawn_requester *requester = o->requester;
+    o->requester = NULL;
+    pthread_mutex_unlock(&e->lock);
     if (error == MESH_OK)
-        o->requester->answer(o->requester, o->token, SPAWN_RETURN, no_head, result->value);
+        requester->answer(requester, o->token, SPAWN_RETURN, no_head, result->value);
     else
-        o->requester->answer(o->requester, o->token, error == MESH_ENOREPLY ? SPAWN_EXIT : SPAWN_ERROR, no_head,
-                             mesh_buf_term(&reason));
+        requester->answer(requester, o->token, error == MESH_ENOREPLY ? SPAWN_EXIT : SPAWN_ERROR, no_head,
+                          mesh_buf_term(&reason));
     pthread_mutex_lock(&e->lock);
     list_remove(&o->in);
     e->open_count--;
@@ -321,7 +332,9 @@ uint32_t exports_finish(struct exports *e)
 {
     pthread_mutex_lock(&e->lock);
     e->refuses = true;
-    const uint32_t count = e->open_count;
+    uint32_t count = 0;
+    LIST_FOR_EACH (struct exports_call, o, &e->open, in)
+        count += exports_is_owed(o);
     pthread_mutex_unlock(&e->lock);
     return count;
 }

@@ -32,7 +32,7 @@ int exports_remove(struct exports *e, const char *module, const char *function, 
 /* Whether a function is exported now. An empty `function` matches any function of the module. */
 bool exports_has(struct exports *e, mesh_bytes module, mesh_bytes function, uint32_t arity);
 
-/* Refuses new calls, and returns the number of those that have no reply yet. */
+/* Refuses new calls, and returns the number of those without a reply that a stop must wait for. */
 uint32_t exports_finish(struct exports *e);
 
 /* Fails the calls without a reply, as losses. Call from a plain thread, after the runtime stops and before the

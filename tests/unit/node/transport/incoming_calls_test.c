@@ -394,7 +394,10 @@ static void a_closed_link_frees_its_calls(void **state)
     link_close(&s.link);
     for (int i = 0; i < CALLS / 2; i++) /* the rest is the node's to end */
         assert_int_equal(reply_number(shelf.from[i], 1), MESH_OK);
-    agent_stop(s.node);
+    uint64_t lost = 1;
+    assert_int_equal(mesh_node_finish_stop(s.node, &lost), MESH_OK);
+    assert_int_equal(lost, 0); /* nobody waits for those replies */
+    script_reset();
 }
 
 static void calls_in_flight_are_bounded(void **state)
