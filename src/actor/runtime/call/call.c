@@ -377,8 +377,8 @@ int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t t
 
 /* ---- Casts ---- */
 
-static int call_route_cast(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace,
-                           struct route_obstacle *obstacle)
+static int call_send_cast(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace,
+                          struct route_obstacle *obstacle)
 {
     struct route r;
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
@@ -403,7 +403,7 @@ static int call_route_cast(struct runtime *rt, struct worker *w, const mesh_requ
 
 int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace)
 {
-    return call_route_cast(rt, w, request, trace, NULL);
+    return call_send_cast(rt, w, request, trace, NULL);
 }
 
 /* Whether the casts of c (may be NULL) are delayed until its durable step is saved. */
@@ -432,7 +432,7 @@ int call_cast(struct runtime *rt, const mesh_request *request, struct route_obst
     struct worker *own = w != NULL && w->runtime == rt ? w : NULL;
     struct coroutine *c = w != NULL ? worker_running(w) : coroutine_here();
     int rc = call_is_gated(rt, c) ? coroutine_step_ops(c)->cast(rt, own, c, request)
-                                  : call_route_cast(rt, own, request, tracing_here(), obstacle);
+                                  : call_send_cast(rt, own, request, tracing_here(), obstacle);
     if (rc != MESH_OK && own != NULL && c->self.actor != NULL)
         call_note_refused_cast(c, request);
     worker_leave(w);
