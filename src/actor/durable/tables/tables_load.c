@@ -106,17 +106,18 @@ static void tables_init_page(struct tables_page *page, const struct gate *g, con
     list_init(&page->rows);
 }
 
-static void tables_free_page(struct tables_page *page)
-{
-    LIST_FOR_EACH_SAFE (struct overlay_entry, row, &page->rows, link)
-        free(row);
-}
-
-/* Adds a page to the overlay. If it is full, it covers the keys only as far as its last row. */
-static void tables_fill(struct overlay *o, const struct tables_reader *r, struct store_key_range covered,
-                        struct tables_page *page)
+/* Ends the load of a page, which has returned rc. Frees a failed page, and adds any other to the overlay. If that is
+ * full, it covers the keys only as far as its last row. */
+static void tables_end_page(struct overlay *o, const struct tables_reader *r, struct store_key_range covered,
+                            struct tables_page *page, int rc)
 {
     uint8_t end[TABLES_POSITION_BYTES];
+    if (rc != MESH_OK) {
+        LIST_FOR_EACH_SAFE (struct overlay_entry, row, &page->rows, link)
+            free(row);
+        overlay_end_load(o);
+        return;
+    }
     if (page->count >= page->query.limit || page->bytes >= page->query.limit_bytes) {
         const mesh_bytes after = overlay_successor(overlay_entry_in(page->rows.prev));
         memcpy(end, after.data, after.len);
@@ -126,6 +127,7 @@ static void tables_fill(struct overlay *o, const struct tables_reader *r, struct
             covered.to = (mesh_bytes){end, after.len};
     }
     overlay_fill(o, r->table, covered, &page->rows);
+    overlay_end_load(o);
 }
 
 static int tables_load_page(struct coroutine *c, struct tables_reader *r)
@@ -135,11 +137,7 @@ static int tables_load_page(struct coroutine *c, struct tables_reader *r)
     page.query.reverse = r->reverse;
     r->page_rows = r->page_rows < TABLES_PAGE_ROWS_MAX / 2 ? 2 * r->page_rows : TABLES_PAGE_ROWS_MAX;
     const int rc = tables_load(c, &page.read, &page.rc);
-    if (rc == MESH_OK)
-        tables_fill(c->step->gate->overlay, r, r->keys, &page);
-    else
-        tables_free_page(&page);
-    overlay_end_load(c->step->gate->overlay);
+    tables_end_page(c->step->gate->overlay, r, r->keys, &page, rc);
     return rc;
 }
 
@@ -180,13 +178,9 @@ static bool tables_load_ahead(struct coroutine *c, struct tables_reader *r)
     const int rc = tables_try_load(c, &page.read, &page.rc);
     LIST_FOR_EACH (struct overlay_entry, row, &page.rows, link)
         row->is_unused = true;
-    if (rc == MESH_OK)
-        tables_fill(c->step->gate->overlay, r, keys, &page);
-    else
-        tables_free_page(&page);
     if (rc == MESH_ESYSTEM)
         r->table->misses = -OVERLAY_WASTE_MAX;
-    overlay_end_load(c->step->gate->overlay);
+    tables_end_page(c->step->gate->overlay, r, keys, &page, rc);
     return rc == MESH_OK;
 }
 
@@ -277,13 +271,9 @@ static int tables_resolve_doubt(struct coroutine *c, struct overlay_table *t, ui
     tables_set_keys(&r, (struct store_key_range){.from = overlay_key(overlay_entry_in(t->doubts.next))});
     tables_init_page(&page, c->step->gate, t, r.keys, rows);
     const int rc = tables_load(c, &page.read, &page.rc);
-    if (rc == MESH_OK) {
+    if (rc == MESH_OK)
         overlay_resolve_doubt(o, t, &page.rows);
-        tables_fill(o, &r, r.keys, &page);
-    } else {
-        tables_free_page(&page);
-    }
-    overlay_end_load(o);
+    tables_end_page(o, &r, r.keys, &page, rc);
     return rc;
 }
 
