@@ -395,15 +395,16 @@ int snapshots_adopt(struct snapshots *s, const mesh_store_key *key, const struct
 /* ---- Lookup ---- */
 
 /* Returns the key's entry with its stripe locked, or NULL with nothing locked. */
-static struct snapshot_entry *snapshots_lock(struct snapshots *s, const mesh_store_key *key, struct flat_key *flat,
+static struct snapshot_entry *snapshots_lock(struct snapshots *s, const mesh_store_key *key,
                                              struct id_table_stripe **stripe)
 {
+    struct flat_key flat;
     if (snapshots_empty(s))
         return NULL;
-    snapshots_flatten(s, key, flat);
-    *stripe = id_table_stripe_of(&s->table, flat->hash);
+    snapshots_flatten(s, key, &flat);
+    *stripe = id_table_stripe_of(&s->table, flat.hash);
     id_table_lock(*stripe);
-    struct snapshot_entry *k = snapshots_find(*stripe, flat);
+    struct snapshot_entry *k = snapshots_find(*stripe, &flat);
     if (k == NULL)
         id_table_unlock(*stripe);
     return k;
@@ -413,8 +414,7 @@ static struct snapshot_entry *snapshots_lock(struct snapshots *s, const mesh_sto
 static struct snapshot_entry *snapshots_lock_state(struct snapshots *s, const mesh_store_key *key,
                                                    struct id_table_stripe **stripe)
 {
-    struct flat_key flat;
-    struct snapshot_entry *k = snapshots_lock(s, key, &flat, stripe);
+    struct snapshot_entry *k = snapshots_lock(s, key, stripe);
     if (k == NULL || k->len > 0)
         return k;
     id_table_unlock(*stripe);
@@ -501,9 +501,8 @@ void snapshots_restored(struct snapshots *s, const mesh_store_key *key)
 
 struct snapshot_entry *snapshots_take(struct snapshots *s, const mesh_store_key *key, struct saved_state *state)
 {
-    struct flat_key flat;
     struct id_table_stripe *stripe;
-    struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
+    struct snapshot_entry *k = snapshots_lock(s, key, &stripe);
     if (k == NULL)
         return NULL;
     snapshots_remove(s, stripe, k);
@@ -514,9 +513,8 @@ struct snapshot_entry *snapshots_take(struct snapshots *s, const mesh_store_key 
 
 int snapshots_forget(struct snapshots *s, const mesh_store_key *key, uint64_t epoch)
 {
-    struct flat_key flat;
     struct id_table_stripe *stripe;
-    struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
+    struct snapshot_entry *k = snapshots_lock(s, key, &stripe);
     if (k == NULL)
         return MESH_OK;
     bool newer = k->epoch > epoch;
@@ -530,9 +528,8 @@ int snapshots_forget(struct snapshots *s, const mesh_store_key *key, uint64_t ep
 
 bool snapshots_clear_awake(struct snapshots *s, const mesh_store_key *key)
 {
-    struct flat_key flat;
     struct id_table_stripe *stripe;
-    struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
+    struct snapshot_entry *k = snapshots_lock(s, key, &stripe);
     if (k == NULL)
         return false;
     const bool was_awake = k->awake, deletes = k->len == 0;
