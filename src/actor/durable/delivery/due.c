@@ -112,23 +112,16 @@ static uint64_t due_time_of(const struct due_item *item)
 
 /* ---- The wall clock ---- */
 
-/* Sets *offset_ms, unless the thread was preempted between reading the two clocks. */
-static void due_read_offset(int64_t *offset_ms)
-{
-    const uint64_t before_ms = clock_now_ns() / NS_PER_MS, wall_ms = clock_wall_ms();
-    if (clock_now_ns() / NS_PER_MS - before_ms < DUE_STEP_MS / 10)
-        *offset_ms = (int64_t)wall_ms - (int64_t)before_ms;
-}
-
 /* Whether the wall clock has stepped since this last returned true. Runs on worker 0. */
 static bool due_clock_stepped(struct due_scheduler *s)
 {
-    int64_t offset_ms = s->offset_ms;
-    due_read_offset(&offset_ms);
-    const int64_t step_ms = offset_ms - s->offset_ms;
+    const uint64_t before_ms = clock_now_ns() / NS_PER_MS, wall_ms = clock_wall_ms();
+    if (clock_now_ns() / NS_PER_MS - before_ms >= DUE_STEP_MS / 10) /* preempted between reading the two clocks */
+        return false;
+    const int64_t step_ms = (int64_t)wall_ms - (int64_t)before_ms - s->offset_ms;
     if (step_ms > -DUE_STEP_MS && step_ms < DUE_STEP_MS)
         return false;
-    s->offset_ms = offset_ms;
+    s->offset_ms += step_ms;
     log_write(&s->runtime->log, MESH_LOG_WARN, "wall clock stepped; reminders and key expiry follow it",
               log_number("step_ms", step_ms));
     return true;
