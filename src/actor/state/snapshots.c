@@ -7,6 +7,7 @@
 
 #include "base/placement/phash2.h"
 #include "base/term/local_buf.h"
+#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/log/log.h"
 
@@ -115,8 +116,7 @@ static struct snapshot_entry *snapshots_copy_in(struct snapshots *s, const struc
     fresh->awake = state->awake;
     fresh->exact = state->version.exact;
     memcpy(fresh->bytes, flat->bytes, flat->len);
-    if (fresh->len > 0)
-        memcpy(fresh->bytes + flat->len, state->snapshot.data, state->snapshot.len);
+    bytes_put((uint8_t *)fresh->bytes + flat->len, state->snapshot.data, state->snapshot.len);
     return fresh;
 }
 

@@ -559,8 +559,7 @@ void unsaved_discard(struct runtime *rt, const mesh_store_key *key)
 static void unsaved_list_shard(struct unsaved *u, const char *capability, uint32_t shard, uint32_t shards,
                                struct list *keys)
 {
-    const uint32_t power = shards & (0U - shards); /* the highest power of two that divides it */
-    const uint32_t step = power < UNSAVED_STRIPES ? power : UNSAVED_STRIPES;
+    const uint32_t step = UINT32_C(1) << __builtin_ctz(shards | UNSAVED_STRIPES); /* their greatest common divisor */
     pthread_mutex_lock(&u->lock);
     for (uint32_t i = shard % step; u->index != NULL && i < UNSAVED_STRIPES; i += step) {
         uint32_t cursor = 0;

@@ -17,6 +17,7 @@
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "base/util/log/log.h"
+#include "base/util/minmax.h"
 #include "base/util/retry_policy.h"
 #include "base/util/threads/threads.h"
 #include "base/util/threads/wait.h"
@@ -70,14 +71,13 @@ static void exporter_note_failure(struct exporter *e, const struct collector_res
     e->failures++;
     e->stop_failures += exporter_is_stopping(e);
     const uint64_t now_ns = clock_now_ns();
-    const uint64_t throttled_ms =
-        result->retry_after_ms < EXPORTER_RETRY_AFTER_MAX_MS ? result->retry_after_ms : EXPORTER_RETRY_AFTER_MAX_MS;
+    const uint64_t throttled_ms = min_u64(result->retry_after_ms, EXPORTER_RETRY_AFTER_MAX_MS);
     const uint64_t backoff_ms =
         result->outcome == COLLECTOR_PERMANENT
             ? e->config.delay_ms
             : exporter_backoff_ms(e->stop_failures > 0 ? 1 : e->failures, spans_random(e->spans));
     e->throttled_ns = now_ns + throttled_ms * NS_PER_MS;
-    e->backoff_ns = now_ns + (backoff_ms > throttled_ms ? backoff_ms : throttled_ms) * NS_PER_MS;
+    e->backoff_ns = now_ns + max_u64(backoff_ms, throttled_ms) * NS_PER_MS;
 }
 
 static void exporter_log_partial_success(struct exporter *e, struct otlp_response response)

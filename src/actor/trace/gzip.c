@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/util/load.h"
+
 enum { GZIP_ZLIB_HEADER = 2, GZIP_ZLIB_TRAILER = 4, GZIP_LEVEL = 1 };
 
 /* Immutable once loaded. */
@@ -49,9 +51,7 @@ int gzip_compress(mesh_buf *buf)
         free(packed);
         return MESH_ENOMEM;
     }
-    const uint64_t crc_and_size = gzip_zlib.crc(0, buf->data, (unsigned)buf->len) | (uint64_t)buf->len << 32;
-    for (unsigned i = 0; i < sizeof trailer; i++)
-        trailer[i] = (uint8_t)(crc_and_size >> 8 * i);
+    store_le64(trailer, gzip_zlib.crc(0, buf->data, (unsigned)buf->len) | (uint64_t)buf->len << 32);
     mesh_buf_clear(buf);
     int rc = mesh_buf_append(buf, header, sizeof header);
     rc = rc ? rc : mesh_buf_append(buf, packed + GZIP_ZLIB_HEADER, len - GZIP_ZLIB_HEADER - GZIP_ZLIB_TRAILER);

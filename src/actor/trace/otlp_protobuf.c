@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "actor/trace/otlp.h"
+#include "base/util/load.h"
 #include "base/util/utf8.h"
 
 enum { PROTOBUF_VARINT = 0, PROTOBUF_FIXED64 = 1, PROTOBUF_LENGTH = 2, PROTOBUF_VARINT_BYTES = 10 };
@@ -45,8 +46,7 @@ static void protobuf_put_number(struct protobuf_writer *w, unsigned field, uint6
 static void protobuf_put_fixed64(struct protobuf_writer *w, unsigned field, uint64_t number)
 {
     uint8_t bytes[8];
-    for (unsigned i = 0; i < sizeof bytes; i++)
-        bytes[i] = (uint8_t)(number >> 8 * i);
+    store_le64(bytes, number);
     protobuf_append_varint(w, field << 3 | PROTOBUF_FIXED64);
     protobuf_append(w, bytes, sizeof bytes);
 }

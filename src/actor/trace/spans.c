@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/util/clock.h"
+#include "base/util/load.h"
 #include "base/util/random.h"
 #include "base/util/siphash.h"
 #include "base/util/threads/wait.h"
@@ -74,9 +75,7 @@ void spans_configure(struct spans *spans, uint32_t max_batch, struct spans_sampl
 /* The high values are selected, as in OpenTelemetry's consistent probability sampling. */
 static bool spans_selects(const struct spans *spans, const mesh_trace *trace)
 {
-    uint64_t value = 0;
-    for (size_t i = sizeof trace->trace_id - 7; i < sizeof trace->trace_id; i++)
-        value = value << 8 | trace->trace_id[i];
+    const uint64_t value = load_be64(trace->trace_id + 8) % SPANS_ALL; /* its last seven bytes */
     return value >= SPANS_ALL - spans->sampler.share;
 }
 

@@ -14,6 +14,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/util/clock.h"
+#include "base/util/minmax.h"
 
 enum {
     KEYS_EXPIRY_STEPS = 16,                    /* expiry is rounded up by 1/16 of the lifetime */
@@ -29,10 +30,8 @@ static uint64_t keys_lifetime_ms(const struct gate *g)
 
 uint64_t keys_expiry_ms(const struct gate *g)
 {
-    const uint64_t longest_ms = INT64_MAX / 2; /* a due time must be below 2^63 */
-    const uint64_t lifetime_ms = keys_lifetime_ms(g) < longest_ms ? keys_lifetime_ms(g) : longest_ms;
-    uint64_t step = lifetime_ms / KEYS_EXPIRY_STEPS + 1;
-    step = step < KEYS_EXPIRY_ROUND_MAX_MS ? step : KEYS_EXPIRY_ROUND_MAX_MS;
+    const uint64_t lifetime_ms = min_u64(keys_lifetime_ms(g), INT64_MAX / 2); /* a due time must be below 2^63 */
+    const uint64_t step = min_u64(lifetime_ms / KEYS_EXPIRY_STEPS + 1, KEYS_EXPIRY_ROUND_MAX_MS);
     const mesh_bytes id = gate_id(g).id;
     const uint64_t shift_ms = siphash13((struct siphash_key){0, 0}, id.data, id.len) % step;
     const uint64_t latest_ms = clock_wall_ms() + lifetime_ms + step - 1;

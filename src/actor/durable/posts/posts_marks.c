@@ -9,21 +9,18 @@
 #include "actor/durable/rows.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "base/util/bytes.h"
 #include "base/util/load.h"
 
 enum { POSTS_MARK_BYTES = POSTS_NUMBER_BYTES + 1 };
 
 size_t posts_key(char key[POSTS_KEY_BYTES], mesh_bytes capability, mesh_bytes module, mesh_bytes id)
 {
-    const mesh_bytes part[] = {capability, module, id};
-    size_t len = 0;
-    for (int i = 0; i < 3; i++) {
-        memcpy(key + len, part[i].data, part[i].len);
-        len += part[i].len;
-        if (i < 2)
-            key[len++] = '\0';
-    }
-    return len;
+    uint8_t *end = bytes_put((uint8_t *)key, capability.data, capability.len);
+    *end++ = '\0';
+    end = bytes_put(end, module.data, module.len);
+    *end++ = '\0';
+    return (size_t)(bytes_put(end, id.data, id.len) - (uint8_t *)key);
 }
 
 mesh_bytes posts_reservation_name(char name[POSTS_KEY_BYTES], mesh_bytes sender, uint64_t tag)
