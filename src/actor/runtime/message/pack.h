@@ -18,7 +18,7 @@ struct actor;
 struct message;
 struct worker;
 
-enum { PACK_MIN_QUEUED = 16 }; /* a shorter mailbox stays in the cache, and whole messages are faster */
+enum { PACK_MIN_QUEUED = 4 }; /* in a shorter mailbox, whole messages are faster */
 
 /* actor_push for a message that may become an entry, and is then freed. w: the running worker or NULL. */
 bool pack_push(struct worker *w, struct actor *a, struct message *m);
