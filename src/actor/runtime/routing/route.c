@@ -166,7 +166,8 @@ ON_PATH int route_deliver(struct runtime *rt, struct worker *w, struct actor *a,
         r->actor = a;
         return MESH_OK;
     }
-    if (r->obstacle != NULL && actor_queued(a) >= atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed)) {
+    if (r->obstacle != NULL && actor_queued(a) >= atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed) &&
+        (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) == 0) {
         r->obstacle->pid = actor_number(a);
         return MESH_EBUSY;
     }

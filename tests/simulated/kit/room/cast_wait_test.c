@@ -1,0 +1,455 @@
+/* Tests the contract of mesh_cast_wait. */
+#include "simulated/kit/room/sink.h"
+
+#include <stdio.h>
+
+#include "actor/runtime/routing/route_pid.h"
+#include "base/util/minmax.h"
+#include "node/core/node.h"
+#include "support/kit/throttle.h"
+#include "support/limits.h"
+
+enum { MAILBOX = 8, HOLD_MS = 500, SLACK_MS = 40, SEEDS = 4, LINK_BYTES = 64 << 10, BODY_BYTES = 10000 };
+
+static mesh_node *a, *b;
+
+/* The process "a1" is suspended, and its mailbox is full. */
+static void begin_full(uint64_t seed)
+{
+    sink_begin(seed, MAILBOX);
+    a = sink_node("a@h", NULL);
+    sink_fill(a, "a1", HOLD_MS, MAILBOX);
+}
+
+static void start_senders(const char *id, uint32_t senders, uint32_t count)
+{
+    for (uint32_t i = 0; i < senders; i++)
+        sender_start(sender_add(a, id, count), i % 2 == 0 ? HANDLER : TASK);
+}
+
+static uint32_t count_sent(void)
+{
+    uint32_t sent = 0;
+    for (uint32_t i = 0; i < sink.sender_count; i++)
+        sent += sink.senders[i].sent;
+    return sent;
+}
+
+static void expect_all_to_arrive(void)
+{
+    mesh_test_advance(SINK_SETTLE_MS);
+    for (uint32_t i = 0; i < sink.sender_count; i++)
+        OK(sink.senders[i].rc);
+    sink_expect_senders();
+}
+
+/* ---- Room in a mailbox ---- */
+
+static void each_kind_of_sender_waits_and_is_no_refusal(void **state)
+{
+    (void)state;
+    for (enum sender_kind kind = 0; kind < SENDER_KINDS; kind++) {
+        begin_full(kind);
+        const uint64_t began_ms = mesh_test_now_ms();
+        sender_start(sender_add(a, "a1", 100), kind);
+        expect_all_to_arrive();
+        sink_expect_numbers(MAILBOX);
+        assert_in_range(sink.senders[0].end_ms - began_ms, HOLD_MS, HOLD_MS + SLACK_MS);
+        assert_int_equal(sink_stats(a).busy + sink_stats(a).refused + times_reached(a, "max_mailbox"), 0);
+    }
+}
+
+static void senders_get_room_in_order_and_in_batches(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        uint32_t batches = 0;
+        begin_full(seed);
+        sink.delay_ms = 100;
+        start_senders("a1", SINK_SENDERS, 1);
+        assert_int_equal(count_sent(), 0);
+        for (uint32_t ms = 0, sent = 0; ms < 4000; ms += 10, sent = count_sent()) {
+            mesh_test_advance(10);
+            batches += count_sent() > sent;
+            assert_in_range(mesh_test_mailbox(a, "a", "Sink", "a1", NULL, 0), 0, MAILBOX);
+            assert_true(count_sent() <= sink.count && count_sent() + MAILBOX / 4 > min_u64(sink.count, SINK_SENDERS));
+        }
+        assert_in_range(batches, 1, SINK_SENDERS / (MAILBOX / 4) + 1);
+        expect_all_to_arrive();
+        for (uint32_t i = 0; i < SINK_SENDERS; i++)
+            assert_int_equal(sink.records[MAILBOX + i], (i + 1) * SINK_STRIDE);
+    }
+}
+
+static void many_senders_keep_their_order_in_any_mailbox(void **state)
+{
+    static const uint32_t sizes[] = {1, 2, 7, 40};
+    (void)state;
+    for (size_t i = 0; i < 2 * sizeof sizes / sizeof *sizes; i++) {
+        sink_begin(i, sizes[i / 2]);
+        sink.module.durable = i % 2 == 1;
+        a = sink_node("a@h", NULL);
+        sink_fill(a, "a1", HOLD_MS, 1);
+        start_senders("a1", 6, 100);
+        sender_start(sender_add(a, "a1", 100), THREAD);
+        expect_all_to_arrive();
+    }
+}
+
+static void a_cast_keeps_its_term_trace_and_init_arg(void **state)
+{
+    static const uint32_t sizes[] = {0, 50, 51, 52, 53, 54, 100000};
+    const mesh_trace trace = {{7}, {9}, 0};
+    (void)state;
+    for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
+        sink_begin(i, MAILBOX);
+        a = sink_node("a@h", NULL);
+        sink_fill(a, "a1", HOLD_MS, MAILBOX - 1);
+        sink_cast(a, "a1", ":stop");
+        struct sender *s = sender_add(a, "a1", 1);
+        s->bytes = sizes[i];
+        s->trace = &trace;
+        s->to.init_arg = mesh_constant("42");
+        sender_start(s, (enum sender_kind)(i % SENDER_KINDS));
+        expect_all_to_arrive();
+        assert_int_equal(sink.bytes, sizes[i]);
+        assert_int_equal(sink.init_arg, 42);
+        assert_memory_equal(sink.trace.trace_id, trace.trace_id, sizeof trace.trace_id);
+    }
+}
+
+static void senders_that_outrun_a_receiver_do_not_sleep(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < UINT64_C(4) * SEEDS; seed++) {
+        sink_begin(seed, 1 + (uint32_t)seed % MAILBOX);
+        a = sink_node("a@h", NULL);
+        const uint64_t began_ms = mesh_test_now_ms();
+        for (uint32_t i = 0; i < 4; i++) {
+            char message[16];
+            (void)sender_add(a, "a1", 100);
+            snprintf(message, sizeof message, "{:run, %u}", i);
+            sink_cast(a, (const char[]){'a', (char)('2' + i), '\0'}, message);
+        }
+        expect_all_to_arrive();
+        for (uint32_t i = 0; i < 4; i++)
+            assert_int_equal(sink.senders[i].end_ms, began_ms);
+    }
+}
+
+/* ---- Errors ---- */
+
+static void after_a_timeout_nothing_was_sent(void **state)
+{
+    (void)state;
+    for (enum sender_kind kind = 0; kind < SENDER_KINDS; kind++) {
+        begin_full(kind);
+        const uint64_t began_ms = mesh_test_now_ms();
+        struct sender *s = sender_add(a, "a1", 1);
+        s->to.timeout_ms = 100;
+        sender_start(s, kind);
+        mesh_test_advance(SINK_SETTLE_MS);
+        assert_int_equal(s->rc, MESH_ETIMEOUT);
+        assert_in_range(s->end_ms - began_ms, 100, 100 + SLACK_MS);
+        assert_int_equal(sink.count, MAILBOX);
+        assert_int_equal(sink_stats(a).busy, 1);
+        assert_int_equal(sink_discarded_casts(a), 0);
+    }
+}
+
+static void a_handler_waits_until_the_deadline_of_its_call(void **state)
+{
+    const mesh_request to = {.capability = "a", .module = "Roomy", .id = {"r", 1}, .timeout_ms = 100};
+    mesh_result result;
+    (void)state;
+    begin_full(1);
+    const uint64_t began_ms = mesh_test_now_ms();
+    const struct sender *s = sender_add(a, "a1", 1);
+    (void)mesh_callf(a, &to, &result, "{:run, 0}");
+    mesh_result_release(&result);
+    mesh_test_advance(SINK_SETTLE_MS);
+    assert_int_equal(s->rc, MESH_ETIMEOUT);
+    assert_in_range(s->end_ms - began_ms, 100, 100 + SLACK_MS);
+    sink_expect_senders();
+}
+
+static void a_deadlock_ends_one_wait(void **state)
+{
+    static const struct {
+        const char *of_a1, *of_a2, *target;
+    } cases[] = {
+        {"{:run, 0}", NULL, "a1"},
+        {"{:run, 0}", "{:run, 1}", "a2"},
+        {"{:call, \"a2\", {:run, 0}}", NULL, "a1"},
+        {"{:run, 0}", "{:call, \"a1\", nil}", "a2"},
+        {"{:call, \"b1\", {:call, \"a2\", {:run, 0}}}", NULL, "a1"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        sink_begin(i, MAILBOX);
+        a = sink_node("a@h", NULL);
+        b = sink_node("b@h", NULL);
+        const uint64_t began_ms = mesh_test_now_ms();
+        const struct sender *first = sender_add(a, cases[i].target, 3 * MAILBOX);
+        const struct sender *second = i == 1 ? sender_add(a, "a1", 3 * MAILBOX) : NULL;
+        sink_cast(a, "a1", cases[i].of_a1);
+        if (cases[i].of_a2 != NULL)
+            sink_cast(a, "a2", cases[i].of_a2);
+        mesh_test_advance(SINK_SETTLE_MS);
+        assert_int_equal(sink.cycles + (first->rc == MESH_ECYCLE) + (second != NULL && second->rc == MESH_ECYCLE), 1);
+        assert_in_range(first->end_ms - began_ms, 0, 3000);
+        sink_expect_senders();
+    }
+}
+
+static void cast_in_callback(void *rc, int error, const mesh_result *result)
+{
+    const mesh_request to = sink_at("a1");
+    (void)error, (void)result;
+    *(int *)rc = mesh_cast_wait(a, &to);
+}
+
+static void a_sender_that_cannot_wait_fails_even_if_there_is_room(void **state)
+{
+    const mesh_request to = sink_at("a2");
+    int rc = MESH_OK;
+    (void)state;
+    sink_begin(1, MAILBOX);
+    sink.module.durable = true;
+    a = sink_node("a@h", NULL);
+    const struct sender *s = sender_add(a, "a1", 1);
+    OK(mesh_call_asyncf(a, &to, cast_in_callback, &rc, "{:run, 0}"));
+    mesh_test_advance(SINK_SETTLE_MS);
+    assert_int_equal(s->rc, MESH_ECONTEXT);
+    assert_int_equal(rc, MESH_ECONTEXT);
+    assert_int_equal(sink.count, 0);
+    assert_int_equal(mesh_cast_wait(a, NULL), MESH_EINVAL);
+    assert_int_equal(mesh_cast_wait(NULL, &to), MESH_EINVAL);
+}
+
+static void waits_and_withdrawn_casts_are_bounded(void **state)
+{
+    enum { SUSPENDED = 4 };
+    struct process_info info;
+    (void)state;
+    sink_begin(1, MAILBOX);
+    sink.options.max_suspended = SUSPENDED;
+    sink.options.max_threads = 1;
+    a = sink_node("a@h", NULL);
+    sink_cast(a, "a1", ":listen");
+    sink_fill(a, "a1", 3000, MAILBOX);
+    for (int i = 0; i < 2 * SUSPENDED; i++) { /* each thread adds to the limit */
+        sender_add(a, "a1", 1)->to.timeout_ms = 50;
+        sender_start(&sink.senders[i], HANDLER);
+    }
+    assert_int_equal(sink.senders[2 * SUSPENDED - 1].rc, MESH_ESUSPENDED);
+    for (int i = 0; i < SUSPENDED; i++) {
+        struct sender *s = sender_add(a, "a1", 1);
+        s->to.timeout_ms = 50;
+        sender_start(s, THREAD);
+        assert_int_equal(s->rc, MESH_ETIMEOUT);
+    }
+    assert_true(route_inspect(&a->runtime, sink.pid.number, &info, NULL));
+    assert_int_equal(info.messages, MAILBOX + SUSPENDED);
+    sender_start(sender_add(a, "a1", 100), THREAD);
+    mesh_test_advance(SINK_SETTLE_MS);
+    assert_int_equal(count_sent(), 100);
+    sink_expect_senders();
+}
+
+/* ---- Endings ---- */
+
+static void waiting_casts_go_to_the_next_activation(void **state)
+{
+    (void)state;
+    for (uint32_t place = 0; place < 2 * MAILBOX; place++) {
+        const bool crashes = place >= MAILBOX;
+        sink_begin(place, MAILBOX);
+        a = sink_node("a@h", NULL);
+        sink_fill(a, "a1", HOLD_MS, place % MAILBOX);
+        sink_cast(a, "a1", crashes ? ":crash" : ":stop");
+        for (uint32_t i = place % MAILBOX + 1; i < MAILBOX; i++)
+            sink_cast(a, "a1", "nil");
+        start_senders("a1", 12, 1);
+        mesh_test_advance(SINK_SETTLE_MS);
+        assert_int_equal(count_sent(), 12);
+        assert_int_equal(sink.count + sink_discarded_casts(a), MAILBOX - 1 + 12);
+        if (!crashes)
+            sink_expect_senders();
+    }
+}
+
+enum change { PASSIVATE, RELOAD, DRAIN, UNREGISTER, CHANGES };
+
+static void senders_outlast_a_change_of_the_receiver(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < CHANGES * SEEDS; i++) {
+        const enum change change = (enum change)(i % CHANGES);
+        sink_begin(i, MAILBOX);
+        a = sink_node("a@h", "c");
+        b = sink_node("b@h", NULL);
+        sink_fill(a, "c1", HOLD_MS, MAILBOX);
+        start_senders("c1", 4, 2);
+        if (change == PASSIVATE) {
+            OK(mesh_passivate(a, "c", 0, NULL));
+        } else if (change == RELOAD) {
+            sink_reload(a);
+        } else {
+            sink_serve(b, "c");
+            OK(change == DRAIN ? mesh_drain(a, 10000) : mesh_unregister_capabilities(a, &(const char *){"c"}, 1));
+        }
+        mesh_test_advance(SINK_SETTLE_MS);
+        sink_expect_numbers(MAILBOX);
+        sink_expect_senders();
+        assert_in_range(count_sent(), change == DRAIN ? 4 : 8, 8);
+    }
+}
+
+static int unregister(mesh_node *node, void *arg)
+{
+    (void)arg;
+    return mesh_unregister_capabilities(node, &(const char *){"c"}, 1);
+}
+
+/* The cast follows the process, so the mailbox is no obstacle. */
+static void a_full_mailbox_that_is_closed_for_a_move_delays_no_sender(void **state)
+{
+    (void)state;
+    sink_begin(1, MAILBOX);
+    a = sink_node("a@h", "c");
+    b = sink_node("b@h", NULL);
+    sink_fill(a, "c1", 2500, MAILBOX);
+    sink_serve(b, "c");
+    OK(mesh_spawn(a, unregister, NULL, NULL));
+    mesh_test_advance(1500);
+    const uint64_t began_ms = mesh_test_now_ms();
+    sender_start(sender_add(a, "c1", 1), THREAD);
+    assert_int_equal(sink.senders[0].end_ms, began_ms);
+    expect_all_to_arrive();
+}
+
+static void a_stop_of_the_node_ends_every_wait(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < SEEDS; i++) {
+        sink_begin(i, MAILBOX);
+        a = sink_node("a@h", NULL);
+        sink_fill(a, "a1", i % 2 == 0 ? HOLD_MS : 600000, MAILBOX);
+        for (uint32_t k = 0; k < 4; k++) {
+            sender_add(a, "a1", 20)->to.timeout_ms = MESH_NEVER;
+            sender_start(&sink.senders[k], k % 2 == 0 ? HANDLER : TASK);
+        }
+        (void)mesh_node_stop(a);
+        for (uint32_t k = 0; k < 4; k++)
+            if (sink.senders[k].rc != MESH_OK && sink.senders[k].rc != MESH_ENOCAPABILITY) /* as for a call */
+                assert_int_equal(sink.senders[k].rc, MESH_ESTOPPING);
+        sink_expect_senders();
+    }
+}
+
+/* ---- Other nodes ---- */
+
+static void begin_slow_link(uint64_t seed)
+{
+    sink_begin(seed, 0);
+    throttle_links(UINT64_C(8) * LINK_BYTES, LINK_BYTES);
+    a = sink_node("a@h", NULL);
+    b = sink_node("b@h", NULL);
+    assert_string_equal(mesh_test_call(a, "b", "Sink", "b1", ":listen"), ":ok");
+}
+
+static void start_bulk_sender(enum sender_kind kind, uint32_t timeout_ms)
+{
+    struct sender *s = sender_add(a, "b1", 40);
+    s->bytes = BODY_BYTES;
+    s->to.timeout_ms = timeout_ms;
+    sender_start(s, kind);
+}
+
+/* The whole transfer takes six seconds, and no cast may wait for two. */
+static void senders_take_turns_at_a_full_link(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        begin_slow_link(seed);
+        for (int i = 0; i < 7; i++)
+            start_bulk_sender(i % 2 == 0 ? HANDLER : TASK, 2000);
+        start_bulk_sender(THREAD, 2000);
+        expect_all_to_arrive();
+        assert_int_equal(sink_stats(a).busy, 0);
+    }
+}
+
+/* Neither a timeout of the first sender nor one in the middle leaves the others asleep. */
+static void the_queue_for_a_link_survives_timeouts(void **state)
+{
+    (void)state;
+    begin_slow_link(1);
+    mesh_test_cut_one_way(a, b);
+    for (uint32_t i = 0; i < 6; i++)
+        start_bulk_sender(i < 3 ? HANDLER : TASK, i % 2 == 0 ? 100 : MESH_NEVER);
+    mesh_test_advance(2000);
+    mesh_test_heal();
+    mesh_test_advance(SINK_SETTLE_MS);
+    for (uint32_t i = 0; i < 6; i++)
+        assert_int_equal(sink.senders[i].rc, i % 2 == 0 ? MESH_ETIMEOUT : MESH_OK);
+    sink_expect_senders();
+}
+
+static void senders_leave_the_queue_when_either_node_ends(void **state)
+{
+    (void)state;
+    for (int own = 0; own < 2; own++) {
+        begin_slow_link(1);
+        for (uint32_t i = 0; i < 6; i++)
+            start_bulk_sender(i < 3 ? HANDLER : TASK, MESH_NEVER);
+        if (own)
+            (void)mesh_node_stop(a);
+        else
+            mesh_test_crash(b);
+        mesh_test_advance(UINT64_C(5) * SINK_SETTLE_MS);
+        for (uint32_t i = 0; i < 6; i++)
+            assert_int_not_equal(sink.senders[i].rc, SINK_RUNNING);
+    }
+}
+
+static void another_node_drops_and_counts_at_a_full_mailbox(void **state)
+{
+    (void)state;
+    sink_begin(1, MAILBOX);
+    a = sink_node("a@h", NULL);
+    b = sink_node("b@h", NULL);
+    assert_string_equal(mesh_test_call(a, "b", "Sink", "b1", ":listen"), ":ok");
+    sink_fill(b, "b1", HOLD_MS, MAILBOX);
+    start_senders("b1", 1, 5);
+    OK(sink.senders[0].rc);
+    mesh_test_advance(SINK_SETTLE_MS);
+    assert_int_equal(sink.count, MAILBOX);
+    assert_int_equal(sink_discarded_casts(b), 5);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_kind_of_sender_waits_and_is_no_refusal),
+        cmocka_unit_test(senders_get_room_in_order_and_in_batches),
+        cmocka_unit_test(many_senders_keep_their_order_in_any_mailbox),
+        cmocka_unit_test(a_cast_keeps_its_term_trace_and_init_arg),
+        cmocka_unit_test(senders_that_outrun_a_receiver_do_not_sleep),
+        cmocka_unit_test(after_a_timeout_nothing_was_sent),
+        cmocka_unit_test(a_handler_waits_until_the_deadline_of_its_call),
+        cmocka_unit_test(a_deadlock_ends_one_wait),
+        cmocka_unit_test(a_sender_that_cannot_wait_fails_even_if_there_is_room),
+        cmocka_unit_test(waits_and_withdrawn_casts_are_bounded),
+        cmocka_unit_test(waiting_casts_go_to_the_next_activation),
+        cmocka_unit_test(senders_outlast_a_change_of_the_receiver),
+        cmocka_unit_test(a_full_mailbox_that_is_closed_for_a_move_delays_no_sender),
+        cmocka_unit_test(a_stop_of_the_node_ends_every_wait),
+        cmocka_unit_test(senders_take_turns_at_a_full_link),
+        cmocka_unit_test(the_queue_for_a_link_survives_timeouts),
+        cmocka_unit_test(senders_leave_the_queue_when_either_node_ends),
+        cmocka_unit_test(another_node_drops_and_counts_at_a_full_mailbox),
+    };
+    return cmocka_run_group_tests(tests, NULL, sink_end);
+}
