@@ -153,9 +153,10 @@ int offer_cast_wait(struct runtime *rt, const mesh_request *request)
 int offer_admit(struct runtime *rt, struct actor *a, struct message *offer)
 {
     const uint32_t queued = actor_queued(a), max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
-    if (queued < max || (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) != 0)
-        return MESH_EBUSY; /* the cast itself will do better */
-    if (queued - max >= rt->options.max_suspended)
+    if (queued < max - max / OFFER_BATCHES ||
+        (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) != 0)
+        return MESH_ENOPROCESS; /* the obstacle is gone, so the sender tries again at once */
+    if (queued >= (uint64_t)max + rt->options.max_suspended)
         return limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
     actor_set_fact(a, ACTOR_HAS_OFFERS, true);
     return queued < BACKLOG_SHORT ? MESH_OK : backlog_admit(rt, a, offer);
