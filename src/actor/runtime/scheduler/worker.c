@@ -326,7 +326,9 @@ static OFF_PATH void worker_await_stack(struct worker *w)
 /* Runs coroutines until they are idle or a poll is due. False: the worker was taken from this thread. */
 static bool worker_run_coroutines(struct worker *w, struct thread_slot *thread)
 {
-    struct coroutine *c = coroutine_take_ready(w);
+    struct coroutine *c = w->min_streak != 0 ? coroutine_get(w) : NULL;
+    if (c == NULL)
+        c = coroutine_take_ready(w);
     if (c == NULL)
         c = coroutine_get(w);
     if (c == NULL) {
@@ -344,6 +346,17 @@ static bool worker_run_coroutines(struct worker *w, struct thread_slot *thread)
     late->back.deliver = worker_hand_back;
     worker_defer(w, &late->back);
     return false;
+}
+
+/* Resumed handlers go before the run queue. If they compute for long between short waits, that would advance by only
+ * one entry for each wait. So after turns that have lasted for TURNS_NS, the run queue goes first for as long. */
+static void worker_share_time(struct worker *w)
+{
+    if (w->min_streak == 0 && w->now_ns >= w->poll_ns)
+        w->queue_first_ns = w->now_ns + TURNS_NS;
+    w->min_streak = w->now_ns < w->queue_first_ns && runq_count(&w->queue) > 0 ? STREAK_MAX : 0;
+    if (w->streak < w->min_streak)
+        w->streak = w->min_streak;
 }
 
 /* Serves links and timers, and starts no handler: see watchdog.h. */
@@ -377,6 +390,8 @@ void worker_run(void *arg)
             w->trim_stacks_ns = w->now_ns + WORKER_TRIM_STACKS_NS;
         atomic_fetch_add_explicit(&thread->turn, 1, memory_order_relaxed);
         own = worker_run_coroutines(w, thread);
+        if (own)
+            worker_share_time(w);
     }
     threads_set_worker(false);
     thread_slot_release(thread);

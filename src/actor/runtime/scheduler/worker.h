@@ -116,9 +116,11 @@ struct worker {
     struct coroutine *ready, **ready_tail;           /* that can resume */
     struct message *completions, **completions_tail; /* of asynchronous calls: see call_async.c */
     uint32_t streak;                                 /* see STREAK_MAX */
-    uint32_t burst;                                  /* callers that resumed out of turn: coroutine_resume_next */
-    uint32_t turns;                                  /* since the last poll: POLL_TURNS */
-    uint64_t poll_ns;                                /* when the next poll is due: TURNS_NS */
+    uint32_t min_streak; /* STREAK_MAX until queue_first_ns, so that the run queue goes first; otherwise 0 */
+    uint64_t queue_first_ns;
+    uint32_t burst;   /* callers that resumed out of turn: coroutine_resume_next */
+    uint32_t turns;   /* since the last poll: POLL_TURNS */
+    uint64_t poll_ns; /* when the next poll is due: TURNS_NS */
     struct call_batch call_batch;
     const struct actor *fetched; /* the last prefetched actor: route_prepare */
     bool starts;                 /* the last lookup started a process, so the next may too */

@@ -207,6 +207,33 @@ static void test_awaiting_finished_tasks_does_not_stall_timers(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
+/* Each wait ends after one queued task. Returns MESH_OK if the end of the queue is reached within a fifth of them. */
+static int await_tasks_in_turn(mesh_node *node, void *unused)
+{
+    enum { TASKS = 5000 };
+    static mesh_task *tasks[TASKS];
+    static atomic_bool flag, is_at_end;
+    size_t steps = 0;
+    (void)unused;
+    for (size_t i = 0; i < TASKS; i++)
+        assert_int_equal(mesh_spawn(node, set_flag, i < TASKS - 1 ? &flag : &is_at_end, &tasks[i]), MESH_OK);
+    for (size_t i = 0; i < TASKS; i++) {
+        assert_int_equal(mesh_await(tasks[i], 0, NULL), MESH_OK);
+        steps += !is_at_end;
+        for (const uint64_t until_ns = clock_now_ns() + 500000; !is_at_end && clock_now_ns() < until_ns;)
+            continue;
+    }
+    return steps < TASKS / 5 ? MESH_OK : MESH_ETIMEOUT;
+}
+
+static void test_computing_between_short_waits_does_not_starve_the_run_queue(void **state)
+{
+    (void)state;
+    mesh_node *node = start_with_silent_module();
+    run_task(node, await_tasks_in_turn, NULL);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+}
+
 /* ---- Handlers that are long, but too short for the watchdog ---- */
 
 enum { SLOW_MESSAGES = 60, SLOW_NS = 1500000 };
@@ -345,6 +372,7 @@ int main(void)
         cmocka_unit_test(test_a_worker_that_wakes_just_before_the_watchdog_parks_is_watched),
         cmocka_unit_test(test_short_waits_let_other_work_run),
         cmocka_unit_test(test_awaiting_finished_tasks_does_not_stall_timers),
+        cmocka_unit_test(test_computing_between_short_waits_does_not_starve_the_run_queue),
         cmocka_unit_test(test_a_timeout_does_not_wait_for_a_batch_of_long_handlers),
         cmocka_unit_test(test_retrying_a_refused_call_is_one_long_handler),
         cmocka_unit_test(test_retrying_at_max_suspended_is_one_long_handler),
