@@ -176,10 +176,8 @@ static void remote_joins_on_message(void *context, void *client, mesh_bytes name
 static void remote_joins_on_broadcast(void *context, void *room, mesh_bytes name, mesh_term payload)
 {
     struct list *members = room;
-    for (struct list *next, *link = members->next; link != members; link = next) {
-        next = link->next;
-        remote_joins_on_message(context, container_of(link, struct remote_join, in_room), name, payload);
-    }
+    LIST_FOR_EACH_SAFE (struct remote_join, j, members, in_room)
+        remote_joins_on_message(context, j, name, payload);
 }
 
 static void remote_joins_on_ended(void *context, void *client, mesh_join_end how, const mesh_outcome *outcome)

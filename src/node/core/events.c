@@ -162,14 +162,12 @@ void event_apply(struct membership *m, struct link_event *event)
 
 void event_apply_all(struct membership *m, struct list *applied)
 {
-    for (struct list *at = m->runner.queue.next, *next; at != &m->runner.queue; at = next) {
-        struct link_event *event = (struct link_event *)at;
-        next = at->next;
+    LIST_FOR_EACH_SAFE (struct link_event, event, &m->runner.queue, item.in) {
         if (event->item.kind != RUNNER_EVENT || event->kind >= EVENT_SYNC)
             continue;
-        list_remove(at);
+        list_remove(&event->item.in);
         event_apply(m, event);
-        list_append(applied, at);
+        list_append(applied, &event->item.in);
     }
 }
 
@@ -206,9 +204,7 @@ void event_finish(struct membership *m, struct link_event *event)
 
 void event_finish_all(struct membership *m, struct list *applied)
 {
-    for (struct list *at = applied->next, *next; at != applied; at = next) {
-        next = at->next;
-        event_finish(m, (struct link_event *)at);
-    }
+    LIST_FOR_EACH_SAFE (struct link_event, event, applied, item.in)
+        event_finish(m, event);
     list_init(applied);
 }

@@ -115,8 +115,7 @@ static void link_count_lost(struct membership *m)
 /* Fails a dead link's sent requests, which may have been handled, and reroutes the unsent ones. */
 static void link_end_lost(struct membership *m, struct worker *w, struct list *lost)
 {
-    while (!list_is_empty(lost)) {
-        struct request *q = (struct request *)lost->next;
+    LIST_FOR_EACH_SAFE (struct request, q, lost, item.in) {
         list_remove(&q->item.in);
         const bool unsent = beam_is_unsent(q);
         beam_detach(q);

@@ -315,8 +315,7 @@ int membership_undrain(struct membership *m)
  * MESH_ELOST: the outcome is unknown. */
 static void membership_end_sent(struct membership *m, struct list *sent)
 {
-    while (!list_is_empty(sent)) {
-        struct request *q = (struct request *)sent->next;
+    LIST_FOR_EACH_SAFE (struct request, q, sent, item.in) {
         list_remove(&q->item.in);
         const bool is_forwarded = request_has_remote_caller(q);
         if (is_forwarded)

@@ -381,8 +381,7 @@ static bool incoming_collect_expired(struct join_peer *p, uint64_t now_ns, struc
 {
     struct incoming_calls *incoming = &p->incoming;
     spin_lock(&incoming->lock);
-    while (!list_is_empty(&incoming->timed)) {
-        struct incoming_entry *a = (struct incoming_entry *)incoming->timed.next;
+    LIST_FOR_EACH_SAFE (struct incoming_entry, a, &incoming->timed, in) {
         if (a->due_ns > now_ns)
             break;
         incoming_remove(incoming, a);
@@ -415,10 +414,7 @@ void incoming_expire(struct join *j, uint64_t now_ns)
     pthread_mutex_unlock(&j->lock);
     if (more)
         atomic_store_explicit(&j->has_deadlines, true, memory_order_relaxed);
-    while (!list_is_empty(&late)) {
-        struct incoming_entry *a = (struct incoming_entry *)late.next;
-        list_remove(&a->in);
-        assert(late.next != &a->in);
+    LIST_FOR_EACH_SAFE (struct incoming_entry, a, &late, in) {
         incoming_send_timeout(a);
         peer_release(a->peer);
         free(a);

@@ -201,9 +201,7 @@ static void epmd_io_on_ready(uv_poll_t *poll, int status, int events)
 static void epmd_io_on_sweep(uv_timer_t *timer)
 {
     struct epmd_io *io = timer->data;
-    for (struct list *at = io->clients.next; at != &io->clients;) {
-        struct epmd_io_client *client = container_of(at, struct epmd_io_client, link);
-        at = at->next;
+    LIST_FOR_EACH_SAFE (struct epmd_io_client, client, &io->clients, link) {
         if (epmd_conn_expired(&client->conn, clock_now_ms())) {
             epmd_io_log_refusal(io, REFUSAL_TIMEOUT);
             epmd_io_close_client(client);

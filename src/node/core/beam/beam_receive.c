@@ -247,8 +247,7 @@ static void beam_on_exit(struct node_link *link, struct worker *w, uint64_t numb
     (void)beam_cleanup(a); /* no monitor is left to return */
     beam_unlock(a);
     block_release(pid);
-    while (!list_is_empty(&sent)) {
-        struct request *q = (struct request *)sent.next;
+    LIST_FOR_EACH_SAFE (struct request, q, &sent, item.in) {
         list_remove(&q->item.in);
         beam_finish(link->m, w, q, &o, 0, NULL);
     }

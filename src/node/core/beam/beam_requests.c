@@ -351,8 +351,7 @@ void beam_advance_or_reroute(struct beam_actor *a)
         beam_take_all(a, &a->waiting, &moved);
         beam_unlock(a);
     }
-    while (!list_is_empty(&moved)) {
-        struct request *q = (struct request *)moved.next;
+    LIST_FOR_EACH_SAFE (struct request, q, &moved, item.in) {
         list_remove(&q->item.in);
         beam_reroute_or_end(a->beams->m, NULL, q, MESH_EMOVED);
     }

@@ -76,21 +76,17 @@ int yields_begin(struct membership *m, const struct yield_shards *sets, size_t c
 void yields_collect(struct membership *m, bool all, struct list *ended)
 {
     const uint64_t now_ns = list_is_empty(&m->yields) ? 0 : clock_now_ns();
-    for (struct list *at = m->yields.next, *next; at != &m->yields; at = next) {
-        struct yields_waiter *y = (struct yields_waiter *)at;
-        next = at->next;
+    LIST_FOR_EACH_SAFE (struct yields_waiter, y, &m->yields, in) {
         if (!all && now_ns < y->until_ns && !yields_is_vacant(m, y))
             continue;
-        list_remove(at);
-        list_append(ended, at);
+        list_remove(&y->in);
+        list_append(ended, &y->in);
     }
 }
 
 void yields_end(struct membership *m, struct list *ended)
 {
-    for (struct list *at = ended->next, *next; at != ended; at = next) {
-        struct yields_waiter *y = (struct yields_waiter *)at;
-        next = at->next;
+    LIST_FOR_EACH_SAFE (struct yields_waiter, y, ended, in) {
         pthread_mutex_lock(&m->lock);
         const bool vacant = yields_is_vacant(m, y);
         /* From now on, the peer has YIELD_MS to announce its capabilities. */
@@ -107,8 +103,7 @@ void yields_end(struct membership *m, struct list *ended)
 uint64_t yields_due_ns(const struct membership *m)
 {
     uint64_t due_ns = UINT64_MAX;
-    for (const struct list *at = m->yields.next; at != &m->yields; at = at->next)
-        if (((const struct yields_waiter *)at)->until_ns < due_ns)
-            due_ns = ((const struct yields_waiter *)at)->until_ns;
+    LIST_FOR_EACH (struct yields_waiter, y, &m->yields, in)
+        due_ns = y->until_ns < due_ns ? y->until_ns : due_ns;
     return due_ns;
 }

@@ -415,8 +415,7 @@ void recalls_on_link_down(struct membership *m, uint16_t slot)
             for (uint32_t shard = 0; shard < cap->count; shard++)
                 if (cap->routes[shard].peer == slot)
                     cap->routes[shard].peer = 0;
-    for (struct list *at = m->recalls.shards.next; at != &m->recalls.shards; at = at->next) {
-        struct recall_shard *s = (struct recall_shard *)at;
+    LIST_FOR_EACH (struct recall_shard, s, &m->recalls.shards, in) {
         recall_drop_overrides(m, s, slot);
         if (recall_is_open(s, slot))
             recall_end(m, s, slot);
@@ -455,9 +454,7 @@ uint32_t recalls_run(struct membership *m, uint64_t now_ns)
     uint32_t missing = 0;
     if (now_ns < recalls->due_ns)
         return 0;
-    for (struct list *at = recalls->shards.next, *next; at != &recalls->shards; at = next) {
-        struct recall_shard *s = (struct recall_shard *)at;
-        next = at->next;
+    LIST_FOR_EACH_SAFE (struct recall_shard, s, &recalls->shards, in) {
         if (s->due_ns <= now_ns && !s->counted) {
             recall_free_shard(s);
             continue;
@@ -481,9 +478,7 @@ uint32_t recalls_run(struct membership *m, uint64_t now_ns)
 
 void recalls_close(struct membership *m)
 {
-    for (struct list *at = m->recalls.shards.next, *next; at != &m->recalls.shards; at = next) {
-        struct recall_shard *s = (struct recall_shard *)at;
-        next = at->next;
+    LIST_FOR_EACH_SAFE (struct recall_shard, s, &m->recalls.shards, in) {
         if (s->suspended)
             (void)recall_expire(m, s);
         while (s->overrides != NULL)
@@ -515,14 +510,12 @@ void recalls_collect(struct membership *m, struct link_event *recall)
 {
     const mesh_bytes capability = event_capability(recall);
     struct list *parked = request_bucket(m, capability, recall->shard);
-    for (struct list *at = parked->next, *next; at != parked; at = next) {
-        struct request *q = (struct request *)at;
-        next = at->next;
+    LIST_FOR_EACH_SAFE (struct request, q, parked, item.in) {
         if (q->from != recall->link || !q->direct || !request_is_in(q, capability, recall->shard))
             continue;
         request_delist(m, q);
         request_extend_cast(m, q, clock_now_ns()); /* its origin may not see the progress */
-        list_append(&recall->returned, at);
+        list_append(&recall->returned, &q->item.in);
         m->stats.moved += !q->cast;
     }
 }
@@ -531,8 +524,7 @@ void recalls_adopt(struct membership *m, struct node_link *link)
 {
     for (struct list *parked = m->requests.parked; parked < m->requests.parked + REQUEST_BUCKETS; parked++) {
         bool any = false;
-        for (struct list *at = parked->next; at != parked; at = at->next) {
-            struct request *q = (struct request *)at;
+        LIST_FOR_EACH (struct request, q, parked, item.in) {
             if (q->from == link && q->direct && q->cast) {
                 request_make_local(q);
                 any = true;
@@ -556,10 +548,8 @@ static void recall_name_target(struct membership *m, const struct request *q, ch
 
 void recalls_return(struct membership *m, struct link_event *recall)
 {
-    for (struct list *at = recall->returned.next, *next; at != &recall->returned; at = next) {
-        struct request *q = (struct request *)at;
+    LIST_FOR_EACH_SAFE (struct request, q, &recall->returned, item.in) {
         char node[MESH_NAME_SIZE];
-        next = at->next;
         recall_name_target(m, q, node);
         const int rc = q->cast ? relay_return_cast(m, q, mesh_str(node)) : MESH_OK;
         if (!q->cast) {

@@ -189,10 +189,8 @@ void request_end(struct membership *m, struct worker *w, struct request *q, int 
 
 void request_end_all(struct membership *m, struct list *requests, int error)
 {
-    for (struct list *at = requests->next, *next; at != requests; at = next) {
-        next = at->next;
-        request_end(m, NULL, (struct request *)at, error);
-    }
+    LIST_FOR_EACH_SAFE (struct request, q, requests, item.in)
+        request_end(m, NULL, q, error);
     list_init(requests);
 }
 
@@ -337,10 +335,8 @@ uint64_t request_count_unsettled(struct membership *m)
 {
     uint64_t count = m->recalls.suspended + beam_count_casts(m) + (m->recalls.leaving && m->runner.running);
     for (const struct list *bucket = m->requests.parked; bucket < m->requests.parked + REQUEST_BUCKETS; bucket++)
-        for (const struct list *at = bucket->next; at != bucket; at = at->next) {
-            const struct request *q = (const struct request *)at;
+        LIST_FOR_EACH (struct request, q, bucket, item.in)
             count += q->cast || (q->redirected && recalls_is_recallable(m, q)); /* its origin may have left since */
-        }
     return count;
 }
 
@@ -348,14 +344,12 @@ uint64_t request_count_unsettled(struct membership *m)
 static void request_wake_bucket(struct membership *m, struct list *bucket, mesh_bytes capability, uint32_t shard,
                                 struct list *woken)
 {
-    for (struct list *at = bucket->next, *next; at != bucket; at = next) {
-        struct request *q = (struct request *)at;
-        next = at->next;
+    LIST_FOR_EACH_SAFE (struct request, q, bucket, item.in) {
         if (capability.data != NULL && !request_is_in(q, capability, shard))
             continue;
         assert(q->state == REQUEST_PARKED && m->requests.parked_count > 0);
-        list_remove(at);
-        list_append(woken, at);
+        list_remove(&q->item.in);
+        list_append(woken, &q->item.in);
         m->requests.parked_count--;
         m->requests.parked_by_hash[q->hash % REQUEST_CELLS]--;
         if (q->cast && q->behind_release)
@@ -417,13 +411,11 @@ void request_collect_expired(struct membership *m, uint64_t now_ns, struct list 
 
 static void request_collect_from(struct membership *m, struct list *list, struct list *out)
 {
-    for (struct list *at = list->next, *next; at != list; at = next) {
-        struct request *q = (struct request *)at;
-        next = at->next;
+    LIST_FOR_EACH_SAFE (struct request, q, list, item.in) {
         if (q->item.kind != RUNNER_REQUEST)
             continue;
         request_delist(m, q);
-        list_append(out, at);
+        list_append(out, &q->item.in);
     }
 }
 
