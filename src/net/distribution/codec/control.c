@@ -6,6 +6,7 @@
 #include "base/term/head.h"
 #include "base/term/quick.h"
 #include "base/term/wire.h"
+#include "base/util/bytes.h"
 
 /* The type and role of a tuple element. */
 enum control_element {
@@ -246,8 +247,7 @@ static bool control_pid_is_on(mesh_term pid, mesh_bytes node)
     char scratch[HEAD_ATOM_SCRATCH];
     if (head_read(pid.data, pid.data + pid.len, &h) != MESH_OK || head_read(h.data, h.next, &atom) != MESH_OK)
         return false;
-    mesh_bytes name = head_atom(&atom, scratch);
-    return name.len == node.len && memcmp(name.data, node.data, name.len) == 0;
+    return bytes_equal(head_atom(&atom, scratch), node);
 }
 
 struct control_parser {

@@ -207,8 +207,7 @@ static enum frame_event frame_complete(struct frame_reader *reader, struct frame
             return event;
         }
     }
-    if (whole.block != NULL)
-        buffer_pool_release(reader->pool, whole.block);
+    frame_release(reader, &whole.block);
     return event;
 }
 

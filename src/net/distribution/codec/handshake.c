@@ -174,16 +174,6 @@ static void handshake_start(struct handshake *h, const struct handshake_config *
     h->in_len = h->out_len = 0;
 }
 
-static bool handshake_is_peer(const struct handshake *h, mesh_bytes name)
-{
-    return name.len == strlen(h->peer) && memcmp(h->peer, name.data, name.len) == 0;
-}
-
-static void handshake_set_peer(struct handshake *h, mesh_bytes name)
-{
-    bytes_to_text(h->peer, name);
-}
-
 static enum handshake_standing handshake_standing_of(uint64_t flags)
 {
     return flags & DIST_MESH ? (enum handshake_standing)(flags >> DIST_STANDING_SHIFT & 3) : HANDSHAKE_UNSTATED;
@@ -297,7 +287,7 @@ static enum refusal handshake_assign_name(struct handshake *h, mesh_bytes host)
         return REFUSAL_NAME;
     h->assigns_name = true;
     h->peer_creation = random.creation | 1; /* never 0 */
-    handshake_set_peer(h, mesh_str(name));
+    bytes_to_text(h->peer, mesh_str(name));
     return REFUSAL_NONE;
 }
 
@@ -321,7 +311,7 @@ static enum handshake_event handshake_on_name(struct handshake *h, struct cursor
     } else {
         if (!names_valid_node(name))
             return handshake_fail(h, REFUSAL_NAME);
-        handshake_set_peer(h, name);
+        bytes_to_text(h->peer, name);
         h->peer_creation = creation;
     }
     if (!flags_suffice(flags))
@@ -406,7 +396,7 @@ enum handshake_event handshake_dial(struct handshake *h, const struct handshake_
     h->dialling = true;
     if (!names_valid_node(peer))
         return handshake_fail(h, REFUSAL_NAME);
-    handshake_set_peer(h, peer);
+    bytes_to_text(h->peer, peer);
     handshake_put_name(h);
     return handshake_await(h, HANDSHAKE_AWAITS_STATUS, HANDSHAKE_MORE);
 }
@@ -442,11 +432,11 @@ enum handshake_event handshake_confirm(struct handshake *h, bool current)
 /* Records the name of the node that answered, if it is valid. Returns whether this dial accepts it. */
 static bool handshake_accept_name(struct handshake *h, mesh_bytes name)
 {
-    if (handshake_is_peer(h, name))
+    if (bytes_equal_text(name, h->peer))
         return true;
     if (!names_valid_node(name))
         return false;
-    handshake_set_peer(h, name);
+    bytes_to_text(h->peer, name);
     return h->any_name;
 }
 
@@ -558,10 +548,8 @@ static bool handshake_fill(struct handshake *h, mesh_bytes *in, size_t until)
 {
     size_t missing = until - h->in_len;
     size_t n = in->len < missing ? in->len : missing;
-    bytes_put(h->in + h->in_len, in->data, n);
+    bytes_put(h->in + h->in_len, bytes_take(in, n), n);
     h->in_len += n;
-    in->data = (const uint8_t *)in->data + n;
-    in->len -= n;
     return h->in_len == until;
 }
 

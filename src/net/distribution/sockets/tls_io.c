@@ -57,8 +57,7 @@ static int tls_bio_read(BIO *bio, char *into, int size)
         BIO_set_retry_read(bio);
         return -1;
     }
-    memcpy(into, t->in.data, n);
-    t->in = (mesh_bytes){(const uint8_t *)t->in.data + n, t->in.len - n};
+    bytes_put((uint8_t *)into, bytes_take(&t->in, n), n);
     return (int)n;
 }
 

@@ -77,9 +77,8 @@ static void quarantine_rows_decode_holder(mesh_bytes name, struct quarantine_hol
     uint64_t node;
     if (name.len <= sizeof node || name.len > QUARANTINE_HOLDER_NAME_MAX || holders->count == QUARANTINE_HOLDERS_MAX)
         return;
-    memcpy(&node, name.data, sizeof node);
-    quarantine_holders_add(holders, be64toh(node),
-                           (mesh_bytes){(const uint8_t *)name.data + sizeof node, name.len - sizeof node}, false);
+    node = load_be64(bytes_take(&name, sizeof node));
+    quarantine_holders_add(holders, node, name, false);
 }
 
 static void quarantine_rows_on_row(void *context, const struct store_row *row)
