@@ -193,15 +193,14 @@ void services_end(struct join *j);
 void services_shutdown(struct join *j); /* call before the links close */
 void services_up(struct join_peer *p);
 void services_down(struct join *j, const char *name);
-void services_message(struct join_peer *p, const struct control *message);
-void services_own_message(struct join *j, const struct control *message); /* from this node to itself */
+void services_message(struct join *j, mesh_bytes peer, const struct control *message);
 void services_tick(struct join *j);
 /* Completes a deferred remote call. context is the struct join. */
 void services_answer(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result);
-void services_on_exit(struct join *j, uint64_t number); /* a process with a global name has exited */
+void services_on_exit(void *context, uint64_t number); /* a process with a global name has exited */
 
 /* names.c. Reports the result of a name change. Requires services_lock. */
-void names_done(struct join *j, uint64_t token, bool yes);
+void names_done(void *context, uint64_t token, bool yes);
 
 /* children.c: fills the table with mesh:start_link/2 and /3, which run as jobs of f. */
 enum { CHILDREN_FUNCTIONS = 2 };

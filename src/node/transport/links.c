@@ -70,13 +70,6 @@ static bool join_link_is_named(const void *link, mesh_bytes name)
     return net_link_certificate_matches(link, name);
 }
 
-/* Disconnects if out of memory, because the peer's compact frames could not be read. */
-static void join_link_expect(struct net_link *link)
-{
-    if (join_expect(link) != MESH_OK)
-        net_abort(link);
-}
-
 static void join_link_on_up(void *context, struct net_link *link)
 {
     struct join *j = context;
@@ -96,8 +89,8 @@ static void join_link_on_up(void *context, struct net_link *link)
         admission_on_link_up(j, link);
         node_link_up(j->node, mesh_str(net_link_peer(link)), net_link_creation(link), p->kind, peer_hold(p),
                      &p->member);
-        if (p->kind == CLUSTER_C)
-            join_link_expect(link);
+        if (p->kind == CLUSTER_C && join_expect(link) != MESH_OK)
+            net_abort(link); /* out of memory: the peer's compact frames could not be read */
     }
     pthread_mutex_lock(&j->lock);
     p->next = j->peers;
@@ -138,7 +131,7 @@ static void join_link_on_message(void *context, struct net_link *link, const str
     if (p->kind != CLUSTER_C || p->member == NULL || !join_link_is_to_mesh(message)) {
         if (!incoming_handle(p, thread_slot_current()->worker, message) &&
             !processes_try_deliver(p->join, mesh_str(net_link_peer(link)), message))
-            services_message(p, message);
+            services_message(p->join, mesh_str(net_link_peer(link)), message);
         return;
     }
     const mesh_bytes bytes = {message->message.data, message->message.len};

@@ -28,8 +28,9 @@ static struct join_name_waiter *join_names_remove_waiter(struct join *j, uint64_
     return n;
 }
 
-void names_done(struct join *j, uint64_t token, bool yes)
+void names_done(void *context, uint64_t token, bool yes)
 {
+    struct join *j = context;
     pthread_mutex_lock(&j->lock);
     struct join_name_waiter *n = join_names_remove_waiter(j, token);
     if (n != NULL) {
@@ -154,11 +155,8 @@ int join_register(struct join *j, mesh_term name, const mesh_pid *pid, uint32_t 
         return MESH_ENOPROCESS;
     LOCAL_BUF(term);
     int rc = mesh_put_pid(&term, pid);
-    if (rc == MESH_OK) {
-        struct join_name_change w = {.join = j, .name = name, .pid = mesh_buf_term(&term), .timeout_ms = timeout_ms};
-        rc = join_names_wait_for(&w);
-    }
-    return rc;
+    struct join_name_change w = {.join = j, .name = name, .pid = mesh_buf_term(&term), .timeout_ms = timeout_ms};
+    return rc == MESH_OK ? join_names_wait_for(&w) : rc;
 }
 
 int join_unregister(struct join *j, mesh_term name, uint32_t timeout_ms)

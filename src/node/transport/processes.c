@@ -25,12 +25,6 @@ static bool processes_on_admit(void *context, mesh_bytes peer, size_t bytes, enu
     return is_admitted;
 }
 
-/* Called when a process with a global name exits. */
-static void processes_on_gone(void *context, uint64_t number)
-{
-    services_on_exit(context, number);
-}
-
 static bool processes_on_may_call(void *context, mesh_bytes peer, mesh_bytes capability)
 {
     const struct join *j = context;
@@ -52,7 +46,7 @@ void processes_begin(struct join *j)
     const struct remote_ops ops = {.send = processes_on_send,
                                    .admit = processes_on_admit,
                                    .connect = link_dial,
-                                   .on_exit = processes_on_gone,
+                                   .on_exit = services_on_exit,
                                    .may_call = processes_on_may_call,
                                    .find = find_serve,
                                    .enter_call = processes_on_enter_call,

@@ -105,7 +105,7 @@ static int rpc_send_call(struct join *j, struct net_link *link, uint32_t number,
     if (rc == MESH_OK && link != NULL)
         rc = link_send_control(link, &c, SENDER_SERVICES, SEND_CALL, wait_ms);
     else if (rc == MESH_OK)
-        services_own_message(j, &c);
+        services_message(j, mesh_str(j->node->runtime.name), &c);
     return rc == MESH_ENOPROCESS ? MESH_ELOST : rc;
 }
 

@@ -60,11 +60,6 @@ static bool services_on_alive(void *context, uint64_t number)
     return remote_watch(j->node->remote, thread != NULL ? thread->worker : NULL, number);
 }
 
-static void services_on_done(void *context, uint64_t token, bool yes)
-{
-    names_done(context, token, yes);
-}
-
 void services_answer(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result)
 {
     struct join *j = context;
@@ -189,7 +184,7 @@ void services_begin(struct join *j, uint32_t creation)
                                          .next_pid = services_on_next_pid,
                                          .deliver = services_on_deliver,
                                          .alive = services_on_alive,
-                                         .done = services_on_done,
+                                         .done = names_done,
                                          .context = j};
     system_init(&j->system, &config);
     free(table);
@@ -237,18 +232,10 @@ void services_down(struct join *j, const char *name)
     pthread_mutex_unlock(&j->services_lock);
 }
 
-void services_message(struct join_peer *p, const struct control *message)
-{
-    struct join *j = p->join;
-    pthread_mutex_lock(&j->services_lock);
-    system_message(&j->system, mesh_str(net_link_peer(p->link)), message, clock_now_ms());
-    pthread_mutex_unlock(&j->services_lock);
-}
-
-void services_own_message(struct join *j, const struct control *message)
+void services_message(struct join *j, mesh_bytes peer, const struct control *message)
 {
     pthread_mutex_lock(&j->services_lock);
-    system_message(&j->system, mesh_str(j->node->runtime.name), message, clock_now_ms());
+    system_message(&j->system, peer, message, clock_now_ms());
     pthread_mutex_unlock(&j->services_lock);
 }
 
@@ -261,8 +248,9 @@ void services_tick(struct join *j)
     elixir_log(j);
 }
 
-void services_on_exit(struct join *j, uint64_t number)
+void services_on_exit(void *context, uint64_t number)
 {
+    struct join *j = context;
     pthread_mutex_lock(&j->services_lock);
     global_process_exited(j->system.global, number);
     pthread_mutex_unlock(&j->services_lock);
