@@ -310,8 +310,10 @@ static bool remote_on_exit_signal(struct remote *f, struct worker *w, const stru
 
 /* ---- dispatch ---- */
 
-static void remote_on_signal(struct remote *f, struct worker *w, mesh_bytes peer, const struct control *c)
+/* Returns false unless the signal ends a monitor or a link. */
+static bool remote_on_signal(struct remote *f, struct worker *w, mesh_bytes peer, const struct control *c)
 {
+    bool is_known = true;
     pthread_mutex_lock(&f->lock);
     switch (c->kind) {
     case CONTROL_DEMONITOR:
@@ -329,9 +331,10 @@ static void remote_on_signal(struct remote *f, struct worker *w, mesh_bytes peer
         remote_on_unlink_ack(f, peer, c);
         break;
     default:
-        break;
+        is_known = false; /* this node has no aliases and sends no spawn requests */
     }
     pthread_mutex_unlock(&f->lock);
+    return is_known;
 }
 
 /* Whether the target belongs to a capability that the peer may not call. Such a process appears not to exist. */
@@ -368,19 +371,9 @@ bool remote_deliver(struct remote *f, struct worker *w, mesh_bytes peer, const s
     case CONTROL_LINK:
         return remote_on_monitor_or_link(f, w, peer, message);
     case CONTROL_DOWN:
-        if (remote_client_on_down(f, w, peer, message))
-            return true;
-        remote_on_signal(f, w, peer, message);
-        return true;
-    case CONTROL_DEMONITOR:
-    case CONTROL_EXIT:
-    case CONTROL_UNLINK:
-    case CONTROL_UNLINK_OLD:
-    case CONTROL_UNLINK_ACK:
-        remote_on_signal(f, w, peer, message);
-        return true;
+        return remote_client_on_down(f, w, peer, message) || remote_on_signal(f, w, peer, message);
     default:
-        return false; /* this node has no aliases and sends no spawn requests */
+        return remote_on_signal(f, w, peer, message);
     }
 }
 
@@ -401,21 +394,14 @@ void remote_peer_up(struct remote *f, struct worker *w, mesh_bytes peer)
 /* Removes a relation whose remote side is unreachable, and signals the local side as if the remote one had exited. */
 static void remote_break_relation(struct remote *f, struct worker *w, struct remote_relation *rel)
 {
-    switch (rel->kind) {
-    case RELATION_MONITOR_OUT:
-        remote_push_down(f, w, rel, remote_no_connection);
-        break;
-    case RELATION_MONITOR_IN:
-        signal_push(f->runtime, w, rel->local,
-                    &(struct signal){.kind = MESSAGE_DEMONITOR, .from = rel->proxy->number, .ref = rel->ref});
-        break;
-    case RELATION_LINK:
-        if (rel->active)
-            remote_push_by_link(f, w, rel, MESSAGE_EXIT, remote_no_connection);
-        break;
-    case RELATION_WATCH:
-        break;
+    if (rel->kind == RELATION_MONITOR_IN) {
+        remote_remove_monitor(f, w, rel);
+        return;
     }
+    if (rel->kind == RELATION_MONITOR_OUT)
+        remote_push_down(f, w, rel, remote_no_connection);
+    else if (rel->kind == RELATION_LINK && rel->active)
+        remote_push_by_link(f, w, rel, MESSAGE_EXIT, remote_no_connection);
     remote_relation_remove(f, rel);
 }
 

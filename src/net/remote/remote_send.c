@@ -302,17 +302,6 @@ static void remote_send_on_demonitor(struct remote *f, struct proxy *s, const st
     remote_relation_remove(f, rel);
 }
 
-static void remote_send_on_unlink(struct remote *f, struct proxy *s, const struct signal *signal)
-{
-    struct remote_relation *rel =
-        remote_relation_find(f, &(struct remote_relation){.kind = RELATION_LINK, .local = signal->from, .proxy = s});
-    if (rel == NULL || !rel->active)
-        return;
-    rel->active = false;
-    rel->ref = ++f->unlink_id;
-    remote_send_relation(f, CONTROL_UNLINK, rel, false);
-}
-
 /* A local process that the remote process monitors has exited. */
 static void remote_send_on_down(struct remote *f, struct proxy *s, const struct signal *signal)
 {
@@ -325,37 +314,23 @@ static void remote_send_on_down(struct remote *f, struct proxy *s, const struct 
     remote_relation_remove(f, rel);
 }
 
-/* A local process that is linked to the remote process has exited. */
-static void remote_send_on_exit(struct remote *f, struct proxy *s, const struct signal *signal)
+/* A local process that is linked to the remote process has unlinked, or exited. */
+static void remote_send_on_link_end(struct remote *f, struct proxy *s, const struct signal *signal)
 {
     struct remote_relation *rel =
         remote_relation_find(f, &(struct remote_relation){.kind = RELATION_LINK, .local = signal->from, .proxy = s});
     if (rel == NULL || !rel->active)
         return;
+    if (signal->kind == MESSAGE_UNLINK) {
+        rel->active = false;
+        rel->ref = ++f->unlink_id;
+        remote_send_relation(f, CONTROL_UNLINK, rel, false);
+        return;
+    }
     remote_send_exit(f, remote_peer_name(s->peer),
                      &(struct exit_notice){
                          .kind = CONTROL_EXIT, .local = rel->local, .to = block_term(s->pid), .reason = signal->term});
     remote_relation_remove(f, rel);
-}
-
-static void remote_signal_proxy(struct remote *f, struct proxy *s, const struct signal *signal)
-{
-    switch (signal->kind) {
-    case MESSAGE_DEMONITOR:
-        remote_send_on_demonitor(f, s, signal);
-        break;
-    case MESSAGE_UNLINK:
-        remote_send_on_unlink(f, s, signal);
-        break;
-    case MESSAGE_DOWN:
-        remote_send_on_down(f, s, signal);
-        break;
-    case MESSAGE_EXIT:
-        remote_send_on_exit(f, s, signal);
-        break;
-    default:
-        break;
-    }
 }
 
 /* Handles the DOWN of a process passed to remote_watch. Those monitors use a reserved number that no proxy has. */
@@ -381,8 +356,12 @@ static int remote_hook_signal(void *context, uint64_t number, const struct signa
     }
     pthread_mutex_lock(&f->lock);
     struct proxy *s = remote_proxy_at(f, number);
-    if (s != NULL)
-        remote_signal_proxy(f, s, signal);
+    if (s != NULL && signal->kind == MESSAGE_DEMONITOR)
+        remote_send_on_demonitor(f, s, signal);
+    else if (s != NULL && signal->kind == MESSAGE_DOWN)
+        remote_send_on_down(f, s, signal);
+    else if (s != NULL && (signal->kind == MESSAGE_UNLINK || signal->kind == MESSAGE_EXIT))
+        remote_send_on_link_end(f, s, signal);
     pthread_mutex_unlock(&f->lock);
     return MESH_OK;
 }
