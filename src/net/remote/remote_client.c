@@ -214,11 +214,6 @@ static struct outgoing_call *remote_create_outgoing(uint64_t from, struct messag
     return a;
 }
 
-static int remote_encode_call(const struct outgoing_call *a, mesh_term from, mesh_term tag, mesh_buf *out)
-{
-    return mesh_build(out, "{:\"$gen_call\", {~t, ~t}, ~t}", from, tag, payload_term(&a->message->body));
-}
-
 /* Sends the monitor, then the call. The call may complete meanwhile, but a->message stays valid because the caller has
  * not begun to wait. */
 static int remote_client_send_call(struct remote *f, const struct outgoing_call *a)
@@ -228,7 +223,9 @@ static int remote_client_send_call(struct remote *f, const struct outgoing_call 
     LOCAL_BUF(message);
     const mesh_term to = remote_call_target(a);
     int rc = remote_encode_caller(f, a, &from, &tag);
-    rc = rc == MESH_OK ? remote_encode_call(a, mesh_buf_term(&from), mesh_buf_term(&tag), &message) : rc;
+    if (rc == MESH_OK)
+        rc = mesh_build(&message, "{:\"$gen_call\", {~t, ~t}, ~t}", mesh_buf_term(&from), mesh_buf_term(&tag),
+                        payload_term(&a->message->body));
     struct control c = {.kind = CONTROL_MONITOR, .from = mesh_buf_term(&from), .to = to, .ref = mesh_buf_term(&tag)};
     if (rc == MESH_OK)
         rc = remote_send_or_connect(f, remote_call_peer(a), &c, a->from);

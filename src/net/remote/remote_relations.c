@@ -106,8 +106,7 @@ struct proxy *remote_proxy_find(struct remote *f, const mesh_pid *pid)
 {
     uint64_t hash;
     LOCAL_BUF(term);
-    struct proxy *s = mesh_put_pid(&term, pid) == MESH_OK ? remote_proxy_lookup(f, mesh_buf_term(&term), &hash) : NULL;
-    return s;
+    return mesh_put_pid(&term, pid) == MESH_OK ? remote_proxy_lookup(f, mesh_buf_term(&term), &hash) : NULL;
 }
 
 /* On failure, the caller frees the partly initialized proxy. */
@@ -298,7 +297,7 @@ void remote_relations_init(struct remote *f)
         abort();
 }
 
-static void remote_relations_free(struct remote *f)
+void remote_relations_fini(struct remote *f)
 {
     for (size_t i = 0; i < f->relations.stripe_count; i++) {
         struct id_table_stripe *stripe = &f->relations.stripes[i];
@@ -307,11 +306,6 @@ static void remote_relations_free(struct remote *f)
              cursor = 0)
             remote_relation_remove(f, t);
     }
-}
-
-void remote_relations_fini(struct remote *f)
-{
-    remote_relations_free(f);
     for (size_t i = 0; i < f->proxies.stripe_count; i++) { /* proxies referenced only by lost signals */
         struct id_table_stripe *stripe = &f->proxies.stripes[i];
         uint32_t cursor = 0;

@@ -71,12 +71,6 @@ static bool capabilities_same_options(const mesh_capability_options *a, const me
            a->place_context == b->place_context;
 }
 
-static int capabilities_make_ring(struct capabilities *caps, const mesh_capability_options *o, struct ring **ring)
-{
-    mesh_bytes self = mesh_str(caps->runtime->name);
-    return ring_create(o->strategy, &self, &o->weight, 1, o->shards, o->place, o->place_context, ring);
-}
-
 /* Requires the lock. */
 static int capabilities_insert(struct capabilities *caps, struct capability_entry **at, const char *name,
                                const mesh_capability_options *options, struct capability_entry **entry)
@@ -184,7 +178,9 @@ int capabilities_add(struct capabilities *caps, const char *const *names, size_t
 {
     /* All share one ring. Build it without the lock, because that may call the user's placement function. */
     struct ring *ring = NULL;
-    int rc = capabilities_make_ring(caps, options, &ring);
+    const mesh_bytes self = mesh_str(caps->runtime->name);
+    int rc = ring_create(options->strategy, &self, &options->weight, 1, options->shards, options->place,
+                         options->place_context, &ring);
     pthread_mutex_lock(&caps->lock);
     capabilities_retire_removed(caps);
     for (size_t i = 0; i < count && rc == MESH_OK; i++)
@@ -246,10 +242,8 @@ int capabilities_remove(struct capabilities *caps, const char *name)
 
 bool capabilities_has(struct capabilities *caps, const char *name)
 {
-    pthread_mutex_lock(&caps->lock);
-    bool has = capabilities_find_live(caps, name) != NULL;
-    pthread_mutex_unlock(&caps->lock);
-    return has;
+    uint32_t shards;
+    return capabilities_shards(caps, name, &shards) == MESH_OK;
 }
 
 int capabilities_names(struct capabilities *caps, mesh_names **out)

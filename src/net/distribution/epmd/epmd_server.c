@@ -176,12 +176,6 @@ static enum epmd_action epmd_server_answer(struct epmd_server *server, struct ep
     }
 }
 
-/* The value of the request's length field, whose two bytes must have arrived. */
-static size_t epmd_server_request_len(const struct epmd_conn *conn)
-{
-    return load_be16(conn->request);
-}
-
 enum epmd_action epmd_conn_feed(struct epmd_server *server, struct epmd_conn *conn, mesh_bytes in, uint64_t now_ms,
                                 mesh_buf *out, enum refusal *why)
 {
@@ -198,14 +192,14 @@ enum epmd_action epmd_conn_feed(struct epmd_server *server, struct epmd_conn *co
         conn->request[conn->len++] = bytes[used];
         if (conn->len < 2)
             continue;
-        if (epmd_server_request_len(conn) == 0 || epmd_server_request_len(conn) > EPMD_REQUEST_MAX_BYTES)
+        const size_t len = load_be16(conn->request);
+        if (len == 0 || len > EPMD_REQUEST_MAX_BYTES)
             return epmd_server_refuse(conn, REFUSAL_LENGTH, why);
-        if (conn->len < 2 + epmd_server_request_len(conn))
+        if (conn->len < 2 + len)
             continue;
         if (used + 1 < in.len)
             return epmd_server_refuse(conn, REFUSAL_UNEXPECTED, why);
-        enum refusal reason =
-            epmd_read_request((mesh_bytes){conn->request + 2, epmd_server_request_len(conn)}, &request);
+        enum refusal reason = epmd_read_request((mesh_bytes){conn->request + 2, len}, &request);
         return reason ? epmd_server_refuse(conn, reason, why) : epmd_server_answer(server, conn, &request, out, why);
     }
     return EPMD_WAIT;

@@ -252,11 +252,6 @@ uint64_t beam_resume(struct membership *m, uint64_t now_ns)
 
 enum { BEAM_INDEX_BITS = 24, BEAM_SLOTS_FIRST = 64, BEAM_SCAN_STEPS = 64 };
 
-static uint64_t beam_slot_number(uint32_t serial, uint32_t index)
-{
-    return (uint64_t)serial << BEAM_INDEX_BITS | index;
-}
-
 _Static_assert(32 + BEAM_INDEX_BITS <= REF_TAG_BITS, "a monitor number must fit a tagged reference");
 
 /* This and the next two require beams->lock. Slot 0 is unused, because number 0 means no monitor. */
@@ -280,7 +275,7 @@ static uint64_t beam_slot_fill(struct beams *b, struct beam_actor *a)
     b->slot_free = slot->next_free;
     slot->actor = beam_hold(a);
     b->used_slots++;
-    return beam_slot_number(++slot->serial, index);
+    return (uint64_t)++slot->serial << BEAM_INDEX_BITS | index;
 }
 
 /* Returns a new reference to the first actor not used recently, or else to the last of BEAM_SCAN_STEPS slots, or
