@@ -497,12 +497,11 @@ int join_disconnect(struct join *j, const char *name)
 
 int join_nodes(struct join *j, bool hidden, mesh_names **names)
 {
-    const char **list = NULL;
     size_t count = 0, room = 0;
     pthread_mutex_lock(&j->lock);
     for (const struct join_peer *p = j->peers; p != NULL; p = p->next)
         room += p->visible || hidden;
-    list = must_calloc(room + 1, sizeof *list);
+    const char **list = must_calloc(room + 1, sizeof *list);
     for (const struct join_peer *p = j->peers; p != NULL; p = p->next)
         if (p->visible || hidden)
             list[count++] = net_link_peer(p->link);

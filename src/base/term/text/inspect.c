@@ -431,13 +431,11 @@ static void inspect_step_map(struct inspect_printer *p, struct inspect_frame *f)
     }
     inspect_comma(p, f);
     p->at = p->base + f->map->list[f->next].key;
-    if (!f->keys) {
-        f->value = true;
-        inspect_print_here(p);
-        return;
+    f->value = !f->keys;
+    if (f->keys) {
+        inspect_print_key_here(p);
+        p->at = p->base + f->map->list[f->next++].value;
     }
-    inspect_print_key_here(p);
-    p->at = p->base + f->map->list[f->next++].value;
     inspect_print_here(p);
 }
 

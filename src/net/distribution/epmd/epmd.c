@@ -122,12 +122,11 @@ int epmd_put_names(mesh_buf *out)
 enum refusal epmd_read_request(mesh_bytes body, struct epmd_request *out)
 {
     struct cursor c = cursor_of(body);
-    struct epmd_request request = {.op = EPMD_NAMES};
     if (body.len == 0 || body.len > EPMD_REQUEST_MAX_BYTES)
         return REFUSAL_LENGTH;
-    switch (cursor_u8(&c)) {
+    struct epmd_request request = {.op = cursor_u8(&c)};
+    switch (request.op) {
     case EPMD_REGISTER:
-        request.op = EPMD_REGISTER;
         epmd_read_node(&c, &request.node);
         if (c.failed || cursor_left(&c) > 0 || request.node.port == 0)
             return REFUSAL_MALFORMED;
@@ -135,12 +134,10 @@ enum refusal epmd_read_request(mesh_bytes body, struct epmd_request *out)
             return REFUSAL_LENGTH;
         break;
     case EPMD_LOOKUP:
-        request.op = EPMD_LOOKUP;
         request.node.name = cursor_rest(&c);
         break;
     case EPMD_NAMES:
     case EPMD_KILL:
-        request.op = body.len == 1 ? *(const uint8_t *)body.data : 0;
         if (body.len != 1)
             return REFUSAL_MALFORMED;
         *out = request;

@@ -137,15 +137,14 @@ void rights_peer_up(struct rights *r, mesh_bytes peer, bool (*is_named)(const vo
 
 void rights_peer_down(struct rights *r, mesh_bytes peer)
 {
-    struct rights_peer *removed = NULL;
     if (r == NULL)
         return;
     pthread_rwlock_wrlock(&r->lock);
     struct rights_peer **at = &r->peers;
     while (*at != NULL && !bytes_equal(mesh_str((*at)->name), peer))
         at = &(*at)->next;
-    if (*at != NULL) {
-        removed = *at;
+    struct rights_peer *removed = *at;
+    if (removed != NULL) {
         *at = removed->next;
         r->peer_count--;
     }
