@@ -393,11 +393,9 @@ static void busy_handle_still(struct cluster *c, struct cluster_cap *cap, const 
     }
 }
 
-static void busy_handle_fetch(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key, uint16_t slot,
-                              uint16_t at_node)
+static void busy_handle_fetch(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key, uint16_t slot)
 {
     struct busy **at = busy_find(cap, key);
-    (void)at_node;
     if (at == NULL || *at == NULL || !(*at)->local) {
         handoff_add(c, cap, key, &busy_cancelled, slot);
         return;
@@ -405,12 +403,11 @@ static void busy_handle_fetch(struct cluster *c, struct cluster_cap *cap, const 
     bit_set((*at)->receivers, slot);
 }
 
-typedef void (*busy_handler_fn)(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
-                                uint16_t slot, uint16_t at_node);
-
-static int busy_read_list(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m,
-                          busy_handler_fn handle)
+int busy_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
+    struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
+    if (cap == NULL || cap->record_count == 0 || cap->record_count != message_number(m, F_SHARDS))
+        return MESH_OK;
     struct items it = message_items(m, F_BUSY);
     uint32_t arity;
     int error = MESH_OK;
@@ -422,20 +419,12 @@ static int busy_read_list(struct cluster *c, struct cluster_cap *cap, uint16_t s
             error = limit_refuse(c->config.limits, LIMIT_BUSY_PROCESSES, MESH_ETOOBIG);
         if (error)
             break;
-        handle(c, cap, &key, slot, member_find(c, at_node));
+        if (m->op == OP_FETCH)
+            busy_handle_fetch(c, cap, &key, slot);
+        else if (m->op == OP_STILL)
+            busy_handle_still(c, cap, &key, slot, member_find(c, at_node));
+        else
+            busy_handle_grant(c, cap, &key, slot, member_find(c, at_node));
     }
     return error;
-}
-
-int busy_granted(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m)
-{
-    return busy_read_list(c, cap, slot, m, busy_handle_grant);
-}
-
-int busy_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m)
-{
-    struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
-    if (cap == NULL || cap->record_count == 0 || cap->record_count != message_number(m, F_SHARDS))
-        return MESH_OK;
-    return busy_read_list(c, cap, slot, m, m->op == OP_FETCH ? busy_handle_fetch : busy_handle_still);
 }

@@ -333,7 +333,7 @@ int claims_receive_grant(struct cluster *c, uint16_t slot, const struct cluster_
     struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
     if (cap == NULL || cap->record_count == 0 || cap->record_count != message_number(m, F_SHARDS))
         return MESH_OK;
-    int error = busy_granted(c, cap, slot, m);
+    int error = busy_receive(c, slot, m);
     struct claim *claim = claims_find(cap, message_number(m, F_SEQ));
     struct claim_request *request = claim != NULL ? claims_find_request(claim, slot) : NULL;
     if (!error && request == NULL) /* the claim has ended, or there was none */

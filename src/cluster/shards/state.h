@@ -784,8 +784,7 @@ void orphans_link_down(struct cluster *c, uint16_t slot);
 void orphans_fini(struct cluster_cap *cap);
 
 /* busy.c; see also busy.h */
-int busy_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m); /* `fetch` and `still` */
-int busy_granted(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m);
+int busy_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m); /* `fetch`, `still`, `grant` */
 /* Returns the peer that owes a busy process's snapshot, SELF if it is busy here, or NO_MEMBER if it is not busy. */
 uint16_t busy_source(const struct cluster_cap *cap, const struct cluster_key *key);
 /* Lists in a grant the busy processes of these shards whose snapshots the peer awaits. */
