@@ -62,22 +62,21 @@ void action_send_block(struct cluster *c, uint16_t peer, struct block *block)
 
 void action_send(struct cluster *c, uint16_t peer, struct writer *w)
 {
-    action_send_block(c, peer, action_message(w));
+    struct block *block = action_message(w);
+    if (peer != NO_MEMBER) {
+        action_send_block(c, peer, block);
+        return;
+    }
+    for (uint16_t slot = 1; slot < c->member_count; slot++)
+        if (linked(c, slot) && c->members[slot].kind == CLUSTER_C)
+            action_send_block(c, slot, block_hold(block));
+    block_release(block);
 }
 
 void action_send_ack(struct cluster *c, uint16_t peer, struct writer *w)
 {
     action_send(c, peer, w);
     c->last->is.acknowledges = true;
-}
-
-void action_broadcast(struct cluster *c, struct writer *w)
-{
-    struct block *block = action_message(w);
-    for (uint16_t slot = 1; slot < c->member_count; slot++)
-        if (linked(c, slot) && c->members[slot].kind == CLUSTER_C)
-            action_send_block(c, slot, block_hold(block));
-    block_release(block);
 }
 
 void action_send_set(struct cluster *c, uint16_t peer, enum op op, const struct cluster_cap *cap,
@@ -92,10 +91,7 @@ void action_send_set(struct cluster *c, uint16_t peer, enum op op, const struct 
     writer_bytes(&w, F_CAP, capability_name(cap));
     writer_number(&w, F_SHARDS, cap->record_count);
     writer_set(&w, F_SET, set, cap->record_count);
-    if (peer == NO_MEMBER)
-        action_broadcast(c, &w);
-    else
-        action_send(c, peer, &w);
+    action_send(c, peer, &w);
 }
 
 void action_shard(struct cluster *c, enum cluster_action_kind kind, const struct cluster_cap *cap, uint32_t shard,

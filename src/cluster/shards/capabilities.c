@@ -596,7 +596,7 @@ void capabilities_send_hello(struct cluster *c, uint16_t slot)
     writer_number(&w, F_DIGEST, c->digest);
     writer_number(&w, F_DOWNS, recent ? m->downs : 0);
     writer_number(&w, F_NOW, c->now_ms);
-    origin_put(c, &w);
+    origin_put(c, &w, &c->origin);
     writer_number(&w, F_ROOM, handoff_announced_room(c));
     writer_number(&w, F_KNOWS,
                   CLUSTER_POSTS | CLUSTER_KEYS | CLUSTER_RECALLS | CLUSTER_KEY_LOOKUP | CLUSTER_DURABLE |
@@ -793,5 +793,5 @@ void capabilities_run(struct cluster *c)
     writer_begin(&w, MESSAGE_VERSION, OP_TABLE);
     writer_number(&w, F_CLOCK, cluster_clock(c));
     capabilities_put_entries(c, &w);
-    action_broadcast(c, &w);
+    action_send(c, NO_MEMBER, &w);
 }

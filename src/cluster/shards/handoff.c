@@ -198,7 +198,7 @@ static void handoff_send_items(struct cluster *c, uint16_t to, struct handoff *o
     writer_number(&w, F_SHARDS, cap->record_count);
     writer_number(&w, F_SEQ, ++out->run);
     writer_number(&w, F_NOW, c->now_ms);
-    origin_put_oldest(c, &w);
+    origin_put(c, &w, &c->oldest);
     writer_list(&w, F_ITEMS, count);
     for (; out->unsent != end; out->unsent = out->unsent->next) {
         handoff_put_item(c, to, &w, out->unsent, sent);

@@ -227,17 +227,14 @@ static void members_send_digest(struct cluster *c, uint16_t slot, bool ask)
     writer_begin(&w, MESSAGE_VERSION, OP_LINKS);
     writer_number(&w, F_DIGEST, c->digest);
     writer_number(&w, F_CLOCK, cluster_clock(c));
-    origin_put(c, &w);
+    origin_put(c, &w, &c->origin);
     if (c->lost > 0)
         writer_number(&w, F_LOST, c->lost);
     if (ask)
         writer_number(&w, F_ASK, 1);
     if (c->in_doubt)
         writer_number(&w, F_DOUBT, 1);
-    if (slot == NO_MEMBER)
-        action_broadcast(c, &w);
-    else
-        action_send(c, slot, &w);
+    action_send(c, slot, &w);
 }
 
 /* Encodes the `list` message: the names and creations of all linked C nodes. */

@@ -16,20 +16,10 @@ void origin_init(struct cluster *c)
     c->origin = c->oldest = (struct origin){c->members[SELF].identity, (int64_t)c->now_ms};
 }
 
-static void origin_put_one(const struct cluster *c, struct writer *w, const struct origin *f)
+void origin_put(const struct cluster *c, struct writer *w, const struct origin *f)
 {
     writer_number(w, F_FOUNDER, f->founder);
     writer_number(w, F_AGE, (uint64_t)((int64_t)c->now_ms - f->ms));
-}
-
-void origin_put(const struct cluster *c, struct writer *w)
-{
-    origin_put_one(c, w, &c->origin);
-}
-
-void origin_put_oldest(const struct cluster *c, struct writer *w)
-{
-    origin_put_one(c, w, &c->oldest);
 }
 
 /* Origins this close count as equally old, and the lower founder is chosen. */

@@ -482,11 +482,11 @@ static inline void wake_by(struct cluster *c, uint64_t ms)
 }
 
 /* actions.c: each function enqueues an action, with a copy of its arguments */
-void action_send(struct cluster *c, uint16_t peer, struct writer *w);     /* ends and frees the writer */
+/* Ends and frees the writer. NO_MEMBER: to all linked C nodes, also before their hello. */
+void action_send(struct cluster *c, uint16_t peer, struct writer *w);
 void action_send_ack(struct cluster *c, uint16_t peer, struct writer *w); /* likewise; sets `acknowledges` */
 struct block *action_message(struct writer *w);                           /* ends and frees it; returns a reference */
 void action_send_block(struct cluster *c, uint16_t peer, struct block *block); /* consumes a reference */
-void action_broadcast(struct cluster *c, struct writer *w); /* to all linked C nodes, also before their hello */
 /* Sends a set of shards to a peer, or to all (NO_MEMBER). An empty set is sent only as `backs`, where it has a meaning.
  */
 void action_send_set(struct cluster *c, uint16_t peer, enum op op, const struct cluster_cap *cap,
@@ -732,9 +732,8 @@ void duplicates_fini(struct cluster_cap *cap);
 
 /* origin.c */
 void origin_init(struct cluster *c);
-/* Write to a message the origin of this node's cluster, or of the oldest cluster found. */
-void origin_put(const struct cluster *c, struct writer *w);
-void origin_put_oldest(const struct cluster *c, struct writer *w);
+/* Writes an origin to a message: c->origin or c->oldest. */
+void origin_put(const struct cluster *c, struct writer *w, const struct origin *f);
 void origin_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 /* Returns whether the sender had yet to find the oldest cluster that this node has found. */
 bool origin_is_outdated(const struct cluster *c, uint16_t slot, const struct cluster_message *parcel);
