@@ -228,14 +228,6 @@ void capabilities_announce_own(struct cluster *c)
     c->dirty = true;
 }
 
-static uint32_t capabilities_registered_count(const struct cluster *c)
-{
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < c->capability_count; i++)
-        count += c->capabilities[i]->registered;
-    return count;
-}
-
 void cluster_set_store_name(struct cluster *c, mesh_bytes name)
 {
     capabilities_set_store(&c->members[SELF], name);
@@ -253,7 +245,7 @@ int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_ca
     if (c->draining)
         return MESH_ESTOPPING;
     struct cluster_cap *cap = capabilities_capability_get(c, name);
-    if (cap == NULL || (!cap->registered && capabilities_registered_count(c) == CLUSTER_ENTRIES_MAX))
+    if (cap == NULL || (!cap->registered && c->members[SELF].entry_count == CLUSTER_ENTRIES_MAX))
         return MESH_ELIMIT;
     if (cap->registered && (cap->own.shards != own->shards || cap->own.strategy != own->strategy))
         return MESH_EEXISTS;
