@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "base/util/array.h"
+#include "base/util/minmax.h"
 #include "cluster/shards/claims.h"
 #include "cluster/shards/state.h"
 
@@ -617,10 +618,8 @@ static void claims_run_requests(struct cluster *c, struct cluster_cap *cap, stru
     if (c->now_ms < claim->due_ms)
         return;
     claim->due_ms = UINT64_MAX;
-    for (uint32_t i = 0; i < claim->count; i++) {
-        uint64_t at = claims_run_request(c, cap, claim, &claim->requests[i]);
-        due = at < due ? at : due;
-    }
+    for (uint32_t i = 0; i < claim->count; i++)
+        due = min_u64(due, claims_run_request(c, cap, claim, &claim->requests[i]));
     /* A forced grant may have made other requests due. */
     claim->due_ms = claim->due_ms == 0 ? c->now_ms + AGAIN_MS : due;
 }

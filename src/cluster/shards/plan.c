@@ -7,6 +7,7 @@
  *
  * The shards of a leaving node are claimed at once, and it paces their release (pacing.c). A node of an earlier release
  * does not, so its shards are claimed in batches too. */
+#include "base/util/minmax.h"
 #include "cluster/shards/state.h"
 
 enum {
@@ -25,8 +26,7 @@ static uint64_t plan_move_time(const struct cluster *c, const struct cluster_cap
 {
     uint64_t quiet = cap->changed_ms + c->config.quiet_ms;
     uint64_t latest = cap->unsettled_ms + QUIET_TIMES * (uint64_t)c->config.quiet_ms;
-    uint64_t ms = quiet < latest ? quiet : latest;
-    return ms > cap->damped_ms ? ms : cap->damped_ms;
+    return max_u64(min_u64(quiet, latest), cap->damped_ms);
 }
 
 static void plan_collect_wanted(struct cluster *c, struct cluster_cap *cap, struct shards *set)

@@ -9,6 +9,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/array.h"
+#include "base/util/load.h"
 
 enum { FORM_RANGES, FORM_BITMAP };
 
@@ -55,11 +56,9 @@ static void shards_put_ranges(const struct shards *s, uint8_t *out)
     *out++ = FORM_RANGES;
     for (uint32_t i = 0, end; i < s->count; i = end) {
         end = shards_range_end(s, i);
-        uint16_t first = s->at[i], last = s->at[end - 1];
-        *out++ = (uint8_t)(first >> 8);
-        *out++ = (uint8_t)first;
-        *out++ = (uint8_t)(last >> 8);
-        *out++ = (uint8_t)last;
+        store_be16(out, s->at[i]);
+        store_be16(out + 2, s->at[end - 1]);
+        out += 4;
     }
 }
 
@@ -91,7 +90,7 @@ static int shards_read_ranges(const uint8_t *in, size_t len, uint32_t total, str
         return MESH_EBADTERM;
     uint32_t floor = 0; /* the lowest valid start of the next range */
     for (size_t i = 0; i < len; i += 4) {
-        uint32_t first = (uint32_t)in[i] << 8 | in[i + 1], last = (uint32_t)in[i + 2] << 8 | in[i + 3];
+        uint32_t first = load_be16(in + i), last = load_be16(in + i + 2);
         if (first < floor || last < first || last >= total)
             return MESH_EBADTERM;
         for (uint32_t shard = first; shard <= last; shard++)

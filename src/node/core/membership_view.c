@@ -30,18 +30,13 @@ bool membership_has_changed(struct membership *m, uint64_t *seen)
 int membership_nodes_for(struct membership *m, const char *capability, mesh_names **names)
 {
     mesh_bytes views[CLUSTER_MEMBERS_MAX];
-    const char *list[CLUSTER_MEMBERS_MAX];
-    char *copies = must_calloc(CLUSTER_MEMBERS_MAX, MESH_NAME_SIZE);
+    char **list = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *list);
     pthread_mutex_lock(&m->lock);
     const uint32_t count = cluster_nodes(m->cluster, mesh_str(capability), views);
-    for (uint32_t i = 0; i < count; i++) {
-        list[i] = copies + (size_t)i * MESH_NAME_SIZE;
-        memcpy(copies + (size_t)i * MESH_NAME_SIZE, views[i].data, views[i].len);
-    }
+    for (uint32_t i = 0; i < count; i++)
+        list[i] = must_copy(views[i].data, views[i].len);
     pthread_mutex_unlock(&m->lock);
-    int rc = name_list_create(list, count, names);
-    free(copies);
-    return rc;
+    return name_list_take_sorted(list, count, names);
 }
 
 int membership_names(struct membership *m, mesh_names **names)
