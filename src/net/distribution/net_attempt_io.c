@@ -39,8 +39,9 @@ struct attempt *attempt_create(struct net *net, uint32_t challenge)
     return s;
 }
 
-static void attempt_release(struct attempt *s)
+void attempt_release(void *context)
 {
+    struct attempt *s = context;
     struct net *net = s->net;
     assert(s->handles > 0);
     if (--s->handles > 0)
@@ -54,11 +55,6 @@ static void attempt_release(struct attempt *s)
 static void attempt_on_poll_closed(uv_handle_t *handle)
 {
     attempt_release(handle->data);
-}
-
-void attempt_on_handle_closed(void *context)
-{
-    attempt_release(context);
 }
 
 /* Removes the attempt from the list and the loop. Its descriptor stays open. */
@@ -297,17 +293,10 @@ static void attempt_become_link(struct attempt *s)
     net->links = link;
     pthread_mutex_unlock(&net->lock);
     dial_complete(net, s->name);
-    link_start(link);
+    worker_defer_to_poll(link->part->worker, &link->start);
     if (link->resumable && !link->reached)
         locate_start(link);
     attempt_release(s);
-}
-
-static void attempt_finish(struct attempt *s)
-{
-    enum handshake_event event = handshake_finish(&s->handshake);
-    assert(event == HANDSHAKE_DONE);
-    (void)event;
 }
 
 /* The peer resumes a link that is new to this node, and waits for an acknowledgement of 0 bytes. */
@@ -327,7 +316,7 @@ static void attempt_establish(struct attempt *s)
         return;
     }
     peers_set_up(&net->peers, mesh_str(s->name), s->conn);
-    attempt_finish(s);
+    (void)handshake_finish(&s->handshake);
     if (attempt_write_out(s) != 0) /* the link's first read reports the error */
         s->out_at = s->out.len;
     if (attempt_is_resumable(s) && !s->link_request.is_new)
@@ -393,7 +382,7 @@ static void attempt_on_link_request(struct attempt *s)
         attempt_start_link(s, old);
         return;
     }
-    attempt_finish(s);
+    (void)handshake_finish(&s->handshake);
     if (attempt_write_out(s) != 0 || s->out.len > 0) { /* a few bytes always fit into a new socket */
         attempt_end(s, NET_HANDSHAKE, REFUSAL_NONE);
         return;
@@ -425,7 +414,7 @@ static void attempt_on_authenticated(struct attempt *s)
         s->resumes = 0;
         attempt_start_link(s, old);
     } else if (link != NULL) {
-        attempt_finish(s);
+        (void)handshake_finish(&s->handshake);
         attempt_resume_link(s, link);
     } else {
         attempt_end(s, NET_HANDSHAKE, REFUSAL_SUPERSEDED);
@@ -623,8 +612,9 @@ static bool attempt_watch(struct attempt *s, int fd)
     return uv_poll_start(&s->poll, UV_READABLE, attempt_on_ready) == 0;
 }
 
-void attempt_accept(struct net *net, int fd)
+void attempt_accept(void *context, int fd)
 {
+    struct net *net = context;
     uint32_t challenge;
     net_count(&net->accepted, 1);
     if (!peers_admit(&net->peers)) {

@@ -171,7 +171,7 @@ static void dial_on_connected(void *context, int fd, const union socket_address 
     attempt_start_handshake(s, fd);
 }
 
-static const struct connect_fns dial_connect_fns = {.connected = dial_on_connected, .closed = attempt_on_handle_closed};
+static const struct connect_fns dial_connect_fns = {.connected = dial_on_connected, .closed = attempt_release};
 
 static void dial_on_answered(void *context, int error, mesh_bytes reply)
 {
@@ -202,7 +202,7 @@ static void dial_on_answered(void *context, int error, mesh_bytes reply)
     s->connector = connect_start(s->net->deadline_timer.loop, &s->addresses, node.port, &dial_connect_fns, s);
 }
 
-static const struct epmd_query_fns dial_query_fns = {.answered = dial_on_answered, .closed = attempt_on_handle_closed};
+static const struct epmd_query_fns dial_query_fns = {.answered = dial_on_answered, .closed = attempt_release};
 
 static void dial_begin(struct net *net, struct dial_request *request, uint32_t challenge)
 {

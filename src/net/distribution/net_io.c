@@ -103,11 +103,6 @@ static void net_on_reload_timer(uv_timer_t *timer)
 
 /* ---- worker 0: start --------------------------------------------------------------------------------------------- */
 
-static void net_on_accepted(void *context, int fd)
-{
-    attempt_accept(context, fd);
-}
-
 static void net_on_paused(void *context, int error)
 {
     struct net *net = context;
@@ -115,17 +110,13 @@ static void net_on_paused(void *context, int error)
                 "cannot accept connections; pausing", log_bytes("why", mesh_str(descriptors_explain(-error).text)));
 }
 
-static void net_on_closed(void *context)
-{
-    net_note_closed(context);
-}
-
 static const struct acceptor_fns net_acceptor_fns = {
-    .accept = socket_accept, .accepted = net_on_accepted, .paused = net_on_paused, .closed = net_on_closed};
+    .accept = socket_accept, .accepted = attempt_accept, .paused = net_on_paused, .closed = net_note_closed};
 
 /* Reports the result of the start to net_create. error is 0 or a negative errno. */
-static void net_report_start(struct net *net, int error)
+static void net_report_start(void *context, int error)
 {
+    struct net *net = context;
     pthread_mutex_lock(&net->lock);
     net->started = error == 0;
     net->start_error = error;
@@ -158,11 +149,6 @@ static void net_on_registered(void *context, uint32_t creation)
         log_text(&net->runtime->log, MESH_LOG_INFO, "re-registered with epmd");
 }
 
-static void net_on_failed(void *context, int error)
-{
-    net_report_start(context, error);
-}
-
 static void net_on_lost(void *context, int error)
 {
     struct net *net = context;
@@ -171,7 +157,7 @@ static void net_on_lost(void *context, int error)
 }
 
 static const struct epmd_register_fns net_register_fns = {
-    .registered = net_on_registered, .failed = net_on_failed, .lost = net_on_lost, .closed = net_on_closed};
+    .registered = net_on_registered, .failed = net_report_start, .lost = net_on_lost, .closed = net_note_closed};
 
 static void net_run_start(struct worker *w, struct poll_callback *e)
 {
@@ -244,8 +230,9 @@ static void net_run_stop(struct worker *w, struct poll_callback *e)
     net_continue_stop(net);
 }
 
-void net_note_closed(struct net *net)
+void net_note_closed(void *context)
 {
+    struct net *net = context;
     net->open_count--;
     net_continue_stop(net);
 }
@@ -374,10 +361,9 @@ static int net_explain(const struct net *net, int error, mesh_reason *detail)
     char subject[320];
     if (error == -ECANCELED)
         return net->refused;
-    if (error == -EEXIST) {
-        snprintf(subject, sizeof subject, "the name %s", net->options.name);
-        return reason_set(detail, MESH_EEXISTS, "%s: %s", subject, "already registered with epmd by another node");
-    }
+    if (error == -EEXIST)
+        return reason_set(detail, MESH_EEXISTS, "the name %s: already registered with epmd by another node",
+                          net->options.name);
     snprintf(subject, sizeof subject, "cannot register with epmd, port %u", (unsigned)net->options.epmd_port);
     if (error == -ENETDOWN)
         return reason_set(detail, MESH_ESYSTEM, "%s: %s", subject,

@@ -303,10 +303,9 @@ void net_refused(struct net *net, mesh_bytes peer, enum refusal refusal);
 /* ---- net_link_io.c ---- */
 
 /* Creates a link after a handshake, and returns one reference. early is input received after the handshake; unsent is
- * its remaining output. Call on worker 0; link_start then hands the link to its worker. */
+ * its remaining output. Call on worker 0; deferring link->start then hands the link to its worker. */
 struct net_link *link_create(struct net *net, struct channel channel, const struct handshake *h, uint64_t conn,
                              mesh_bytes early, mesh_bytes unsent);
-void link_start(struct net_link *link);
 
 /* Moves the link to a new connection, and takes ownership of channel. If this node accepted it (!dialled), the peer has
  * reported `received` bytes. early is as for link_create. Call on worker 0. */
@@ -409,12 +408,12 @@ void attempt_end(struct attempt *s, enum net_end_reason why, enum refusal refusa
 void attempt_fail(struct attempt *s, int error, enum net_end_reason why, enum refusal refusal);
 
 /* Callback for a closed handle that s->handles counts; context is the attempt. */
-void attempt_on_handle_closed(void *context);
+void attempt_release(void *context);
 
 /* Starts the handshake on a dialled or accepted socket. */
 void attempt_start_handshake(struct attempt *s, int fd);
 
-void attempt_accept(struct net *net, int fd);
+void attempt_accept(void *context, int fd);
 
 void attempt_check_deadlines(struct net *net, uint64_t now_ms);
 void attempt_end_all(struct net *net);
@@ -513,7 +512,7 @@ void net_reload_credentials(struct net *net);
 void net_start_deadline_timer(struct net *net);
 
 /* Decrements open_count, and continues stopping when it reaches zero. */
-void net_note_closed(struct net *net);
+void net_note_closed(void *context);
 void net_unlist_link(struct worker *w, struct poll_callback *e);
 
 #endif

@@ -80,11 +80,6 @@ struct net_link *link_create(struct net *net, struct channel channel, const stru
     return link;
 }
 
-void link_start(struct net_link *link)
-{
-    worker_defer_to_poll(link->part->worker, &link->start);
-}
-
 struct net_link *net_link_hold(struct net_link *link)
 {
     atomic_fetch_add_explicit(&link->refs, 1, memory_order_relaxed);

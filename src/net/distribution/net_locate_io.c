@@ -49,7 +49,7 @@ static void locate_on_connected(void *context, int fd, const union socket_addres
 /* Returns NULL if no attempt may start now. */
 static struct attempt *locate_check(const struct net_link *link, const union socket_address *address, bool is_source)
 {
-    static const struct connect_fns fns = {.connected = locate_on_connected, .closed = attempt_on_handle_closed};
+    static const struct connect_fns fns = {.connected = locate_on_connected, .closed = attempt_release};
     struct attempt *s = resume_create_attempt(link);
     if (s == NULL)
         return NULL;
@@ -106,7 +106,7 @@ static void locate_on_found(void *context, int error, const struct lookup_addres
 
 static void locate_resolve(const struct net_link *link)
 {
-    static const struct lookup_fns fns = {.found = locate_on_found, .closed = attempt_on_handle_closed};
+    static const struct lookup_fns fns = {.found = locate_on_found, .closed = attempt_release};
     struct attempt *s = resume_create_attempt(link);
     if (s == NULL)
         return;

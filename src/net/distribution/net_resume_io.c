@@ -72,8 +72,7 @@ static void resume_on_connected(void *context, int fd, const union socket_addres
     }
 }
 
-static const struct connect_fns resume_connect_fns = {.connected = resume_on_connected,
-                                                      .closed = attempt_on_handle_closed};
+static const struct connect_fns resume_connect_fns = {.connected = resume_on_connected, .closed = attempt_release};
 
 /* The attempts in progress to resume a link. */
 struct resume_attempts {
