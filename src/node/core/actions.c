@@ -244,19 +244,12 @@ static void action_pause(struct membership *m, const struct cluster_action *a)
     action_add_guarded(m, cap, a->shard);
 }
 
-static void action_supersede(struct membership *m, const struct cluster_action *a)
+static void action_apply_to_shard(struct membership *m, const struct cluster_action *a,
+                                  void (*apply)(struct runtime *rt, struct capability *cap, uint32_t shard))
 {
     struct capability *cap = action_capability(m, a->capability);
     if (cap != NULL && a->shard < cap->shards)
-        shard_supersede(m->runtime, cap, a->shard);
-}
-
-/* An older cluster also holds this shard. */
-static void action_outdate(struct membership *m, const struct cluster_action *a)
-{
-    struct capability *cap = action_capability(m, a->capability);
-    if (cap != NULL && a->shard < cap->shards)
-        merge_outdate(m->runtime, cap, a->shard);
+        apply(m->runtime, cap, a->shard);
 }
 
 bool action_store_key(const struct cluster_key *key, struct action_names *names, mesh_store_key *out)
@@ -358,10 +351,10 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
         action_pause(m, a);
         break;
     case CLUSTER_SUPERSEDE:
-        action_supersede(m, a);
+        action_apply_to_shard(m, a, shard_supersede);
         break;
-    case CLUSTER_OUTDATE:
-        action_outdate(m, a);
+    case CLUSTER_OUTDATE: /* an older cluster also holds this shard */
+        action_apply_to_shard(m, a, merge_outdate);
         break;
     case CLUSTER_RELEASE:
         action_release(m, a);
