@@ -1,8 +1,6 @@
 /* Tests long mailboxes, whose short messages are packed, and the casts of handlers and tasks to known processes. */
 #include "simulated/kit/room/sink.h"
 
-#include <stdio.h>
-
 #include "node/core/node.h"
 
 enum { BURST = 300, HOLD_MS = 500, SEEDS = 4 };
@@ -154,8 +152,15 @@ static int cast_to_first(mesh_node *node, void *arg)
 {
     const mesh_request to = sink_at("a1");
     (void)arg;
-    OK(mesh_castf(node, &to, "1"));
-    OK(mesh_castf(node, &to, "2"));
+    OK(mesh_castf(node, &to, "nil"));
+    return MESH_OK;
+}
+
+/* In a task, because freed memory stays with the worker. */
+static int start_others(mesh_node *node, void *message)
+{
+    for (int i = 2; i < 10; i++)
+        sink_cast(node, (const char[]){'a', (char)('0' + i), '\0'}, message);
     return MESH_OK;
 }
 
@@ -164,20 +169,17 @@ static void a_cast_does_not_reach_the_next_process_in_the_same_memory(void **sta
     (void)state;
     for (int is_busy = 0; is_busy < 2; is_busy++) {
         begin(1, 0);
-        OK(mesh_spawn(a, cast_to_first, NULL, NULL));
+        for (int i = 0; i < 2; i++) /* the second cast leaves a hint */
+            OK(mesh_spawn(a, cast_to_first, NULL, NULL));
         mesh_test_settle();
         sink_cast(a, "a1", ":stop");
         mesh_test_settle();
-        for (int i = 2; i < 10; i++) {
-            char id[4];
-            snprintf(id, sizeof id, "a%d", i);
-            sink_fill(a, id, is_busy ? HOLD_MS : 1, 0);
-        }
+        OK(mesh_spawn(a, start_others, is_busy ? "{:sleep, 500}" : "{:sleep, 1}", NULL));
         mesh_test_advance(HOLD_MS / 2);
         const uint64_t processes = sink_stats(a).processes;
         OK(mesh_spawn(a, cast_to_first, NULL, NULL));
         mesh_test_settle();
-        assert_int_equal(sink.count, 4);
+        assert_int_equal(sink.count, 3);
         assert_int_equal(sink_stats(a).processes, processes + 1);
     }
 }
