@@ -108,6 +108,11 @@ static void spawn_job_end(const struct spawn *spawn, const struct spawn_job *job
     }
 }
 
+bool spawn_is_awaited(struct spawn *spawn, uint64_t token)
+{
+    return job_find(spawn, token) != NULL;
+}
+
 bool spawn_answer(struct spawn *spawn, uint64_t token, enum spawn_outcome outcome, mesh_term result)
 {
     struct spawn_job *job = job_find(spawn, token);

@@ -44,7 +44,7 @@ struct spawn_requester {
     /* Sets a deadline at which the call exits with {timeout, {M, F, Arity}}; a later outcome is discarded. Only the
      * called function may use this, before it returns. NULL if the caller handles timeouts. */
     void (*limit)(struct spawn_requester *requester, uint64_t token, uint64_t due_ns);
-    /* Whether the caller still waits for the outcome. Takes only leaf locks. NULL if that is not known. */
+    /* Whether the caller may still wait for the outcome. Waits for no lock but a leaf. NULL if that is not known. */
     bool (*is_awaited)(struct spawn_requester *requester, uint64_t token);
     uint32_t max_calls;       /* maximum number of pending calls */
     _Atomic uint32_t durable; /* pending calls to durable processes, which have a separate quota */
@@ -115,6 +115,9 @@ void spawn_rex_info(struct spawn *spawn, mesh_bytes peer, uint64_t rex, mesh_ter
 /* Completes a call that returned SPAWN_LATER. outcome must not be SPAWN_LATER; result is empty for SPAWN_UNDEF. Returns
  * false if the call was abandoned or already completed. */
 bool spawn_answer(struct spawn *spawn, uint64_t token, enum spawn_outcome outcome, mesh_term result);
+
+/* Whether spawn_answer would find the call. */
+bool spawn_is_awaited(struct spawn *spawn, uint64_t token);
 
 /* Handles a demonitor. Returns true and drops the call if pid and ref belong to a deferred call. */
 bool spawn_abandon(struct spawn *spawn, mesh_bytes peer, uint64_t pid, mesh_term ref);

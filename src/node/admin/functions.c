@@ -393,8 +393,16 @@ struct functions *functions_create(struct mesh_node *node, functions_answer_fn a
     return f;
 }
 
-void functions_set_cluster(struct functions *f, functions_cluster_fn read)
+static bool functions_is_awaited(struct spawn_requester *requester, uint64_t token)
 {
+    const struct functions *f = (const struct functions *)requester;
+    return f->is_awaited(f->context, token);
+}
+
+void functions_set_cluster(struct functions *f, functions_cluster_fn read, functions_awaited_fn is_awaited)
+{
+    f->requester.is_awaited = functions_is_awaited;
+    f->is_awaited = is_awaited;
     f->read_cluster = read;
 }
 

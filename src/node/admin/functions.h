@@ -128,8 +128,11 @@ struct functions *functions_create(struct mesh_node *node, functions_answer_fn a
 /* Reads the statistics of the node's connections, for `health`. Called without a lock, with the context of `answer`. */
 typedef void (*functions_cluster_fn)(void *context, mesh_cluster_stats *stats);
 
+/* Like spawn_requester.is_awaited, with the context of `answer`. */
+typedef bool (*functions_awaited_fn)(void *context, uint64_t token);
+
 /* Optional; call it before the first function. */
-void functions_set_cluster(struct functions *f, functions_cluster_fn read);
+void functions_set_cluster(struct functions *f, functions_cluster_fn read, functions_awaited_fn is_awaited);
 
 /* Returns the table, which is valid until functions_destroy. */
 const struct spawn_function *functions_table(const struct functions *f, size_t *count);

@@ -26,6 +26,7 @@ struct functions {
     functions_answer_fn answer;
     void *context;
     functions_cluster_fn read_cluster; /* NULL: the node has no connections */
+    functions_awaited_fn is_awaited;   /* likewise */
     _Atomic uint32_t jobs;             /* jobs in progress */
     _Atomic uint32_t store_jobs;       /* the subset that waits for the store, which has a separate quota */
     struct spawn_function *table;

@@ -68,6 +68,17 @@ void services_answer(void *context, uint64_t token, enum spawn_outcome outcome, 
     pthread_mutex_unlock(&j->services_lock);
 }
 
+/* The caller holds a lock of a later level, and asks again soon. */
+static bool services_is_awaited(void *context, uint64_t token)
+{
+    struct join *j = context;
+    if (pthread_mutex_trylock(&j->services_lock) != 0)
+        return true;
+    const bool is_awaited = spawn_is_awaited(&j->system.spawn, token);
+    pthread_mutex_unlock(&j->services_lock);
+    return is_awaited;
+}
+
 /* A job cannot check the peer's rights, because its restrictions are forgotten when its link ends. */
 static enum spawn_outcome services_on_defer(void *context, const struct spawn_function *function,
                                             const struct spawn_call *call, mesh_buf *result)
@@ -162,7 +173,7 @@ void services_begin(struct join *j, uint32_t creation)
     size_t count = 0;
     const struct tools_sources sources = {j, services_on_nodes, services_on_traffic, services_on_self};
     j->functions = functions_create(j->node, services_answer, j);
-    functions_set_cluster(j->functions, services_on_cluster_stats);
+    functions_set_cluster(j->functions, services_on_cluster_stats, services_is_awaited);
     j->tools = tools_create(j->functions, &sources);
     if (!j->hidden)
         elixir_begin(j);

@@ -48,6 +48,7 @@ struct exports_call {
     struct exports_entry *export;
     struct spawn_requester *requester; /* set to NULL under the lock before the reply, which may free it */
     uint64_t token;
+    bool is_abandoned; /* under the lock */
     mesh_export_fn fn;
     void *context;
     mesh_from from;
@@ -90,11 +91,13 @@ static void exports_put_error(mesh_buf *out, int error)
     (void)mesh_put_atom(out, service_error(error, name)); /* fits the inline buffer, so it cannot fail */
 }
 
-/* Whether a stop must wait for an open call: its function still runs, its reply is leaving, or its caller waits. */
-static bool exports_is_owed(const struct exports_call *o)
+/* Notes if a stop need not wait for an open call, because its function has returned and its caller has gone. Requires
+ * the lock. */
+static void exports_check_caller(struct exports_call *o)
 {
-    return atomic_load_explicit(&o->refs, memory_order_relaxed) > 1 || o->requester == NULL ||
-           o->requester->is_awaited == NULL || o->requester->is_awaited(o->requester, o->token);
+    struct spawn_requester *r = o->requester;
+    o->is_abandoned = o->is_abandoned || (atomic_load_explicit(&o->refs, memory_order_relaxed) == 1 && r != NULL &&
+                                          r->is_awaited != NULL && !r->is_awaited(r, o->token));
 }
 
 static void exports_on_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
@@ -104,14 +107,15 @@ static void exports_on_reply(void *context, const uint64_t tags[2], int error, c
     const mesh_bytes no_head = {NULL, 0};
     LOCAL_BUF(reason);
     (void)tags;
-    if (error != MESH_OK && atomic_load_explicit(&e->runtime->stopping, memory_order_relaxed) && exports_is_owed(o))
-        discard(e->runtime, NULL, DISCARD_REPLY, DISCARD_INTERRUPTED); /* the stop is past its deadline */
     if (error != MESH_OK)
         exports_put_error(&reason, error);
     pthread_mutex_lock(&e->lock);
     struct spawn_requester *requester = o->requester;
+    const bool is_owed = !o->is_abandoned;
     o->requester = NULL;
     pthread_mutex_unlock(&e->lock);
+    if (error != MESH_OK && is_owed && atomic_load_explicit(&e->runtime->stopping, memory_order_relaxed))
+        discard(e->runtime, NULL, DISCARD_REPLY, DISCARD_INTERRUPTED); /* the stop is past its deadline */
     if (error == MESH_OK)
         requester->answer(requester, o->token, SPAWN_RETURN, no_head, result->value);
     else
@@ -333,8 +337,10 @@ uint32_t exports_finish(struct exports *e)
     pthread_mutex_lock(&e->lock);
     e->refuses = true;
     uint32_t count = 0;
-    LIST_FOR_EACH (struct exports_call, o, &e->open, in)
-        count += exports_is_owed(o);
+    LIST_FOR_EACH (struct exports_call, o, &e->open, in) {
+        exports_check_caller(o);
+        count += !o->is_abandoned;
+    }
     pthread_mutex_unlock(&e->lock);
     return count;
 }

@@ -495,7 +495,10 @@ static void stopping_fails_pending_rpcs(void **state)
     gate_await(&asked, 1);
     agent_stop(a);
     assert_int_equal(rc, MESH_ESTOPPING);
-    agent_stop(b);
+    uint64_t lost = 1;
+    assert_int_equal(mesh_node_finish_stop(b, &lost), MESH_OK);
+    assert_int_equal(lost, 0); /* the caller of its open call has gone */
+    script_reset();
 }
 
 static void remote_functions_are_called(void **state)
