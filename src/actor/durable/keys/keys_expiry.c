@@ -118,8 +118,6 @@ static void keys_end_sweep(struct coroutine *c, uint64_t now_ms, bool has_delete
         return;
     keys_free_uncached(g->keys);
     g->rows->keys_incomplete = false;
-    if (g->hash == 0 && rows_are_empty(g->rows)) /* this was all that remained of a forgotten process */
-        step_delete_empty(c->step);
 }
 
 /* After an error the keys stay due in the store, and a poll wakes the process again. */
@@ -151,11 +149,20 @@ static bool keys_may_sweep(struct gate *g, uint64_t now_ms)
     return g->rows->expiry_ms <= now_ms || (g->rows->keys_incomplete && (!has_asked || g->hash == 0));
 }
 
+/* A forgotten process keeps its record while the store may have keys. Either a sweep or a load finds that it has none.
+ * A step that drops the last rows deletes the record with its own save. */
+static bool keys_left_empty_record(const struct gate *g)
+{
+    return g->hash == 0 && g->version.count > 0 && !g->deletes && rows_are_empty(g->rows) && !rows_are_changed(g->rows);
+}
+
 enum fate keys_expire(struct step *s, struct message *m, const struct store_row *row)
 {
     (void)row;
     if (s->gate->rows != NULL && keys_may_sweep(s->gate, s->woken_ms))
         keys_sweep(s->coroutine, s->woken_ms);
+    if (keys_left_empty_record(s->gate))
+        step_delete_empty(s);
     message_unref(s->gate->runtime, s->coroutine->worker, m);
     return ACTOR_KEPT;
 }

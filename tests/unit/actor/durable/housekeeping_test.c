@@ -781,6 +781,35 @@ static void forgetting_leaves_nothing_after_many_keys_have_expired(void **state)
     end();
 }
 
+static struct outcome forgetting;
+
+static void forget_after_the_last_key(void)
+{
+    if (stored_keys() > 0)
+        return;
+    const mesh_request r = {.module = till.name, .capability = capability, .id = mesh_str("a")};
+    fake.on_commit = NULL;
+    assert_int_equal(mesh_call_asyncf(node, &r, note_outcome, &forgetting, ":forget"), MESH_OK);
+}
+
+/* The sweep has yet to learn that the store has no further keys, so the record outlives the state. */
+static void forgetting_leaves_nothing_just_before_a_sweep_ends(void **state)
+{
+    (void)state;
+    for (enum engine engine = FAKE_FILE; engine <= FAKE_SHARED; engine++) {
+        begin(engine, KEY_MS);
+        call_keys(1, 3 * CACHED);
+        forgetting = (struct outcome){0};
+        fake.on_commit = forget_after_the_last_key;
+        mesh_test_advance(2 * (uint64_t)KEY_MS);
+        assert_true(forgetting.done);
+        assert_int_equal(forgetting.error, MESH_OK);
+        assert_false(is_stored());
+        assert_int_equal(read_stats().processes, 0);
+        end();
+    }
+}
+
 /* ---- The scheduler ---- */
 
 static void a_step_back_of_the_clock_is_logged(void **state)
@@ -917,6 +946,7 @@ int main(void)
         cmocka_unit_test(keys_of_different_ids_expire_at_different_times),
         cmocka_unit_test(forgetting_keeps_the_keys_that_are_not_loaded),
         cmocka_unit_test(forgetting_leaves_nothing_after_many_keys_have_expired),
+        cmocka_unit_test(forgetting_leaves_nothing_just_before_a_sweep_ends),
         cmocka_unit_test(a_step_back_of_the_clock_is_logged),
         cmocka_unit_test(work_beyond_the_limit_of_the_scheduler_is_polled),
         cmocka_unit_test(work_of_a_removed_module_or_capability_is_reported),
