@@ -100,11 +100,14 @@ static int call_counter(mesh_node *node, uint32_t id, uint32_t hops)
     return rc;
 }
 
-static int cast_to_counter(mesh_node *node, uint32_t id, uint32_t hops)
+static int cast_to_counter(mesh_node *node, uint32_t id, uint32_t hops, bool may_wait)
 {
     const mesh_request to = request_to_counter(id);
     const uint32_t cast = casts_add(nodes_find(node), FIRST_COUNTER + (int)id, NULL);
-    const int rc = mesh_castf(node, &to, "{~u, ~t, ~u}", hops, run_draw_ballast(), cast);
+    const mesh_term ballast = run_draw_ballast();
+    const int rc = may_wait && cast % 2 == 0
+                       ? casts_after_wait(mesh_cast_waitf(node, &to, "{~u, ~t, ~u}", hops, ballast, cast))
+                       : mesh_castf(node, &to, "{~u, ~t, ~u}", hops, ballast, cast);
     run_trace("[#%u] n%d casts", id, nodes_find(node)->number);
     check_outcome(nodes_find(node), id, rc);
     casts_on_result(cast, rc);
@@ -134,7 +137,7 @@ static void stream_to_counters(void *arg)
         const struct node *node = nodes_pick(NODE_DRAINING);
         const uint32_t id = TICKERS + run_below(ACTIVE - TICKERS - HOPS_MAX);
         if (node != NULL && run_one_in(2))
-            (void)cast_to_counter(node->handle, id, run_below(HOPS_MAX + 1));
+            (void)cast_to_counter(node->handle, id, run_below(HOPS_MAX + 1), false);
         else if (node != NULL)
             (void)mesh_spawn(node->handle, call_from_task, &counters.models[id], NULL);
     }
@@ -245,8 +248,10 @@ static int on_counter_cast(mesh_process *self, void *state, mesh_term message)
     run_trace("[#%u] gets a cast", id_of(self));
     casts_on_handled(cast, true);
     custody_on_message(identity_of_counter(self), self);
-    const int rc =
-        hops > 0 ? pass_on(self, cast_to_counter(mesh_process_node(self), id_of(self) + 1, hops - 1)) : MESH_OK;
+    const bool may_wait = !build_of(self)->is_durable;
+    const int rc = hops > 0
+                       ? pass_on(self, cast_to_counter(mesh_process_node(self), id_of(self) + 1, hops - 1, may_wait))
+                       : MESH_OK;
     if (rc == MESH_OK)
         add(self, state, 1);
     return rc;

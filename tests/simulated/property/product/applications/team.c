@@ -10,6 +10,7 @@
 #include "simulated/property/product/plan.h"
 
 enum { TICKING = MEMBERS / 2, TEAM_BURST_MAX = 10, TEAM_CALLS = 3, LINK_MS = 50, NAME_BYTES = 16 };
+enum { TEAM_LONG_BURST = 40 }; /* enough to be packed */
 
 enum use { USE_NOTHING, USE_THREAD, USE_CLERK, USE_COLLEAGUE, USE_PID, USES };
 
@@ -308,20 +309,38 @@ static void on_member_done(void *context, int error, const mesh_result *result)
     run_trace("[&] n%d gets %s", ((const struct node *)context)->number, mesh_error_name(error));
 }
 
+static int cast_to_member(const struct node *node, uint32_t id, uint32_t what, uint32_t delay_ms, bool waits)
+{
+    mesh_request to = request_to_member(id);
+    const uint32_t cast = casts_add(node, identity_of_member(id), NULL);
+    to.timeout_ms = waits ? run_duration(PLAN_DELAY_MAX_MS) : 0;
+    const int rc = waits ? casts_after_wait(mesh_cast_waitf(node->handle, &to, "{~u, ~u, ~u}", what, delay_ms, cast))
+                         : mesh_castf(node->handle, &to, "{~u, ~u, ~u}", what, delay_ms, cast);
+    if (run.has[FAULT_REMOVAL] && nodes_count(NODE_SERVING) == 1)
+        casts_allow_discard(cast);
+    casts_on_result(cast, rc);
+    return rc;
+}
+
+static int send_long_burst(mesh_node *node, void *model)
+{
+    const uint32_t id = (uint32_t)((struct member_model *)model - team.models);
+    for (int i = 0, rc = MESH_OK; i < TEAM_LONG_BURST && rc == MESH_OK && run.phase != PHASE_OVER; i++)
+        rc = cast_to_member(nodes_find(node), id, USE_NOTHING, 1, true);
+    return MESH_OK;
+}
+
 void team_give_work(const struct node *node)
 {
     if (!run.has[USES_TEAM])
         return;
     const uint32_t id = TICKING + run_below(MEMBERS - TICKING), what = run_below(USES);
     const uint32_t delay_ms = 1 + run_below(PLAN_DELAY_MAX_MS * (run.has[FAULT_HASTE] ? 10 : 1));
-    const mesh_request to = request_to_member(id);
     run_note(USES_TEAM);
-    for (uint32_t count = 1 + run_below(TEAM_BURST_MAX); count > 0; count--) {
-        const uint32_t cast = casts_add(node, identity_of_member(id), NULL);
-        if (run.has[FAULT_REMOVAL] && nodes_count(NODE_SERVING) == 1)
-            casts_allow_discard(cast);
-        casts_on_result(cast, mesh_castf(node->handle, &to, "{~u, ~u, ~u}", what, delay_ms, cast));
-    }
+    for (uint32_t count = 1 + run_below(TEAM_BURST_MAX); count > 0; count--)
+        (void)cast_to_member(node, id, what, delay_ms, false);
+    if (delay_ms % 2 == 0)
+        (void)mesh_spawn(node->handle, send_long_burst, &team.models[id], NULL);
     for (int i = 0; i < TEAM_CALLS; i++) {
         const mesh_request other = request_to_member(TICKING + run_below(MEMBERS - TICKING));
         const uint32_t other_use = run_below(USES);

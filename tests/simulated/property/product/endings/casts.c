@@ -40,6 +40,12 @@ uint32_t casts_add(const struct node *from, int who, const struct op *op)
     return ledger.count++;
 }
 
+int casts_after_wait(int error)
+{
+    EXPECT(error != MESH_EBUSY, "a cast that waits for room fails with MESH_EBUSY");
+    return error == MESH_ETIMEOUT ? MESH_EBUSY : error;
+}
+
 void casts_on_result(uint32_t cast, int error)
 {
     casts[cast].is_accepted = error == MESH_OK;

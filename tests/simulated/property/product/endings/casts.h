@@ -14,6 +14,9 @@ void casts_begin(void);
  * history then tells its fate. */
 uint32_t casts_add(const struct node *from, int who, const struct op *op);
 
+/* Turns a result of mesh_cast_wait into one of mesh_cast: a timeout is a refusal. */
+int casts_after_wait(int error);
+
 /* The result of mesh_cast. */
 void casts_on_result(uint32_t cast, int error);
 
