@@ -3,6 +3,8 @@
 
 #include <mesh.h>
 
+#include "base/util/clock.h"
+#include "base/util/threads/wait.h"
 #include "support/check.h"
 
 enum { CASTS = 40, SMALL_MAILBOX = 5 };
@@ -109,11 +111,54 @@ static void a_burst_is_refused_at_the_mailbox_limit(void **state)
     expect_accepted(SMALL_MAILBOX, SMALL_MAILBOX);
 }
 
+/* ---- A tree of processes that casts start ---- */
+
+enum { BRANCHES = 4, LEAVES = 4096, INNER = (LEAVES - 1) / (BRANCHES - 1) };
+
+static mesh_node *tree_node;
+static atomic_int started, ended, most_alive;
+
+static int start_branch(int number)
+{
+    const mesh_request to = {.capability = "test", .module = "Branch", .id = {&number, sizeof number}};
+    const int alive = ++started - ended;
+    if (alive > most_alive)
+        most_alive = alive;
+    return mesh_castf(tree_node, &to, "~i", number);
+}
+
+static int branch_cast(mesh_process *self, void *state, mesh_term message)
+{
+    int number = 0, rc = mesh_match(message, "~i", &number);
+    (void)state;
+    for (int i = 1; i <= BRANCHES && number < INNER && rc == MESH_OK; i++)
+        rc = start_branch(number * BRANCHES + i);
+    ended++;
+    return rc == MESH_OK ? mesh_stop(self, mesh_constant(":normal")) : rc;
+}
+
+/* In the order of arrival, all leaves would be alive at once. */
+static void few_processes_of_a_tree_are_alive_at_once(void **state)
+{
+    const mesh_module module = {.size = sizeof module, .name = "Branch", .handle_cast = branch_cast};
+    const mesh_node_options options = {.size = sizeof options, .workers = 1};
+    (void)state;
+    assert_int_equal(mesh_node_start(&options, &tree_node), MESH_OK);
+    assert_int_equal(mesh_register_module(tree_node, &module), MESH_OK);
+    assert_int_equal(mesh_register_capability(tree_node, "test", NULL), MESH_OK);
+    assert_int_equal(start_branch(0), MESH_OK);
+    for (const uint64_t until_ns = clock_now_ns() + UINT64_C(60000000000); ended < INNER + LEAVES; wait_ns(1000000))
+        assert_true(clock_now_ns() < until_ns);
+    assert_in_range(most_alive, 1, LEAVES / 4);
+    assert_int_equal(mesh_node_stop(tree_node), MESH_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_burst_keeps_its_order),
         cmocka_unit_test(a_burst_is_refused_at_the_mailbox_limit),
+        cmocka_unit_test(few_processes_of_a_tree_are_alive_at_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
