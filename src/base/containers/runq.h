@@ -47,11 +47,10 @@ bool runq_take_locked(struct runq *q, struct work *work);
 /* Dequeues up to max of the oldest entries into work, and returns their number. */
 uint32_t runq_steal(struct runq *q, struct work *work, uint32_t max);
 
-/* Returns the actor that has `at` entries before it in the FIFO, or NULL for a task or beyond the end. The caller holds
+/* Returns the actor that has `at` entries before it in a ring, or NULL for a task or beyond the end. The caller holds
  * the lock, which keeps the actor from running, and so from ending. */
-static inline struct actor *runq_actor_at(const struct runq *q, uint32_t at)
+static inline struct actor *runq_actor_at(const struct runq_ring *ring, uint32_t at)
 {
-    const struct runq_ring *ring = &q->fifo;
     return at < ring->tail - ring->head ? ring->entries[(ring->head + at) & (ring->capacity - 1)].actor : NULL;
 }
 

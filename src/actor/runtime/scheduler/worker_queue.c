@@ -246,7 +246,7 @@ static OFF_PATH bool worker_steal(struct worker *w, struct work *work)
 
 /* Prefetches the memory of the next three processes. Each stage follows a pointer that the stage before has fetched, so
  * a process that is not in the cache waits for none of its three dependent misses. The queue is locked. */
-static void worker_prefetch_queue(const struct runq *q)
+static void worker_prefetch_queue(const struct runq_ring *q)
 {
     const struct actor *first = runq_actor_at(q, 0), *second = runq_actor_at(q, 1), *third = runq_actor_at(q, 2);
     if (third != NULL)
@@ -268,7 +268,7 @@ static ON_PATH bool worker_take_own(struct runq *q, struct work *work)
     spin_lock(&q->lock);
     const bool taken = runq_take_locked(q, work);
     if (runq_count(q) > 0)
-        worker_prefetch_queue(q);
+        worker_prefetch_queue(&q->fifo);
     spin_unlock(&q->lock);
     return taken;
 }
@@ -297,9 +297,9 @@ uint32_t worker_inspect_queue(struct worker *w, uint32_t at, uint32_t step, stru
     struct runq *q = &w->queue;
     uint32_t n = 0;
     spin_lock(&q->lock);
-    const uint32_t count = q->fifo.tail - q->fifo.head;
+    const uint32_t count = runq_count(q), in_fifo = q->fifo.tail - q->fifo.head;
     for (uint32_t looked = 0; looked < max && at < count; looked++, at += step) {
-        struct actor *a = runq_actor_at(q, at);
+        struct actor *a = at < in_fifo ? runq_actor_at(&q->fifo, at) : runq_actor_at(&q->children, at - in_fifo);
         if (a != NULL)
             found[n++] = (struct queued_process){actor_number(a), actor_queued(a)};
     }

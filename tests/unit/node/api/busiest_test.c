@@ -258,6 +258,14 @@ static void a_run_queue_is_sampled_in_parts(void **state)
     check_queue(w, COUNT, 1, 8);
     check_queue(w, COUNT, 3, 2);
     check_queue(w, COUNT, 7, 8);
+    struct work work[COUNT];
+    assert_int_equal(runq_steal(&w->queue, work, COUNT), COUNT);
+    for (int i = 0; i < COUNT / 2; i++) { /* as if a handler had started the second half */
+        runq_push(&w->queue, work[i]);
+        runq_push_child(&w->queue, work[COUNT / 2 + i].actor);
+    }
+    check_queue(w, COUNT, 1, 8);
+    check_queue(w, COUNT, 3, 2);
     hold_end(&hold);
     assert_int_equal(act_number(node, "19", act_add, NULL), COUNT + 1);
 }
