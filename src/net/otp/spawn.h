@@ -44,7 +44,7 @@ struct spawn_requester {
     /* Sets a deadline at which the call exits with {timeout, {M, F, Arity}}; a later outcome is discarded. Only the
      * called function may use this, before it returns. NULL if the caller handles timeouts. */
     void (*limit)(struct spawn_requester *requester, uint64_t token, uint64_t due_ns);
-    /* Whether the caller may still wait for the outcome. Waits for no lock but a leaf. NULL if that is not known. */
+    /* Whether the call is a cast, or its caller may still wait. Waits for no lock but a leaf. NULL: not known. */
     bool (*is_awaited)(struct spawn_requester *requester, uint64_t token);
     uint32_t max_calls;       /* maximum number of pending calls */
     _Atomic uint32_t durable; /* pending calls to durable processes, which have a separate quota */

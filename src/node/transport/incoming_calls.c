@@ -246,7 +246,7 @@ static bool incoming_is_awaited(struct spawn_requester *requester, uint64_t toke
 {
     struct incoming_calls *incoming = container_of(requester, struct incoming_calls, requester);
     spin_lock(&incoming->lock);
-    const bool is_awaited = token != 0 && incoming_find(incoming, token) != NULL;
+    const bool is_awaited = token == 0 || incoming_find(incoming, token) != NULL; /* a cast is accepted work */
     spin_unlock(&incoming->lock);
     return is_awaited;
 }

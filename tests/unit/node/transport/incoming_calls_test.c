@@ -6,6 +6,8 @@
 
 #include "base/util/clock.h"
 #include "net/distribution/codec/flags.h"
+#include "node/core/node.h"
+#include "node/core/services/exports.h"
 #include "node/transport/join.h"
 #include "support/net/beam.h"
 #include "support/net/link.h"
@@ -400,6 +402,22 @@ static void a_closed_link_frees_its_calls(void **state)
     script_reset();
 }
 
+/* The reply to a cast goes nowhere, but tells that its work is done. */
+static void a_stop_waits_for_deferred_casts(void **state)
+{
+    enum { CASTS = 100 };
+    static struct stage s;
+    (void)state;
+    begin(&s);
+    for (int i = 0; i < CASTS; i++)
+        spawn(&s, true, "[:m, :keep, [1]]");
+    gate_await(&shelf.gate, CASTS);
+    assert_int_equal(exports_finish(s.node->exports), CASTS);
+    for (int i = 0; i < CASTS; i++)
+        assert_int_equal(reply_number(shelf.from[i], 1), MESH_OK);
+    finish(&s);
+}
+
 static void calls_in_flight_are_bounded(void **state)
 {
     static struct stage s;
@@ -579,6 +597,7 @@ int main(void)
                                        cmocka_unit_test(an_oversized_sys_reply_keeps_the_link),
                                        cmocka_unit_test(a_stop_waits_for_the_replies_of_rex),
                                        cmocka_unit_test(a_closed_link_frees_its_calls),
+                                       cmocka_unit_test(a_stop_waits_for_deferred_casts),
                                        cmocka_unit_test(calls_in_flight_are_bounded),
                                        cmocka_unit_test(durable_calls_leave_room_for_other_calls)};
     return cmocka_run_group_tests(tests, NULL, NULL);
