@@ -191,12 +191,16 @@ static int await_finished_tasks(mesh_node *node, void *unused)
         assert_int_equal(mesh_spawn(node, set_flag, &flag, &tasks[i]), MESH_OK);
     assert_int_equal(mesh_await(tasks[TASKS - 1], 0, NULL), MESH_OK);
     assert_int_equal(start_timeout(node), MESH_OK);
+    int restarts = 0; /* of the watchdog's clock. On a busy machine, a takeover comes in spite of them */
     for (size_t i = 0; i < TASKS - 1; i++) {
+        const struct thread_slot *thread = thread_slot_current();
+        const uint32_t turn = thread->turn;
         assert_int_equal(mesh_await(tasks[i], 0, NULL), MESH_OK);
+        restarts += thread_slot_current() == thread && thread->turn != turn;
         for (const uint64_t until_ns = clock_now_ns() + 500000; !has_timed_out && clock_now_ns() < until_ns;)
             continue;
     }
-    return has_timed_out || node->runtime.watchdog.only_reports ? MESH_OK : MESH_ETIMEOUT;
+    return restarts < TASKS / 2 && (has_timed_out || node->runtime.watchdog.only_reports) ? MESH_OK : MESH_ETIMEOUT;
 }
 
 static void test_awaiting_finished_tasks_does_not_stall_timers(void **state)
