@@ -70,7 +70,7 @@ void custody_on_start(int who, const mesh_process *self)
     if (here->life == NODE_KILLED || run.phase == PHASE_OVER)
         return;
     if (covers(end_of_split_ms(), mesh_test_now_ms()))
-        c->split_until_ms = end_of_split_ms();
+        c->split_until_ms = max_u64(c->split_until_ms, end_of_split_ms());
     FOR_EACH_NODE (NODE_STOPPING)
         if (node != here && c->on[node->number].is_running && !custody_was_split(who, mesh_test_now_ms()))
             check_twin(who, here, node);
@@ -145,11 +145,20 @@ void custody_on_death(const struct node *dead)
     }
 }
 
+/* Like any move, that of a twin waits up to twice drain_ms for its deferred replies. */
+static uint64_t delay_of_merge_ms(int who)
+{
+    int copies = 0;
+    FOR_EACH_NODE (NODE_STOPPING)
+        copies += custody_runs_on(who, node);
+    return copies > 1 && !nodes.is_cut && who < FIRST_COUNTER && run.has[USES_DEFERRED] ? 2 * nodes.drain_ms : 0;
+}
+
 void custody_on_split(void)
 {
     for (int who = 0; who < IDENTITIES; who++)
         if (custody_was_split(who, mesh_test_now_ms()))
-            ids[who].split_until_ms = end_of_split_ms();
+            ids[who].split_until_ms = end_of_split_ms() + delay_of_merge_ms(who);
 }
 
 bool custody_was_split(int who, uint64_t since_ms)
