@@ -127,11 +127,14 @@ static int on_snapshot(mesh_process *self, const void *state, mesh_buf *out)
     return mesh_build(out, "{~u, ~t}", *(const uint32_t *)state, run_ballast());
 }
 
-/* A node that has lost its lease runs no more handlers of the process. A worker that gets no stack loses it too. */
+/* A node that has lost its lease runs no more handlers of the process. A worker that gets no stack loses it too.
+ * A start that was waiting for the store still handles its message, and so may follow the lapse. */
 static bool may_have_lost_its_shard(const mesh_process *self)
 {
     const uint64_t since_ms = custody_used_ms(process_of(self), self);
-    return nodes_find(mesh_process_node(self))->paused_ms > since_ms || run_was_active(FAULT_SHORTAGE, since_ms);
+    const struct node *node = nodes_find(mesh_process_node(self));
+    return node->paused_ms > since_ms || run_was_active(FAULT_SHORTAGE, since_ms) ||
+           causes_lost_shard_in_lapse(process_of(self), node);
 }
 
 static bool has_task(int process, const struct node *node)

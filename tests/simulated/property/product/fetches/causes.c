@@ -43,6 +43,7 @@ static struct causes {
     struct {
         bool lacked_lease; /* at watched_ns; after a renewal, lease_has_lapsed sees only later revocations */
         bool is_held[SHARDS];
+        bool left_in_lapse[SHARDS];     /* its last hold has ended without a lease */
         uint64_t epochs[SHARDS];        /* of the holds */
         uint64_t pids[PROCESSES];       /* of its last activation */
         uint64_t leaving_ms[PROCESSES]; /* of the shard of its last activation, or NEVER */
@@ -125,9 +126,10 @@ static uint32_t shard_of(int process)
     return phash2_range(request_to(process).id, SHARDS);
 }
 
-static void note_leaving(const struct node *node, uint32_t shard)
+static void note_leaving(const struct node *node, uint32_t shard, bool has_lapsed)
 {
     uint64_t *leaving_ms = causes.nodes[node->number].leaving_ms;
+    causes.nodes[node->number].left_in_lapse[shard] = has_lapsed;
     run_trace("n%d gives up the shard %u", node->number, shard);
     for (int process = 0; process < PROCESSES; process++)
         if (shard_of(process) == shard)
@@ -158,20 +160,28 @@ void causes_watch_nodes(void)
     FOR_EACH_NODE (NODE_DRAINING) {
         struct capability *capability = runtime_capability(&node->handle->runtime, CAPABILITY);
         bool *is_held = causes.nodes[node->number].is_held;
+        struct lease *lease = &node->handle->runtime.lease;
+        const bool has_lapsed =
+            causes.nodes[node->number].lacked_lease || lease_has_lapsed(lease, causes.watched_ns, clock_now_ns());
         for (uint32_t shard = 0; capability != NULL && shard < SHARDS; shard++) {
             const struct local_shard *local = shard_at(capability, shard);
             uint64_t *epoch = &causes.nodes[node->number].epochs[shard];
             if (is_held[shard] && (!local->held || local->epoch != *epoch))
-                note_leaving(node, shard);
+                note_leaving(node, shard, has_lapsed);
             is_held[shard] = local->held;
             *epoch = local->epoch;
         }
-        struct lease *lease = &node->handle->runtime.lease;
-        if (causes.nodes[node->number].lacked_lease || lease_has_lapsed(lease, causes.watched_ns, clock_now_ns()))
+        if (has_lapsed)
             note_lapse(node);
         causes.nodes[node->number].lacked_lease = lease_has_expired(lease, clock_now_ns());
     }
     causes.watched_ns = clock_now_ns();
+}
+
+bool causes_lost_shard_in_lapse(int process, const struct node *node)
+{
+    const uint32_t shard = shard_of(process);
+    return !causes.nodes[node->number].is_held[shard] && causes.nodes[node->number].left_in_lapse[shard];
 }
 
 void causes_on_activation(int process, const struct node *node, uint64_t pid)

@@ -45,6 +45,9 @@ void causes_on_outcome(struct fetch *f, mesh_term response);
 /* Notes which nodes have lost shards or their lease. Call it before the clock moves. */
 void causes_watch_nodes(void);
 
+/* Whether the node has given up the shard of the process while it had no lease, and has not got it back. */
+bool causes_lost_shard_in_lapse(int process, const struct node *node);
+
 /* pid: its number. */
 void causes_on_activation(int process, const struct node *node, uint64_t pid);
 
