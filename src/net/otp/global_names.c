@@ -358,16 +358,15 @@ static bool global_names_request_resolution(struct global *g, struct peer_state 
     if (!owner || !owner->up)
         return false;
     LOCAL_BUF(request);
-    bool built = mesh_build(&request, "{:call, :global, :resolve_it, [~t, ~t, ~t, ~t], :user}", ours->method, name, pid,
-                            ours->pid) == MESH_OK;
-    if (built) {
-        assert(p == g->locking);
-        p->clash_ref = ++g->last_ref;
-        p->clash_ms = g->now_ms;
-        memcpy(p->clash_node, owner->name, sizeof owner->name);
-        global_send_call(g, node, "rex", g->config.server, p->clash_ref, mesh_buf_term(&request));
-    }
-    return built;
+    if (mesh_build(&request, "{:call, :global, :resolve_it, [~t, ~t, ~t, ~t], :user}", ours->method, name, pid,
+                   ours->pid) != MESH_OK)
+        return false;
+    assert(p == g->locking);
+    p->clash_ref = ++g->last_ref;
+    p->clash_ms = g->now_ms;
+    memcpy(p->clash_node, owner->name, sizeof owner->name);
+    global_send_call(g, node, "rex", g->config.server, p->clash_ref, mesh_buf_term(&request));
+    return true;
 }
 
 /* Compares one of the peer's names. Returns false if another node's reply is needed first. */

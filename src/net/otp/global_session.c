@@ -5,16 +5,6 @@
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 
-static mesh_term session_none(void)
-{
-    return (mesh_term){NULL, 0, NULL};
-}
-
-static mesh_bytes session_self(const struct global *g)
-{
-    return service_self(g->service);
-}
-
 /* ---- starting and ending a session ------------------------------------------------------------------------------- */
 
 void session_clear(struct peer_state *p)
@@ -42,14 +32,14 @@ void session_start(struct global *g, struct peer_state *p)
     const mesh_pid pid = service_pid(g->service, g->config.locker);
     LOCAL_BUF(message);
     int built = mesh_build(&message, "{:init_connect, {8, ~i}, ~a, {:locker, :no_longer_a_pid, %{}, ~p}}", p->my_tag,
-                           session_self(g), &pid);
+                           service_self(g->service), &pid);
     global_cast(g, p, built, &message);
 }
 
 static void session_send_cancel(struct global *g, const struct peer_state *p, int64_t tag)
 {
     LOCAL_BUF(message);
-    global_info(g, p, mesh_build(&message, "{:cancel_connect, ~a, ~i}", session_self(g), tag), &message);
+    global_info(g, p, mesh_build(&message, "{:cancel_connect, ~a, ~i}", service_self(g->service), tag), &message);
 }
 
 /* Ends a session at any stage: cancels the peer's side, if it has one, and releases the lock. */
@@ -93,7 +83,7 @@ static void session_init_connect(struct global *g, struct peer_state *p, uint32_
     }
     p->pending = true;
     LOCAL_BUF(message);
-    global_info(g, p, mesh_build(&message, "{:init_connect_ack, ~a, ~i, ~i}", session_self(g), tag, p->my_tag),
+    global_info(g, p, mesh_build(&message, "{:init_connect_ack, ~a, ~i, ~i}", service_self(g->service), tag, p->my_tag),
                 &message);
     if (g->locker == LOCKER_IDLE)
         locker_schedule(g, false);
@@ -128,11 +118,11 @@ static void session_end_for_nodes(struct global *g, mesh_term known)
 /* Completes a session: applies the changes, notifies the previously known nodes and marks the peer as known. */
 static void session_finish(struct global *g, struct peer_state *p)
 {
-    mesh_term element, requester, ops, nodes, peer_known = session_none();
+    mesh_term element, requester, ops, nodes, peer_known = {0};
     LOCAL_ITEMS(added);
     LOCAL_BUF(message);
     if (mesh_match(g->locker_lock.id, "{_, ~t}", &requester) != MESH_OK)
-        requester = session_none();
+        requester = (mesh_term){0};
 
     for (struct item_cursor at = items_of(p->peer_ops); items_next(&at, &element);)
         ITEMS_ADD(&p->ops, "~t", element);
@@ -140,8 +130,8 @@ static void session_finish(struct global *g, struct peer_state *p)
     for (struct item_cursor at = items_of(p->peer_known); items_next(&at, &element);)
         ITEMS_ADD(&added, "~t", element);
     if (items_list(&p->ops, &ops) != MESH_OK || items_list(&added, &nodes) != MESH_OK ||
-        mesh_build(&message, "{:new_nodes, ~a, ~t, [], ~t, [{:vsn, 8}, {:lock, ~t}]}", session_self(g), ops, nodes,
-                   g->locker_lock.id) != MESH_OK) {
+        mesh_build(&message, "{:new_nodes, ~a, ~t, [], ~t, [{:vsn, 8}, {:lock, ~t}]}", service_self(g->service), ops,
+                   nodes, g->locker_lock.id) != MESH_OK) {
         g->service->actions->disconnect(g->service->context, mesh_str(p->name)); /* so that the peer does not wait */
         return;
     }
@@ -162,14 +152,14 @@ static void session_finish(struct global *g, struct peer_state *p)
 /* Sends the result of the name comparison, and finishes if the peer's result has arrived. */
 static void session_compared(struct global *g, struct peer_state *p)
 {
-    mesh_term res = session_none();
+    mesh_term res = {0};
     LOCAL_BUF(known);
     LOCAL_BUF(message);
     int built = p->ops.rc ? p->ops.rc : items_list(&p->res, &res);
     if (!built)
         built = global_put_known(g, &known, true);
     if (!built)
-        built = mesh_build(&message, "{:resolved, ~a, ~t, ~t, :unused, [], ~i}", session_self(g), res,
+        built = mesh_build(&message, "{:resolved, ~a, ~t, ~t, :unused, [], ~i}", service_self(g->service), res,
                            mesh_buf_term(&known), p->peer_tag);
     global_cast(g, p, built, &message);
     p->ops_ready = true;
@@ -183,8 +173,8 @@ void session_locked(struct global *g, struct peer_state *p)
     LOCAL_BUF(message);
     int built = names_put(g, &names);
     if (!built)
-        built =
-            mesh_build(&message, "{:exchange, ~a, ~t, [], ~i}", session_self(g), mesh_buf_term(&names), p->peer_tag);
+        built = mesh_build(&message, "{:exchange, ~a, ~t, [], ~i}", service_self(g->service), mesh_buf_term(&names),
+                           p->peer_tag);
     global_cast(g, p, built, &message);
     p->locked = true;
     g->locker = LOCKER_WAITS_END;
@@ -218,7 +208,7 @@ static void session_resolved(struct global *g, struct peer_state *p, mesh_term o
 
 static void session_new_nodes(struct global *g, mesh_term ops, mesh_term nodes, mesh_term extra)
 {
-    mesh_term element, requester = session_none();
+    mesh_term element, requester = {0};
     for (struct item_cursor at = items_of(extra); items_next(&at, &element);)
         if (mesh_match(element, "{:lock, {:global, ~t}}", &requester) == MESH_OK)
             break;

@@ -78,14 +78,13 @@ static void spawn_send_exit(const struct spawn *spawn, const struct spawn_job *j
 static void spawn_job_end(const struct spawn *spawn, const struct spawn_job *job, enum spawn_outcome outcome,
                           mesh_term result)
 {
-    static const char undef[] = "undef";
     const struct service_call call = {.from = job->from, .tag = job->tag};
     LOCAL_BUF(encoded);
     LOCAL_BUF(stack);
     LOCAL_BUF(reason);
     int built = spawn_put_stack(&stack, job, outcome == SPAWN_UNDEF && job->args.len > 0);
     if (built == MESH_OK && outcome == SPAWN_UNDEF) {
-        built = mesh_put_atom(&reason, mesh_str(undef));
+        built = mesh_put_atom(&reason, mesh_str("undef"));
         result = mesh_buf_term(&reason);
     }
     const mesh_term trace = mesh_buf_term(&stack);
@@ -147,12 +146,11 @@ static enum spawn_outcome spawn_run_function(struct spawn *spawn, const struct s
 /* Runs the job's function and sends the outcome, or saves the job if the outcome is deferred. */
 static void spawn_job_run(struct spawn *spawn, struct spawn_job *job)
 {
-    const mesh_term nothing = {NULL, 0, NULL};
     LOCAL_BUF(result);
     job->token = job_token(spawn);
     const enum spawn_outcome outcome = spawn_run_function(spawn, job, &result);
     if (outcome != SPAWN_LATER)
-        spawn_job_end(spawn, job, outcome, outcome == SPAWN_UNDEF ? nothing : mesh_buf_term(&result));
+        spawn_job_end(spawn, job, outcome, outcome == SPAWN_UNDEF ? (mesh_term){0} : mesh_buf_term(&result));
     else if (!job_save(spawn, job))
         spawn->service->actions->disconnect(spawn->service->context, job->peer);
 }
@@ -239,21 +237,17 @@ void spawn_request(struct spawn *spawn, mesh_bytes peer, const struct control *r
     struct spawn_job job = {.peer = peer, .from = request->from, .tag = request->ref};
     if (!spawn_read_options(request->options, &job.flags)) {
         spawn_refuse(spawn, peer, request, "badopt");
-        return;
-    }
-    if (!spawn_read_target(request, &job)) {
+    } else if (!spawn_read_target(request, &job)) {
         spawn_refuse(spawn, peer, request, "badarg");
-        return;
-    }
-    if (job_at_limit(spawn, peer)) {
+    } else if (job_at_limit(spawn, peer)) {
         limit_reached(spawn->service->limits, LIMIT_INCOMING_CALLS);
         spawn_refuse(spawn, peer, request, "system_limit");
-        return;
+    } else {
+        LOCAL_BUF(pid);
+        job.pid = spawn->next_pid(spawn->context);
+        spawn_reply(spawn, peer, request, job.flags, service_put_pid(spawn->service, &pid, job.pid), &pid);
+        spawn_job_run(spawn, &job);
     }
-    LOCAL_BUF(pid);
-    job.pid = spawn->next_pid(spawn->context);
-    spawn_reply(spawn, peer, request, job.flags, service_put_pid(spawn->service, &pid, job.pid), &pid);
-    spawn_job_run(spawn, &job);
 }
 
 /* ---- rex --------------------------------------------------------------------------------------------------------- */

@@ -150,11 +150,8 @@ void spawn_peer_down(struct spawn *spawn, mesh_bytes peer)
 
 void spawn_fini(struct spawn *spawn)
 {
-    while (spawn->peers) {
-        struct spawn_peer *p = spawn->peers;
-        spawn->peers = p->next;
-        spawn_job_drop_all(spawn, p);
-    }
+    while (spawn->peers)
+        spawn_peer_down(spawn, mesh_str(spawn->peers->name));
     spawn_table_fini(&spawn->table);
     free(spawn->jobs);
     spawn->jobs = NULL;

@@ -103,14 +103,13 @@ static void system_to_rex(struct system *sys, mesh_bytes peer, mesh_term message
         LOCAL_BUF(reply);
         const int built = mesh_build(&reply, "{:features_reply, ~a, [:erpc]}", service_self(&sys->service));
         service_send(&sys->service, peer, rex, from, built, &reply);
-        return;
-    }
-    if (service_is_call(message, &call))
+    } else if (service_is_call(message, &call)) {
         spawn_rex_call(&sys->spawn, peer, rex, &call);
-    else if (mesh_match(message, "{:\"$gen_cast\", ~t}", &request) == MESH_OK)
+    } else if (mesh_match(message, "{:\"$gen_cast\", ~t}", &request) == MESH_OK) {
         spawn_rex_cast(&sys->spawn, peer, request);
-    else if (!system_on_sbcast(sys, peer, message))
+    } else if (!system_on_sbcast(sys, peer, message)) {
         spawn_rex_info(&sys->spawn, peer, rex, message);
+    }
 }
 
 /* Erlang's I/O protocol. The writer blocks until it receives a reply. */
@@ -175,24 +174,9 @@ static void system_on_unlink(struct system *sys, mesh_bytes peer, const struct c
     sys->service.actions->send(sys->service.context, peer, &ack);
 }
 
-static void system_on_demonitor(struct system *sys, mesh_bytes peer, const struct control *c)
-{
-    uint64_t number;
-    if (service_is_own(&sys->service, c->to, &number) && spawn_abandon(&sys->spawn, peer, number, c->ref))
-        return;
-    system_deliver(sys, peer, c);
-}
-
-/* Services live as long as the node, so monitors and links on them need not be tracked. */
-static void system_on_relation(struct system *sys, mesh_bytes peer, const struct control *c, unsigned which)
-{
-    if (which != SYSTEM_PIDS || system_deliver(sys, peer, c))
-        return;
-    service_noproc(&sys->service, peer, c);
-}
-
 void system_message(struct system *sys, mesh_bytes peer, const struct control *c, uint64_t now_ms)
 {
+    uint64_t number;
     if (c->kind == CONTROL_SPAWN) {
         spawn_request(&sys->spawn, peer, c);
         return;
@@ -209,10 +193,13 @@ void system_message(struct system *sys, mesh_bytes peer, const struct control *c
         break;
     case CONTROL_MONITOR:
     case CONTROL_LINK:
-        system_on_relation(sys, peer, c, which);
+        /* Services live as long as the node, so monitors and links on them need not be tracked. */
+        if (which == SYSTEM_PIDS && !system_deliver(sys, peer, c))
+            service_noproc(&sys->service, peer, c);
         break;
     case CONTROL_DEMONITOR:
-        system_on_demonitor(sys, peer, c);
+        if (!service_is_own(&sys->service, c->to, &number) || !spawn_abandon(&sys->spawn, peer, number, c->ref))
+            system_deliver(sys, peer, c);
         break;
     case CONTROL_UNLINK:
         system_on_unlink(sys, peer, c, which);
