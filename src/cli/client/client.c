@@ -113,11 +113,17 @@ void client_write(FILE *to, mesh_bytes text)
     }
 }
 
+void client_write_between(FILE *to, const char *before, mesh_bytes text, const char *after)
+{
+    fputs(before, to);
+    client_write(to, text);
+    fputs(after, to);
+}
+
 int client_fail(const struct client *c, const char *text)
 {
-    fprintf(stderr, "%smesh %s: ", journal_prefix(MESH_LOG_ERROR), c->command->name);
-    client_write(stderr, mesh_str(text));
-    fputc('\n', stderr);
+    fprintf(stderr, "%smesh %s", journal_prefix(MESH_LOG_ERROR), c->command->name);
+    client_write_between(stderr, ": ", mesh_str(text), "\n");
     return EXIT_FAILED;
 }
 

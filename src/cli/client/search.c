@@ -89,8 +89,7 @@ static int search_report(const struct client *c, const mesh_names *names, const 
     for (size_t i = 0; i < count && !only_cookies; i++) {
         if (failures[i].progress == SEARCH_UNREACHED)
             fprintf(stderr, "%s was not reached at any address of this machine; ", names->name[i]);
-        client_write(stderr, mesh_str(failures[i].reason.text));
-        fputc('\n', stderr);
+        client_write_between(stderr, "", mesh_str(failures[i].reason.text), "\n");
     }
     fputs(count == 0 ? "Start one with mesh run --name.\n" : cookies > 0 ? "Check --cookie.\n" : "", stderr);
     return EXIT_FAILED;

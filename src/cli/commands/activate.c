@@ -92,11 +92,8 @@ static bool cli_activate_take(struct cli_activate *a, mesh_buf *args, uint64_t *
 
 static void cli_activate_report_failure(struct cli_activate *a, mesh_bytes id, const char *why)
 {
-    fputs("mesh activate: ", stderr);
-    client_write(stderr, id);
-    fputs(": ", stderr);
-    client_write(stderr, mesh_str(why));
-    fputc('\n', stderr);
+    client_write_between(stderr, "mesh activate: ", id, "");
+    client_write_between(stderr, ": ", mesh_str(why), "\n");
     a->failed++;
     if (++a->failed_in_a_row == CLI_ACTIVATE_FAILURES_MAX) {
         a->code = client_fail(a->client, "giving up after 100 failures in a row");
@@ -119,9 +116,8 @@ static void cli_activate_record(struct cli_activate *a, mesh_term args, mesh_ter
     }
     if (os_now_ns() - a->reported_ns >= CLI_ACTIVATE_PROGRESS_S * CLI_ACTIVATE_NS_PER_S) {
         a->reported_ns = os_now_ns();
-        fprintf(stderr, "mesh activate: %" PRIu64 " activated, %" PRIu64 " failed, at ", a->activated, a->failed);
-        client_write(stderr, id);
-        fputc('\n', stderr);
+        fprintf(stderr, "mesh activate: %" PRIu64 " activated, %" PRIu64 " failed", a->activated, a->failed);
+        client_write_between(stderr, ", at ", id, "\n");
     }
     pthread_mutex_unlock(&a->lock);
 }

@@ -86,12 +86,10 @@ static int cli_call_print_reply(const struct client *c, mesh_term reply)
     int rc = mesh_inspect(value, &text);
     if (rc != MESH_OK)
         return client_fail(c, mesh_strerror(rc));
-    if (c->json) {
+    if (c->json)
         JSON_PRINT(stdout, "%{node: ~b, reply: ~b}", node, mesh_buf_bytes(&text));
-    } else {
-        client_write(stdout, mesh_buf_bytes(&text));
-        putchar('\n');
-    }
+    else
+        client_write_between(stdout, "", mesh_buf_bytes(&text), "\n");
     return EXIT_DONE;
 }
 

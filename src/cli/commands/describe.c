@@ -14,9 +14,7 @@ static const char cli_describe_description[] =
 
 static void cli_describe_text(const char *before, const char *text, const char *after)
 {
-    fputs(before, stdout);
-    client_write(stdout, mesh_str(text));
-    fputs(after, stdout);
+    client_write_between(stdout, before, mesh_str(text), after);
 }
 
 static void cli_describe_type(const struct catalog_type *type);

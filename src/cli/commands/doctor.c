@@ -14,12 +14,6 @@ static const char cli_doctor_description[] =
     "dashboard and mesh top show the same findings. The exit code is 1 if there are any, or if the selected node\n"
     "cannot be reached. Nodes of earlier releases are checked as far as they report.\n";
 
-static void cli_doctor_put(const char *before, mesh_bytes text)
-{
-    fputs(before, stdout);
-    client_write(stdout, text);
-}
-
 static void cli_doctor_print(mesh_term findings, mesh_term older, size_t nodes)
 {
     mesh_bytes level, kind, who, what, remedy, next, runbook;
@@ -29,24 +23,21 @@ static void cli_doctor_print(mesh_term findings, mesh_term older, size_t nodes)
         (void)mesh_match(item,
                          "%{level: ~b, kind: ~b, who: ~b, what: ~b, remedy: ~b, next: ~b, runbook: ~b, of_kind: ~u}",
                          &level, &kind, &who, &what, &remedy, &next, &runbook, &of_kind);
-        cli_doctor_put("", level);
-        cli_doctor_put(": ", kind);
-        cli_doctor_put(": ", who);
-        cli_doctor_put("\n    ", what);
-        cli_doctor_put("\n    fix:  ", remedy);
-        cli_doctor_put("\n    next: ", next);
-        cli_doctor_put("\n    see:  ", runbook);
-        fputs("\n\n", stdout);
+        client_write(stdout, level);
+        client_write_between(stdout, ": ", kind, "");
+        client_write_between(stdout, ": ", who, "\n");
+        client_write_between(stdout, "    ", what, "\n");
+        client_write_between(stdout, "    fix:  ", remedy, "\n");
+        client_write_between(stdout, "    next: ", next, "\n");
+        client_write_between(stdout, "    see:  ", runbook, "\n\n");
         if (++run == FINDINGS_PER_KIND_MAX && of_kind > run)
             printf("... and %ju more of this kind\n\n", (uintmax_t)(of_kind - run));
         if (run == FINDINGS_PER_KIND_MAX || run == of_kind)
             total += of_kind, run = 0;
     }
     printf("%ju finding%s on %zu node%s\n", (uintmax_t)total, total == 1 ? "" : "s", nodes, nodes == 1 ? "" : "s");
-    for (struct item_cursor at = items_of(older); items_next(&at, &item) && mesh_match(item, "~b", &who) == MESH_OK;) {
-        cli_doctor_put("only partly checked, because of its earlier release: ", who);
-        fputc('\n', stdout);
-    }
+    for (struct item_cursor at = items_of(older); items_next(&at, &item) && mesh_match(item, "~b", &who) == MESH_OK;)
+        client_write_between(stdout, "only partly checked, because of its earlier release: ", who, "\n");
 }
 
 static int cli_doctor_run(struct invocation *in)

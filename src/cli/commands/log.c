@@ -39,10 +39,8 @@ static void cli_log_print(const struct client *c, const struct cli_log_line *lin
         const mesh_bytes cells[] = {mesh_str(time), line->node, line->level, line->message, line->fields};
         for (size_t i = 0; i < ARRAY_LENGTH(cells) && json != NULL; i++)
             columns_text(json, cells[i]);
-        for (size_t i = 0; i < ARRAY_LENGTH(cells) && json == NULL; i++) {
-            client_write(stdout, cells[i]);
-            fputc(i + 1 < ARRAY_LENGTH(cells) ? ' ' : '\n', stdout);
-        }
+        for (size_t i = 0; i < ARRAY_LENGTH(cells) && json == NULL; i++)
+            client_write_between(stdout, "", cells[i], i + 1 < ARRAY_LENGTH(cells) ? " " : "\n");
     }
     if (json != NULL)
         client_print(c, json);

@@ -93,9 +93,7 @@ static void cli_reload_add_differences(struct cli_reload *r, const char *node)
             continue;
         fprintf(stderr, "%smesh reload: ", journal_prefix(MESH_LOG_WARN));
         client_write(stderr, mesh_str(node));
-        fputs(": ", stderr);
-        client_write(stderr, text);
-        fputc('\n', stderr);
+        client_write_between(stderr, ": ", text, "\n");
     }
     if (!r->client->json)
         return;
@@ -155,11 +153,8 @@ static void cli_reload_warn(const char *node, const struct cli_reload_reply *rep
             continue;
         fprintf(stderr, "%smesh reload: warning: ", journal_prefix(MESH_LOG_WARN));
         client_write(stderr, mesh_str(node));
-        fputs(": all versions of ", stderr);
-        client_write(stderr, reply->files[i]);
-        fputs(" share C++ statics such as ", stderr);
-        client_write(stderr, reply->symbols[i]);
-        fputs("; build it with -fno-gnu-unique\n", stderr);
+        client_write_between(stderr, ": all versions of ", reply->files[i], " share C++ statics");
+        client_write_between(stderr, " such as ", reply->symbols[i], "; build it with -fno-gnu-unique\n");
     }
 }
 

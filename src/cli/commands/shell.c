@@ -167,8 +167,7 @@ static void cli_shell_print(struct cli_shell *s, const mesh_buf *value)
         client_write(stdout, (mesh_bytes){text.data, len});
         printf("…\n(%zu more bytes; redirect the output to see all of it)\n", text.len - len);
     } else {
-        client_write(stdout, mesh_buf_bytes(&text));
-        putchar('\n');
+        client_write_between(stdout, "", mesh_buf_bytes(&text), "\n");
     }
     fflush(stdout);
 }

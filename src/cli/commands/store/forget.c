@@ -49,16 +49,14 @@ static int cli_forget_process(const struct cli_forget *f, const char *id)
     if (mesh_match(mesh_buf_term(&reply), "{:ok, %{node: ~b}}", &node) != MESH_OK)
         return client_bad_reply(c, "forget");
     const bool existed = mesh_match(mesh_buf_term(&reply), "{:ok, %{existed: false}}") != MESH_OK;
-    if (c->store != NULL && c->json) {
+    if (c->store != NULL && c->json)
         JSON_PRINT(stdout, "%{node: nil, existed: ~o}", existed);
-    } else if (c->store != NULL) {
+    else if (c->store != NULL)
         puts(existed ? "deleted the process's state" : "the store has no state of this process");
-    } else if (c->json) {
+    else if (c->json)
         JSON_PRINT(stdout, "%{node: ~b}", node);
-    } else {
-        client_write(stdout, node);
-        puts(" has deleted the process's state");
-    }
+    else
+        client_write_between(stdout, "", node, " has deleted the process's state\n");
     return EXIT_DONE;
 }
 

@@ -70,8 +70,7 @@ static void cli_ids_print(struct cli_ids *ids, mesh_bytes module, mesh_bytes id)
         printf("%-*s  ID\n", (int)ids->width, "MODULE");
     }
     cli_ids_print_cell(module, ids->width);
-    client_write(stdout, id);
-    fputc('\n', stdout);
+    client_write_between(stdout, "", id, "\n");
 }
 
 static void cli_ids_end(const struct cli_ids *ids)
@@ -174,8 +173,7 @@ static int ids_tagged_print(struct ids_tagged_listing *l, mesh_bytes id, mesh_te
         printf("%-*s  %-*s  VALUE\n", (int)l->module_width, "MODULE", (int)l->id_width, "ID");
     cli_ids_print_cell(mesh_str(l->module), l->module_width);
     cli_ids_print_cell(id, l->id_width);
-    client_write(stdout, mesh_buf_bytes(&text));
-    fputc('\n', stdout);
+    client_write_between(stdout, "", mesh_buf_bytes(&text), "\n");
     return EXIT_DONE;
 }
 
@@ -206,9 +204,7 @@ static int ids_tagged_print_page(struct ids_tagged_listing *l, mesh_term reply, 
     struct item_cursor at = items_of(list);
     if (!l->has_warned && mesh_match(reply, "{:ok, %{warning: ~b}}", &warning) == MESH_OK) {
         l->has_warned = true;
-        fputs("mesh ids: ", stderr);
-        client_write(stderr, warning);
-        fputc('\n', stderr);
+        client_write_between(stderr, "mesh ids: ", warning, "\n");
     }
     if (l->printed == 0)
         ids_tagged_measure(l, at);
