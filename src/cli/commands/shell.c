@@ -59,11 +59,6 @@ struct cli_shell {
     size_t capacity;
 };
 
-static int cli_shell_fail(const char *what, const char *why)
-{
-    return start_fail(&command_shell, what, why);
-}
-
 /* ---- Output ---- */
 
 /* Writes text to stderr, replacing control characters. */
@@ -301,7 +296,7 @@ static void cli_shell_save_history(struct cli_shell *s)
         editor_add_history(s->editor, line);
         if (s->history[0] != '\0' && strstr(line, "cookie") == NULL && !cli_shell_has_word(line, s->cookie) &&
             !cli_shell_has_word(line, s->old_cookie) && !history_add(s->history, line, &reason)) {
-            cli_shell_fail("history", reason.text);
+            start_fail(&command_shell, "history", reason.text);
             s->history[0] = '\0';
         }
     }
@@ -376,7 +371,7 @@ static int cli_shell_loop(struct cli_shell *s)
     if (s->len > 0 && !s->interactive) /* report an unfinished expression to scripts only */
         cli_shell_evaluate(s, true);
     if (error)
-        return cli_shell_fail("standard input", strerror(error));
+        return start_fail(&command_shell, "standard input", strerror(error));
     return s->failed && !s->interactive ? EXIT_FAILED : EXIT_DONE;
 }
 
@@ -392,7 +387,7 @@ static void cli_shell_begin_editing(struct cli_shell *s)
     if (s->editor == NULL || !history_path(s->history, sizeof s->history)) {
         s->history[0] = '\0';
     } else if (!history_load(s->history, cli_shell_on_history_line, s->editor, &reason)) {
-        cli_shell_fail("history", reason.text);
+        start_fail(&command_shell, "history", reason.text);
         s->history[0] = '\0';
     }
 }
@@ -438,7 +433,7 @@ static int cli_shell_load_modules(mesh_node *node, const struct settings *s, boo
                      "%s needs --store, so this shell does not load it, and serves no configured capability", skipped);
     *serves = skipped == NULL;
     const int rc = shell_modules_register(node);
-    return rc == MESH_OK ? EXIT_DONE : cli_shell_fail("modules", mesh_strerror(rc));
+    return rc == MESH_OK ? EXIT_DONE : start_fail(&command_shell, "modules", mesh_strerror(rc));
 }
 
 static int cli_shell_serve(mesh_node *node, const struct resolved *r)
@@ -458,7 +453,7 @@ static int cli_shell_serve(mesh_node *node, const struct resolved *r)
             mesh_wait_for(node, others + 1, MESH_NEVER);
     }
     if (code == EXIT_DONE && !signals_begin()) /* before the node can hold shards */
-        code = cli_shell_fail("cannot handle signals", strerror(errno));
+        code = start_fail(&command_shell, "cannot handle signals", strerror(errno));
     if (code == EXIT_DONE && serves)
         code = start_capabilities(node, s, &command_shell);
     return code == EXIT_DONE ? cli_shell_run_session(node, r) : code;
@@ -500,7 +495,8 @@ static int cli_shell_run(struct invocation *in)
     signal(SIGPIPE, SIG_IGN); /* stdout may be a closed pipe */
     int rc = mesh_node_start(&options, &node);
     if (rc != MESH_OK)
-        return start_close_store(store, &command_shell, cli_shell_fail("cannot start the node", mesh_strerror(rc)));
+        return start_close_store(store, &command_shell,
+                                 start_fail(&command_shell, "cannot start the node", mesh_strerror(rc)));
     code = cli_shell_serve(node, r);
     uint64_t lost = 0;
     rc = mesh_node_finish_stop(node, &lost);

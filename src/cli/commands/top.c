@@ -123,8 +123,6 @@ static bool cli_top_rotate_samples(struct cli_top *top, bool answered)
 
 static int cli_top_show_once(struct cli_top *top)
 {
-    if (!cli_top_rotate_samples(top, cli_top_poll(top)))
-        return client_fail(top->client, top->why.text);
     os_sleep_ns(top->interval_s * SECOND_NS);
     if (!cli_top_rotate_samples(top, cli_top_poll(top)))
         return client_fail(top->client, top->why.text);
@@ -222,8 +220,6 @@ static void cli_top_watch_screen(struct cli_top *top)
 
 static int cli_top_watch(struct cli_top *top)
 {
-    if (!cli_top_rotate_samples(top, cli_top_poll(top)))
-        return client_fail(top->client, top->why.text);
     if (pipe(top->pipe) != 0)
         return client_fail(top->client, "out of file descriptors");
     if (!screen_begin()) {
@@ -264,7 +260,9 @@ static int cli_top_run(struct invocation *in)
     top->next = &top->samples[2];
     if (top->client->timeout_ms > TOP_TIMEOUT_MS)
         top->client->timeout_ms = TOP_TIMEOUT_MS;
-    const int code = top->once ? cli_top_show_once(top) : cli_top_watch(top);
+    int code = cli_top_rotate_samples(top, cli_top_poll(top)) ? EXIT_DONE : client_fail(top->client, top->why.text);
+    if (code == EXIT_DONE)
+        code = top->once ? cli_top_show_once(top) : cli_top_watch(top);
     for (size_t i = 0; i < 3; i++)
         top_sample_fini(&top->samples[i]);
     return code;

@@ -22,16 +22,6 @@ static const struct flag cli_reclaim_flags[] = {
      FLAG_FIELD(struct mesh_reclaim, ids_are_retired)},
     {0}};
 
-static int cli_reclaim_report(const mesh_reclaim *r)
-{
-    const char *senders = r->deletes && r->ids_are_retired ? "deleted" : "kept";
-    printf("marks %s: %" PRIu64 "; forgotten senders %s: %" PRIu64 "\n", r->deletes ? "deleted" : "kept", r->marks,
-           senders, r->senders);
-    fflush(stdout);
-    return r->deletes ? EXIT_DONE
-                      : command_fail(&command_reclaim, "nothing was deleted; stop all nodes, and add --yes");
-}
-
 static int cli_reclaim_run(struct invocation *in)
 {
     mesh_reclaim *reclaim = in->options;
@@ -40,9 +30,13 @@ static int cli_reclaim_run(struct invocation *in)
     reclaim->capability = in->words[1];
     reclaim->module = in->words[2];
     const int rc = mesh_store_reclaim(in->words[0], reclaim, &why);
-    if (rc == MESH_OK)
-        return cli_reclaim_report(reclaim);
-    return command_fail(&command_reclaim, "%s", why.text[0] != '\0' ? why.text : mesh_strerror(rc));
+    if (rc != MESH_OK)
+        return command_fail(&command_reclaim, "%s", why.text[0] != '\0' ? why.text : mesh_strerror(rc));
+    printf("marks %s: %" PRIu64 "; forgotten senders %s: %" PRIu64 "\n", reclaim->deletes ? "deleted" : "kept",
+           reclaim->marks, reclaim->deletes && reclaim->ids_are_retired ? "deleted" : "kept", reclaim->senders);
+    fflush(stdout);
+    return reclaim->deletes ? EXIT_DONE
+                            : command_fail(&command_reclaim, "nothing was deleted; stop all nodes, and add --yes");
 }
 
 const struct command command_reclaim = {"reclaim",

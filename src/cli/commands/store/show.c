@@ -362,10 +362,16 @@ static int cli_show_print(const struct client *c, const struct cli_show_process 
     return rc == MESH_OK ? EXIT_DONE : client_fail(c, mesh_strerror(rc));
 }
 
-static int cli_show_handle_reply(const struct client *c, mesh_term reply)
+static int cli_show_request(struct client *c, const char *const words[3])
 {
-    struct cli_show_process process = {.reply = reply};
-    if (mesh_match(reply,
+    LOCAL_BUF(args);
+    LOCAL_BUF(reply);
+    const int code =
+        stores_call_holder(c, "show", CLIENT_ARGS(&args, "[~s, ~s, ~s]", words[0], words[1], words[2]), &reply);
+    if (code != EXIT_DONE)
+        return code;
+    struct cli_show_process process = {.reply = mesh_buf_term(&reply)};
+    if (mesh_match(process.reply,
                    "{:ok, %{node: ~b, alive: ~o, busy: ~o, since_ms: ~u, saved_ms: ~u, states: ~t, reminders: ~t}}",
                    &process.node, &process.alive, &process.busy, &process.since_ms, &process.saved_ms, &process.states,
                    &process.reminders) != MESH_OK)
@@ -374,15 +380,6 @@ static int cli_show_handle_reply(const struct client *c, mesh_term reply)
         return client_fail(c, c->store != NULL ? "the store has no state of this process"
                                                : "the process is not running and has no saved state");
     return cli_show_print(c, &process);
-}
-
-static int cli_show_request(struct client *c, const char *const words[3])
-{
-    LOCAL_BUF(args);
-    LOCAL_BUF(reply);
-    const int code =
-        stores_call_holder(c, "show", CLIENT_ARGS(&args, "[~s, ~s, ~s]", words[0], words[1], words[2]), &reply);
-    return code == EXIT_DONE ? cli_show_handle_reply(c, mesh_buf_term(&reply)) : code;
 }
 
 static int cli_show_check(struct invocation *in)
