@@ -19,16 +19,6 @@
 
 enum { API_CLUSTER_TICKTIME_MIN_MS = 1000 };
 
-static int api_cluster_check_discovery(const mesh_cluster_options *o, mesh_reason *reason)
-{
-    if (o->discovery_count > JOIN_STRATEGIES_MAX || (o->discovery == NULL && o->discovery_count > 0))
-        return reason_set(reason, MESH_EINVAL, "discovery: expected at most 16 strategies");
-    for (size_t i = 0; i < o->discovery_count; i++)
-        if (o->discovery[i].strategy == NULL)
-            return reason_set(reason, MESH_EINVAL, "discovery: expected the name of a strategy");
-    return MESH_OK;
-}
-
 static int api_cluster_check_options(mesh_node *node, const mesh_cluster_options *o, mesh_reason *reason)
 {
     if (o->cookie == NULL || o->cookie[0] == '\0')
@@ -46,7 +36,12 @@ static int api_cluster_check_options(mesh_node *node, const mesh_cluster_options
                           "pubsub: expected a name such as Shop.PubSub, of at most 200 characters");
     if (!node_can_join(node))
         return reason_set(reason, MESH_EINVAL, "a node can join only once, and before its first capability");
-    return api_cluster_check_discovery(o, reason);
+    if (o->discovery_count > JOIN_STRATEGIES_MAX || (o->discovery == NULL && o->discovery_count > 0))
+        return reason_set(reason, MESH_EINVAL, "discovery: expected at most 16 strategies");
+    for (size_t i = 0; i < o->discovery_count; i++)
+        if (o->discovery[i].strategy == NULL)
+            return reason_set(reason, MESH_EINVAL, "discovery: expected the name of a strategy");
+    return MESH_OK;
 }
 
 /* Copies options of any struct version into the current one. Returns false for NULL or an unknown version. */

@@ -131,11 +131,11 @@ int mesh_register_module(mesh_node *node, const mesh_module *module)
     int rc = check_module(node, module);
     if (rc == MESH_OK)
         rc = runtime_add_modules(&node->runtime, &module, 1, NULL);
-    if (rc == MESH_OK)
-        schemas_on_register(&node->runtime, module->name);
-    if (rc == MESH_OK)
-        capabilities_announce_store(&node->capabilities);
-    return rc;
+    if (rc != MESH_OK)
+        return rc;
+    schemas_on_register(&node->runtime, module->name);
+    capabilities_announce_store(&node->capabilities);
+    return MESH_OK;
 }
 
 /* ---- Capabilities ---- */
@@ -214,7 +214,6 @@ static void api_node_unregister(void *arg)
     struct api_capability_change *c = arg;
     for (size_t i = 0; i < c->count; i++)
         capabilities_remove(&c->node->capabilities, c->names[i]);
-    c->rc = MESH_OK;
 }
 
 static void api_node_set(void *arg)
@@ -235,10 +234,8 @@ static void api_node_set(void *arg)
 int mesh_unregister_capabilities(mesh_node *node, const char *const *names, size_t count)
 {
     struct api_capability_change c = {.node = node, .names = names, .count = count};
-    int rc = api_node_check_names(node, names, count);
-    if (rc == MESH_OK)
-        rc = task_blocking(&node->runtime, api_node_unregister, &c);
-    return rc == MESH_OK ? c.rc : rc;
+    const int rc = api_node_check_names(node, names, count);
+    return rc == MESH_OK ? task_blocking(&node->runtime, api_node_unregister, &c) : rc;
 }
 
 int mesh_set_capabilities(mesh_node *node, const char *const *names, size_t count)

@@ -68,7 +68,7 @@ void mesh_module_stats_free(mesh_module_stats_list *list)
 
 /* A query of all workers. It blocks, so a handler runs it on a helper thread. */
 struct api_stats_query {
-    struct runtime *runtime;
+    mesh_node *node;
     mesh_waits **waits; /* exactly one of waits and busy is set */
     mesh_busy_processes **busy;
     int rc;
@@ -77,20 +77,20 @@ struct api_stats_query {
 static void api_stats_run_query(void *arg)
 {
     struct api_stats_query *q = arg;
-    q->rc = q->waits != NULL ? waiting_list(q->runtime, q->waits) : busiest_list(q->runtime, q->busy);
+    q->rc = q->waits != NULL ? waiting_list(&q->node->runtime, q->waits) : busiest_list(&q->node->runtime, q->busy);
 }
 
-static int api_stats_query_blocking(struct api_stats_query *q)
+static int api_stats_query_blocking(struct api_stats_query q)
 {
-    int rc = task_blocking(q->runtime, api_stats_run_query, q);
-    return rc == MESH_OK ? q->rc : rc;
+    if (!is_live(q.node) || (q.waits == NULL && q.busy == NULL))
+        return check_error(q.node);
+    const int rc = task_blocking(&q.node->runtime, api_stats_run_query, &q);
+    return rc == MESH_OK ? q.rc : rc;
 }
 
 int mesh_waiting(mesh_node *node, mesh_waits **waits)
 {
-    if (!is_live(node) || waits == NULL)
-        return check_error(node);
-    return api_stats_query_blocking(&(struct api_stats_query){.runtime = &node->runtime, .waits = waits});
+    return api_stats_query_blocking((struct api_stats_query){.node = node, .waits = waits});
 }
 
 void mesh_waits_free(mesh_waits *waits)
@@ -100,9 +100,7 @@ void mesh_waits_free(mesh_waits *waits)
 
 int mesh_busiest(mesh_node *node, mesh_busy_processes **busy)
 {
-    if (!is_live(node) || busy == NULL)
-        return check_error(node);
-    return api_stats_query_blocking(&(struct api_stats_query){.runtime = &node->runtime, .busy = busy});
+    return api_stats_query_blocking((struct api_stats_query){.node = node, .busy = busy});
 }
 
 void mesh_busiest_free(mesh_busy_processes *busy)

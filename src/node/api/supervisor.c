@@ -36,18 +36,6 @@ static int api_supervisor_check_remote(const mesh_node *node, const mesh_child *
     return check_name(child->function);
 }
 
-static int api_supervisor_check_names(const mesh_node *node, const mesh_child *child)
-{
-    int rc = check_name(child->id);
-    if (rc == MESH_OK && child->name != NULL)
-        rc = check_name(child->name);
-    if (rc == MESH_OK && (child->function != NULL || child->node != NULL))
-        rc = api_supervisor_check_remote(node, child);
-    if (rc == MESH_OK && child->global.data != NULL && api_supervisor_global_join(node) == NULL)
-        rc = MESH_EINVAL;
-    return rc;
-}
-
 static int api_supervisor_check_child(mesh_node *node, const mesh_child *child, int depth)
 {
     static const char function[] = "mesh_supervisor_start";
@@ -58,7 +46,13 @@ static int api_supervisor_check_child(mesh_node *node, const mesh_child *child, 
     if (rc == MESH_OK)
         rc = check_term_argument(&node->runtime, function, "global", child->global);
     if (rc == MESH_OK)
-        rc = api_supervisor_check_names(node, child);
+        rc = check_name(child->id);
+    if (rc == MESH_OK && child->name != NULL)
+        rc = check_name(child->name);
+    if (rc == MESH_OK && (child->function != NULL || child->node != NULL))
+        rc = api_supervisor_check_remote(node, child);
+    if (rc == MESH_OK && child->global.data != NULL && api_supervisor_global_join(node) == NULL)
+        rc = MESH_EINVAL;
     if (rc == MESH_OK && child->supervisor != NULL)
         return api_supervisor_check(node, child->supervisor, depth + 1);
     return rc == MESH_OK ? check_module_name(child->module) : rc;
