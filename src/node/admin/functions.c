@@ -92,13 +92,6 @@ static enum spawn_outcome functions_info(struct functions *f, mesh_term args, me
 
 /* ---- capabilities ------------------------------------------------------------------------------------------------ */
 
-static int functions_put_registrants(mesh_buf *out, struct mesh_node *node, const char *capability)
-{
-    mesh_names *names = NULL;
-    int rc = view_registrants(node, capability, &names);
-    return functions_put_names(out, rc, names);
-}
-
 static bool functions_view_differs(const struct mesh_node *node, const char *capability)
 {
     const struct transport *t = &node->transport;
@@ -114,7 +107,9 @@ static enum spawn_outcome functions_capabilities(struct functions *f, mesh_term 
     int rc = view_names(f->node, &names);
     for (size_t i = 0; rc == MESH_OK && i < names->count; i++) {
         LOCAL_BUF(registrants);
-        rc = functions_put_registrants(&registrants, f->node, names->name[i]);
+        mesh_names *nodes = NULL;
+        rc = view_registrants(f->node, names->name[i], &nodes);
+        rc = functions_put_names(&registrants, rc, nodes);
         if (rc == MESH_OK && view_placement(f->node, names->name[i], &s, NULL)) /* false: it has gone meanwhile */
             ITEMS_ADD(&items,
                       "%{name: ~s, shards: ~u, strategy: ~a, nodes: ~u, held: ~u, disagree: ~o, registered_by: ~t, "
@@ -211,20 +206,15 @@ static int functions_put_health(mesh_buf *out, struct mesh_node *node)
     return rc ? rc : mesh_put_term(out, mesh_buf_term(&health));
 }
 
-static int functions_put_errors(mesh_buf *out, const mesh_stats *stats, struct mesh_node *node)
-{
-    uint64_t errors = 0;
-    int rc = module_stats_total_errors(&node->runtime, stats, &errors);
-    rc = rc ? rc : mesh_put_atom(out, mesh_str("errors"));
-    return rc ? rc : mesh_put_uint(out, errors);
-}
-
 enum { FUNCTIONS_NODE_FIELDS = 5 };
 
 static int functions_put_node_fields(mesh_buf *out, const mesh_stats *stats, struct mesh_node *node)
 {
     struct stats_histograms *times = stats_read_histograms(&node->runtime);
-    int rc = functions_put_errors(out, stats, node);
+    uint64_t errors = 0;
+    int rc = module_stats_total_errors(&node->runtime, stats, &errors);
+    rc = rc ? rc : mesh_put_atom(out, mesh_str("errors"));
+    rc = rc ? rc : mesh_put_uint(out, errors);
     rc = rc ? rc : functions_put_cluster(out, node);
     rc = rc ? rc : functions_put_times(out, "call_times", &times->calls);
     rc = rc ? rc : functions_put_times(out, "handler_times", &times->handlers);

@@ -164,22 +164,16 @@ uint64_t tool_since(const struct tool_call *q, enum tool_total which, uint64_t t
 
 /* ---- lifecycle --------------------------------------------------------------------------------------------------- */
 
-static size_t tools_count_entries(void)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < TOOLS_TABLES; i++)
-        for (const struct tool *entry = tools_tables[i]; entry->module != NULL; entry++)
-            count++;
-    return count;
-}
-
 struct tools *tools_create(struct functions *f, const struct tools_sources *sources)
 {
     struct tools *t = must_calloc(1, sizeof *t);
     t->functions = f;
     t->sources = *sources;
     feeds_init(&t->feeds);
-    const size_t count = tools_count_entries();
+    size_t count = 0;
+    for (size_t i = 0; i < TOOLS_TABLES; i++)
+        for (const struct tool *entry = tools_tables[i]; entry->module != NULL; entry++)
+            count++;
     t->entries = must_calloc(count, sizeof *t->entries);
     t->rows = must_calloc(count, sizeof *t->rows);
     for (size_t i = 0; i < TOOLS_TABLES; i++)

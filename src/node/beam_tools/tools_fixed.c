@@ -11,10 +11,6 @@
     {                                                                                                                  \
         module, function, arity, .constant = (value)                                                                   \
     }
-#define TOOLS_BADARG(module, function, arity)                                                                          \
-    {                                                                                                                  \
-        module, function, arity, .fails = ":badarg"                                                                    \
-    }
 
 /* A log level's functions: a text or report, optionally with arguments or metadata. */
 #define TOOLS_LEVEL(module, level) TOOLS_IS(module, level, 1, ":ok"), TOOLS_IS(module, level, 2, ":ok")
@@ -52,21 +48,21 @@ const struct tool tools_fixed[] = {
     TOOLS_IS("ets", "info", 1, ":undefined"),
     TOOLS_IS("ets", "info", 2, ":undefined"),
     TOOLS_IS("ets", "whereis", 1, ":undefined"),
-    TOOLS_BADARG("ets", "lookup", 2),
-    TOOLS_BADARG("ets", "lookup_element", 3),
-    TOOLS_BADARG("ets", "member", 2),
-    TOOLS_BADARG("ets", "tab2list", 1),
-    TOOLS_BADARG("ets", "first", 1),
-    TOOLS_BADARG("ets", "next", 2),
-    TOOLS_BADARG("ets", "match", 2),
-    TOOLS_BADARG("ets", "match", 3),
-    TOOLS_BADARG("ets", "match_object", 2),
-    TOOLS_BADARG("ets", "select", 2),
-    TOOLS_BADARG("ets", "select", 3),
-    TOOLS_BADARG("ets", "select_count", 2),
-    TOOLS_BADARG("ets", "insert", 2),
-    TOOLS_BADARG("ets", "delete", 1),
-    TOOLS_BADARG("ets", "delete", 2),
+    {"ets", "lookup", 2, .fails = ":badarg"},
+    {"ets", "lookup_element", 3, .fails = ":badarg"},
+    {"ets", "member", 2, .fails = ":badarg"},
+    {"ets", "tab2list", 1, .fails = ":badarg"},
+    {"ets", "first", 1, .fails = ":badarg"},
+    {"ets", "next", 2, .fails = ":badarg"},
+    {"ets", "match", 2, .fails = ":badarg"},
+    {"ets", "match", 3, .fails = ":badarg"},
+    {"ets", "match_object", 2, .fails = ":badarg"},
+    {"ets", "select", 2, .fails = ":badarg"},
+    {"ets", "select", 3, .fails = ":badarg"},
+    {"ets", "select_count", 2, .fails = ":badarg"},
+    {"ets", "insert", 2, .fails = ":badarg"},
+    {"ets", "delete", 1, .fails = ":badarg"},
+    {"ets", "delete", 2, .fails = ":badarg"},
     TOOLS_IS("dets", "all", 0, "[]"),
     TOOLS_IS("dets", "info", 1, ":undefined"),
     TOOLS_IS("persistent_term", "get", 0, "[]"),

@@ -144,18 +144,11 @@ static int tool_put_name(const struct tool_call *q, const struct process_scan_en
     return n.len > 0 ? mesh_put_atom(out, (mesh_bytes){n.name, n.len}) : mesh_put_empty(out);
 }
 
-static int tool_put_dictionary(const struct process_scan_entry *p, mesh_bytes module, mesh_buf *out)
-{
-    const mesh_bytes id = {p->id, p->info.id_len};
-    return mesh_build(out, "[{:\"$initial_call\", {~a, :init, 1}}, {:\"$process_label\", ~b}, {:mesh_capability, ~s}]",
-                      module, id, (const char *)p->info.class->capability->name);
-}
-
 static int tool_put_own_item(const struct tool_call *q, const struct process_scan_entry *p, mesh_term item,
                              mesh_buf *out)
 {
     char text[TOOL_MODULE_SIZE];
-    const mesh_bytes module = tool_module_of(p, text);
+    const mesh_bytes module = tool_module_of(p, text), id = {p->id, p->info.id_len};
     const mesh_pid leader = tool_pid(q, PIDS_SERVICES + SYSTEM_LEADER);
     if (mesh_match(item, ":memory") == MESH_OK)
         return mesh_put_uint(out, process_scan_memory(p));
@@ -177,9 +170,11 @@ static int tool_put_own_item(const struct tool_call *q, const struct process_sca
     if (mesh_match(item, ":registered_name") == MESH_OK)
         return tool_put_name(q, p, out);
     if (mesh_match(item, ":dictionary") == MESH_OK)
-        return tool_put_dictionary(p, module, out);
+        return mesh_build(out,
+                          "[{:\"$initial_call\", {~a, :init, 1}}, {:\"$process_label\", ~b}, {:mesh_capability, ~s}]",
+                          module, id, (const char *)p->info.class->capability->name);
     if (mesh_match(item, ":label") == MESH_OK || mesh_match(item, "{:dictionary, :\"$process_label\"}") == MESH_OK)
-        return mesh_put_binary(out, (mesh_bytes){p->id, p->info.id_len});
+        return mesh_put_binary(out, id);
     if (mesh_match(item, "{:dictionary, _}") == MESH_OK)
         return mesh_put_atom(out, mesh_str("undefined"));
     if (mesh_match(item, ":group_leader") == MESH_OK)

@@ -244,12 +244,6 @@ static int tool_put_allocators(struct mesh_node *node, mesh_buf *out)
     return items_finish(&list, out);
 }
 
-static uint64_t tool_process_limit(const struct runtime *rt)
-{
-    const uint64_t pids = (uint64_t)PIDS_SEGMENT * PIDS_SEGMENTS;
-    return rt->options.max_processes != 0 ? rt->options.max_processes : pids;
-}
-
 static int tool_put_own_info(const struct tool_call *q, mesh_term item, mesh_buf *out)
 {
     static const char *const workers[] = {":schedulers", ":schedulers_online", ":logical_processors",
@@ -261,7 +255,8 @@ static int tool_put_own_info(const struct tool_call *q, mesh_term item, mesh_buf
     if (mesh_match(item, ":process_count") == MESH_OK)
         return mesh_put_uint(out, runtime_live(rt));
     if (mesh_match(item, ":process_limit") == MESH_OK)
-        return mesh_put_uint(out, tool_process_limit(rt));
+        return mesh_put_uint(out, rt->options.max_processes != 0 ? rt->options.max_processes
+                                                                 : (uint64_t)PIDS_SEGMENT * PIDS_SEGMENTS);
     if (mesh_match(item, ":system_version") == MESH_OK)
         return tool_put_version(q, out);
     if (mesh_match(item, ":system_architecture") == MESH_OK)
