@@ -29,7 +29,7 @@ enum {
 };
 
 struct ws_room {
-    struct ws_group *groups;
+    struct list groups;
     _Atomic uint64_t burst_end_ms; /* relaxed; the hubs write it */
     atomic_size_t refs;            /* the endpoint and each group; acq_rel orders their last uses before the free */
 };
@@ -40,7 +40,7 @@ struct ws_group {
     atomic_size_t backlog_bytes; /* relaxed */
 
     /* The callbacks only. */
-    struct ws_group *next, **link; /* in the room */
+    struct list in_room;
     size_t joins;
     mesh_term state;        /* owned: the last presence_state, so that no other term gets its address */
     atomic_size_t *account; /* its tenant's backlog_bytes; its own once it has had joins of two tenants */
@@ -79,6 +79,7 @@ struct ws_notice {
 static struct ws_room *ws_room_create(void)
 {
     struct ws_room *room = must_calloc(1, sizeof *room);
+    list_init(&room->groups);
     atomic_init(&room->refs, 1);
     return room;
 }
@@ -314,20 +315,14 @@ static struct ws_notice *ws_notice_create(struct ws_hub *hub, void (*run)(struct
 
 static struct ws_group *ws_room_group_for(struct ws_room *room, const struct ws_channel *c)
 {
-    struct ws_group *g = room->groups;
-    while (g != NULL && (g->hub != c->hub || g->version != c->socket->version))
-        g = g->next;
-    if (g != NULL)
-        return g;
-    g = must_malloc(sizeof *g + c->topic_len);
-    *g = (struct ws_group){.hub = c->hub, .next = room->groups, .link = &room->groups, .topic_len = c->topic_len};
-    g->version = c->socket->version;
-    g->room = room;
+    LIST_FOR_EACH (struct ws_group, g, &room->groups, in_room)
+        if (g->hub == c->hub && g->version == c->socket->version)
+            return g;
+    struct ws_group *g = must_malloc(sizeof *g + c->topic_len);
+    *g = (struct ws_group){.hub = c->hub, .room = room, .version = c->socket->version, .topic_len = c->topic_len};
     atomic_fetch_add_explicit(&room->refs, 1, memory_order_relaxed);
     memcpy(g->topic, c->topic, c->topic_len);
-    if (g->next != NULL)
-        g->next->link = &g->next;
-    room->groups = g;
+    list_append(&room->groups, &g->in_room);
     return g;
 }
 
@@ -350,7 +345,7 @@ static void ws_room_on_joined(void *context, void *client, void **room, mesh_ter
 static void ws_room_on_broadcast(void *context, void *room, mesh_bytes name, mesh_term payload)
 {
     (void)context;
-    for (struct ws_group *g = ((struct ws_room *)room)->groups; g != NULL; g = g->next) {
+    LIST_FOR_EACH (struct ws_group, g, &((struct ws_room *)room)->groups, in_room) {
         if (g->has_gap)
             continue;
         struct ws_notice *n = ws_notice_create(g->hub, ws_notice_run_broadcast, name, payload, g->account);
@@ -403,9 +398,7 @@ static void ws_room_on_ended(void *context, void *client, mesh_join_end how, con
     n->outcome.refused = true;
     if (g != NULL && --g->joins == 0) {
         mesh_term_release(&g->state);
-        *g->link = g->next;
-        if (g->next != NULL)
-            g->next->link = g->link;
+        list_unlink(&g->in_room);
         n->group = g;
     }
     loop_post(n->hub->loop, &n->task);
@@ -414,7 +407,7 @@ static void ws_room_on_ended(void *context, void *client, mesh_join_end how, con
 static void ws_room_on_emptied(void *context, void *room)
 {
     (void)context;
-    assert(((struct ws_room *)room)->groups == NULL);
+    assert(list_is_empty(&((struct ws_room *)room)->groups));
     ws_room_release(room);
 }
 
