@@ -49,23 +49,6 @@ static void dashboard_on_result(struct query_waiter *waiter)
     exchange_resume(container_of(waiter, struct exchange, waiter));
 }
 
-/* Submits the query. Returns false and sets x->refusal if the node is starting or stopping. */
-static bool dashboard_submit(struct exchange *x, const mesh_buf *args)
-{
-    struct http_server *server = x->server;
-    x->waiter.done = dashboard_on_result;
-    const enum http_state state = http_lock(server);
-    const bool serves = http_serves(state);
-    if (serves)
-        query_cache_submit(server->queries, x->route, args, &x->waiter);
-    http_unlock(server);
-    if (state == HTTP_STARTING)
-        exchange_reject(x, 503, "HTTP_STARTING", "the node is starting");
-    else if (!serves)
-        refusal_set(&x->refusal, MESH_ESTOPPING, NULL);
-    return serves;
-}
-
 static void dashboard_reject_path(struct exchange *x, int error)
 {
     char expected[160];
@@ -80,17 +63,29 @@ static void dashboard_reject_path(struct exchange *x, int error)
     exchange_respond_refusal(x);
 }
 
+/* Submits the query, or resumes the exchange with a refusal if the node is starting or stopping. */
 static void dashboard_begin_query(struct exchange *x)
 {
+    struct http_server *server = x->server;
     LOCAL_BUF(args);
     const int rc = admin_route_parse(x->route, x->request->path, &args);
     if (rc != MESH_OK) {
         dashboard_reject_path(x, rc);
-    } else {
-        exchange_suspend(x);
-        if (!dashboard_submit(x, &args))
-            exchange_resume(x);
+        return;
     }
+    exchange_suspend(x);
+    x->waiter.done = dashboard_on_result;
+    const enum http_state state = http_lock(server);
+    if (http_serves(state))
+        query_cache_submit(server->queries, x->route, &args, &x->waiter);
+    http_unlock(server);
+    if (http_serves(state))
+        return;
+    if (state == HTTP_STARTING)
+        exchange_reject(x, 503, "HTTP_STARTING", "the node is starting");
+    else
+        refusal_set(&x->refusal, MESH_ESTOPPING, NULL);
+    exchange_resume(x);
 }
 
 void dashboard_run(struct exchange *x)

@@ -146,11 +146,6 @@ static void query_fail(struct query_result *f, int error, const char *message)
 
 /* ---- The result list; accessed under the mutex ---- */
 
-static bool query_result_is_expired(const struct query_result *f, uint64_t now_ms)
-{
-    return f->done && now_ms - f->done_ms >= QUERY_CACHE_TTL_MS;
-}
-
 /* Unlinks expired results and returns them as a list, to be released after unlocking. */
 static struct query_result *query_cache_take_expired(struct query_cache *s)
 {
@@ -158,7 +153,7 @@ static struct query_result *query_cache_take_expired(struct query_cache *s)
     struct query_result *old = NULL;
     for (struct query_result **at = &s->results; *at != NULL;) {
         struct query_result *f = *at;
-        if (!query_result_is_expired(f, now_ms)) {
+        if (!f->done || now_ms - f->done_ms < QUERY_CACHE_TTL_MS) {
             at = &f->next;
             continue;
         }

@@ -26,24 +26,20 @@ static int load_reports_compare_waits(const void *a, const void *b)
 
 static int load_reports_build_wait(mesh_buf *out, const mesh_wait *w)
 {
-    enum { NAMES = 4 };
-    const char *const texts[NAMES] = {waiting_capability_of(w->module), w->module, waiting_capability_of(w->on_module),
-                                      w->on_module};
-    mesh_buf names[NAMES];
-    int rc = MESH_OK;
-    for (size_t i = 0; i < NAMES; i++) {
-        mesh_buf_init(&names[i]);
-        rc = rc ? rc : functions_put_optional(&names[i], texts[i]);
-    }
-    rc = rc ? rc
-            : mesh_build(out,
-                         "%{capability: ~t, module: ~t, id: ~b, on: ~a, on_capability: ~t, on_module: ~t, on_id: ~b, "
-                         "since_ms: ~u}",
-                         mesh_buf_term(&names[0]), mesh_buf_term(&names[1]), w->id, w->on, mesh_buf_term(&names[2]),
-                         mesh_buf_term(&names[3]), w->on_id, w->since_ms);
-    for (size_t i = 0; i < NAMES; i++)
-        mesh_buf_fini(&names[i]);
-    return rc;
+    LOCAL_BUF(capability);
+    LOCAL_BUF(module);
+    LOCAL_BUF(on_capability);
+    LOCAL_BUF(on_module);
+    int rc = functions_put_optional(&capability, waiting_capability_of(w->module));
+    rc = rc ? rc : functions_put_optional(&module, w->module);
+    rc = rc ? rc : functions_put_optional(&on_capability, waiting_capability_of(w->on_module));
+    rc = rc ? rc : functions_put_optional(&on_module, w->on_module);
+    return rc ? rc
+              : mesh_build(out,
+                           "%{capability: ~t, module: ~t, id: ~b, on: ~a, on_capability: ~t, on_module: ~t, on_id: ~b, "
+                           "since_ms: ~u}",
+                           mesh_buf_term(&capability), mesh_buf_term(&module), w->id, w->on,
+                           mesh_buf_term(&on_capability), mesh_buf_term(&on_module), w->on_id, w->since_ms);
 }
 
 enum spawn_outcome admin_waits(struct functions *f, mesh_term args, mesh_buf *result)
