@@ -266,15 +266,7 @@ bool client_try_call(struct client *c, const char *node, const char *function, m
     return admin_client_call(&request, node, value, reason) == MESH_OK;
 }
 
-int client_call(struct client *c, const char *function, mesh_term args, uint32_t timeout_ms, mesh_buf *value)
-{
-    mesh_reason reason;
-    mesh_buf_init(value);
-    return client_try_call(c, c->target, function, args, timeout_ms, value, &reason) ? EXIT_DONE
-                                                                                     : client_fail(c, reason.text);
-}
-
-int client_call_node(struct client *c, const char *node, const char *function, mesh_term args, mesh_buf *value)
+int client_call(struct client *c, const char *node, const char *function, mesh_term args, mesh_buf *value)
 {
     mesh_reason reason;
     mesh_buf_init(value);

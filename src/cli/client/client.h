@@ -66,17 +66,14 @@ int client_connect(struct client *c);
 /* Returns a request whose failures are explained for the command line. */
 struct admin_request client_request(struct client *c, const char *function, mesh_term args, uint32_t timeout_ms);
 
-/* Calls mesh_admin:function on the target. An {:error, ...} result is an error. Initializes *value; free it with
- * mesh_buf_fini even on failure. */
-int client_call(struct client *c, const char *function, mesh_term args, uint32_t timeout_ms, mesh_buf *value);
-
-/* Like client_call, to any node and with the client's timeout. */
-int client_call_node(struct client *c, const char *node, const char *function, mesh_term args, mesh_buf *value);
+/* Calls mesh_admin:function on a node, with the client's timeout. An {:error, ...} result is an error. Initializes
+ * *value; free it with mesh_buf_fini even on failure. */
+int client_call(struct client *c, const char *node, const char *function, mesh_term args, mesh_buf *value);
 
 /* Returns the time that a function may take, so that its error arrives before the client's timeout. */
 uint32_t client_work_ms(const struct client *c);
 
-/* Like client_call, but to any node, with *value already initialized. Prints nothing: on failure, returns false and
+/* Like client_call, but with any timeout and *value initialized. Prints nothing: on failure, returns false and
  * sets `reason`. Callable from any thread and from tasks of the hidden node. */
 bool client_try_call(struct client *c, const char *node, const char *function, mesh_term args, uint32_t timeout_ms,
                      mesh_buf *value, mesh_reason *reason);

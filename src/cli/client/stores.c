@@ -134,7 +134,7 @@ int stores_list_letters(struct client *c, const struct stores_store *store, cons
     rc = rc ? rc : mesh_build(&args, "[~t, nil]", mesh_buf_term(&like));
     for (bool more = true; more && rc == MESH_OK;) {
         LOCAL_BUF(reply);
-        const int code = client_call_node(c, store->node, "letters", mesh_buf_term(&args), &reply);
+        const int code = client_call(c, store->node, "letters", mesh_buf_term(&args), &reply);
         if (code != EXIT_DONE)
             return code;
         if (mesh_match(mesh_buf_term(&reply), "{:ok, %{letters: ~t, next: ~t}}", &list, &next) != MESH_OK ||

@@ -31,8 +31,8 @@ int stores_report(const struct stores *stores, const struct client *c);
 /* Returns the node's name, valid until stores_fini, if it has this store and the current functions; else NULL. */
 const char *stores_member(const struct stores *stores, const struct stores_store *store, mesh_bytes node);
 
-/* Like client_call, but follows redirects (client_try_holder). If no node has the capability, it also tries a node of
- * each store, which may have its data. */
+/* Like client_call to the target, but follows redirects (client_try_holder). If no node has the capability, it also
+ * tries a node of each store, which may have its data. */
 int stores_call_holder(struct client *c, const char *function, mesh_term args, mesh_buf *value);
 
 /* Selects letters. NULL matches anything. */

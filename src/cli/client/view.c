@@ -42,7 +42,7 @@ int view_begin(struct view *view, struct client *c)
         view_add(view, mesh_str(c->target), false);
         return EXIT_DONE;
     }
-    const int code = client_call(c, "info", client_no_args(), c->timeout_ms, &info);
+    const int code = client_call(c, c->target, "info", client_no_args(), &info);
     return code != EXIT_DONE || view_read(view, mesh_buf_term(&info)) ? code : client_bad_reply(c, "info");
 }
 

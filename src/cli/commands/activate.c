@@ -60,7 +60,7 @@ static int cli_activate_fetch(struct cli_activate *a)
     const mesh_term args = a->last.len > 0 ? CLIENT_ARGS(&buf, "[~s, ~s, ~b]", a->capability, a->module, a->last)
                                            : CLIENT_ARGS(&buf, "[~s, ~s, nil]", a->capability, a->module);
     mesh_buf_fini(&a->page);
-    if (client_call_node(a->client, a->node, "saved", args, &a->page) != EXIT_DONE)
+    if (client_call(a->client, a->node, "saved", args, &a->page) != EXIT_DONE)
         return EXIT_FAILED;
     if (mesh_match(mesh_buf_term(&a->page), "{:ok, %{ids: ~t}}", &ids) != MESH_OK)
         return client_bad_reply(a->client, "saved");

@@ -106,6 +106,7 @@ static void cli_call_print_hint(const struct cli_call_args *m, mesh_term reply)
 
 static int cli_call(struct client *c, const struct cli_call_args *m)
 {
+    mesh_reason reason;
     LOCAL_BUF(args);
     LOCAL_BUF(value);
     int rc = mesh_build(&args, "[~s, ~s, ~s, ~t, ~t, ~u]", m->words[CLI_CALL_CAPABILITY], m->words[CLI_CALL_MODULE],
@@ -116,12 +117,11 @@ static int cli_call(struct client *c, const struct cli_call_args *m)
     if (rc != MESH_OK)
         return client_fail(c, mesh_strerror(rc));
     /* The target enforces the timeout; the extra second lets its error arrive. */
-    int code = client_call(c, "call", mesh_buf_term(&args), c->timeout_ms + 1000, &value);
-    if (code == EXIT_DONE)
-        code = cli_call_print_reply(c, mesh_buf_term(&value));
-    else
-        cli_call_print_hint(m, mesh_buf_term(&value));
-    return code;
+    if (client_try_call(c, c->target, "call", mesh_buf_term(&args), c->timeout_ms + 1000, &value, &reason))
+        return cli_call_print_reply(c, mesh_buf_term(&value));
+    client_fail(c, reason.text);
+    cli_call_print_hint(m, mesh_buf_term(&value));
+    return EXIT_FAILED;
 }
 
 static int cli_call_cast(struct client *c, const struct cli_call_args *m)
@@ -132,7 +132,7 @@ static int cli_call_cast(struct client *c, const struct cli_call_args *m)
                         m->words[CLI_CALL_ID], m->payload, m->init_arg);
     if (rc != MESH_OK)
         return client_fail(c, mesh_strerror(rc));
-    int code = client_call(c, "cast", mesh_buf_term(&args), c->timeout_ms, &value);
+    int code = client_call(c, c->target, "cast", mesh_buf_term(&args), &value);
     if (code == EXIT_DONE && c->json)
         JSON_PRINT(stdout, "%{sent: true}");
     return code;

@@ -64,7 +64,7 @@ static int cli_capabilities_run(struct invocation *in)
     struct client *c = in->client;
     LOCAL_BUF(own);
     LOCAL_BUF(compared);
-    if (client_call(c, "capabilities", client_no_args(), c->timeout_ms, &own) != EXIT_DONE)
+    if (client_call(c, c->target, "capabilities", client_no_args(), &own) != EXIT_DONE)
         return EXIT_FAILED;
     const uint32_t timeout_ms = (uint32_t)min_u64(c->timeout_ms, CLI_CAPABILITIES_COMPARE_MS);
     const struct admin_request request = client_request(c, "capabilities", client_no_args(), timeout_ms);

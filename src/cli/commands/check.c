@@ -58,7 +58,7 @@ static int cli_types_retire(struct client *c, const char *store, mesh_term recor
         return client_fail(c, why.text);
     else if (client_connect(c) != EXIT_DONE)
         return client_fail(c, "nothing was accepted: name the node that has the store open with --node, or stop it");
-    return client_call(c, "accept", CLIENT_ARGS(&args, "[~s, ~t]", path, records), c->timeout_ms, &reply);
+    return client_call(c, c->target, "accept", CLIENT_ARGS(&args, "[~s, ~t]", path, records), &reply);
 }
 
 /* Returns whether anything is unchecked. */

@@ -73,7 +73,7 @@ static void cli_drain_watch(struct client *c, mesh_task *task, uint64_t total)
 static int cli_drain_undo(struct client *c)
 {
     LOCAL_BUF(value);
-    int code = client_call(c, "undrain", client_no_args(), c->timeout_ms, &value);
+    int code = client_call(c, c->target, "undrain", client_no_args(), &value);
     if (code == EXIT_DONE && c->json)
         puts("{}");
     else if (code == EXIT_DONE)

@@ -17,7 +17,7 @@ static int cli_nodes_query_capabilities(const struct view *view, struct client *
 {
     for (size_t i = 0; i < view->count; i++)
         if (view->nodes[i].beam)
-            return client_call(c, "capabilities", client_no_args(), c->timeout_ms, capabilities);
+            return client_call(c, c->target, "capabilities", client_no_args(), capabilities);
     return EXIT_DONE;
 }
 

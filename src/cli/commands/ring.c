@@ -52,7 +52,7 @@ static int cli_ring_show_leave(struct client *c, const char *capability, const c
     LOCAL_BUF(args);
     LOCAL_BUF(reply);
     snprintf(name, sizeof name, "%s%s", node, host != NULL ? host : "");
-    if (client_call(c, "leave", CLIENT_ARGS(&args, "[~s, ~s]", capability, name), c->timeout_ms, &reply) != EXIT_DONE)
+    if (client_call(c, c->target, "leave", CLIENT_ARGS(&args, "[~s, ~s]", capability, name), &reply) != EXIT_DONE)
         return EXIT_FAILED;
     struct columns *t = table_leave(mesh_buf_term(&reply));
     if (t == NULL)
@@ -70,7 +70,7 @@ static int cli_ring_run(struct invocation *in)
         return cli_ring_show_leave(c, in->words[0], in->words[1]);
     LOCAL_BUF(args);
     LOCAL_BUF(reply);
-    if (client_call(c, "ring", CLIENT_ARGS(&args, "[~s]", in->words[0]), c->timeout_ms, &reply) != EXIT_DONE)
+    if (client_call(c, c->target, "ring", CLIENT_ARGS(&args, "[~s]", in->words[0]), &reply) != EXIT_DONE)
         return EXIT_FAILED;
     struct columns *t = cli_ring_with_moved(c, in->words[0], mesh_buf_term(&reply));
     if (t == NULL)

@@ -36,7 +36,7 @@ static int cli_backup_run(struct invocation *in)
     const char *path = in->options;
     LOCAL_BUF(args);
     LOCAL_BUF(reply);
-    if (client_call(c, "backup", CLIENT_ARGS(&args, "[~s]", path), c->timeout_ms, &reply) != EXIT_DONE)
+    if (client_call(c, c->target, "backup", CLIENT_ARGS(&args, "[~s]", path), &reply) != EXIT_DONE)
         return EXIT_FAILED;
     if (c->json)
         JSON_PRINT(stdout, "%{node: ~s, file: ~s}", c->target, path);

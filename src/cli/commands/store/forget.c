@@ -87,7 +87,7 @@ static int cli_forget_each(struct cli_forget *f, const struct stores_store *stor
     LOCAL_BUF(buf);
     for (mesh_term last, args = CLIENT_ARGS(&buf, "[~s, ~s, nil]", f->capability, f->module);;) {
         LOCAL_BUF(reply);
-        if (client_call_node(f->client, store->node, "saved", args, &reply) != EXIT_DONE ||
+        if (client_call(f->client, store->node, "saved", args, &reply) != EXIT_DONE ||
             cli_forget_page(f, "saved", mesh_buf_term(&reply), deletes, &last) != EXIT_DONE)
             return EXIT_FAILED;
         if (last.len == 0)
@@ -106,7 +106,7 @@ static int cli_forget_running(struct cli_forget *f, const struct view_node *node
         LOCAL_BUF(buf);
         LOCAL_BUF(reply);
         mesh_term last, args = CLIENT_ARGS(&buf, "[~s, ~s, ~u]", f->capability, f->module, from);
-        if (client_call_node(f->client, node->name, "running", args, &reply) != EXIT_DONE ||
+        if (client_call(f->client, node->name, "running", args, &reply) != EXIT_DONE ||
             cli_forget_page(f, "running", mesh_buf_term(&reply), deletes, &last) != EXIT_DONE)
             return EXIT_FAILED;
         if (last.len == 0)
@@ -123,7 +123,7 @@ static int cli_forget_purge(struct cli_forget *f, const struct stores_store *sto
     LOCAL_BUF(buf);
     for (mesh_term next, args = CLIENT_ARGS(&buf, "[~s, ~s, nil, ~u]", f->capability, f->module, client_work_ms(c));;) {
         LOCAL_BUF(reply);
-        if (client_call_node(c, store->node, "purge", args, &reply) != EXIT_DONE)
+        if (client_call(c, store->node, "purge", args, &reply) != EXIT_DONE)
             return EXIT_FAILED;
         if (mesh_match(mesh_buf_term(&reply), "{:ok, %{processes: ~u, keys: ~u, next: ~t}}", &processes, &keys,
                        &next) != MESH_OK)

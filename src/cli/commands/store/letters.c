@@ -113,7 +113,7 @@ static int cli_letters_select_quarantines(struct cli_letters *s)
 {
     mesh_term item;
     LOCAL_BUF(reply);
-    if (client_call_node(s->client, s->stores.any_node, "quarantined", client_no_args(), &reply) != EXIT_DONE)
+    if (client_call(s->client, s->stores.any_node, "quarantined", client_no_args(), &reply) != EXIT_DONE)
         return EXIT_FAILED;
     struct item_cursor at = items_of(mesh_buf_term(&reply));
     s->malformed = at.rc != MESH_OK;
@@ -148,7 +148,7 @@ static int cli_letters_lift_unlisted(const struct cli_letters *s)
     LOCAL_BUF(args);
     LOCAL_BUF(reply);
     const mesh_term process = CLIENT_ARGS(&args, "[~s, ~s, ~s]", s->filter.capability, s->filter.module, s->filter.id);
-    const int code = client_call_node(c, s->stores.any_node, "lift", process, &reply);
+    const int code = client_call(c, s->stores.any_node, "lift", process, &reply);
     if (code == EXIT_DONE)
         puts(c->json ? "[]" : "the quarantine had ended; the id's count of signals is reset");
     return code;

@@ -40,7 +40,7 @@ static int cli_edit_send(const struct cli_edit *e, const struct stores_store *st
         const mesh_term args = CLIENT_ARGS(&buf, "[~b, ~b, ~b, ~t, ~o, ~u]", process[0], process[1], process[2], edit,
                                            here, client_work_ms(c));
         mesh_buf_fini(reply);
-        const int code = client_call_node(c, node, "edit", args, reply);
+        const int code = client_call(c, node, "edit", args, reply);
         if (code != EXIT_DONE || mesh_match(mesh_buf_term(reply), "{:ok, %{outcomes: ~t}}", outcomes) == MESH_OK)
             return code;
         if (here || mesh_match(mesh_buf_term(reply), "{:ok, %{node: ~b}}", &holder) != MESH_OK)
@@ -119,7 +119,7 @@ static int cli_edit_lift(const struct cli_edit *e, struct listed_letter *const *
     LOCAL_BUF(reply);
     const mesh_term process =
         CLIENT_ARGS(&args, "[~b, ~b, ~b]", letters[0]->capability, letters[0]->module, letters[0]->id);
-    const int code = client_call_node(e->client, e->stores->any_node, "lift", process, &reply);
+    const int code = client_call(e->client, e->stores->any_node, "lift", process, &reply);
     for (size_t i = 0; i < count; i++)
         letters[i]->result = code == EXIT_DONE ? "lifted" : "unknown";
     return code;

@@ -16,7 +16,7 @@ static int cli_tables_add(struct client *c, const char *node, struct columns *ta
     int64_t counted_ms, rows, bytes;
     bool growing;
     LOCAL_BUF(reply);
-    if (client_call_node(c, node, "largest_tables", client_no_args(), &reply) != EXIT_DONE)
+    if (client_call(c, node, "largest_tables", client_no_args(), &reply) != EXIT_DONE)
         return EXIT_FAILED;
     if (mesh_match(mesh_buf_term(&reply), "%{store: ~b, counted_ms: ~i, tables: ~t}", &names[0], &counted_ms, &list) !=
         MESH_OK)
