@@ -94,15 +94,6 @@ static void epmd_poll_io_close_queries(struct discovery *d)
 static const struct driver_ops epmd_poll_io_ops = {.perform = epmd_poll_io_perform,
                                                    .close = epmd_poll_io_close_queries};
 
-/* Chooses epmd's port: from the option, the environment, or the default. */
-static int epmd_poll_io_port_of(const char *strategy, uint32_t option, uint16_t *out, mesh_reason *reason)
-{
-    const char *text;
-    if (!epmd_port((uint16_t)option, out, &text))
-        return reason_set(reason, MESH_EINVAL, "%s: ERL_EPMD_PORT: expected 1 to 65535, got \"%s\"", strategy, text);
-    return MESH_OK;
-}
-
 /* The options of both strategies. */
 struct epmd_poll_options {
     const char *strategy;
@@ -121,9 +112,9 @@ static int epmd_poll_io_start(const struct discovery_env *env, const struct epmd
                               const mesh_bytes *hosts, size_t count, struct discovery **out, mesh_reason *reason)
 {
     uint16_t port;
-    const int error = epmd_poll_io_port_of(a->strategy, a->epmd_port, &port, reason);
-    if (error != MESH_OK)
-        return error;
+    const char *text;
+    if (!epmd_port((uint16_t)a->epmd_port, &port, &text))
+        return reason_set(reason, MESH_EINVAL, "%s: ERL_EPMD_PORT: expected 1 to 65535, got \"%s\"", a->strategy, text);
     struct epmd_poll_io *io = must_calloc(1, sizeof *io + count * sizeof io->slots[0]);
     io->port = port;
     io->local = a->local;

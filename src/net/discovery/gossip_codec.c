@@ -16,32 +16,23 @@ static const char gossip_codec_key[] = "node";
 
 enum { PREFIX_BYTES = sizeof gossip_codec_prefix - 1, KEY_BYTES = sizeof gossip_codec_key - 1, BLOCK_BYTES = 16 };
 
-static int gossip_codec_make_contexts(struct gossip_codec *c, const char *secret)
-{
-    uint8_t hash[EVP_MAX_MD_SIZE];
-    EVP_CIPHER_CTX *encrypt = EVP_CIPHER_CTX_new(), *decrypt = EVP_CIPHER_CTX_new();
-    int error = encrypt == NULL || decrypt == NULL ? MESH_ENOMEM : MESH_OK;
-    if (error == MESH_OK && (EVP_Digest(secret, strlen(secret), hash, NULL, EVP_sha256(), NULL) != 1 ||
-                             EVP_EncryptInit_ex(encrypt, EVP_aes_256_cbc(), NULL, hash, NULL) != 1 ||
-                             EVP_DecryptInit_ex(decrypt, EVP_aes_256_cbc(), NULL, hash, NULL) != 1))
-        error = MESH_ESYSTEM;
-    OPENSSL_cleanse(hash, sizeof hash);
-    if (error != MESH_OK) {
-        EVP_CIPHER_CTX_free(encrypt);
-        EVP_CIPHER_CTX_free(decrypt);
-        return error;
-    }
-    *c = (struct gossip_codec){encrypt, decrypt};
-    return MESH_OK;
-}
-
 int gossip_codec_init(struct gossip_codec *c, const char *secret)
 {
+    uint8_t hash[EVP_MAX_MD_SIZE];
     *c = (struct gossip_codec){NULL, NULL};
     if (secret == NULL)
         return MESH_OK;
     ERR_set_mark();
-    int error = gossip_codec_make_contexts(c, secret);
+    c->encrypt = EVP_CIPHER_CTX_new();
+    c->decrypt = EVP_CIPHER_CTX_new();
+    int error = c->encrypt == NULL || c->decrypt == NULL ? MESH_ENOMEM : MESH_OK;
+    if (error == MESH_OK && (EVP_Digest(secret, strlen(secret), hash, NULL, EVP_sha256(), NULL) != 1 ||
+                             EVP_EncryptInit_ex(c->encrypt, EVP_aes_256_cbc(), NULL, hash, NULL) != 1 ||
+                             EVP_DecryptInit_ex(c->decrypt, EVP_aes_256_cbc(), NULL, hash, NULL) != 1))
+        error = MESH_ESYSTEM;
+    OPENSSL_cleanse(hash, sizeof hash);
+    if (error != MESH_OK)
+        gossip_codec_fini(c);
     ERR_pop_to_mark();
     return error;
 }
@@ -57,15 +48,12 @@ static uint8_t *gossip_codec_put_atom(uint8_t *p, const char *text, size_t len)
 {
     *p++ = TAG_SMALL_ATOM_UTF8;
     *p++ = (uint8_t)len;
-    memcpy(p, text, len);
-    return p + len;
+    return bytes_put(p, text, len);
 }
 
 static size_t gossip_codec_encode_plain(const char *name, uint8_t out[GOSSIP_PLAIN_MAX_BYTES])
 {
-    uint8_t *p = out;
-    memcpy(p, gossip_codec_prefix, PREFIX_BYTES);
-    p += PREFIX_BYTES;
+    uint8_t *p = bytes_put(out, gossip_codec_prefix, PREFIX_BYTES);
     *p++ = TAG_VERSION;
     *p++ = TAG_MAP;
     store_be32(p, 1);
@@ -136,8 +124,7 @@ static enum gossip_verdict gossip_codec_decode_plain(const uint8_t *at, size_t l
     if (head_read(at + 1, end, &map) != MESH_OK || map.type != MESH_TYPE_MAP || map.count != 1)
         return GOSSIP_BADTERM;
     at = map.next;
-    if (!gossip_codec_read_atom(&at, end, scratch, &atom) || atom.len != KEY_BYTES ||
-        memcmp(atom.data, gossip_codec_key, KEY_BYTES) != 0)
+    if (!gossip_codec_read_atom(&at, end, scratch, &atom) || !bytes_equal_text(atom, gossip_codec_key))
         return GOSSIP_BADTERM;
     if (!gossip_codec_read_atom(&at, end, scratch, &atom) || at != end)
         return GOSSIP_BADTERM;
