@@ -69,14 +69,6 @@ static void dev_reload_print_differences(struct dev_reload *r, mesh_term reply)
     }
 }
 
-static void dev_reload_print_refusal(uint64_t refused, mesh_term refusal)
-{
-    char text[512];
-    dev_say("processes that keep the old code, because the new code refuses their state: %" PRIu64 "; the first is %s",
-            refused, mesh_inspect_text(refusal, text, sizeof text));
-    dev_say("let the new code read that state, or start again without it: mesh dev --fresh");
-}
-
 static bool dev_reload_is_stuck(struct client *c)
 {
     mesh_reason reason;
@@ -126,8 +118,13 @@ static bool dev_reload_print(struct client *c, mesh_term reply, struct dev_reloa
             (double)(os_now_ms() - r->changed_ms) / 1000, (double)r->build_ms / 1000, switched);
     if (waiting > 0)
         dev_say("processes that switch when they have finished a handler or sent a deferred reply: %" PRIu64, waiting);
-    if (refused > 0)
-        dev_reload_print_refusal(refused, refusal);
+    if (refused > 0) {
+        char text[512];
+        dev_say("processes that keep the old code, because the new code refuses their state: %" PRIu64
+                "; the first is %s",
+                refused, mesh_inspect_text(refusal, text, sizeof text));
+        dev_say("let the new code read that state, or start again without it: mesh dev --fresh");
+    }
     return true;
 }
 

@@ -78,18 +78,14 @@ static void dev_node_default(struct dev_node *n, enum setting which, const char 
     dev_words_add(&n->flags, "--%s=%s", setting_defs[which].flag, value);
 }
 
-static bool dev_node_make_cookie(struct dev_node *n)
-{
-    char cookie[2 * DEV_NODE_COOKIE_BYTES + 1];
-    return text_random_hex(cookie, sizeof cookie) && dev_node_put(n, SETTING_COOKIE, cookie);
-}
-
 static void dev_node_make_private(struct dev_node *n)
 {
+    char cookie[2 * DEV_NODE_COOKIE_BYTES + 1];
     dev_node_default(n, SETTING_NAME, "dev@" DEV_NODE_HOST);
     dev_node_default(n, SETTING_NO_EPMD, "true");
     n->chooses_port = dev_node_put(n, SETTING_PORT, "1"); /* for the validation only */
-    n->has_own_cookie = !dev_node_has(n, SETTING_COOKIE_FILE) && dev_node_make_cookie(n);
+    n->has_own_cookie = !dev_node_has(n, SETTING_COOKIE_FILE) && text_random_hex(cookie, sizeof cookie) &&
+                        dev_node_put(n, SETTING_COOKIE, cookie);
 }
 
 static void dev_node_add_defaults(struct dev_node *n)

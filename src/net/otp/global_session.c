@@ -216,13 +216,6 @@ static void session_new_nodes(struct global *g, mesh_term ops, mesh_term nodes, 
     names_apply(g, ops, requester);
 }
 
-static void session_in_sync(struct global *g, struct peer_state *p)
-{
-    p->synced = true;
-    p->pending = false;
-    session_end(g, p);
-}
-
 /* ---- incoming messages ------------------------------------------------------------------------------------------- */
 
 /* Ignores unknown casts, and the obsolete async_del_name and async_del_lock, which monitors replace. */
@@ -248,7 +241,9 @@ void session_cast(struct global *g, struct peer_state *p, mesh_term message)
     } else if (mesh_match(message, "{:new_nodes, ~a, ~t, _, ~t, ~t}", &node, &a, &b, &c) == MESH_OK) {
         session_new_nodes(g, a, b, c);
     } else if (mesh_match(message, "{:in_sync, ~a, _}", &node) == MESH_OK) {
-        session_in_sync(g, p);
+        p->synced = true;
+        p->pending = false;
+        session_end(g, p);
     }
     locker_poll(g);
 }
