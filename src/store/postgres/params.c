@@ -16,11 +16,6 @@ enum {
     PARAMS_BYTES_ARRAY = 1001
 };
 
-void params_init(struct params *p)
-{
-    *p = (struct params){.count = 0};
-}
-
 void params_fini(struct params *p)
 {
     for (int i = 0; i < p->count; i++)

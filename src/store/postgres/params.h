@@ -13,6 +13,7 @@ enum params_type { PARAMS_BYTES = 17, PARAMS_INT8 = 20 }; /* PostgreSQL's type O
 
 enum { PARAMS_MAX = 38 };
 
+/* Empty when zeroed. */
 struct params {
     int count;
     unsigned types[PARAMS_MAX];
@@ -24,7 +25,6 @@ struct params {
     bool failed;                /* out of memory, or an array is too large for PostgreSQL */
 };
 
-void params_init(struct params *p);
 void params_fini(struct params *p);
 
 /* Add a number parameter, or begin an array parameter to which the params_add functions append. */

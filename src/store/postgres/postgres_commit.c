@@ -223,10 +223,9 @@ static int postgres_reconnect(struct postgres *p, store_reason *why)
 static int postgres_send(struct postgres *p, struct postgres_conn *conn, struct postgres_writer *w,
                          struct postgres_batch *batch, store_reason *why)
 {
-    struct params params;
+    struct params params = {0};
     assert(w->fence != 0 && !w->in_doubt); /* a new batch number must not follow an unknown outcome */
     batch->writes = p->replicated || postgres_writes(batch);
-    params_init(&params);
     params_number(&params, w->key);
     params_number(&params, w->fence);
     params_number(&params, w->batch + 1);

@@ -262,8 +262,7 @@ PGresult *postgres_end_run(struct postgres *p, struct postgres_conn *conn, char 
 PGresult *postgres_run(struct postgres *p, struct postgres_conn *conn, const char *statement, struct params *params,
                        char state[6], store_reason *why)
 {
-    struct params none;
-    params_init(&none);
+    struct params none = {0};
     if (postgres_begin_run(p, conn, statement, params != NULL ? params : &none, state, why) != MESH_OK)
         return NULL;
     return postgres_end_run(p, conn, state, why);

@@ -84,9 +84,8 @@ static const char postgres_fence_sql[] =
 static int postgres_raise_fence(struct postgres *p, struct postgres_writer *w, uint64_t *fence, uint64_t *last,
                                 store_reason *why)
 {
-    struct params params;
+    struct params params = {0};
     char state[6];
-    params_init(&params);
     params_number(&params, w->number);
     params_number(&params, p->id);
     params_number(&params, p->times.lock_ms);
@@ -116,8 +115,7 @@ static int postgres_raise_fence(struct postgres *p, struct postgres_writer *w, u
 static int postgres_fetch_outcomes(struct postgres *p, const struct postgres_writer *w,
                                    const struct postgres_batch *batch, store_reason *why)
 {
-    struct params params;
-    params_init(&params);
+    struct params params = {0};
     params_number(&params, w->key);
     params_number(&params, w->batch + 1);
     PGresult *result =
@@ -174,9 +172,8 @@ int postgres_move_writer(struct postgres *p, struct postgres_writer *w, store_re
         return MESH_OK;
     w->uses = 0; /* a move that keeps failing must not stop the commits */
     const uint64_t key = w->number + 1 + (w->key - w->number) % (POSTGRES_WRITER_KEYS - 1);
-    struct params params;
+    struct params params = {0};
     char state[6];
-    params_init(&params);
     params_number(&params, w->key);
     params_number(&params, w->fence);
     params_number(&params, w->batch);
@@ -200,9 +197,8 @@ void postgres_delete_writers(struct postgres *p)
         " SELECT set_config('synchronous_commit', 'off', true), set_config('lock_timeout', '1s', true)";
     if (p->conn == NULL || (p->writers[0].fence == 0 && p->writers[1].fence == 0))
         return;
-    struct params params;
+    struct params params = {0};
     store_reason why;
-    params_init(&params);
     params_array(&params, PARAMS_INT8);
     for (int i = 0; i < POSTGRES_WRITERS; i++)
         if (p->writers[i].fence != 0)

@@ -192,8 +192,7 @@ PGresult *postgres_query_with_state(struct postgres *p, const char *query, postg
         struct postgres_conn *conn = postgres_pool_take(p, why);
         if (conn == NULL)
             break;
-        struct params params;
-        params_init(&params);
+        struct params params = {0};
         if (fill != NULL)
             fill(&params, context);
         result = postgres_run(p, conn, conn->writable ? guarded : query, &params, state, why);

@@ -105,8 +105,7 @@ static int postgres_scan_begin(const struct postgres_scanner *scan, const struct
         return MESH_ESYSTEM;
     const bool has_tables = postgres_number(result, 0, 0) != 0;
     pq.clear(result);
-    struct params params;
-    params_init(&params);
+    struct params params = {0};
     params_array(&params, PARAMS_BYTES);
     if (query->listed == NULL) {
         params_add_bytes(&params, query->like.capability);
@@ -125,8 +124,7 @@ static int postgres_scan_visit_large(const struct postgres_scanner *scan, struct
     const char *query = table != 0 ? "SELECT value FROM mesh_table_rows WHERE id=$2 AND row=($1::bytea[])[1]"
                         : store_is_state(&found->row) ? "SELECT state FROM mesh_states WHERE " POSTGRES_OF
                                                       : "SELECT value FROM mesh_rows WHERE row=($1::bytea[])[1]";
-    struct params params;
-    params_init(&params);
+    struct params params = {0};
     params_array(&params, PARAMS_BYTES);
     params_add_bytes(&params, key);
     params_number(&params, table);
