@@ -41,13 +41,6 @@ static const struct store_row *postgres_state_of(const struct store_save *save)
     return NULL;
 }
 
-static void postgres_put_keys(struct params *params, const struct postgres_batch *batch)
-{
-    params_array(params, PARAMS_BYTES);
-    for (uint32_t i = 0; i < batch->count; i++)
-        params_add_bytes(params, (mesh_bytes){batch->keys[i], POSTGRES_KEY_BYTES});
-}
-
 static void postgres_put_versions(struct params *params, const struct postgres_batch *batch)
 {
     for (int which = 0; which < 4; which++) {
@@ -168,30 +161,16 @@ static void postgres_put_column(struct params *params, const struct postgres_bat
 /* Appends all parameters after writer, fence and batch number. */
 static void postgres_put_batch(struct params *params, const struct postgres_batch *batch)
 {
-    for (uint32_t i = 0; i < batch->count; i++)
+    params_array(params, PARAMS_BYTES);
+    for (uint32_t i = 0; i < batch->count; i++) {
         postgres_key(&batch->saves[i]->of, batch->keys[i]);
-    postgres_put_keys(params, batch);
+        params_add_bytes(params, (mesh_bytes){batch->keys[i], POSTGRES_KEY_BYTES});
+    }
     postgres_put_versions(params, batch);
     postgres_put_names(params, batch);
     postgres_put_states(params, batch);
     for (enum postgres_column column = POSTGRES_SAVE; column < POSTGRES_COLUMNS; column++)
         postgres_put_column(params, batch, column);
-}
-
-static bool postgres_writes(const struct postgres_batch *batch)
-{
-    uint32_t i = 0;
-    while (i < batch->count && postgres_is_version_check(batch->saves[i]))
-        i++;
-    return i < batch->count;
-}
-
-static bool postgres_has_generations(const struct postgres_batch *batch)
-{
-    uint32_t i = 0;
-    while (i < batch->count && !postgres_names_generation(batch->saves[i]))
-        i++;
-    return i < batch->count;
 }
 
 /* ---- Sending ---- */
@@ -225,12 +204,16 @@ static int postgres_send(struct postgres *p, struct postgres_conn *conn, struct 
 {
     struct params params = {0};
     assert(w->fence != 0 && !w->in_doubt); /* a new batch number must not follow an unknown outcome */
-    batch->writes = p->replicated || postgres_writes(batch);
+    bool has_tables = false;
+    batch->writes = p->replicated;
+    for (uint32_t i = 0; i < batch->count; i++) {
+        batch->writes |= !postgres_is_version_check(batch->saves[i]);
+        has_tables |= postgres_names_generation(batch->saves[i]);
+    }
     params_number(&params, w->key);
     params_number(&params, w->fence);
     params_number(&params, w->batch + 1);
     postgres_put_batch(&params, batch);
-    const bool has_tables = postgres_has_generations(batch);
     if (has_tables)
         postgres_put_table_changes(&params, batch);
     const int error =
