@@ -325,14 +325,6 @@ static bool store_await_close(struct store *store, uint64_t patience_ns)
     return closed;
 }
 
-/* Leaves the store to a detached thread. If there is none, its memory is never freed. */
-static void store_abandon(struct store *store)
-{
-    pthread_t thread;
-    if (threads_start(&thread, NULL, store_finish_close, store))
-        pthread_detach(thread);
-}
-
 int store_close_or_abandon(struct store *store, uint32_t timeout_ms)
 {
     const uint64_t grace_ns = STORE_GRACE_MS * NS_PER_MS;
@@ -346,7 +338,9 @@ int store_close_or_abandon(struct store *store, uint32_t timeout_ms)
         return MESH_OK;
     store_begin_close(store, clock_now_ns() + patience_ns / 2); /* an engine that gives up needs time to end */
     if (store->has_thread && !store_await_close(store, patience_ns > grace_ns ? patience_ns : grace_ns)) {
-        store_abandon(store);
+        pthread_t thread; /* finishes the close; without one, the store's memory is never freed */
+        if (threads_start(&thread, NULL, store_finish_close, store))
+            pthread_detach(thread);
         return MESH_ETIMEOUT;
     }
     store_finish_close(store);

@@ -37,16 +37,7 @@ static int list_top_compare_ids(const void *a, const void *b)
     return order != 0 ? order : list_top_compare(a, b);
 }
 
-/* Copies an entry's names into one allocation. capability.data is NULL if out of memory. */
-static struct store_due list_top_copy(const struct store_due *due)
-{
-    struct store_due copy = {.due_ms = due->due_ms};
-    uint8_t *to = malloc(due->of.capability.len + due->of.module.len + due->of.id.len + 1);
-    if (to != NULL)
-        copy.of = store_pack_id(&to, due->of);
-    return copy;
-}
-
+/* An entry's names are one allocation, which begins with the capability. */
 static void list_top_free(struct store_due *due)
 {
     free((void *)(uintptr_t)due->of.capability.data);
@@ -89,10 +80,10 @@ static bool list_top_accepts(const struct list_top *p, const struct store_due *d
 static void list_top_add(struct list_top *p, const struct store_due *due)
 {
     const bool fits = p->count < p->capacity || ARRAY_GROW(p->all, p->capacity, 64);
-    if (fits)
-        p->all[p->count] = list_top_copy(due);
-    p->failed = !fits || p->all[p->count].of.capability.data == NULL;
-    p->count += !p->failed;
+    uint8_t *to = fits ? malloc(due->of.capability.len + due->of.module.len + due->of.id.len + 1) : NULL;
+    p->failed = to == NULL;
+    if (!p->failed)
+        p->all[p->count++] = (struct store_due){store_pack_id(&to, due->of), due->due_ms};
     if (p->max == 1 || p->count == (p->was_sorted ? 2 * p->max : p->max))
         list_top_sort(p); /* an ordered scan can end once `max` entries are known */
 }

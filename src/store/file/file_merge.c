@@ -172,13 +172,6 @@ static void file_merge(void *arg)
 
 /* ---- Idleness ---- */
 
-/* Returns the memory of past merges to the system. The caller has set file->busy. */
-static void file_release_memory(struct file *f)
-{
-    sqlite_run(f->database.db, "PRAGMA shrink_memory");
-    file_trim_heap();
-}
-
 /* The job that waits until the store is idle, and then merges. Its starter has set file->watching. */
 static void file_rest(void *arg)
 {
@@ -199,7 +192,8 @@ static void file_rest(void *arg)
     f->wanted = f->active->last > f->wanted ? f->active->last : f->wanted;
     file_merge_all(f);
     pthread_mutex_unlock(&f->lock);
-    file_release_memory(f);
+    sqlite_run(f->database.db, "PRAGMA shrink_memory"); /* returns the memory of past merges; needs file->busy */
+    file_trim_heap();
     file_merge(f); /* for the commits that found it busy meanwhile */
 }
 

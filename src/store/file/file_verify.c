@@ -27,7 +27,7 @@ static const char *file_name_of(const struct file_database *d)
 
 static bool file_is_of_kind(const struct file_database *d, uint32_t application, uint32_t format, store_reason *why)
 {
-    return d->is_blank || sqlite_identify_file(d->image.main, d->image.path, application, format, why) == MESH_OK;
+    return d->is_blank || sqlite_identify(d->image.main, d->image.path, application, format, why) == MESH_OK;
 }
 
 /* `other` is the store's other database, which tells which of two files is the foreign one. */

@@ -125,7 +125,7 @@ int journal_open(struct journal *j, const char *path, uint64_t *store, store_rea
     int error = sqlite_open(j->path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, &j->db, why);
     if (error)
         return error;
-    error = sqlite_identify(j->db, j->path, JOURNAL_APPLICATION, JOURNAL_FORMAT, why);
+    error = sqlite_identify(sqlite_main_file(j->db), j->path, JOURNAL_APPLICATION, JOURNAL_FORMAT, why);
     uint64_t tables = 0;
     /* The first transaction takes the lock for good. Only journal_close decides whether the -wal file is removed. */
     if (error == MESH_OK && (sql.db_config(j->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL) != SQLITE_OK ||

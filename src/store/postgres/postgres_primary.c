@@ -103,14 +103,6 @@ static bool postgres_record_found(struct postgres_primary *primary, const struct
     return moves;
 }
 
-static void postgres_report_move(struct postgres *p, const struct postgres_server *to)
-{
-    struct store *store = atomic_load_explicit(&p->store, memory_order_acquire);
-    store_log(store, MESH_LOG_INFO, "store uses a new or restarted server",
-              log_name("host", mesh_str(to->address.host)), log_name("port", mesh_str(to->address.port)),
-              log_number("timeline", (int64_t)to->timeline));
-}
-
 /* has_failed: a connection has failed. If none has, the address in use stays a candidate even if its name has dropped
  * it, so that a name with rotating addresses does not interrupt every slow statement. */
 static void postgres_run_search(struct postgres *p, struct postgres_expected *expected, bool has_failed,
@@ -147,7 +139,9 @@ static void postgres_run_search(struct postgres *p, struct postgres_expected *ex
     pthread_mutex_unlock(&p->lock);
     postgres_disconnect(conn);
     if (moved && expected->current.started_us != 0)
-        postgres_report_move(p, &found);
+        store_log(atomic_load_explicit(&p->store, memory_order_acquire), MESH_LOG_INFO,
+                  "store uses a new or restarted server", log_name("host", mesh_str(found.address.host)),
+                  log_name("port", mesh_str(found.address.port)), log_number("timeline", (int64_t)found.timeline));
 }
 
 static void postgres_monitor(void *arg)

@@ -103,7 +103,7 @@ static int database_connect(struct database *s, store_reason *why)
     if (error == MESH_OK) {
         vfs_mark_checkpoints(sqlite_main_file(s->db));
         vfs_pace_writes(sqlite_main_file(s->db));
-        error = sqlite_identify(s->db, s->path, DATABASE_APPLICATION, DATABASE_FORMAT, why);
+        error = sqlite_identify(sqlite_main_file(s->db), s->path, DATABASE_APPLICATION, DATABASE_FORMAT, why);
     }
     if (error == MESH_OK && (database_configure(s) != SQLITE_OK || database_add_functions(s) != SQLITE_OK ||
                              database_create_if_blank(s) != SQLITE_OK))

@@ -41,11 +41,6 @@ struct rescue {
     store_reason *why;
 };
 
-static int rescue_report_error(struct rescue *r, int error)
-{
-    return error == MESH_ENOMEM ? store_explain(r->why, "%s: out of memory", r->to.path) : error;
-}
-
 /* ---- The table ---- */
 
 static bool rescue_wal_fits(const struct file_database *d)
@@ -210,7 +205,10 @@ static int rescue_write(struct rescue *r, const char *path)
         error = rescue_journal(r);
     if (error == MESH_OK)
         error = database_sweep_all(&r->to, r->why);
-    error = error == MESH_OK ? database_flush(&r->to, r->why) : rescue_report_error(r, error);
+    if (error == MESH_OK)
+        error = database_flush(&r->to, r->why);
+    else if (error == MESH_ENOMEM)
+        error = store_explain(r->why, "%s: out of memory", r->to.path);
     database_close(&r->to);
     return error;
 }

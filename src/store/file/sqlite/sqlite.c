@@ -187,12 +187,7 @@ bool sqlite_head_is_blank(const uint8_t *head)
             load_be32(head + SQLITE_HEAD_APPLICATION) == 0);
 }
 
-int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_t format, store_reason *why)
-{
-    return sqlite_identify_file(sqlite_main_file(db), path, application, format, why);
-}
-
-int sqlite_identify_file(sqlite3_file *file, const char *path, uint32_t application, uint32_t format, store_reason *why)
+int sqlite_identify(sqlite3_file *file, const char *path, uint32_t application, uint32_t format, store_reason *why)
 {
     uint8_t head[SQLITE_HEAD_BYTES] = {0};
     if (!sqlite_read_head(file, head))

@@ -71,11 +71,7 @@ sqlite3_file *sqlite_main_file(sqlite3 *db);
 
 /* Checks the application id in the main file's header, and that its format is at most `format`. A blank database
  * passes. Neither writes nor locks. */
-int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_t format, store_reason *why);
-
-/* The same for a main file that no connection has open. */
-int sqlite_identify_file(sqlite3_file *file, const char *path, uint32_t application, uint32_t format,
-                         store_reason *why);
+int sqlite_identify(sqlite3_file *file, const char *path, uint32_t application, uint32_t format, store_reason *why);
 
 /* The header fields of a database's first page. A blank one is all zeros, or is the page that SQLite writes when a new
  * journal is locked. */

@@ -174,19 +174,16 @@ void vfs_mark_checkpoints(sqlite3_file *file)
 
 /* Rewrites an undamaged page with its checksum, or with none. It does so even if nothing changes, because an earlier
  * write may have been lost to a failed sync. */
-static int vfs_change_sum(sqlite3_file *real, sqlite3_int64 offset, bool checked)
+int vfs_set_checked(sqlite3_file *file, uint32_t number, bool checked)
 {
+    sqlite3_file *real = vfs_real(file);
+    const sqlite3_int64 offset = ((sqlite3_int64)number - 1) * VFS_PAGE_BYTES;
     uint8_t page[VFS_PAGE_BYTES];
     const int rc = real->pMethods->xRead(real, page, sizeof page, offset);
     if (rc != SQLITE_OK || vfs_verify_page(page, offset) == VFS_PAGE_DAMAGED)
         return rc;
     store_le64(page + VFS_PAGE_BYTES - VFS_SUM_BYTES, checked ? vfs_sum(page, offset) : 0);
     return real->pMethods->xWrite(real, page, sizeof page, offset);
-}
-
-int vfs_set_checked(sqlite3_file *file, uint32_t number, bool checked)
-{
-    return vfs_change_sum(vfs_real(file), ((sqlite3_int64)number - 1) * VFS_PAGE_BYTES, checked);
 }
 
 /* SQLite syncs at the end of a complete checkpoint, and reuses the -wal file only if that succeeds. */
@@ -198,9 +195,9 @@ static int vfs_sync(sqlite3_file *file, int flags)
     own->unpaced = 0;
     if (own->marked == 0)
         return rc;
-    for (sqlite3_int64 i = 0; i < VFS_MARKED_PAGES && rc == SQLITE_OK; i++)
+    for (uint32_t i = 0; i < VFS_MARKED_PAGES && rc == SQLITE_OK; i++)
         if ((own->marked >> i & 1) != 0)
-            rc = vfs_change_sum(real, i * VFS_PAGE_BYTES, true);
+            rc = vfs_set_checked(file, i + 1, true);
     if (rc == SQLITE_OK)
         rc = real->pMethods->xSync(real, flags);
     if (rc == SQLITE_OK)
