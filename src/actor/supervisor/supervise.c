@@ -43,29 +43,10 @@ static void supervise_enqueue_event(struct supervise *s, uint32_t child, enum su
     s->last_event = child + 1;
 }
 
-/* Dequeues the oldest event that still applies, skipping stale ones. Returns EVENT_NONE if there is none. */
-static enum supervise_event supervise_dequeue_event(struct supervise *s, uint32_t *child)
-{
-    while (s->first_event != 0) {
-        struct supervise_child *c = &s->children[s->first_event - 1];
-        enum supervise_event event = (enum supervise_event)c->event;
-        *child = s->first_event - 1;
-        s->first_event = c->next;
-        if (c->next == 0)
-            s->last_event = 0;
-        c->event = EVENT_NONE;
-        if (event == EVENT_RETRY ? c->state == CHILD_RESTARTING : c->state == CHILD_RUNNING)
-            return event;
-    }
-    return EVENT_NONE;
-}
-
-/* Removes the child's event from the queue, if it has one. */
+/* Removes the child's event from the queue. It must have one. */
 static void supervise_drop_event(struct supervise *s, uint32_t child)
 {
     uint32_t before = 0, at = s->first_event;
-    if (s->children[child].event == EVENT_NONE)
-        return;
     while (at != child + 1) {
         before = at;
         at = s->children[at - 1].next;
@@ -78,6 +59,20 @@ static void supervise_drop_event(struct supervise *s, uint32_t child)
     if (next == 0)
         s->last_event = before;
     s->children[child].event = EVENT_NONE;
+}
+
+/* Dequeues the oldest event that still applies, skipping stale ones. Returns EVENT_NONE if there is none. */
+static enum supervise_event supervise_dequeue_event(struct supervise *s, uint32_t *child)
+{
+    while (s->first_event != 0) {
+        struct supervise_child *c = &s->children[s->first_event - 1];
+        enum supervise_event event = (enum supervise_event)c->event;
+        *child = s->first_event - 1;
+        supervise_drop_event(s, *child);
+        if (event == EVENT_RETRY ? c->state == CHILD_RESTARTING : c->state == CHILD_RUNNING)
+            return event;
+    }
+    return EVENT_NONE;
 }
 
 static void supervise_set_down(struct supervise *s, uint32_t child)
