@@ -19,14 +19,9 @@ struct crash_groups {
 
 /* ---- Patterns ---- */
 
-static bool crash_is_letter(char c)
-{
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_' || (unsigned char)c >= 128;
-}
-
 static bool crash_is_word_part(char c)
 {
-    return crash_is_letter(c) || utf8_is_digit(c);
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_' || (unsigned char)c >= 128 || utf8_is_digit(c);
 }
 
 /* Returns the length of the word at text. A dash, dot or @ continues it, as in a UUID, a float or an address. */

@@ -199,12 +199,6 @@ static uint64_t quarantine_next_era(uint64_t era, uint64_t wall_ms)
     return wall_ms > era ? wall_ms : era + 1;
 }
 
-static uint32_t quarantine_length_ms(uint32_t first_ms, uint32_t signals)
-{
-    const struct retry_policy length = {.first_ms = first_ms, .max_ms = QUARANTINE_MAX_MS};
-    return (uint32_t)retry_delay_ms(&length, signals, 0);
-}
-
 struct quarantine_record quarantine_after_signal(const struct quarantine_table *t, const struct quarantine_key *key,
                                                  const char *signal, uint64_t message, uint32_t first_ms,
                                                  struct quarantine_time time)
@@ -217,7 +211,8 @@ struct quarantine_record quarantine_after_signal(const struct quarantine_table *
     r.key = *key;
     r.signals += r.signals < UINT32_MAX;
     r.since_ms = time.now_ms;
-    r.length_ms = quarantine_length_ms(first_ms, r.signals);
+    const struct retry_policy length = {.first_ms = first_ms, .max_ms = QUARANTINE_MAX_MS};
+    r.length_ms = (uint32_t)retry_delay_ms(&length, r.signals, 0);
     memset(r.signal, 0, sizeof r.signal);
     snprintf(r.signal, sizeof r.signal, "%s", signal);
     if (message != 0) {

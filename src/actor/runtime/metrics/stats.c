@@ -150,13 +150,6 @@ static void stats_add_class(struct runtime *rt, void *context, uint32_t index)
         stats_add(sums, atomic_load_explicit(&rt->workers[i].stats[index], memory_order_acquire));
 }
 
-static void stats_write_counts(const struct stats_sums *sums, mesh_stats *out)
-{
-#define STATS_WRITE(counter, field, ...) out->field = sums->count[counter];
-    STAT_LIST(STATS_WRITE, STAT_IGNORE)
-#undef STATS_WRITE
-}
-
 static void stats_write_latencies(const struct stats_sums *sums, mesh_stats *out)
 {
     const struct histogram_snapshot *handler = &sums->handler_ns, *call = &sums->call_ns;
@@ -186,10 +179,7 @@ static void stats_add_capability(struct capability *cap, const struct module *mo
 {
     for (uint32_t shard = 0; shard < cap->shards; shard++) {
         struct local_shard *local = shard_lock(cap, shard);
-        if (module != NULL)
-            out->processes += stats_count_of_module(local, module);
-        else
-            out->processes += local->count;
+        out->processes += module != NULL ? stats_count_of_module(local, module) : local->count;
         out->shards += module == NULL && local->count > 0;
         spin_unlock(&local->lock);
     }
@@ -307,7 +297,9 @@ int stats_read(struct runtime *rt, const char *capability, const char *module, m
         return rc;
     struct stats_sums *sums = stats_sum(rt, &q);
     mesh_stats out = {.size = stats->size};
-    stats_write_counts(sums, &out);
+#define STATS_WRITE(counter, field, ...) out.field = sums->count[counter];
+    STAT_LIST(STATS_WRITE, STAT_IGNORE)
+#undef STATS_WRITE
     stats_write_latencies(sums, &out);
     free(sums);
     if (q.cap == NULL && q.mod == NULL)

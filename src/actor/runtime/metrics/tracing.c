@@ -41,11 +41,6 @@ static struct spans *tracing_spans(const struct coroutine *c)
     return atomic_load_explicit(&c->self.runtime->spans, memory_order_acquire);
 }
 
-static enum span_kind tracing_kind_of(const struct message *m)
-{
-    return m->once == MESSAGE_ONCE_POST ? SPAN_POST : m->kind == MESSAGE_CALL ? SPAN_CALL : SPAN_CAST;
-}
-
 static void tracing_begin_span(struct coroutine *c, const mesh_trace *trace, enum span_kind kind, uint64_t wait_ns,
                                struct span *span)
 {
@@ -76,7 +71,10 @@ static void tracing_begin_span(struct coroutine *c, const mesh_trace *trace, enu
 
 void tracing_begin(struct coroutine *c, const struct message *m, struct span *span)
 {
-    tracing_begin_span(c, &m->trace, tracing_kind_of(m), clock_now_ns() - m->traced_ns, span);
+    const enum span_kind kind = m->once == MESSAGE_ONCE_POST ? SPAN_POST
+                                : m->kind == MESSAGE_CALL    ? SPAN_CALL
+                                                             : SPAN_CAST;
+    tracing_begin_span(c, &m->trace, kind, clock_now_ns() - m->traced_ns, span);
 }
 
 void tracing_begin_saved(struct coroutine *c, const mesh_trace *trace, enum span_kind kind, struct span *span)
