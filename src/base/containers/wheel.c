@@ -9,6 +9,7 @@
 #include "base/containers/wheel.h"
 
 #include "base/util/container_of.h"
+#include "base/util/minmax.h"
 
 static struct timer *wheel_timer_of(struct list *link)
 {
@@ -87,14 +88,11 @@ bool wheel_remove(struct wheel *wheel, struct timer *timer)
 void wheel_remove_if(struct wheel *wheel, unsigned slot, bool (*matches)(void *context, const struct timer *timer),
                      void *context, struct list *removed)
 {
-    struct list *head = &wheel->slots[slot];
-    for (struct list *link = head->next, *next; link != head; link = next) {
-        next = link->next;
-        if (matches(context, wheel_timer_of(link))) {
-            wheel_remove(wheel, wheel_timer_of(link));
-            list_append(removed, link);
+    LIST_FOR_EACH_SAFE (struct timer, timer, &wheel->slots[slot], link)
+        if (matches(context, timer)) {
+            wheel_remove(wheel, timer);
+            list_append(removed, &timer->link);
         }
-    }
 }
 
 /* Moves a slot's timers up to `tick` to the end of expired, and recomputes the slot's lowest tick. */
@@ -102,16 +100,13 @@ static void wheel_expire(struct wheel *wheel, unsigned slot, uint64_t tick, stru
 {
     struct list *head = &wheel->slots[slot];
     uint64_t first = UINT64_MAX;
-    for (struct list *link = head->next, *next; link != head; link = next) {
-        next = link->next;
-        uint64_t due = wheel_timer_of(link)->tick;
-        if (due <= tick) {
-            list_unlink(link);
-            list_append(expired, link);
-        } else if (due < first) {
-            first = due;
+    LIST_FOR_EACH_SAFE (struct timer, timer, head, link)
+        if (timer->tick <= tick) {
+            list_unlink(&timer->link);
+            list_append(expired, &timer->link);
+        } else if (timer->tick < first) {
+            first = timer->tick;
         }
-    }
     wheel->first[slot] = first;
     wheel_mark(wheel, slot, !list_is_empty(head));
 }
@@ -216,9 +211,9 @@ void wheel_advance_exactly(struct wheel *wheel, uint64_t now_ns)
     wheel_advance(wheel, now_ns);
     /* Any remaining expired deadline belongs to the next tick. */
     unsigned slot = wheel_slot_of(wheel->tick + 1);
-    for (struct list *link = wheel->slots[slot].next; link != &wheel->slots[slot]; link = link->next)
-        if (wheel_timer_of(link)->deadline_ns <= now_ns)
-            wheel_timer_of(link)->tick = wheel->tick;
+    LIST_FOR_EACH (struct timer, timer, &wheel->slots[slot], link)
+        if (timer->deadline_ns <= now_ns)
+            timer->tick = wheel->tick;
     struct list expired;
     list_init(&expired);
     wheel_expire(wheel, slot, wheel->tick, &expired);
@@ -255,8 +250,7 @@ uint64_t wheel_first_ns(const struct wheel *wheel)
     if (next == UINT64_MAX)
         return next;
     const struct list *head = &wheel->slots[wheel_slot_of(next >> wheel->resolution)];
-    for (const struct list *link = head->next; link != head; link = link->next)
-        if (((const struct timer *)link)->deadline_ns < next)
-            next = ((const struct timer *)link)->deadline_ns;
+    LIST_FOR_EACH (const struct timer, timer, head, link)
+        next = min_u64(next, timer->deadline_ns);
     return next;
 }

@@ -424,10 +424,9 @@ static void timers_drop_orphans_in(struct worker *w, unsigned slot)
     wheel_remove_if(&w->far_timers, slot, timers_is_orphan, w->runtime, &orphans);
     timers_publish_count(w);
     spin_unlock(&w->timers_lock);
-    while (!list_is_empty(&orphans)) {
-        struct list *link = orphans.next;
-        list_unlink(link);
-        message_put(&w->runtime->messages, NULL, container_of(link, struct message, deadline.timer.link));
+    LIST_FOR_EACH_SAFE (struct message, m, &orphans, deadline.timer.link) {
+        list_unlink(&m->deadline.timer.link);
+        message_put(&w->runtime->messages, NULL, m);
     }
 }
 
