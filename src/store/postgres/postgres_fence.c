@@ -180,13 +180,11 @@ int postgres_move_writer(struct postgres *p, struct postgres_writer *w, store_re
     params_number(&params, key);
     const bool is_sent = postgres_begin_run(p, p->conn, postgres_move_sql, &params, NULL, why) == MESH_OK;
     PGresult *result = is_sent ? postgres_end_commit(p, p->conn, state, why) : NULL;
-    const int error = result != NULL ? MESH_OK : MESH_ESYSTEM;
     if (result != NULL && pq.ntuples(result) > 0)
         w->key = key;
     else
         w->fence = 0;
-    pq.clear(result);
-    return error;
+    return postgres_end_query(result);
 }
 
 void postgres_delete_writers(struct postgres *p)

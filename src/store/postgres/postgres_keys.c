@@ -86,14 +86,11 @@ int postgres_list_expired(void *context, const struct store_expired_query *query
     const struct postgres_key_range range = {query->of, query->limit, query->cursor->due_ms, query->until_ms};
     PGresult *result =
         postgres_query(context, "SELECT name, due FROM " POSTGRES_KEY_RANGE, postgres_fill_key_range, &range, why);
-    if (result == NULL)
-        return MESH_ESYSTEM;
     for (int i = 0; i < pq.ntuples(result); i++)
         row(row_context, &(struct store_row){.part = STORE_KEY,
                                              .name = postgres_bytes(result, i, 0),
                                              .due_ms = postgres_number(result, i, 1)});
-    pq.clear(result);
-    return MESH_OK;
+    return postgres_end_query(result);
 }
 
 int postgres_measure_keys(void *context, const struct store_id *of, uint32_t limit, struct store_size *size,
@@ -128,13 +125,10 @@ int postgres_digest_keys(void *context, const struct store_id *of, uint32_t limi
         "SELECT due, string_agg(substr(sha256(name), 1, 8), '') FROM " POSTGRES_KEY_RANGE " GROUP BY due ORDER BY due";
     const struct postgres_key_range range = {of, limit, 0, INT64_MAX};
     PGresult *result = postgres_query(context, query, postgres_fill_key_range, &range, why);
-    if (result == NULL)
-        return MESH_ESYSTEM;
     for (int i = 0; i < pq.ntuples(result); i++) {
         const mesh_bytes digests = postgres_bytes(result, i, 1);
         for (size_t at = 0; at + sizeof(uint64_t) <= digests.len; at += sizeof(uint64_t))
             digest(digest_context, load_le64((const uint8_t *)digests.data + at), postgres_number(result, i, 0));
     }
-    pq.clear(result);
-    return MESH_OK;
+    return postgres_end_query(result);
 }

@@ -55,14 +55,11 @@ int postgres_list_due(void *context, const struct store_due_query *query, store_
 {
     PGresult *result =
         postgres_query(context, query->posts ? postgres_posts : postgres_due, postgres_fill_due, query, why);
-    if (result == NULL)
-        return MESH_ESYSTEM;
     for (int i = 0; i < pq.ntuples(result); i++)
         due(due_context,
             &(struct store_due){{query->capability, postgres_bytes(result, i, 1), postgres_bytes(result, i, 2)},
                                 postgres_number(result, i, 0)});
-    pq.clear(result);
-    return MESH_OK;
+    return postgres_end_query(result);
 }
 
 /* ---- Ids ---- */
@@ -125,13 +122,10 @@ static int postgres_list_module(struct postgres *p, const struct store_ids_query
     const bool is_long = ids.from.id.len > POSTGRES_ID_PREFIX_BYTES || ids.prefix.len > POSTGRES_ID_PREFIX_BYTES;
     PGresult *result = postgres_query(p, is_long ? postgres_long_ids : postgres_all_ids, postgres_fill_ids, &ids, why);
     free(next);
-    if (result == NULL)
-        return MESH_ESYSTEM;
     for (int i = 0; i < pq.ntuples(result); i++)
         id(id_context, &(struct store_id){like->capability, module, postgres_bytes(result, i, 0)});
     *max -= (uint32_t)pq.ntuples(result);
-    pq.clear(result);
-    return MESH_OK;
+    return postgres_end_query(result);
 }
 
 int postgres_list_ids(void *context, const struct store_ids_query *query, store_id_fn id, void *id_context,
@@ -173,12 +167,9 @@ static const char postgres_capabilities[] =
 int postgres_list_capabilities(void *context, store_name_fn name, void *name_context, store_reason *why)
 {
     PGresult *result = postgres_query(context, postgres_capabilities, NULL, NULL, why);
-    if (result == NULL)
-        return MESH_ESYSTEM;
     for (int i = 0; i < pq.ntuples(result); i++)
         name(name_context, postgres_bytes(result, i, 0));
-    pq.clear(result);
-    return MESH_OK;
+    return postgres_end_query(result);
 }
 
 /* ---- Rows ---- */
@@ -227,14 +218,11 @@ int postgres_list_rows(void *context, const struct store_range *range, struct st
 {
     const struct postgres_rows_query query = {range, page};
     PGresult *result = postgres_query(context, postgres_rows_page, postgres_rows_fill, &query, why);
-    if (result == NULL)
-        return MESH_ESYSTEM;
     for (int i = 0; i < pq.ntuples(result) && !store_page_is_full(page); i++) {
         const struct store_entry entry = {
             {range->like.capability, postgres_bytes(result, i, 0), postgres_bytes(result, i, 1)},
             {range->part, postgres_bytes(result, i, 2), postgres_bytes(result, i, 3), postgres_number(result, i, 4)}};
         store_page_add(page, &entry);
     }
-    pq.clear(result);
-    return MESH_OK;
+    return postgres_end_query(result);
 }

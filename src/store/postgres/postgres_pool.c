@@ -203,3 +203,10 @@ PGresult *postgres_query_with_state(struct postgres *p, const char *query, postg
     free(guarded);
     return result;
 }
+
+int postgres_end_query(PGresult *result)
+{
+    const int error = result != NULL ? MESH_OK : MESH_ESYSTEM;
+    pq.clear(result);
+    return error;
+}

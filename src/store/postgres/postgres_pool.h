@@ -38,4 +38,7 @@ void postgres_pool_return(struct postgres *p, struct postgres_conn *conn);
 /* Closes the idle connections, and keeps the pool small for a while, so that the server has room for another one. */
 void postgres_pool_shrink(struct postgres *p);
 
+/* Frees a result. Returns MESH_ESYSTEM for the NULL of a failed query, in which pq.ntuples finds no rows. */
+int postgres_end_query(PGresult *result);
+
 #endif

@@ -84,9 +84,7 @@ static PGresult *postgres_scan_run(const struct postgres_scanner *scan, const ch
 
 static int postgres_scan_execute(const struct postgres_scanner *scan, const char *statement, struct params *params)
 {
-    PGresult *result = postgres_scan_run(scan, statement, params);
-    pq.clear(result);
-    return result != NULL ? MESH_OK : MESH_ESYSTEM;
+    return postgres_end_query(postgres_scan_run(scan, statement, params));
 }
 
 /* After a bulk load the planner's statistics are stale, so it is told to use the indexes. A role that cannot read the
@@ -197,9 +195,8 @@ static int postgres_scan_detect_pooler(struct postgres *p, bool *pooled, store_r
     PGresult *result = postgres_scan_run(&scan, "SELECT pg_backend_pid()::int8", NULL);
     if (result != NULL)
         *pooled = postgres_number(result, 0, 0) != (uint64_t)pq.backendPID(scan.conn->pq);
-    pq.clear(result);
     postgres_disconnect(scan.conn);
-    return result != NULL ? MESH_OK : MESH_ESYSTEM;
+    return postgres_end_query(result);
 }
 
 int postgres_count_clients(void *context, struct store_clients *clients, store_reason *why)

@@ -133,8 +133,6 @@ int postgres_list_tables(void *context, const struct store_id *of, store_summary
     if (!p->tables.can_read)
         return postgres_list_no_tables(p, why);
     PGresult *result = postgres_query(p, statement, postgres_fill_process, of, why);
-    if (result == NULL)
-        return MESH_ESYSTEM;
     for (int i = 0; i < pq.ntuples(result); i++) {
         const mesh_bytes value = postgres_bytes(result, i, 0);
         const struct store_summary summary = {.part = value.data != NULL ? STORE_TAG : STORE_TABLE_ROW,
@@ -145,8 +143,7 @@ int postgres_list_tables(void *context, const struct store_id *of, store_summary
         if (summary.part == STORE_TAG || summary.count > 0)
             item(item_context, &summary);
     }
-    pq.clear(result);
-    return MESH_OK;
+    return postgres_end_query(result);
 }
 
 /* ---- Sizes ---- */
@@ -186,8 +183,6 @@ int postgres_size_tables(void *context, struct store_sizes_query *query, store_s
         "  WHERE count>=$2 ORDER BY 4 DESC LIMIT 32) l ON true"
         " LEFT JOIN LATERAL (SELECT capability, module, id FROM mesh_states WHERE key=l.key LIMIT 1) s ON true";
     PGresult *r = postgres_query_tables(context, query->only != NULL ? one : page, postgres_fill_sizes, query, why);
-    if (r == NULL)
-        return MESH_ESYSTEM;
     for (int i = 0; i < pq.ntuples(r); i++) {
         struct store_table_size size =
             query->only != NULL
@@ -202,8 +197,7 @@ int postgres_size_tables(void *context, struct store_sizes_query *query, store_s
         size.saved_ms = query->only != NULL ? postgres_number(r, i, 2) : 0;
         found(found_context, &size);
     }
-    pq.clear(r);
-    return MESH_OK;
+    return postgres_end_query(r);
 }
 
 /* ---- Processes by tag ---- */
@@ -269,13 +263,10 @@ int postgres_find_tagged(void *context, const struct store_tag_query *query, sto
                             ? POSTGRES_FIND_FROM(POSTGRES_FIRST_UNKNOWN(POSTGRES_PAST_KNOWN))
                             : POSTGRES_FIND_FROM(POSTGRES_FIRST_UNKNOWN("$2[8*n-6]"));
     PGresult *result = postgres_query_tables(context, statement, postgres_fill_tagged, query, why);
-    if (result == NULL)
-        return MESH_ESYSTEM;
     struct store_tag_read read = {query, found, found_context};
     for (int i = 0, n = 1; read.query != NULL; n++, read = read.query->next)
         for (; i < pq.ntuples(result) && postgres_number(result, i, 0) == (uint64_t)n; i++)
             read.found(read.context,
                        &(struct store_tagged){postgres_bytes(result, i, 1), postgres_bytes(result, i, 2)});
-    pq.clear(result);
-    return MESH_OK;
+    return postgres_end_query(result);
 }
