@@ -133,6 +133,7 @@ struct store_info {
     uint32_t upgraded_from; /* the format of a file store that this open has upgraded; default: 0 */
     const char *no_tables;  /* see store_lacks_tables; valid until close; default: NULL */
     bool reads_tables;      /* even with no_tables; default: false */
+    bool left_open;         /* the previous user did not close the store; default: false */
 };
 
 struct store_engine {
@@ -203,8 +204,6 @@ struct store_engine {
     int (*settle)(void *context, store_reason *why);
     int (*count_clients)(void *context, struct store_clients *clients, store_reason *why);
 
-    /* Optional: whether the previous user did not close the store. Called once, after open. */
-    bool (*was_left_open)(const void *context);
     /* Optional: implements store_copy. */
     int (*copy)(void *context, const char *to, store_reason *why);
     /* Optional: implements store_check. With `idle`, no commit runs during the call, so its state may be read too. */

@@ -135,6 +135,7 @@ static int store_create(const struct store_engine *engine, const char *where, bo
                             .upgraded_from = info.upgraded_from,
                             .no_tables = info.no_tables,
                             .reads_tables = info.reads_tables,
+                            .left_open = info.left_open,
                             .simulated = simulation_here() != NULL,
                             .read_errors = LOG_LIMIT(5),
                             .stop = {.give_up_ns = UINT64_MAX, .flush_ns = UINT64_MAX}};
@@ -142,7 +143,6 @@ static int store_create(const struct store_engine *engine, const char *where, bo
     list_init(&store->watches);
     list_init(&store->loads);
     list_init(&store->listings);
-    store->left_open = engine->was_left_open != NULL && engine->was_left_open(context);
     atomic_init(&store->session, engine->is_database ? store_unique_number() >> 1 | 1 : 1); /* never wraps to 0 */
     wait_init_cond(&store->work);
     wait_init_cond(&store->idle);

@@ -397,14 +397,9 @@ static void file_describe(const void *context, struct store_info *info)
 {
     const struct file *f = context;
     info->identity = store_unique_number();
+    info->left_open = f->database.was_open;
     info->upgraded_from = f->database.upgraded_from;
     info->no_tables = f->database.format < DATABASE_FORMAT ? FILE_NO_TABLES : NULL;
-}
-
-static bool file_was_left_open(const void *context)
-{
-    const struct file *f = context;
-    return f->database.was_open;
 }
 
 const struct store_engine file_engine = {.open = file_open,
@@ -428,6 +423,5 @@ const struct store_engine file_engine = {.open = file_open,
                                          .find_tagged = file_find_tagged,
                                          .scan = file_scan,
                                          .settle = file_settle,
-                                         .was_left_open = file_was_left_open,
                                          .copy = file_copy,
                                          .check = file_check};
