@@ -157,10 +157,7 @@ static void wheel_add_due(struct wheel *wheel, struct list *expired)
     if (list_is_empty(expired))
         return;
     wheel_sort(expired);
-    expired->next->prev = wheel->due.prev;
-    wheel->due.prev->next = expired->next;
-    expired->prev->next = &wheel->due;
-    wheel->due.prev = expired->prev;
+    list_prepend_all(wheel->due.prev, expired); /* inserts them after the last one */
 }
 
 /* Returns the lowest tick recorded in the slots, or UINT64_MAX if they are empty. */

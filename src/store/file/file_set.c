@@ -142,10 +142,7 @@ static int file_set_read_database(struct file_database *d, const char *path, boo
     image->skips_wal = false;
     if (file_set_may_drop_last_commit(d) && !wal_assume_torn(image->wal, &image->frames))
         return store_explain(why, "%s-wal: out of memory", image->path);
-    if (image->frames.count > 0)
-        d->row = file_set_read_row(image, d->store_page);
-    else
-        d->row = d->in_main;
+    d->row = image->frames.count > 0 ? file_set_read_row(image, d->store_page) : d->in_main;
     d->fault = file_set_find_fault(d, is_table);
     return MESH_OK;
 }

@@ -43,10 +43,9 @@ bool database_read_row(sqlite3_stmt *rows, const struct store_id *of, struct sto
 {
     *row = (struct store_row){.part = (uint8_t)sql.column_int64(rows, 0),
                               .name = sqlite_bytes(rows, 1),
+                              .value = query_bytes_or_null_at(rows, 2),
                               .due_ms = (uint64_t)sql.column_int64(rows, 6)};
     *shard = (uint16_t)sql.column_int64(rows, 7);
-    if (sql.column_type(rows, 2) != SQLITE_NULL)
-        row->value = sqlite_bytes(rows, 2);
     *version = (struct store_version){(uint64_t)sql.column_int64(rows, 3), (uint64_t)sql.column_int64(rows, 4)};
     return sql.column_int64(rows, 5) == database_checksum(of, *version, row, *shard);
 }
