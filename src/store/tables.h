@@ -151,4 +151,11 @@ struct store_tag_query {
  * store_read_table. */
 int store_find_tagged(struct store *store, const struct store_tag_query *query, store_tagged_fn found, void *context);
 
+/* Returns the table in the name of a row or range. It is empty if the name is malformed. */
+static inline mesh_bytes store_table_of(mesh_bytes name)
+{
+    const uint8_t *end = name.len > 0 ? memchr(name.data, 0, name.len) : NULL;
+    return (mesh_bytes){name.data, end != NULL ? (size_t)(end - (const uint8_t *)name.data) : 0};
+}
+
 #endif

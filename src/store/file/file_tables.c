@@ -68,8 +68,8 @@ static bool file_next_table(struct file_view *view, const struct store_id *of, m
         next = stored.name;
     for (int i = 0; i < view->layer_count; i++) {
         const struct unmerged_node *change = unmerged_tree_next(view->layers[i].names, end, false);
-        if (change != NULL && (next.data == NULL || bytes_compare(unmerged_table_of(change->name), next) < 0))
-            next = unmerged_table_of(change->name);
+        if (change != NULL && (next.data == NULL || bytes_compare(store_table_of(change->name), next) < 0))
+            next = store_table_of(change->name);
     }
     *last = bytes_pack(&to, next);
     return next.data != NULL;
@@ -164,8 +164,8 @@ static void file_size_unmerged(struct file *f, const struct unmerged_process *p,
     if (root == NULL)
         return;
     for (const struct unmerged_node *n = unmerged_tree_first(root); n != NULL;) {
-        struct store_table_size size = {p->of, .name = unmerged_table_of(n->name)};
-        for (; n != NULL && bytes_equal(unmerged_table_of(n->name), size.name); n = unmerged_tree_after(root, n))
+        struct store_table_size size = {p->of, .name = store_table_of(n->name)};
+        for (; n != NULL && bytes_equal(store_table_of(n->name), size.name); n = unmerged_tree_after(root, n))
             size.bytes += n->is_range ? 0 : n->name.len + n->value.len;
         found(context, &size);
     }

@@ -9,12 +9,6 @@
 
 /* ---- Names ---- */
 
-mesh_bytes unmerged_table_of(mesh_bytes name)
-{
-    const uint8_t *end = name.len > 0 ? memchr(name.data, 0, name.len) : NULL;
-    return (mesh_bytes){name.data, end != NULL ? (size_t)(end - (const uint8_t *)name.data) : 0};
-}
-
 mesh_bytes unmerged_key_of(mesh_bytes name, mesh_bytes table)
 {
     const uint8_t *separator = (const uint8_t *)name.data + table.len;
@@ -31,7 +25,7 @@ mesh_bytes unmerged_name_of(uint8_t to[UNMERGED_NAME_MAX], mesh_bytes table, mes
 
 static bool unmerged_is_row_name(mesh_bytes name, size_t key_max)
 {
-    const mesh_bytes table = unmerged_table_of(name);
+    const mesh_bytes table = store_table_of(name);
     return table.len > 0 && table.len <= STORE_TABLE_NAME_MAX && name.len - table.len - 1 <= key_max;
 }
 
@@ -41,7 +35,7 @@ static bool unmerged_is_range(mesh_bytes from, mesh_bytes to)
     if (!unmerged_is_row_name(from, STORE_TABLE_KEY_MAX + 1) || bytes_compare(from, to) >= 0)
         return false;
     uint8_t end[UNMERGED_NAME_MAX];
-    const mesh_bytes table = unmerged_table_of(from);
+    const mesh_bytes table = store_table_of(from);
     return bytes_compare(to, unmerged_name_of(end, table, (mesh_bytes){NULL, 0})) <= 0 &&
            to.len - table.len - 1 <= STORE_TABLE_KEY_MAX + 1;
 }

@@ -35,8 +35,7 @@ void unmerged_put_table_row(struct unmerged *r, struct unmerged_process *p, cons
 bool unmerged_supersedes_tag(const struct unmerged *r, uint64_t last, const struct store_id *of, mesh_bytes tag,
                              uint64_t generation);
 
-/* Divides the name of a row into its table and key. For the end of a table, the key's data is NULL. */
-mesh_bytes unmerged_table_of(mesh_bytes name);
+/* Returns the key in the name of a row of this table. For the end of the table, its data is NULL. */
 mesh_bytes unmerged_key_of(mesh_bytes name, mesh_bytes table);
 
 /* The reverse. Writes the name to `to`, and returns it. */

@@ -19,14 +19,6 @@ static struct memory_table *memory_find_table(const struct memory_process *proce
     return memory_table_at(tree_find(&process->tables, &name, memory_order_tables));
 }
 
-/* Returns the table in the name of a row. */
-static mesh_bytes memory_table_of(mesh_bytes name)
-{
-    const char *end = memchr(name.data, '\0', name.len);
-    assert(end != NULL && end != name.data && end - (const char *)name.data <= STORE_TABLE_NAME_MAX);
-    return (mesh_bytes){name.data, (size_t)(end - (const char *)name.data)};
-}
-
 static mesh_bytes memory_key_of(const struct tree_node *node, const struct memory_table *table)
 {
     const mesh_bytes name = memory_row_at(node)->row.name;
@@ -58,8 +50,8 @@ static void memory_drop_table_if_empty(struct memory_process *process, struct me
 
 static void memory_put_table_row(struct memory_process *process, const struct store_row *row)
 {
-    const mesh_bytes name = memory_table_of(row->name);
-    assert(row->name.len - name.len - 1 <= STORE_TABLE_KEY_MAX);
+    const mesh_bytes name = store_table_of(row->name);
+    assert(name.len > 0 && name.len <= STORE_TABLE_NAME_MAX && row->name.len - name.len - 1 <= STORE_TABLE_KEY_MAX);
     struct memory_table *table = memory_find_table(process, name);
     table = table != NULL ? table : memory_add_table(process, name);
     struct tree_node *old = tree_find(&table->rows, row, memory_order_by_name);
@@ -73,7 +65,9 @@ static void memory_put_table_row(struct memory_process *process, const struct st
 static void memory_delete_range(struct memory_process *process, const struct store_row *range)
 {
     const struct store_row first = {.part = STORE_TABLE_ROW, .name = range->name};
-    struct memory_table *table = memory_find_table(process, memory_table_of(range->name));
+    const mesh_bytes name = store_table_of(range->name);
+    assert(name.len > 0 && name.len <= STORE_TABLE_NAME_MAX);
+    struct memory_table *table = memory_find_table(process, name);
     if (table == NULL)
         return;
     struct tree_node *node = tree_first_from(&table->rows, &first, memory_order_by_name);

@@ -33,16 +33,10 @@ void postgres_tag_scope(mesh_bytes capability, mesh_bytes module, mesh_bytes tag
     postgres_key(&(struct store_id){capability, module, tag}, scope);
 }
 
-static mesh_bytes postgres_table_name_of(const struct store_row *row)
-{
-    const char *end = memchr(row->name.data, '\0', row->name.len);
-    assert(end != NULL && end != row->name.data);
-    return (mesh_bytes){row->name.data, (size_t)(end - (const char *)row->name.data)};
-}
-
 /* Returns the index of a table of the last save, and lists it if necessary. */
 static uint32_t postgres_list_table(struct postgres_changes *changes, mesh_bytes name)
 {
+    assert(name.len > 0);
     const uint32_t last = changes->table_count - 1, save = changes->tables[last].save;
     for (uint32_t back = 0; back <= last && back < POSTGRES_TABLES_SEARCHED; back++)
         if (changes->tables[last - back].save == save && bytes_equal(changes->tables[last - back].name, name))
@@ -61,7 +55,7 @@ static void postgres_collect_changes(struct postgres_changes *changes, uint32_t 
     for (const struct store_row *row = save->rows; row < save->rows + save->row_count; row++)
         if (postgres_is_table_part(row->part))
             changes->rows[changes->row_count++] = (struct postgres_change){
-                row->part == STORE_TAG ? first : postgres_list_table(changes, postgres_table_name_of(row)), row};
+                row->part == STORE_TAG ? first : postgres_list_table(changes, store_table_of(row->name)), row};
 }
 
 static void postgres_put_tables(struct params *params, const struct postgres_changes *changes)

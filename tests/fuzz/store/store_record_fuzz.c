@@ -55,7 +55,7 @@ static void check_rows(struct unmerged_node *root)
 {
     uint8_t end[UNMERGED_NAME_MAX];
     for (const struct unmerged_node *n = unmerged_tree_first(root), *next; n != NULL; n = next) {
-        const mesh_bytes table = unmerged_table_of(n->name);
+        const mesh_bytes table = store_table_of(n->name);
         next = unmerged_tree_after(root, n);
         must(table.len > 0 && (next == NULL || unmerged_is_ahead(unmerged_node_end(n, false), next->name, false)));
         must(!n->is_range || (bytes_compare(n->name, n->value) < 0 &&

@@ -156,10 +156,10 @@ static void database_merge_change(struct database *s, struct database_table_merg
 static const struct unmerged_node *database_merge_table(struct database *s, const struct unmerged_process *p,
                                                         const struct unmerged_node *change)
 {
-    struct database_table_merge m = {.process = p, .name = unmerged_table_of(change->name)};
+    struct database_table_merge m = {.process = p, .name = store_table_of(change->name)};
     m.number = database_find_table(&s->query, &p->of, m.name);
     m.has_holes = m.number != 0 && s->has_holes && table_rows_has_holes(&s->query, m.number);
-    for (; change != NULL && bytes_equal(unmerged_table_of(change->name), m.name);
+    for (; change != NULL && bytes_equal(store_table_of(change->name), m.name);
          change = unmerged_tree_after(p->tables->rows.root, change))
         database_merge_change(s, &m, change);
     database_count_rows(s, m.number, m.added, m.deleted);
