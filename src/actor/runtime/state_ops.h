@@ -51,6 +51,9 @@ struct state_ops {
     /* Saves the state, and logs and counts a failure. is_last: the process ends whatever the outcome, so the limits
      * that would keep it running do not apply. False: the process still has the only copy of its state. */
     bool (*save)(struct coroutine *c, struct actor *a, bool is_last);
+    /* For a strict test: passivates the idle process, restores it, and handles m. The snapshot is not saved, so a kill
+     * or a crash loses as much as it would have lost otherwise. NULL: a passivation saves nothing new. */
+    enum fate (*rehearse)(struct coroutine *c, struct actor *a, struct message *m);
     /* Deletes the saved state. request: the MESSAGE_FORGET, which it may fail, or NULL for mesh_stop. */
     void (*forget)(struct coroutine *c, struct actor *a, struct message *request);
     /* Whether the process must not be passivated: a save is in flight, or its snapshot could not be kept.

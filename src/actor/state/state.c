@@ -363,6 +363,28 @@ bool state_save(struct coroutine *c, struct actor *a, bool is_last)
     return saved;
 }
 
+/* The actor stays, since m waits for it, and so does its record of the stored snapshot. */
+enum fate state_rehearse(struct coroutine *c, struct actor *a, struct message *m)
+{
+    const uint16_t has_checkpoint = atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED;
+    struct saved_state state;
+    LOCAL_BUF(out);
+    if (!state_take(c, a, false, &out, &state))
+        return process_dispatch(c, a, m);
+    c->self.is_settled = true;
+    actor_put_first(a, m);
+    (void)process_end_passivated(c);
+    m = actor_next(a);
+    const int rc = process_start(c, a, m, &state.snapshot);
+    if (rc != MESH_OK) { /* the passivation has become a real one */
+        (void)state_put(c, a, &state);
+        return process_fail_start(c, m, rc);
+    }
+    atomic_fetch_or_explicit(&a->flags, has_checkpoint, memory_order_relaxed);
+    atomic_store_explicit(&a->last_use, state.version.changed, memory_order_relaxed);
+    return process_dispatch(c, a, m);
+}
+
 /* Returns the error of call_forget after `remove` has returned rc. */
 static int state_forget_error(const struct runtime *rt, const struct actor *a, int rc)
 {

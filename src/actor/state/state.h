@@ -105,6 +105,7 @@ uint64_t state_hold_epoch(const struct actor *a);
 /* Members of struct state_ops that the memory and the store share. */
 int state_restore(struct coroutine *c, struct actor *a, bool discard);
 bool state_save(struct coroutine *c, struct actor *a, bool is_last);
+enum fate state_rehearse(struct coroutine *c, struct actor *a, struct message *m);
 void state_forget(struct coroutine *c, struct actor *a, struct message *request);
 
 /* The member defer_start of every kind that loads from a store. */

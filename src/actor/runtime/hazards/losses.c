@@ -149,12 +149,10 @@ OFF_PATH bool losses_provoke(struct coroutine *c, struct message *m, enum fate *
     const bool starts_process = (message_has_trait(m, IS_REQUEST) || m->kind == MESSAGE_DUE) && !m->by_pid;
     if (!rt->simulation->is_strict || !starts_process || m->conflict || actor_phase_of(a) != PHASE_RUNNING ||
         !losses_has_snapshots(a) || !process_is_idle(rt, a, false) || losses_has_dependants(c) ||
-        runtime_is_leaving(rt))
+        runtime_is_leaving(rt) || !shard_is_held(a->class->capability, a->shard))
         return false;
-    if ((kind->save != NULL && !kind->save(c, a, false)) || process_has_messages(a) ||
-        !shard_is_held(a->class->capability, a->shard))
-        return false;
-    process_put_back(c, a, m);
-    *fate = process_end_passivated(c);
+    if (kind->rehearse == NULL)
+        process_put_back(c, a, m);
+    *fate = kind->rehearse != NULL ? kind->rehearse(c, a, m) : process_end_passivated(c);
     return true;
 }

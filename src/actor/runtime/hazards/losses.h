@@ -23,7 +23,7 @@ void losses_check_expired(struct coroutine *c, const struct message *call);
 /* Reports the losses of an activation whose module has started, and which ends now. */
 void losses_check_end(const struct coroutine *c, const struct process_ending *e);
 
-/* In a strict test: passivates the process before m if it is idle, and leaves m to the next activation. False: it has
+/* In a strict test: passivates the process before m if it is idle, and gives m to the next activation. False: it has
  * done nothing. */
 bool losses_provoke(struct coroutine *c, struct message *m, enum fate *fate);
 

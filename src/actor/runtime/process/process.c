@@ -407,7 +407,7 @@ ON_PATH enum fate process_dispatch(struct coroutine *c, struct actor *a, struct 
     if (__builtin_expect((flags & PROCESS_UNUSUAL) != 0, 0)) {
         if (m->kind == MESSAGE_CALL && process_call_has_expired(w, m)) /* its step may have waited */
             return process_reject_expired(rt, w, a, m);
-        const int rc = (flags & ACTOR_FRESH) != 0 ? process_start(rt, w, c, a, m) : MESH_OK;
+        const int rc = (flags & ACTOR_FRESH) != 0 ? process_start(c, a, m, NULL) : MESH_OK;
         w = c->worker;
         if (rc != MESH_OK)
             return process_fail_start(c, m, rc);

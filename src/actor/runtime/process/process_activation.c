@@ -89,8 +89,10 @@ int process_run_init(struct coroutine *c, struct actor *a, const struct message 
     return callback_start(c, IN_START, NULL);
 }
 
-static int process_restore(struct coroutine *c, struct actor *a, const struct message *m)
+static int process_restore(struct coroutine *c, struct actor *a, const struct message *m, const mesh_term *snapshot)
 {
+    if (snapshot != NULL)
+        return callback_start(c, IN_START, snapshot) == MESH_OK ? MESH_OK : MESH_EINIT;
     overload_begin_load(c->worker, a, m);
     const int rc = a->class->state_ops->restore(c, a, false);
     overload_end_load(c->worker, a, m);
@@ -98,12 +100,13 @@ static int process_restore(struct coroutine *c, struct actor *a, const struct me
 }
 
 /* Not inlined, like the other starts and ends: their buffers would enlarge the frame of every call. */
-__attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
-                                            struct message *m)
+__attribute__((noinline)) int process_start(struct coroutine *c, struct actor *a, struct message *m,
+                                            const mesh_term *snapshot)
 {
+    struct runtime *rt = c->self.runtime;
     const struct state_ops *kind = a->class->state_ops;
     assert(actor_is_fresh(a));
-    int rc = process_may_start(rt, w, a, m);
+    int rc = process_may_start(rt, c->worker, a, m);
     if (rc != MESH_OK)
         return rc;
     const uint16_t closed_before = ACTOR_CLOSED | (uint16_t)PHASE_RESTARTING; /* by an earlier activation's release */
@@ -120,7 +123,7 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
         return MESH_EEXISTS;
     c->current = m;
     c->deadline_ns = message_inherited_deadline_ns(m);
-    rc = kind->restore != NULL ? process_restore(c, a, m) : MESH_ENOPROCESS;
+    rc = kind->restore != NULL ? process_restore(c, a, m, snapshot) : MESH_ENOPROCESS;
     if (rc == MESH_ENOPROCESS)
         rc = process_run_init(c, a, m);
     shard_note_start(a);

@@ -44,8 +44,8 @@ struct process_ending {
 
 /* Runs init or restore for the activation's first message m, unless it is a MESSAGE_FORGET. MESH_EINIT: the module
  * failed. MESH_EEXISTS: m is an outdated MESSAGE_WAKE. Other errors: the process may not start here now. After an
- * error, call process_fail_start. */
-int process_start(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a, struct message *m);
+ * error, call process_fail_start. snapshot: replaces the saved state, or is NULL. */
+int process_start(struct coroutine *c, struct actor *a, struct message *m, const mesh_term *snapshot);
 
 /* The part of process_start that runs init. Returns its result. */
 int process_run_init(struct coroutine *c, struct actor *a, const struct message *m);

@@ -53,6 +53,42 @@ static void a_process_that_a_passivation_would_disturb_is_spared(void **state)
     }
 }
 
+static void a_kill_or_a_crash_loses_the_changes_since_the_checkpoint(void **state)
+{
+    mesh_module module = till_module(false);
+    (void)state;
+    module.on_purpose = "crash";
+    for (int i = 0; i < 4; i++) {
+        till_begin_with(module, (mesh_node_options){.reloadable = i >= 2});
+        mesh_test_strict();
+        (void)till_call("{:reply, [{:add, 1}, :checkpoint]}");
+        (void)till_call("{:reply, {:add, 10}}");
+        assert_string_equal(till_call("{:reply, []}"), "11");
+        if (i % 2 == 0) {
+            assert_string_equal(till_call("{:reply, :crash}"), "MESH_ECRASHED");
+        } else {
+            mesh_test_crash(till_node);
+            till_node = scripted_node((mesh_node_options){0});
+            scripted_serve(till_node, &module);
+        }
+        assert_string_equal(till_call("{:reply, []}"), "1");
+        till_end();
+    }
+}
+
+static void a_stop_keeps_only_a_checkpoint(void **state)
+{
+    (void)state;
+    for (int has_checkpoint = 0; has_checkpoint < 2; has_checkpoint++) {
+        till_begin(till_module(false));
+        mesh_test_strict();
+        (void)till_call(has_checkpoint ? "{:reply, [{:add, 1}, :checkpoint]}" : "{:reply, {:add, 1}}");
+        (void)till_call("{:quit, []}");
+        assert_string_equal(till_call("{:reply, []}"), has_checkpoint ? "1" : "0");
+        till_end();
+    }
+}
+
 /* Returns the status of a child that has a hazard in a strict test, and its standard error. */
 static int run_hazard(const char *on_purpose, char *printed, size_t size)
 {
@@ -94,6 +130,8 @@ int main(void)
         cmocka_unit_test(an_idle_process_keeps_only_its_saved_members),
         cmocka_unit_test(saved_messages_reach_a_restored_process),
         cmocka_unit_test(a_process_that_a_passivation_would_disturb_is_spared),
+        cmocka_unit_test(a_kill_or_a_crash_loses_the_changes_since_the_checkpoint),
+        cmocka_unit_test(a_stop_keeps_only_a_checkpoint),
         cmocka_unit_test(a_hazard_fails_the_test_unless_it_is_on_purpose),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
