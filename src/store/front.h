@@ -68,7 +68,8 @@ struct store {
     bool simulated, has_thread;
     struct threads threads; /* runs the store thread */
     struct threads monitor; /* runs store_monitor */
-    /* users > 1. Written under the lock, and read relaxed: a node that just attached has not changed any state yet. */
+    /* Set by the second user, and cleared when the last one leaves, since that may have copies which another has
+     * outdated. Written under the lock, and read relaxed: a node that just attached has not changed any state yet. */
     _Atomic bool has_several_users;
     _Atomic uint32_t groups;      /* calls of store_new_group; relaxed */
     struct log_limit read_errors; /* rate limit for logging read errors */

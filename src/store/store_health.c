@@ -42,8 +42,8 @@ void store_attach(struct store *store, struct logger *logger)
 {
     pthread_mutex_lock(&store->lock);
     (void)store_close_subqueues(store); /* the saves of several nodes keep their order */
-    store->users++;
-    atomic_store_explicit(&store->has_several_users, store->users > 1, memory_order_relaxed);
+    if (++store->users > 1)
+        atomic_store_explicit(&store->has_several_users, true, memory_order_relaxed);
     store->logger = logger;
     if (store->stop.nodes == 0)
         store->stop.spent_ns = 0;
@@ -63,9 +63,9 @@ void store_detach(struct store *store, struct logger *logger)
 {
     pthread_mutex_lock(&store->lock);
     assert(store->users > 0);
-    store->users--;
+    if (--store->users == 0)
+        atomic_store_explicit(&store->has_several_users, false, memory_order_relaxed);
     store->left_open = false;
-    atomic_store_explicit(&store->has_several_users, store->users > 1, memory_order_relaxed);
     if (store->logger == logger)
         store->logger = NULL;
     while (store->logging > 0 || (store->reads.completing > 0 && !store->simulated))
