@@ -203,8 +203,8 @@ MESH_API void mesh_test_heal(void);
 
 /* Simulates killing a node, which need not have joined: it runs no more code, its saves that are not yet committed are
  * lost, and its peers see their links end. A new node may reuse its name and its store, and the store may be closed.
- * Do not use the node afterwards, except that mesh_node_stop does nothing. mesh_test_end frees it, and runs terminate
- * for its processes. */
+ * Do not use the node afterwards, except that mesh_node_stop does nothing. mesh_test_end frees it: its waiting
+ * handlers and tasks get MESH_ESTOPPING, and terminate runs for its processes, but no other callback of a module. */
 MESH_API void mesh_test_crash(mesh_node *node);
 
 #ifdef __cplusplus

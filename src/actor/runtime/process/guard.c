@@ -173,15 +173,26 @@ static int guard_end_handler(const struct guard_run *run, const mesh_process *se
 
 /* ---- The wrappers ---- */
 
+/* A node that a test has killed is stopped at the test's end, so that terminate frees its states. Nothing else runs. */
+static bool guard_is_killed(const mesh_process *self)
+{
+    const struct simulation *test = self->runtime->simulation;
+    return test != NULL && test->is_killed(test, self->runtime->threads.simulated_origin);
+}
+
 static int guard_init(mesh_process *self, void *state, mesh_term init_arg)
 {
     struct guard_run run;
+    if (guard_is_killed(self))
+        return MESH_ESTOPPING;
     return guard_end(&run, guard_begin_start(&run, self, "init")->init(self, state, init_arg));
 }
 
 static int guard_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     struct guard_run run;
+    if (guard_is_killed(self))
+        return MESH_ESTOPPING;
     const mesh_module *module = guard_begin_handler(&run, self, "handle_call", message);
     return guard_end_handler(&run, self, module->handle_call(self, state, from, message));
 }
@@ -189,6 +200,8 @@ static int guard_handle_call(mesh_process *self, void *state, mesh_from from, me
 static int guard_handle_cast(mesh_process *self, void *state, mesh_term message)
 {
     struct guard_run run;
+    if (guard_is_killed(self))
+        return MESH_ESTOPPING;
     const mesh_module *module = guard_begin_handler(&run, self, "handle_cast", message);
     return guard_end_handler(&run, self, module->handle_cast(self, state, message));
 }
@@ -196,6 +209,8 @@ static int guard_handle_cast(mesh_process *self, void *state, mesh_term message)
 static int guard_handle_info(mesh_process *self, void *state, mesh_term message)
 {
     struct guard_run run;
+    if (guard_is_killed(self))
+        return MESH_ESTOPPING;
     const mesh_module *module = guard_begin_handler(&run, self, "handle_info", message);
     return guard_end_handler(&run, self, module->handle_info(self, state, message));
 }
@@ -203,18 +218,24 @@ static int guard_handle_info(mesh_process *self, void *state, mesh_term message)
 static int guard_snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
     struct guard_run run;
+    if (guard_is_killed(self))
+        return MESH_ESTOPPING;
     return guard_end(&run, guard_begin(&run, self, "snapshot")->snapshot(self, state, out));
 }
 
 static int guard_restore(mesh_process *self, void *state, mesh_term snapshot)
 {
     struct guard_run run;
+    if (guard_is_killed(self))
+        return MESH_ESTOPPING;
     return guard_end(&run, guard_begin_start(&run, self, "restore")->restore(self, state, snapshot));
 }
 
 static int guard_conflict(mesh_process *self, void *state, mesh_term snapshot)
 {
     struct guard_run run;
+    if (guard_is_killed(self))
+        return MESH_ESTOPPING;
     return guard_end(&run, guard_begin(&run, self, "conflict")->conflict(self, state, snapshot));
 }
 

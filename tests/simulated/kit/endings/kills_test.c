@@ -1,0 +1,72 @@
+/* After mesh_test_crash, a node starts no callback but terminate, and the others still distrust their copies. */
+#include "support/check.h"
+#include "support/scripted.h"
+
+static int runs[SCRIPTED_CALLBACKS];
+
+static int count_run(const struct scripted_frame *frame)
+{
+    runs[frame->callback]++;
+    return MESH_OK;
+}
+
+static void the_end_of_the_test_only_terminates_a_killed_node(void **state)
+{
+    (void)state;
+    for (int is_durable = 0; is_durable < 2; is_durable++) {
+        mesh_module module = scripted_module("Order");
+        const mesh_request running = scripted_at("Order", "a"), fresh = scripted_at("Order", "b");
+        module.durable = is_durable;
+        scripted_begin(0, false);
+        mesh_node *node = scripted_node((mesh_node_options){0});
+        scripted_serve(node, &module);
+        (void)scripted_call(node, "Order", "a", "{:fetch, \"charge\", []}");
+        assert_non_null(mesh_test_next_fetch());
+        assert_int_equal(mesh_castf(node, &running, "[]"), MESH_OK);
+        assert_int_equal(mesh_castf(node, &fresh, "[]"), MESH_OK);
+        mesh_test_crash(node);
+        memset(runs, 0, sizeof runs);
+        scripted.hook = count_run;
+        scripted_end();
+        for (int callback = 0; callback < SCRIPTED_CALLBACKS; callback++)
+            assert_int_equal(runs[callback], callback == SCRIPTED_TERMINATE);
+    }
+}
+
+static mesh_node *join(const char *name, mesh_store *store)
+{
+    const mesh_node_options options = {.size = sizeof options, .name = name, .store = store};
+    mesh_module module = scripted_module("Counter");
+    mesh_node *node = NULL;
+    module.durable = true;
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    mesh_test_join(node);
+    scripted_serve(node, &module);
+    return node;
+}
+
+static void the_last_node_of_a_store_reads_what_the_other_has_saved(void **state)
+{
+    (void)state;
+    scripted_begin(0, false);
+    mesh_store *store = mesh_test_store();
+    mesh_node *a = join("a@host", store), *b = join("b@host", store);
+    mesh_test_advance(5000);
+    mesh_test_cut(a, b);
+    mesh_test_advance(10000);
+    assert_string_equal(scripted_call(a, "Counter", "x", "{:add, 1}"), "1");
+    assert_string_equal(scripted_call(b, "Counter", "x", "{:add, 1}"), "2");
+    mesh_test_crash(b);
+    mesh_test_advance(1000);
+    assert_string_equal(scripted_call(a, "Counter", "x", "[]"), "2");
+    scripted_end();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_end_of_the_test_only_terminates_a_killed_node),
+        cmocka_unit_test(the_last_node_of_a_store_reads_what_the_other_has_saved),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
