@@ -37,8 +37,9 @@ int check_module_name(const char *name);
 /* Returns MESH_EEXISTS if a module or capability name is reserved for supervisors or endpoints. */
 int check_not_reserved(const char *name);
 
-/* Validates a module before registration. Errors: MESH_EINVAL, MESH_EBADNAME, MESH_EEXISTS, MESH_ENOSTORE. */
-int check_module(const mesh_node *node, const mesh_module *module);
+/* Validates a module before registration. Errors, which set *why unless it is NULL: MESH_EINVAL, MESH_EBADNAME,
+ * MESH_EEXISTS, MESH_ENOSTORE. */
+int check_module(const mesh_node *node, const mesh_module *module, mesh_reason *why);
 
 /* Returns whether a term can skip validation: it is nil, or the library built it and it is within max_bytes. */
 static inline bool check_is_trusted(mesh_term term, size_t max_bytes)

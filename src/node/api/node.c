@@ -12,6 +12,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/placement/phash2.h"
 #include "base/util/bytes.h"
+#include "base/util/reason.h"
 #include "node/admin/letters.h"
 #include "node/admin/saved_tables.h"
 #include "node/api/check.h"
@@ -23,6 +24,13 @@
 #include "node/testkit/world.h"
 
 enum { STATE_MAX = 16 << 20, API_NODE_SHARDS_MAX = 65536, API_NODE_WEIGHT_MAX = 100 };
+
+/* For the functions that take a definition, and cannot return a reason. name may be NULL. */
+static void api_node_log_refusal(struct logger *log, const char *function, const char *name, const char *why)
+{
+    log_write(log, MESH_LOG_WARN, "definition refused", log_name("function", mesh_str(function)),
+              log_name("name", mesh_str(name)), log_bytes("why", mesh_str(why)));
+}
 
 static int api_node_check_name(const char *name)
 {
@@ -61,8 +69,12 @@ int mesh_node_start(const mesh_node_options *options, mesh_node **node)
         return MESH_EINVAL;
     if (options != NULL && options->size != sizeof o && options->size != first &&
         options->size != offsetof(mesh_node_options, quarantine_ms) &&
-        options->size != offsetof(mesh_node_options, reloadable))
+        options->size != offsetof(mesh_node_options, reloadable)) {
+        struct logger standard_error;
+        log_init(&standard_error, MESH_LOG_WARN, NULL, NULL);
+        api_node_log_refusal(&standard_error, __func__, NULL, "set .size = sizeof(mesh_node_options)");
         return MESH_EINVAL;
+    }
     if (options != NULL)
         memcpy(&o, options, options->size);
     o.size = sizeof o;
@@ -106,33 +118,38 @@ const char *mesh_node_name(const mesh_node *node)
     return is_live(node) ? node->runtime.name : NULL;
 }
 
-int check_module(const mesh_node *node, const mesh_module *module)
+int check_module(const mesh_node *node, const mesh_module *module, mesh_reason *why)
 {
     if (module == NULL || !runtime_accepts_module_size(module->size))
-        return MESH_EINVAL;
+        return reason_set(why, MESH_EINVAL, "%s", module == NULL ? "it is NULL" : "set .size = sizeof(mesh_module)");
     mesh_module m = runtime_read_module(module);
-    if (typed_state_check(&m, NULL) != MESH_OK)
+    if (typed_state_check(&m, why) != MESH_OK)
         return MESH_EINVAL;
     typed_state_wrap(&m);
-    int rc = m.state_size <= STATE_MAX ? check_module_name(m.name) : MESH_EINVAL;
+    if (m.state_size > STATE_MAX || m.name == NULL)
+        return reason_set(why, MESH_EINVAL, "%s", m.name == NULL ? "set .name" : "its state is larger than 16 MiB");
+    int rc = check_module_name(m.name);
     if (rc == MESH_OK)
         rc = check_not_reserved(m.name);
-    if (rc != MESH_OK || !m.durable)
-        return rc;
-    if (m.snapshot == NULL || m.restore == NULL)
-        return MESH_EINVAL;
-    return node != NULL && node->durable.store == NULL ? MESH_ENOSTORE : MESH_OK;
+    if (rc == MESH_OK && m.durable && (m.snapshot == NULL || m.restore == NULL))
+        return reason_set(why, MESH_EINVAL, "a durable module needs .fields, or both .snapshot and .restore");
+    if (rc == MESH_OK && m.durable && node != NULL && node->durable.store == NULL)
+        rc = MESH_ENOSTORE;
+    return rc == MESH_OK ? rc : reason_set(why, rc, "%s", mesh_strerror(rc));
 }
 
 int mesh_register_module(mesh_node *node, const mesh_module *module)
 {
+    mesh_reason why;
     if (!is_live(node))
         return check_error(node);
-    int rc = check_module(node, module);
-    if (rc == MESH_OK)
-        rc = runtime_add_modules(&node->runtime, &module, 1, NULL);
-    if (rc != MESH_OK)
+    int rc = check_module(node, module, &why);
+    if (rc == MESH_OK && runtime_add_modules(&node->runtime, &module, 1, NULL) != MESH_OK)
+        rc = reason_set(&why, MESH_EEXISTS, "another module has this name");
+    if (rc != MESH_OK) {
+        api_node_log_refusal(&node->runtime.log, __func__, module != NULL ? module->name : NULL, why.text);
         return rc;
+    }
     schemas_on_register(&node->runtime, module->name);
     capabilities_announce_store(&node->capabilities);
     return MESH_OK;
@@ -166,8 +183,10 @@ int mesh_register_capability(mesh_node *node, const char *name, const mesh_capab
     int rc = check_name(name);
     if (rc == MESH_OK)
         rc = check_not_reserved(name);
-    if (rc == MESH_OK)
-        rc = api_node_fill_defaults(options, &o);
+    if (rc == MESH_OK && (rc = api_node_fill_defaults(options, &o)) != MESH_OK)
+        api_node_log_refusal(&node->runtime.log, __func__, name,
+                             options->size != sizeof o ? "set .size = sizeof(mesh_capability_options)"
+                                                       : "check the ranges of shards and weight, strategy and place");
     return rc == MESH_OK ? capabilities_add(&node->capabilities, &name, 1, &o, false) : rc;
 }
 

@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "actor/runtime/process/typed_state.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
 
@@ -27,13 +26,6 @@ static int plugin_check_entry(const mesh_plugin *p, struct plugin_fault *fault)
     return MESH_OK;
 }
 
-/* Returns the text of an error of check_module: the fault in the module's field table, if it has one. */
-static const char *plugin_explain(const mesh_module *given, int error, mesh_reason *why)
-{
-    const mesh_module m = runtime_read_module(given);
-    return typed_state_check(&m, why) != MESH_OK ? why->text : mesh_strerror(error);
-}
-
 int plugin_reject_module(const struct plugin_table *p, size_t at, int error, struct plugin_fault *fault)
 {
     const mesh_module *m = p->modules[at];
@@ -47,7 +39,8 @@ int plugin_reject_module(const struct plugin_table *p, size_t at, int error, str
     else if (error == MESH_EBADNAME)
         plugin_reject(fault, MESH_PLUGIN_BAD_MODULE, "module %zu of %zu: %s", at + 1, p->count, mesh_strerror(error));
     else
-        plugin_reject(fault, MESH_PLUGIN_BAD_MODULE, "module %s: %s", m->name, plugin_explain(m, error, &why));
+        plugin_reject(fault, MESH_PLUGIN_BAD_MODULE, "module %s: %s", m->name,
+                      check_module(NULL, m, &why) != MESH_OK ? why.text : mesh_strerror(error));
     return error;
 }
 
@@ -70,7 +63,7 @@ int plugin_table_read(const mesh_node *node, const struct plugin_image *image, s
         return plugin_reject(fault, MESH_PLUGIN_NO_SYMBOL,
                              "it exports no " MESH_PLUGIN_SYMBOL ": expected MESH_PLUGIN(...) in its source");
     for (size_t at = 0; at < table->count; at++) {
-        const int error = check_module(node, table->modules[at]);
+        const int error = check_module(node, table->modules[at], NULL);
         if (error != MESH_OK)
             return plugin_reject_module(table, at, error, fault);
     }

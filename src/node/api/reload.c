@@ -2,7 +2,6 @@
 #include <mesh/reload.h>
 
 #include "actor/runtime/modules.h"
-#include "actor/runtime/process/typed_state.h"
 #include "actor/runtime/reload/versions.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
@@ -23,18 +22,13 @@ static bool api_reload_is_ending(struct runtime *rt)
 
 static int api_reload_check_module(const mesh_node *node, const mesh_module *module, size_t index, mesh_reason *why)
 {
-    const int rc = check_module(node, module);
+    mesh_reason fault;
+    const int rc = check_module(node, module, &fault);
     if (rc == MESH_OK)
         return MESH_OK;
-    mesh_reason fault = {""};
-    const bool is_readable = module != NULL && runtime_accepts_module_size(module->size);
-    const mesh_module whole = is_readable ? runtime_read_module(module) : (mesh_module){0};
-    const char *text = typed_state_check(&whole, &fault) != MESH_OK ? fault.text : mesh_strerror(rc);
-    if (check_module_name(whole.name) == MESH_OK)
-        reason_fail(why, "module %.255s: %.240s", whole.name, text);
-    else
-        reason_fail(why, "modules[%zu]: %.240s", index, text);
-    return rc;
+    if (module != NULL && runtime_accepts_module_size(module->size) && check_module_name(module->name) == MESH_OK)
+        return reason_set(why, rc, "module %.255s: %.240s", module->name, fault.text);
+    return reason_set(why, rc, "modules[%zu]: %.240s", index, fault.text);
 }
 
 int mesh_replace_modules(mesh_node *node, const mesh_module *const *modules, size_t count, mesh_reason *reason)
