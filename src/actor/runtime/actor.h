@@ -40,6 +40,7 @@ struct module {
     mesh_module declared; /* as it was registered: given without the wrappers for its fields (typed_state.h) */
     struct build build;   /* of the object that has its handlers */
     uint32_t index;
+    bool has_spare_state; /* it declares no state, and ops.state_size is LOSSES_SPARE_BYTES: hazards/losses.h */
     /* Set by crash_limit_repeats. Relaxed: they publish no data, and a late reader only crashes once more. */
     atomic_bool skips_snapshot, skips_terminate;
     atomic_bool has_checked_members;  /* hazards/unlisted.h. Relaxed likewise */

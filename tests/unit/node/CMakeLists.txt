@@ -16,6 +16,7 @@ endfunction()
 
 mesh_api_test(bad_terms)
 mesh_test(unit api_busiest api/busiest_test.c)
+mesh_test(unit api_definitions api/definitions_test.c)
 mesh_api_test(call)
 mesh_api_test(capabilities)
 mesh_test(unit api_deadlock api/deadlock_test.c DETERMINISTIC RELEASE_TOO)

@@ -11,6 +11,13 @@ struct coroutine;
 struct message;
 struct process_ending;
 
+/* A module without a state still gets a pointer to one. Without guard bytes, that points to this many zeros, so that a
+ * forgotten field table is reported, and usually does not overwrite the process's id. */
+enum { LOSSES_SPARE_BYTES = 32 };
+
+/* Reports a write to those bytes. Plain messages skip this, so it runs after the first one, and at the end. */
+void losses_check_spare_state(const struct coroutine *c);
+
 /* The running callback has set up `subject`, which lasts only as long as the activation. */
 void losses_note_setup(const struct coroutine *c, const char *subject);
 

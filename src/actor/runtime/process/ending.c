@@ -99,7 +99,7 @@ void ending_account_state(struct coroutine *c, enum ending_cause cause)
     const enum ending_state outcome = ending_rules[cause].state;
     const bool has_checkpoint = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0;
     if (a->class->durable || a->class->capability->supervised || actor_is_tentative(a) || module->state_size == 0 ||
-        (outcome == ENDING_DROPS && has_checkpoint))
+        a->class->module->has_spare_state || (outcome == ENDING_DROPS && has_checkpoint))
         c->self.is_settled = true;
     else if (module->snapshot == NULL || a->class->state_ops->put == NULL)
         ending_discard_state(c, DISCARD_NO_SNAPSHOTS);

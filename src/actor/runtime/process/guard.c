@@ -100,11 +100,11 @@ static void guard_check(const struct guard_run *run, const char *when)
         id[i] = (char)(run->id[i] >= ' ' && run->id[i] < 0x7f ? run->id[i] : '?');
     /* Not fprintf: on an unbuffered stream, it takes 8 KiB of the handler's stack. */
     char line[2 * MESH_NAME_SIZE];
-    snprintf(
-        line, sizeof line,
-        "%smesh: write beyond the state of process module=\"%s\" id=\"%s\" at offset %zu (state_size is %zu), %s %s\n",
-        journal_prefix(MESH_LOG_ERROR), module->name, id, module->state_size + at, module->state_size, when,
-        run->callback);
+    snprintf(line, sizeof line,
+             "%smesh: write beyond the state of process module=\"%s\" id=\"%s\" at offset %zu (state_size is %zu), %s "
+             "%s%s\n",
+             journal_prefix(MESH_LOG_ERROR), module->name, id, module->state_size + at, module->state_size, when,
+             run->callback, module->state_size == 0 ? "; set .fields or .state_size in the module" : "");
     (void)log_queue_write(line, strlen(line));
     log_queue_flush_briefly();
     abort();

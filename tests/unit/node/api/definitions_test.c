@@ -1,0 +1,90 @@
+/* A node without checks explains a definition that it refuses, and reports a state that is not declared. */
+#include <mesh.h>
+
+#include "support/check.h"
+#include "support/logged.h"
+
+struct counter {
+    int total;
+};
+
+static mesh_node *start(bool reloadable)
+{
+    const mesh_node_options options = {
+        .size = sizeof options, .workers = 1, .log = logged_sink, .reloadable = reloadable};
+    mesh_node *node = NULL;
+    logged_clear();
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, "app", NULL), MESH_OK);
+    return node;
+}
+
+static void a_refused_definition_is_explained(void **state)
+{
+    static const mesh_field twice[] = {MESH_FIELD(struct counter, total), MESH_FIELD(struct counter, total), {0}};
+    const size_t size = sizeof(mesh_module);
+    const struct {
+        mesh_module module;
+        const char *why;
+    } cases[] = {{{.name = "A"}, "set .size*"},
+                 {{.size = size}, "set .name"},
+                 {{.size = size, .name = "A", .fields = twice}, "*total*"},
+                 {{.size = size, .name = "A", .state_size = SIZE_MAX}, "*16 MiB"},
+                 {{.size = size, .name = "A", .state_size = 8, .durable = true}, "*needs .fields*"}};
+    mesh_node *node = start(false);
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        assert_int_equal(mesh_register_module(node, &cases[i].module), MESH_EINVAL);
+        assert_logged("WARN definition refused function=mesh_register_module name=* why=\"%s\"", cases[i].why);
+    }
+    assert_int_equal(mesh_register_capability(node, "other", &(mesh_capability_options){.shards = 4}), MESH_EINVAL);
+    assert_logged("WARN definition refused function=mesh_register_capability name=other why=\"set .size*");
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+}
+
+static int add(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    int more = 0;
+    (void)self;
+    (void)mesh_match(message, "~i", &more);
+    return mesh_replyf(from, "~i", more > 0 ? ((struct counter *)state)->total += more : 0);
+}
+
+/* The calls add `first` and `second`. */
+static void check_undeclared(bool reloadable, int first, int second)
+{
+    const mesh_module module = {.size = sizeof module, .name = "Counter", .handle_call = add};
+    const mesh_request to = {.capability = "app", .module = "Counter", .id = mesh_str("apples")};
+    mesh_node *node = start(reloadable);
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    for (int i = 0; i < 2; i++) {
+        mesh_result result;
+        int total = -1;
+        assert_int_equal(mesh_callf(node, &to, &result, "~i", i == 0 ? first : second), MESH_OK);
+        assert_int_equal(mesh_match(result.value, "~i", &total), MESH_OK);
+        assert_int_equal(total, first + i * second);
+        mesh_result_release(&result);
+    }
+    assert_int_equal(logged_count("* hazard=undeclared_state *"), first > 0);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    assert_int_equal(logged_count("WARN *hazard=*"), first + second > 0);
+}
+
+static void a_write_to_an_undeclared_state_is_reported(void **state)
+{
+    (void)state;
+    for (int reloadable = 0; reloadable < 2; reloadable++) {
+        check_undeclared(reloadable, 1, 1);
+        check_undeclared(reloadable, 0, 1);
+        check_undeclared(reloadable, 0, 0);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_refused_definition_is_explained),
+        cmocka_unit_test(a_write_to_an_undeclared_state_is_reported),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
