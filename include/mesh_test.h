@@ -37,13 +37,15 @@ extern "C" {
  * seed: 0 runs events in the order of arrival; any other value selects a reproducible random order. */
 MESH_API void mesh_test_begin(uint64_t seed);
 
-/* Makes the test strict; call it before the first process starts. A hazard (docs/reference/hazards.md) then prints its
- * message and aborts. And an idle process with snapshots is passivated and restored before each message to its id, so
- * that it keeps only what it saves, and gets a new pid. A process is spared while it has timers of its own, links,
- * monitors or tasks, and whenever a node would not passivate it. */
+/* Makes the test strict; call it before the first process starts. A hazard, or any warning or error that a mistake
+ * causes, then prints its message and aborts, unless the module has it on_purpose (docs/testing.md). And an idle
+ * process with snapshots is passivated and restored before each message to its id, so that it keeps only what its
+ * snapshot has, and gets a new pid. That snapshot is not stored. A process is spared while it has timers of its own,
+ * links, monitors or tasks, and whenever a node would not passivate it. */
 MESH_API void mesh_test_strict(void);
 
-/* Ends the calling thread's test. Stops the nodes that are still running, newest first. */
+/* Ends the calling thread's test. Stops the nodes that are still running, newest first. A strict test first runs
+ * the handlers that are ready. */
 MESH_API void mesh_test_end(void);
 
 /* Calls a process with a message in Elixir syntax, such as "%{action: :increment, by: 2}". Returns the reply in the

@@ -18,7 +18,9 @@ int main(void)
     mesh_test_strict();
     const mesh_node_options options = {.size = sizeof options, .store = mesh_test_store(), .log_level = MESH_LOG_ERROR};
     mesh_node *node = NULL;
-    assert(mesh_node_start(&options, &node) == MESH_OK && mesh_register_module(node, &account) == MESH_OK);
+    mesh_module tested = account;
+    tested.on_purpose = "crash"; /* of the full account below */
+    assert(mesh_node_start(&options, &node) == MESH_OK && mesh_register_module(node, &tested) == MESH_OK);
     assert(mesh_register_capability(node, "accounts", NULL) == MESH_OK);
     expect(node, "ada", "{:deposit, 100}", "100");
     expect(node, "ada", "{:transfer, \"bob\", 101}", "{:error, :balance, 100}");

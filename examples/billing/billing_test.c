@@ -16,7 +16,9 @@ static mesh_node *start(const mesh_store *store)
     assert(mesh_node_start(&options, &node) == MESH_OK);
     assert(mesh_set_secret(node, "in", mesh_str("whsec_a2V5LWlu"), NULL) == MESH_OK);      /* "key-in" */
     assert(mesh_set_secret(node, "out", mesh_str("whsec_a2V5LW91dA=="), NULL) == MESH_OK); /* "key-out" */
-    assert(mesh_register_module(node, &customer) == MESH_OK);
+    mesh_module tested = customer;
+    tested.on_purpose = "invalid_argument"; /* a report names an unknown time zone */
+    assert(mesh_register_module(node, &tested) == MESH_OK);
     assert(mesh_register_capability(node, "billing", NULL) == MESH_OK);
     return node;
 }

@@ -89,7 +89,8 @@ int main()
     options.node.log_level = MESH_LOG_ERROR;
     mesh::test test(options);
     test.strict();
-    test.add<room>();
+    // A client requests methods that are only for members.
+    test.add<room>("Room", mesh::durable, mesh::presence, mesh::on_purpose("refused_message"));
     test.add_capability("chat");
 
     lobby_shows_who_is_present(test);

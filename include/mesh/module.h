@@ -34,7 +34,7 @@ typedef struct mesh_from {
 
 /* The definition of a module: the callbacks and settings of its processes. Set size to sizeof(mesh_module). Only name
  * is required. Without handle_call, calls fail with MESH_ENOREPLY; without handle_cast or handle_info, those messages
- * are dropped, which is reported as a hazard (see on_purpose).
+ * are dropped. Both are reported as a hazard (see on_purpose).
  *
  * Each callback gets state, the process's private block of state_size bytes. It is zeroed before init, aligned for any
  * type of that size, and valid until terminate returns. Terms passed to a handler are valid until it returns, even
@@ -138,7 +138,8 @@ typedef struct mesh_module {
     bool ignores_init_arg; /* private: the init of a C++ class does not pass on its argument */
 
     /* The names of the hazards that the module has on purpose, separated by commas, such as "discarded_state". They are
-     * neither logged, nor do they fail a strict test (docs/reference/hazards.md). Optional, and not copied. */
+     * neither logged, nor do they fail a strict test (docs/reference/hazards.md). Other names, such as "crash", only
+     * excuse a warning in a strict test (docs/testing.md). Optional, and not copied. */
     const char *on_purpose;
     uint32_t traits; /* private: of a C++ class */
 } mesh_module;

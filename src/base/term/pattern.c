@@ -9,6 +9,7 @@
 #include "base/term/block.h"
 #include "base/term/head.h"
 #include "base/term/local_buf.h"
+#include "base/util/threads/simulation.h"
 
 _Static_assert(sizeof(struct mesh_pattern) == 360 && offsetof(struct mesh_pattern, code) == 148, "the ABI has changed");
 
@@ -33,6 +34,11 @@ void pattern_report_error(const struct mesh_pattern *site, const char *literal, 
     const uintptr_t key = (uintptr_t)site + (uintptr_t)literal;
     /* Acquire: pairs with the release in pattern_set_error_callback. */
     const pattern_error_fn callback = atomic_load_explicit(&pattern_callback, memory_order_acquire);
+    const struct simulation *test = simulation_here();
+    if (callback != NULL && test != NULL && test->is_strict) { /* an earlier test may have reported the site */
+        callback(literal, column);
+        return;
+    }
     for (uint32_t i = 0; callback != NULL && i < PATTERN_ERRORS_MAX; i++) {
         uintptr_t none = 0;
         if (atomic_compare_exchange_strong_explicit(&pattern_reported[i], &none, key, memory_order_relaxed,

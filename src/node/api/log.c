@@ -18,7 +18,6 @@ int mesh_log(mesh_node *node, mesh_log_level level, const char *message, const m
     for (size_t i = 0; i < count; i++)
         if (fields == NULL || !api_log_is_field(&fields[i]))
             return MESH_EINVAL;
-    if (log_enabled(&node->runtime.log, level))
-        log_emit(&node->runtime.log, level, message, fields, count);
+    log_forward(&node->runtime.log, level, message, fields, count);
     return MESH_OK;
 }

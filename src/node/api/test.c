@@ -160,6 +160,7 @@ static struct wires *api_test_wires_between(const char *function, const mesh_nod
     struct wires *wires = world_wires(world);
     if (a == b || !wires_has(wires, a) || !wires_has(wires, b))
         world_fail(world, function, "expected two running nodes that have joined (mesh_test_join)");
+    simulation_here()->has_faults = true;
     return wires;
 }
 

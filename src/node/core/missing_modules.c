@@ -28,21 +28,6 @@ static bool missing_copy_name(char name[MESH_NAME_SIZE], mesh_bytes bytes)
     return true;
 }
 
-/* A module that the node lacks cannot say "on purpose", so any other may. */
-static void missing_report(struct runtime *rt, enum hazard hazard, const char *capability, const char *module,
-                           mesh_bytes id)
-{
-    mesh_module named = {.name = module};
-    for (const struct module *m = modules_newest(rt); m != NULL; m = m->next) {
-        const char *list = versions_serving(m)->declared.on_purpose;
-        if (list != NULL &&
-            strstr(list, hazard == HAZARD_MISSING_MODULE ? "missing_module" : "unserved_states") != NULL)
-            named.on_purpose = list;
-    }
-    const struct hazard_site site = {&named, log_name("capability", mesh_str(capability)), .id = id};
-    hazard_report_at(rt, hazard, &site);
-}
-
 /* ---- The store ---- */
 
 struct missing_scan {
@@ -86,7 +71,8 @@ static int missing_check_capability(struct mesh_node *node, const char *capabili
             return rc;
         memcpy(module, scan->module, sizeof module);
         if (!is_known || runtime_module(rt, module) == NULL)
-            missing_report(rt, HAZARD_UNSERVED_STATES, capability, module, (mesh_bytes){scan->id, scan->id_len});
+            hazard_report_named(rt, HAZARD_UNSERVED_STATES, module, log_name("capability", mesh_str(capability)),
+                                (mesh_bytes){scan->id, scan->id_len});
     }
 }
 
@@ -114,7 +100,8 @@ static void missing_check_entry(struct mesh_node *node, mesh_term entry)
         !missing_copy_name(capability, capability_bytes) || !missing_copy_name(module, module_bytes))
         return;
     if (capabilities_has(&node->capabilities, capability) && runtime_module(&node->runtime, module) == NULL)
-        missing_report(&node->runtime, HAZARD_MISSING_MODULE, capability, module, mesh_str(""));
+        hazard_report_named(&node->runtime, HAZARD_MISSING_MODULE, module, log_name("capability", mesh_str(capability)),
+                            mesh_str(""));
 }
 
 /* Modules are not bound to capabilities, so only a peer's statistics tell what it serves where. */

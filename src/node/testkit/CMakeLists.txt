@@ -1,4 +1,5 @@
 mesh_sources(
     servers.c
+    strict.c
     wires.c
     world.c)

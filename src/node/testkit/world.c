@@ -26,7 +26,7 @@
 /* A wait without a timeout counts as hung if no event is due within this time after the last step. */
 #define WORLD_HANG_NS UINT64_C(3600000000000)
 
-enum { STEPS_MAX = 10000000 /* without the clock advancing */ };
+enum { STEPS_MAX = 10000000 /* without the clock advancing */, WORLD_LAST_STEPS = 10000 };
 
 /* A simulated node, which has exactly one worker. */
 struct world_member {
@@ -139,6 +139,11 @@ static struct world_member *world_member_at(const struct world *world, uint32_t 
     while (index-- > 0)
         m = m->next;
     return m;
+}
+
+const struct runtime *world_runtime_at(const struct world *world, uint32_t index)
+{
+    return index < world->member_count ? world_member_at(world, index)->runtime : NULL;
 }
 
 /* Returns NULL if the node is not one of the world. Does not access the node. */
@@ -338,6 +343,7 @@ static void world_end(struct simulation *s, void *runtime)
     struct world_member *m = *at;
     *at = m->next;
     world->member_count--;
+    s->has_faults = true;
     free(m);
 }
 
@@ -382,7 +388,8 @@ void world_create(uint64_t seed)
                                             .begin = world_begin,
                                             .end = world_end,
                                             .is_killed = world_is_killed,
-                                            .fail = world_on_failure};
+                                            .fail = world_on_failure,
+                                            .check_log = strict_check_log};
     list_init(&world->jobs);
     world->wires = wires_create();
     world->servers = servers_create();
@@ -404,7 +411,10 @@ void world_add_cleanup(struct world *world, struct world_cleanup *cleanup)
 
 void world_destroy(struct world *world)
 {
-    world->simulation.is_ending = true;
+    /* The stop would excuse a mistake in the work that is ready. That work may be endless. */
+    for (int steps = 0; world->simulation.is_strict && steps < WORLD_LAST_STEPS && world_step(world);)
+        steps++;
+    world->simulation.is_ending = world->simulation.has_faults = true;
     wires_end(world->wires);
     while (world->members != NULL) {
         world->members->frozen = false;
@@ -479,7 +489,7 @@ bool world_crash(struct world *world, struct mesh_node *node)
     struct world_member *m = world_member_of(world, node);
     if (m == NULL || world_has_killed(node))
         return false;
-    m->frozen = true;
+    m->frozen = world->simulation.has_faults = true;
     log_set_level(&node->runtime.log, (mesh_log_level)0); /* below every message */
     world->killed[m->number / 64] |= UINT64_C(1) << m->number % 64;
     if (node->durable.store != NULL) {

@@ -13,11 +13,14 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include <mesh/log.h>
 #include <mesh/module.h>
 #include <mesh/term.h>
 
 struct mesh_node;
+struct runtime;
 struct servers;
+struct simulation;
 struct wires;
 struct world;
 
@@ -60,6 +63,12 @@ void world_destroy(struct world *world);
 
 struct wires *world_wires(const struct world *world);
 struct servers *world_servers(const struct world *world);
+
+/* Returns the runtime of a node, also of a killed one, or NULL for an index beyond the last. */
+const struct runtime *world_runtime_at(const struct world *world, uint32_t index);
+
+/* The member check_log of the world's simulation, in strict.c. */
+void strict_check_log(struct simulation *s, const mesh_log_event *event);
 
 /* Returns an empty store in memory, which world_destroy closes. */
 mesh_store *world_add_store(struct world *world);

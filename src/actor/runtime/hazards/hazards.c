@@ -13,6 +13,8 @@ static const struct hazard_row {
 } hazard_rows[] = {
 #define HAZARD(constant, name, message, in_c, in_cpp) {name, message, in_c, in_cpp},
 #include "actor/runtime/hazards/hazards.def"
+#include "actor/runtime/modules.h"
+#include "actor/runtime/reload/versions.h"
 };
 
 const char *hazard_remedy(enum hazard hazard, const mesh_module *module)
@@ -29,6 +31,18 @@ static bool hazard_is_listed(const char *list, const char *name)
             return true;
     }
     return false;
+}
+
+bool hazard_is_intended(const struct module *newest, mesh_bytes module, const char *name)
+{
+    bool is_listed = false;
+    for (const struct module *m = newest; m != NULL; m = m->next) {
+        const bool lists = hazard_is_listed(versions_serving(m)->declared.on_purpose, name);
+        if (bytes_equal(mesh_str(m->ops.name), module))
+            return lists;
+        is_listed = is_listed || lists;
+    }
+    return is_listed;
 }
 
 /* Returns the number of reports with this one, or 0 if it is known or the table is full. */
@@ -61,27 +75,24 @@ static void hazard_log(struct logger *log, enum hazard hazard, const struct haza
     log_emit_filled(log, MESH_LOG_WARN, hazard_rows[hazard].message, fields, sizeof fields / sizeof *fields);
 }
 
-/* The test may have turned the node's log off. */
-static OFF_PATH void hazard_fail_test(struct simulation *test, enum hazard hazard, const struct hazard_site *site)
-{
-    struct logger standard_error;
-    log_init(&standard_error, MESH_LOG_WARN, NULL, NULL);
-    hazard_log(&standard_error, hazard, site, hazard_remedy(hazard, site->module));
-    test->fail(test, "a strict test has met the hazard above; if it is intended, list it in the module's on_purpose");
-}
-
 OFF_PATH void hazard_report_at(struct runtime *rt, enum hazard hazard, const struct hazard_site *site)
 {
-    struct simulation *test = rt->simulation;
-    if (hazard_is_listed(site->module->on_purpose, hazard_rows[hazard].name) || (test != NULL && test->is_ending))
+    const struct simulation *test = rt->simulation;
+    if (hazard_is_listed(site->module->on_purpose, hazard_rows[hazard].name) ||
+        (test != NULL && test->is_ending && !test->is_strict))
         return;
-    if (test != NULL && test->is_strict)
-        hazard_fail_test(test, hazard, site);
     const uint32_t count = log_enabled(&rt->log, MESH_LOG_WARN) ? hazard_add(&rt->hazards, hazard, site) : 0;
     if (count > 0)
         hazard_log(&rt->log, hazard, site,
                    count < HAZARDS_MAX ? hazard_remedy(hazard, site->module)
                                        : "further hazards are not reported until the node restarts");
+}
+
+void hazard_report_named(struct runtime *rt, enum hazard hazard, const char *module, mesh_log_field place,
+                         mesh_bytes id)
+{
+    if (!hazard_is_intended(modules_newest(rt), mesh_str(module), hazard_rows[hazard].name))
+        hazard_report_at(rt, hazard, &(struct hazard_site){&(mesh_module){.name = module}, place, .id = id});
 }
 
 OFF_PATH void hazard_report_in(const struct coroutine *c, enum hazard hazard, mesh_log_field place, const char *detail)

@@ -12,6 +12,7 @@
 #include <mesh/module.h>
 
 struct coroutine;
+struct module;
 struct runtime;
 
 enum hazard {
@@ -33,6 +34,12 @@ struct hazard_site {
 };
 
 void hazard_report_at(struct runtime *rt, enum hazard hazard, const struct hazard_site *site);
+
+/* Whether the module of this name lists `name` in on_purpose. If the list that begins with `newest` lacks that module,
+ * any other may. The second function reports a hazard unless that holds for it. */
+bool hazard_is_intended(const struct module *newest, mesh_bytes module, const char *name);
+void hazard_report_named(struct runtime *rt, enum hazard hazard, const char *module, mesh_log_field place,
+                         mesh_bytes id);
 
 /* Report a hazard of the process on c: at a place, or in its running method. detail may be NULL. */
 void hazard_report_in(const struct coroutine *c, enum hazard hazard, mesh_log_field place, const char *detail);

@@ -12,6 +12,7 @@
 #include "base/util/log/log_tail.h"
 #include "base/util/os/journal.h"
 #include "base/util/quote.h"
+#include "base/util/threads/simulation.h"
 
 #define LOG_SECOND_NS UINT64_C(1000000000)
 
@@ -81,9 +82,11 @@ void log_trace_add(mesh_log_event *event, const mesh_trace *trace, struct log_tr
 void log_observe(const mesh_log_event *event);
 #endif
 
-void log_emit(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,
-              size_t count)
+void log_forward(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,
+                 size_t count)
 {
+    if ((int)level > atomic_load_explicit(&logger->level, memory_order_relaxed))
+        return;
     mesh_log_event event = {level, clock_wall_ms(), message, fields, count};
     struct log_trace_space space;
 #ifdef MESH_LOG_OBSERVED
@@ -94,6 +97,22 @@ void log_emit(struct logger *logger, mesh_log_level level, const char *message, 
     if (logger->tail != NULL)
         log_tail_add(logger->tail, &event);
     logger->sink(logger->context, &event);
+}
+
+/* A killed node has the level 0. */
+bool log_is_checked(struct logger *logger, mesh_log_level level)
+{
+    const struct simulation *test = level <= MESH_LOG_WARN ? simulation_here() : NULL;
+    return test != NULL && test->is_strict && atomic_load_explicit(&logger->level, memory_order_relaxed) != 0;
+}
+
+void log_emit(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,
+              size_t count)
+{
+    if (log_is_checked(logger, level))
+        simulation_here()->check_log(simulation_here(),
+                                     &(mesh_log_event){level, clock_wall_ms(), message, fields, count});
+    log_forward(logger, level, message, fields, count);
 }
 
 void log_emit_filled(struct logger *logger, mesh_log_level level, const char *message, mesh_log_field *fields,
@@ -146,7 +165,7 @@ bool log_admit(struct logger *logger, struct log_limit *limit, uint64_t now_ns, 
                const char *message)
 {
     struct log_suppressed *entry = log_suppressed_of(logger, message);
-    if (log_limit_pass(limit, now_ns)) {
+    if (log_limit_pass(limit, now_ns) || log_is_checked(logger, level)) {
         log_report_suppressed(logger, entry);
         return true;
     }

@@ -54,12 +54,20 @@ void log_init(struct logger *logger, mesh_log_level level, mesh_log_fn sink, voi
 
 void log_set_level(struct logger *logger, mesh_log_level level);
 
+/* Whether the calling thread runs a strict test, which must see this message whatever the level and the rate limits. */
+bool log_is_checked(struct logger *logger, mesh_log_level level);
+
 static inline bool log_enabled(struct logger *logger, mesh_log_level level)
 {
-    return (int)level <= atomic_load_explicit(&logger->level, memory_order_relaxed);
+    return (int)level <= atomic_load_explicit(&logger->level, memory_order_relaxed) ||
+           (level <= MESH_LOG_WARN && log_is_checked(logger, level));
 }
 
-/* Timestamps a message and passes it to the sink. Does not check the level; the macros below do. */
+/* Timestamps a message and passes it to the sink, if its level is enabled. For the program's own messages. */
+void log_forward(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,
+                 size_t count);
+
+/* The same for a message of Mesh, which may fail a strict test. */
 void log_emit(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,
               size_t count);
 

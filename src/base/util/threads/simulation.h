@@ -10,6 +10,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct mesh_log_event;
+
 struct simulation {
     uint64_t now_ns; /* time of both monotonic clocks */
     int64_t skew_ms; /* offset of the running node's wall clock */
@@ -27,6 +29,9 @@ struct simulation {
     bool (*is_killed)(const struct simulation *s, uint16_t origin);
     /* Prints a message with the seed, and aborts. */
     void (*fail)(const struct simulation *s, const char *message);
+    /* Sees each warning and error of a strict test, whatever the log's level, and may fail the test. */
+    void (*check_log)(struct simulation *s, const struct mesh_log_event *event);
+    bool has_faults;   /* the test has injected a fault, stopped a node, or excused a warning */
     bool is_strict;    /* see mesh_test_strict */
     bool bounds_pools; /* thread pools keep their maximum, and suffer injected shortages (shortage.h) */
     bool is_ending;    /* the test has ended all links, and stops the remaining nodes */
