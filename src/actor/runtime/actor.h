@@ -44,6 +44,7 @@ struct module {
     /* Set by crash_limit_repeats. Relaxed: they publish no data, and a late reader only crashes once more. */
     atomic_bool skips_snapshot, skips_terminate;
     atomic_bool has_checked_members;  /* hazards/unlisted.h. Relaxed likewise */
+    _Atomic uint64_t held_results;    /* of calls to it: result_hold. Relaxed: read when the node has stopped */
     struct module_versions *versions; /* on a reloadable node, where ops forwards to one of them: versions.h */
     struct schema_build *schemas;     /* NULL: it saves no data whose types are checked */
     struct module *next;

@@ -14,6 +14,7 @@
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/diagnosis.h"
+#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -29,7 +30,7 @@ static OFF_PATH int api_call_check_fully(mesh_node *node, const char *function, 
                                          mesh_result *result)
 {
     struct term_fault fault;
-    const int rc = diagnosis_result(function, check_request(node, function, r, &fault));
+    const int rc = diagnosis_check_request(r, diagnosis_result(function, check_request(node, function, r, &fault)));
     return __builtin_expect(rc == MESH_OK, 1) ? rc : check_reject_call(rc, result, fault.at, fault.in_init_arg);
 }
 
@@ -84,7 +85,7 @@ static OFF_PATH int api_call_cast_slow(mesh_node *node, const mesh_request *to, 
     int rc = api_call_check_request(node, function, &request, NULL);
     if (rc == MESH_OK)
         rc = waits ? offer_cast_wait(&node->runtime, &request) : call_cast(&node->runtime, &request, NULL);
-    return rc == MESH_OK ? rc : api_call_public_error(function, &request, rc);
+    return rc == MESH_OK ? rc : diagnosis_check_receiver(&request, api_call_public_error(function, &request, rc));
 }
 
 /* Casts to the address in `to`, and ignores its payload. */
@@ -184,8 +185,18 @@ static OFF_PATH int api_call_reply(mesh_from from, const uint8_t *data, size_t l
 {
     const mesh_term value = {data, len, owner};
     const struct message *m = from.call;
-    const int rc = m == NULL ? MESH_EINVAL : check_term_argument(message_runtime(m), "mesh_reply", "value", value);
-    return rc == MESH_OK ? ticket_answer(from, value) : diagnosis_result("mesh_reply", rc);
+    int rc = m == NULL ? MESH_EINVAL : check_term_argument(message_runtime(m), "mesh_reply", "value", value);
+    if (rc != MESH_OK)
+        return diagnosis_result("mesh_reply", rc);
+    rc = ticket_answer(from, value);
+    struct coroutine *c = coroutine_here();
+    if (c == NULL || c->current != m || m->kind != MESSAGE_CALL ||
+        ticket_value(c->current) != from.ticket - TICKET_OPEN)
+        return rc; /* it is not the running call, and a late reply looks like a second one */
+    if (rc == MESH_EREPLIED && c->has_replied)
+        hazard_report(c, HAZARD_SECOND_REPLY, NULL);
+    c->has_replied = c->has_replied || rc == MESH_OK;
+    return rc;
 }
 
 int mesh_reply(mesh_from from, mesh_term value)

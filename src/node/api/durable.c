@@ -52,7 +52,10 @@ int mesh_post(mesh_process *self, const mesh_request *request)
         rc = schemas_admit_saving(self->coroutine, request->module, request->payload, false);
     if (rc == MESH_OK && callback_may(self, OPERATION_SAVE_MESSAGE))
         rc = posts_add(self->coroutine, request);
-    return diagnosis_durable_result(__func__, rc);
+    if (rc == MESH_OK && self->actor->class->is_checked && self->runtime->routing.take == NULL) /* it would only wait */
+        (void)diagnosis_check_receiver(
+            request, runtime_class_here(self->runtime, request->module, request->capability, &(struct class *){NULL}));
+    return rc == MESH_OK ? rc : diagnosis_check_request(request, diagnosis_durable_result(__func__, rc));
 }
 
 /* If the types refuse a reminder that a start only sets again, the saved one stays, and the process serves calls. */

@@ -43,8 +43,12 @@ static int api_table_check_range(const mesh_process *self, const char *table, co
     static const mesh_range all;
     const mesh_range *r = *range = *range != NULL ? *range : &all;
     int rc = api_table_check(self, table, r->from);
-    if (rc == MESH_OK)
-        rc = api_table_check_key(r->to);
+    if (rc != MESH_OK)
+        return rc;
+    diagnosis_check_bytes(self->coroutine, "from", r->from);
+    diagnosis_check_bytes(self->coroutine, "to", r->to);
+    diagnosis_check_bytes(self->coroutine, "prefix", r->prefix);
+    rc = api_table_check_key(r->to);
     if (rc == MESH_OK)
         rc = api_table_check_key(r->prefix);
     return rc == MESH_OK && memcmp(r->reserved, all.reserved, sizeof all.reserved) != 0 ? MESH_EINVAL : rc;

@@ -9,6 +9,7 @@
 #include "actor/fetch/services.h"
 #include "actor/fetch/transfer.h"
 #include "actor/loader/plugin_set.h"
+#include "actor/runtime/call/result.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/scheduler/thread_slot.h"
@@ -209,6 +210,7 @@ int node_destroy(struct mesh_node *node, uint64_t *unsaved)
     *unsaved += *unsaved == 0 && node->is_unconfirmed; /* casts that never arrive cannot be counted */
     if (node->membership != NULL)
         membership_unlink(node->membership);
+    result_check_released(&node->runtime);
     live_remove(node);
     node_free(node);
     if (transport.ops != NULL && transport.ops->destroy != NULL)

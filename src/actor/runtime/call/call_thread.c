@@ -107,10 +107,12 @@ static int call_thread_finish(struct runtime *rt, const struct route *r, bool wa
         call_thread_spins = spin_backoff_after_skip(call_thread_spins, took_ns, rt->options.spin_us);
     if (r->class != NULL)
         stats_note_call(rt, m->class_index, took_ns);
-    if (rc == MESH_OK || m->reply.data != NULL)
-        result_read(rt, m, result);
-    else
+    if (rc != MESH_OK && m->reply.data == NULL) {
         message_unref(rt, NULL, m);
+        return rc;
+    }
+    result_read(rt, m, result);
+    result_hold(rt, m, r->class);
     return rc;
 }
 

@@ -118,6 +118,7 @@ bool queue_take(struct mesh_queue *q, mesh_completion *completion)
     if (m == NULL)
         return false;
     completion->tag = m->done_context;
+    result_hold(q->runtime, m, NULL);
     completion->error = m->error;
     completion->result.value = payload_term(&m->reply);
     completion->result.held = m;

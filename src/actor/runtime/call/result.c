@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/modules.h"
+#include "actor/runtime/reload/versions.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -102,6 +104,26 @@ static bool result_untrack(struct coroutine *c, const struct message *m)
     return at != NULL;
 }
 
+void result_hold(struct runtime *rt, struct message *m, const struct class *class)
+{
+    _Atomic uint64_t *count =
+        class != NULL && !class->absent ? &((struct module *)class->module)->held_results : &rt->hazards.held_results;
+    m->done_context = rt->options.guard_states ? (void *)count : NULL;
+    if (m->done_context != NULL)
+        atomic_fetch_add_explicit(count, 1, memory_order_relaxed);
+}
+
+void result_check_released(struct runtime *rt)
+{
+    const mesh_log_field place = log_name("node", mesh_str(rt->name));
+    for (const struct module *m = modules_newest(rt); m != NULL; m = m->next)
+        if (atomic_load_explicit(&m->held_results, memory_order_relaxed) > 0)
+            hazard_report_at(rt, HAZARD_UNRELEASED_RESULT,
+                             &(struct hazard_site){&versions_serving(m)->declared, .place = place});
+    if (atomic_load_explicit(&rt->hazards.held_results, memory_order_relaxed) > 0)
+        hazard_report_named(rt, HAZARD_UNRELEASED_RESULT, "", place, (mesh_bytes){0});
+}
+
 static void result_release_at_home(struct worker *w, struct deferred *p)
 {
     message_unref(w->runtime, w, container_of(p, struct message, arm));
@@ -112,6 +134,8 @@ static void result_release_at_home(struct worker *w, struct deferred *p)
 static OFF_PATH void result_release_slow(struct worker *w, struct coroutine *c, struct message *m)
 {
     const bool is_own = c != NULL && result_untrack(c, m), is_row = m->kind == MESSAGE_INFO;
+    if (m->waiter == WAITER_THREAD && m->done_context != NULL)
+        atomic_fetch_sub_explicit((_Atomic uint64_t *)m->done_context, 1, memory_order_relaxed);
     if (m->waiter == WAITER_COROUTINE && !is_own) /* another handler releases it when it returns */
         return;
     if (m->waiter == WAITER_COROUTINE && w == NULL && !is_row) {

@@ -13,6 +13,7 @@
 #include <mesh/call.h>
 
 struct block;
+struct class;
 struct coroutine;
 struct message;
 struct runtime;
@@ -29,6 +30,11 @@ void result_track(struct coroutine *c, struct message *m);
 
 /* Releases the remaining results of the handler on c. */
 void result_release_tracked(struct worker *w, struct coroutine *c);
+
+/* A plain thread takes the result in m, of a call to this class or NULL. A node that checks its handlers counts it
+ * until its release, and the second function reports the remaining ones when that node has stopped. */
+void result_hold(struct runtime *rt, struct message *m, const struct class *class);
+void result_check_released(struct runtime *rt);
 
 /* Implements mesh_result_release, in user code on any thread. */
 void result_release(mesh_result *result);

@@ -146,6 +146,7 @@ ON_PATH int ticket_answer_fast(mesh_from from, const uint8_t *data, size_t len)
     }
     perturb();
     stats_count(stats, COUNT_REPLIES);
+    thread->running->has_replied = true;
     m->error = MESH_OK;
     m->reply = (struct payload){.data = m->inline_reply, .len = len};
     copy_few(m->inline_reply, data, len);

@@ -1,8 +1,11 @@
 /* The method and the cause of a callback's failure: see diagnosis.h. */
 #include "actor/runtime/hazards/diagnosis.h"
 
+#include <dlfcn.h>
+
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/callback.h"
+#include "actor/runtime/process/ending.h"
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/runtime.h"
 #include "base/util/clock.h"
@@ -59,6 +62,8 @@ static struct coroutine *diagnosis_begin(const char *function, int error)
     struct coroutine *c = coroutine_here();
     if (c == NULL || c->self.actor == NULL)
         return NULL;
+    c->diagnosis.is_reported =
+        (c->self.requests.notes & NOTED_CAUSE) != 0 && c->diagnosis.is_reported && c->diagnosis.error == error;
     c->self.requests.notes |= NOTED_CAUSE;
     c->diagnosis.error = error;
     c->diagnosis.function = function;
@@ -74,14 +79,21 @@ OFF_PATH int diagnosis_explain(const char *function, int error, const char *form
     return error;
 }
 
+/* Reports the hazard of the recorded error, so that no other one follows. */
+static void diagnosis_report(struct coroutine *c, enum hazard hazard, mesh_log_field place, const char *detail)
+{
+    c->diagnosis.is_reported = true;
+    hazard_report_in(c, hazard, place, detail);
+}
+
 static OFF_PATH int diagnosis_note_error(const char *function, int error, bool needs_durable)
 {
-    const struct coroutine *c = diagnosis_begin(function, error);
+    struct coroutine *c = diagnosis_begin(function, error);
     if (c != NULL && error == MESH_ECONTEXT && callback_is_last(&c->self))
-        hazard_report_in(c, HAZARD_WORK_IN_TERMINATE, log_name("function", mesh_str(function)), NULL);
+        diagnosis_report(c, HAZARD_WORK_IN_TERMINATE, log_name("function", mesh_str(function)), NULL);
     if (c == NULL || !needs_durable || c->self.actor->class->durable)
         return error;
-    hazard_report(c, HAZARD_NOT_DURABLE, function);
+    diagnosis_report(c, HAZARD_NOT_DURABLE, log_name("method", diagnosis_method(c)), function);
     return diagnosis_explain(function, error, "it needs a durable process: %s",
                              hazard_remedy(HAZARD_NOT_DURABLE, &actor_module(c->self.actor)->declared));
 }
@@ -94,6 +106,56 @@ int diagnosis_result(const char *function, int rc)
 int diagnosis_durable_result(const char *function, int rc)
 {
     return rc == MESH_OK ? rc : diagnosis_note_error(function, rc, true);
+}
+
+/* An id that the handler has read from its message is the sender's mistake. */
+OFF_PATH int diagnosis_check_request(const mesh_request *r, int rc)
+{
+    struct coroutine *c = coroutine_here();
+    if (c == NULL || c->self.actor == NULL || r == NULL)
+        return rc;
+    const mesh_term message = c->current != NULL ? payload_term(&c->current->body) : (mesh_term){0};
+    const bool is_empty = rc == MESH_EBADID && r->id.len == 0 &&
+                          (message.data == NULL || (uintptr_t)r->id.data - (uintptr_t)message.data > message.len);
+    if ((is_empty || rc == MESH_EINVAL || rc == MESH_EBADTERM) && !c->diagnosis.is_reported)
+        diagnosis_report(c, HAZARD_INVALID_REQUEST, log_name("to_module", mesh_str(r->module)), mesh_strerror(rc));
+    return rc;
+}
+
+/* In a cluster, a capability also vanishes with its last node. */
+OFF_PATH int diagnosis_check_receiver(const mesh_request *r, int rc)
+{
+    struct coroutine *c = coroutine_here();
+    if (c == NULL || c->self.actor == NULL)
+        return rc;
+    const struct runtime *rt = c->self.runtime;
+    const bool is_intact = rt->routing.take == NULL || (rt->simulation != NULL && !rt->simulation->has_faults);
+    if (rc == MESH_ENOMODULE)
+        diagnosis_report(c, HAZARD_UNKNOWN_MODULE, log_name("to_module", mesh_str(r->module)), NULL);
+    else if (rc == MESH_ENOCAPABILITY && is_intact && !runtime_is_leaving(rt) && !ending_has_begun(rt, c->self.actor))
+        diagnosis_report(c, HAZARD_UNKNOWN_MODULE, log_name("to_capability", mesh_str(r->capability)), NULL);
+    return rc;
+}
+
+/* Only a pointer into a loaded file is known to be readable. */
+void diagnosis_check_bytes(const struct coroutine *c, const char *member, mesh_bytes bytes)
+{
+    if (bytes.len == 0 && bytes.data != NULL && c->self.actor->class->is_checked &&
+        dladdr(bytes.data, &(Dl_info){0}) != 0 && *(const char *)bytes.data != '\0')
+        hazard_report_in(c, HAZARD_TEXT_AS_BYTES, log_name("member", mesh_str(member)), NULL);
+}
+
+void diagnosis_check_ignored(struct coroutine *c, bool has_changed)
+{
+    const struct diagnosis *d = &c->diagnosis;
+    if ((c->self.requests.notes & (NOTED_CAUSE | NOTED_REFUSAL)) != NOTED_CAUSE || d->is_reported ||
+        hazard_is_of_class(&actor_module(c->self.actor)->declared))
+        return;
+    const bool is_of_value = d->error == MESH_EBADID || d->error == MESH_EBADNAME || d->error == MESH_ETOOBIG;
+    if (d->error == MESH_EINVAL || d->error == MESH_EBADTERM || d->error == MESH_ECONTEXT || d->error == MESH_ECYCLE ||
+        d->error == MESH_ENOMODULE || (is_of_value && has_changed))
+        diagnosis_report(c, HAZARD_IGNORED_ERROR, log_name("function", mesh_str(d->function)),
+                         d->why[0] != '\0' ? d->why : mesh_strerror(d->error));
 }
 
 /* The callback has handled a recorded error that is not its result. */

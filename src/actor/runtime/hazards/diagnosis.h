@@ -27,6 +27,18 @@ __attribute__((format(printf, 3, 4))) int diagnosis_explain(const char *function
 int diagnosis_result(const char *function, int rc);
 int diagnosis_durable_result(const char *function, int rc);
 
+/* Pass on an error that was recorded for a request, which may be NULL. They report the hazard of one that is invalid,
+ * or of a cast or a post without a receiver. Any thread. */
+int diagnosis_check_request(const mesh_request *r, int rc);
+int diagnosis_check_receiver(const mesh_request *r, int rc);
+
+/* On a node that checks its handlers, reports a member that was initialized as in `.prefix = "text"`. */
+void diagnosis_check_bytes(const struct coroutine *c, const char *member, mesh_bytes bytes);
+
+/* Reports a recorded error that a callback in C has not passed on, and which no fault can cause. One that a caller's
+ * value can cause counts only if the callback has_changed what is saved. */
+void diagnosis_check_ignored(struct coroutine *c, bool has_changed);
+
 /* Returns the usual remedy for a failure with this error or reason, or "". Any thread. */
 const char *diagnosis_hint(int error, mesh_term reason);
 

@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "actor/runtime/hazards/diagnosis.h"
+#include "actor/runtime/modules.h"
 #include "actor/runtime/reload/instance.h"
+#include "actor/runtime/reload/versions.h"
 #include "actor/runtime/runtime.h"
 #include "base/util/threads/simulation.h"
 
@@ -13,8 +15,6 @@ static const struct hazard_row {
 } hazard_rows[] = {
 #define HAZARD(constant, name, message, in_c, in_cpp) {name, message, in_c, in_cpp},
 #include "actor/runtime/hazards/hazards.def"
-#include "actor/runtime/modules.h"
-#include "actor/runtime/reload/versions.h"
 };
 
 const char *hazard_remedy(enum hazard hazard, const mesh_module *module)
@@ -91,7 +91,7 @@ OFF_PATH void hazard_report_at(struct runtime *rt, enum hazard hazard, const str
 void hazard_report_named(struct runtime *rt, enum hazard hazard, const char *module, mesh_log_field place,
                          mesh_bytes id)
 {
-    if (!hazard_is_intended(modules_newest(rt), mesh_str(module), hazard_rows[hazard].name))
+    if (!hazard_is_intended(modules_newest(rt), mesh_str(""), hazard_rows[hazard].name))
         hazard_report_at(rt, hazard, &(struct hazard_site){&(mesh_module){.name = module}, place, .id = id});
 }
 

@@ -25,6 +25,7 @@ enum { HAZARDS_MAX = 256 };
 /* The hashes of a node's reports, and then zeros. Relaxed: they publish nothing. */
 struct hazards {
     _Atomic uint64_t reported[HAZARDS_MAX];
+    _Atomic uint64_t held_results; /* as in struct module, of calls whose module is unknown or elsewhere */
 };
 
 struct hazard_site {
@@ -36,7 +37,7 @@ struct hazard_site {
 void hazard_report_at(struct runtime *rt, enum hazard hazard, const struct hazard_site *site);
 
 /* Whether the module of this name lists `name` in on_purpose. If the list that begins with `newest` lacks that module,
- * any other may. The second function reports a hazard unless that holds for it. */
+ * any other may. The second function reports the hazard of a module that the node may lack. */
 bool hazard_is_intended(const struct module *newest, mesh_bytes module, const char *name);
 void hazard_report_named(struct runtime *rt, enum hazard hazard, const char *module, mesh_log_field place,
                          mesh_bytes id);

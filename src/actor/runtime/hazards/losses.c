@@ -97,13 +97,18 @@ void losses_note_timer(struct coroutine *c, mesh_timer timer, uint64_t delay_ms)
 
 /* ---- The end of an activation ---- */
 
-void losses_check_end(const struct coroutine *c, const struct process_ending *e)
+void losses_check_end(struct coroutine *c, const struct process_ending *e)
 {
     const struct actor *a = c->self.actor;
     const struct process_requests *requests = &c->self.requests;
     const char *occasion = ending_rules[e->cause].occasion;
     const bool has_checkpoint = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0;
     losses_check_spare_state(c);
+    /* A test usually ends before the call that has timed out expires. No other thread can answer it there. */
+    const struct message *call =
+        c->self.runtime->simulation != NULL && a->relations != NULL ? a->relations->deferred_replies : NULL;
+    if (call != NULL && call->deadline_ns != 0 && call->deadline_ns <= c->worker->now_ns)
+        losses_check_expired(c, call);
     if (e->cause == ENDING_LINK_FAILED && !a->class->durable && a->class->module->ops.snapshot != NULL &&
         !has_checkpoint)
         hazard_report_in(c, HAZARD_LINKED_EXIT, log_name("cause", mesh_str("link")), NULL);

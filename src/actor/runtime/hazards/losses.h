@@ -28,7 +28,7 @@ void losses_note_timer(struct coroutine *c, mesh_timer timer, uint64_t delay_ms)
 void losses_check_expired(struct coroutine *c, const struct message *call);
 
 /* Reports the losses of an activation whose module has started, and which ends now. */
-void losses_check_end(const struct coroutine *c, const struct process_ending *e);
+void losses_check_end(struct coroutine *c, const struct process_ending *e);
 
 /* In a strict test: passivates the process before m if it is idle, and gives m to the next activation. False: it has
  * done nothing. */

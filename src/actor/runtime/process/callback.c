@@ -1,6 +1,7 @@
 /* The way into the callbacks of a module: see callback.h. */
 #include "actor/runtime/process/callback.h"
 
+#include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/metrics/stats.h"
@@ -67,6 +68,13 @@ OFF_PATH int callback_drop_message(mesh_process *self, mesh_term message)
     if (!m->conflict && m->kind != MESSAGE_EXIT && mesh_match(message, "{:left, _}") != MESH_OK &&
         mesh_match(message, "{:fetched, _, _, _}") != MESH_OK)
         hazard_report_in(self->coroutine, HAZARD_NO_HANDLER, log_name("method", mesh_str(handler)), NULL);
+    return MESH_OK;
+}
+
+OFF_PATH int callback_drop_call(const struct coroutine *c, mesh_from from)
+{
+    hazard_report_in(c, HAZARD_NO_HANDLER, log_name("method", mesh_str("handle_call")), NULL);
+    (void)ticket_drop(from);
     return MESH_OK;
 }
 

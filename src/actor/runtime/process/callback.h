@@ -15,8 +15,9 @@ int callback_start(struct coroutine *c, enum callback callback, const mesh_term 
 int callback_snapshot(struct coroutine *c, mesh_buf *out);
 void callback_terminate(struct coroutine *c, enum callback callback, mesh_term reason);
 
-/* Stands for a handle_cast, handle_info or conflict that the module lacks. Runs as user code. */
+/* Stand for a handler or a conflict that the module lacks. They run as user code. */
 int callback_drop_message(mesh_process *self, mesh_term message);
+int callback_drop_call(const struct coroutine *c, mesh_from from);
 
 /* Makes the running step, if there is one, save the state. `snapshot` does not, since an inspection runs it. */
 static ON_PATH void callback_mark_step(struct coroutine *c)

@@ -136,6 +136,13 @@ static const mesh_module *guard_begin_start(struct guard_run *run, const mesh_pr
     return guard_begin(run, self, callback);
 }
 
+static int guard_end_start(const struct guard_run *run, const mesh_process *self, int rc)
+{
+    if (guard_end(run, rc) == MESH_OK)
+        diagnosis_check_ignored(self->coroutine, false);
+    return rc;
+}
+
 static const mesh_module *guard_begin_handler(struct guard_run *run, mesh_process *self, const char *callback,
                                               mesh_term message)
 {
@@ -152,14 +159,17 @@ static const mesh_module *guard_begin_handler(struct guard_run *run, mesh_proces
 
 static int guard_end_handler(const struct guard_run *run, const mesh_process *self, int rc)
 {
-    const struct coroutine *c = self->coroutine;
+    struct coroutine *c = self->coroutine;
     const struct process_requests *requests = &self->requests;
     if ((guard_end(run, rc) != MESH_OK && rc != MESH_EREPLIED) || requests->roll_back || requests->forget)
         return rc;
     if ((requests->notes & NOTED_CRASH) != 0 && !requests->stop)
         hazard_report(c, HAZARD_COMMITTED_CRASH, NULL);
-    if (c->step == NULL || (requests->notes & (NOTED_REFUSAL | NOTED_TIMER | NOTED_CAST)) == 0 ||
-        !coroutine_step_ops(c)->has_changed(c->step, &run->before))
+    const bool has_changed = c->step != NULL &&
+                             (requests->notes & (NOTED_REFUSAL | NOTED_TIMER | NOTED_CAST | NOTED_CAUSE)) != 0 &&
+                             coroutine_step_ops(c)->has_changed(c->step, &run->before);
+    diagnosis_check_ignored(c, has_changed);
+    if (!has_changed)
         return rc;
     if ((requests->notes & NOTED_REFUSAL) != 0)
         hazard_report(c, HAZARD_COMMITTED_REFUSAL, NULL);
@@ -185,7 +195,7 @@ static int guard_init(mesh_process *self, void *state, mesh_term init_arg)
     struct guard_run run;
     if (guard_is_killed(self))
         return MESH_ESTOPPING;
-    return guard_end(&run, guard_begin_start(&run, self, "init")->init(self, state, init_arg));
+    return guard_end_start(&run, self, guard_begin_start(&run, self, "init")->init(self, state, init_arg));
 }
 
 static int guard_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -228,7 +238,7 @@ static int guard_restore(mesh_process *self, void *state, mesh_term snapshot)
     struct guard_run run;
     if (guard_is_killed(self))
         return MESH_ESTOPPING;
-    return guard_end(&run, guard_begin_start(&run, self, "restore")->restore(self, state, snapshot));
+    return guard_end_start(&run, self, guard_begin_start(&run, self, "restore")->restore(self, state, snapshot));
 }
 
 static int guard_conflict(mesh_process *self, void *state, mesh_term snapshot)

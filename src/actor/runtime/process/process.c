@@ -66,16 +66,13 @@ static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struc
     const uint64_t began_ns = w->now_ns;
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
     void *state = actor_state(a);
-    c->interrupted = false;
+    c->interrupted = c->has_replied = false;
     c->current = m;
     c->deadline_ns = inherits_deadline ? m->deadline_ns : 0; /* see message_inherited_deadline_ns */
     stats_count(stats, COUNT_CALLS);
     callback_enter(w, c, IN_HANDLER);
-    int rc = MESH_OK;
-    if (__builtin_expect(ops->handle_call != NULL, 1))
-        rc = ops->handle_call(&c->self, state, from, term);
-    else
-        ticket_drop(from);
+    const int rc = __builtin_expect(ops->handle_call != NULL, 1) ? ops->handle_call(&c->self, state, from, term)
+                                                                 : callback_drop_call(c, from);
     return process_end_handler(c, a, stats, began_ns, rc);
 }
 

@@ -60,6 +60,7 @@ struct diagnosis {
     const char *function;
     int error;
     uint8_t method_len;
+    bool is_reported; /* the error has caused a hazard */
     char method[DIAGNOSIS_METHOD_BYTES], why[192];
 };
 
@@ -134,6 +135,7 @@ struct coroutine {
     uint8_t probes_sent;          /* deadlock probes of this wait; valid once armed */
     bool must_not_suspend;        /* snapshot or a completion is running */
     bool interrupted;             /* mesh_await has returned MESH_ESTOPPING to this handler */
+    bool has_replied;             /* the handler of a call has answered it with mesh_reply */
     bool traced;                  /* `trace` is valid; false while idle */
 
     uint8_t helper;         /* enum helper_kind of mesh_blocking in the running code; HELPER_USER while idle */

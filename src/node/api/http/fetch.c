@@ -126,6 +126,7 @@ int mesh_fetch(mesh_process *self, const char *name, const mesh_fetch_request *r
     if (rc == MESH_OK && callback_may(self, OPERATION_FETCH)) {
         mesh_fetch_request r = {0};
         rc = api_fetch_read_request(self, request, &r, &own);
+        diagnosis_check_bytes(self->coroutine, "body", r.body);
         if (rc == MESH_OK && !api_fetch_continues(self->coroutine, name, &r))
             rc = api_fetch_start(self, name, &r, &own);
         if (rc != MESH_OK && rc != MESH_EEXISTS && own.text[0] != '\0')

@@ -361,6 +361,7 @@ static void each_returned_post_is_logged(void **state)
             "WARN post returned to its sender module=Till id=\"a\" to_module=Other to_id=\"o\" reason=not_durable *");
     }
     (void)till_call("{:reply, {:post, {\"Nobody\", \"n\"}, []}}");
+    assert_logged("WARN cast or post names * to_module=Nobody module=Till * hazard=unknown_module id=\"a\"");
     mesh_test_advance(10000);
     assert_logged("WARN a post waits for its receiver * from_module=Till from_id=\"a\" hint=\"correct the *\"");
     till_end();
@@ -409,6 +410,7 @@ static void a_crash_names_its_method_function_and_cause(void **state)
     assert_logged("WARN process crashed * reason=\":MESH_EINVAL\" method=pay function=mesh_post "
                   "why=\"it needs a durable process: set .durable = true\"");
     (void)scripted_call(till_node, "Till", "b", "{:ignore, {:call, {\"Nobody\", \"n\"}, []}}");
+    assert_logged("WARN function has failed * function=mesh_call module=Till detail=\"module Nobody*=ignored_error *");
     (void)scripted_call(till_node, "Till", "b", "%{secret: 1}");
     assert_logged("WARN process crashed * method=handle_call why=\"%s\" hint=\"correct the pattern*\"",
                   mesh_strerror(MESH_ENOMATCH));

@@ -213,7 +213,7 @@ void crashes_name_their_method_and_cause()
     (void)test.connect("ada").request(test.get<hall>("app", "c"), "sign");
     assert_logged(
         "WARN process crashed * method=sign function=mesh_secret why=\"this node has no secret hook-key: *\"");
-    test.add<hall>("Hall", mesh::durable);
+    test.add<hall>("Hall", mesh::durable, mesh::on_purpose("refused_message"));
     test.get<hall>("app", "d").call(&hall::hold, 7);
     test.advance(5500ms);
     assert_logged("WARN process crashed * reason=\"{:cpp_exception, *\" method=release hint=\"catch the exception*\"");
@@ -260,6 +260,7 @@ void the_library_knows_which_classes_restore_and_have_a_state()
     test.add(mesh::module<stateless>("Untyped"));
     for (const char *module : {"Listener", "Renewing", "Stateless", "Stateful", "Untyped"})
         (void)test.try_call({"app", module, "x"}, 1);
+    assert_logged("WARN * method=handle_call module=Untyped * hazard=no_handler *");
     CHECK(test.passivate("app") == 3);
     assert_logged("WARN * module=Listener detail=\"a subscription\" hint=\"*after_restore*\" hazard=only_in_init *");
     assert_logged("WARN * module=Stateful hint=\"add MESH_FIELDS*\" hazard=discarded_state *");

@@ -60,6 +60,7 @@ static bool may_have_hazard(mesh_bytes hazard, mesh_bytes module)
         {"postponed_reminder", has_steps && has[USES_REPEATS]},
         {"unsent_fetch", has[USES_FETCHES] && has[USES_FORGETTING]},
         {"work_in_terminate", has[USES_BUSY_ENDS]},
+        {"ignored_error", true}, /* a script records the error of a call, and goes on */
         {"missing_module", has[USES_UPGRADES]},
         {"unserved_states", has[USES_UPGRADES]},
     };
