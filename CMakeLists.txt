@@ -6,7 +6,12 @@ file(STRINGS include/mesh/version.h version REGEX "^#define MESH_VERSION_(MAJOR|
 list(TRANSFORM version REPLACE ".* " "")
 list(JOIN version . version)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS include/mesh/version.h)
-project(mesh VERSION ${version} LANGUAGES C CXX DESCRIPTION "Virtual actors for C and C++")
+project(mesh VERSION ${version} LANGUAGES C DESCRIPTION "Virtual actors for C and C++")
+set(languages C)
+if(PROJECT_IS_TOP_LEVEL) # only examples, tests and benchmarks are in C++
+    enable_language(CXX)
+    list(APPEND languages CXX)
+endif()
 
 set(MESH_PRESET "release" CACHE STRING "Name of the preset: prefixes the test names")
 set(MESH_SANITIZE "" CACHE STRING "Sanitizers of this build: empty, address or thread")

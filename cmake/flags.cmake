@@ -1,7 +1,7 @@
 # Compiler flags: those of every target, those of each preset, and the hardening of release builds.
 include(CheckCCompilerFlag)
 include(CheckPIESupported)
-check_pie_supported(LANGUAGES C CXX)
+check_pie_supported(LANGUAGES ${languages})
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 
 # Without CMake's -DNDEBUG: the asserts here are cheap, and stay on in what ships and under the sanitizers. -O3 is 4 % of a
@@ -47,7 +47,7 @@ function(mesh_is_tested out language)
     set(${out} ${tested} PARENT_SCOPE)
 endfunction()
 
-foreach(language C CXX)
+foreach(language ${languages})
     set(werror ${MESH_WERROR})
     if(MESH_WERROR STREQUAL "TESTED")
         mesh_is_tested(werror ${language})

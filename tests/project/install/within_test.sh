@@ -1,7 +1,7 @@
 #!/bin/sh
 # The library as a part of another project, as docs/install.md says, with the first program of the README: by
-# add_subdirectory, and by FetchContent from a git URL. The project may have targets called game and counter, and gets no
-# tests.
+# add_subdirectory, and by FetchContent from a git URL. The project may have targets called game and counter, gets no
+# tests, and needs no C++ compiler.
 #   within_test.sh FOLDER [build]    FOLDER is the test's own
 # With `build` both are built and run (`make chaos`). Without it the first is configured, and the compiler reads its
 # programs and the library.
@@ -31,7 +31,7 @@ CMAKE
 }
 
 echo "add_subdirectory($root mesh)" | project >"$dir/mine/CMakeLists.txt"
-cmake -S "$dir/mine" -B "$dir/mine/build" -G Ninja -D MESH_OPTIMISE=-O0 >"$dir/log" 2>&1 || fail "cmake"
+CXX="$dir/none" cmake -S "$dir/mine" -B "$dir/mine/build" -G Ninja -D MESH_OPTIMISE=-O0 >"$dir/log" 2>&1 || fail "cmake"
 built() {
     cmake --build "$1" >"$dir/log" 2>&1 || fail "cmake --build"
     for program in game counter; do
