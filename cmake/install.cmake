@@ -37,8 +37,22 @@ install(TARGETS mesh_archive mesh_headers EXPORT mesh COMPONENT development
 install(EXPORT mesh NAMESPACE mesh:: FILE meshTargets.cmake DESTINATION ${package} COMPONENT development)
 install(FILES ${made}/meshConfig.cmake ${made}/meshConfigVersion.cmake DESTINATION ${package} COMPONENT development)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/include/ TYPE INCLUDE COMPONENT development)
-# They name the prefix, which is only known now.
-install(CODE "set(CMAKE_INSTALL_LIBDIR ${CMAKE_INSTALL_LIBDIR})
+# Debian 12 has the archive of libuv under another name, with a package of its own.
+set(static_libuv libuv)
+pkg_check_modules(UV_ARCHIVE QUIET libuv-static)
+if(UV_ARCHIVE_FOUND AND NOT EXISTS "${UV_LIBDIR}/libuv.a")
+    set(static_libuv libuv-static)
+endif()
+# The files find the prefix from their own place, so that the installation can be moved. But pkg-config omits the flags
+# for the system's folders only if they are spelt out, and the prefix is only known now.
+file(RELATIVE_PATH up /${CMAKE_INSTALL_LIBDIR}/pkgconfig /)
+string(REGEX REPLACE "/$" "" up ${up})
+install(CODE "set(pc_prefix [[\${pcfiledir}/${up}]])
+if(CMAKE_INSTALL_PREFIX STREQUAL /usr)
+    set(pc_prefix /usr)
+endif()
+set(static_libuv ${static_libuv})
+set(CMAKE_INSTALL_LIBDIR ${CMAKE_INSTALL_LIBDIR})
 set(CMAKE_INSTALL_INCLUDEDIR ${CMAKE_INSTALL_INCLUDEDIR})
 set(PROJECT_DESCRIPTION \"${PROJECT_DESCRIPTION}\")
 set(PROJECT_VERSION ${PROJECT_VERSION})

@@ -70,7 +70,7 @@ advise_paths() {
         echo "For programs that link libmesh, put $libdir into LD_LIBRARY_PATH, or run:"
         echo "  echo $libdir | sudo tee /etc/ld.so.conf.d/mesh.conf && sudo ldconfig"
     fi
-    if [ "$(pkg-config --variable=libdir mesh 2>/dev/null)" != "$libdir" ]; then
+    if [ "$(realpath -q "$(pkg-config --variable=libdir mesh 2>/dev/null)")" != "$(realpath "$libdir")" ]; then
         echo "For pkg-config to find this installation, run:"
         echo "  export PKG_CONFIG_PATH=$libdir/pkgconfig"
     fi

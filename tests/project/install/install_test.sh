@@ -37,8 +37,8 @@ libdir=$(dirname "$(find "$prefix" -name 'libmesh.so.0')")
 
 "$root/tests/project/install/readme.sh" "$dir"
 
-# pkg-config
-export PKG_CONFIG_PATH="$libdir/pkgconfig" PKG_CONFIG_SYSROOT_DIR="$DESTDIR"
+# pkg-config. The installation is not at its prefix, so its files must find that themselves.
+export PKG_CONFIG_PATH="$libdir/pkgconfig"
 [ "$(pkg-config --modversion mesh)" = "$("$prefix/bin/mesh" --version | cut -d ' ' -f 2)" ] || fail "versions"
 check() {
     said=$(LD_LIBRARY_PATH="$libdir" "./$1") || fail "$1 does not run"
@@ -77,8 +77,7 @@ done
 gcc -std=c11 -g "$root/examples/game/game.c" $flags -o game || fail "game.c"
 LD_LIBRARY_PATH="$libdir" valgrind --quiet --error-exitcode=9 ./game >/dev/null 2>log || fail "valgrind: $(head -n 30 log)"
 
-# The paths of libuv and libcrypto are the system's, so the root is only for what we have installed.
-static=$(PKG_CONFIG_SYSROOT_DIR="" pkg-config --libs mesh-static | sed "s|-L$PREFIX|-L$prefix|")
+static=$(pkg-config --libs mesh-static)
 # shellcheck disable=SC2086 # lists of words
 gcc -std=c11 "$outside/counter.c" -I"$prefix/include" $static -o by-static || fail "the static library"
 # shellcheck disable=SC2086 # lists of words
@@ -86,6 +85,10 @@ gcc -std=c11 readme.c -I"$prefix/include" $static -o readme-static || fail "the 
 ./readme-static | diff readme.txt - || fail "the README with the static library prints something else"
 ! readelf -d by-static | grep -q 'libmesh' || fail "by-static needs the shared library"
 check by-static
+# shellcheck disable=SC2046 # a list of words
+gcc -std=c11 -static "$outside/counter.c" $(pkg-config --static --cflags --libs mesh) -o all-static 2>log ||
+    fail "a fully static link: $(cat log)"
+check all-static
 others=$(nm -g --defined-only "$libdir/libmesh.a" | awk 'NF == 3 && $3 !~ /^mesh_/ { print $3 }')
 [ -z "$others" ] || fail "libmesh.a has other names than mesh_…:" "$others"
 
