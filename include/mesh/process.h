@@ -225,7 +225,8 @@ MESH_API void mesh_detach(mesh_task *task);
 
 /* Runs fn(arg) on a helper thread, where it may make blocking system calls, and waits for it to return. The calling
  * handler is suspended meanwhile: its process handles no other message, but other processes are not delayed. In a plain
- * thread, fn is called directly. fn must not use a mesh_process.
+ * thread, fn is called directly. fn must not use a mesh_process. The helper thread blocks signals, so give a program
+ * that fn starts an empty signal mask (docs/reference/threads.md).
  * While max_threads functions run, further ones wait for at most 30 s: in order of arrival, except that the subjects
  * of live clients take turns.
  * Errors, after which fn has not run: MESH_EINVAL (NULL); in a handler or task, MESH_ESUSPENDED (max_suspended is
