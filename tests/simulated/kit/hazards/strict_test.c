@@ -89,6 +89,30 @@ static void a_stop_keeps_only_a_checkpoint(void **state)
     }
 }
 
+/* The stop begins while terminate waits for its call, so the restore is refused. */
+static void a_passivation_that_a_stop_overtakes_saves_the_state(void **state)
+{
+    const mesh_module module = till_module(false);
+    const mesh_request to = scripted_at("Till", "a");
+    (void)state;
+    for (int steps = 0; steps < 4; steps++) {
+        till_begin(module);
+        mesh_test_strict();
+        (void)till_call("{:reply, {:add, 7}}");
+        (void)scripted_call(till_node, "Other", "o", "{:reply, []}");
+        till_scripts.terminate = "{:call, {\"Other\", \"o\"}, {:defer, []}}";
+        assert_int_equal(mesh_castf(till_node, &to, "[]"), MESH_OK);
+        for (int i = 0; i < steps; i++)
+            (void)mesh_test_step();
+        till_scripts.terminate = NULL;
+        assert_int_equal(mesh_node_stop(till_node), MESH_OK);
+        till_node = scripted_node((mesh_node_options){0});
+        scripted_serve(till_node, &module);
+        assert_string_equal(till_call("{:reply, []}"), "7");
+        till_end();
+    }
+}
+
 /* Returns the status of a child that has a hazard in a strict test, and its standard error. */
 static int run_hazard(const char *on_purpose, char *printed, size_t size)
 {
@@ -132,6 +156,7 @@ int main(void)
         cmocka_unit_test(a_process_that_a_passivation_would_disturb_is_spared),
         cmocka_unit_test(a_kill_or_a_crash_loses_the_changes_since_the_checkpoint),
         cmocka_unit_test(a_stop_keeps_only_a_checkpoint),
+        cmocka_unit_test(a_passivation_that_a_stop_overtakes_saves_the_state),
         cmocka_unit_test(a_hazard_fails_the_test_unless_it_is_on_purpose),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
