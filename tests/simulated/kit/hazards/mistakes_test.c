@@ -1,5 +1,5 @@
 /* A strict test fails for each mistake of a module, unless on_purpose names it, and passes the correct code beside it.
- * Each trial runs in a child, with a node whose log is off. */
+ * Each trial runs in a child, with a node that logs no warnings. */
 #include <math.h>
 #include <signal.h>
 #include <sys/wait.h>
@@ -8,6 +8,7 @@
 #include <mesh_test.h>
 
 #include "support/check.h"
+#include "support/logged.h"
 
 struct account {
     int cents;
@@ -105,10 +106,12 @@ struct trial {
     const char *report;     /* a part of it */
 };
 
+static mesh_log_level log_level = MESH_LOG_ERROR;
+
 static mesh_node *start(const char *name, const mesh_module *module, mesh_store *store, bool joins)
 {
     const mesh_node_options options = {
-        .size = sizeof options, .name = name, .store = store, .log_level = MESH_LOG_ERROR};
+        .size = sizeof options, .name = name, .store = store, .log = logged_sink, .log_level = log_level};
     mesh_node *node = NULL;
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     if (joins)
@@ -287,6 +290,30 @@ static void a_pattern_that_an_earlier_test_has_logged_still_fails(void **state)
     check(&trial, 1);
 }
 
+static void a_plain_test_only_logs_the_hazards(void **state)
+{
+    static const struct trial trials[] = {{DURABLE, CALL, ":twice", .report = "second_reply"},
+                                          {DURABLE, CALL, "{:post, :literal}", .report = "invalid_request"},
+                                          {DURABLE, CALL, ":prefix", .report = "text_as_bytes"},
+                                          {DURABLE, KEEP_RESULT, ":read", .report = "unreleased_result"}};
+    const mesh_module module = {.size = sizeof module,
+                                .name = "Account",
+                                .fields = account_fields,
+                                .handle_call = handle_call,
+                                .durable = true};
+    (void)state;
+    log_level = MESH_LOG_WARN;
+    for (size_t i = 0; i < sizeof trials / sizeof *trials; i++) {
+        mesh_test_begin(1);
+        mesh_node *node = start("a@host", &module, mesh_test_store(), false);
+        act(node, &trials[i]);
+        assert_int_equal(mesh_node_stop(node), MESH_OK);
+        mesh_test_end();
+        assert_logged("WARN * module=Account * hazard=%s*", trials[i].report);
+    }
+    log_level = MESH_LOG_ERROR;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -295,6 +322,7 @@ int main(void)
         cmocka_unit_test(a_mishandled_reply_fails_the_test),
         cmocka_unit_test(correct_code_and_faults_pass),
         cmocka_unit_test(a_pattern_that_an_earlier_test_has_logged_still_fails),
+        cmocka_unit_test(a_plain_test_only_logs_the_hazards),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
