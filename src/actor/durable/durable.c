@@ -34,7 +34,7 @@
 #include "actor/state/merge.h"
 #include "actor/state/release.h"
 #include "actor/state/state.h"
-#include "base/term/fields.h"
+#include "base/term/fields/fields.h"
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
 

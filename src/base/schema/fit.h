@@ -1,5 +1,5 @@
 /* What the reader of one type does with the terms of another, without regard to their elements or fields. These rules
- * mirror the codecs of mesh/cpp/, base/term/fields_read.c and base/term/key.c. No argument is an optional.
+ * mirror the codecs of mesh/cpp/, base/term/fields/read.c and base/term/key.c. No argument is an optional.
  *
  * The values of Elixir, such as a keyword list for a struct, do not count: saved data is not read in those forms. */
 #ifndef BASE_SCHEMA_FIT_H

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 #include "base/schema/fit.h"
-#include "base/term/fields.h"
+#include "base/term/fields/fields.h"
 #include "base/term/items.h"
 #include "base/util/alloc.h"
 #include "base/util/siphash.h"

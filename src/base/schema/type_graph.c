@@ -7,7 +7,7 @@
 #include <mesh/cpp_support.h>
 #include <mesh/module.h>
 
-#include "base/term/fields.h"
+#include "base/term/fields/fields.h"
 #include "base/util/alloc.h"
 #include "base/util/array.h"
 

@@ -5,9 +5,9 @@ mesh_sources(
     canonical.c
     check.c
     elixir_values.c
-    fields.c
-    fields_read.c
-    fields_write.c
+    fields/fields.c
+    fields/read.c
+    fields/write.c
     hash.c
     head.c
     text/inspect.c

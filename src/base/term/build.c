@@ -5,7 +5,7 @@
  * Copies move 16 bytes at a time and may overrun their end; source and destination are padded for that. */
 #include <math.h>
 
-#include "base/term/fields.h"
+#include "base/term/fields/fields.h"
 #include "base/term/head.h"
 #include "base/term/local_buf.h"
 #include "base/term/order.h"

@@ -5,7 +5,7 @@
  * encodings. Captures are buffered, and written to the arguments only if the whole pattern matches. */
 #include "base/term/match.h"
 #include "base/term/block.h"
-#include "base/term/fields.h"
+#include "base/term/fields/fields.h"
 #include "base/term/head.h"
 #include "base/term/wire.h"
 

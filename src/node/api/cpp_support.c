@@ -18,7 +18,7 @@
 #include "base/containers/stack.h"
 #include "base/json/annotation.h"
 #include "base/term/elixir_values.h"
-#include "base/term/fields.h"
+#include "base/term/fields/fields.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/bytes.h"

@@ -13,7 +13,7 @@
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_rows.h"
 #include "actor/durable/rows.h"
-#include "base/term/fields.h"
+#include "base/term/fields/fields.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/bytes.h"

@@ -9,7 +9,7 @@
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "base/term/fields.h"
+#include "base/term/fields/fields.h"
 #include "base/util/alloc.h"
 #include "base/util/hash_table.h"
 

@@ -12,7 +12,7 @@
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "base/term/fields.h"
+#include "base/term/fields/fields.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"

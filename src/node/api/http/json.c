@@ -11,7 +11,7 @@
 #include "base/json/convert.h"
 #include "base/json/convert_typed_read.h"
 #include "base/schema/type_graph.h"
-#include "base/term/fields.h"
+#include "base/term/fields/fields.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/reason.h"

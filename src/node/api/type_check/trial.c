@@ -8,7 +8,7 @@
 
 #include "actor/loader/canary.h"
 #include "actor/runtime/classes.h"
-#include "base/term/fields.h"
+#include "base/term/fields/fields.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/term/snapshot.h"

@@ -4,7 +4,7 @@
 #include <math.h>
 
 #include "base/json/convert.h"
-#include "base/term/fields.h"
+#include "base/term/fields/fields.h"
 #include "simulated/property/term/sample.h"
 #include "support/random.h"
 

@@ -1,5 +1,5 @@
 /* Field tables: their validation, the defaults and owned memory of a struct, and the text of a fault. See fields.h. */
-#include "base/term/fields.h"
+#include "base/term/fields/fields.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 #include <math.h>
 #include <string.h>
 
-#include "base/term/fields.h"
+#include "base/term/fields/fields.h"
 #include "base/term/wire.h"
 #include "base/util/load.h"
 #include "base/util/minmax.h"

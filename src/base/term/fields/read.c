@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/term/elixir_values.h"
-#include "base/term/fields.h"
+#include "base/term/fields/fields.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/load.h"

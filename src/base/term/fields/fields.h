@@ -1,8 +1,8 @@
 /* Field tables (mesh/fields.h): the parts that the reader, the writer, patterns and modules share.
  *
  * All functions recurse over tables, which nest at most MESH_FIELDS_MAX_DEPTH deep, and never over a term. */
-#ifndef BASE_TERM_FIELDS_H
-#define BASE_TERM_FIELDS_H
+#ifndef BASE_TERM_FIELDS_FIELDS_H
+#define BASE_TERM_FIELDS_FIELDS_H
 
 #include <mesh/fields.h>
 
