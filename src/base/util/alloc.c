@@ -7,7 +7,7 @@
 
 #include "base/util/os/journal.h"
 
-static void *alloc_must(void *p, size_t count, size_t size)
+void *alloc_must(void *p, size_t count, size_t size)
 {
     if (p == NULL) {
         fprintf(stderr, "%smesh: out of memory: %zu x %zu bytes\n", journal_prefix(MESH_LOG_ERROR), count, size);

@@ -5,7 +5,10 @@
 
 #include <stddef.h>
 
-/* Like calloc, but prints one line to stderr and aborts instead of returning NULL. Release the result with free. */
+/* Returns the result of an allocation of count times size bytes. If that is NULL, prints one line and aborts. */
+void *alloc_must(void *p, size_t count, size_t size);
+
+/* Like calloc, but aborts in that way instead of returning NULL. Release the result with free. */
 void *must_calloc(size_t count, size_t size);
 
 /* The same for malloc and realloc. size must not be 0. */

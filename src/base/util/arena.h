@@ -1,0 +1,28 @@
+/* Arena: memory that is allocated piece by piece, and freed all at once. It is a list of chunks that double in size, so
+ * NULL is an empty arena. Not thread-safe. */
+#ifndef BASE_UTIL_ARENA_H
+#define BASE_UTIL_ARENA_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct arena {
+    struct arena *next;
+    size_t used, size;
+    _Alignas(max_align_t) uint8_t bytes[];
+};
+
+/* Returns uninitialized memory that is aligned for any type, or NULL without memory. The second form aborts. */
+void *arena_allocate(struct arena **arena, size_t size);
+void *arena_must_allocate(struct arena **arena, size_t size);
+
+/* Whether the arena has allocated the byte at this address. */
+bool arena_contains(const struct arena *arena, const void *address);
+
+/* Moves the memory of `other` to *arena. */
+void arena_join(struct arena **arena, struct arena *other);
+
+void arena_free(struct arena *arena);
+
+#endif
