@@ -73,23 +73,23 @@ template <class... Leading> struct mesh_formatter_ {
     MESH_PICK_(__VA_ARGS__, MESH_FORMAT_3_, MESH_FORMAT_3_, MESH_FORMAT_3_, MESH_FORMAT_3_, MESH_FORMAT_3_,            \
                MESH_FORMAT_3_, MESH_FORMAT_3_, MESH_FORMAT_3_, MESH_FORMAT_3_, MESH_FORMAT_3_, MESH_FORMAT_3_,         \
                MESH_FORMAT_3_, MESH_FORMAT_3_, MESH_FORMAT_3_, MESH_FORMAT_2_, MESH_FORMAT_1_, MESH_FORMAT_0_, 0)      \
-    (function, n, types, spare, leading, __VA_ARGS__)
+    (MESH_FORMAT_, function, n, types, spare, leading, __VA_ARGS__)
 
 /* No piece, one, two, and more pieces after the pattern's position. */
-#define MESH_FORMAT_0_(function, n, types, spare, leading, p)                                                          \
+#define MESH_FORMAT_0_(f, function, n, types, spare, leading, p)                                                       \
     function(MESH_SITE_IF_LITERAL_(#p), MESH_LIST_ leading, p, (const mesh_arg *)NULL, 0)
-#define MESH_FORMAT_1_(function, n, types, spare, leading, p, x)                                                       \
+#define MESH_FORMAT_1_(f, function, n, types, spare, leading, p, x)                                                    \
     MESH_FORMAT_PIECES_(function, n, types, spare, (MESH_LIST_ leading, p, x), (), #p, #x, "", "", )
-#define MESH_FORMAT_2_(function, n, types, spare, leading, p, x, y)                                                    \
+#define MESH_FORMAT_2_(f, function, n, types, spare, leading, p, x, y)                                                 \
     MESH_FORMAT_PIECES_(function, n, types, spare, (MESH_LIST_ leading, p, x), (, y), #p, #x, #y, "", MESH_ARG_(y))
-#define MESH_FORMAT_3_(function, n, types, spare, leading, p, x, y, ...)                                               \
+#define MESH_FORMAT_3_(f, function, n, types, spare, leading, p, x, y, ...)                                            \
     MESH_FORMAT_PIECES_(function, n, types, spare, (MESH_LIST_ leading, p, x), (, y, __VA_ARGS__), #p, #x, #y,         \
                         #__VA_ARGS__, MESH_ARG_OR_SPARE_(spare, y), MESH_TAG_ALL_(__VA_ARGS__))
 #define MESH_TAG_ALL_(...)                                                                                             \
     MESH_PICK_(0, __VA_ARGS__, MESH_EACH_16_, MESH_EACH_15_, MESH_EACH_14_, MESH_EACH_13_, MESH_EACH_12_,              \
                MESH_EACH_11_, MESH_EACH_10_, MESH_EACH_9_, MESH_EACH_8_, MESH_EACH_7_, MESH_EACH_6_, MESH_EACH_5_,     \
                MESH_EACH_4_, MESH_EACH_3_, MESH_EACH_2_, MESH_EACH_1_, 0, 0)                                           \
-    (__VA_ARGS__)
+    (MESH_ARG_, __VA_ARGS__)
 
 /* head: the first n + 2 pieces. tail: the others, each after a comma; they follow again at the end, tagged. text0 to
  * text3: the source of the pattern for each number of commas. The call in __typeof__ checks the leading arguments,

@@ -10,7 +10,7 @@
  *     ~u    any non-negative integer                   the same; a negative integer does not match
  *     ~f    double, float                              double *, from a float or an exactly representable integer
  *     ~b    mesh_bytes: a binary                       mesh_bytes *, a view
- *     ~s    const char *: a binary                     (use ~b)
+ *     ~s    const char *: a binary                     a char[N], in C: a copy with a NUL, if it fits
  *     ~a    const char *, mesh_bytes: an atom          mesh_bytes *, a view
  *     ~o    bool, int: true or false                   bool *
  *     ~t    mesh_term: any term                        mesh_term *, a view (but see list tails below)
@@ -70,6 +70,8 @@ enum mesh_arg_type {
     MESH_ARG_TO_REF,    /* mesh_ref *; mesh_build also accepts it as input */
     MESH_ARG_STRUCT,    /* a const struct and its field table */
     MESH_ARG_TO_STRUCT, /* a struct and its field table; mesh_build also accepts it as input */
+    MESH_ARG_TO_CHARS,  /* an array of char; as.bytes has its address and its size */
+    MESH_ARG_MESSAGE,   /* from mesh_message (mesh/actor.h) */
 };
 
 struct mesh_field;
@@ -126,7 +128,7 @@ MESH_API int mesh_match_args(mesh_term term, const char *pattern, const mesh_arg
 #define mesh_build_at(column, buf, ...)                                                                                \
     mesh_build_site(MESH_SITE_(MESH_FIRST_(__VA_ARGS__, 0)), column, buf, MESH_PATTERN_AND_ARGS_(__VA_ARGS__))
 #define mesh_match_at(column, term, ...)                                                                               \
-    mesh_match_site(MESH_SITE_(MESH_FIRST_(__VA_ARGS__, 0)), column, term, MESH_PATTERN_AND_ARGS_(__VA_ARGS__))
+    mesh_match_site(MESH_SITE_(MESH_FIRST_(__VA_ARGS__, 0)), column, term, MESH_PATTERN_AND_TARGETS_(__VA_ARGS__))
 
 /* mesh_term mesh_constant(const char *literal)
  *
@@ -480,6 +482,7 @@ MESH_ARG_OVERLOAD(mesh_ref *, to_ref)
 template <class T> mesh_arg mesh_arg_of(const T *) = delete; /* keeps other pointer types from converting to bool */
 
 #define MESH_PATTERN_AND_ARGS_(...) __VA_ARGS__
+#define MESH_PATTERN_AND_TARGETS_(...) __VA_ARGS__
 
 /* The initializer list has exactly one element per argument: a spare element would make every call zero the array. */
 template <class... Args>
@@ -525,46 +528,62 @@ static inline mesh_arg mesh_arg_same_(mesh_arg arg)
     return arg;
 }
 
-/* Counts the arguments and expands to `pattern, array of tagged arguments or NULL, count`. */
-#define MESH_PATTERN_AND_ARGS_(...)                                                                                    \
+/* The same for a match, which also takes an array of char. A string literal is no place to write to. */
+#define MESH_TARGET_(value)                                                                                            \
+    mesh_arg_target_(MESH_ARG_(value),                                                                                 \
+                     _Generic((__typeof__(value) *)0, char(*)[]                                                        \
+                              : __builtin_constant_p(value) ? 0 : sizeof(__typeof__(value)), default : 0))
+
+static MESH_INLINE_ mesh_arg mesh_arg_target_(mesh_arg arg, size_t array_size)
+{
+    return array_size == 0 ? arg : (mesh_arg){.type = MESH_ARG_TO_CHARS, .as.bytes = {arg.as.text, array_size}};
+}
+
+#pragma GCC system_header /* keeps the steps of the macros out of gcc's messages */
+
+/* Count the arguments and expand to `pattern, array of tagged arguments or NULL, count`. */
+#define MESH_PATTERN_AND_ARGS_(...) MESH_PATTERN_AND_(MESH_ARG_, __VA_ARGS__)
+#define MESH_PATTERN_AND_TARGETS_(...) MESH_PATTERN_AND_(MESH_TARGET_, __VA_ARGS__)
+#define MESH_PATTERN_AND_(f, ...)                                                                                      \
     MESH_PICK_(__VA_ARGS__, MESH_ARGS_16_, MESH_ARGS_15_, MESH_ARGS_14_, MESH_ARGS_13_, MESH_ARGS_12_, MESH_ARGS_11_,  \
                MESH_ARGS_10_, MESH_ARGS_9_, MESH_ARGS_8_, MESH_ARGS_7_, MESH_ARGS_6_, MESH_ARGS_5_, MESH_ARGS_4_,      \
                MESH_ARGS_3_, MESH_ARGS_2_, MESH_ARGS_1_, MESH_ARGS_0_, 0)                                              \
-    (__VA_ARGS__)
+    (f, __VA_ARGS__)
+
 #define MESH_PICK_(p, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, q, picked, ...) picked
-#define MESH_ARGS_0_(pattern) pattern, (const mesh_arg *)NULL, 0
-#define MESH_ARGS_1_(pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_1_(__VA_ARGS__)}, 1
-#define MESH_ARGS_2_(pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_2_(__VA_ARGS__)}, 2
-#define MESH_ARGS_3_(pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_3_(__VA_ARGS__)}, 3
-#define MESH_ARGS_4_(pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_4_(__VA_ARGS__)}, 4
-#define MESH_ARGS_5_(pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_5_(__VA_ARGS__)}, 5
-#define MESH_ARGS_6_(pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_6_(__VA_ARGS__)}, 6
-#define MESH_ARGS_7_(pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_7_(__VA_ARGS__)}, 7
-#define MESH_ARGS_8_(pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_8_(__VA_ARGS__)}, 8
-#define MESH_ARGS_9_(pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_9_(__VA_ARGS__)}, 9
-#define MESH_ARGS_10_(pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_10_(__VA_ARGS__)}, 10
-#define MESH_ARGS_11_(pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_11_(__VA_ARGS__)}, 11
-#define MESH_ARGS_12_(pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_12_(__VA_ARGS__)}, 12
-#define MESH_ARGS_13_(pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_13_(__VA_ARGS__)}, 13
-#define MESH_ARGS_14_(pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_14_(__VA_ARGS__)}, 14
-#define MESH_ARGS_15_(pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_15_(__VA_ARGS__)}, 15
-#define MESH_ARGS_16_(pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_16_(__VA_ARGS__)}, 16
-#define MESH_EACH_1_(a) MESH_ARG_(a)
-#define MESH_EACH_2_(a, ...) MESH_ARG_(a), MESH_EACH_1_(__VA_ARGS__)
-#define MESH_EACH_3_(a, ...) MESH_ARG_(a), MESH_EACH_2_(__VA_ARGS__)
-#define MESH_EACH_4_(a, ...) MESH_ARG_(a), MESH_EACH_3_(__VA_ARGS__)
-#define MESH_EACH_5_(a, ...) MESH_ARG_(a), MESH_EACH_4_(__VA_ARGS__)
-#define MESH_EACH_6_(a, ...) MESH_ARG_(a), MESH_EACH_5_(__VA_ARGS__)
-#define MESH_EACH_7_(a, ...) MESH_ARG_(a), MESH_EACH_6_(__VA_ARGS__)
-#define MESH_EACH_8_(a, ...) MESH_ARG_(a), MESH_EACH_7_(__VA_ARGS__)
-#define MESH_EACH_9_(a, ...) MESH_ARG_(a), MESH_EACH_8_(__VA_ARGS__)
-#define MESH_EACH_10_(a, ...) MESH_ARG_(a), MESH_EACH_9_(__VA_ARGS__)
-#define MESH_EACH_11_(a, ...) MESH_ARG_(a), MESH_EACH_10_(__VA_ARGS__)
-#define MESH_EACH_12_(a, ...) MESH_ARG_(a), MESH_EACH_11_(__VA_ARGS__)
-#define MESH_EACH_13_(a, ...) MESH_ARG_(a), MESH_EACH_12_(__VA_ARGS__)
-#define MESH_EACH_14_(a, ...) MESH_ARG_(a), MESH_EACH_13_(__VA_ARGS__)
-#define MESH_EACH_15_(a, ...) MESH_ARG_(a), MESH_EACH_14_(__VA_ARGS__)
-#define MESH_EACH_16_(a, ...) MESH_ARG_(a), MESH_EACH_15_(__VA_ARGS__)
+#define MESH_ARGS_0_(f, pattern) pattern, (const mesh_arg *)NULL, 0
+#define MESH_ARGS_1_(f, pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_1_(f, __VA_ARGS__)}, 1
+#define MESH_ARGS_2_(f, pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_2_(f, __VA_ARGS__)}, 2
+#define MESH_ARGS_3_(f, pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_3_(f, __VA_ARGS__)}, 3
+#define MESH_ARGS_4_(f, pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_4_(f, __VA_ARGS__)}, 4
+#define MESH_ARGS_5_(f, pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_5_(f, __VA_ARGS__)}, 5
+#define MESH_ARGS_6_(f, pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_6_(f, __VA_ARGS__)}, 6
+#define MESH_ARGS_7_(f, pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_7_(f, __VA_ARGS__)}, 7
+#define MESH_ARGS_8_(f, pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_8_(f, __VA_ARGS__)}, 8
+#define MESH_ARGS_9_(f, pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_9_(f, __VA_ARGS__)}, 9
+#define MESH_ARGS_10_(f, pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_10_(f, __VA_ARGS__)}, 10
+#define MESH_ARGS_11_(f, pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_11_(f, __VA_ARGS__)}, 11
+#define MESH_ARGS_12_(f, pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_12_(f, __VA_ARGS__)}, 12
+#define MESH_ARGS_13_(f, pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_13_(f, __VA_ARGS__)}, 13
+#define MESH_ARGS_14_(f, pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_14_(f, __VA_ARGS__)}, 14
+#define MESH_ARGS_15_(f, pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_15_(f, __VA_ARGS__)}, 15
+#define MESH_ARGS_16_(f, pattern, ...) pattern, (const mesh_arg[]){MESH_EACH_16_(f, __VA_ARGS__)}, 16
+#define MESH_EACH_1_(f, a) f(a)
+#define MESH_EACH_2_(f, a, ...) f(a), MESH_EACH_1_(f, __VA_ARGS__)
+#define MESH_EACH_3_(f, a, ...) f(a), MESH_EACH_2_(f, __VA_ARGS__)
+#define MESH_EACH_4_(f, a, ...) f(a), MESH_EACH_3_(f, __VA_ARGS__)
+#define MESH_EACH_5_(f, a, ...) f(a), MESH_EACH_4_(f, __VA_ARGS__)
+#define MESH_EACH_6_(f, a, ...) f(a), MESH_EACH_5_(f, __VA_ARGS__)
+#define MESH_EACH_7_(f, a, ...) f(a), MESH_EACH_6_(f, __VA_ARGS__)
+#define MESH_EACH_8_(f, a, ...) f(a), MESH_EACH_7_(f, __VA_ARGS__)
+#define MESH_EACH_9_(f, a, ...) f(a), MESH_EACH_8_(f, __VA_ARGS__)
+#define MESH_EACH_10_(f, a, ...) f(a), MESH_EACH_9_(f, __VA_ARGS__)
+#define MESH_EACH_11_(f, a, ...) f(a), MESH_EACH_10_(f, __VA_ARGS__)
+#define MESH_EACH_12_(f, a, ...) f(a), MESH_EACH_11_(f, __VA_ARGS__)
+#define MESH_EACH_13_(f, a, ...) f(a), MESH_EACH_12_(f, __VA_ARGS__)
+#define MESH_EACH_14_(f, a, ...) f(a), MESH_EACH_13_(f, __VA_ARGS__)
+#define MESH_EACH_15_(f, a, ...) f(a), MESH_EACH_14_(f, __VA_ARGS__)
+#define MESH_EACH_16_(f, a, ...) f(a), MESH_EACH_15_(f, __VA_ARGS__)
 
 #define mesh_build_site mesh_build_here_
 #define mesh_match_site mesh_match_here_

@@ -8,6 +8,7 @@
 #include "base/term/fields/fields.h"
 #include "base/term/head.h"
 #include "base/term/wire.h"
+#include "base/util/bytes.h"
 
 #include <float.h>
 #include <math.h>
@@ -17,6 +18,8 @@ static inline bool match_fits(uint8_t hole, const mesh_arg *arg)
 {
     if (hole <= HOLE_UINT)
         return arg->type >= MESH_ARG_TO_INT8 && arg->type <= MESH_ARG_TO_UINT64 && arg->as.to;
+    if (hole == HOLE_TEXT)
+        return arg->type == MESH_ARG_TO_CHARS;
     return arg->type == pattern_target_of(hole) && arg->type != MESH_ARG_NONE && arg->as.to;
 }
 
@@ -91,7 +94,7 @@ static OFF_PATH const uint8_t *match_capture_scalar(struct capture *f, const uin
     static const uint8_t expected[HOLE_END] = {
         [HOLE_INT] = MESH_TYPE_INT,       [HOLE_UINT] = MESH_TYPE_INT,  [HOLE_FLOAT] = MESH_TYPE_FLOAT,
         [HOLE_BINARY] = MESH_TYPE_BINARY, [HOLE_ATOM] = MESH_TYPE_ATOM, [HOLE_BOOL] = MESH_TYPE_ATOM,
-        [HOLE_PID] = MESH_TYPE_PID,       [HOLE_REF] = MESH_TYPE_REF,
+        [HOLE_PID] = MESH_TYPE_PID,       [HOLE_REF] = MESH_TYPE_REF,   [HOLE_TEXT] = MESH_TYPE_BINARY,
     };
     struct head h;
     if (head_read(at, end, &h) != MESH_OK || (h.type != (enum mesh_type)expected[hole] && hole != HOLE_FLOAT))
@@ -103,6 +106,7 @@ static OFF_PATH const uint8_t *match_capture_scalar(struct capture *f, const uin
     case HOLE_FLOAT:
         return match_capture_double(f, &h) ? h.next : NULL;
     case HOLE_BINARY:
+    case HOLE_TEXT:
         f->as.bytes = (mesh_bytes){h.data, h.count};
         return h.next;
     case HOLE_ATOM:
@@ -162,19 +166,6 @@ const uint8_t *match_capture(struct capture *f, uint8_t hole, enum mesh_arg_type
 {
     f->rest = false;
     return match_capture_here(f, hole, type, t, end);
-}
-
-/* Inline memcmp for the short runs between holes. */
-static ON_PATH bool match_same_bytes(const uint8_t *a, const uint8_t *b, size_t n)
-{
-    if (n < 4)
-        return n == 0 || (a[0] == b[0] && a[n / 2] == b[n / 2] && a[n - 1] == b[n - 1]);
-    if (n < 8)
-        return load_le32(a) == load_le32(b) && load_le32(a + n - 4) == load_le32(b + n - 4);
-    for (size_t i = 0; i + 8 < n; i += 8)
-        if (load_le64(a + i) != load_le64(b + i))
-            return false;
-    return load_le64(a + n - 8) == load_le64(b + n - 8);
 }
 
 /* Copies the rest of a list into a new term, with a header of its own. */
@@ -253,6 +244,10 @@ static int match_stage(const struct match *m, uint32_t i, size_t *column, struct
     const struct capture *f = &m->capture[i];
     struct fields_fault fault;
     *staged = (struct match_staged){{NULL, 0, NULL}, NULL};
+    if (m->args[i].type == MESH_ARG_TO_CHARS)
+        return f->as.bytes.len < m->args[i].as.bytes.len && memchr(f->as.bytes.data, '\0', f->as.bytes.len) == NULL
+                   ? MESH_OK
+                   : MESH_ENOMATCH;
     if (m->args[i].type != MESH_ARG_TO_STRUCT)
         return f->rest ? match_make_rest(f, &staged->rest) : MESH_OK;
     if (fields_check_argument(&m->args[i], true, &fault) != MESH_OK)
@@ -277,6 +272,8 @@ static int match_write_staged(const struct match *m, size_t *column)
             mesh_term_release(&staged[i].rest);
         else if (m->capture[i].rest)
             *(mesh_term *)m->args[i].as.to = staged[i].rest;
+        else if (m->args[i].type == MESH_ARG_TO_CHARS)
+            bytes_to_text(m->args[i].as.to, m->capture[i].as.bytes);
         else if (!staged[i].copy)
             match_write_capture(&m->args[i], &m->capture[i]);
     }
@@ -312,13 +309,13 @@ static ON_PATH int match_checked(const struct mesh_pattern *p, const uint8_t *co
     const uint8_t *t = term->data + from, *end = term->data + term->len;
     for (size_t i = 0; i < count; i++) {
         const size_t at = p->hole[i].at, run = at - from;
-        if (run != 0 && ((size_t)(end - t) < run || !match_same_bytes(code + from, t, run)))
+        if (run != 0 && ((size_t)(end - t) < run || !bytes_equal_few(code + from, t, run)))
             return match_by_structure(p, code, len, column, term, args);
         if ((t = match_capture_here(&captures[i], code[at], args[i].type, t + run, end)) == NULL)
             return MESH_ENOMATCH;
         from = at + 1;
     }
-    if ((size_t)(end - t) != len - from || (t != end && !match_same_bytes(code + from, t, len - from)))
+    if ((size_t)(end - t) != len - from || (t != end && !bytes_equal_few(code + from, t, len - from)))
         return match_by_structure(p, code, len, column, term, args);
     for (size_t i = 0; i < count; i++)
         match_write_capture(&args[i], &captures[i]);
@@ -336,10 +333,15 @@ static OFF_PATH int match_general(struct mesh_pattern *site, size_t *column, con
         error = pattern_reject(&at, p->flag_column);
     if (!error && count != p->count)
         error = pattern_reject(&at, count < p->count ? p->hole[count].column : (uint32_t)strlen(pattern) + 1);
-    for (uint32_t i = 0; !error && i < count; i++)
+    bool has_text = false; /* ~s is staged, and takes no faster path */
+    for (uint32_t i = 0; !error && i < count; i++) {
+        has_text |= args[i].type == MESH_ARG_TO_CHARS;
         if (!match_fits(program.code[p->hole[i].at], &args[i]))
             error = pattern_reject_argument(p, &at, i);
-    if (!error)
+    }
+    if (!error && has_text && term->len > 0)
+        error = match_by_structure(p, program.code, program.len, &at, term, args);
+    else if (!error)
         error = match_checked(p, program.code, program.len, &at, term, args, count, 0);
     if (error == MESH_EINVAL)
         pattern_reject_call(site, pattern, column, at);

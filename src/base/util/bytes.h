@@ -9,6 +9,7 @@
 #include <mesh/bytes.h>
 
 #include "base/util/hot_path.h"
+#include "base/util/load.h"
 
 static inline bool bytes_equal(mesh_bytes a, mesh_bytes b)
 {
@@ -108,6 +109,19 @@ static ON_PATH void copy_few(void *to, const void *from, size_t len)
         t[len / 2] = f[len / 2];
         t[len - 1] = f[len - 1];
     }
+}
+
+/* Inline memcmp for short runs. */
+static ON_PATH bool bytes_equal_few(const uint8_t *a, const uint8_t *b, size_t n)
+{
+    if (n < 4)
+        return n == 0 || (a[0] == b[0] && a[n / 2] == b[n / 2] && a[n - 1] == b[n - 1]);
+    if (n < 8)
+        return load_le32(a) == load_le32(b) && load_le32(a + n - 4) == load_le32(b + n - 4);
+    for (size_t i = 0; i + 8 < n; i += 8)
+        if (load_le64(a + i) != load_le64(b + i))
+            return false;
+    return load_le64(a + n - 8) == load_le64(b + n - 8);
 }
 
 /* Copies any number of bytes; fast for short lengths. from may be NULL if len is 0. */

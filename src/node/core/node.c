@@ -72,7 +72,7 @@ static void node_log_pattern_error(const char *pattern, size_t column)
         log, MESH_LOG_WARN, "invalid pattern or mismatched arguments", log_bytes("pattern", mesh_str(pattern)),
         log_number("column", (int64_t)column),
         log_bytes("hint", mesh_str("check the syntax, and give each hole its argument: ~i an integer, ~b mesh_bytes, "
-                                   "~s a string; mesh_match takes pointers, and no ~s (mesh/pattern.h)")));
+                                   "~s a string; mesh_match takes pointers, and for ~s a char[N] (mesh/pattern.h)")));
 }
 
 int node_create(const mesh_node_options *options, struct mesh_node **node)
