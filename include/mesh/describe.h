@@ -1,6 +1,6 @@
 /* Descriptions of modules, for typed routes over HTTP, `mesh describe` and /openapi.json (docs/http.md).
  *
- * A typed C++ actor has one already. A C module lists the messages that its handlers match:
+ * A typed actor has one already. Any other C module lists the messages that its handlers match:
  *
  *     static const mesh_method device_methods[] = {
  *         MESH_METHOD("move", place_fields, NULL), MESH_METHOD("where", NULL, place_fields), {0}};
@@ -12,7 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include <mesh/term.h>
+#include <mesh/fields.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -38,6 +38,30 @@ typedef struct mesh_method {
         }                                                                                                              \
     }
 
+/* A method of MESH_METHODS (mesh/actor.h), to which reserved[0] of its mesh_method points. Internal. */
+typedef struct mesh_typed_method_ {
+    uint8_t prefix[4]; /* of its message, before the name: a tuple's tag and arity, and an atom's tag and length */
+    char name[124];
+    const char *module;
+    const mesh_field *parameters; /* as members of the frame */
+    mesh_field result;            /* zeroed for void */
+    uint32_t frame_size;
+    bool is_const;
+} mesh_typed_method_;
+
+/* The beginning of a frame: the struct that holds the arguments of a method. Internal. */
+typedef struct mesh_frame_ {
+    const mesh_typed_method_ *method;
+    void *result;
+    bool is_unfit; /* an integer does not fit its parameter */
+} mesh_frame_;
+
+/* Calls the method of a frame. reserved[1] of each mesh_method points to it. Internal. */
+struct mesh_process;
+typedef struct mesh_dispatcher_ {
+    int (*serve)(struct mesh_process *self, void *state, mesh_frame_ *frame);
+} mesh_dispatcher_;
+
 /* The kind of a mesh_shape, and its use of the members. The numbers are part of the ABI. Internal. */
 enum mesh_shape_kind {
     MESH_SHAPE_ANY_,
@@ -58,7 +82,7 @@ enum mesh_shape_kind {
     MESH_SHAPE_VARIANT_,  /* parts: the alternatives; labels: their tags, which may be digits, or "" for the index */
     MESH_SHAPE_DURATION_, /* one part: the count of periods of min / max seconds */
     MESH_SHAPE_TIME_,     /* the same, since 1970 */
-    MESH_SHAPE_METHOD_,   /* parts: the result, and then the parameters; min is 1 if const, and max is 1 in C++ */
+    MESH_SHAPE_METHOD_,   /* parts: the result, and then the parameters; min is 1 if const, and max is 1 if typed */
     MESH_SHAPE_CLIENTS_,  /* the same, for a method that only live clients invoke, without its first parameter */
     MESH_SHAPE_MODULE_,   /* parts: the methods, and then the state; labels: their names; min is 1 with details */
     MESH_SHAPE_KINDS_

@@ -53,7 +53,8 @@
     X(EBADHEADER, "malformed or reserved HTTP header")                                                                 \
     X(EBADCRON, "malformed cron expression, or one that never matches")                                                \
     X(ENOZONE, "this node has no time zone of this name")                                                              \
-    X(EBADJSON, "malformed JSON, or JSON that does not fit the type")
+    X(EBADJSON, "malformed JSON, or JSON that does not fit the type")                                                  \
+    X(EREFUSED, "the method has refused the call")
 
 enum mesh_error {
     MESH_OK = 0,

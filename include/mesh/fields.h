@@ -60,6 +60,12 @@ enum mesh_field_kind {
     MESH_FIELD_DROPPED_,
     MESH_FIELD_CONVERT_,
     MESH_FIELD_UNSAVED_,
+    MESH_FIELD_TEXT_, /* a const char *. This kind and the next two are copied */
+    MESH_FIELD_BYTES_,
+    MESH_FIELD_VIEW_, /* a mesh_term. Also the count_kind of a MESH_REST that is copied */
+    MESH_FIELD_CLIENT_,
+    MESH_FIELD_REQUESTER_,
+    MESH_FIELD_LIST_, /* only a count_kind: the row is the only one of a MESH_LIST */
 };
 
 /* A conversion for MESH_CONVERT: sets members of the struct `object` from value, which is valid until it returns. It
@@ -71,14 +77,14 @@ typedef int (*mesh_convert_fn)(void *object, mesh_term value);
 typedef struct mesh_field {
     const char *name;
     uint8_t kind;        /* enum mesh_field_kind; for an array, that of its elements */
-    uint8_t count_size;  /* of an array's count, in bytes; 0 if the member is not an array */
+    uint8_t count_size;  /* of an array's count, in bytes; 0 if it has none */
     uint8_t count_kind;  /* whether the count is signed */
     uint32_t owner_size; /* of the struct that has the member; 0 if the row names none */
     uint32_t offset;
-    uint32_t size; /* of the member, or of an array's element */
-    uint32_t capacity, count_offset;
-    uint32_t name_count; /* of an enum */
-    const void *details; /* a struct's table, an enum's names, or a default value */
+    uint32_t size;                   /* of the member, or of an array's element */
+    uint32_t capacity, count_offset; /* of an array */
+    uint32_t name_count;             /* of an enum */
+    const void *details;             /* a struct's table, an enum's names, or a default value */
     mesh_convert_fn convert;
     const char *owner_name;      /* NULL in a row from before release 0.5, which had reserved the space from here on */
     uint32_t align, owner_align; /* of the member, and of its struct */
@@ -120,18 +126,18 @@ MESH_API void mesh_struct_free(mesh_arg value);
 
 /* ---- Rows for members. T is the struct's type. A member of an unsuitable type does not compile ---- */
 
-/* A number, bool, char[N], char * or mesh_term. */
-#define MESH_FIELD(T, member) {MESH_ROW_(T, member, MESH_OF_(T, member)), .kind = MESH_KIND_(MESH_OF_(T, member))}
+/* A number, bool, const char * or mesh_bytes, or a fixed array of one; a char[N], char * or mesh_term. */
+#define MESH_FIELD(T, member) {MESH_FIELD_ROW_(T, member, __typeof__(MESH_OF_(T, member)))}
 
 /* An enum, as an atom. names is an array of strings, indexed by value; NULL marks a gap. Only the strings are
  * saved, so a renamed constant keeps its string. */
 #define MESH_ENUM(T, member, names) {MESH_ROW_(T, member, MESH_OF_(T, member)), MESH_NAMES_(MESH_OF_(T, member), names)}
 
-/* A nested struct, with its own table. */
+/* A nested struct, with its own table; also a MESH_LIST (mesh/actor.h). */
 #define MESH_STRUCT(T, member, fields)                                                                                 \
     {MESH_ROW_(T, member, MESH_OF_(T, member)), MESH_TABLE_(MESH_OF_(T, member), fields)}
 
-/* MESH_ARRAY(T, member, count): an array of a type that MESH_FIELD takes; the integer member `count`, which has no row
+/* MESH_ARRAY(T, member, count): an array of a type that MESH_FIELD takes alone; the integer member `count`, which has no row
  * of its own, has its length.
  * MESH_ARRAY(T, member, count, fields): an array of structs.
  * MESH_ENUM_ARRAY(T, member, count, names): an array of enums. */
@@ -180,6 +186,8 @@ static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *da
     return (mesh_arg){.type = fits ? type : MESH_ARG_NONE, .as.object = {fields, data}};
 }
 
+#pragma GCC system_header /* keeps the steps of the macros out of gcc's messages */
+
 #define MESH_NOT_VOID_(p) _Generic(p, void *: (char *)0, const void *: (const char *)0, default: (p))
 #define MESH_TARGET_SIZE_(p)                                                                                           \
     (_Generic(p, void *: 0, const void *: 0, default: sizeof *MESH_NOT_VOID_(p)) +                                     \
@@ -190,20 +198,42 @@ static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *da
 #define MESH_OF_(T, member) (((T *)0)->member)
 #define MESH_THIRD_(a, b, c, ...) c
 #define MESH_REQUIRE_(condition, text) (0 * sizeof(struct { _Static_assert(condition, text); int unused; }))
+#define MESH_PLACE_(T, member, at, type)                                                                               \
+    .name = #member, .owner_size = sizeof(T), .offset = at, .owner_name = #T, .align = __alignof__(type),              \
+    .owner_align = __alignof__(T)
 #define MESH_ROW_(T, member, element)                                                                                  \
-    .name = #member, .owner_size = sizeof(T), .offset = offsetof(T, member), .size = sizeof(element),                   \
-    .owner_name = #T, .align = __alignof__(MESH_OF_(T, member)), .owner_align = __alignof__(T)
+    MESH_PLACE_(T, member, offsetof(T, member), MESH_OF_(T, member)), .size = sizeof(element)
 
-#define MESH_INTEGER_KINDS_                                                                                            \
-    char *: CHAR_MIN < 0 ? MESH_FIELD_INT_ : MESH_FIELD_UINT_, signed char *: MESH_FIELD_INT_,                         \
-    short *: MESH_FIELD_INT_, int *: MESH_FIELD_INT_, long *: MESH_FIELD_INT_, long long *: MESH_FIELD_INT_,           \
-    unsigned char *: MESH_FIELD_UINT_, unsigned short *: MESH_FIELD_UINT_, unsigned *: MESH_FIELD_UINT_,               \
-    unsigned long *: MESH_FIELD_UINT_, unsigned long long *: MESH_FIELD_UINT_
-#define MESH_INTEGER_KIND_(value) _Generic(&(value), MESH_INTEGER_KINDS_)
+/* X(type, kind) for the types that may also be the elements of a fixed array. */
+#define MESH_INTEGER_TYPES_(X)                                                                                         \
+    X(signed char, MESH_FIELD_INT_) X(short, MESH_FIELD_INT_) X(int, MESH_FIELD_INT_) X(long, MESH_FIELD_INT_)         \
+    X(long long, MESH_FIELD_INT_) X(unsigned char, MESH_FIELD_UINT_) X(unsigned short, MESH_FIELD_UINT_)               \
+    X(unsigned, MESH_FIELD_UINT_) X(unsigned long, MESH_FIELD_UINT_) X(unsigned long long, MESH_FIELD_UINT_)
+#define MESH_PLAIN_TYPES_(X)                                                                                           \
+    MESH_INTEGER_TYPES_(X) X(float, MESH_FIELD_FLOAT_) X(double, MESH_FIELD_FLOAT_) X(bool, MESH_FIELD_BOOL_)          \
+    X(const char *, MESH_FIELD_TEXT_) X(mesh_bytes, MESH_FIELD_BYTES_)
+#define MESH_CHAR_KIND_ (CHAR_MIN < 0 ? MESH_FIELD_INT_ : MESH_FIELD_UINT_)
+#define MESH_IF_POINTER_(T, kind) T *: kind,
+
+#define MESH_INTEGER_KIND_(value) _Generic(&(value), MESH_INTEGER_TYPES_(MESH_IF_POINTER_) char *: MESH_CHAR_KIND_)
 #define MESH_KIND_(value)                                                                                              \
-    _Generic(&(value), MESH_INTEGER_KINDS_, float *: MESH_FIELD_FLOAT_, double *: MESH_FIELD_FLOAT_,                     \
-        bool *: MESH_FIELD_BOOL_, char(*)[sizeof(value)]: MESH_FIELD_CHARS_, char **: MESH_FIELD_STRING_,               \
-        mesh_term *: MESH_FIELD_TERM_)
+    _Generic(&(value), MESH_PLAIN_TYPES_(MESH_IF_POINTER_) char *: MESH_CHAR_KIND_,                                    \
+        char(*)[sizeof(value)]: MESH_FIELD_CHARS_, char **: MESH_FIELD_STRING_, mesh_term *: MESH_FIELD_TERM_)
+
+/* The code of a member's type is its kind, plus 256 times the size of an element if it is a fixed array. It is 0 for an
+ * unsuitable type. The further arguments give the codes of further types. */
+#define MESH_CODES_(T, kind) T *: kind, T (*)[]: kind + 256 * sizeof(T),
+#define MESH_CODE_(type, ...)                                                                                          \
+    _Generic((type *)0, MESH_PLAIN_TYPES_(MESH_CODES_) __VA_ARGS__ char *: MESH_CHAR_KIND_,                            \
+        char (*)[]: MESH_FIELD_CHARS_, default: 0)
+#define MESH_CODED_ROW_(T, member, at, type, code)                                                                     \
+    MESH_PLACE_(T, member, at, type), .kind = (code) % 256,                                                            \
+    .size = MESH_ELEMENT_SIZE_(type, code), .capacity = (code) < 256 ? 0 : sizeof(type) / MESH_ELEMENT_SIZE_(type, code)
+#define MESH_ELEMENT_SIZE_(type, code) ((code) < 256 ? sizeof(type) : (code) / 256)
+#define MESH_FIELD_ROW_(T, member, type)                                                                               \
+    MESH_CODED_ROW_(T, member, offsetof(T, member), type, MESH_OWNED_CODE_(type)),                                                       \
+    .count_kind = MESH_REQUIRE_(MESH_OWNED_CODE_(type), "MESH_FIELD cannot take the type of " #member)
+#define MESH_OWNED_CODE_(type) MESH_CODE_(type, char **: MESH_FIELD_STRING_, mesh_term *: MESH_FIELD_TERM_,)
 
 #define MESH_NAMES_(value, names)                                                                                      \
     .kind = MESH_FIELD_ENUM_ + 0 * MESH_INTEGER_KIND_(value),                                                          \

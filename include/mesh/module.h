@@ -141,14 +141,15 @@ typedef struct mesh_module {
      * neither logged, nor do they fail a strict test (docs/reference/hazards.md). Other names, such as "crash", only
      * excuse a warning in a strict test (docs/testing.md). Optional, and not copied. */
     const char *on_purpose;
-    uint32_t traits; /* private: of a C++ class */
+    uint32_t traits; /* private: of a C++ class or a typed actor */
 } mesh_module;
 
 /* The traits of a mesh_module. The numbers are part of the ABI. Internal. */
 enum {
-    MESH_MODULE_CLASS_ = 1,        /* it is a C++ class */
-    MESH_MODULE_HAS_STATE_ = 2,    /* which is not empty */
-    MESH_MODULE_PLAIN_RESTORE_ = 4 /* whose restore only reads the fields */
+    MESH_MODULE_CLASS_ = 1,         /* it is a C++ class */
+    MESH_MODULE_HAS_STATE_ = 2,     /* which is not empty */
+    MESH_MODULE_PLAIN_RESTORE_ = 4, /* whose restore only reads the fields */
+    MESH_MODULE_TYPED_ = 8          /* it is a MESH_ACTOR of C */
 };
 
 /* The identity of a process whose snapshot a mesh_store saves or loads. */

@@ -1,10 +1,8 @@
 /* Plugins: packaging modules as a shared object, and loading one into a node.
  *
- * A plugin defines its modules and lists them once:
+ * A plugin exports each MESH_ACTOR, in C and in C++. It lists any other modules once:
  *
  *   MESH_PLUGIN(&room, &lobby);
- *
- * In C++, each MESH_ACTOR adds a module, with or without MESH_PLUGIN.
  *
  * Build it as a shared object that is not linked with this library. The loading program provides the library's
  * functions, so it must be linked with libmesh.so, or with libmesh.a and -rdynamic.
@@ -39,7 +37,9 @@ extern "C" {
 #define MESH_PLUGIN_MAGIC 0x4e4947554c50484du /* "MHPLUGIN" as a little-endian integer */
 #define MESH_PLUGIN_VERSION 1u /* raised when the layout or meaning of mesh_plugin or mesh_module changes */
 #define MESH_PLUGIN_SYMBOL "mesh_plugin_entry"
-#define MESH_PLUGIN_ACTORS_SYMBOL "mesh_plugin_actors" /* a function that returns the mesh_plugin of MESH_ACTOR */
+#define MESH_PLUGIN_ACTORS_SYMBOL                                                                                      \
+    "mesh_plugin_actors" /* a function that returns the mesh_plugin of MESH_ACTOR in C++ */
+#define MESH_PLUGIN_ACTOR_PREFIX_ "mesh_plugin_actor_" /* of a pointer to the module of each MESH_ACTOR in C */
 #define MESH_PLUGIN_MODULES_MAX 1024u                  /* maximum number of modules in one plugin */
 
 /* The table of modules that a plugin exports. MESH_PLUGIN defines it. */

@@ -27,9 +27,10 @@
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
-#include "actor/runtime/process/typed_state.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/typed/scratch.h"
+#include "actor/runtime/typed/typed_state.h"
 #include "actor/state/load_slots.h"
 #include "actor/state/merge.h"
 #include "actor/state/release.h"
@@ -247,7 +248,8 @@ static const struct state_ops durable_ops = {
     .release_gate = gate_release,
 };
 
-static const struct fields_host durable_fields_host = {.is_in_row = tables_is_in_row, .warn = typed_state_warn};
+static const struct fields_host durable_fields_host = {
+    .is_in_row = tables_is_in_row, .warn = typed_state_warn, .memory = scratch_memory_here};
 
 void durable_init(struct durable *durable, struct runtime *rt, const mesh_store *store)
 {

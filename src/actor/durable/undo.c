@@ -81,7 +81,7 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
     const bool restores = refusal->ends_chain || (c->self.requests.access != ACCESS_READS && undo_shows_change(c, u));
     LOCAL_BUF(saved);
     /* Only a destructor would drop the deferred replies that the discarded state holds. */
-    if (restores && !actor_is_typed(a) && actor_has_deferred(a))
+    if (restores && !mesh_shape_is_typed_(actor_module(a)->declared.shape) && actor_has_deferred(a))
         return false;
     callback_withdraw_requests(c);
     user_begin(c->worker);

@@ -100,6 +100,11 @@ static bool elf_is_safe_to_share(const char *name)
            strstr(name, "E10mesh_site_") != NULL;
 }
 
+static bool elf_is_actor(const char *name)
+{
+    return strncmp(name, MESH_PLUGIN_ACTOR_PREFIX_, strlen(MESH_PLUGIN_ACTOR_PREFIX_)) == 0;
+}
+
 static void elf_read_symbols(mesh_bytes table, mesh_bytes strings, struct elf_object *object)
 {
     Elf64_Sym symbol;
@@ -110,7 +115,7 @@ static void elf_read_symbols(mesh_bytes table, mesh_bytes strings, struct elf_ob
         if (symbol.st_shndx == SHN_UNDEF || symbol.st_name >= strings.len)
             continue;
         const char *name = (const char *)strings.data + symbol.st_name;
-        if (strcmp(name, MESH_PLUGIN_SYMBOL) == 0 || strcmp(name, MESH_PLUGIN_ACTORS_SYMBOL) == 0)
+        if (strcmp(name, MESH_PLUGIN_SYMBOL) == 0 || strcmp(name, MESH_PLUGIN_ACTORS_SYMBOL) == 0 || elf_is_actor(name))
             object->is_library = false;
         if (ELF64_ST_BIND(symbol.st_info) == STB_GNU_UNIQUE && !elf_is_safe_to_share(name) && object->unique == NULL)
             object->unique = name;
@@ -161,6 +166,15 @@ static bool elf_binds_to(const struct elf_object *library, const char *name, boo
             strcmp(elf_symbol_name(library, &symbol), name) == 0)
             return true;
     return false;
+}
+
+const char *elf_next_actor(const struct elf_object *object, size_t *index)
+{
+    Elf64_Sym symbol;
+    while (elf_entry(object->symbols, (*index)++, &symbol, sizeof symbol))
+        if (symbol.st_shndx != SHN_UNDEF && elf_is_actor(elf_symbol_name(object, &symbol)))
+            return elf_symbol_name(object, &symbol);
+    return NULL;
 }
 
 const char *elf_find_binding(const struct elf_object *library, const struct elf_object *module)

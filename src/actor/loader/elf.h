@@ -30,6 +30,9 @@ struct elf_object {
 /* Returns MESH_PLUGIN_FINE and sets *object, or returns MESH_PLUGIN_NOT_ELF, _NOT_SHARED or _TRUNCATED. */
 mesh_plugin_problem elf_read(mesh_bytes file, struct elf_object *object);
 
+/* Returns the next symbol of a MESH_ACTOR in C from *index on, which begins at 0, or NULL. */
+const char *elf_next_actor(const struct elf_object *object, size_t *index);
+
 /* Returns the name of a definition in `module` that `library` needs or has a weak default for, or NULL. */
 const char *elf_find_binding(const struct elf_object *library, const struct elf_object *module);
 

@@ -15,6 +15,7 @@
 
 #include "actor/loader/private_copy.h"
 #include "base/util/alloc.h"
+#include "base/util/array.h"
 
 static pthread_mutex_t plugin_image_mutex =
     PTHREAD_RECURSIVE_MUTEX_INITIALIZER_NP;    /* a constructor may load a plugin */
@@ -179,6 +180,13 @@ static struct plugin_image *plugin_image_add(void *handle, const char *path, con
     image->fd = -1;
     image->shared_symbol = must_strdup(file->elf.unique != NULL ? file->elf.unique : "");
     build_init(&image->build, (uintptr_t)plugin_image_link_map(handle)->l_ld);
+    const char *symbol;
+    for (size_t index = 0, capacity = 0; (symbol = elf_next_actor(&file->elf, &index)) != NULL;) {
+        const mesh_module *const *actor = dlsym(handle, symbol);
+        if (image->actor_count == capacity)
+            ARRAY_MUST_GROW(image->actors, capacity, 4);
+        image->actors[image->actor_count++] = actor != NULL ? *actor : NULL;
+    }
     image->next = plugin_image_list;
     plugin_image_list = image;
     return image;
@@ -256,6 +264,7 @@ static void plugin_image_unload(struct plugin_image *image)
     *at = image->next;
     dlclose(image->handle);
     build_fini(&image->build);
+    free(image->actors);
     free(image->shared_symbol);
     free(image->pinned);
     free(image->alias);

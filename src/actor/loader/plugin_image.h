@@ -25,7 +25,9 @@ struct plugin_image {
     char *pinned; /* why it cannot be reloaded, or NULL */
     struct module_file_id id;
     struct build build;
-    char *shared_symbol; /* the first STB_GNU_UNIQUE symbol, or "" */
+    char *shared_symbol;        /* the first STB_GNU_UNIQUE symbol, or "" */
+    const mesh_module **actors; /* those of MESH_ACTOR in C */
+    size_t actor_count;
     bool accepted;       /* a node has registered its modules */
     _Atomic int fd;      /* of the copy until it is retired, else -1 */
     struct stat status;  /* of fd */

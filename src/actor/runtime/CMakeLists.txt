@@ -75,7 +75,10 @@ mesh_sources(
     message/timers.c
     metrics/tracing.c
     scheduler/trim.c
-    process/typed_state.c
+    typed/methods.c
+    typed/pointers.c
+    typed/scratch.c
+    typed/typed_state.c
     reload/versions.c
     process/wait_group.c
     scheduler/watchdog.c

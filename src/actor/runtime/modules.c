@@ -6,11 +6,12 @@
 
 #include "actor/runtime/hazards/losses.h"
 #include "actor/runtime/process/guard.h"
-#include "actor/runtime/process/typed_state.h"
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/reload/versions.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/typed/typed_state.h"
+#include "base/term/fields/method.h"
 #include "base/util/alloc.h"
 #include "base/util/build_id.h"
 #include "base/util/log/limits.h"
@@ -62,9 +63,11 @@ static bool module_equals(const mesh_module *one, const mesh_module *other)
            bytes_equal(mesh_str(a.on_purpose), mesh_str(b.on_purpose));
 }
 
-/* Returns the address of one of a module's callbacks, or 0. */
+/* Returns an address in the object that has a module's code, or 0. */
 static uintptr_t module_code_of(const mesh_module *ops)
 {
+    if (module_is_typed_c(ops))
+        return (uintptr_t)ops->methods;
     const uintptr_t callbacks[] = {(uintptr_t)ops->handle_call, (uintptr_t)ops->handle_cast,
                                    (uintptr_t)ops->handle_info, (uintptr_t)ops->init,
                                    (uintptr_t)ops->restore,     (uintptr_t)ops->terminate};
@@ -80,6 +83,8 @@ void module_init(struct module *m, struct runtime *rt, const mesh_module *defini
     m->ops.name = must_strdup(definition->name);
     build_init(&m->build, module_code_of(&m->ops));
     m->declared = m->ops;
+    m->pointers = m->ops.fields != NULL ? (uint8_t)fields_pointers(m->ops.fields) : 0;
+    m->is_plain = (m->pointers & FIELDS_COPIED) == 0 && !rt->options.guard_states;
     typed_state_wrap(&m->ops);
     if (rt->kinds.wrap != NULL)
         rt->kinds.wrap(rt, m);

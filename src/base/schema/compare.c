@@ -105,7 +105,8 @@ void compare_suggest_conversion(struct comparison *c, const char *otherwise)
                      : c->saved.id.kind == SCHEMA_METHOD ? "add a method with a new name"
                                                          : "read both forms in restore");
     else if (c->next.flags & SCHEMA_IN_C)
-        reason_write(&c->remedy, "%s, or add the row `MESH_CONVERT(\"%s\", function)`", otherwise, p->place->label);
+        reason_write(&c->remedy, "%s, or add the row `%s\"%s\", function)`", otherwise, COMPARE_ROW(c, "MESH_CONVERT"),
+                     p->place->label);
     else
         reason_write(&c->remedy, "%s, or convert \"%s\" in `static void upgrade_fields(mesh::rest &fields)` of %s",
                      otherwise, p->place->label, p->parent->next->name);

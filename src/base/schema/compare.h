@@ -65,4 +65,7 @@ bool compare_spend(struct comparison *c, size_t steps);
 void compare_members(struct comparison *c);
 void compare_alternatives(struct comparison *c);
 
+/* The beginning of a row of a field table in a remedy, up to its first argument. */
+#define COMPARE_ROW(c, macro) ((c)->next.flags & SCHEMA_SHORT_ROWS ? "(" macro ", " : macro "(")
+
 #endif

@@ -52,7 +52,7 @@ static void compare_suggest_name(struct comparison *c, const char *member, const
     else if (c->at->next->kind == MESH_SHAPE_ENUM_)
         reason_write(&c->remedy, "write `\"%s\"` in place of \"%s\" in the enum's names", label, member);
     else
-        reason_write(&c->remedy, "add `MESH_RENAMED(\"%s\")` after the row of %s", label, member);
+        reason_write(&c->remedy, "add `%s\"%s\")` after the row of %s", COMPARE_ROW(c, "MESH_RENAMED"), label, member);
 }
 
 static void compare_gone(struct comparison *c, const struct catalog_part *gone, const struct catalog_part *heir)
@@ -69,12 +69,13 @@ static void compare_gone(struct comparison *c, const struct catalog_part *gone, 
     else if (next->kind == MESH_SHAPE_ENUM_)
         compare_suggest_conversion(c, "keep the value");
     else if (heir != NULL && in_c)
-        reason_write(remedy, "add the row `MESH_CONVERT(\"%s\", function)`", gone->label);
+        reason_write(remedy, "add the row `%s\"%s\", function)`", COMPARE_ROW(c, "MESH_CONVERT"), gone->label);
     else if (heir != NULL)
         reason_write(remedy, "convert it in `static void upgrade_fields(mesh::rest &fields)`");
     const char *before = heir != NULL ? ", or " : "";
     if (next->kind == MESH_SHAPE_STRUCT_ && in_c)
-        reason_write(remedy, "%s%sdiscard it with the row `MESH_DROPPED(\"%s\")`", remedy->text, before, gone->label);
+        reason_write(remedy, "%s%sdiscard it with the row `%s\"%s\")`", remedy->text, before,
+                     COMPARE_ROW(c, "MESH_DROPPED"), gone->label);
     else if (next->kind == MESH_SHAPE_STRUCT_)
         reason_write(remedy, "%s%sdiscard it with `MESH_DROPPED_FIELDS(%s%s);`", remedy->text, before, next->name,
                      c->unread.text);
@@ -121,8 +122,8 @@ static void compare_added(struct comparison *c, const struct catalog_part *added
     /* The other names of a MESH_RENAMED precede the one that is written. */
     for (const struct catalog_part *p = added; p != c->at->next->parts && p[-1].declared[0] == '\0'; p--)
         if (p[-1].type == added->type && compare_reader(c->at->saved, p[-1].label) != NULL) {
-            reason_write(&c->remedy, "if a value has both fields, merge them with `MESH_CONVERT(\"%s\", function)`",
-                         p[-1].label);
+            reason_write(&c->remedy, "if a value has both fields, merge them with `%s\"%s\", function)`",
+                         COMPARE_ROW(c, "MESH_CONVERT"), p[-1].label);
             compare_report(c, SCHEMA_ONE_WAY, p[-1].label, "it is now saved as %s, where the older build misses it",
                            added->label);
         }

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 #include "base/schema/fit.h"
-#include "base/term/fields/fields.h"
+#include "base/term/fields/method.h"
 #include "base/term/items.h"
 #include "base/util/alloc.h"
 #include "base/util/siphash.h"
@@ -88,12 +88,15 @@ static int schema_add_class(struct item_list *parts, const mesh_shape *shape, co
 
 static void schema_add_c_module(struct item_list *parts, const mesh_module *module)
 {
-    const uint32_t flags = SCHEMA_IN_C | SCHEMA_OWN_HANDLERS;
+    const bool has_handlers = !module_is_typed_c(module) || module->handle_cast != NULL || module->handle_info != NULL;
+    const bool is_listed = module->fields != NULL && fields_tag(module->fields) != NULL;
+    const uint32_t flags = SCHEMA_IN_C | (has_handlers ? SCHEMA_OWN_HANDLERS : 0) | (is_listed ? SCHEMA_SHORT_ROWS : 0);
     struct fields_fault fault;
     if (module->fields != NULL && fields_check(module->fields, fields_size(module->fields), false, &fault) == MESH_OK)
         schema_add(parts, SCHEMA_STATE, "", flags, TYPE_GRAPH_TABLE, module->fields);
     for (const mesh_method *m = module->methods; m != NULL && m->name != NULL; m++)
-        schema_add(parts, SCHEMA_METHOD, m->name, flags, TYPE_GRAPH_METHOD, m);
+        if (method_type_of(m) == NULL || !method_is_client(method_type_of(m)->parameters))
+            schema_add(parts, SCHEMA_METHOD, m->name, flags, TYPE_GRAPH_METHOD, m);
 }
 
 int schema_of_module(const mesh_module *module, mesh_buf *out)

@@ -13,6 +13,7 @@ enum {
     SCHEMA_OWN_RESTORE = 8,   /* the module's own code reads the state */
     SCHEMA_OWN_HANDLERS = 16, /* and the messages that name no method */
     SCHEMA_OLD_BINARY = 32,
+    SCHEMA_SHORT_ROWS = 64, /* it is in C, and uses MESH_FIELDS */
 };
 
 struct schema_part {

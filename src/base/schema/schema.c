@@ -73,7 +73,7 @@ static void schema_report_gone(struct comparison *c, mesh_term saved, mesh_term 
         reason_write(&c->remedy,
                      "keep a table of that name in MESH_TABLES, or write `MESH_DROPPED_TABLES(%s%s, \"%.*s\");`",
                      found.owner.text, found.dropped.text, SCHEMA_PRINTED(id->name));
-    else if (has_heir)
+    else if (has_heir && !(found.flags & SCHEMA_IN_C))
         reason_write(&c->remedy, "write `MESH_SAVED_AS(%s, %s, %.*s);`", found.owner.text, found.heir.text,
                      SCHEMA_PRINTED(id->name));
     else

@@ -7,9 +7,11 @@
 #include <mesh/cpp_support.h>
 #include <mesh/module.h>
 
-#include "base/term/fields/fields.h"
+#include "base/json/convert_typed_read.h"
+#include "base/term/fields/method.h"
 #include "base/util/alloc.h"
 #include "base/util/array.h"
+#include "base/util/reason.h"
 
 static const struct {
     mesh_shape shape;
@@ -104,15 +106,6 @@ static mesh_shape type_graph_module(struct type_graph *g, const mesh_module *mod
     return (mesh_shape){.kind = MESH_SHAPE_MODULE_};
 }
 
-static mesh_shape type_graph_method(struct type_graph *g, const mesh_method *method)
-{
-    if (!g->is_schema)
-        type_graph_table_part(g, method->result, method->name, &type_graph_any.shape);
-    if (method->argument != NULL)
-        type_graph_table_part(g, method->argument, method->name, NULL);
-    return (mesh_shape){.kind = MESH_SHAPE_METHOD_};
-}
-
 static void type_graph_member(struct type_graph *g, const char *label, const mesh_field *row)
 {
     if (row->kind == MESH_FIELD_STRUCT_)
@@ -123,10 +116,40 @@ static void type_graph_member(struct type_graph *g, const char *label, const mes
 
 static void type_graph_field(struct type_graph *g, const char *label, const mesh_field *row)
 {
-    if (row->count_size != 0)
+    if (fields_is_array(row))
         type_graph_part(g, label, TYPE_GRAPH_ARRAY, row, NULL);
     else
         type_graph_member(g, label, row);
+}
+
+/* Gives the shape that a method of C++ has. Registration has checked its tables. */
+static mesh_shape type_graph_typed_method(struct type_graph *g, const mesh_typed_method_ *type)
+{
+    const bool is_public = method_is_client(type->parameters);
+    if (!g->is_schema)
+        type_graph_member(g, "", &type->result);
+    for (const mesh_field *row = type->parameters + is_public; row->kind != MESH_FIELD_END_; row++)
+        type_graph_member(g, "", row);
+    return (mesh_shape){
+        .kind = is_public ? MESH_SHAPE_CLIENTS_ : MESH_SHAPE_METHOD_, .min = type->is_const, .max = !is_public};
+}
+
+static mesh_shape type_graph_method(struct type_graph *g, const mesh_method *method)
+{
+    if (method_type_of(method) != NULL)
+        return type_graph_typed_method(g, method_type_of(method));
+    if (!g->is_schema)
+        type_graph_table_part(g, method->result, method->name, &type_graph_any.shape);
+    if (method->argument != NULL)
+        type_graph_table_part(g, method->argument, method->name, NULL);
+    return (mesh_shape){.kind = MESH_SHAPE_METHOD_};
+}
+
+static mesh_shape type_graph_array(struct type_graph *g, const mesh_field *row)
+{
+    type_graph_member(g, "", row);
+    return (mesh_shape){
+        .kind = MESH_SHAPE_LIST_, .min = row->count_size == 0 ? row->capacity : 0, .max = row->capacity};
 }
 
 static void type_graph_version_row(struct type_graph *g, const mesh_field *row)
@@ -145,6 +168,8 @@ static void type_graph_version_row(struct type_graph *g, const mesh_field *row)
 static mesh_shape type_graph_table(struct type_graph *g, const mesh_field *fields, const char *name)
 {
     bool is_open = false;
+    if (fields_is_list(fields))
+        return type_graph_array(g, fields);
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
         if (!fields_is_member(row)) {
             is_open = is_open || (row->kind != MESH_FIELD_DEFAULT_ && row->kind != MESH_FIELD_UNSAVED_);
@@ -159,7 +184,8 @@ static mesh_shape type_graph_table(struct type_graph *g, const mesh_field *field
         type_graph_field(g, oldest->name, row);
         type_graph_declare(g, row->name);
     }
-    return (mesh_shape){.kind = MESH_SHAPE_STRUCT_, .name = name, .min = is_open};
+    return (mesh_shape){
+        .kind = MESH_SHAPE_STRUCT_, .name = fields_tag(fields) != NULL ? fields_tag(fields) : name, .min = is_open};
 }
 
 static mesh_shape type_graph_element(struct type_graph *g, const mesh_field *row)
@@ -178,6 +204,11 @@ static mesh_shape type_graph_element(struct type_graph *g, const mesh_field *row
         return (mesh_shape){.kind = MESH_SHAPE_BOOL_};
     case MESH_FIELD_CHARS_:
         return (mesh_shape){.kind = MESH_SHAPE_STRING_, .max = row->size - 1};
+    case MESH_FIELD_TEXT_:
+    case MESH_FIELD_BYTES_:
+        return type_graph_string.shape;
+    case MESH_FIELD_END_:
+        return type_graph_void.shape;
     case MESH_FIELD_STRING_:
         type_graph_part(g, "", TYPE_GRAPH_SHAPE, &type_graph_string, NULL);
         return (mesh_shape){.kind = MESH_SHAPE_OPTIONAL_};
@@ -207,8 +238,7 @@ static mesh_shape type_graph_type(struct type_graph *g, const struct type_graph_
     case TYPE_GRAPH_TABLE:
         return type_graph_table(g, source->data, source->type.name);
     case TYPE_GRAPH_ARRAY:
-        type_graph_member(g, "", source->data);
-        return (mesh_shape){.kind = MESH_SHAPE_LIST_, .max = ((const mesh_field *)source->data)->capacity};
+        return type_graph_array(g, source->data);
     case TYPE_GRAPH_ELEMENT:
         return type_graph_element(g, source->data);
     case TYPE_GRAPH_ROW:
@@ -252,4 +282,20 @@ void type_graph_fini(struct type_graph *g)
         free(n->type.parts);
         free(n);
     }
+}
+
+int type_graph_convert_payload(enum type_graph_form form, const void *method, mesh_term payload, mesh_buf *out,
+                               mesh_reason *why)
+{
+    struct type_graph graph;
+    type_graph_init(&graph, form, method);
+    int rc = graph.problem != NULL ? reason_set(why, MESH_ENOMATCH, "the method cannot be described: %s", graph.problem)
+                                   : convert_typed_arguments(&graph.root.type, payload, out, why);
+    type_graph_fini(&graph);
+    if (rc == MESH_OK && out->sound != out->len)
+        rc = mesh_term_check(out->data, out->len, NULL, NULL); /* the keys "1" and "1.0" have become equal */
+    if (rc == MESH_OK || rc == MESH_ENOMATCH)
+        return rc;
+    return rc == MESH_ENOMEM ? reason_set(why, rc, "%s", mesh_strerror(rc))
+                             : reason_set(why, MESH_ENOMATCH, "the arguments have a duplicate key, or are too large");
 }

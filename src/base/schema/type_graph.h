@@ -44,4 +44,9 @@ void type_graph_init_schema(struct type_graph *g, enum type_graph_form form, con
 
 void type_graph_fini(struct type_graph *g);
 
+/* Replaces the content of out with the tuple of a method's arguments, which it reads from the payload of a live client
+ * as a typed route would. Errors: MESH_ENOMATCH, which sets `why`; MESH_ENOMEM. */
+int type_graph_convert_payload(enum type_graph_form form, const void *method, mesh_term payload, mesh_buf *out,
+                               mesh_reason *why);
+
 #endif

@@ -6,6 +6,8 @@ mesh_sources(
     check.c
     elixir_values.c
     fields/fields.c
+    fields/memory.c
+    fields/method.c
     fields/read.c
     fields/write.c
     hash.c

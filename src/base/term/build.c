@@ -5,7 +5,7 @@
  * Copies move 16 bytes at a time and may overrun their end; source and destination are padded for that. */
 #include <math.h>
 
-#include "base/term/fields/fields.h"
+#include "base/term/fields/method.h"
 #include "base/term/head.h"
 #include "base/term/local_buf.h"
 #include "base/term/order.h"
@@ -15,7 +15,7 @@
 #define BUILD_SLACK 16
 
 /* The type of an argument for ~m whose struct has been encoded; as.bytes is the map. */
-#define BUILD_ARG_ENCODED ((enum mesh_arg_type)(MESH_ARG_TO_STRUCT + 1))
+#define BUILD_ARG_ENCODED ((enum mesh_arg_type)(MESH_ARG_MESSAGE + 1))
 
 static inline uint8_t *build_copy(uint8_t *to, const uint8_t *from, size_t len)
 {
@@ -233,6 +233,15 @@ static int build_check_keys(const struct mesh_pattern *p, size_t *column, mesh_b
     return error == MESH_EBADTERM ? pattern_reject(column, p->flag_column) : error;
 }
 
+static OFF_PATH int build_message(mesh_buf *buf, const mesh_frame_ *frame)
+{
+    struct fields_fault fault;
+    const int error = method_write_message(frame, buf, &fault);
+    if (error)
+        mesh_buf_clear(buf);
+    return error;
+}
+
 static OFF_PATH int build_general(struct mesh_pattern *site, size_t *column, mesh_buf *buf, const char *pattern,
                                   const mesh_arg *args, size_t count)
 {
@@ -291,7 +300,8 @@ int mesh_build_compiled(struct mesh_pattern *site, size_t *column, mesh_buf *buf
                         const mesh_arg *args, size_t count)
 {
     if (!pattern_is_ready(site, pattern) || site->count != count)
-        return build_general(site, column, buf, pattern, args, count);
+        return count == 1 && args->type == MESH_ARG_MESSAGE ? build_message(buf, args->as.from)
+                                                            : build_general(site, column, buf, pattern, args, count);
     const size_t at = site->holes_at;
     if (at > sizeof buf->local - BUILD_SLACK || buf->cap < sizeof buf->local)
         return site->flags == 0 ? build_term(site, site->code, site->len, column, buf, args)

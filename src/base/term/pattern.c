@@ -5,8 +5,8 @@
 #include "base/term/pattern.h"
 
 #include <stdatomic.h>
+#include <stdlib.h>
 
-#include "base/term/block.h"
 #include "base/term/head.h"
 #include "base/term/local_buf.h"
 #include "base/util/threads/simulation.h"
@@ -185,27 +185,53 @@ void pattern_close(struct program *program)
     mesh_buf_fini(&program->long_code);
 }
 
+/* The term of a mesh_constant. It is never freed. */
+struct pattern_constant {
+    const struct pattern_constant *older;
+    size_t len;
+    uint8_t bytes[];
+};
+
+/* All of them. The release of a push pairs with the acquire in pattern_is_constant. */
+static _Atomic(const struct pattern_constant *) pattern_constants;
+
+static struct pattern_constant *pattern_parse_constant(const char *literal)
+{
+    size_t column = 1;
+    LOCAL_BUF(buf);
+    const int error = mesh_parse(literal, strlen(literal), &buf, &column);
+    if (error == MESH_EINVAL)
+        pattern_report_error(NULL, literal, column);
+    struct pattern_constant *constant = error == MESH_OK ? malloc(sizeof *constant + buf.len) : NULL;
+    if (constant == NULL)
+        return NULL;
+    constant->len = buf.len;
+    memcpy(constant->bytes, buf.data, buf.len);
+    constant->older = atomic_load_explicit(&pattern_constants, memory_order_relaxed);
+    while (!atomic_compare_exchange_weak_explicit(&pattern_constants, &constant->older, constant, memory_order_release,
+                                                  memory_order_relaxed))
+        ;
+    return constant;
+}
+
+/* Threads that meet at a new site each make a term, and the site keeps the last. */
 mesh_term mesh_constant_at(void **cache, const char *literal)
 {
     static const uint8_t malformed[] = {0};
-    /* Acquire: pairs with the release below, and makes the block's bytes visible. */
-    void *block = __atomic_load_n(cache, __ATOMIC_ACQUIRE);
-    if (block == NULL) {
-        mesh_term kept = {NULL, 0, NULL};
-        size_t column = 1;
-        LOCAL_BUF(buf);
-        int error = mesh_parse(literal, strlen(literal), &buf, &column);
-        if (error == MESH_EINVAL)
-            pattern_report_error(NULL, literal, column);
-        if (!error)
-            error = mesh_term_keep(mesh_buf_term(&buf), &kept);
-        if (error)
+    /* Acquire: pairs with the release below, and makes the bytes visible. */
+    struct pattern_constant *constant = __atomic_load_n(cache, __ATOMIC_ACQUIRE);
+    if (constant == NULL) {
+        if ((constant = pattern_parse_constant(literal)) == NULL)
             return (mesh_term){malformed, sizeof malformed, NULL};
-        if (__atomic_compare_exchange_n(cache, &block, kept.owner, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE))
-            block = kept.owner;
-        else
-            mesh_term_release(&kept);
+        __atomic_store_n(cache, constant, __ATOMIC_RELEASE);
     }
-    const struct block *constant = block;
     return (mesh_term){constant->bytes, constant->len, MESH_TERM_SOUND};
+}
+
+bool pattern_is_constant(const void *address)
+{
+    const struct pattern_constant *constant = atomic_load_explicit(&pattern_constants, memory_order_acquire);
+    while (constant != NULL && (uintptr_t)address - (uintptr_t)constant->bytes >= constant->len)
+        constant = constant->older;
+    return constant != NULL;
 }

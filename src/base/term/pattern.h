@@ -52,6 +52,9 @@ static inline enum mesh_arg_type pattern_target_of(uint8_t hole)
 int pattern_open(struct program *program, struct mesh_pattern *site, const char *text, size_t *column);
 void pattern_close(struct program *program);
 
+/* Whether an address is in the term of a mesh_constant. It takes time in proportion to their number. */
+bool pattern_is_constant(const void *address);
+
 /* Stores `at` in *column (may be NULL), and returns MESH_EINVAL. */
 int pattern_reject(size_t *column, uint32_t at);
 

@@ -18,7 +18,7 @@ enum { ADMIN_CLIENT_HOPS_MAX = 5, VIEW_TASKS_MAX = 63, VIEW_SERVICE_TASKS_MAX = 
 
 int admin_client_error_of(mesh_bytes name)
 {
-    for (int error = 1; error <= MESH_EBADJSON; error++)
+    for (int error = 1; error <= MESH_EREFUSED; error++)
         if (bytes_equal_text(name, mesh_error_name(error)))
             return error;
     return MESH_ESYSTEM;

@@ -1,4 +1,5 @@
 mesh_sources(
+    actor.c
     admin.c
     arguments.c
     call.c

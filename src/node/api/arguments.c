@@ -9,28 +9,10 @@
 #include "base/json/convert_typed_read.h"
 #include "base/schema/type_graph.h"
 #include "base/term/local_buf.h"
-#include "base/util/reason.h"
-
-/* Replaces the content of out with the tuple of a method's arguments. Errors: MESH_ENOMATCH, MESH_ENOMEM. */
-static int api_arguments_convert(enum type_graph_form form, const void *method, mesh_term payload, mesh_buf *out,
-                                 mesh_reason *why)
-{
-    struct type_graph graph;
-    type_graph_init(&graph, form, method);
-    int rc = graph.problem != NULL ? reason_set(why, MESH_ENOMATCH, "the method cannot be described: %s", graph.problem)
-                                   : convert_typed_arguments(&graph.root.type, payload, out, why);
-    type_graph_fini(&graph);
-    if (rc == MESH_OK && out->sound != out->len)
-        rc = mesh_term_check(out->data, out->len, NULL, NULL); /* the keys "1" and "1.0" have become equal */
-    if (rc == MESH_OK || rc == MESH_ENOMATCH)
-        return rc;
-    return rc == MESH_ENOMEM ? reason_set(why, rc, "%s", mesh_strerror(rc))
-                             : reason_set(why, MESH_ENOMATCH, "the arguments have a duplicate key, or are too large");
-}
 
 int mesh_cpp_convert_payload(const mesh_shape *method, mesh_term payload, mesh_buf *out, mesh_reason *why)
 {
-    return api_arguments_convert(TYPE_GRAPH_SHAPE, method, payload, out, why);
+    return type_graph_convert_payload(TYPE_GRAPH_SHAPE, method, payload, out, why);
 }
 
 bool mesh_cpp_unwrap_payload(mesh_term payload, mesh_term *value)
@@ -47,7 +29,7 @@ int mesh_payload_read(mesh_term payload, mesh_arg value, mesh_reason *why)
         return rc;
     const mesh_method method = MESH_METHOD("", value.as.object.fields, NULL);
     LOCAL_BUF(arguments);
-    rc = api_arguments_convert(TYPE_GRAPH_METHOD, &method, payload, &arguments, why != NULL ? why : &ignored);
+    rc = type_graph_convert_payload(TYPE_GRAPH_METHOD, &method, payload, &arguments, why != NULL ? why : &ignored);
     rc = rc ? rc : mesh_match(mesh_buf_term(&arguments), "{~t}", &argument);
     return rc ? rc : mesh_struct_read(argument, value, why);
 }

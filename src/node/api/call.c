@@ -108,6 +108,12 @@ int mesh_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_reque
 {
     LOCAL_BUF(buf);
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    mesh_request addressed;
+    if (to != NULL && to->module == NULL) {
+        addressed = *to;
+        addressed.module = check_module_of(to, args, count);
+        to = &addressed;
+    }
     return rc == MESH_OK ? api_call_cast(node, to, mesh_buf_term(&buf), false) : rc;
 }
 

@@ -5,6 +5,7 @@
 #include <stdbool.h>
 
 #include <mesh/call.h>
+#include <mesh/describe.h>
 
 #include "base/term/nil.h"
 #include "node/core/services/live.h"
@@ -67,6 +68,14 @@ struct term_fault {
 /* Validates a request without looking up its names, and sets *fault. Errors: MESH_ESTOPPED, MESH_EINVAL, MESH_EBADID,
  * MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM. */
 int check_request(const mesh_node *node, const char *function, const mesh_request *r, struct term_fault *fault);
+
+/* Returns the module of a request whose payload has these arguments: its own, or else that of a mesh_message. */
+static inline const char *check_module_of(const mesh_request *to, const mesh_arg *args, size_t count)
+{
+    return to->module == NULL && count == 1 && args->type == MESH_ARG_MESSAGE
+               ? ((const mesh_frame_ *)args->as.from)->method->module
+               : to->module;
+}
 
 /* Fills in the result, if there is one, for a call that was rejected before it was sent. Returns rc. */
 static inline int check_reject_call(int rc, mesh_result *result, size_t fault_at, bool in_init_arg)

@@ -12,6 +12,7 @@
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/typed/scratch.h"
 #include "base/term/nil.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
@@ -57,11 +58,11 @@ int mesh_client_find(mesh_process *self, uint64_t id, mesh_client *client)
 int mesh_broadcast(mesh_process *self, const char *name, mesh_term payload)
 {
     if (self == NULL || name == NULL)
-        return MESH_EINVAL;
+        return scratch_note_effect(MESH_EINVAL);
     const int rc = api_clients_check_sent(self, "mesh_broadcast", mesh_str(name), payload);
-    return rc == MESH_OK && callback_may(self, OPERATION_SEND_EVENT)
-               ? audience_broadcast(self, mesh_str(name), term_or_nil(payload))
-               : rc;
+    return scratch_note_effect(rc == MESH_OK && callback_may(self, OPERATION_SEND_EVENT)
+                                   ? audience_broadcast(self, mesh_str(name), term_or_nil(payload))
+                                   : rc);
 }
 
 int mesh_client_send(mesh_process *self, uint64_t id, const char *name, mesh_term payload)

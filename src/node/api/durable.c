@@ -55,7 +55,7 @@ int mesh_post(mesh_process *self, const mesh_request *request)
     if (rc == MESH_OK && self->actor->class->is_checked && self->runtime->routing.take == NULL) /* it would only wait */
         (void)diagnosis_check_receiver(
             request, runtime_class_here(self->runtime, request->module, request->capability, &(struct class *){NULL}));
-    return rc == MESH_OK ? rc : diagnosis_check_request(request, diagnosis_durable_result(__func__, rc));
+    return rc == MESH_OK ? rc : diagnosis_check_request(request, diagnosis_effect_result(__func__, rc));
 }
 
 /* If the types refuse a reminder that a start only sets again, the saved one stays, and the process serves calls. */
@@ -85,7 +85,7 @@ int mesh_remind(mesh_process *self, const char *name, uint64_t at_ms, uint64_t e
         hazard_report(self->coroutine, HAZARD_REMINDER_IN_1970, name);
     if (rc == MESH_OK && api_durable_may_remind(self, name, message, &rc))
         rc = reminders_set(self->coroutine, mesh_str(name), at_ms, every_ms, message);
-    return diagnosis_durable_result(__func__, rc);
+    return diagnosis_effect_result(__func__, rc);
 }
 
 int mesh_remind_every(mesh_process *self, const char *name, uint64_t every_ms, mesh_term message)
@@ -99,7 +99,7 @@ int mesh_remind_every(mesh_process *self, const char *name, uint64_t every_ms, m
         rc = check_term_argument(self->runtime, "mesh_remind_every", "message", message);
     if (rc == MESH_OK && api_durable_may_remind(self, name, message, &rc))
         rc = reminders_set_every(self->coroutine, mesh_str(name), every_ms, message);
-    return diagnosis_durable_result(__func__, rc);
+    return diagnosis_effect_result(__func__, rc);
 }
 
 int mesh_remind_cron(mesh_process *self, const char *name, const char *expression, const char *zone, mesh_term message)
@@ -111,7 +111,7 @@ int mesh_remind_cron(mesh_process *self, const char *name, const char *expressio
         rc = check_term_argument(self->runtime, "mesh_remind_cron", "message", message);
     if (rc == MESH_OK && api_durable_may_remind(self, name, message, &rc))
         rc = reminders_set_cron(self->coroutine, mesh_str(name), mesh_str(expression), mesh_str(zone), message);
-    return diagnosis_durable_result(__func__, rc);
+    return diagnosis_effect_result(__func__, rc);
 }
 
 int mesh_cron_next(const char *expression, const char *zone, uint64_t after_ms, uint64_t *at_ms, mesh_reason *why)
@@ -133,7 +133,7 @@ int mesh_cancel_reminder(mesh_process *self, const char *name)
         rc = check_name(name);
     if (rc == MESH_OK && callback_may(self, OPERATION_SAVE_MESSAGE))
         rc = reminders_cancel(self->coroutine, mesh_str(name));
-    return diagnosis_durable_result(__func__, rc);
+    return diagnosis_effect_result(__func__, rc);
 }
 
 void mesh_cpp_check_reminder(mesh_process *self, const char *method, mesh_term message)

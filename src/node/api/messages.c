@@ -4,15 +4,18 @@
 #include <mesh/cron.h>
 #include <mesh/messages.h>
 
+#include "actor/runtime/typed/scratch.h"
 #include "base/term/local_buf.h"
 #include "node/api/check.h"
 
 /* Copies *to into *copy with another payload, and returns copy. Returns NULL for NULL, which the sender rejects. */
-static const mesh_request *api_messages_request(const mesh_request *to, const mesh_buf *payload, mesh_request *copy)
+static const mesh_request *api_messages_request(const mesh_request *to, const mesh_buf *payload, const mesh_arg *args,
+                                                size_t count, mesh_request *copy)
 {
     if (to == NULL)
         return NULL;
     *copy = *to;
+    copy->module = check_module_of(to, args, count);
     copy->payload = mesh_buf_term(payload);
     return copy;
 }
@@ -55,7 +58,7 @@ int mesh_callf_args(struct mesh_pattern *site, mesh_node *node, const mesh_reque
     LOCAL_BUF(buf);
     mesh_request request;
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_call(node, api_messages_request(to, &buf, &request), result)
+    return rc == MESH_OK ? mesh_call(node, api_messages_request(to, &buf, args, count, &request), result)
                          : check_reject_call(rc, result, 0, false);
 }
 
@@ -65,7 +68,8 @@ int mesh_call_asyncf_args(struct mesh_pattern *site, mesh_node *node, const mesh
     LOCAL_BUF(buf);
     mesh_request request;
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_call_async(node, api_messages_request(to, &buf, &request), done, context) : rc;
+    return rc == MESH_OK ? mesh_call_async(node, api_messages_request(to, &buf, args, count, &request), done, context)
+                         : rc;
 }
 
 int mesh_call_queuedf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, mesh_queue *queue,
@@ -74,7 +78,8 @@ int mesh_call_queuedf_args(struct mesh_pattern *site, mesh_node *node, const mes
     LOCAL_BUF(buf);
     mesh_request request;
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_call_queued(node, api_messages_request(to, &buf, &request), queue, tag) : rc;
+    return rc == MESH_OK ? mesh_call_queued(node, api_messages_request(to, &buf, args, count, &request), queue, tag)
+                         : rc;
 }
 
 int mesh_call_oncef_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, mesh_bytes key,
@@ -83,7 +88,7 @@ int mesh_call_oncef_args(struct mesh_pattern *site, mesh_node *node, const mesh_
     LOCAL_BUF(buf);
     mesh_request request;
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_call_once(node, api_messages_request(to, &buf, &request), key, result)
+    return rc == MESH_OK ? mesh_call_once(node, api_messages_request(to, &buf, args, count, &request), key, result)
                          : check_reject_call(rc, result, 0, false);
 }
 
@@ -94,8 +99,9 @@ int mesh_call_once_asyncf_args(struct mesh_pattern *site, mesh_node *node, const
     LOCAL_BUF(buf);
     mesh_request request;
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_call_once_async(node, api_messages_request(to, &buf, &request), key, done, context)
-                         : rc;
+    return rc == MESH_OK
+               ? mesh_call_once_async(node, api_messages_request(to, &buf, args, count, &request), key, done, context)
+               : rc;
 }
 
 int mesh_cast_waitf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, const char *pattern,
@@ -104,7 +110,7 @@ int mesh_cast_waitf_args(struct mesh_pattern *site, mesh_node *node, const mesh_
     LOCAL_BUF(buf);
     mesh_request request;
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_cast_wait(node, api_messages_request(to, &buf, &request)) : rc;
+    return rc == MESH_OK ? mesh_cast_wait(node, api_messages_request(to, &buf, args, count, &request)) : rc;
 }
 
 int mesh_postf_args(struct mesh_pattern *site, mesh_process *self, const mesh_request *to, const char *pattern,
@@ -113,7 +119,8 @@ int mesh_postf_args(struct mesh_pattern *site, mesh_process *self, const mesh_re
     LOCAL_BUF(buf);
     mesh_request request;
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_post(self, api_messages_request(to, &buf, &request)) : rc;
+    return scratch_note_effect(rc == MESH_OK ? mesh_post(self, api_messages_request(to, &buf, args, count, &request))
+                                             : rc);
 }
 
 int mesh_gen_callf_args(struct mesh_pattern *site, mesh_node *node, const mesh_server *to, uint32_t timeout_ms,
@@ -162,7 +169,7 @@ int mesh_remindf_args(struct mesh_pattern *site, mesh_process *self, const char 
 {
     LOCAL_BUF(buf);
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_remind(self, name, at_ms, every_ms, mesh_buf_term(&buf)) : rc;
+    return scratch_note_effect(rc == MESH_OK ? mesh_remind(self, name, at_ms, every_ms, mesh_buf_term(&buf)) : rc);
 }
 
 int mesh_remind_everyf_args(struct mesh_pattern *site, mesh_process *self, const char *name, uint64_t every_ms,
@@ -170,7 +177,7 @@ int mesh_remind_everyf_args(struct mesh_pattern *site, mesh_process *self, const
 {
     LOCAL_BUF(buf);
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_remind_every(self, name, every_ms, mesh_buf_term(&buf)) : rc;
+    return scratch_note_effect(rc == MESH_OK ? mesh_remind_every(self, name, every_ms, mesh_buf_term(&buf)) : rc);
 }
 
 int mesh_remind_cronf_args(struct mesh_pattern *site, mesh_process *self, const char *name, const char *expression,
@@ -178,7 +185,7 @@ int mesh_remind_cronf_args(struct mesh_pattern *site, mesh_process *self, const 
 {
     LOCAL_BUF(buf);
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc ? rc : mesh_remind_cron(self, name, expression, zone, mesh_buf_term(&buf));
+    return scratch_note_effect(rc ? rc : mesh_remind_cron(self, name, expression, zone, mesh_buf_term(&buf)));
 }
 
 int mesh_publishf_args(struct mesh_pattern *site, mesh_node *node, mesh_bytes topic, const char *pattern,
@@ -221,7 +228,7 @@ int mesh_broadcastf_args(struct mesh_pattern *site, mesh_process *self, const ch
 {
     LOCAL_BUF(buf);
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_broadcast(self, name, mesh_buf_term(&buf)) : rc;
+    return scratch_note_effect(rc == MESH_OK ? mesh_broadcast(self, name, mesh_buf_term(&buf)) : rc);
 }
 
 int mesh_client_sendf_args(struct mesh_pattern *site, mesh_process *self, uint64_t id, const char *name,

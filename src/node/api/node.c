@@ -6,10 +6,10 @@
 #include <string.h>
 
 #include "actor/durable/schemas/schemas.h"
-#include "actor/runtime/process/typed_state.h"
 #include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "actor/runtime/typed/typed_state.h"
 #include "base/placement/phash2.h"
 #include "base/util/bytes.h"
 #include "base/util/reason.h"

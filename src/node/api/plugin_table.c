@@ -44,24 +44,36 @@ int plugin_reject_module(const struct plugin_table *p, size_t at, int error, str
     return error;
 }
 
+static bool plugin_lists(const struct plugin_table *table, const mesh_module *module)
+{
+    size_t at = 0;
+    while (at < table->count && table->modules[at] != module)
+        at++;
+    return at < table->count;
+}
+
 int plugin_table_read(const mesh_node *node, const struct plugin_image *image, struct plugin_table *table,
                       struct plugin_fault *fault)
 {
     const mesh_plugin *(*actors)(void);
     const void *symbol = dlsym(image->handle, MESH_PLUGIN_ACTORS_SYMBOL);
     memcpy(&actors, &symbol, sizeof actors);
-    const mesh_plugin *entries[] = {dlsym(image->handle, MESH_PLUGIN_SYMBOL), actors != NULL ? actors() : NULL};
+    const mesh_plugin in_c = {MESH_PLUGIN_MAGIC, MESH_PLUGIN_VERSION, sizeof in_c, image->actors, image->actor_count};
+    const mesh_plugin *entries[] = {dlsym(image->handle, MESH_PLUGIN_SYMBOL), actors != NULL ? actors() : NULL,
+                                    in_c.count > 0 ? &in_c : NULL};
     table->count = 0;
-    for (size_t i = 0; i < 2; i++) {
+    for (size_t i = 0; i < sizeof entries / sizeof entries[0]; i++) {
         const int error = entries[i] != NULL ? plugin_check_entry(entries[i], fault) : MESH_OK;
         if (error != MESH_OK)
             return error;
         for (size_t at = 0; entries[i] != NULL && at < entries[i]->count; at++)
-            table->modules[table->count++] = entries[i]->modules[at];
+            if (entries[i] != &in_c || !plugin_lists(table, in_c.modules[at]))
+                table->modules[table->count++] = entries[i]->modules[at];
     }
     if (table->count == 0)
         return plugin_reject(fault, MESH_PLUGIN_NO_SYMBOL,
-                             "it exports no " MESH_PLUGIN_SYMBOL ": expected MESH_PLUGIN(...) in its source");
+                             "it exports no " MESH_PLUGIN_SYMBOL
+                             ": expected MESH_ACTOR(...) or MESH_PLUGIN(...) in its source");
     for (size_t at = 0; at < table->count; at++) {
         const int error = check_module(node, table->modules[at], NULL);
         if (error != MESH_OK)

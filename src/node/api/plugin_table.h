@@ -7,7 +7,7 @@
 /* The modules of MESH_PLUGIN and those of MESH_ACTOR, as one list. */
 struct plugin_table {
     size_t count;
-    const mesh_module *modules[2 * MESH_PLUGIN_MODULES_MAX];
+    const mesh_module *modules[3 * MESH_PLUGIN_MODULES_MAX];
 };
 
 /* Reads an image's modules and validates each. Takes no lock of the node, which may be NULL. Errors: MESH_EPLUGIN, and

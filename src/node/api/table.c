@@ -9,6 +9,7 @@
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/typed/scratch.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "node/api/check.h"
@@ -75,7 +76,7 @@ static inline int api_table_put(mesh_process *self, const char *table, const mes
 
 int mesh_table_put(mesh_process *self, const char *table, mesh_bytes key, mesh_term value)
 {
-    return diagnosis_durable_result(__func__, api_table_put(self, table, NULL, key, value));
+    return diagnosis_effect_result(__func__, api_table_put(self, table, NULL, key, value));
 }
 
 int mesh_cpp_table_put(const char *table, const mesh_cpp_row_types *types, mesh_bytes key, mesh_term value)
@@ -105,7 +106,7 @@ int mesh_table_putf_args(struct mesh_pattern *site, mesh_process *self, const ch
     for (size_t i = 0; rc == MESH_OK && self->runtime->options.guard_states && i < count; i++)
         if (args[i].type == MESH_ARG_STRUCT || args[i].type == MESH_ARG_TO_STRUCT)
             unlisted_check(self->coroutine, TYPE_GRAPH_TABLE, args[i].as.object.fields);
-    return rc;
+    return scratch_note_effect(rc);
 }
 
 int mesh_table_get(mesh_process *self, const char *table, mesh_bytes key, mesh_result *result)
@@ -124,9 +125,10 @@ int mesh_table_get(mesh_process *self, const char *table, mesh_bytes key, mesh_r
 int mesh_table_delete(mesh_process *self, const char *table, mesh_bytes key)
 {
     const int rc = api_table_check(self, table, key);
-    return rc == MESH_OK && key.len <= MESH_TABLE_KEY_MAX
-               ? tables_write_row(self->coroutine, mesh_str(table), NULL, key, (mesh_bytes){0})
-               : diagnosis_durable_result(__func__, rc);
+    return diagnosis_effect_result(__func__,
+                                   rc == MESH_OK && key.len <= MESH_TABLE_KEY_MAX
+                                       ? tables_write_row(self->coroutine, mesh_str(table), NULL, key, (mesh_bytes){0})
+                                       : rc);
 }
 
 int mesh_table_count(mesh_process *self, const char *table, uint64_t *count)
@@ -140,7 +142,7 @@ int mesh_table_delete_range(mesh_process *self, const char *table, const mesh_ra
     int rc = api_table_check_range(self, table, &range);
     if (rc == MESH_OK && range->limit != 0)
         rc = MESH_EINVAL;
-    return diagnosis_durable_result(__func__, rc ? rc : tables_delete_range(self->coroutine, mesh_str(table), range));
+    return diagnosis_effect_result(__func__, rc ? rc : tables_delete_range(self->coroutine, mesh_str(table), range));
 }
 
 int mesh_table_scan(mesh_process *self, const char *table, const mesh_range *range, mesh_cursor *cursor)
@@ -169,14 +171,14 @@ int mesh_tag(mesh_process *self, const char *tag, mesh_bytes value)
 {
     const int rc = api_table_check(self, tag, value);
     if (rc == MESH_OK && value.len > MESH_TABLE_KEY_MAX)
-        return MESH_ETOOBIG;
-    return diagnosis_durable_result(
+        return diagnosis_effect_result(__func__, MESH_ETOOBIG);
+    return diagnosis_effect_result(
         __func__, rc ? rc : tables_write_tag(self->coroutine, mesh_str(tag), value.len > 0 ? value : mesh_str("")));
 }
 
 int mesh_untag(mesh_process *self, const char *tag)
 {
     const int rc = api_table_check(self, tag, (mesh_bytes){0});
-    return diagnosis_durable_result(__func__,
-                                    rc ? rc : tables_write_tag(self->coroutine, mesh_str(tag), (mesh_bytes){0}));
+    return diagnosis_effect_result(__func__,
+                                   rc ? rc : tables_write_tag(self->coroutine, mesh_str(tag), (mesh_bytes){0}));
 }

@@ -46,11 +46,11 @@ END
 cat >"$dir/refused.c" <<'END'
 #include <mesh.h>
 struct in { int x; };
-struct s { int n, list[2], *pointer; const char *view; long double wide; struct in in, ins[2]; double real; };
+struct s { int n, list[2], grid[2][2], *pointer; const void *view; long double wide; struct in in, ins[2]; double real; };
 static const mesh_field in[] = {MESH_FIELD(struct in, x), {0}};
 static const char *const names[] = {"a"};
 const mesh_field t0[] = {MESH_FIELD(struct s, missing), {0}};         // wrong
-const mesh_field t1[] = {MESH_FIELD(struct s, list), {0}};            // wrong
+const mesh_field t1[] = {MESH_FIELD(struct s, grid), {0}};            // wrong
 const mesh_field t2[] = {MESH_FIELD(struct s, view), {0}};            // wrong
 const mesh_field t3[] = {MESH_FIELD(struct s, wide), {0}};            // wrong
 const mesh_field t4[] = {MESH_FIELD(struct s, in), {0}};              // wrong

@@ -13,6 +13,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "actor/runtime/typed/pointers.h"
 #include "base/util/log/limits.h"
 
 _Static_assert((int)MESH_TABLE_KEY_MAX == STORE_TABLE_KEY_MAX && (int)MESH_TAGS_MAX == STORE_TAGS_MAX, "one limit");
@@ -280,11 +281,15 @@ int tables_next_row(struct coroutine *c, const mesh_cursor *cursor, mesh_row *ro
     if (rc == MESH_ENOROW)
         tables_free_cursor(o, at);
     overlay_unlock(o);
-    if (rc != MESH_OK)
+    if (rc != MESH_OK) {
+        (void)pointers_lend_row(c, cursor->number, (mesh_bytes){0});
         return rc;
-    const mesh_bytes value = overlay_value(scan->reader.row);
+    }
+    const struct overlay_entry *e = scan->reader.row;
+    const uint8_t *key =
+        pointers_lend_row(c, cursor->number, (mesh_bytes){e->bytes, e->key_len + 1u + e->value_len}).data;
     scan->left--;
-    *row = (mesh_row){overlay_key(scan->reader.row), {.data = value.data, .len = value.len}};
+    *row = (mesh_row){{key, e->key_len}, {.data = key + e->key_len + 1, .len = e->value_len}};
     return MESH_OK;
 }
 
@@ -302,7 +307,7 @@ bool tables_is_in_row(const void *at)
     for (const struct message *m = c->results; m != NULL; m = m->list_next)
         if (m->kind == MESSAGE_INFO && (uintptr_t)at - (uintptr_t)m->reply.data < m->reply.len)
             return true;
-    return false;
+    return pointers_is_lent(c, at);
 }
 
 void tables_close_cursor(struct coroutine *c, const mesh_cursor *cursor)
@@ -310,6 +315,7 @@ void tables_close_cursor(struct coroutine *c, const mesh_cursor *cursor)
     struct tables_cursor **at = tables_find_cursor(c->step->gate, cursor);
     if (at == NULL || *at == NULL)
         return;
+    (void)pointers_lend_row(c, cursor->number, (mesh_bytes){0});
     spin_lock(&c->step->gate->overlay->lock);
     tables_free_cursor(c->step->gate->overlay, at);
     spin_unlock(&c->step->gate->overlay->lock);

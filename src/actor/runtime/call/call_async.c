@@ -19,6 +19,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "actor/runtime/typed/scratch.h"
 #include "base/containers/wheel.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
@@ -178,6 +179,7 @@ void call_async_complete(struct worker *w, struct coroutine *c)
     user_begin(w);
     m->done(m->done_context, error, &result);
     w = user_end(c);
+    scratch_release(c);
     c->must_not_suspend = false;
     c->pin = NULL;
     state_pins_release(rt, m->pin);

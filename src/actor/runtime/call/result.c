@@ -9,6 +9,8 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "actor/runtime/typed/pointers.h"
+#include "actor/runtime/typed/scratch.h"
 #include "base/util/container_of.h"
 #include "base/util/hot_path.h"
 
@@ -72,6 +74,19 @@ void result_clear(mesh_result *result)
     result->pid.node[0] = '\0';
 }
 
+uint8_t *result_extend(mesh_result *result, size_t size)
+{
+    struct message *m = result->held;
+    struct block *block = block_create(size + result->value.len);
+    if (block == NULL)
+        return NULL;
+    const mesh_bytes value = {memcpy(block->bytes + size, result->value.data, result->value.len), result->value.len};
+    payload_drop(&m->reply);
+    m->reply = (struct payload){value.data, value.len, block};
+    result->value = payload_term(&m->reply);
+    return block->bytes;
+}
+
 /* ---- Releasing ---- */
 
 void result_track(struct coroutine *c, struct message *m)
@@ -82,6 +97,7 @@ void result_track(struct coroutine *c, struct message *m)
 
 void result_release_tracked(struct worker *w, struct coroutine *c)
 {
+    scratch_release(c);
     while (c->results != NULL) {
         struct message *m = c->results;
         c->results = m->list_next;
@@ -133,6 +149,8 @@ static void result_release_at_home(struct worker *w, struct deferred *p)
  * on its thread, and passes a reply to the worker, which counts the references without atomic operations. */
 static OFF_PATH void result_release_slow(struct worker *w, struct coroutine *c, struct message *m)
 {
+    if (c != NULL && m->waiter == WAITER_COROUTINE && pointers_retire(c, payload_bytes(&m->reply)))
+        return;
     const bool is_own = c != NULL && result_untrack(c, m), is_row = m->kind == MESSAGE_INFO;
     if (m->waiter == WAITER_THREAD && m->done_context != NULL)
         atomic_fetch_sub_explicit((_Atomic uint64_t *)m->done_context, 1, memory_order_relaxed);
@@ -158,7 +176,7 @@ ON_PATH void result_release(mesh_result *result)
     struct coroutine *c = thread != NULL ? thread->running : NULL;
     struct worker *w =
         c != NULL && (thread_slot_enter_runtime(thread) || thread_slot_enter_slow(thread)) ? thread->worker : NULL;
-    if (__builtin_expect(w != NULL && c->results == m && m->runtime == c->self.runtime, 1)) {
+    if (__builtin_expect(w != NULL && c->results == m && m->runtime == c->self.runtime && c->scratch == NULL, 1)) {
         c->results = m->list_next;
         message_unref(m->runtime, w, m);
     } else {

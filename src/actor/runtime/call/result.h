@@ -25,10 +25,13 @@ void result_read(struct runtime *rt, struct message *m, mesh_result *result);
 /* Sets a result to nil, with no pid. */
 void result_clear(mesh_result *result);
 
+/* Returns aligned memory that lasts as long as the result of a call that was answered, or NULL. The value moves. */
+uint8_t *result_extend(mesh_result *result, size_t size);
+
 /* Schedules m for release when the handler on c returns. On its worker, inside the runtime. */
 void result_track(struct coroutine *c, struct message *m);
 
-/* Releases the remaining results of the handler on c. */
+/* Releases the remaining results of the handler on c, and its scratch. */
 void result_release_tracked(struct worker *w, struct coroutine *c);
 
 /* A plain thread takes the result in m, of a call to this class or NULL. A node that checks its handlers counts it

@@ -8,6 +8,7 @@
 #include "actor/runtime/process/ending.h"
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/typed/scratch.h"
 #include "base/util/clock.h"
 #include "base/util/minmax.h"
 #include "base/util/reason.h"
@@ -108,6 +109,11 @@ int diagnosis_durable_result(const char *function, int rc)
     return rc == MESH_OK ? rc : diagnosis_note_error(function, rc, true);
 }
 
+int diagnosis_effect_result(const char *function, int rc)
+{
+    return scratch_note_effect(diagnosis_durable_result(function, rc));
+}
+
 /* An id that the handler has read from its message is the sender's mistake. */
 OFF_PATH int diagnosis_check_request(const mesh_request *r, int rc)
 {
@@ -175,9 +181,14 @@ const char *diagnosis_hint(int error, mesh_term reason)
         [MESH_ENOCAPABILITY] = "correct the capability's name, or start a node that has it",
         [MESH_ECYCLE] = "use the process's own state directly, or make one call of the cycle a cast or a post",
         [MESH_EBADID] = "refuse an empty or overlong id before you use it",
+        [MESH_EREFUSED] = "only a typed method can refuse; another handler replies {:error, reason}",
         [MESH_ENOROW] = "handle the missing row; in C++, use get in place of at"};
     if (mesh_match(reason, "{:cpp_exception, _}") == MESH_OK)
         return "catch the exception, or decline the message with mesh::refuse or mesh::roll_back";
+    if (mesh_match(reason, "{:points_to_local_variable, _}") == MESH_OK)
+        return "make a string with mesh_textf and a list with mesh_push, whose memory outlasts the method";
+    if (mesh_match(reason, "{:refusal_not_returned, _}") == MESH_OK)
+        return "write: return mesh_refusef(status, reason)";
     if (mesh_match(reason, "{:unknown_method, _}") == MESH_OK || mesh_match(reason, ":unknown_method") == MESH_OK)
         return "define the method, and list it in MESH_METHODS; one for live clients takes a mesh::client or a "
                "mesh::requester";

@@ -27,6 +27,9 @@ __attribute__((format(printf, 3, 4))) int diagnosis_explain(const char *function
 int diagnosis_result(const char *function, int rc);
 int diagnosis_durable_result(const char *function, int rc);
 
+/* The same for a post, a reminder or a table write, whose error also fails a typed method: typed/scratch.h. */
+int diagnosis_effect_result(const char *function, int rc);
+
 /* Pass on an error that was recorded for a request, which may be NULL. They report the hazard of one that is invalid,
  * or of a cast or a post without a receiver. Any thread. */
 int diagnosis_check_request(const mesh_request *r, int rc);

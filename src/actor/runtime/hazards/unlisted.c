@@ -8,6 +8,7 @@
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "base/term/fields/fields.h"
 #include "base/util/alloc.h"
 #include "base/util/log/log.h"
 #include "base/util/reason.h"
@@ -23,7 +24,7 @@ static struct unlisted_span unlisted_next(const mesh_field *rows, size_t offset)
 {
     struct unlisted_span next = {NULL, rows->owner_size, rows->owner_size, rows->owner_align};
     for (const mesh_field *row = rows; row->kind != MESH_FIELD_END_; row++) {
-        const size_t bytes = (size_t)row->size * (row->count_size != 0 ? row->capacity : 1);
+        const size_t bytes = (size_t)row->size * (fields_is_array(row) ? row->capacity : 1);
         const struct unlisted_span spans[] = {
             {row->name, row->offset, row->offset + bytes, row->align},
             {row->name, row->count_offset, (size_t)row->count_offset + row->count_size, row->count_size}};
@@ -60,7 +61,7 @@ static void unlisted_check_rows(const struct coroutine *c, const mesh_field *row
     mesh_reason gap = {""};
     while (rows->kind != MESH_FIELD_END_ && rows->owner_name == NULL)
         rows++;
-    if (rows->kind == MESH_FIELD_END_)
+    if (rows->kind == MESH_FIELD_END_ || fields_is_list(rows))
         return;
     unlisted_describe_gaps(rows, false, &gap);
     if (is_incomplete && gap.text[0] == '\0')

@@ -68,11 +68,11 @@ static inline bool process_has_messages(const struct actor *a)
     return a->pending != NULL || atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_RUNNING;
 }
 
-/* Re-enters the runtime after user code, and releases the results that it left. */
+/* Re-enters the runtime after user code, and releases the results and the scratch that it left. */
 static inline struct worker *process_after_user(struct coroutine *c)
 {
     struct worker *w = user_end(c);
-    if (c->results != NULL)
+    if (((uintptr_t)c->results | (uintptr_t)c->scratch) != 0)
         result_release_tracked(w, c);
     return w;
 }

@@ -74,10 +74,11 @@ void instance_end(struct runtime *rt, struct actor *a);
 /* Replaces the callbacks and the state size of a registered module with the forwarders. */
 void instance_wrap(mesh_module *ops);
 
-/* Whether the process's module is a C++ class with typed methods. */
+/* Whether the process's module has typed methods, in C or C++. */
 static inline bool actor_is_typed(struct actor *a)
 {
-    return mesh_shape_is_typed_(actor_module(a)->declared.shape);
+    const mesh_module *module = &actor_module(a)->declared;
+    return (module->traits & MESH_MODULE_TYPED_) != 0 || mesh_shape_is_typed_(module->shape);
 }
 
 #endif

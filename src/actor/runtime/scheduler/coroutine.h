@@ -28,6 +28,7 @@ struct process_ending;
 struct reload_speculation;
 struct route;
 struct runtime;
+struct scratch;
 struct span;
 struct stack;
 struct state_pin;
@@ -117,6 +118,7 @@ struct coroutine {
     struct message *current; /* the message being handled, or NULL */
     uint64_t deadline_ns;    /* of current, and of the calls that its handler makes. 0: none */
     struct message *results; /* that the handler has not released: result.h */
+    struct scratch *scratch; /* of the handler, or NULL: typed/scratch.h */
     struct step *step;       /* the running durable step, or NULL */
     uint32_t index;
     int outcome; /* of the wait: MESH_OK, MESH_ETIMEOUT, MESH_ESTOPPING, or why the call was refused */

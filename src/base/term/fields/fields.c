@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/term/fields/memory.h"
 #include "base/util/reason.h"
 
 /* ---- Faults ---- */
@@ -51,7 +52,7 @@ size_t fields_size(const mesh_field *fields)
     return row->owner_size;
 }
 
-/* Returns the first row of a kind, or NULL. */
+/* Returns the first row of a kind, which may be the end, or NULL. */
 static const mesh_field *fields_row_of_kind(const mesh_field *fields, enum mesh_field_kind kind)
 {
     const mesh_field *row = fields;
@@ -60,10 +61,34 @@ static const mesh_field *fields_row_of_kind(const mesh_field *fields, enum mesh_
     return row->kind == kind ? row : NULL;
 }
 
+const char *fields_tag(const mesh_field *fields)
+{
+    return fields_row_of_kind(fields, MESH_FIELD_END_)->name;
+}
+
+unsigned fields_row_pointers(const mesh_field *row)
+{
+    static const uint8_t of_kind[MESH_FIELD_LIST_] = {
+        [MESH_FIELD_STRING_] = FIELDS_OWNED,    [MESH_FIELD_TERM_] = FIELDS_OWNED,  [MESH_FIELD_REST_] = FIELDS_OWNED,
+        [MESH_FIELD_UNSAVED_] = FIELDS_UNSAVED, [MESH_FIELD_TEXT_] = FIELDS_COPIED, [MESH_FIELD_BYTES_] = FIELDS_COPIED,
+        [MESH_FIELD_VIEW_] = FIELDS_COPIED};
+    if (row->kind == MESH_FIELD_STRUCT_)
+        return fields_pointers(row->details);
+    return row->count_kind == MESH_FIELD_VIEW_ ? FIELDS_COPIED : of_kind[row->kind];
+}
+
+unsigned fields_pointers(const mesh_field *fields)
+{
+    unsigned found = fields_is_list(fields) ? FIELDS_COPIED | FIELDS_IN_LIST : 0;
+    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++)
+        found |= fields_row_pointers(row);
+    return found;
+}
+
 static bool fields_has_key(const mesh_field *row)
 {
-    return row->name != NULL && row->kind != MESH_FIELD_REST_ && row->kind != MESH_FIELD_DEFAULT_ &&
-           row->kind != MESH_FIELD_UNSAVED_;
+    return row->kind != MESH_FIELD_END_ && row->name != NULL && row->kind != MESH_FIELD_REST_ &&
+           row->kind != MESH_FIELD_DEFAULT_ && row->kind != MESH_FIELD_UNSAVED_;
 }
 
 bool fields_is_named(const mesh_field *row, mesh_bytes name)
@@ -95,11 +120,21 @@ uint64_t fields_count(const mesh_field *row, const void *object)
     return fields_load((const char *)object + row->count_offset, row->count_size, row->count_kind == MESH_FIELD_INT_);
 }
 
+char *fields_values(const mesh_field *row, const void *object, uint64_t *count)
+{
+    if (fields_is_list(row)) {
+        *count = ((const struct fields_list *)object)->count;
+        return ((const struct fields_list *)object)->items;
+    }
+    *count = row->count_size != 0 ? fields_count(row, object) : row->capacity != 0 ? row->capacity : 1;
+    return (char *)object + row->offset;
+}
+
 /* Returns the row of the scalar at this offset, looking into nested structs but not into arrays; or NULL. */
 static const mesh_field *fields_scalar_at(const mesh_field *fields, size_t offset)
 {
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
-        if (!fields_is_member(row) || row->count_size != 0 || offset - row->offset >= row->size)
+        if (!fields_is_member(row) || fields_is_array(row) || offset - row->offset >= row->size)
             continue;
         if (row->kind == MESH_FIELD_STRUCT_)
             return fields_scalar_at(row->details, offset - row->offset);
@@ -115,13 +150,15 @@ static const char *fields_row_problem(const mesh_field *fields, const mesh_field
 {
     if (row - fields == MESH_FIELDS_MAX_ROWS)
         return "the table has too many rows, or does not end with {0}";
-    if (row->kind > MESH_FIELD_UNSAVED_ || (row->name == NULL && row->kind != MESH_FIELD_CONVERT_))
+    if (row->kind > MESH_FIELD_REQUESTER_ || (row->name == NULL && row->kind != MESH_FIELD_CONVERT_))
         return "the row is invalid, or the table does not end with {0}";
-    if ((row->kind <= MESH_FIELD_DEFAULT_ || row->kind == MESH_FIELD_UNSAVED_) && row->owner_size != size)
+    if ((row->kind <= MESH_FIELD_DEFAULT_ || row->kind >= MESH_FIELD_UNSAVED_) && row->owner_size != size)
         return "the table is for another struct";
     if (row->kind == MESH_FIELD_RENAMED_ &&
         (row == fields || !(fields_is_member(row - 1) || row[-1].kind == MESH_FIELD_RENAMED_)))
         return "MESH_RENAMED must follow the row of its member";
+    if (row->kind >= MESH_FIELD_CLIENT_)
+        return "a client lasts only for its message: keep its id or its subject";
     if (row->kind == MESH_FIELD_CONVERT_ && row->convert == NULL)
         return "MESH_CONVERT needs a function";
     if (row->kind == MESH_FIELD_REST_ && row != fields_row_of_kind(fields, MESH_FIELD_REST_))
@@ -150,8 +187,18 @@ static const char *fields_reference_problem(const mesh_field *fields, const mesh
     if (row->kind != MESH_FIELD_DEFAULT_)
         return NULL;
     const mesh_field *member = fields_scalar_at(fields, row->offset);
-    const bool fits = member != NULL && member->size == row->size && member->kind != MESH_FIELD_TERM_;
+    const bool fits = member != NULL && member->size == row->size && member->kind != MESH_FIELD_TERM_ &&
+                      member->kind <= MESH_FIELD_TEXT_;
     return fits ? NULL : "MESH_DEFAULT needs a listed number, bool, enum or string";
+}
+
+static int fields_check_unowned(const mesh_field *row, struct fields_fault *fault)
+{
+    return (fields_row_pointers(row) & FIELDS_OWNED) == 0
+               ? MESH_OK
+               : fields_fail(fault, MESH_EINVAL,
+                             "a struct in a list, an argument or a result cannot own a char * or a term: describe it "
+                             "with MESH_FIELDS, and use const char *");
 }
 
 static int fields_check_table(const mesh_field *fields, size_t size, bool thorough, unsigned depth,
@@ -166,9 +213,11 @@ static int fields_check_table(const mesh_field *fields, size_t size, bool thorou
         int error = problem != NULL ? fields_fail(fault, MESH_EINVAL, "%s", problem) : MESH_OK;
         if (error == MESH_OK && row->kind == MESH_FIELD_STRUCT_)
             error = fields_check_table(row->details, row->size, thorough, depth + 1, fault);
+        if (error == MESH_OK && fields_is_list(row))
+            error = fields_check_unowned(row, fault);
         if (error != MESH_OK)
-            return row->kind <= MESH_FIELD_UNSAVED_ && row->name != NULL ? fields_fail_in(fault, error, row->name)
-                                                                         : error;
+            return row->kind <= MESH_FIELD_REQUESTER_ && row->name != NULL ? fields_fail_in(fault, error, row->name)
+                                                                           : error;
     }
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
         const char *problem = fields_reference_problem(fields, row);
@@ -181,6 +230,12 @@ static int fields_check_table(const mesh_field *fields, size_t size, bool thorou
 int fields_check(const mesh_field *fields, size_t size, bool thorough, struct fields_fault *fault)
 {
     return fields_check_table(fields, size, thorough, 0, fault);
+}
+
+int fields_check_value(const mesh_field *row, struct fields_fault *fault)
+{
+    const int error = row->kind == MESH_FIELD_STRUCT_ ? fields_check(row->details, row->size, true, fault) : MESH_OK;
+    return error != MESH_OK ? error : fields_check_unowned(row, fault);
 }
 
 int fields_check_argument(const mesh_arg *value, bool writable, struct fields_fault *fault)
@@ -202,28 +257,32 @@ static void fields_clear_value(const mesh_field *row, void *at, bool release)
     }
     if (release && row->kind == MESH_FIELD_STRING_)
         free(*(char **)at);
-    else if (release && (row->kind == MESH_FIELD_TERM_ || row->kind == MESH_FIELD_REST_))
+    else if (release && fields_row_pointers(row) == FIELDS_OWNED)
         mesh_term_release(at);
     memset(at, 0, row->size);
 }
 
 static void fields_clear_array(const mesh_field *row, void *object, bool release)
 {
-    char *first = (char *)object + row->offset;
-    const uint64_t count = release ? fields_count(row, object) : 0;
+    uint64_t count;
+    char *first = fields_values(row, object, &count);
     /* With an invalid count the elements in use are unknown, and a leak is safer than freeing a stale pointer. */
-    for (size_t i = 0; count <= row->capacity && i < count; i++)
+    for (size_t i = 0; release && count <= row->capacity && i < count; i++)
         fields_clear_value(row, first + i * row->size, true);
     memset(first, 0, (size_t)row->capacity * row->size);
 }
 
 void fields_clear(const mesh_field *fields, void *object, bool release)
 {
+    if (fields_is_list(fields)) {
+        *(struct fields_list *)object = (struct fields_list){0};
+        return;
+    }
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++)
-        if (row->count_size != 0)
+        if (fields_is_array(row))
             fields_clear_array(row, object, release);
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
-        if (row->count_size != 0) /* only after all arrays, which may share a count */
+        if (fields_is_array(row)) /* only after all arrays, which may share a count */
             fields_store((char *)object + row->count_offset, row->count_size, 0);
         else if (fields_is_member(row) || row->kind == MESH_FIELD_REST_)
             fields_clear_value(row, (char *)object + row->offset, release);
@@ -243,12 +302,22 @@ static int fields_set_default(const mesh_field *fields, const mesh_field *row, v
     return text != NULL && *string == NULL ? MESH_ENOMEM : MESH_OK;
 }
 
+int fields_set_value_default(const mesh_field *row, void *at)
+{
+    if (row->kind == MESH_FIELD_TEXT_ || row->kind == MESH_FIELD_BYTES_)
+        *(const void **)at = "";
+    return row->kind == MESH_FIELD_STRUCT_ ? fields_set_defaults(row->details, at) : MESH_OK;
+}
+
 int fields_set_defaults(const mesh_field *fields, void *object)
 {
     int error = MESH_OK;
-    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_ && error == MESH_OK; row++)
-        if (row->kind == MESH_FIELD_STRUCT_ && row->count_size == 0)
-            error = fields_set_defaults(row->details, (char *)object + row->offset);
+    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_ && error == MESH_OK; row++) {
+        uint64_t count = 0;
+        char *at = row->kind >= MESH_FIELD_STRUCT_ && fields_is_member(row) ? fields_values(row, object, &count) : NULL;
+        for (uint64_t i = 0; i < count && error == MESH_OK; i++)
+            error = fields_set_value_default(row, at + i * row->size);
+    }
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_ && error == MESH_OK; row++)
         if (row->kind == MESH_FIELD_DEFAULT_)
             error = fields_set_default(fields, row, (char *)object + row->offset);
@@ -258,6 +327,8 @@ int fields_set_defaults(const mesh_field *fields, void *object)
 void mesh_struct_free(mesh_arg value)
 {
     struct fields_fault fault;
-    if (fields_check_argument(&value, true, &fault) == MESH_OK)
-        fields_clear(value.as.object.fields, (void *)value.as.object.data, true);
+    if (fields_check_argument(&value, true, &fault) != MESH_OK)
+        return;
+    fields_clear(value.as.object.fields, (void *)value.as.object.data, true);
+    fields_release_struct(value.as.object.fields, value.as.object.data);
 }

@@ -6,6 +6,8 @@
 
 #include <mesh/fields.h>
 
+struct arena;
+
 /* The reason of a failure. The path is built from the inside out, as the failure returns through the tables. */
 struct fields_fault {
     char path[256]; /* such as "sensors[2].value"; empty at the top */
@@ -25,8 +27,43 @@ int fields_explain(const struct fields_fault *fault, int error, mesh_reason *why
 /* Whether the row describes a member that has a field in the map. */
 static inline bool fields_is_member(const mesh_field *row)
 {
-    return row->kind != MESH_FIELD_END_ && row->kind <= MESH_FIELD_STRUCT_;
+    return row->kind != MESH_FIELD_END_ && (row->kind <= MESH_FIELD_STRUCT_ || row->kind >= MESH_FIELD_TEXT_);
 }
+
+/* Whether this is the table of a MESH_LIST, or its row. */
+static inline bool fields_is_list(const mesh_field *row)
+{
+    return row->count_kind == MESH_FIELD_LIST_;
+}
+
+/* Whether the row has elements: those of a list, of a fixed array, or of one with a count. */
+static inline bool fields_is_array(const mesh_field *row)
+{
+    return row->count_size != 0 || row->capacity != 0 || fields_is_list(row);
+}
+
+/* The struct of every MESH_LIST. */
+struct __attribute__((may_alias)) fields_list {
+    void *items;
+    size_t count;
+    const void *header; /* memory.c */
+};
+
+/* Returns the first value of a row in a struct, and sets *count to their number, which may exceed the capacity. */
+char *fields_values(const mesh_field *row, const void *object, uint64_t *count);
+
+/* Returns the tag of a table from MESH_FIELDS or MESH_LIST, or else NULL. */
+const char *fields_tag(const mesh_field *fields);
+
+/* The kinds of pointers that a value may contain, at any depth. */
+enum {
+    FIELDS_COPIED = 1,  /* the library copies what they point to: memory.h */
+    FIELDS_IN_LIST = 2, /* a list, whose elements `const` does not protect */
+    FIELDS_OWNED = 4,   /* the struct frees them */
+    FIELDS_UNSAVED = 8  /* a member that is not listed with its type */
+};
+unsigned fields_pointers(const mesh_field *fields);
+unsigned fields_row_pointers(const mesh_field *row);
 
 /* Returns the size of the struct that a table describes, or 0 if no row names a member. */
 size_t fields_size(const mesh_field *fields);
@@ -34,6 +71,9 @@ size_t fields_size(const mesh_field *fields);
 /* Checks that a table and its nested tables are safe to use on a struct of this size. thorough: also that no name is
  * repeated, which takes quadratic time. MESH_EINVAL. The functions below require a checked table. */
 int fields_check(const mesh_field *fields, size_t size, bool thorough, struct fields_fault *fault);
+
+/* Like fields_check, for a parameter or a result. Like the element of a list, it must own no memory. */
+int fields_check_value(const mesh_field *row, struct fields_fault *fault);
 
 /* Checks the type, table and struct of an argument from mesh_struct. MESH_EINVAL. */
 int fields_check_argument(const mesh_arg *value, bool writable, struct fields_fault *fault);
@@ -51,7 +91,7 @@ extern void (*fields_on_unknown)(mesh_reader key);
 uint64_t fields_load(const void *at, size_t size, bool is_signed);
 void fields_store(void *at, size_t size, uint64_t value);
 
-/* Returns the count of an array member. A negative one is returned as a huge one. */
+/* Returns the count of an array that has one. A negative one is returned as a huge one. */
 uint64_t fields_count(const mesh_field *row, const void *object);
 
 /* Zeroes the listed members. release: first frees the strings and terms that they own. */
@@ -59,15 +99,40 @@ void fields_clear(const mesh_field *fields, void *object, bool release);
 
 /* Gives a cleared struct its defaults. MESH_ENOMEM; the struct is valid then too. */
 int fields_set_defaults(const mesh_field *fields, void *object);
+int fields_set_value_default(const mesh_field *row, void *at); /* the same for one value of a row */
 
 /* Appends the map of a struct. rest: further pairs, as a map or empty, for a table without MESH_REST. The map is
  * a valid term, unless it includes such pairs or a member that is a term. In that case out->sound is cleared. */
 int fields_write(const mesh_field *fields, const void *object, mesh_term rest, mesh_buf *out,
                  struct fields_fault *fault);
 
-/* Reads a saved state into a struct that has its defaults, and rounds no number. After an error the struct is valid,
- * but partly read. is_final: no restore follows. rest: an empty term that receives the unknown fields, if the table has
- * no MESH_REST. The caller releases it. */
+/* Appends one value of a row. */
+int fields_write_value(const mesh_field *row, const void *at, mesh_buf *out, struct fields_fault *fault);
+
+/* Where a term comes from. A number is rounded to fit its member, unless the term is saved. */
+enum fields_source {
+    FIELDS_MESSAGE,  /* for ~m; it is saved if it is a row */
+    FIELDS_SAVED,    /* a state that goes to the module's restore */
+    FIELDS_FINAL,    /* a state that may be saved again just as it was read */
+    FIELDS_WRITTEN,  /* by the test of a conversion */
+    FIELDS_ARGUMENT, /* of a typed method. From here on, the rules and the texts are those of C++ */
+    FIELDS_PAYLOAD,  /* the same from a live client, whose [] is no struct */
+    FIELDS_REPLY     /* of a typed method; unknown fields are skipped */
+};
+
+/* The context of a read. */
+struct fields_input {
+    enum fields_source source;
+    struct arena **memory; /* for strings, terms and lists that are copied */
+    size_t allocated;      /* bytes so far, which are bounded */
+};
+
+/* Reads one value of a row, which has its defaults. After an error the value is valid, but partly read. */
+int fields_read_value(const mesh_field *row, void *at, mesh_reader *r, struct fields_input *in,
+                      struct fields_fault *fault);
+
+/* The same for a saved state. is_final: no restore follows. rest: an empty term that receives the unknown fields, if
+ * the table has no MESH_REST. The caller releases it. */
 int fields_read_state(const mesh_field *fields, void *object, mesh_term term, bool is_final, mesh_term *rest,
                       struct fields_fault *fault);
 
@@ -75,9 +140,11 @@ int fields_read_state(const mesh_field *fields, void *object, mesh_term term, bo
 struct fields_host {
     bool (*is_in_row)(const void *at); /* may be NULL; asked only before a number is rounded or a member is converted */
     bool (*warn)(const char *problem);
+    struct arena **(*memory)(void); /* returns that of the calling handler or task, or NULL */
 };
 void fields_set_host(const struct fields_host *host);
-bool fields_warn(const char *problem); /* false without a host */
+bool fields_warn(const char *problem);   /* false without a host */
+struct arena **fields_host_memory(void); /* NULL without one */
 
 /* An atomic read of a checked argument. fields_stage reads into an allocated copy of the struct, and sets *copy only on
  * success. fields_settle then replaces the struct with the copy, or discards the copy. */

@@ -9,30 +9,27 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <mesh/clients.h>
+
 #include "base/term/elixir_values.h"
 #include "base/term/fields/fields.h"
+#include "base/term/fields/memory.h"
 #include "base/term/local_buf.h"
+#include "base/util/arena.h"
 #include "base/util/bytes.h"
 #include "base/util/load.h"
 
-enum { FIELDS_SHOWN_BYTES = 80 }; /* of a term in a fault's text */
+enum { FIELDS_SHOWN_BYTES = 80, FIELDS_TYPED_SHOWN_BYTES = 64 }; /* of a term in a fault's text */
 
 void (*fields_on_unknown)(mesh_reader key);
-
-/* Where a term comes from. Only in a message is a number rounded to fit its member. */
-enum fields_source {
-    FIELDS_MESSAGE,
-    FIELDS_SAVED,  /* a row, or a state that goes to the module's restore */
-    FIELDS_FINAL,  /* a state that may be saved again just as it was read */
-    FIELDS_WRITTEN /* by fields_converts_again */
-};
 
 /* The state of reading one map. */
 struct fields_map {
     const mesh_field *fields;
     void *object;
     mesh_term *rest; /* receives the unknown fields; NULL: they are refused */
-    enum fields_source source;
+    struct fields_input *in;
+    bool copies_rest; /* `rest` is a view, and not owned */
     bool has_conversions;
     bool needs_second_pass;
     const mesh_field *next; /* the row that the next key probably names */
@@ -40,7 +37,7 @@ struct fields_map {
 };
 
 static int fields_read_struct(const mesh_field *fields, void *object, mesh_reader *r, mesh_term *rest,
-                              enum fields_source source, struct fields_fault *fault);
+                              struct fields_input *in, struct fields_fault *fault);
 static int fields_read_copy(const mesh_arg *value, mesh_term term, enum fields_source source, void **copy,
                             struct fields_fault *fault);
 
@@ -58,20 +55,56 @@ bool fields_warn(const char *problem)
     return host != NULL && host->warn(problem);
 }
 
-static bool fields_is_saved(enum fields_source source, const void *at)
+struct arena **fields_host_memory(void)
 {
     const struct fields_host *host = atomic_load_explicit(&fields_host, memory_order_relaxed);
-    return source != FIELDS_MESSAGE || (host != NULL && host->is_in_row != NULL && host->is_in_row(at));
+    return host != NULL ? host->memory() : NULL;
+}
+
+static bool fields_is_typed(const struct fields_input *in)
+{
+    return in->source >= FIELDS_ARGUMENT;
+}
+
+static bool fields_is_saved(const struct fields_input *in, const void *at)
+{
+    const struct fields_host *host = atomic_load_explicit(&fields_host, memory_order_relaxed);
+    if (in->source != FIELDS_MESSAGE)
+        return !fields_is_typed(in);
+    return host != NULL && host->is_in_row != NULL && host->is_in_row(at);
+}
+
+/* Prints the reader's next term. */
+static const char *fields_show(mesh_reader r, char *shown, size_t size)
+{
+    mesh_term term;
+    return mesh_read_element(&r, &term) == MESH_OK ? mesh_inspect_text(term, shown, size) : "a malformed term";
 }
 
 /* Fails with a text that ends in the reader's next term. */
 __attribute__((noinline, cold)) static int fields_refuse(struct fields_fault *fault, const char *text, mesh_reader r)
 {
     char shown[FIELDS_SHOWN_BYTES];
-    mesh_term term;
-    if (mesh_read_element(&r, &term) == MESH_OK)
-        return fields_fail(fault, MESH_ENOMATCH, "%s %s", text, mesh_inspect_text(term, shown, sizeof shown));
-    return fields_fail(fault, MESH_ENOMATCH, "%s a malformed term", text);
+    return fields_fail(fault, MESH_ENOMATCH, "%s %s", text, fields_show(r, shown, sizeof shown));
+}
+
+/* Refuses a term of another type, which has a description for ~m and a name for typed methods. */
+__attribute__((noinline, cold)) static int fields_expect(const struct fields_input *in, struct fields_fault *fault,
+                                                         const char *description, const char *name, mesh_reader r)
+{
+    char shown[FIELDS_SHOWN_BYTES];
+    return fields_fail(fault, MESH_ENOMATCH, "expected %s, got %s", fields_is_typed(in) ? name : description,
+                       fields_show(r, shown, fields_is_typed(in) ? FIELDS_TYPED_SHOWN_BYTES : sizeof shown));
+}
+
+__attribute__((noinline, cold)) static int fields_refuse_number(const struct fields_input *in, const mesh_field *row,
+                                                                struct fields_fault *fault, mesh_reader r)
+{
+    char shown[FIELDS_TYPED_SHOWN_BYTES];
+    if (!fields_is_typed(in))
+        return fields_refuse(fault, "out of range:", r);
+    return fields_fail(fault, MESH_ENOMATCH, "%s is out of range%s", fields_show(r, shown, sizeof shown),
+                       row->kind == MESH_FIELD_FLOAT_ ? " or would be rounded" : "");
 }
 
 static int fields_no_memory(struct fields_fault *fault)
@@ -79,18 +112,54 @@ static int fields_no_memory(struct fields_fault *fault)
     return fields_fail(fault, MESH_ENOMEM, "%s", mesh_strerror(MESH_ENOMEM));
 }
 
+/* Counts memory for a copy. A short list of empty maps can stand for many large structs. */
+static int fields_charge(struct fields_input *in, uint64_t size, struct fields_fault *fault)
+{
+    if (size > MESH_BUF_MAX_BYTES - in->allocated)
+        return fields_fail(fault, MESH_ENOMATCH, "its strings and lists would take over 1 GiB");
+    in->allocated += size;
+    return MESH_OK;
+}
+
+/* Replaces a view with a copy, which a NUL follows. */
+static int fields_copy(struct fields_input *in, mesh_bytes *view, struct fields_fault *fault)
+{
+    if (fields_charge(in, view->len + 1, fault) != MESH_OK)
+        return MESH_ENOMATCH;
+    char *copy = arena_allocate(in->memory, view->len + 1);
+    if (copy == NULL)
+        return fields_no_memory(fault);
+    bytes_to_text(copy, *view);
+    view->data = copy;
+    return MESH_OK;
+}
+
+/* Sets a member to a term. owned: it is kept, and not copied. */
+static int fields_set_term(struct fields_input *in, bool owned, mesh_term term, mesh_term *at,
+                           struct fields_fault *fault)
+{
+    mesh_bytes bytes = {term.data, term.len};
+    if (owned)
+        return mesh_term_keep(term, at) == MESH_OK ? MESH_OK : fields_no_memory(fault);
+    const int error = fields_copy(in, &bytes, fault);
+    if (error == MESH_OK)
+        *at = (mesh_term){.data = bytes.data, .len = bytes.len};
+    return error;
+}
+
 /* ---- Scalars ---- */
 
-static int fields_read_integer(const mesh_field *row, void *at, mesh_reader *r, struct fields_fault *fault)
+static int fields_read_integer(const mesh_field *row, void *at, mesh_reader *r, struct fields_input *in,
+                               struct fields_fault *fault)
 {
     const mesh_reader start = *r;
     const bool is_signed = row->kind == MESH_FIELD_INT_;
     uint64_t value = 0;
     const int error = is_signed ? mesh_read_int(r, (int64_t *)&value) : mesh_read_uint(r, &value);
     if (error != MESH_OK && mesh_read_type(r) != MESH_TYPE_INT)
-        return fields_refuse(fault, "expected an integer, got", start);
+        return fields_expect(in, fault, "an integer", "integer", start);
     if (error != MESH_OK || fields_load(&value, row->size, is_signed) != value)
-        return fields_refuse(fault, "out of range:", start);
+        return fields_refuse_number(in, row, fault, start);
     fields_store(at, row->size, value);
     return MESH_OK;
 }
@@ -116,18 +185,18 @@ static bool fields_read_rounded(mesh_reader *r, double *value, bool *rounded)
     return true;
 }
 
-static int fields_read_float(const mesh_field *row, void *at, mesh_reader *r, enum fields_source source,
+static int fields_read_float(const mesh_field *row, void *at, mesh_reader *r, struct fields_input *in,
                              struct fields_fault *fault)
 {
     const mesh_reader start = *r;
     double value;
     bool rounded = false;
     if (mesh_read_float(r, &value) != MESH_OK && !fields_read_rounded(r, &value, &rounded))
-        return fields_refuse(fault, "expected a number, got", start);
+        return fields_expect(in, fault, "a number", "float", start);
     if (row->size == sizeof(float) ? !isfinite((float)value) : !isfinite(value))
-        return fields_refuse(fault, "out of range:", start);
+        return fields_refuse_number(in, row, fault, start);
     rounded |= row->size == sizeof(float) && islessgreater((double)(float)value, value);
-    if (rounded && fields_is_saved(source, start.at))
+    if (rounded && fields_is_saved(in, start.at))
         return fields_refuse(fault, "the member would round", start);
     if (row->size == sizeof(float))
         *(float *)at = (float)value;
@@ -136,24 +205,17 @@ static int fields_read_float(const mesh_field *row, void *at, mesh_reader *r, en
     return MESH_OK;
 }
 
-static int fields_read_string(const mesh_field *row, void *at, mesh_reader *r, struct fields_fault *fault)
+/* Stores a string in a char[N], or in a char * that owns it. */
+static int fields_store_string(const mesh_field *row, void *at, mesh_bytes text, struct fields_fault *fault)
 {
     const bool owned = row->kind == MESH_FIELD_STRING_;
-    char *copy = NULL;
-    mesh_bytes text;
-    if (!owned || mesh_read_atom_named(r, "nil") != MESH_OK) {
-        if (mesh_read_binary(r, &text) != MESH_OK)
-            return fields_refuse(fault, "expected a string, got", *r);
-        if (memchr(text.data, '\0', text.len) != NULL)
-            return fields_fail(fault, MESH_ENOMATCH, "the string contains a NUL");
-        if (!owned && text.len >= row->size)
-            return fields_fail(fault, MESH_ENOMATCH, "the string has %zu bytes, and at most %" PRIu32 " fit", text.len,
-                               row->size - 1);
-        copy = owned ? malloc(text.len + 1) : memset(at, 0, row->size);
-        if (copy == NULL)
-            return fields_no_memory(fault);
-        bytes_to_text(copy, text);
-    }
+    if (!owned && text.len >= row->size)
+        return fields_fail(fault, MESH_ENOMATCH, "the string has %zu bytes, and at most %" PRIu32 " fit", text.len,
+                           row->size - 1);
+    char *copy = owned ? malloc(text.len + 1) : memset(at, 0, row->size);
+    if (copy == NULL)
+        return fields_no_memory(fault);
+    bytes_to_text(copy, text);
     if (owned) {
         free(*(char **)at); /* the default */
         *(char **)at = copy;
@@ -161,50 +223,93 @@ static int fields_read_string(const mesh_field *row, void *at, mesh_reader *r, s
     return MESH_OK;
 }
 
-static int fields_read_term(mesh_term *at, mesh_reader *r, struct fields_fault *fault)
+static int fields_read_string(const mesh_field *row, void *at, mesh_reader *r, struct fields_input *in,
+                              struct fields_fault *fault)
+{
+    mesh_bytes text;
+    if (row->kind == MESH_FIELD_STRING_ && mesh_read_atom_named(r, "nil") == MESH_OK) {
+        free(*(char **)at);
+        *(char **)at = NULL;
+        return MESH_OK;
+    }
+    if (mesh_read_binary(r, &text) != MESH_OK)
+        return fields_expect(in, fault, "a string", "string", *r);
+    if (row->kind != MESH_FIELD_BYTES_ && memchr(text.data, '\0', text.len) != NULL)
+        return fields_fail(fault, MESH_ENOMATCH, "the string contains a NUL");
+    if (row->kind < MESH_FIELD_TEXT_)
+        return fields_store_string(row, at, text, fault);
+    const int error = fields_copy(in, &text, fault);
+    if (error == MESH_OK)
+        memcpy(at, &text, row->size); /* a const char * gets only the pointer */
+    return error;
+}
+
+static int fields_read_term(const mesh_field *row, mesh_term *at, mesh_reader *r, struct fields_input *in,
+                            struct fields_fault *fault)
 {
     mesh_term view;
     if (mesh_read_element(r, &view) != MESH_OK)
         return fields_refuse(fault, "expected a term, got", *r);
-    return mesh_term_keep(view, at) == MESH_OK ? MESH_OK : fields_no_memory(fault);
+    return fields_set_term(in, row->kind == MESH_FIELD_TERM_, view, at, fault);
 }
 
-static int fields_read_enum(const mesh_field *row, void *at, mesh_reader *r, struct fields_fault *fault)
+/* It is a parameter, so its views last as long as the message. */
+static int fields_read_client(void *at, mesh_reader *r, struct fields_input *in, struct fields_fault *fault)
+{
+    const mesh_reader start = *r;
+    mesh_client who = {.subject = {"", 0}, .claims = mesh_constant("%{}")};
+    mesh_term map;
+    if (mesh_read_element(r, &map) != MESH_OK || mesh_match(map, "%{id: ~u}", &who.id) != MESH_OK)
+        return fields_expect(in, fault, "a client", "client", start);
+    (void)mesh_match(map, "%{subject: ~b}", &who.subject);
+    (void)mesh_match(map, "%{claims: ~t}", &who.claims);
+    memcpy(at, &who, sizeof who);
+    return MESH_OK;
+}
+
+static int fields_read_enum(const mesh_field *row, void *at, mesh_reader *r, struct fields_input *in,
+                            struct fields_fault *fault)
 {
     const char *const *names = row->details;
     const mesh_reader start = *r;
     mesh_bytes name;
     if (!fields_read_name(r, &name))
-        return fields_refuse(fault, "expected an atom, got", start);
+        return fields_expect(in, fault, "an atom", "atom", start);
     for (uint64_t i = 0; i < row->name_count && fields_load(&i, row->size, false) == i; i++) {
         if (names[i] != NULL && strlen(names[i]) == name.len && memcmp(names[i], name.data, name.len) == 0) {
             fields_store(at, row->size, i);
             return MESH_OK;
         }
     }
-    return fields_refuse(fault, "unknown enum value", start);
+    return fields_refuse(fault, fields_is_typed(in) ? "unknown value" : "unknown enum value", start);
 }
 
-static int fields_read_value(const mesh_field *row, void *at, mesh_reader *r, enum fields_source source,
-                             struct fields_fault *fault)
+int fields_read_value(const mesh_field *row, void *at, mesh_reader *r, struct fields_input *in,
+                      struct fields_fault *fault)
 {
     switch (row->kind) {
     case MESH_FIELD_INT_:
     case MESH_FIELD_UINT_:
-        return fields_read_integer(row, at, r, fault);
+        return fields_read_integer(row, at, r, in, fault);
     case MESH_FIELD_FLOAT_:
-        return fields_read_float(row, at, r, source, fault);
+        return fields_read_float(row, at, r, in, fault);
     case MESH_FIELD_BOOL_:
-        return mesh_read_bool(r, at) == MESH_OK ? MESH_OK : fields_refuse(fault, "expected true or false, got", *r);
+        return mesh_read_bool(r, at) == MESH_OK ? MESH_OK : fields_expect(in, fault, "true or false", "bool", *r);
     case MESH_FIELD_CHARS_:
     case MESH_FIELD_STRING_:
-        return fields_read_string(row, at, r, fault);
+    case MESH_FIELD_TEXT_:
+    case MESH_FIELD_BYTES_:
+        return fields_read_string(row, at, r, in, fault);
     case MESH_FIELD_TERM_:
-        return fields_read_term(at, r, fault);
+    case MESH_FIELD_VIEW_:
+        return fields_read_term(row, at, r, in, fault);
+    case MESH_FIELD_CLIENT_:
+    case MESH_FIELD_REQUESTER_:
+        return fields_read_client(at, r, in, fault);
     case MESH_FIELD_ENUM_:
-        return fields_read_enum(row, at, r, fault);
+        return fields_read_enum(row, at, r, in, fault);
     default:
-        return fields_read_struct(row->details, at, r, NULL, source, fault);
+        return fields_read_struct(row->details, at, r, NULL, in, fault);
     }
 }
 
@@ -229,12 +334,51 @@ static int fields_set_count(const struct fields_map *map, const mesh_field *arra
     fields_store((char *)map->object + array->count_offset, array->count_size, count);
     for (const mesh_field *row = map->fields; row->kind != MESH_FIELD_END_; row++) {
         const bool is_unread = row == array || (is_first && row->count_offset == array->count_offset);
-        if (!is_unread || row->kind != MESH_FIELD_STRUCT_ || row->count_size == 0)
+        if (!is_unread || row->count_size == 0)
             continue;
         for (size_t i = 0; i < count && error == MESH_OK; i++)
-            error = fields_set_defaults(row->details, (char *)map->object + row->offset + i * row->size);
+            error = fields_set_value_default(row, (char *)map->object + row->offset + i * row->size);
     }
     return error;
+}
+
+/* Each of these prepares an array for `count` elements, which get their defaults. */
+
+static int fields_open_counted(const struct fields_map *map, const mesh_field *row, uint32_t count,
+                               struct fields_fault *fault)
+{
+    const uint32_t capacity = fields_shared_capacity(map->fields, row);
+    if (count > capacity)
+        return fields_fail(fault, MESH_ENOMATCH, "the list has %" PRIu32 " elements, and at most %" PRIu32 " fit",
+                           count, capacity);
+    const uint64_t shared = fields_count(row, map->object);
+    if (shared != 0 && shared != count)
+        return fields_fail(fault, MESH_ENOMATCH, "another list with the same count has another length");
+    return fields_set_count(map, row, count) == MESH_OK ? MESH_OK : fields_no_memory(fault);
+}
+
+/* A saved list may be shorter, so that a later version can enlarge the array. */
+static int fields_open_fixed(const struct fields_map *map, const mesh_field *row, uint32_t count, const void *at,
+                             struct fields_fault *fault)
+{
+    if (count == row->capacity || (count < row->capacity && fields_is_saved(map->in, at)))
+        return MESH_OK;
+    return fields_fail(fault, MESH_ENOMATCH, "expected %" PRIu32 " elements, got %" PRIu32, row->capacity, count);
+}
+
+static int fields_open_list(const struct fields_map *map, const mesh_field *row, uint32_t count,
+                            struct fields_fault *fault)
+{
+    const uint64_t size = (uint64_t)count * row->size;
+    if (fields_charge(map->in, size, fault) != MESH_OK)
+        return MESH_ENOMATCH;
+    char *items = count > 0 ? arena_allocate(map->in->memory, size) : NULL;
+    if (count > 0 && items == NULL)
+        return fields_no_memory(fault);
+    *(struct fields_list *)map->object = (struct fields_list){.items = items, .count = count};
+    for (size_t i = 0; i < count; i++) /* an element owns no memory, so this cannot fail */
+        (void)fields_set_value_default(row, memset(items + i * row->size, 0, row->size));
+    return MESH_OK;
 }
 
 static int fields_read_array(const struct fields_map *map, const mesh_field *row, mesh_reader *r,
@@ -243,23 +387,17 @@ static int fields_read_array(const struct fields_map *map, const mesh_field *row
     const mesh_reader start = *r;
     uint32_t count;
     if (mesh_read_list(r, &count) != MESH_OK)
-        return fields_refuse(fault, "expected a list, got", start);
-    const uint32_t capacity = fields_shared_capacity(map->fields, row);
-    if (count > capacity)
-        return fields_fail(fault, MESH_ENOMATCH, "the list has %" PRIu32 " elements, and at most %" PRIu32 " fit",
-                           count, capacity);
-    const uint64_t shared = fields_count(row, map->object);
-    if (shared != 0 && shared != count)
-        return fields_fail(fault, MESH_ENOMATCH, "another list with the same count has another length");
-    if (fields_set_count(map, row, count) != MESH_OK)
-        return fields_no_memory(fault);
-    for (size_t i = 0; i < count; i++) {
-        void *at = (char *)map->object + row->offset + i * row->size;
-        const int error = fields_read_value(row, at, r, map->source, fault);
-        if (error != MESH_OK)
+        return fields_expect(map->in, fault, "a list", "list", start);
+    int error = fields_is_list(row)    ? fields_open_list(map, row, count, fault)
+                : row->count_size != 0 ? fields_open_counted(map, row, count, fault)
+                                       : fields_open_fixed(map, row, count, start.at, fault);
+    if (error != MESH_OK)
+        return error;
+    char *first = fields_values(row, map->object, &(uint64_t){0});
+    for (size_t i = 0; i < count; i++)
+        if ((error = fields_read_value(row, first + i * row->size, r, map->in, fault)) != MESH_OK)
             return fields_fail_at(fault, error, i);
-    }
-    return mesh_read_empty(r) == MESH_OK ? MESH_OK : fields_refuse(fault, "expected a proper list, got", start);
+    return mesh_read_empty(r) == MESH_OK ? MESH_OK : fields_expect(map->in, fault, "a proper list", "list", start);
 }
 
 /* ---- Maps ---- */
@@ -294,7 +432,7 @@ __attribute__((noinline)) static bool fields_is_superseded(struct fields_map *ma
     const mesh_field alone[] = {*row, {0}};
     mesh_term saved, preset;
     LOCAL_BUF(own);
-    if (mesh_read_atom_named(&r, row->name) != MESH_OK || !fields_is_saved(map->source, r.at) ||
+    if (mesh_read_atom_named(&r, row->name) != MESH_OK || !fields_is_saved(map->in, r.at) ||
         mesh_read_term(&r, &saved) != MESH_OK ||
         fields_write(alone, map->object, (mesh_term){0}, &own, fault) != MESH_OK)
         return false;
@@ -309,7 +447,8 @@ static int fields_read_pair(struct fields_map *map, mesh_reader *r, uint32_t lat
 {
     mesh_reader key = *r;
     const mesh_field *row = fields_read_key(map, r);
-    if (row == NULL && map->rest == NULL && mesh_read_atom_named(&key, "__struct__") != MESH_OK)
+    if (row == NULL && map->rest == NULL && map->in->source != FIELDS_REPLY &&
+        mesh_read_atom_named(&key, "__struct__") != MESH_OK)
         return fields_refuse(fault, "unknown field", key);
     if (row == NULL && map->rest != NULL && fields_on_unknown != NULL)
         fields_on_unknown(key);
@@ -325,9 +464,9 @@ static int fields_read_pair(struct fields_map *map, mesh_reader *r, uint32_t lat
         map->needs_second_pass |= row == NULL ? map->rest != NULL : row->kind == MESH_FIELD_CONVERT_;
         return mesh_read_skip(r) == MESH_OK ? MESH_OK : fields_refuse(fault, "expected a value, got", *r);
     }
-    const int error = row->count_size != 0
+    const int error = fields_is_array(row)
                           ? fields_read_array(map, row, r, fault)
-                          : fields_read_value(row, (char *)map->object + row->offset, r, map->source, fault);
+                          : fields_read_value(row, (char *)map->object + row->offset, r, map->in, fault);
     return error == MESH_OK ? MESH_OK : fields_fail_in(fault, error, row->name);
 }
 
@@ -396,7 +535,7 @@ __attribute__((noinline)) static int fields_check_conversions(struct fields_map 
         mesh_reason why;
         const int error = fields_fail(fault, MESH_ENOMATCH, "MESH_CONVERT would convert its own result again");
         (void)fields_explain(fault, fields_fail_in(fault, error, row->name), &why);
-        if (map->source == FIELDS_FINAL)
+        if (map->in->source == FIELDS_FINAL)
             return error;
         (void)fields_warn(why.text);
     }
@@ -425,36 +564,42 @@ __attribute__((noinline)) static int fields_read_others(struct fields_map *map, 
             error = fields_no_memory(fault);
     }
     store_be32(kept.data + 1, unknown);
-    if (error == MESH_OK && unknown > 0 && mesh_term_keep(mesh_buf_term(&kept), map->rest) != MESH_OK)
-        error = fields_no_memory(fault);
+    if (error == MESH_OK && unknown > 0)
+        error = fields_set_term(map->in, !map->copies_rest, mesh_buf_term(&kept), map->rest, fault);
     return error;
 }
 
 /* Reads a term that is no map. A message may have a keyword list in its place. Patterns also tell the forms of messages
- * apart, so [] is not taken for one. */
+ * apart, so they do not take [] for one. */
 __attribute__((noinline)) static int fields_read_keywords(const struct fields_map *map, mesh_reader *r,
                                                           struct fields_fault *fault)
 {
     mesh_reason why = {""};
     LOCAL_BUF(pairs);
-    const bool may_be_keywords = mesh_read_type(r) == MESH_TYPE_LIST && !fields_is_saved(map->source, r->at);
+    const bool may_be_keywords = mesh_read_type(r) == MESH_TYPE_EMPTY
+                                     ? map->in->source == FIELDS_ARGUMENT || map->in->source == FIELDS_REPLY
+                                     : mesh_read_type(r) == MESH_TYPE_LIST && !fields_is_saved(map->in, r->at);
+    const char *tag = fields_tag(map->fields);
     const int error = may_be_keywords ? elixir_values_read_keywords(r, &pairs, &why) : MESH_ENOMATCH;
     if (error == MESH_ENOMEM)
         return fields_no_memory(fault);
     if (error != MESH_OK)
         return why.text[0] != '\0' ? fields_fail(fault, MESH_ENOMATCH, "%s", why.text)
-                                   : fields_refuse(fault, "expected a map, got", *r);
+                                   : fields_expect(map->in, fault, "a map", tag != NULL ? tag : "map", *r);
     mesh_reader converted = mesh_reader_of(mesh_buf_term(&pairs));
-    return fields_read_struct(map->fields, map->object, &converted, map->rest, map->source, fault);
+    return fields_read_struct(map->fields, map->object, &converted, map->rest, map->in, fault);
 }
 
 static int fields_read_struct(const mesh_field *fields, void *object, mesh_reader *r, mesh_term *rest,
-                              enum fields_source source, struct fields_fault *fault)
+                              struct fields_input *in, struct fields_fault *fault)
 {
-    struct fields_map map = {.fields = fields, .object = object, .rest = rest, .source = source, .next = fields};
+    struct fields_map map = {.fields = fields, .object = object, .rest = rest, .in = in, .next = fields};
     const mesh_field *whole = NULL;
     uint32_t pairs;
+    if (fields_is_list(fields))
+        return fields_read_array(&map, fields, r, fault);
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
+        map.copies_rest |= row->count_kind == MESH_FIELD_VIEW_;
         if (row->kind == MESH_FIELD_REST_)
             map.rest = (void *)((char *)object + row->offset);
         else if (row->kind == MESH_FIELD_CONVERT_ && row->name == NULL)
@@ -471,7 +616,7 @@ static int fields_read_struct(const mesh_field *fields, void *object, mesh_reade
     if (error != MESH_OK || !map.needs_second_pass)
         return error;
     error = fields_read_others(&map, first, pairs, fault);
-    if (error == MESH_OK && map.has_conversions && source != FIELDS_WRITTEN && fields_is_saved(source, first.at))
+    if (error == MESH_OK && map.has_conversions && in->source != FIELDS_WRITTEN && fields_is_saved(in, first.at))
         error = fields_check_conversions(&map, first, pairs, fault);
     return error;
 }
@@ -480,7 +625,10 @@ int fields_read_state(const mesh_field *fields, void *object, mesh_term term, bo
                       struct fields_fault *fault)
 {
     mesh_reader r = mesh_reader_of(term);
-    return fields_read_struct(fields, object, &r, rest, is_final ? FIELDS_FINAL : FIELDS_SAVED, fault);
+    struct fields_input in = {.source = is_final ? FIELDS_FINAL : FIELDS_SAVED};
+    if ((fields_pointers(fields) & FIELDS_COPIED) != 0)
+        in.memory = fields_host_memory();
+    return fields_read_struct(fields, object, &r, rest, &in, fault);
 }
 
 /* ---- Atomic reads ---- */
@@ -490,14 +638,16 @@ static int fields_read_copy(const mesh_arg *value, mesh_term term, enum fields_s
 {
     const mesh_field *fields = value->as.object.fields;
     const size_t size = fields_size(fields);
-    void *object = malloc(size + 1);
+    void *object = malloc(fields_size_with_tail(size));
     if (object == NULL)
         return fields_no_memory(fault);
+    struct fields_input in = {.source = source, .memory = fields_tail(fields, object)};
+    *in.memory = NULL;
     memcpy(object, value->as.object.data, size); /* for the members that are not listed */
     fields_clear(fields, object, false);
     mesh_reader r = mesh_reader_of(term);
     const int error = fields_set_defaults(fields, object) == MESH_OK
-                          ? fields_read_struct(fields, object, &r, NULL, source, fault)
+                          ? fields_read_struct(fields, object, &r, NULL, &in, fault)
                           : fields_no_memory(fault);
     if (error == MESH_OK)
         *copy = object;
@@ -516,8 +666,13 @@ void fields_settle(const mesh_arg *value, void *copy, bool commit)
     const mesh_field *fields = value->as.object.fields;
     void *object = (void *)value->as.object.data;
     fields_clear(fields, commit ? object : copy, true);
+    struct arena *memory = *(struct arena **)fields_tail(fields, copy);
     if (commit)
         memcpy(object, copy, fields_size(fields));
+    if (commit && memory != NULL)
+        arena_join(fields_memory_for(object), memory);
+    else
+        arena_free(memory);
     free(copy);
 }
 

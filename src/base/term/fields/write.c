@@ -4,6 +4,8 @@
 #include <math.h>
 #include <string.h>
 
+#include <mesh/clients.h>
+
 #include "base/term/fields/fields.h"
 #include "base/term/wire.h"
 #include "base/util/load.h"
@@ -48,7 +50,17 @@ static int fields_write_float(const mesh_field *row, const void *at, mesh_buf *o
     return fields_wrote(fault, mesh_put_float(out, value));
 }
 
-static int fields_write_value(const mesh_field *row, const void *at, mesh_buf *out, struct fields_fault *fault)
+/* Its claims are left out, so that other clients cannot learn them. */
+static int fields_write_client(const mesh_client *who, mesh_buf *out, struct fields_fault *fault)
+{
+    int error = mesh_put_map(out, 2);
+    error = error ? error : mesh_put_atom(out, mesh_str("id"));
+    error = error ? error : mesh_put_uint(out, who->id);
+    error = error ? error : mesh_put_atom(out, mesh_str("subject"));
+    return fields_wrote(fault, error ? error : mesh_put_binary(out, who->subject));
+}
+
+int fields_write_value(const mesh_field *row, const void *at, mesh_buf *out, struct fields_fault *fault)
 {
     switch (row->kind) {
     case MESH_FIELD_INT_:
@@ -67,7 +79,15 @@ static int fields_write_value(const mesh_field *row, const void *at, mesh_buf *o
         const char *text = *(const char *const *)at;
         return fields_wrote(fault, text != NULL ? mesh_put_binary(out, mesh_str(text)) : mesh_put_nil(out));
     }
-    case MESH_FIELD_TERM_: {
+    case MESH_FIELD_TEXT_:
+        return fields_wrote(fault, mesh_put_binary(out, mesh_str(*(const char *const *)at)));
+    case MESH_FIELD_BYTES_:
+        return fields_wrote(fault, mesh_put_binary(out, *(const mesh_bytes *)at));
+    case MESH_FIELD_CLIENT_:
+    case MESH_FIELD_REQUESTER_:
+        return fields_write_client(memcpy(&(mesh_client){0}, at, sizeof(mesh_client)), out, fault);
+    case MESH_FIELD_TERM_:
+    case MESH_FIELD_VIEW_: {
         const mesh_term *term = at;
         if (term->len > 0)
             out->sound = 0;
@@ -82,13 +102,15 @@ static int fields_write_value(const mesh_field *row, const void *at, mesh_buf *o
 
 static int fields_write_array(const mesh_field *row, const void *object, mesh_buf *out, struct fields_fault *fault)
 {
-    const uint64_t count = fields_count(row, object);
-    if (count > row->capacity)
+    uint64_t count;
+    const char *first = fields_values(row, object, &count);
+    const uint32_t capacity = !fields_is_list(row) ? row->capacity : first != NULL ? MESH_BUF_MAX_BYTES : 0;
+    if (count > capacity)
         return fields_fail(fault, MESH_EINVAL, "the count is %" PRId64 ", and the capacity %" PRIu32, (int64_t)count,
-                           row->capacity);
+                           capacity);
     int error = fields_wrote(fault, mesh_put_list(out, (uint32_t)count));
     for (size_t i = 0; i < count && error == MESH_OK; i++) {
-        error = fields_write_value(row, (const char *)object + row->offset + i * row->size, out, fault);
+        error = fields_write_value(row, first + i * row->size, out, fault);
         if (error != MESH_OK)
             return fields_fail_at(fault, error, i);
     }
@@ -102,7 +124,7 @@ static int fields_write_member(const mesh_field *row, const void *object, mesh_b
     while (oldest[1].kind == MESH_FIELD_RENAMED_)
         oldest++;
     int error = fields_write_name(oldest->name, out, fault);
-    if (error == MESH_OK && row->count_size != 0)
+    if (error == MESH_OK && fields_is_array(row))
         error = fields_write_array(row, object, out, fault);
     else if (error == MESH_OK)
         error = fields_write_value(row, (const char *)object + row->offset, out, fault);
@@ -124,6 +146,8 @@ static int fields_write_rest(mesh_term rest, uint32_t *pairs, mesh_buf *out, str
 int fields_write(const mesh_field *fields, const void *object, mesh_term rest, mesh_buf *out,
                  struct fields_fault *fault)
 {
+    if (fields_is_list(fields))
+        return fields_write_array(fields, object, out, fault);
     const size_t header = out->len;
     uint32_t pairs = 0;
     int error = fields_wrote(fault, mesh_put_map(out, 0));

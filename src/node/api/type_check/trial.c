@@ -8,11 +8,12 @@
 
 #include "actor/loader/canary.h"
 #include "actor/runtime/classes.h"
-#include "base/term/fields/fields.h"
+#include "base/term/fields/method.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/term/snapshot.h"
 #include "base/util/alloc.h"
+#include "base/util/arena.h"
 #include "base/util/bytes.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/quote.h"
@@ -101,6 +102,12 @@ static void trial_count(const struct trial_step *s, enum trial_outcome outcome, 
 
 static struct trial_step trial_current;
 static struct plugin_table trial_modules;
+static struct arena *trial_arena; /* of the current value */
+
+static struct arena **trial_memory(void)
+{
+    return &trial_arena;
+}
 
 static void trial_on_unknown_field(mesh_reader key)
 {
@@ -142,6 +149,22 @@ static enum trial_outcome trial_read_struct(const mesh_field *fields, mesh_term 
     return rc == MESH_OK ? TRIAL_READ : TRIAL_REFUSED;
 }
 
+/* Reads the message of a typed C actor without invoking its method. */
+static enum trial_outcome trial_read_message(const mesh_module *m, mesh_term term, mesh_reason *why)
+{
+    struct method_message message;
+    const mesh_method *method =
+        method_open_message(term, true, &message) ? method_find(m->methods, message.name) : NULL;
+    if (method == NULL)
+        return m->handle_cast != NULL || m->handle_info != NULL
+                   ? TRIAL_NO_DECODER
+                   : (enum trial_outcome)reason_set(why, TRIAL_REFUSED, "unknown method");
+    const mesh_typed_method_ *type = method_type_of(method);
+    struct fields_input in = {.source = FIELDS_ARGUMENT, .memory = &trial_arena};
+    mesh_frame_ *frame = arena_must_allocate(&trial_arena, type->frame_size);
+    return method_read_arguments(type->parameters, &message, &in, frame, why) == MESH_OK ? TRIAL_READ : TRIAL_REFUSED;
+}
+
 static enum trial_outcome trial_decode(struct trial_step *s, const mesh_module *m, mesh_reason *why)
 {
     const struct trial_value *v = &s->value;
@@ -162,6 +185,8 @@ static enum trial_outcome trial_decode(struct trial_step *s, const mesh_module *
     }
     if (is_state && m->fields != NULL)
         return trial_read_struct(m->fields, term, m, why);
+    if (module_is_typed_c(m))
+        return trial_read_message(m, term, why);
     for (const mesh_method *each = m->methods; !is_state && each != NULL && each->name != NULL; each++)
         if (bytes_equal_text(v->part.name, each->name) &&
             (each->argument != NULL ? mesh_match(term, "{_, ~t}", &term) : mesh_match(term, "~a", &(mesh_bytes){0})) ==
@@ -173,7 +198,7 @@ static enum trial_outcome trial_decode(struct trial_step *s, const mesh_module *
 
 static int trial_decode_batch(struct trial *t)
 {
-    static const struct fields_host host = {.warn = trial_on_warning};
+    static const struct fields_host host = {.warn = trial_on_warning, .memory = trial_memory};
     struct trial_step *s = &trial_current;
     s->shared = t->shared;
     fields_on_unknown = trial_on_unknown_field;
@@ -188,6 +213,8 @@ static int trial_decode_batch(struct trial *t)
             if (bytes_equal(mesh_str(trial_modules.modules[i]->name), s->value.module))
                 module = runtime_read_module(trial_modules.modules[i]);
         trial_count(s, skips ? TRIAL_SKIPPED : trial_decode(s, &module, &why), why.text);
+        arena_free(trial_arena);
+        trial_arena = NULL;
         atomic_signal_fence(memory_order_release);
         t->shared->next = after;
     }

@@ -1,21 +1,25 @@
 /* Modules with a field table: see typed_state.h. The unknown fields of a restored state are kept in the process's
  * relations, so that a process without any pays nothing. */
-#include "actor/runtime/process/typed_state.h"
+#include "actor/runtime/typed/typed_state.h"
 
-#include <dlfcn.h>
+#include <mesh/messages.h>
 
 #include "actor/runtime/actor.h"
-#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "base/term/fields/fields.h"
+#include "actor/runtime/typed/methods.h"
+#include "actor/runtime/typed/pointers.h"
+#include "actor/runtime/typed/scratch.h"
+#include "base/term/fields/memory.h"
+#include "base/term/fields/method.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
+#include "base/util/reason.h"
 
 static const mesh_module *typed_state_module(const mesh_process *self)
 {
@@ -28,12 +32,65 @@ static void typed_state_release(mesh_process *self, void *state)
     relations_drop_unknown_fields(self->actor->relations);
 }
 
+void typed_state_begin(mesh_process *self)
+{
+    if (self->actor->class->is_checked)
+        scratch_of(self->coroutine)->tracks_views = true;
+}
+
+/* A crash that the callback has asked for keeps its reason. */
+int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc)
+{
+    const struct module *module = actor_module(self->actor);
+    const char *dangling = NULL;
+    if (self->actor->class->is_checked)
+        pointers_check_state(self->coroutine, module->declared.fields, state, dead);
+    if ((module->pointers & FIELDS_COPIED) == 0)
+        return rc;
+    const int error = fields_keep_state(module->declared.fields, state, dead, &dangling);
+    if ((error == MESH_OK && dangling == NULL) || rc == MESH_ECRASHED)
+        return rc;
+    return error != MESH_OK ? mesh_crashf(self, "~a", mesh_error_name(error))
+                            : pointers_crash(self->coroutine, dangling);
+}
+
+/* Runs a callback of the module, which may be NULL. */
+static OFF_PATH int typed_state_run(mesh_process *self, void *state, mesh_term term,
+                                    int (*callback)(mesh_process *, void *, mesh_term))
+{
+    typed_state_begin(self);
+    const int rc = callback != NULL ? callback(self, state, term) : MESH_OK;
+    return typed_state_end(self, state, pointers_dead_stack(self->coroutine, __builtin_frame_address(0)), rc);
+}
+
+OFF_PATH int typed_state_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    typed_state_begin(self);
+    const int rc = typed_state_module(self)->handle_call(self, state, from, message);
+    return typed_state_end(self, state, pointers_dead_stack(self->coroutine, __builtin_frame_address(0)), rc);
+}
+
+int typed_state_handle_cast(mesh_process *self, void *state, mesh_term message)
+{
+    return typed_state_run(self, state, message, typed_state_module(self)->handle_cast);
+}
+
+int typed_state_handle_info(mesh_process *self, void *state, mesh_term message)
+{
+    return typed_state_run(self, state, message, typed_state_module(self)->handle_info);
+}
+
+static int typed_state_conflict(mesh_process *self, void *state, mesh_term snapshot)
+{
+    return typed_state_run(self, state, snapshot, typed_state_module(self)->conflict);
+}
+
 static int typed_state_init(mesh_process *self, void *state, mesh_term init_arg)
 {
     const mesh_module *module = typed_state_module(self);
     int rc = fields_set_defaults(module->fields, state);
     if (rc == MESH_OK && module->init != NULL)
-        rc = module->init(self, state, init_arg);
+        rc = typed_state_run(self, state, init_arg, module->init);
     if (rc != MESH_OK)
         typed_state_release(self, state);
     return rc;
@@ -73,35 +130,21 @@ __attribute__((noinline, cold)) static void typed_state_report(mesh_process *sel
     typed_state_report_text(self, rc, why.text);
 }
 
-/* Reports the strings of a valid struct that are in a loaded file, as literals are. */
-static OFF_PATH void typed_state_check_strings(const mesh_process *self, const mesh_field *fields, const char *object)
-{
-    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
-        const uint64_t count = row->count_size != 0 ? fields_count(row, object) : 1;
-        for (uint64_t i = 0; i < count; i++) {
-            const void *at = object + row->offset + i * row->size;
-            if (row->kind == MESH_FIELD_STRUCT_)
-                typed_state_check_strings(self, row->details, at);
-            else if (row->kind == MESH_FIELD_STRING_ && dladdr(*(char *const *)at, &(Dl_info){0}) != 0)
-                hazard_report_in(self->coroutine, HAZARD_STATIC_STRING, log_name("member", mesh_str(row->name)), NULL);
-        }
-    }
-}
-
 static int typed_state_snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
     const struct relations *relations = self->actor->relations;
     const mesh_term unknown =
         relations != NULL && relations->unknown_fields != NULL ? *relations->unknown_fields : (mesh_term){0};
     struct fields_fault fault;
+    if (self->actor->class->is_checked) /* terminate may clear a literal before it is freed */
+        pointers_check_owned(self->coroutine, typed_state_module(self)->fields, state,
+                             typed_state_module(self)->terminate == NULL);
     mesh_buf_clear(out);
     out->sound = ~out->len; /* stays unless a term is copied */
     const int rc = fields_write(typed_state_module(self)->fields, state, unknown, out, &fault);
     out->sound = rc == MESH_OK && out->sound != 0 ? ~out->len : 0;
     if (rc != MESH_OK)
         typed_state_report(self, rc, &fault);
-    else if (self->actor->class->is_checked && typed_state_module(self)->terminate == NULL) /* that may clear them */
-        typed_state_check_strings(self, typed_state_module(self)->fields, state);
     return rc;
 }
 
@@ -127,8 +170,8 @@ static int typed_state_restore(mesh_process *self, void *state, mesh_term snapsh
 {
     const mesh_module *module = typed_state_module(self);
     int rc = typed_state_read(self, state, snapshot);
-    if (rc == MESH_OK && module->restore != NULL)
-        rc = module->restore(self, state, snapshot);
+    if (rc == MESH_OK)
+        rc = typed_state_run(self, state, snapshot, module->restore);
     if (rc != MESH_OK)
         typed_state_release(self, state);
     return rc;
@@ -148,9 +191,14 @@ int typed_state_check(const mesh_module *module, mesh_reason *why)
     if (module->fields == NULL)
         return MESH_OK;
     const size_t size = module->state_size != 0 ? module->state_size : fields_size(module->fields);
-    const int rc = module->snapshot != NULL ? fields_fail(&fault, MESH_EINVAL, "it has both fields and snapshot")
-                                            : fields_check(module->fields, size, true, &fault);
-    return fields_explain(&fault, rc, why);
+    int rc = module->snapshot != NULL ? fields_fail(&fault, MESH_EINVAL, "it has both fields and snapshot")
+                                      : fields_check(module->fields, size, true, &fault);
+    if (fields_explain(&fault, rc, why) == MESH_OK && fields_is_list(module->fields))
+        return reason_set(why, MESH_EINVAL, "the state is a list: make that a member of a struct");
+    for (const mesh_method *m = module->methods; rc == MESH_OK && module_is_typed_c(module) && m->name != NULL; m++)
+        if ((rc = method_check(method_type_of(m), &fault)) != MESH_OK)
+            reason_write(why, "method %s: %s", fault.path, fault.text);
+    return rc;
 }
 
 void typed_state_wrap(mesh_module *ops)
@@ -163,4 +211,16 @@ void typed_state_wrap(mesh_module *ops)
     ops->snapshot = typed_state_snapshot;
     ops->restore = typed_state_restore;
     ops->terminate = typed_state_terminate;
+    if ((fields_pointers(ops->fields) & FIELDS_COPIED) != 0) {
+        ops->state_size = fields_size_with_tail(ops->state_size);
+        ops->handle_call = ops->handle_call != NULL ? typed_state_handle_call : NULL;
+        ops->handle_cast = ops->handle_cast != NULL ? typed_state_handle_cast : NULL;
+        ops->handle_info = ops->handle_info != NULL ? typed_state_handle_info : NULL;
+        ops->conflict = ops->conflict != NULL ? typed_state_conflict : NULL;
+    }
+    if (module_is_typed_c(ops)) {
+        ops->handle_call = methods_handle_call;
+        ops->handle_cast = methods_handle_cast;
+        ops->handle_info = methods_handle_info;
+    }
 }

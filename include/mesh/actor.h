@@ -1,0 +1,405 @@
+/* Typed actors in C: a struct is the state, and functions are the methods. docs/c.md is the guide.
+ *
+ *     struct counter { int total; };
+ *     MESH_FIELDS(counter, total);
+ *     MESH_METHODS(counter, "Counter", (int, add, (int)));
+ *
+ *     int counter_add(struct counter *c, int amount, int *total)
+ *     {
+ *         *total = c->total += amount;
+ *         return MESH_OK;
+ *     }
+ *
+ *     MESH_ACTOR(counter);
+ *
+ * A caller writes mesh_invoke(node, &apples, NULL, counter_add, 1, &total). The messages, replies and states are the
+ * terms of a C++ actor: {:add, 1}, 1 and %{total: 1}. Calls, casts, posts, reminders and timers all invoke methods.
+ *
+ * Assign, and never free. A const char *, mesh_bytes, mesh_term or list in the state or in a result may point to
+ * anything that is valid when the handler has returned: an argument, a literal, the state, or the memory of mesh_textf
+ * and mesh_push. The library then copies it. A pointer into the state lasts only until then too. A pointer to a local
+ * variable crashes the process, with a reason that names the member.
+ *
+ * mesh.h does not include this header. In C++ it is empty, and mesh.hpp has the macros of the same names. */
+#ifndef MESH_ACTOR_H
+#define MESH_ACTOR_H
+
+#include <mesh.h>
+
+#ifndef __cplusplus
+
+/* The first parameter of a method that public requests may invoke, and also clients that have joined. With mesh_client,
+ * only the latter may. No client can invoke any other method. */
+typedef struct mesh_requester {
+    uint64_t id;
+    mesh_bytes subject;
+    mesh_term claims;
+} mesh_requester;
+
+/* Returns a formatted string, which lasts until the calling handler or task returns. Elsewhere it is never freed, which
+ * is logged as a mistake. It aborts without memory, as does mesh_push. */
+MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char *format, ...);
+
+/* int mesh_refusef(int status, const char *pattern, …)
+ * Returns MESH_EREFUSED, which the method must return in turn. Its caller then gets {:error, reason}, where the pattern
+ * gives the reason. Nothing is undone: after a change, use mesh_roll_backf. For a post or a reminder it is a failed
+ * attempt, and for a cast it is logged.
+ * status: the HTTP status for a live client or a typed route, from 400 to 599, or 0. */
+#define mesh_refusef(status, ...) mesh_must_return_(MESH_FORMAT_SHORT_(mesh_refusef_args, int, status, __VA_ARGS__))
+
+#pragma GCC system_header /* keeps the steps of the macros out of gcc's messages */
+// clang-format off
+
+/* MESH_FIELDS(tag, member…) defines tag_fields, the field table of struct tag (mesh/fields.h), with up to 64 rows:
+ *
+ *     name                      a number, bool, char[N], const char *, mesh_bytes or mesh_term; or an array of one
+ *     (struct other, name)      a struct with MESH_FIELDS, an array of them, or a list
+ *     (MESH_DEFAULT, name, 1)   any row of mesh/fields.h, without its type. Also (MESH_RENAMED, "old name") */
+#define MESH_FIELDS(tag, ...)                                                                                          \
+    MESH_MAP_(MESH_MEMBER_CHECK_, tag, __VA_ARGS__)                                                                    \
+    static const mesh_field tag##_fields[] MESH_UNUSED_ = {                                                            \
+        MESH_MAP_(MESH_MEMBER_, tag, __VA_ARGS__) {.name = #tag, .owner_size = sizeof(struct tag)}}
+
+/* MESH_LIST(tag, type) defines struct tag, a growable array that is empty when zeroed, and tag_fields. The type is one
+ * that MESH_FIELDS takes, but no array. Its term is a list. To remove elements, lower the count. */
+#define MESH_LIST(tag, T)                                                                                              \
+    MESH_BY_TYPE_(T, MESH_STRUCT_TYPE_, MESH_PLAIN_TYPE_, MESH_PLAIN_TYPE_, MESH_PLAIN_TYPE_)(T, tag, _element_)       \
+    struct tag { tag##_element_ *items; size_t count; const void *header_; };                                          \
+    static const mesh_field tag##_fields[] MESH_UNUSED_ = {                                                            \
+        {MESH_ROW_(struct tag, items, tag##_element_), .count_kind = MESH_FIELD_LIST_,                                 \
+         MESH_KIND_OF_(T, tag##_element_)},                                                                            \
+        {.name = #tag}}
+
+/* void mesh_push(struct tag *list, type element) appends an element, which may move the others. The memory lasts until
+ * the calling handler or task returns. On a plain thread it lasts until mesh_struct_free. */
+#define mesh_push(list, ...)                                                                                           \
+    __extension__({                                                                                                    \
+        __auto_type mesh_items_ = &(list)->items;                                                                      \
+        __typeof__(**mesh_items_) mesh_element_;                                                                       \
+        MESH_STRICT_ mesh_element_ = __VA_ARGS__; MESH_LAX_                                                            \
+        (void)__builtin_memcpy(mesh_list_append(mesh_items_, sizeof mesh_element_), &mesh_element_, sizeof mesh_element_); \
+    })
+
+/* MESH_METHODS(tag, "Module", (result, name, (parameter…))…) lists up to 64 methods, each with the types of up to 8
+ * parameters. For each it declares the following function, and defines what callers need. So it may stand in a header.
+ *
+ *     int tag_name(struct tag *state, parameter…, result *out);
+ *
+ * A type is one that MESH_LIST takes. A method with the result void has no `out`; any other must set it. A struct there
+ * begins with its defaults, and a list empty. The parameter mesh_process * is not a part of the message. A method that
+ * is listed as (result, name, (parameter…), const) gets a const state, and its step saves none.
+ *
+ * A method returns MESH_OK, or the result of mesh_refusef or mesh_roll_backf. Any other value crashes the process. So
+ * does a post, reminder, table write or broadcast that has failed in it, unless it refuses or rolls back. */
+#define MESH_METHODS(tag, module, ...)                                                                                 \
+    struct tag;                                                                                                        \
+    static const char tag##_name_[] MESH_UNUSED_ = module;                                                             \
+    static const mesh_dispatcher_ tag##_dispatcher_ MESH_UNUSED_; /* MESH_ACTOR initializes it */                      \
+    MESH_MAP_(MESH_DECLARE_, tag, __VA_ARGS__)                                                                         \
+    static const mesh_method tag##_methods_[] MESH_UNUSED_ = {MESH_MAP_(MESH_DESCRIBE_, tag, __VA_ARGS__) {0}};        \
+    static inline MESH_UNUSED_ int tag##_serve_(mesh_process *mesh_self_, void *mesh_state_, mesh_frame_ *mesh_frame)  \
+    {                                                                                                                  \
+        MESH_MAP_(MESH_SERVE_, tag, __VA_ARGS__) return MESH_EINVAL;                                                   \
+    }                                                                                                                  \
+    extern MESH_HIDDEN_ mesh_module tag##_module
+
+/* MESH_ACTOR(tag, setting…) defines tag_module, for mesh_register_module. A plugin exports it. It is filled before main
+ * or other constructors run. Write it once, after MESH_FIELDS, MESH_METHODS and the functions that it names.
+ * A setting is a member of mesh_module, such as .durable = true. Its handlers get the messages that name no method.
+ * init and restore take the state as a struct tag *, and not as a void *. */
+#define MESH_ACTOR(tag, ...)                                                                                           \
+    typedef int (*tag##_init_or_restore_)(mesh_process *, struct tag *, mesh_term);                                    \
+    struct tag##_settings_ { char none_; tag##_init_or_restore_ init, restore; MESH_APPLY_(MESH_SETTINGS_, (MESH_SLOT_)) };            \
+    MESH_STRICT_ static const struct tag##_settings_ tag##_settings_ = {.none_ = 0, __VA_ARGS__}; MESH_LAX_                                                            \
+    static int tag##_init_(mesh_process *p, void *s, mesh_term t) { return tag##_settings_.init(p, s, t); }            \
+    static int tag##_restore_(mesh_process *p, void *s, mesh_term t) { return tag##_settings_.restore(p, s, t); }      \
+    __attribute__((constructor(101))) static void tag##_fill_(void)                                                    \
+    {                                                                                                                  \
+        const struct tag##_settings_ *mesh_given_ = &tag##_settings_;                                                       \
+        tag##_module = (mesh_module){.size = sizeof(mesh_module), .name = tag##_name_, .fields = tag##_fields,         \
+            .methods = tag##_methods_, .traits = MESH_MODULE_TYPED_, .init = mesh_given_->init ? tag##_init_ : NULL,   \
+            .restore = mesh_given_->restore ? tag##_restore_ : NULL, MESH_SETTINGS_(MESH_COPY_)};                      \
+    }                                                                                                                  \
+    static const mesh_dispatcher_ tag##_dispatcher_ = {tag##_serve_};                                                  \
+    extern MESH_API const mesh_module *const mesh_plugin_actor_##tag;                                                  \
+    const mesh_module *const mesh_plugin_actor_##tag = &tag##_module;                                                  \
+    mesh_module tag##_module
+
+/* int mesh_invoke(mesh_node *node, const mesh_request *to, mesh_result *reply, method, argument…, result *out)
+ * Calls a method, such as counter_add, like mesh_call. The request may omit its module. Put parentheses around a
+ * compound literal in `to`.
+ * out: may be NULL, and is absent if the result is void. Its strings and lists last until the calling handler returns.
+ * In a task or a plain thread they last until `reply` is released, and only a task may omit that.
+ * reply: may be NULL. Otherwise it is set as by mesh_call, and after MESH_EREFUSED its value is the reason.
+ * Errors: those of mesh_call; MESH_EREFUSED; MESH_ENOMATCH (the reply has another type); MESH_EINVAL (also if an integer
+ * does not fit its parameter). */
+#define mesh_invoke(node, to, reply, method, ...)                                                                      \
+    __extension__({                                                                                                    \
+        MESH_APPLY_(MESH_CHECK_, (mesh_request_, !MESH_FOLD_(__builtin_strchr(#to, '{') && !__builtin_strchr(#to, '}')), \
+            "mesh_invoke(..., " #__VA_ARGS__ "): put parentheses around the compound literal"))         \
+        MESH_STRICT_ MESH_APPLY_(MESH_NAME_, (method, _call_))(node, to, reply, 0, ##__VA_ARGS__); MESH_LAX_                             \
+    })
+
+/* mesh_message(method, argument…) takes the place of the pattern and its arguments in mesh_castf, mesh_postf,
+ * mesh_remindf, mesh_send_afterf, mesh_build and the like. The request may omit its module. It expands to the pattern
+ * "~m", an array of one argument, and the count 1. */
+#define mesh_message(method, ...)                                                                                      \
+    "~m", &(mesh_arg){.type = MESH_ARG_MESSAGE, .as.from = __extension__({                                             \
+        MESH_STRICT_ MESH_YIELD_ MESH_APPLY_(MESH_NAME_, (method, _message_))(NULL, ##__VA_ARGS__); MESH_LAX_          \
+        MESH_YIELDED_ }).frame}, (size_t[]){1, MESH_PADDING_}[0]
+
+/* ---- The rest is internal. Each macro's comment says what it expands to ---- */
+
+#define MESH_UNUSED_ __attribute__((unused))
+#define MESH_HIDDEN_ __attribute__((visibility("hidden")))
+
+/* The macros that take a pattern expand its arguments several times, and would repeat each error. So mesh_message pads
+ * its count with a name that MESH_PICK_ (mesh/pattern.h) then selects, and that passes the arguments on as they are.
+ * Without parentheses, that name is a constant. */
+enum { MESH_READY_ };
+#define MESH_READY_(f, ...) f##READY_(__VA_ARGS__)
+#define MESH_ARG_READY_(...) __VA_ARGS__
+#define MESH_FORMAT_READY_(function, n, types, spare, leading, ...) function(NULL, MESH_LIST_ leading, __VA_ARGS__)
+#define MESH_PADDING_ MESH_READY_, MESH_READY_, MESH_READY_, MESH_READY_, MESH_READY_, MESH_READY_, MESH_READY_,       \
+    MESH_READY_, MESH_READY_, MESH_READY_, MESH_READY_, MESH_READY_, MESH_READY_, MESH_READY_, MESH_READY_
+
+/* Between MESH_STRICT_ and MESH_LAX_, a value of the wrong type is an error. MESH_CHECK_ is a static assertion.
+ * MESH_CALLER_ begins the definition of a function for callers, and MESH_CALLED_AS_ follows it. MESH_YIELD_ and
+ * MESH_YIELDED_ surround the value of a statement expression.
+ *
+ * Both compilers get the form with the shortest errors. Clang lists every step of the macros below most errors, but not
+ * below the use of a deprecated or unavailable function. gcc adds a declaration to each, but not that of a pointer. */
+#define MESH_STRICT_ _Pragma("GCC diagnostic push") MESH_FORBID_("-Wincompatible-pointer-types")                       \
+    MESH_FORBID_("-Wint-conversion") MESH_FORBID_("-Wpointer-sign") MESH_FORBID_("-Wfloat-conversion")
+#define MESH_LAX_ _Pragma("GCC diagnostic pop")
+#ifdef __clang__
+#define MESH_FORBID_(warning) MESH_PRAGMA_(clang diagnostic fatal warning)
+#define MESH_CHECK_(name, condition, text)                                                                             \
+    __attribute__((overloadable, deprecated(text))) char name(char (*)[1]);                                            \
+    __attribute__((overloadable)) char name(char (*)[2]);                                                              \
+    MESH_STRICT_ MESH_FORBID_("-Wdeprecated-declarations")                                                             \
+    _Static_assert(sizeof name((char (*)[1 + !!(condition)])0) && (condition), text); MESH_LAX_
+#define MESH_CALLER_(T, name) __attribute__((overloadable)) static inline MESH_UNUSED_ T name
+#define MESH_CALLED_AS_(T, name, text) __attribute__((overloadable, unavailable(text))) T name(mesh_node *, ...);
+#define MESH_YIELD_ __auto_type mesh_value_ =
+#define MESH_YIELDED_ mesh_value_;
+#else
+#define MESH_FORBID_(warning) MESH_PRAGMA_(GCC diagnostic error warning)
+#define MESH_CHECK_(name, condition, text) _Static_assert(condition, text);
+#define MESH_CALLER_(T, name) static inline T name##is_
+#define MESH_CALLED_AS_(T, name, text) static __typeof__(name##is_) *const name MESH_UNUSED_ = name##is_;
+#define MESH_YIELD_
+#define MESH_YIELDED_
+#endif
+
+/* f(x, a) for each of 64 arguments a, of which the last are empty. Unlike recursion, that keeps compilers' notes few. */
+#define MESH_MAP_(f, x, ...) MESH_MAP_1_(f, x, __VA_ARGS__,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,)
+#define MESH_MAP_1_(f, x, a, b, c, d, e, g, h, i, j, k, l, m, n, o, p, q, ...)                                         \
+    MESH_MAP_16_(f, x, a, b, c, d, e, g, h, i, j, k, l, m, n, o, p, q) MESH_MAP_2_(f, x, __VA_ARGS__)
+#define MESH_MAP_2_(f, x, a, b, c, d, e, g, h, i, j, k, l, m, n, o, p, q, ...)                                         \
+    MESH_MAP_16_(f, x, a, b, c, d, e, g, h, i, j, k, l, m, n, o, p, q) MESH_MAP_3_(f, x, __VA_ARGS__)
+#define MESH_MAP_3_(f, x, a, b, c, d, e, g, h, i, j, k, l, m, n, o, p, q, ...)                                         \
+    MESH_MAP_16_(f, x, a, b, c, d, e, g, h, i, j, k, l, m, n, o, p, q) MESH_MAP_4_(f, x, __VA_ARGS__)
+#define MESH_MAP_4_(f, x, a, b, c, d, e, g, h, i, j, k, l, m, n, o, p, q, extra, ...)                                  \
+    MESH_MAP_16_(f, x, a, b, c, d, e, g, h, i, j, k, l, m, n, o, p, q)                                                 \
+    MESH_BY_FORM_(extra, MESH_TOO_MANY_, MESH_NOTHING_, MESH_TOO_MANY_)(x.extra is one too many: at most 64 are listed)
+#define MESH_MAP_16_(f, x, a, b, c, d, e, g, h, i, j, k, l, m, n, o, p, q)                                             \
+    f(x, a) f(x, b) f(x, c) f(x, d) f(x, e) f(x, g) f(x, h) f(x, i) f(x, j) f(x, k) f(x, l) f(x, m) f(x, n) f(x, o)    \
+    f(x, p) f(x, q)
+
+/* An error with this text. */
+#define MESH_TOO_MANY_(...) MESH_PRAGMA_(GCC error #__VA_ARGS__)
+#define MESH_PRAGMA_(...) _Pragma(#__VA_ARGS__)
+
+/* One of three macros: for an argument in parentheses, an empty one, and a name. */
+#define MESH_BY_FORM_(a, list, empty, name)                                                                            \
+    MESH_SECOND_(MESH_IF_LIST_ a, MESH_SECOND_(MESH_IF_EMPTY_ a(), MESH_PICK_3_, ~), ~)(list, empty, name, ~)
+#define MESH_IF_LIST_(...) ~, MESH_PICK_1_,
+#define MESH_IF_EMPTY_(...) ~, MESH_PICK_2_,
+
+/* One of four macros, by the first token of a type: for a struct, void or nothing, the process, and any other. */
+#define MESH_BY_TYPE_(T, tagged, none, self, other) MESH_SECOND_(MESH_IS_##T, MESH_PICK_4_, ~)(tagged, none, self, other)
+#define MESH_IS_struct ~, MESH_PICK_1_,
+#define MESH_IS_void ~, MESH_PICK_2_,
+#define MESH_IS_ ~, MESH_PICK_2_,
+#define MESH_IS_mesh_process ~, MESH_PICK_3_,
+#define MESH_PICK_1_(a, b, c, d) a
+#define MESH_PICK_2_(a, b, c, d) b
+#define MESH_PICK_3_(a, b, c, d) c
+#define MESH_PICK_4_(a, b, c, d) d
+#define MESH_SECOND_(...) MESH_PICK_2_OF_(__VA_ARGS__)
+#define MESH_PICK_2_OF_(a, b, ...) b
+#define MESH_NOTHING_(...)
+
+/* other_fields, for the type struct other. */
+#define MESH_TABLE_OF_(T) MESH_TABLE_AFTER_(MESH_IS_##T)
+#define MESH_TABLE_AFTER_(...) MESH_TABLE_NAMED_(__VA_ARGS__)
+#define MESH_TABLE_NAMED_(a, b, other) other##_fields
+
+/* The checks of one argument of MESH_FIELDS. They define its type and its code (mesh/fields.h). */
+#define MESH_MEMBER_CHECK_(tag, m) MESH_BY_FORM_(m, MESH_LISTED_CHECK_, MESH_NOTHING_, MESH_NAMED_CHECK_)(tag, m)
+#define MESH_MEMBER_TYPE_(tag, m)                                                                                      \
+    enum { tag##_##m##_end_ = __builtin_offsetof(struct tag, m) + 1 };                                                 \
+    MESH_CHECK_(tag##_has_##m##_, tag##_##m##_end_, "struct " #tag " must be defined, with a member " #m)              \
+    typedef __typeof__(((struct tag *)0)->m) tag##_##m##_member_;
+#define MESH_NAMED_CHECK_(tag, m)                                                                                      \
+    MESH_MEMBER_TYPE_(tag, m)                                                                                          \
+    enum { tag##_##m##_code_ = MESH_CODE_(tag##_##m##_member_, MESH_CODES_(mesh_term, MESH_FIELD_VIEW_)) };            \
+    MESH_CHECK_(tag##_##m##_is_, tag##_##m##_code_, #tag "." #m ": use a number, bool, char[N], const char *, "        \
+        "mesh_bytes, mesh_term or an array of one; write (struct its_tag, " #m ") for a struct, and (MESH_UNSAVED, " #m \
+        ") to leave it out")
+#define MESH_LISTED_CHECK_(tag, m) MESH_APPLY_(MESH_OTHER_CHECK_, (tag, MESH_LIST_ m))
+#define MESH_OTHER_CHECK_(tag, T, ...)                                                                                 \
+    MESH_BY_TYPE_(T, MESH_STRUCT_CHECK_, MESH_NOTHING_, MESH_NOTHING_, MESH_NOTHING_)(tag, T, __VA_ARGS__)
+#define MESH_STRUCT_CHECK_(tag, T, m)                                                                                  \
+    MESH_MEMBER_TYPE_(tag, m)                                                                                          \
+    MESH_CHECK_(tag##_##m##_is_, __builtin_types_compatible_p(tag##_##m##_member_, T) ||                               \
+        __builtin_types_compatible_p(tag##_##m##_member_, T[]), #tag "." #m " is no " #T ", nor an array of them")
+
+/* The row of one argument of MESH_FIELDS, and a comma. Some rows of mesh/fields.h have no type, and MESH_REST is copied
+ * here. Those macros are selected like types. */
+#define MESH_MEMBER_(tag, m) MESH_BY_FORM_(m, MESH_LISTED_MEMBER_, MESH_NOTHING_, MESH_NAMED_MEMBER_)(tag, m)
+#define MESH_NAMED_MEMBER_(tag, m) {MESH_CODED_ROW_(struct tag, m, tag##_##m##_end_ - 1, tag##_##m##_member_, tag##_##m##_code_)},
+#define MESH_LISTED_MEMBER_(tag, m) MESH_APPLY_(MESH_OTHER_MEMBER_, (tag, MESH_LIST_ m))
+#define MESH_OTHER_MEMBER_(tag, T, ...)                                                                                \
+    MESH_BY_TYPE_(T, MESH_STRUCT_MEMBER_, MESH_VERSION_ROW_, MESH_REST_ROW_, MESH_TYPED_ROW_)(tag, T, __VA_ARGS__),
+#define MESH_IS_MESH_RENAMED ~, MESH_PICK_2_,
+#define MESH_IS_MESH_DROPPED ~, MESH_PICK_2_,
+#define MESH_IS_MESH_CONVERT ~, MESH_PICK_2_,
+#define MESH_IS_MESH_REST ~, MESH_PICK_3_,
+#define MESH_VERSION_ROW_(tag, row, ...) row(__VA_ARGS__)
+#define MESH_TYPED_ROW_(tag, row, ...) row(struct tag, __VA_ARGS__)
+#define MESH_REST_ROW_(tag, row, m) {MESH_ROW_(struct tag, m, mesh_term), .count_kind = MESH_FIELD_VIEW_,              \
+    .kind = _Generic(MESH_OF_(struct tag, m), mesh_term: MESH_FIELD_REST_)}
+#define MESH_STRUCT_MEMBER_(tag, T, m) {MESH_PLACE_(struct tag, m, tag##_##m##_end_ - 1, tag##_##m##_member_),         \
+    .kind = MESH_FIELD_STRUCT_, .size = sizeof(T), .details = MESH_TABLE_OF_(T),                                       \
+    .capacity = __builtin_types_compatible_p(tag##_##m##_member_, T) ? 0 : sizeof(tag##_##m##_member_) / sizeof(T)}
+#define MESH_APPLY_(f, arguments) f arguments
+#define MESH_NAME_(method, suffix) (method##suffix)
+
+/* A typedef of a parameter, result or element as name##suffix. An unsuitable type is an error, and then a pointer. */
+#define MESH_PLAIN_TYPE_(T, name, suffix)                                                                              \
+    typedef __typeof__(_Generic((void (*)(T))0, MESH_VALUE_TYPES_(MESH_IF_TAKING_) default: (void *)0)) name##suffix;  \
+    MESH_CHECK_(name##suffix##is_, !__builtin_types_compatible_p(name##suffix, void *), #name " cannot have " #T ": use a number, "    \
+                   "bool, const char *, mesh_bytes, mesh_term, or a struct with its tag and not a pointer to it")
+#define MESH_STRUCT_TYPE_(T, name, suffix)                                                                             \
+    MESH_CHECK_(name##suffix##is_, !MESH_FOLD_(__builtin_strchr(&(#T)[sizeof "struct"], ' ') || __builtin_strchr(#T, '*')),            \
+                   #name " cannot have " #T ": write only the struct's type, without a name or a *")                   \
+    typedef __typeof__(__builtin_va_arg(*(__builtin_va_list *)0, T)) name##suffix; /* T, with gcc's shortest error */
+#define MESH_VALUE_TYPES_(X) MESH_PLAIN_TYPES_(X) X(char, MESH_CHAR_KIND_)                                             \
+    X(mesh_term, MESH_FIELD_VIEW_) X(mesh_client, MESH_FIELD_CLIENT_) X(mesh_requester, MESH_FIELD_REQUESTER_)
+#define MESH_IF_TAKING_(T, kind) void (*)(T): (T){0},
+
+/* The kind and the table in the row of such a typedef. */
+#define MESH_KIND_OF_(T, type) MESH_BY_TYPE_(T, MESH_STRUCT_KIND_, MESH_NOTHING_, MESH_NOTHING_, MESH_PLAIN_KIND_)(T, type)
+#define MESH_STRUCT_KIND_(T, type) .kind = MESH_FIELD_STRUCT_, .details = 1 ? MESH_TABLE_OF_(T) : NULL
+#define MESH_PLAIN_KIND_(T, type) .kind = _Generic((type *)0, MESH_VALUE_TYPES_(MESH_IF_POINTER_) default: 0)
+
+/* f(T, method, slot) for each parameter that is in the message, and self(T, method, slot) for the process. The slots
+ * are _1 to _8. MESH_IF_VALUE_ is the same for one type, such as that of the slot _result. */
+#define MESH_PARAMETERS_(f, self, m, list) MESH_PARAMETERS_OF_(f, self, m, MESH_LIST_ list,,,,,,,,,)
+#define MESH_PARAMETERS_OF_(...) MESH_PARAMETERS_8_(__VA_ARGS__)
+#define MESH_PARAMETERS_8_(f, s, m, A, B, C, D, E, F, G, H, extra, ...)                                                \
+    MESH_IF_VALUE_(f, s, m, A, _1) MESH_IF_VALUE_(f, s, m, B, _2) MESH_IF_VALUE_(f, s, m, C, _3)                       \
+    MESH_IF_VALUE_(f, s, m, D, _4) MESH_IF_VALUE_(f, s, m, E, _5) MESH_IF_VALUE_(f, s, m, F, _6)                       \
+    MESH_IF_VALUE_(f, s, m, G, _7) MESH_IF_VALUE_(f, s, m, H, _8)
+#define MESH_IF_VALUE_(f, self, m, T, slot) MESH_BY_TYPE_(T, f, MESH_NOTHING_, self, f)(T, m, slot)
+#define MESH_VALUES_(f, m, list) MESH_PARAMETERS_(f, MESH_NOTHING_, m, list)
+#define MESH_RESULT_(f, m, R) MESH_IF_VALUE_(f, MESH_NOTHING_, m, R, _result)
+
+/* The parts of a method's code for one slot. A caller's integer is wide, so that the library can refuse one that does
+ * not fit, and a caller's bool is an integer, so that a pointer is an error. */
+#define MESH_TYPES_(T, m, slot)                                                                                        \
+    MESH_BY_TYPE_(T, MESH_STRUCT_TYPE_, ~, ~, MESH_PLAIN_TYPE_)(T, m, slot##_)                                         \
+    typedef __typeof__(_Generic((m##slot##_){0}, MESH_INTEGER_TYPES_(MESH_IF_INTEGER_) bool: 0LL, float: 0.0,          \
+        default: (m##slot##_){0})) m##_argument##slot;
+#define MESH_IF_INTEGER_(T, kind) T: (mesh_integer_)0,
+#define MESH_IN_PROTOTYPE_(T, m, slot) , T
+#define MESH_OUT_OF_PROTOTYPE_(T, m, slot) , m##_result_ *
+#define MESH_IN_FRAME_(T, m, slot) m##slot##_ slot;
+#define MESH_IN_ROWS_(T, m, slot)                                                                                      \
+    {.offset = offsetof(struct m##_frame_, slot), .size = sizeof(m##slot##_), MESH_KIND_OF_(T, m##slot##_)},
+#define MESH_RESULT_ROW_(T, m, slot) .result = {.size = sizeof(m##_result_), MESH_KIND_OF_(T, m##_result_)},
+#define MESH_OF_CALLER_(T, m, slot) , m##_argument##slot slot
+#define MESH_OUT_OF_CALLER_(T, m, slot) , m##_result_ *_result
+#define MESH_PACK_(T, m, slot)                                                                                         \
+    mesh_packed_.frame->slot = __extension__(m##slot##_)slot;                                                          \
+    mesh_packed_.frame->head.is_unfit |= _Generic(slot, mesh_integer_: slot, default: 0) !=                            \
+                                         _Generic(slot, mesh_integer_: mesh_packed_.frame->slot, default: 0);
+#define MESH_PACK_RESULT_(T, m, slot) mesh_packed_.frame->head.result = _result;
+#define MESH_UNPACK_(T, m, slot) , ((struct m##_frame_ *)mesh_frame)->slot
+#define MESH_UNPACK_SELF_(T, m, slot) , mesh_self_
+#define MESH_UNPACK_RESULT_(T, m, slot) , mesh_frame->result
+
+/* f(tag, tag_name, name, result, parameters, const or nothing) for an argument of MESH_METHODS. */
+#define MESH_METHOD_(f, tag, m) MESH_BY_FORM_(m, MESH_METHOD_IN_, MESH_NOTHING_, MESH_METHOD_IN_)(f, tag, MESH_LIST_ m,,)
+#define MESH_METHOD_IN_(...) MESH_METHOD_OF_(__VA_ARGS__)
+#define MESH_METHOD_OF_(f, tag, R, name, list, is_const, ...) f(tag, tag##_##name, #name, R, list, is_const)
+
+/* For one method: its types, its prototype, the frame that holds its arguments, its description, the function of
+ * mesh_message, which returns a frame, and that of mesh_invoke. */
+#define MESH_DECLARE_(tag, m) MESH_METHOD_(MESH_DECLARE_ONE_, tag, m)
+#define MESH_DECLARE_ONE_(tag, m, text, R, list, C)                                                                    \
+    MESH_VALUES_(MESH_TYPES_, m, list) MESH_RESULT_(MESH_TYPES_, m, R)                                                 \
+    MESH_HIDDEN_ int m(C struct tag * MESH_PARAMETERS_(MESH_IN_PROTOTYPE_, MESH_IN_PROTOTYPE_, m, list)         \
+                       MESH_RESULT_(MESH_OUT_OF_PROTOTYPE_, m, R));                                                    \
+    struct m##_frame_ { mesh_frame_ head; MESH_VALUES_(MESH_IN_FRAME_, m, list) };                                     \
+    static const mesh_field m##_rows_[] MESH_UNUSED_ = {MESH_VALUES_(MESH_IN_ROWS_, m, list) {0}};                     \
+    _Static_assert(sizeof text <= sizeof(((mesh_typed_method_ *)0)->name), text " is too long for a method's name");   \
+    static const mesh_typed_method_ m##_method_ MESH_UNUSED_ = {MESH_RESULT_(MESH_RESULT_ROW_, m, R)                   \
+        .prefix = {104, sizeof m##_rows_ / sizeof(mesh_field), 119, sizeof text - 1}, .name = text,                    \
+        .module = tag##_name_, .parameters = m##_rows_, .frame_size = sizeof(struct m##_frame_),                       \
+        .is_const = _Generic((C int *)0, int *: false, const int *: true)};                                     \
+    struct m##_packed_ { struct m##_frame_ frame[1]; };                                                                \
+    MESH_CALLER_(struct m##_packed_, m##_message_)(mesh_node *mesh_method_ MESH_UNUSED_                                \
+        MESH_VALUES_(MESH_OF_CALLER_, m, list))                                                                        \
+    {                                                                                                                  \
+        struct m##_packed_ mesh_packed_ = {{{.head.method = &m##_method_}}};                                           \
+        MESH_VALUES_(MESH_PACK_, m, list) return mesh_packed_;                                                         \
+    }                                                                                                                  \
+    MESH_CALLED_AS_(struct m##_packed_, m##_message_, #m " takes " #list ", except for a mesh_process *")              \
+    MESH_CALLER_(int, m##_call_)(mesh_node *mesh_node_, const mesh_request *mesh_to_, mesh_result *mesh_reply_,        \
+        int mesh_method_ MESH_UNUSED_ MESH_VALUES_(MESH_OF_CALLER_, m, list) MESH_RESULT_(MESH_OUT_OF_CALLER_, m, R))  \
+    {                                                                                                                  \
+        struct m##_packed_ mesh_packed_ = {{{.head.method = &m##_method_}}};                                           \
+        MESH_VALUES_(MESH_PACK_, m, list) MESH_RESULT_(MESH_PACK_RESULT_, m, R)                                        \
+        return mesh_invoke_frame(mesh_node_, mesh_to_, mesh_reply_, &mesh_packed_.frame->head);                        \
+    }                                                                                                                  \
+    MESH_CALLED_AS_(int, m##_call_, #m " takes " #list ", except for a mesh_process *, and then a pointer to its "     \
+                    "result, unless that is void; it is " #R)
+
+/* Its row in the module's methods, and the statement that calls it with a frame. */
+#define MESH_DESCRIBE_(tag, m) MESH_METHOD_(MESH_DESCRIBE_ONE_, tag, m)
+#define MESH_DESCRIBE_ONE_(tag, m, text, ...) {.name = text, .reserved = {&m##_method_, &tag##_dispatcher_}},
+#define MESH_SERVE_(tag, m) MESH_METHOD_(MESH_SERVE_ONE_, tag, m)
+#define MESH_SERVE_ONE_(tag, m, text, R, list, is_const)                                                               \
+    if (mesh_frame->method == &m##_method_)                                                                            \
+        return m(mesh_state_ MESH_PARAMETERS_(MESH_UNPACK_, MESH_UNPACK_SELF_, m, list)                                \
+                 MESH_RESULT_(MESH_UNPACK_RESULT_, m, R));
+
+/* f(member) for the members of mesh_module that MESH_ACTOR passes on; a declaration of one; and its initializer. */
+#define MESH_SETTINGS_(f)                                                                                              \
+    f(handle_call) f(handle_cast) f(handle_info) f(terminate) f(conflict) f(idle_timeout_ms) f(max_mailbox) f(durable) \
+    f(awake) f(key_ms) f(post_attempts) f(post_retry_ms) f(reminder_attempts) f(reminder_retry_ms) f(short_lived)      \
+    f(presence) f(on_purpose)
+#define MESH_SLOT_(m) __typeof__(MESH_OF_(mesh_module, m)) m;
+#define MESH_COPY_(m) .m = mesh_given_->m,
+
+// clang-format on
+
+__extension__ typedef __int128 mesh_integer_;
+
+/* The functions behind the macros. mesh_list_append returns the place of the new element. */
+MESH_API int mesh_invoke_frame(mesh_node *node, const mesh_request *to, mesh_result *reply, mesh_frame_ *frame);
+MESH_API void *mesh_list_append(void *list, size_t element_size);
+MESH_API int mesh_refusef_args(struct mesh_pattern *site, int status, const char *pattern, const mesh_arg *args,
+                               size_t count);
+
+static inline __attribute__((warn_unused_result)) int mesh_must_return_(int error)
+{
+    return error;
+}
+
+#endif
+
+#endif

@@ -1,0 +1,172 @@
+/* The checks of the pointers in a state or a result: see pointers.h. */
+#include "actor/runtime/typed/pointers.h"
+
+#include <dlfcn.h>
+
+#include <mesh/messages.h>
+
+#include "actor/runtime/hazards/hazards.h"
+#include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/typed/scratch.h"
+#include "base/containers/stack.h"
+#include "base/term/fields/memory.h"
+#include "base/term/pattern.h"
+#include "base/util/arena.h"
+#include "base/util/log/log.h"
+
+enum { POINTERS_VIEWS_MAX = 256 }; /* that one callback keeps. A mistake in a loop shows in its first rounds */
+
+/* ---- Rows and results ---- */
+
+struct pointers_view {
+    struct pointers_view *next;
+    mesh_bytes bytes;
+    uint64_t cursor; /* whose current row it is; 0: it has ended */
+};
+
+static bool pointers_may_track(const struct coroutine *c)
+{
+    return c->scratch != NULL && c->scratch->tracks_views && c->scratch->view_count < POINTERS_VIEWS_MAX;
+}
+
+static void pointers_track(struct scratch *s, mesh_bytes bytes, uint64_t cursor)
+{
+    struct pointers_view *view = arena_must_allocate(&s->memory, sizeof *view);
+    *view = (struct pointers_view){s->views, bytes, cursor};
+    s->views = view;
+    s->view_count++;
+}
+
+static const struct pointers_view *pointers_find(const struct coroutine *c, const void *address)
+{
+    const struct pointers_view *view = c->scratch != NULL ? c->scratch->views : NULL;
+    while (view != NULL && !fields_is_within(view->bytes, address))
+        view = view->next;
+    return view;
+}
+
+mesh_bytes pointers_lend_row(struct coroutine *c, uint64_t cursor, mesh_bytes row)
+{
+    for (struct pointers_view *view = c->scratch != NULL ? c->scratch->views : NULL; view != NULL; view = view->next)
+        if (view->cursor == cursor + 1)
+            view->cursor = 0;
+    if (row.len > 0 && pointers_may_track(c)) {
+        row.data = scratch_copy(c, (mesh_term){.data = row.data, .len = row.len}).data;
+        pointers_track(c->scratch, row, cursor + 1);
+    }
+    return row;
+}
+
+bool pointers_is_lent(const struct coroutine *c, const void *address)
+{
+    return pointers_find(c, address) != NULL;
+}
+
+bool pointers_retire(struct coroutine *c, mesh_bytes value)
+{
+    const bool is_kept = pointers_may_track(c);
+    if (is_kept)
+        pointers_track(c->scratch, value, 0);
+    return is_kept;
+}
+
+/* ---- Checks ---- */
+
+struct pointers_check {
+    struct fields_visitor visitor; /* must be first */
+    const struct coroutine *coroutine;
+    mesh_bytes dead;
+    const char *dangling;
+    bool checks_strings;
+};
+
+static void pointers_report(const struct pointers_check *check, enum hazard hazard)
+{
+    hazard_report_in(check->coroutine, hazard, log_name("member", mesh_str(check->visitor.member)), NULL);
+}
+
+/* Whether an address is in memory that ends with the running callback. */
+static bool pointers_is_temporary(const struct coroutine *c, const void *address)
+{
+    const bool is_in_message =
+        c->self.callback == IN_HANDLER && fields_is_within(payload_bytes(&c->current->body), address);
+    return is_in_message || (c->scratch != NULL && arena_contains(c->scratch->memory, address));
+}
+
+/* The type of an unsaved member is unknown, so each of its words may be a pointer. */
+static void pointers_check_unsaved(const struct pointers_check *check, const mesh_field *row, const void *at)
+{
+    for (size_t i = 0; row->align >= sizeof(void *) && i < row->size / sizeof(void *); i++)
+        if (pointers_is_temporary(check->coroutine, ((const void *const *)at)[i]))
+            pointers_report(check, HAZARD_UNSAVED_POINTER);
+}
+
+static bool pointers_check_copied(struct fields_visitor *v, const mesh_field *row, void *at)
+{
+    struct pointers_check *check = (struct pointers_check *)v;
+    if (row->kind == MESH_FIELD_UNSAVED_) {
+        pointers_check_unsaved(check, row, at);
+        return false;
+    }
+    const mesh_bytes *value = at; /* a list begins like that, too */
+    if (row->kind != MESH_FIELD_TEXT_ && value->len == 0)
+        return false;
+    const struct pointers_view *view = pointers_find(check->coroutine, *(const void **)at);
+    if (view != NULL && view->cursor == 0)
+        pointers_report(check, HAZARD_ENDED_VIEW);
+    if (fields_is_within(check->dead, *(const void **)at))
+        check->dangling = v->member;
+    return check->dangling == NULL;
+}
+
+static bool pointers_is_static(const void *address)
+{
+    return dladdr(address, &(Dl_info){0}) != 0;
+}
+
+static bool pointers_check_one_owned(struct fields_visitor *v, const mesh_field *row, void *at)
+{
+    const struct pointers_check *check = (const struct pointers_check *)v;
+    const mesh_term *term = at;
+    if (row->kind == MESH_FIELD_STRING_) {
+        if (check->checks_strings && pointers_is_static(*(char **)at))
+            pointers_report(check, HAZARD_STATIC_STRING);
+    } else if (row->kind != MESH_FIELD_STRUCT_ && term->len > 0 &&
+               (term->owner == NULL || term->owner == MESH_TERM_SOUND) && !pattern_is_constant(term->data) &&
+               !pointers_is_static(term->data)) {
+        pointers_report(check, HAZARD_KEPT_VIEW);
+    }
+    return false;
+}
+
+mesh_bytes pointers_dead_stack(const struct coroutine *c, const void *frame)
+{
+    return (mesh_bytes){c->stack->low, (uintptr_t)frame - (uintptr_t)c->stack->low};
+}
+
+int pointers_crash(struct coroutine *c, const char *name)
+{
+    return mesh_crashf(&c->self, "{:points_to_local_variable, ~a}", name);
+}
+
+int pointers_check_result(struct coroutine *c, const mesh_field *row, void *result, mesh_bytes dead)
+{
+    struct pointers_check check = {{pointers_check_copied, FIELDS_COPIED, .member = "result"}, c, dead, NULL, false};
+    fields_visit_value(row, result, &check.visitor);
+    return check.dangling != NULL ? pointers_crash(c, check.dangling) : MESH_OK;
+}
+
+void pointers_check_state(struct coroutine *c, const mesh_field *fields, void *state, mesh_bytes dead)
+{
+    struct pointers_check check = {
+        {.visit = pointers_check_copied, .wanted = FIELDS_COPIED | FIELDS_UNSAVED}, c, dead, NULL, false};
+    fields_visit(fields, state, &check.visitor);
+}
+
+void pointers_check_owned(const struct coroutine *c, const mesh_field *fields, const void *state, bool checks_strings)
+{
+    struct pointers_check check = {.visitor = {.visit = pointers_check_one_owned, .wanted = FIELDS_OWNED},
+                                   .coroutine = c,
+                                   .checks_strings = checks_strings};
+    fields_visit(fields, (void *)state, &check.visitor);
+}

@@ -1,0 +1,35 @@
+/* The checks of the pointers in a state or a result. They run as user code, on the process's coroutine.
+ *
+ * A pointer to a local variable is always found. A node that checks its handlers also reports hazards. To find pointers
+ * to rows and results that have ended, it keeps the first of those until the callback returns. */
+#ifndef ACTOR_RUNTIME_TYPED_POINTERS_H
+#define ACTOR_RUNTIME_TYPED_POINTERS_H
+
+#include <mesh/fields.h>
+
+struct coroutine;
+
+/* Returns the part of the stack that the functions have used which were called from `frame`. */
+mesh_bytes pointers_dead_stack(const struct coroutine *c, const void *frame);
+
+/* Crashes the process because of a member or a result that points there, and returns that error. */
+int pointers_crash(struct coroutine *c, const char *name);
+
+/* Checks the result of a method. Returns MESH_OK, or the error of pointers_crash. */
+int pointers_check_result(struct coroutine *c, const mesh_field *row, void *result, mesh_bytes dead);
+
+/* Report the hazards of a state: after a callback, before its values are copied; and before a snapshot. */
+void pointers_check_state(struct coroutine *c, const mesh_field *fields, void *state, mesh_bytes dead);
+void pointers_check_owned(const struct coroutine *c, const mesh_field *fields, const void *state, bool checks_strings);
+
+/* Returns the bytes that a cursor is to give to the program for a row: these, or a copy. Any earlier row of the cursor
+ * has ended. A cursor that ends passes none. */
+mesh_bytes pointers_lend_row(struct coroutine *c, uint64_t cursor, mesh_bytes row);
+
+/* Whether an address is in such a copy. */
+bool pointers_is_lent(const struct coroutine *c, const void *address);
+
+/* The program has released a result with this value. Returns true if it must stay until the callback returns. */
+bool pointers_retire(struct coroutine *c, mesh_bytes value);
+
+#endif

@@ -1,0 +1,44 @@
+/* The scratch of a callback or task: see scratch.h. */
+#include "actor/runtime/typed/scratch.h"
+
+#include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/scheduler/coroutine.h"
+#include "base/util/arena.h"
+
+struct scratch *scratch_of(struct coroutine *c)
+{
+    if (c->scratch == NULL) {
+        struct arena *memory = NULL;
+        c->scratch = arena_must_allocate(&memory, sizeof *c->scratch);
+        *c->scratch = (struct scratch){.memory = memory};
+    }
+    return c->scratch;
+}
+
+struct arena **scratch_memory_here(void)
+{
+    struct coroutine *c = (struct coroutine *)state_pins_caller(); /* it is suspended during its blocking function */
+    return c != NULL ? &scratch_of(c)->memory : NULL;
+}
+
+mesh_term scratch_copy(struct coroutine *c, mesh_term term)
+{
+    uint8_t *copy = arena_must_allocate(&scratch_of(c)->memory, term.len);
+    bytes_put(copy, term.data, term.len);
+    return (mesh_term){.data = copy, .len = term.len};
+}
+
+int scratch_note_effect(int rc)
+{
+    struct coroutine *c = rc != MESH_OK ? coroutine_here() : NULL;
+    if (c != NULL && c->self.callback == IN_HANDLER && scratch_of(c)->failure == MESH_OK)
+        c->scratch->failure = rc;
+    return rc;
+}
+
+void scratch_release(struct coroutine *c)
+{
+    if (c->scratch != NULL)
+        arena_free(c->scratch->memory);
+    c->scratch = NULL;
+}

@@ -1,0 +1,41 @@
+/* The scratch of a callback or task: its temporary memory, and the facts that decide how a typed method ends.
+ *
+ * It is created on first use, and freed with the results when the callback returns, so one that needs none pays
+ * nothing. Only the code that runs on the coroutine uses it, or its blocking function. */
+#ifndef ACTOR_RUNTIME_TYPED_SCRATCH_H
+#define ACTOR_RUNTIME_TYPED_SCRATCH_H
+
+#include <mesh/term.h>
+
+struct arena;
+struct coroutine;
+struct pointers_view;
+
+struct scratch {
+    struct arena *memory;     /* which holds this struct too */
+    mesh_term refusal;        /* the reason of mesh_refusef, or empty */
+    mesh_term callee_refusal; /* that of the latest mesh_invoke that was refused, or empty */
+    int status;               /* of `refusal` */
+    int failure;              /* the error of the first effect that has failed */
+
+    /* See pointers.h. */
+    bool tracks_views;
+    uint32_t view_count;
+    struct pointers_view *views;
+};
+
+struct scratch *scratch_of(struct coroutine *c);
+
+/* Returns the arena of the calling callback or task, or NULL on a plain thread. Any thread. */
+struct arena **scratch_memory_here(void);
+
+/* Returns a copy of a term. Aborts without memory. */
+mesh_term scratch_copy(struct coroutine *c, mesh_term term);
+
+/* Passes on the result of a post, reminder, table write or broadcast, and records an error. Any thread. */
+int scratch_note_effect(int rc);
+
+/* Frees the scratch of c, if it has one. */
+void scratch_release(struct coroutine *c);
+
+#endif

@@ -1,0 +1,34 @@
+/* Modules with a field table (mesh/fields.h).
+ *
+ * Their init, snapshot, restore and terminate are replaced at registration by wrappers that use the table and then call
+ * the module's own callback. So are the handlers, if the state has values to copy. The rest of the runtime sees an
+ * ordinary module. The wrappers run as user code. */
+#ifndef ACTOR_RUNTIME_TYPED_TYPED_STATE_H
+#define ACTOR_RUNTIME_TYPED_TYPED_STATE_H
+
+#include <mesh/module.h>
+
+/* Validates the table and the typed methods of a whole (runtime_read_module) module, which need not have one.
+ * MESH_EINVAL, with the reason in why, which may be NULL. */
+int typed_state_check(const mesh_module *module, mesh_reason *why);
+
+/* Installs the wrappers and the size of the state, if the module has a table. */
+void typed_state_wrap(mesh_module *ops);
+
+/* Surround a callback that may change the state. The second copies the state's values (base/term/fields/memory.h), and
+ * returns the callback's result rc, or the error that crashes the process. dead: from pointers_dead_stack. */
+void typed_state_begin(mesh_process *self);
+int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc);
+
+/* Run the module's own handlers between those two. */
+int typed_state_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message);
+int typed_state_handle_cast(mesh_process *self, void *state, mesh_term message);
+int typed_state_handle_info(mesh_process *self, void *state, mesh_term message);
+
+/* Reports a snapshot that has failed with rc because of an invalid field. */
+void typed_state_report_text(mesh_process *self, int rc, const char *problem);
+
+/* Logs that a value of the running process would change when it is read back. False: no process runs here. */
+bool typed_state_warn(const char *problem);
+
+#endif

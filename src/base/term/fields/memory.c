@@ -1,0 +1,299 @@
+/* The memory behind copied members: see memory.h. */
+#include "base/term/fields/memory.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <mesh/actor.h>
+
+#include "base/util/alloc.h"
+#include "base/util/arena.h"
+#include "base/util/bytes.h"
+#include "base/util/hash_table.h"
+#include "base/util/threads/lock.h"
+
+enum {
+    FIELDS_ALIGN = _Alignof(max_align_t),
+    FIELDS_SHRINK_BYTES = 4096, /* a larger block is tested for garbage … */
+    FIELDS_SHRINK_EVERY = 16,   /* … after so many handlers */
+};
+
+static size_t fields_round_up(size_t size, size_t multiple)
+{
+    return (size + multiple - 1) / multiple * multiple;
+}
+
+/* ---- The arenas of plain threads ---- */
+
+struct fields_held {
+    struct hash_node hashed; /* must be first */
+    struct arena *memory;
+};
+
+/* By the address of their struct. Like malloc, the table grows only with what the program has not freed. */
+static struct hash_table fields_held_table;
+static struct spin fields_held_lock; /* a leaf */
+
+/* A bijection, so the hash identifies the owner. */
+static uint64_t fields_held_hash(const void *owner)
+{
+    return __builtin_bswap64((uintptr_t)owner * UINT64_C(0x9e3779b97f4a7c15));
+}
+
+struct arena **fields_memory_for(const void *owner)
+{
+    struct arena **memory = fields_host_memory();
+    if (memory != NULL)
+        return memory;
+    spin_lock(&fields_held_lock);
+    struct fields_held *held = (struct fields_held *)hash_table_find(&fields_held_table, fields_held_hash(owner));
+    if (held == NULL) {
+        held = must_calloc(1, sizeof *held);
+        held->hashed.hash = fields_held_hash(owner);
+        hash_table_must_add(&fields_held_table, &held->hashed);
+    }
+    spin_unlock(&fields_held_lock);
+    return &held->memory;
+}
+
+void fields_release_struct(const mesh_field *fields, const void *object)
+{
+    if ((fields_pointers(fields) & FIELDS_COPIED) == 0)
+        return;
+    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_ && !fields_is_list(row); row++)
+        for (size_t i = 0; row->kind == MESH_FIELD_STRUCT_ && i < (fields_is_array(row) ? row->capacity : 1); i++)
+            fields_release_struct(row->details, (const char *)object + row->offset + i * row->size);
+    spin_lock(&fields_held_lock);
+    struct fields_held *held = (struct fields_held *)hash_table_find(&fields_held_table, fields_held_hash(object));
+    if (held != NULL)
+        hash_table_remove(&fields_held_table, &held->hashed);
+    spin_unlock(&fields_held_lock);
+    if (held != NULL)
+        arena_free(held->memory);
+    free(held);
+}
+
+/* ---- Lists ---- */
+
+/* Precedes the elements that the library has allocated with spare room. */
+struct fields_header {
+    _Alignas(FIELDS_ALIGN) const struct fields_list *owner;
+    size_t capacity;
+};
+
+/* Returns the capacity of a list, or 0 if its elements are not its own: the program may have assigned another list, or
+ * any array. */
+static size_t fields_capacity(const struct fields_list *list)
+{
+    const struct fields_header *header = list->header;
+    return header != NULL && header + 1 == list->items && header->owner == list ? header->capacity : 0;
+}
+
+/* Copies the elements of a list to behind a header. */
+static void fields_adopt(struct fields_list *list, struct fields_header *header, size_t capacity, size_t element_size)
+{
+    *header = (struct fields_header){list, capacity};
+    bytes_put((uint8_t *)(header + 1), list->items, list->count * element_size);
+    list->header = header;
+    list->items = header + 1;
+}
+
+void *mesh_list_append(void *any_list, size_t element_size)
+{
+    struct fields_list *list = any_list;
+    if (list->count >= fields_capacity(list)) {
+        const size_t capacity = 2 * list->count + 4, size = sizeof(struct fields_header) + capacity * element_size;
+        fields_adopt(list, arena_must_allocate(fields_memory_for(list), size), capacity, element_size);
+    }
+    return (char *)list->items + list->count++ * element_size;
+}
+
+/* ---- Walking ---- */
+
+void fields_visit(const mesh_field *fields, void *object, struct fields_visitor *v)
+{
+    const char *outer = v->member;
+    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
+        uint64_t count;
+        const unsigned pointers = fields_row_pointers(row);
+        const bool may_skip = pointers == FIELDS_COPIED && row->kind != MESH_FIELD_STRUCT_;
+        if ((pointers & v->wanted) == 0)
+            continue;
+        char *at = fields_values(row, object, &count);
+        if (row->count_size != 0 && count > row->capacity) /* the snapshot reports it */
+            continue;
+        v->member = fields_is_list(row) ? outer : row->name;
+        for (; count > 0; count--, at += row->size)
+            if (!may_skip || !fields_is_within(v->skipped, *(const void **)(void *)at))
+                fields_visit_value(row, at, v);
+    }
+    v->member = outer;
+}
+
+void fields_visit_value(const mesh_field *row, void *at, struct fields_visitor *v)
+{
+    if (row->kind != MESH_FIELD_STRUCT_)
+        (void)v->visit(v, row, at);
+    else if (!fields_is_list(row->details) || v->visit(v, row, at))
+        fields_visit(row->details, at, v);
+}
+
+/* ---- Copying ---- */
+
+/* Copies values into free memory: lists from its start and strings from its end. Strings are constant, so members may
+ * share one, which is why none may stay in the elements of a list. Once the memory is used up, it only measures, since
+ * the elements of a list that was not copied may be read-only. */
+struct fields_mover {
+    struct fields_visitor visitor; /* must be first */
+    uint8_t *low, *high;           /* the free memory */
+    size_t missing;                /* the bytes that did not fit */
+    mesh_bytes lists;              /* those that may stay */
+    mesh_bytes dead;
+    const char *dangling;
+};
+
+/* Returns memory, or NULL if there is none. */
+static void *fields_take(struct fields_mover *m, size_t size, bool is_list)
+{
+    if (m->missing > 0 || size > (uintptr_t)m->high - (uintptr_t)m->low) {
+        m->missing += size;
+        return NULL;
+    }
+    return is_list ? (m->low += size) - size : (m->high -= size);
+}
+
+static bool fields_dangles(struct fields_mover *m, const void *pointer)
+{
+    if (fields_is_within(m->dead, pointer))
+        m->dangling = m->visitor.member;
+    return fields_is_within(m->dead, pointer);
+}
+
+static bool fields_move_list(struct fields_mover *m, const mesh_field *row, struct fields_list *list)
+{
+    if (fields_is_within(m->lists, list->header) && list->count - 1 < fields_capacity(list))
+        return true;
+    if (list->count == 0 || fields_dangles(m, list->items)) {
+        if (m->missing == 0 && m->low != NULL)
+            *list = (struct fields_list){0};
+        return false;
+    }
+    const size_t capacity = list->count + list->count / 4;
+    struct fields_header *header =
+        fields_take(m, sizeof *header + fields_round_up(capacity * row->size, FIELDS_ALIGN), true);
+    if (header != NULL)
+        fields_adopt(list, header, capacity, row->size);
+    return true;
+}
+
+/* All three kinds begin with their pointer, and those with a length go on with that. */
+static bool fields_move(struct fields_visitor *v, const mesh_field *row, void *at)
+{
+    struct fields_mover *m = (struct fields_mover *)v;
+    if (row->kind == MESH_FIELD_STRUCT_)
+        return fields_move_list(m, row->details, at);
+    mesh_term value = {0};
+    memcpy(&value, at, row->size);
+    if (row->kind == MESH_FIELD_TEXT_ || value.len > 0)
+        value.len = fields_dangles(m, value.data)   ? 0
+                    : row->kind == MESH_FIELD_TEXT_ ? mesh_str((const char *)value.data).len
+                                                    : value.len;
+    char *copy = value.len > 0 ? fields_take(m, value.len + 1, false) : NULL;
+    if (copy != NULL)
+        bytes_to_text(copy, (mesh_bytes){value.data, value.len});
+    const void *empty = row->size == sizeof value ? NULL : ""; /* an empty term without data is nil */
+    if (m->missing == 0 && m->low != NULL)
+        memcpy(at, &(mesh_term){copy != NULL ? (void *)copy : empty, value.len, NULL}, row->size);
+    return false;
+}
+
+/* memory: NULL only to measure. */
+static struct fields_mover fields_mover_to(uint8_t *memory, size_t size, mesh_bytes dead)
+{
+    return (struct fields_mover){.visitor = {.visit = fields_move, .wanted = FIELDS_COPIED},
+                                 .low = memory,
+                                 .high = memory != NULL ? memory + size : NULL,
+                                 .dead = dead};
+}
+
+size_t fields_measure(const mesh_field *row, void *at)
+{
+    struct fields_mover m = fields_mover_to(NULL, 0, (mesh_bytes){0});
+    fields_visit_value(row, at, &m.visitor);
+    return m.missing;
+}
+
+void fields_relocate(const mesh_field *row, void *at, uint8_t *memory, size_t size)
+{
+    struct fields_mover m = fields_mover_to(memory, size, (mesh_bytes){0});
+    fields_visit_value(row, at, &m.visitor);
+    assert(m.missing == 0);
+}
+
+/* ---- States ---- */
+
+struct fields_block {
+    uint8_t *low, *high; /* the free memory */
+    size_t size, handlers;
+    _Alignas(FIELDS_ALIGN) uint8_t bytes[];
+};
+
+/* The sum keeps the alignment that the struct's size implies. */
+size_t fields_size_with_tail(size_t size)
+{
+    return fields_round_up(size, sizeof(void *)) + (size % FIELDS_ALIGN == 0 ? FIELDS_ALIGN : sizeof(void *));
+}
+
+void *fields_tail(const mesh_field *fields, void *object)
+{
+    return (char *)object + fields_round_up(fields_size(fields), sizeof(void *));
+}
+
+/* Copies what is not in the block yet. False: that does not fit. */
+static bool fields_fill(const mesh_field *fields, void *state, struct fields_block *b, mesh_bytes dead,
+                        const char **dangling)
+{
+    struct fields_mover m = fields_mover_to(b->low, (size_t)(b->high - b->low), dead);
+    m.lists = (mesh_bytes){b->bytes, (size_t)(b->low - b->bytes)};
+    m.visitor.skipped = (mesh_bytes){b->high, (size_t)(b->bytes + b->size - b->high)};
+    fields_visit(fields, state, &m.visitor);
+    b->low = m.low;
+    b->high = m.high;
+    *dangling = m.dangling != NULL ? m.dangling : *dangling;
+    return m.missing == 0;
+}
+
+int fields_keep_state(const mesh_field *fields, void *state, mesh_bytes dead, const char **dangling)
+{
+    struct fields_block **tail = fields_tail(fields, state), *old = *tail,
+                        none = {.low = none.bytes, .high = none.bytes};
+    const bool fits = fields_fill(fields, state, old != NULL ? old : &none, dead, dangling);
+    if (fits && (old == NULL || old->size <= FIELDS_SHRINK_BYTES || ++old->handlers % FIELDS_SHRINK_EVERY != 0))
+        return MESH_OK;
+    struct fields_mover m = fields_mover_to(NULL, 0, dead);
+    fields_visit(fields, state, &m.visitor);
+    if (fits && m.missing > old->size / 4)
+        return MESH_OK;
+    const size_t size = m.missing + m.missing / 2;
+    struct fields_block *b = *tail = malloc(sizeof *b + size);
+    if (b != NULL) {
+        *b = (struct fields_block){.low = b->bytes, .high = b->bytes + size, .size = size};
+        const bool is_whole = fields_fill(fields, state, b, dead, dangling);
+        assert(is_whole);
+    } else {
+        fields_clear(fields, state, true);
+    }
+    free(old);
+    return b != NULL ? MESH_OK : MESH_ENOMEM;
+}
+
+void fields_release_state(const mesh_field *fields, void *state)
+{
+    fields_clear(fields, state, true);
+    if ((fields_pointers(fields) & FIELDS_COPIED) == 0)
+        return;
+    void **tail = fields_tail(fields, state);
+    free(*tail);
+    *tail = NULL;
+}

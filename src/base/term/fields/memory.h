@@ -1,0 +1,56 @@
+/* The memory behind the members that are assigned and never freed: a const char *, mesh_bytes, a list, and a mesh_term
+ * of MESH_FIELDS.
+ *
+ * While a handler or task runs, they point anywhere, and new values go to its arena. A plain thread has an arena for
+ * each struct, until mesh_struct_free. After a handler, what a state points to is copied into one block, unless it is
+ * there already. So a state takes one allocation, and a handler pays for the values that it has changed, and for a
+ * walk over the pointers. */
+#ifndef BASE_TERM_FIELDS_MEMORY_H
+#define BASE_TERM_FIELDS_MEMORY_H
+
+#include "base/term/fields/fields.h"
+
+/* ---- Temporary memory. Any thread ---- */
+
+/* Returns the arena for new values of a struct or a list. */
+struct arena **fields_memory_for(const void *owner);
+
+/* Frees the arenas that a plain thread has got for a struct and for the lists in it. */
+void fields_release_struct(const mesh_field *fields, const void *object);
+
+/* ---- Walking the pointers of a value ---- */
+
+struct fields_visitor {
+    /* Gets each list, and each other value with a pointer. Returns whether to go on into the elements of a list. */
+    bool (*visit)(struct fields_visitor *v, const mesh_field *row, void *at);
+    unsigned wanted;    /* the kinds of pointers, such as FIELDS_COPIED */
+    mesh_bytes skipped; /* strings and terms that begin in this range are not visited */
+    const char *member; /* the name of the visited one. Left as it is outside a struct */
+};
+
+void fields_visit_value(const mesh_field *row, void *at, struct fields_visitor *v);
+void fields_visit(const mesh_field *fields, void *object, struct fields_visitor *v);
+
+static inline bool fields_is_within(mesh_bytes range, const void *address)
+{
+    return (uintptr_t)address - (uintptr_t)range.data < range.len;
+}
+
+/* ---- Copying. The table is checked ---- */
+
+/* Returns the size of a struct that a pointer follows, and the address of that pointer. */
+size_t fields_size_with_tail(size_t size);
+void *fields_tail(const mesh_field *fields, void *object);
+
+/* Copies what a state points to into the block in its tail. A member that points into `dead` is emptied instead, and
+ * *dangling set to its name. MESH_ENOMEM: all listed members are cleared. */
+int fields_keep_state(const mesh_field *fields, void *state, mesh_bytes dead, const char **dangling);
+
+/* Frees what a state owns, and its block if it has a tail. */
+void fields_release_state(const mesh_field *fields, void *state);
+
+/* The first returns the size of all that a value points to. The second copies it to aligned memory of that size. */
+size_t fields_measure(const mesh_field *row, void *at);
+void fields_relocate(const mesh_field *row, void *at, uint8_t *memory, size_t size);
+
+#endif

@@ -1,0 +1,97 @@
+/* The messages of typed methods (mesh/actor.h): {:add, Item}, or :total without arguments. A list and a string are read
+ * too, as JSON sends them. The arguments are members of a frame, and are converted like those of any struct.
+ *
+ * Most arguments and results are small integers, which have inline shortcuts. */
+#ifndef BASE_TERM_FIELDS_METHOD_H
+#define BASE_TERM_FIELDS_METHOD_H
+
+#include <mesh/describe.h>
+#include <mesh/module.h>
+
+#include "base/term/fields/fields.h"
+#include "base/term/wire.h"
+#include "base/util/hot_path.h"
+
+static inline bool module_is_typed_c(const mesh_module *module)
+{
+    return (module->traits & MESH_MODULE_TYPED_) != 0;
+}
+
+/* Returns the typed description of a method, or NULL for a MESH_METHOD. */
+static inline const mesh_typed_method_ *method_type_of(const mesh_method *method)
+{
+    return method->reserved[0];
+}
+
+/* Whether a parameter is a client, which makes its method public if it is the first. */
+static inline bool method_is_client(const mesh_field *parameter)
+{
+    return parameter->kind >= MESH_FIELD_CLIENT_;
+}
+
+/* Validates the types of a method. MESH_EINVAL. */
+int method_check(const mesh_typed_method_ *type, struct fields_fault *fault);
+
+/* Replaces the content of out with the message of a frame. Errors: those of fields_write. */
+int method_write_message(const mesh_frame_ *frame, mesh_buf *out, struct fields_fault *fault);
+
+/* A message whose name has been read. */
+struct method_message {
+    mesh_bytes name;
+    mesh_reader arguments;
+    uint32_t count;
+    bool is_list;
+};
+
+/* Reads the name of a message. False: it has none. */
+bool method_open_message(mesh_term message, bool takes_string, struct method_message *out);
+
+/* Returns the method that has a name, or NULL. */
+const mesh_method *method_find(const mesh_method *methods, mesh_bytes name);
+
+/* Reads all arguments into a frame, from the parameter `first` on. Errors: MESH_ENOMATCH, with the problem in *why;
+ * MESH_ENOMEM. */
+int method_read_arguments(const mesh_field *first, struct method_message *message, struct fields_input *in,
+                          mesh_frame_ *frame, mesh_reason *why);
+
+/* Whether a row is for an integer of 4 or 8 bytes. */
+static ON_PATH bool method_is_word(const mesh_field *row)
+{
+    return (uint8_t)(row->kind - MESH_FIELD_INT_) <= MESH_FIELD_UINT_ - MESH_FIELD_INT_ && row->size >= 4;
+}
+
+/* Reads an integer from 0 to INT32_MAX in a valid term into such a value, and returns its end. NULL: it is another. */
+static ON_PATH const uint8_t *method_read_word(const mesh_field *row, const uint8_t *term, void *at)
+{
+    uint32_t value = 0;
+    if (term[0] == TAG_SMALL_INTEGER)
+        value = term[1];
+    else if (term[0] != TAG_INTEGER || (value = load_be32(term + 1)) > INT32_MAX)
+        return NULL;
+    if (row->size == sizeof value)
+        memcpy(at, &value, sizeof value);
+    else
+        memcpy(at, &(uint64_t){value}, sizeof(uint64_t));
+    return term + (term[0] == TAG_SMALL_INTEGER ? 2 : 5);
+}
+
+/* Writes such a value into WIRE_INT_MAX bytes, and returns its end. */
+static ON_PATH uint8_t *method_write_word(const mesh_field *row, const void *at, uint8_t *to)
+{
+    uint32_t half;
+    uint64_t whole;
+    if (row->size == sizeof half) {
+        memcpy(&half, at, sizeof half);
+        return wire_put_int(to, row->kind == MESH_FIELD_INT_ ? (int64_t)(int32_t)half : (int64_t)half);
+    }
+    memcpy(&whole, at, sizeof whole);
+    return row->kind == MESH_FIELD_INT_ ? wire_put_int(to, (int64_t)whole) : wire_put_uint(to, whole);
+}
+
+/* Whether a value of this row is always a valid term, which need not be checked. */
+static inline bool method_is_sound(const mesh_field *row)
+{
+    return row->kind != MESH_FIELD_STRUCT_ && row->kind != MESH_FIELD_VIEW_;
+}
+
+#endif

@@ -1,0 +1,165 @@
+/* The functions behind the macros of mesh/actor.h. */
+#include <mesh/actor.h>
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "actor/runtime/call/call.h"
+#include "actor/runtime/call/result.h"
+#include "actor/runtime/hazards/diagnosis.h"
+#include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/typed/scratch.h"
+#include "base/term/fields/memory.h"
+#include "base/term/fields/method.h"
+#include "base/term/local_buf.h"
+#include "base/util/alloc.h"
+#include "base/util/arena.h"
+#include "node/api/check.h"
+#include "node/core/node.h"
+
+/* ---- In a method ---- */
+
+const char *mesh_textf(const char *format, ...)
+{
+    static atomic_flag has_warned = ATOMIC_FLAG_INIT;
+    va_list args;
+    va_start(args, format);
+    const int len = vsnprintf(NULL, 0, format, args);
+    va_end(args);
+    struct arena **memory = fields_host_memory();
+    if (memory == NULL && !atomic_flag_test_and_set(&has_warned)) {
+        struct logger log;
+        log_init(&log, MESH_LOG_WARN, NULL, NULL);
+        log_write(&log, MESH_LOG_WARN, "string of mesh_textf is never freed", log_bytes("format", mesh_str(format)),
+                  log_bytes("hint", mesh_str("outside a handler or a task, use snprintf")));
+    }
+    const size_t size = len > 0 ? (size_t)len + 1 : 1;
+    char *text = memory != NULL ? arena_must_allocate(memory, size) : must_malloc(size);
+    text[0] = '\0';
+    va_start(args, format);
+    (void)vsnprintf(text, size, format, args);
+    va_end(args);
+    return text;
+}
+
+int mesh_refusef_args(struct mesh_pattern *site, int status, const char *pattern, const mesh_arg *args, size_t count)
+{
+    struct coroutine *c = coroutine_here();
+    LOCAL_BUF(reason);
+    const int rc = mesh_build_compiled(site, NULL, &reason, pattern, args, count);
+    if (rc != MESH_OK || c == NULL)
+        return rc != MESH_OK ? diagnosis_result("mesh_refusef", rc) : MESH_EREFUSED;
+    scratch_of(c)->refusal = scratch_copy(c, mesh_buf_term(&reason));
+    c->scratch->status = status >= 400 && status <= 599 ? status : 0;
+    return MESH_EREFUSED;
+}
+
+/* ---- Calls ---- */
+
+/* Makes what a result points to last: as long as the handler, or in a task or a plain thread as long as the reply, if
+ * the caller keeps that. Consumes the memory that it has been read into. */
+static int api_actor_keep(const mesh_field *row, void *value, struct arena *memory, mesh_result *kept_reply)
+{
+    const struct coroutine *c = state_pins_caller();
+    if (kept_reply == NULL || (c != NULL && c->self.actor != NULL)) {
+        arena_join(scratch_memory_here(), memory);
+        return MESH_OK;
+    }
+    const size_t size = fields_measure(row, value);
+    uint8_t *room = result_extend(kept_reply, size);
+    if (room != NULL)
+        fields_relocate(row, value, room, size);
+    arena_free(memory);
+    return room != NULL ? MESH_OK : MESH_ENOMEM;
+}
+
+/* Reads a result that is not void, and sets *out, which may be NULL, only on success. */
+static int api_actor_read(const mesh_field *row, void *out, mesh_result *reply, bool is_kept,
+                          struct fields_fault *fault)
+{
+    struct arena *memory = NULL;
+    struct fields_input in = {.source = FIELDS_REPLY, .memory = &memory};
+    mesh_reader r = mesh_reader_of(reply->value);
+    max_align_t space[4];
+    void *value = row->size <= sizeof space ? space : malloc(row->size);
+    if (value == NULL)
+        return fields_fail(fault, MESH_ENOMEM, "%s", mesh_strerror(MESH_ENOMEM));
+    (void)fields_set_value_default(row, memset(value, 0, row->size)); /* it owns no memory */
+    int rc = fields_read_value(row, value, &r, &in, fault);
+    if (rc != MESH_OK || out == NULL)
+        arena_free(memory);
+    else if (memory != NULL && (rc = api_actor_keep(row, value, memory, is_kept ? reply : NULL)) != MESH_OK)
+        (void)fields_fail(fault, rc, "%s", mesh_strerror(rc));
+    if (rc == MESH_OK && out != NULL)
+        memcpy(out, value, row->size);
+    if (value != space)
+        free(value);
+    return rc;
+}
+
+/* A reply is a refusal only if it is no result. A void method may reply anything else, as its later version might. */
+static OFF_PATH int api_actor_take_reply(const mesh_frame_ *frame, mesh_result *reply, bool is_kept)
+{
+    const mesh_field *row = &frame->method->result;
+    struct coroutine *c = coroutine_here();
+    struct fields_fault fault;
+    mesh_reason why;
+    const int rc = row->kind != MESH_FIELD_END_ ? api_actor_read(row, frame->result, reply, is_kept, &fault) : MESH_OK;
+    if (rc == MESH_OK && row->kind != MESH_FIELD_END_)
+        return rc;
+    if (rc != MESH_ENOMEM && mesh_match(reply->value, "{:error, ~t}", &reply->value) == MESH_OK) {
+        if (c != NULL && c->self.actor != NULL)
+            scratch_of(c)->callee_refusal = scratch_copy(c, reply->value);
+        return diagnosis_explain("mesh_invoke", MESH_EREFUSED, "%s has refused", frame->method->name);
+    }
+    return fields_explain(&fault, rc, &why) == MESH_OK
+               ? rc
+               : diagnosis_explain("mesh_invoke", rc, "the result of %s: %.120s", frame->method->name, why.text);
+}
+
+/* Whether nothing would keep the strings and lists of the result. */
+static OFF_PATH bool api_actor_lacks_memory(mesh_node *node, const mesh_frame_ *frame)
+{
+    if (frame->result == NULL || state_pins_caller() != NULL || !is_live(node) ||
+        (fields_row_pointers(&frame->method->result) & FIELDS_COPIED) == 0)
+        return false;
+    log_write(&node->runtime.log, MESH_LOG_WARN, "typed call needs a reply to keep its result",
+              log_name("module", mesh_str(frame->method->module)), log_name("method", mesh_str(frame->method->name)),
+              log_bytes("hint", mesh_str("pass a mesh_result to mesh_invoke, and release it after the last use")));
+    return true;
+}
+
+static OFF_PATH int api_actor_reject(const mesh_frame_ *frame, int rc, const struct fields_fault *fault,
+                                     mesh_result *reply)
+{
+    return check_reject_call(diagnosis_explain("mesh_invoke", rc, "%s: %.40s%s%.80s", frame->method->name, fault->path,
+                                               fault->path[0] != '\0' ? ": " : "", fault->text),
+                             reply, 0, false);
+}
+
+int mesh_invoke_frame(mesh_node *node, const mesh_request *to, mesh_result *reply, mesh_frame_ *frame)
+{
+    const mesh_field *row = &frame->method->result;
+    struct fields_fault fault;
+    mesh_result own, *result = reply != NULL ? reply : &own;
+    LOCAL_BUF(message);
+    if (to == NULL || (row->kind >= MESH_FIELD_STRUCT_ && reply == NULL && api_actor_lacks_memory(node, frame)))
+        return check_reject_call(MESH_EINVAL, reply, 0, false);
+    int rc = method_write_message(frame, &message, &fault);
+    if (__builtin_expect(rc != MESH_OK, 0))
+        return api_actor_reject(frame, rc, &fault, reply);
+    mesh_request request = *to;
+    request.module = to->module != NULL ? to->module : frame->method->module;
+    request.payload = mesh_buf_term(&message);
+    rc = mesh_call(node, &request, result);
+    if (rc == MESH_OK &&
+        (row->kind == MESH_FIELD_END_ ? result->value.data[0] != TAG_SMALL_ATOM_UTF8
+                                      : !method_is_word(row) || frame->result == NULL ||
+                                            method_read_word(row, result->value.data, frame->result) == NULL))
+        rc = api_actor_take_reply(frame, result, reply != NULL);
+    if (reply == NULL)
+        result_release(&own);
+    return rc;
+}
