@@ -77,7 +77,7 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
         __auto_type mesh_items_ = &(list)->items;                                                                      \
         __typeof__(**mesh_items_) mesh_element_;                                                                       \
         MESH_STRICT_ mesh_element_ = __VA_ARGS__; MESH_LAX_                                                            \
-        (void)__builtin_memcpy(mesh_list_append(mesh_items_, sizeof mesh_element_), &mesh_element_, sizeof mesh_element_); \
+        (void)(*(__typeof__(*mesh_items_))mesh_list_append(mesh_items_, sizeof mesh_element_) = mesh_element_);        \
     })
 
 /* MESH_METHODS(tag, "Module", (result, name, (parameter…))…) lists up to 64 methods, each with the types of up to 8
@@ -97,7 +97,8 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
     static const mesh_dispatcher_ tag##_dispatcher_ MESH_UNUSED_; /* MESH_ACTOR initializes it */                      \
     MESH_MAP_(MESH_DECLARE_, tag, __VA_ARGS__)                                                                         \
     static const mesh_method tag##_methods_[] MESH_UNUSED_ = {MESH_MAP_(MESH_DESCRIBE_, tag, __VA_ARGS__) {0}};        \
-    static inline MESH_UNUSED_ int tag##_serve_(mesh_process *mesh_self_, void *mesh_state_, mesh_frame_ *mesh_frame)  \
+    static inline MESH_UNUSED_ int tag##_serve_(mesh_process *mesh_self_ MESH_UNUSED_,                                 \
+        void *mesh_state_ MESH_UNUSED_, mesh_frame_ *mesh_frame MESH_UNUSED_)                                          \
     {                                                                                                                  \
         MESH_MAP_(MESH_SERVE_, tag, __VA_ARGS__) return MESH_EINVAL;                                                   \
     }                                                                                                                  \
@@ -109,13 +110,14 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  * init and restore take the state as a struct tag *, and not as a void *. */
 #define MESH_ACTOR(tag, ...)                                                                                           \
     typedef int (*tag##_init_or_restore_)(mesh_process *, struct tag *, mesh_term);                                    \
-    struct tag##_settings_ { char none_; tag##_init_or_restore_ init, restore; MESH_APPLY_(MESH_SETTINGS_, (MESH_SLOT_)) };            \
-    MESH_STRICT_ static const struct tag##_settings_ tag##_settings_ = {.none_ = 0, __VA_ARGS__}; MESH_LAX_                                                            \
+    struct tag##_settings_ { char none_; tag##_init_or_restore_ init, restore;                                         \
+        MESH_APPLY_(MESH_SETTINGS_, (MESH_SLOT_)) };                                                                   \
+    MESH_STRICT_ static const struct tag##_settings_ tag##_settings_ = {.none_ = 0, __VA_ARGS__}; MESH_LAX_            \
     static int tag##_init_(mesh_process *p, void *s, mesh_term t) { return tag##_settings_.init(p, s, t); }            \
     static int tag##_restore_(mesh_process *p, void *s, mesh_term t) { return tag##_settings_.restore(p, s, t); }      \
     __attribute__((constructor(101))) static void tag##_fill_(void)                                                    \
     {                                                                                                                  \
-        const struct tag##_settings_ *mesh_given_ = &tag##_settings_;                                                       \
+        const struct tag##_settings_ *mesh_given_ = &tag##_settings_;                                                  \
         tag##_module = (mesh_module){.size = sizeof(mesh_module), .name = tag##_name_, .fields = tag##_fields,         \
             .methods = tag##_methods_, .traits = MESH_MODULE_TYPED_, .init = mesh_given_->init ? tag##_init_ : NULL,   \
             .restore = mesh_given_->restore ? tag##_restore_ : NULL, MESH_SETTINGS_(MESH_COPY_)};                      \
@@ -131,13 +133,13 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  * out: may be NULL, and is absent if the result is void. Its strings and lists last until the calling handler returns.
  * In a task or a plain thread they last until `reply` is released, and only a task may omit that.
  * reply: may be NULL. Otherwise it is set as by mesh_call, and after MESH_EREFUSED its value is the reason.
- * Errors: those of mesh_call; MESH_EREFUSED; MESH_ENOMATCH (the reply has another type); MESH_EINVAL (also if an integer
- * does not fit its parameter). */
+ * Errors: those of mesh_call; MESH_EREFUSED; MESH_ENOMATCH (the reply has another type); MESH_EINVAL (also if an
+ * integer does not fit its parameter). */
 #define mesh_invoke(node, to, reply, method, ...)                                                                      \
     __extension__({                                                                                                    \
-        MESH_APPLY_(MESH_CHECK_, (mesh_request_, !MESH_FOLD_(__builtin_strchr(#to, '{') && !__builtin_strchr(#to, '}')), \
-            "mesh_invoke(..., " #__VA_ARGS__ "): put parentheses around the compound literal"))         \
-        MESH_STRICT_ MESH_APPLY_(MESH_NAME_, (method, _call_))(node, to, reply, 0, ##__VA_ARGS__); MESH_LAX_                             \
+        MESH_APPLY_(MESH_CHECK_, (mesh_check_, !MESH_FOLD_(__builtin_strchr(#to, '{') && !__builtin_strchr(#to, '}')), \
+            "mesh_invoke(..., " #__VA_ARGS__ "): put parentheses around the compound literal"))                        \
+        MESH_STRICT_ MESH_APPLY_(MESH_NAME_, (method, _call_))(node, to, reply, 0, ##__VA_ARGS__); MESH_LAX_           \
     })
 
 /* mesh_message(method, argument…) takes the place of the pattern and its arguments in mesh_castf, mesh_postf,
@@ -145,8 +147,8 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  * "~m", an array of one argument, and the count 1. */
 #define mesh_message(method, ...)                                                                                      \
     "~m", &(mesh_arg){.type = MESH_ARG_MESSAGE, .as.from = __extension__({                                             \
-        MESH_STRICT_ MESH_YIELD_ MESH_APPLY_(MESH_NAME_, (method, _message_))(NULL, ##__VA_ARGS__); MESH_LAX_          \
-        MESH_YIELDED_ }).frame}, (size_t[]){1, MESH_PADDING_}[0]
+        MESH_STRICT_ MESH_YIELD_ MESH_APPLY_(MESH_NAME_, (method, _message_))((mesh_node *)0, ##__VA_ARGS__);          \
+        MESH_LAX_ MESH_YIELDED_ }).frame}, (size_t[]){1, MESH_PADDING_}[0]
 
 /* ---- The rest is internal. Each macro's comment says what it expands to ---- */
 
@@ -180,7 +182,7 @@ enum { MESH_READY_ };
     MESH_STRICT_ MESH_FORBID_("-Wdeprecated-declarations")                                                             \
     _Static_assert(sizeof name((char (*)[1 + !!(condition)])0) && (condition), text); MESH_LAX_
 #define MESH_CALLER_(T, name) __attribute__((overloadable)) static inline MESH_UNUSED_ T name
-#define MESH_CALLED_AS_(T, name, text) __attribute__((overloadable, unavailable(text))) T name(mesh_node *, ...);
+#define MESH_CALLED_AS_(T, name, text) __attribute__((overloadable, unavailable(text))) T name(const void *, ...);
 #define MESH_YIELD_ __auto_type mesh_value_ =
 #define MESH_YIELDED_ mesh_value_;
 #else
@@ -192,8 +194,9 @@ enum { MESH_READY_ };
 #define MESH_YIELDED_
 #endif
 
-/* f(x, a) for each of 64 arguments a, of which the last are empty. Unlike recursion, that keeps compilers' notes few. */
-#define MESH_MAP_(f, x, ...) MESH_MAP_1_(f, x, __VA_ARGS__,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,)
+/* f(x, a) for each of 64 arguments a, of which the last are empty. Recursion would lengthen compilers' notes. */
+#define MESH_MAP_(f, x, ...)                                                                                           \
+    MESH_MAP_1_(f, x, __VA_ARGS__,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,)
 #define MESH_MAP_1_(f, x, a, b, c, d, e, g, h, i, j, k, l, m, n, o, p, q, ...)                                         \
     MESH_MAP_16_(f, x, a, b, c, d, e, g, h, i, j, k, l, m, n, o, p, q) MESH_MAP_2_(f, x, __VA_ARGS__)
 #define MESH_MAP_2_(f, x, a, b, c, d, e, g, h, i, j, k, l, m, n, o, p, q, ...)                                         \
@@ -218,7 +221,7 @@ enum { MESH_READY_ };
 #define MESH_IF_EMPTY_(...) ~, MESH_PICK_2_,
 
 /* One of four macros, by the first token of a type: for a struct, void or nothing, the process, and any other. */
-#define MESH_BY_TYPE_(T, tagged, none, self, other) MESH_SECOND_(MESH_IS_##T, MESH_PICK_4_, ~)(tagged, none, self, other)
+#define MESH_BY_TYPE_(T, tagged, none, self, any) MESH_SECOND_(MESH_IS_##T, MESH_PICK_4_, ~)(tagged, none, self, any)
 #define MESH_IS_struct ~, MESH_PICK_1_,
 #define MESH_IS_void ~, MESH_PICK_2_,
 #define MESH_IS_ ~, MESH_PICK_2_,
@@ -246,8 +249,8 @@ enum { MESH_READY_ };
     MESH_MEMBER_TYPE_(tag, m)                                                                                          \
     enum { tag##_##m##_code_ = MESH_CODE_(tag##_##m##_member_, MESH_CODES_(mesh_term, MESH_FIELD_VIEW_)) };            \
     MESH_CHECK_(tag##_##m##_is_, tag##_##m##_code_, #tag "." #m ": use a number, bool, char[N], const char *, "        \
-        "mesh_bytes, mesh_term or an array of one; write (struct its_tag, " #m ") for a struct, and (MESH_UNSAVED, " #m \
-        ") to leave it out")
+        "mesh_bytes, mesh_term or an array of one; write (struct its_tag, " #m ") for a struct, and "                  \
+        "(MESH_UNSAVED, " #m ") to leave it out")
 #define MESH_LISTED_CHECK_(tag, m) MESH_APPLY_(MESH_OTHER_CHECK_, (tag, MESH_LIST_ m))
 #define MESH_OTHER_CHECK_(tag, T, ...)                                                                                 \
     MESH_BY_TYPE_(T, MESH_STRUCT_CHECK_, MESH_NOTHING_, MESH_NOTHING_, MESH_NOTHING_)(tag, T, __VA_ARGS__)
@@ -259,7 +262,8 @@ enum { MESH_READY_ };
 /* The row of one argument of MESH_FIELDS, and a comma. Some rows of mesh/fields.h have no type, and MESH_REST is copied
  * here. Those macros are selected like types. */
 #define MESH_MEMBER_(tag, m) MESH_BY_FORM_(m, MESH_LISTED_MEMBER_, MESH_NOTHING_, MESH_NAMED_MEMBER_)(tag, m)
-#define MESH_NAMED_MEMBER_(tag, m) {MESH_CODED_ROW_(struct tag, m, tag##_##m##_end_ - 1, tag##_##m##_member_, tag##_##m##_code_)},
+#define MESH_NAMED_MEMBER_(tag, m)                                                                                     \
+    {MESH_CODED_ROW_(struct tag, m, tag##_##m##_end_ - 1, tag##_##m##_member_, tag##_##m##_code_)},
 #define MESH_LISTED_MEMBER_(tag, m) MESH_APPLY_(MESH_OTHER_MEMBER_, (tag, MESH_LIST_ m))
 #define MESH_OTHER_MEMBER_(tag, T, ...)                                                                                \
     MESH_BY_TYPE_(T, MESH_STRUCT_MEMBER_, MESH_VERSION_ROW_, MESH_REST_ROW_, MESH_TYPED_ROW_)(tag, T, __VA_ARGS__),
@@ -280,18 +284,20 @@ enum { MESH_READY_ };
 /* A typedef of a parameter, result or element as name##suffix. An unsuitable type is an error, and then a pointer. */
 #define MESH_PLAIN_TYPE_(T, name, suffix)                                                                              \
     typedef __typeof__(_Generic((void (*)(T))0, MESH_VALUE_TYPES_(MESH_IF_TAKING_) default: (void *)0)) name##suffix;  \
-    MESH_CHECK_(name##suffix##is_, !__builtin_types_compatible_p(name##suffix, void *), #name " cannot have " #T ": use a number, "    \
-                   "bool, const char *, mesh_bytes, mesh_term, or a struct with its tag and not a pointer to it")
+    MESH_CHECK_(name##suffix##is_, !__builtin_types_compatible_p(name##suffix, void *), #name " cannot have " #T       \
+        ": use a number, bool, const char *, mesh_bytes, mesh_term, or a struct with its tag and not a pointer to it")
 #define MESH_STRUCT_TYPE_(T, name, suffix)                                                                             \
-    MESH_CHECK_(name##suffix##is_, !MESH_FOLD_(__builtin_strchr(&(#T)[sizeof "struct"], ' ') || __builtin_strchr(#T, '*')),            \
-                   #name " cannot have " #T ": write only the struct's type, without a name or a *")                   \
-    typedef __typeof__(__builtin_va_arg(*(__builtin_va_list *)0, T)) name##suffix; /* T, with gcc's shortest error */
+    MESH_CHECK_(name##suffix##is_,                                                                                     \
+        !MESH_FOLD_(__builtin_strchr(&(#T)[sizeof "struct"], ' ') || __builtin_strchr(#T, '*')),                       \
+        #name " cannot have " #T ": write only the struct's type, without a name or a *")                              \
+    typedef __typeof__(__builtin_va_arg(*(__builtin_va_list *)0, T)) name##suffix; /* T, with a short error */
 #define MESH_VALUE_TYPES_(X) MESH_PLAIN_TYPES_(X) X(char, MESH_CHAR_KIND_)                                             \
     X(mesh_term, MESH_FIELD_VIEW_) X(mesh_client, MESH_FIELD_CLIENT_) X(mesh_requester, MESH_FIELD_REQUESTER_)
 #define MESH_IF_TAKING_(T, kind) void (*)(T): (T){0},
 
 /* The kind and the table in the row of such a typedef. */
-#define MESH_KIND_OF_(T, type) MESH_BY_TYPE_(T, MESH_STRUCT_KIND_, MESH_NOTHING_, MESH_NOTHING_, MESH_PLAIN_KIND_)(T, type)
+#define MESH_KIND_OF_(T, type)                                                                                         \
+    MESH_BY_TYPE_(T, MESH_STRUCT_KIND_, MESH_NOTHING_, MESH_NOTHING_, MESH_PLAIN_KIND_)(T, type)
 #define MESH_STRUCT_KIND_(T, type) .kind = MESH_FIELD_STRUCT_, .details = 1 ? MESH_TABLE_OF_(T) : NULL
 #define MESH_PLAIN_KIND_(T, type) .kind = _Generic((type *)0, MESH_VALUE_TYPES_(MESH_IF_POINTER_) default: 0)
 
@@ -332,7 +338,8 @@ enum { MESH_READY_ };
 #define MESH_UNPACK_RESULT_(T, m, slot) , mesh_frame->result
 
 /* f(tag, tag_name, name, result, parameters, const or nothing) for an argument of MESH_METHODS. */
-#define MESH_METHOD_(f, tag, m) MESH_BY_FORM_(m, MESH_METHOD_IN_, MESH_NOTHING_, MESH_METHOD_IN_)(f, tag, MESH_LIST_ m,,)
+#define MESH_METHOD_(f, tag, m)                                                                                        \
+    MESH_BY_FORM_(m, MESH_METHOD_IN_, MESH_NOTHING_, MESH_METHOD_IN_)(f, tag, MESH_LIST_ m,,)
 #define MESH_METHOD_IN_(...) MESH_METHOD_OF_(__VA_ARGS__)
 #define MESH_METHOD_OF_(f, tag, R, name, list, is_const, ...) f(tag, tag##_##name, #name, R, list, is_const)
 
@@ -341,7 +348,7 @@ enum { MESH_READY_ };
 #define MESH_DECLARE_(tag, m) MESH_METHOD_(MESH_DECLARE_ONE_, tag, m)
 #define MESH_DECLARE_ONE_(tag, m, text, R, list, C)                                                                    \
     MESH_VALUES_(MESH_TYPES_, m, list) MESH_RESULT_(MESH_TYPES_, m, R)                                                 \
-    MESH_HIDDEN_ int m(C struct tag * MESH_PARAMETERS_(MESH_IN_PROTOTYPE_, MESH_IN_PROTOTYPE_, m, list)         \
+    MESH_HIDDEN_ int m(C struct tag * MESH_PARAMETERS_(MESH_IN_PROTOTYPE_, MESH_IN_PROTOTYPE_, m, list)                \
                        MESH_RESULT_(MESH_OUT_OF_PROTOTYPE_, m, R));                                                    \
     struct m##_frame_ { mesh_frame_ head; MESH_VALUES_(MESH_IN_FRAME_, m, list) };                                     \
     static const mesh_field m##_rows_[] MESH_UNUSED_ = {MESH_VALUES_(MESH_IN_ROWS_, m, list) {0}};                     \
@@ -349,7 +356,7 @@ enum { MESH_READY_ };
     static const mesh_typed_method_ m##_method_ MESH_UNUSED_ = {MESH_RESULT_(MESH_RESULT_ROW_, m, R)                   \
         .prefix = {104, sizeof m##_rows_ / sizeof(mesh_field), 119, sizeof text - 1}, .name = text,                    \
         .module = tag##_name_, .parameters = m##_rows_, .frame_size = sizeof(struct m##_frame_),                       \
-        .is_const = _Generic((C int *)0, int *: false, const int *: true)};                                     \
+        .is_const = _Generic((C int *)0, int *: false, const int *: true)};                                            \
     struct m##_packed_ { struct m##_frame_ frame[1]; };                                                                \
     MESH_CALLER_(struct m##_packed_, m##_message_)(mesh_node *mesh_method_ MESH_UNUSED_                                \
         MESH_VALUES_(MESH_OF_CALLER_, m, list))                                                                        \

@@ -137,8 +137,8 @@ MESH_API void mesh_struct_free(mesh_arg value);
 #define MESH_STRUCT(T, member, fields)                                                                                 \
     {MESH_ROW_(T, member, MESH_OF_(T, member)), MESH_TABLE_(MESH_OF_(T, member), fields)}
 
-/* MESH_ARRAY(T, member, count): an array of a type that MESH_FIELD takes alone; the integer member `count`, which has no row
- * of its own, has its length.
+/* MESH_ARRAY(T, member, count): an array of a type that MESH_FIELD takes alone; the integer member `count`, which has
+ * no row of its own, has its length.
  * MESH_ARRAY(T, member, count, fields): an array of structs.
  * MESH_ENUM_ARRAY(T, member, count, names): an array of enums. */
 #define MESH_ARRAY(T, member, ...)                                                                                     \
@@ -231,7 +231,7 @@ static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *da
     .size = MESH_ELEMENT_SIZE_(type, code), .capacity = (code) < 256 ? 0 : sizeof(type) / MESH_ELEMENT_SIZE_(type, code)
 #define MESH_ELEMENT_SIZE_(type, code) ((code) < 256 ? sizeof(type) : (code) / 256)
 #define MESH_FIELD_ROW_(T, member, type)                                                                               \
-    MESH_CODED_ROW_(T, member, offsetof(T, member), type, MESH_OWNED_CODE_(type)),                                                       \
+    MESH_CODED_ROW_(T, member, offsetof(T, member), type, MESH_OWNED_CODE_(type)),                                     \
     .count_kind = MESH_REQUIRE_(MESH_OWNED_CODE_(type), "MESH_FIELD cannot take the type of " #member)
 #define MESH_OWNED_CODE_(type) MESH_CODE_(type, char **: MESH_FIELD_STRING_, mesh_term *: MESH_FIELD_TERM_,)
 
