@@ -266,6 +266,25 @@ static int set_up(void **state)
     return 0;
 }
 
+static void a_string_is_copied_into_an_array_if_it_fits(void **state)
+{
+    char name[4] = "old", *pointer = name;
+    int n = 0;
+    (void)state;
+    assert_int_equal(mesh_match(given("{1, \"four\"}"), "{~i, ~s}", &n, name), MESH_ENOMATCH);
+    assert_int_equal(mesh_match(given("{1, <<97, 0>>}"), "{~i, ~s}", &n, name), MESH_ENOMATCH);
+    assert_int_equal(mesh_match(given("{1, :ada}"), "{~i, ~s}", &n, name), MESH_ENOMATCH);
+    assert_int_equal(mesh_match(given("{\"ada\", :x}"), "{~s, ~i}", name, &n), MESH_ENOMATCH);
+    assert_int_equal(mesh_match(given("\"a\""), "~s", pointer), MESH_EINVAL);
+    assert_int_equal(mesh_match(given("\"a\""), "~s", "a literal"), MESH_EINVAL);
+    assert_int_equal(mesh_match(given("\"a\""), "~b", name), MESH_EINVAL);
+    assert_string_equal(name, "old");
+    assert_int_equal(n, 0);
+    assert_int_equal(mesh_match(given("%{n: 2, name: \"ada\"}"), "%{name: ~s, n: ~i}", name, &n), MESH_OK);
+    assert_string_equal(name, "ada");
+    assert_int_equal(n, 2);
+}
+
 static int tear_down(void **state)
 {
     (void)state;
@@ -281,6 +300,7 @@ int main(void)
         cmocka_unit_test(pids_and_references_are_copied),
         cmocka_unit_test(numbers_out_of_range_do_not_match),
         cmocka_unit_test(nothing_is_written_unless_all_matches),
+        cmocka_unit_test(a_string_is_copied_into_an_array_if_it_fits),
         cmocka_unit_test(list_tails_are_captured),
         cmocka_unit_test(lists_match_in_any_encoding),
         cmocka_unit_test(maps_match_by_the_keys_that_are_listed),

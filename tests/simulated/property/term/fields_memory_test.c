@@ -1,0 +1,236 @@
+/* Whatever a handler assigns to the strings and lists of a state, the state afterwards has those values, each list is
+ * independent of the others, and its memory stays in proportion. The model has plain arrays. */
+#include <malloc.h>
+
+#include <mesh/actor.h>
+
+#include "base/term/fields/memory.h"
+#include "base/util/arena.h"
+#include "support/check.h"
+#include "support/random.h"
+
+enum { SHELVES = 3, BOOKS_MAX = 40, TEXT_BYTES = 300 };
+
+struct book {
+    char code[4];
+    const char *title;
+};
+MESH_FIELDS(book, code, title);
+MESH_LIST(books, struct book);
+MESH_LIST(shelves, struct books);
+
+struct library {
+    struct shelves shelves;
+    const char *motto;
+    mesh_bytes seal;
+};
+MESH_FIELDS(library, (struct shelves, shelves), motto, seal);
+
+static struct model {
+    struct model_shelf {
+        size_t count;
+        char titles[BOOKS_MAX][TEXT_BYTES];
+    } shelves[SHELVES];
+    char motto[TEXT_BYTES];
+} model;
+
+static struct arena *handler_memory;
+
+static struct arena **memory_of_handler(void)
+{
+    return &handler_memory;
+}
+
+/* Returns a new string, a literal, or a pointer into the state. */
+static const char *some_text(uint64_t *seed, const struct library *l)
+{
+    const struct books *shelf = &l->shelves.items[random_below(seed, SHELVES)];
+    switch (random_below(seed, 6)) {
+    case 0:
+        return random_below(seed, 2) == 0 ? "a literal" : "";
+    case 1:
+        return l->motto + (l->motto[0] != '\0');
+    case 2:
+        return shelf->count > 0 ? shelf->items[random_below(seed, shelf->count)].title : "";
+    default:
+        return mesh_textf("%0*zu", (int)random_below(seed, TEXT_BYTES - 8), random_below(seed, 1000));
+    }
+}
+
+/* Makes one change. Returns false if the handler must end, because two lists now share their elements. */
+static bool change(uint64_t *seed, struct library *l)
+{
+    static const struct book constant[] = {{"c", "constant"}};
+    const size_t at = random_below(seed, SHELVES), other = random_below(seed, SHELVES);
+    struct books *shelf = &l->shelves.items[at];
+    struct model_shelf *expected = &model.shelves[at];
+    const char *text = some_text(seed, l);
+    switch (random_below(seed, 16)) {
+    case 0:
+        *shelf = l->shelves.items[other];
+        *expected = model.shelves[other];
+        return false;
+    case 1:
+        *shelf = (struct books){.items = (struct book *)constant, .count = 1};
+        *expected = (struct model_shelf){1, {"constant"}};
+        return false;
+    case 2:
+        if (shelf->count > 0) { /* removes the first */
+            shelf->items++;
+            shelf->count--;
+            memmove(expected->titles[0], expected->titles[1], --expected->count * TEXT_BYTES);
+        }
+        return true;
+    case 3:
+        expected->count = shelf->count /= 2;
+        return true;
+    case 4:
+        l->motto = text;
+        strcpy(model.motto, text);
+        return true;
+    case 5:
+        if (shelf->count > 0) { /* the array in an element changes in a later handler */
+            l->motto = strcpy(shelf->items[0].code, "abc");
+            strcpy(model.motto, "abc");
+        }
+        return false;
+    case 6:
+        if (shelf->count > 0) {
+            strcpy(shelf->items[0].code, "x");
+            shelf->items[shelf->count - 1].title = text;
+            strcpy(expected->titles[expected->count - 1], text);
+        }
+        return true;
+    default:
+        if (shelf->count < BOOKS_MAX) {
+            mesh_push(shelf, (struct book){"", text});
+            strcpy(expected->titles[expected->count++], text);
+        }
+        return true;
+    }
+}
+
+static void end_handler(struct library *l)
+{
+    const char *dangling = NULL;
+    assert_int_equal(fields_keep_state(library_fields, l, (mesh_bytes){0}, &dangling), MESH_OK);
+    for (struct arena *chunk = handler_memory; chunk != NULL; chunk = chunk->next)
+        memset(chunk->bytes, '?', chunk->used);
+    arena_free(handler_memory);
+    handler_memory = NULL;
+}
+
+static struct library *create_library(void)
+{
+    static const struct fields_host host = {.memory = memory_of_handler};
+    struct library *l = calloc(1, fields_size_with_tail(sizeof *l));
+    fields_set_host(&host);
+    assert_int_equal(fields_set_defaults(library_fields, l), MESH_OK);
+    for (int i = 0; i < SHELVES; i++)
+        mesh_push(&l->shelves, (struct books){0});
+    return l;
+}
+
+static void destroy_library(struct library *l)
+{
+    fields_release_state(library_fields, l);
+    free(l);
+    fields_set_host(NULL);
+}
+
+static void a_state_keeps_what_was_assigned(void **state)
+{
+    (void)state;
+    for (uint64_t first = 1; first <= random_seeds(40); first++) {
+        uint64_t seed = first;
+        struct library *l = create_library();
+        memset(&model, 0, sizeof model);
+        for (int handler = 0; handler < 200; handler++) {
+            for (size_t left = random_below(&seed, 6); left > 0 && change(&seed, l); left--)
+                ;
+            end_handler(l);
+            assert_string_equal(l->motto, model.motto);
+            for (size_t i = 0; i < SHELVES; i++) {
+                assert_int_equal(l->shelves.items[i].count, model.shelves[i].count);
+                for (size_t j = 0; j < model.shelves[i].count; j++)
+                    assert_string_equal(l->shelves.items[i].items[j].title, model.shelves[i].titles[j]);
+            }
+        }
+        destroy_library(l);
+    }
+}
+
+static void memory_follows_the_size_of_the_state(void **state)
+{
+    static const char large[1 << 20];
+    struct library *l = create_library();
+    void **block = fields_tail(library_fields, l);
+    size_t moves = 0;
+    (void)state;
+    for (int i = 0; i < 10000; i++) {
+        const void *before = l->shelves.items[0].items;
+        mesh_push(&l->shelves.items[0], (struct book){"", ""});
+        end_handler(l);
+        moves += l->shelves.items[0].items != before;
+    }
+    assert_in_range(moves, 1, 100);
+    l->shelves.items[0].count = 0;
+    l->seal = (mesh_bytes){large, sizeof large};
+    end_handler(l);
+    assert_in_range(malloc_usable_size(*block), sizeof large, 2 * sizeof large);
+    l->seal.len = 1;
+    for (int i = 0; i < 16; i++)
+        end_handler(l);
+    assert_in_range(malloc_usable_size(*block), 1, 1024);
+    destroy_library(l);
+}
+
+/* LeakSanitizer cannot show this, since the library keeps a pointer to the memory. */
+static void a_plain_thread_has_its_memory_until_it_frees_the_struct(void **state)
+{
+    struct library l = {0};
+    const mesh_term term = mesh_constant("%{motto: \"first\", shelves: [[%{title: \"a\"}]]}");
+    (void)state;
+    assert_int_equal(mesh_match(term, "~m", mesh_struct(library_fields, &l)), MESH_OK);
+    const char *first = l.motto;
+    assert_int_equal(mesh_match(mesh_constant("%{motto: \"second\"}"), "~m", mesh_struct(library_fields, &l)), MESH_OK);
+    mesh_push(&l.shelves, (struct books){0});
+    assert_string_equal(first, "first");
+    assert_non_null(*fields_memory_for(&l));
+    mesh_struct_free(mesh_struct(library_fields, &l));
+    assert_null(*fields_memory_for(&l));
+    assert_null(l.motto);
+}
+
+struct big {
+    char text[1 << 20];
+};
+MESH_FIELDS(big, text);
+MESH_LIST(bigs, struct big);
+
+static void a_short_term_cannot_take_unbounded_memory(void **state)
+{
+    struct bigs list = {0};
+    mesh_reason why;
+    mesh_buf term;
+    (void)state;
+    mesh_buf_init(&term);
+    assert_int_equal(mesh_put_list(&term, 1025), MESH_OK);
+    for (int i = 0; i < 1025; i++)
+        assert_int_equal(mesh_put_map(&term, 0), MESH_OK);
+    assert_int_equal(mesh_put_empty(&term), MESH_OK);
+    assert_int_equal(mesh_struct_read(mesh_buf_term(&term), mesh_struct(bigs_fields, &list), &why), MESH_ENOMATCH);
+    assert_string_equal(why.text, "its strings and lists would take over 1 GiB");
+    mesh_buf_fini(&term);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_state_keeps_what_was_assigned),
+        cmocka_unit_test(memory_follows_the_size_of_the_state),
+        cmocka_unit_test(a_plain_thread_has_its_memory_until_it_frees_the_struct),
+        cmocka_unit_test(a_short_term_cannot_take_unbounded_memory),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
