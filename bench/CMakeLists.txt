@@ -35,6 +35,8 @@ add_executable(mesh_bench_cpp local/cpp_calls.cpp)
 target_link_libraries(mesh_bench_cpp PRIVATE mesh_bench_kit mesh_static mesh_flags)
 add_executable(mesh_bench_typed EXCLUDE_FROM_ALL local/typed_calls.cpp) # for scripts/test/typed-cost.sh
 target_link_libraries(mesh_bench_typed PRIVATE mesh_static mesh_flags)
+add_executable(mesh_bench_typed_c EXCLUDE_FROM_ALL local/typed_c_calls.c)
+target_link_libraries(mesh_bench_typed_c PRIVATE mesh_static mesh_flags)
 
 add_executable(bench_typed_state EXCLUDE_FROM_ALL conditions/typed_state.cpp) # mesh_bench runs it under callgrind
 set_target_properties(bench_typed_state PROPERTIES OUTPUT_NAME typed_state)

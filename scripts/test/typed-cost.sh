@@ -1,5 +1,5 @@
 #!/bin/sh
-# Measures what typed C++ actors cost, and fails if a ratio is over its target (bench/README.md). Needs valgrind.
+# Measures what typed actors cost in C and C++, and fails if a ratio is over its target (bench/README.md). Needs valgrind.
 #   scripts/test/typed-cost.sh [calls | compile]
 set -eu
 cd "$(dirname "$0")/../.."
@@ -16,16 +16,16 @@ report() {
     }' || status=1
 }
 
-# Prints the instructions of a run with $2 calls.
+# Prints the instructions of a run of the program $1 with the variant $2 and $3 calls.
 counted() {
-    valgrind -q --tool=callgrind --callgrind-out-file="$dir/counts" build/release/bench/mesh_bench_typed "$1" "$2"
+    valgrind -q --tool=callgrind --callgrind-out-file="$dir/counts" "build/release/bench/$1" "$2" "$3"
     sed -n 's/^summary: //p' "$dir/counts"
 }
 
 # Prints the instructions of one call, as the difference between two runs.
 instructions() {
-    few=$(counted "$1" 2000)
-    many=$(counted "$1" 22000)
+    few=$(counted "$1" "$2" 2000)
+    many=$(counted "$1" "$2" 22000)
     echo $(((many - few) / 20000))
 }
 
@@ -42,11 +42,16 @@ least() {
 
 if [ "${1:-calls}" = calls ]; then
     [ -d build/release ] || cmake --preset release >/dev/null
-    cmake --build build/release --target mesh_bench_typed >/dev/null
+    cmake --build build/release --target mesh_bench_typed mesh_bench_typed_c >/dev/null
+    for message in int text item; do
+        typed=$(instructions mesh_bench_typed_c "typed_$message")
+        hand=$(instructions mesh_bench_typed_c "hand_$message")
+        report "instructions, C, $message" "$typed" "$hand" 1
+    done
     for message in int item; do
-        typed=$(instructions "typed_$message")
-        hand=$(instructions "hand_$message")
-        report "instructions, $message" "$typed" "$hand" 1.1
+        typed=$(instructions mesh_bench_typed "typed_$message")
+        hand=$(instructions mesh_bench_typed "hand_$message")
+        report "instructions, C++, $message" "$typed" "$hand" 1.1
     done
 fi
 
