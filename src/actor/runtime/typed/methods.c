@@ -301,6 +301,7 @@ int methods_handle_call(mesh_process *self, void *state, mesh_from from, mesh_te
     frame.head.result = &result;
     const int rc = methods_serve(method, self, state, &frame.head);
     const size_t len = row->kind == MESH_FIELD_END_ ? 4 : (size_t)(method_write_word(row, &result, reply) - reply);
+    PATH_ASSUME(len <= sizeof reply);
     if (__builtin_expect(rc == MESH_OK && self->coroutine->scratch == NULL, 1) &&
         ticket_answer_fast(from, reply, len) == MESH_OK)
         return MESH_OK;
