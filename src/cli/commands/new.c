@@ -23,7 +23,7 @@ struct cli_new_project {
 };
 
 static const char cli_new_description[] =
-    "Creates the directory NAME with a working C module, its test, a Makefile, a Dockerfile and a README.md. NAME is\n"
+    "Creates the directory NAME with a typed actor in C, its test, a Makefile, a Dockerfile and a README.md. NAME is\n"
     "also the capability. It begins with a letter and contains only lower-case letters, digits and _.\n";
 
 static const struct flag cli_new_flags[] = {
@@ -83,7 +83,7 @@ enum {
     CLI_NEW_ELIXIR = 64,
 };
 
-enum { CLI_NEW_MAX_PARTS = 8 };
+enum { CLI_NEW_MAX_PARTS = 6 };
 
 /* A file consists of the parts whose traits the project has. Without any, it is not written. */
 static const struct cli_new_file {
@@ -104,11 +104,9 @@ static const struct cli_new_file {
     {"CMakeLists.txt",
      {{"project_c.cmake", CLI_NEW_CMAKE | CLI_NEW_C}, {"project_cpp.cmake", CLI_NEW_CMAKE | CLI_NEW_CPP}}},
     {"README.md",
-     {{"README.md", CLI_NEW_C | CLI_NEW_PLAIN},
-      {"README_cpp.md", CLI_NEW_CPP | CLI_NEW_PLAIN},
+     {{"README.md", CLI_NEW_PLAIN},
       {"README_live.md", CLI_NEW_LIVE},
-      {"elixir.md", CLI_NEW_C | CLI_NEW_PLAIN | CLI_NEW_ELIXIR},
-      {"elixir_cpp.md", CLI_NEW_CPP | CLI_NEW_PLAIN | CLI_NEW_ELIXIR},
+      {"elixir.md", CLI_NEW_PLAIN | CLI_NEW_ELIXIR},
       {"build_make.md", CLI_NEW_MAKE},
       {"build_cmake.md", CLI_NEW_CMAKE},
       {"image.md", CLI_NEW_ANY}}},

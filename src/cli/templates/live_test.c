@@ -1,10 +1,14 @@
-/* Loads @NAME@.so into a test node and checks its replies. The test kit (mesh_test.h) uses no threads, no network, a
- * store in memory and a simulated clock, so the test never waits. Its clients stand in for browsers. */
+/* Tests the module. The test kit (mesh_test.h) uses no threads, no network, a store in memory and a simulated clock, so
+ * the test never waits. Its clients stand in for browsers. */
+#undef NDEBUG
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <mesh_test.h>
+
+#include "@NAME@.c"
 
 /* Both terms are in Elixir syntax. */
 static void expect(const char *got, const char *wanted)
@@ -18,12 +22,10 @@ static void expect(const char *got, const char *wanted)
 static mesh_node *start_node(mesh_store *store)
 {
     const mesh_node_options options = {.size = sizeof options, .store = store};
-    mesh_reason reason = {""};
     mesh_node *node = NULL;
-    int error = mesh_node_start(&options, &node);
-    error = error ? error : mesh_load_modules(node, "./@NAME@.so", NULL, &reason);
-    error = error ? error : mesh_register_capability(node, "@NAME@", NULL);
-    expect(reason.text[0] != '\0' ? reason.text : mesh_error_name(error), "MESH_OK");
+    assert(mesh_node_start(&options, &node) == MESH_OK);
+    assert(mesh_register_module(node, &counter_module) == MESH_OK);
+    assert(mesh_register_capability(node, "@NAME@", NULL) == MESH_OK);
     return node;
 }
 
@@ -41,10 +43,13 @@ int main(void)
     expect(mesh_test_client_next(bob), "{\"changed\", %{last: \"ada\", total: 2}}");
     expect(mesh_test_client_push(bob, "add", "%{value: 0}"), "{:error, 422, \"The amount must be from 1 to 100.\"}");
 
-    mesh_test_crash(node);
-    expect(mesh_test_call(start_node(store), "@NAME@", "@MODULE@", "main", ":read"), "2");
+    mesh_test_crash(node); /* kills the node */
+    node = start_node(store);
+    const mesh_request shared = {.capability = "@NAME@", .id = mesh_str("main")};
+    int64_t total;
+    assert(mesh_invoke(node, &shared, NULL, counter_read, &total) == MESH_OK && total == 2);
 
-    mesh_test_end();
+    mesh_test_end(); /* stops the node */
     puts("@MODULE@: all tests passed");
     return 0;
 }

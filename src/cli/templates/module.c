@@ -1,20 +1,14 @@
 /* @MODULE@: quotes the price of a quantity, with discounts for packs. Each process represents one product.
  *
- * Messages, in Elixir syntax:
- *     call %{qty: 3}          {:ok, CENTS}, or {:error, :qty} for an invalid quantity
- *     cast %{price: 250}      sets the unit price in cents
- * The init_arg is nil or %{price: CENTS}.
+ * Other languages send its methods as messages, in Elixir syntax:
+ *     {:quote, 3}           the price in cents, or {:error, :qty} for an invalid quantity
+ *     {:set_price, 250}     sets the unit price in cents
+ *     :read                 the state, as a map
  *
- * This is a sample: replace the state, its fields and the handlers with your own. */
-#include <mesh.h>
+ * This is a sample: replace the state and the methods with your own. */
+#include <mesh/actor.h>
 
-enum { QTY_MAX = 100000, PRICE_MAX = 1000000, PRICE = 1000 };
-
-static const struct pack {
-    int pieces, percent; /* pack price as a percentage of the unit price */
-} packs[] = {{1, 100}, {6, 570}, {24, 2160}, {144, 12240}};
-
-enum { PACKS = sizeof packs / sizeof packs[0], LARGEST = 144 };
+enum { QTY_MAX = 100000, PRICE_MAX = 1000000 };
 
 /* The state of one process. */
 struct product {
@@ -23,11 +17,20 @@ struct product {
 };
 
 /* The members that are saved: at a checkpoint, when the process moves or is passivated, and when its node stops.
- * List any other one, such as a cache, with MESH_UNSAVED. */
-static const mesh_field product_fields[] = {MESH_FIELD(struct product, price),
-                                            MESH_DEFAULT(struct product, price, PRICE),
-                                            MESH_FIELD(struct product, quotes),
-                                            {0}};
+ * List any other one, such as a cache, as (MESH_UNSAVED, name). */
+MESH_FIELDS(product, price, (MESH_DEFAULT, price, 1000), quotes);
+
+/* Each method is (result, name, (parameters)), with const if it only reads. */
+MESH_METHODS(product, "@MODULE@",
+             (int64_t, quote, (mesh_process *, int64_t)),  /* a mesh_process * is not a part of the message */
+             (void, set_price, (mesh_process *, int64_t)), /* a call of a void method gets :ok */
+             (struct product, read, (void), const));
+
+static const struct pack {
+    int pieces, percent; /* pack price as a percentage of the unit price */
+} packs[] = {{1, 100}, {6, 570}, {24, 2160}, {144, 12240}};
+
+enum { PACKS = sizeof packs / sizeof packs[0], LARGEST = 144 };
 
 /* Returns the lowest price for qty pieces. `best` is a ring buffer of the results for smaller quantities. */
 static int64_t best_price(int64_t price, int64_t qty)
@@ -44,50 +47,51 @@ static int64_t best_price(int64_t price, int64_t qty)
     return best[qty % (LARGEST + 1)];
 }
 
-/* Sets the price from a message. Returns an error if it contains no valid price. */
-static int set_price(mesh_process *self, struct product *p, mesh_term message)
+int product_quote(struct product *p, mesh_process *self, int64_t qty, int64_t *cents)
 {
-    int64_t price;
-    if (mesh_match(message, "%{price: ~i}", &price) != MESH_OK || price < 0 || price > PRICE_MAX)
-        return MESH_EINVAL;
-    p->price = price;
+    /* A refusal keeps the changes made so far, so check first. Returning an error would crash the process. */
+    if (qty < 1 || qty > QTY_MAX)
+        return mesh_refusef(0, ":qty");
+    p->quotes++;
+    *cents = best_price(p->price, qty);
     return mesh_checkpoint(self); /* saves the change, which a crash or a kill would otherwise lose */
 }
 
-/* Runs when a process starts without a saved state. Returning an error aborts the start. With a saved state, `.restore`
- * runs instead, so set timers and subscribe in both. */
-static int init(mesh_process *self, void *state, mesh_term init_arg)
+int product_set_price(struct product *p, mesh_process *self, int64_t cents)
 {
-    return mesh_match(init_arg, "nil") == MESH_OK ? MESH_OK : set_price(self, state, init_arg);
+    if (cents < 0 || cents > PRICE_MAX)
+        return mesh_refusef(0, ":price");
+    p->price = cents;
+    return mesh_checkpoint(self);
 }
 
-static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+int product_read(const struct product *p, struct product *current)
 {
-    struct product *p = state;
-    int64_t qty;
-    /* Reply to invalid input, because returning an error would crash the process. */
-    if (mesh_match(message, "%{qty: ~i}", &qty) != MESH_OK || qty < 1 || qty > QTY_MAX)
+    *current = *p;
+    return MESH_OK;
+}
+
+/* These optional handlers get the messages that name no method. Here they serve the callers of a GenServer that the
+ * module replaces: the call %{qty: 3} gets {:ok, CENTS}, and the cast %{price: 250} sets the price. */
+static int other_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    int64_t qty, cents;
+    if (mesh_match(message, "%{qty: ~i}", &qty) != MESH_OK || product_quote(state, self, qty, &cents) != MESH_OK)
         return mesh_replyf(from, "{:error, :qty}");
-    p->quotes++;
-    mesh_checkpoint(self);
-    return mesh_replyf(from, "{:ok, ~i}", best_price(p->price, qty));
+    return mesh_replyf(from, "{:ok, ~i}", cents);
 }
 
-static int handle_cast(mesh_process *self, void *state, mesh_term message)
+static int other_cast(mesh_process *self, void *state, mesh_term message)
 {
-    (void)set_price(self, state, message); /* ignore invalid messages */
+    int64_t cents;
+    if (mesh_match(message, "%{price: ~i}", &cents) == MESH_OK)
+        (void)product_set_price(state, self, cents);
     return MESH_OK;
 }
 
 /* A checkpoint is saved after the reply, and only in memory unless the node has a store: `mesh run --store FILE`.
  * With a store and `.durable = true`, each change is saved before its reply is sent, and needs no checkpoint.
- * A handler can then undo its changes and refuse the call with mesh_roll_backf.
- * If the module runs on timers, set `.awake = true`, so that its processes restart as soon as their shard moves. */
-static const mesh_module module = {.size = sizeof module,
-                                   .name = "@MODULE@",
-                                   .fields = product_fields,
-                                   .init = init,
-                                   .handle_call = handle_call,
-                                   .handle_cast = handle_cast};
-
-MESH_PLUGIN(&module);
+ * A method can then undo its changes and refuse the call with mesh_roll_backf.
+ * If the module runs on timers, set them in `.init` and in `.restore`, and add `.awake = true`, so that its processes
+ * restart as soon as their shard moves. */
+MESH_ACTOR(product, .handle_call = other_call, .handle_cast = other_cast);

@@ -1,95 +1,86 @@
-/* Loads @NAME@.so into a test node and checks its replies. The test kit (mesh_test.h) uses no threads, no network, a
- * store in memory and a simulated clock, so the test never waits. */
+/* Tests the module. The test kit (mesh_test.h) uses no threads, no network, a store in memory and a simulated clock, so
+ * the test never waits. */
+#undef NDEBUG
+#include <assert.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include <mesh_test.h>
 
-static const char *file = "./@NAME@.so";
+#include "@NAME@.c"
+
 static mesh_store *store;
 static mesh_node *node;
-static int failures;
-
-static void check(bool good, const char *message, const char *wanted, const char *got)
-{
-    if (good)
-        return;
-    failures++;
-    fprintf(stderr, "%s: expected %s, got %s\n", message, wanted, got);
-}
-
-/* Calls a process and checks its reply. Both terms are in Elixir syntax. */
-static void expect(const char *id, const char *message, const char *wanted)
-{
-    const char *got = mesh_test_call(node, "@NAME@", "@MODULE@", id, message);
-    check(strcmp(got, wanted) == 0, message, wanted, got);
-}
-
-static void cast(const char *id, const char *message)
-{
-    const mesh_request to = {.capability = "@NAME@", .module = "@MODULE@", .id = mesh_str(id)};
-    const int error = mesh_castf(node, &to, message);
-    check(error == MESH_OK, message, "MESH_OK", mesh_error_name(error));
-}
 
 static void start_node(void)
 {
     const mesh_node_options options = {.size = sizeof options, .store = store};
-    mesh_reason reason = {""};
-    int error = mesh_node_start(&options, &node);
-    error = error ? error : mesh_load_modules(node, file, NULL, &reason);
-    error = error ? error : mesh_register_capability(node, "@NAME@", NULL);
-    if (error != MESH_OK) {
-        fprintf(stderr, "%s: %s\n", file, reason.text[0] != '\0' ? reason.text : mesh_strerror(error));
-        exit(1);
-    }
+    assert(mesh_node_start(&options, &node) == MESH_OK);
+    assert(mesh_register_module(node, &product_module) == MESH_OK);
+    assert(mesh_register_capability(node, "@NAME@", NULL) == MESH_OK);
 }
 
-static void quotes(void)
+static void kill_and_restart_node(void)
 {
-    expect("sku_1", "%{qty: 1}", "{:ok, 1000}");
-    expect("sku_1", "%{qty: 3}", "{:ok, 3000}");
-    expect("sku_1", "%{qty: 7}", "{:ok, 6700}"); /* a pack of six plus one piece */
-    expect("sku_1", "%{qty: 100000}", "{:ok, 85004200}");
-    expect("sku_1", "%{qty: 0}", "{:error, :qty}");
-    expect("sku_1", "%{qty: 100001}", "{:error, :qty}");
-}
-
-static void prices_are_per_product(void)
-{
-    cast("sku_2", "%{price: 10}");
-    expect("sku_2", "%{qty: 3}", "{:ok, 30}");
-    expect("sku_3", "%{qty: 3}", "{:ok, 3000}");
-}
-
-static void price_survives_a_kill(void)
-{
+    mesh_test_settle(); /* completes the checkpoints, which follow their replies */
     mesh_test_crash(node);
     start_node();
-    expect("sku_2", "%{qty: 3}", "{:ok, 30}");
 }
 
-static void invalid_messages_are_harmless(void)
+static int64_t quote(const char *sku, int qty)
 {
-    expect("sku_2", ":what", "{:error, :qty}");
-    expect("sku_2", "%{qty: 3.0}", "{:error, :qty}");
-    cast("sku_2", "%{price: :free}");
-    expect("sku_2", "%{qty: 3}", "{:ok, 30}"); /* the process did not crash */
+    const mesh_request to = {.capability = "@NAME@", .id = mesh_str(sku)};
+    int64_t cents;
+    assert(mesh_invoke(node, &to, NULL, product_quote, qty, &cents) == MESH_OK);
+    return cents;
 }
 
-int main(int argc, char **argv)
+static void packs_are_cheaper(void)
 {
-    file = argc > 1 ? argv[1] : file;
+    assert(quote("sku_1", 3) == 3000);
+    assert(quote("sku_1", 7) == 6700); /* a pack of six plus one piece */
+    assert(quote("sku_1", 100000) == 85004200);
+}
+
+static void each_change_survives_a_kill(void)
+{
+    const mesh_request tea = {.capability = "@NAME@", .id = mesh_str("sku_2")};
+    struct product saved;
+    assert(mesh_invoke(node, &tea, NULL, product_set_price, 10) == MESH_OK);
+    kill_and_restart_node();
+    assert(quote("sku_2", 3) == 30);
+    assert(quote("sku_3", 3) == 3000); /* each product has its own price */
+    kill_and_restart_node();
+    assert(mesh_invoke(node, &tea, NULL, product_read, &saved) == MESH_OK && saved.quotes == 1);
+}
+
+static void invalid_arguments_are_refused(void)
+{
+    const mesh_request tea = {.capability = "@NAME@", .id = mesh_str("sku_2")};
+    assert(mesh_invoke(node, &tea, NULL, product_quote, 0, NULL) == MESH_EREFUSED);
+    assert(mesh_invoke(node, &tea, NULL, product_set_price, -1) == MESH_EREFUSED);
+    assert(quote("sku_2", 3) == 30);
+}
+
+static void other_messages_are_served(void)
+{
+    const mesh_request jam = {.capability = "@NAME@", .module = "@MODULE@", .id = mesh_str("sku_4")};
+    assert(mesh_castf(node, &jam, "%{price: 250}") == MESH_OK);
+    assert(strcmp(mesh_test_call(node, "@NAME@", "@MODULE@", "sku_4", "%{qty: 3}"), "{:ok, 750}") == 0);
+    assert(strcmp(mesh_test_call(node, "@NAME@", "@MODULE@", "sku_4", "%{qty: 0}"), "{:error, :qty}") == 0);
+}
+
+int main(void)
+{
     mesh_test_begin(1);
     mesh_test_strict(); /* mistakes that would lose data fail the test */
     store = mesh_test_store();
     start_node();
-    quotes();
-    prices_are_per_product();
-    price_survives_a_kill();
-    invalid_messages_are_harmless();
+    packs_are_cheaper();
+    each_change_survives_a_kill();
+    invalid_arguments_are_refused();
+    other_messages_are_served();
     mesh_test_end(); /* stops the node */
-    puts(failures == 0 ? "@MODULE@: all tests passed" : "@MODULE@: FAILED");
-    return failures != 0;
+    puts("@MODULE@: all tests passed");
+    return 0;
 }

@@ -14,9 +14,8 @@ set_target_properties(@NAME@@SUFFIX@ PROPERTIES PREFIX "" OUTPUT_NAME @NAME@)
 # `mesh dev` builds only this target.
 add_custom_target(mesh-dev DEPENDS @NAME@@SUFFIX@)
 
-# The test loads the module from its working directory.
+# The test includes @NAME@.c, so list only the module's other sources here.
 enable_testing()
 add_executable(@NAME@_test @NAME@_test.c)
 target_link_libraries(@NAME@_test PRIVATE mesh::mesh)
-add_dependencies(@NAME@_test @NAME@@SUFFIX@)
-add_test(NAME @NAME@_test COMMAND @NAME@_test WORKING_DIRECTORY $<TARGET_FILE_DIR:@NAME@@SUFFIX@>)
+add_test(NAME @NAME@_test COMMAND @NAME@_test)

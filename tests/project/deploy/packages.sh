@@ -201,10 +201,10 @@ case_guide() {
     run two "$(page proxy)"
     export COUNTER_CA="$dir/two/home/tester/ca.pem"
     counts two wss://127.0.0.1:443
-    run one "sed -i 's/unknown message/second build/' votes/votes.c; make -C votes votes.so"
+    run one "sed -i 's/The amount must be from 1 to 100/second build/' votes/votes.c; make -C votes votes.so"
     cp "$dir/one/home/tester/votes/votes.so" "$dir/two/home/tester/"
     run one "cd votes; $(page reload)"
-    run two "$(page reload); sudo mesh call votes Votes main :which --config /etc/mesh/votes.yml || true"
+    run two "$(page reload); sudo mesh call votes Votes main '{:add, %{value: 0}}' --as ada --config /etc/mesh/votes.yml || true"
     has "second build"
 
     step "Each node serves alone, and both survive a kill"

@@ -68,7 +68,7 @@ check_build() {
     follow "$(commands 'make|cmake|ctest')"
     has 'all tests passed|100% tests passed'
     run 0 nm -D --defined-only "$(find . -maxdepth 2 -name shop.so)"
-    ! grep -E ' u |counter|product' "$dir/out" || fail "the module exports its own symbols"
+    ! grep -v ' mesh_plugin_actor_' "$dir/out" | grep -E ' u |counter|product' || fail "the module exports its own symbols"
 }
 
 # The README's last call reads what the cast has changed, so the checkpoint of that change is complete.

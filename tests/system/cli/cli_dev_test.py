@@ -25,7 +25,8 @@ from evidence import temporary_folder
 
 MESH, TREE = (str(Path(word).resolve()) for word in sys.argv[1:3])
 PATIENCE_S = 100
-SOURCE, READ = Path("votes.c"), 'mesh_replyf(from, "~i", c->total)'
+SOURCE, READ = Path("votes.c"), "*total = c->total"
+READ_COMMAND = [MESH, "call", "votes", "Votes", "main", ":read"]
 # While the file `hold` exists, a compilation does not end. Its object is then newer than any save made meanwhile.
 COMPILER = """#!/bin/sh
 cc "$@" || exit
@@ -46,7 +47,10 @@ void enrol(void) { static int times; if (times++) __builtin_abort(); }
 """
 # Like the code that protoc generates, it registers itself with a library, which aborts at the second time.
 ENROLS = "void enrol(void); __attribute__((constructor)) static void begin(void) { enrol(); }"
-REFUSES = "int refuse(mesh_process *p, void *s, mesh_term t) { return (void)p, (void)s, (void)t, MESH_ENOMATCH; }"
+REFUSES = "int refuse(mesh_process *p, struct counter *s, mesh_term t) { return (void)p, (void)s, (void)t, MESH_ENOMATCH; }"
+OVERRUN = "for (int i = 0; i < 32; i++) ((volatile char *)c)[sizeof *c + i] = 1;"
+# The declaration of a member and its only use, as the template has them, and with a type too small for a saved value.
+WIDE, NARROW = ("mesh_bytes last;", "c->last = who.subject;"), ("char last[2];", "(void)who.subject;")
 UNIQUE = r'__asm__(".pushsection .data\n.globl price\n.type price, %gnu_unique_object\nprice: .byte 0\n.popsection");'
 
 
@@ -67,12 +71,18 @@ def call(payload: str, *flags: str, code: int = 0) -> str:
     return mesh("call", "votes", "Votes", "main", payload, f"--timeout-ms={PATIENCE_S}000", *flags, code=code)
 
 
-def edit(old: str, new: str, source: Path = SOURCE) -> None:
+def edit_all(olds: tuple[str, ...], news: tuple[str, ...], source: Path = SOURCE) -> None:
     """Saves as many editors do: the file is renamed to a backup, and written anew."""
     text = source.read_text()
-    assert old in text
+    for old, new in zip(olds, news, strict=True):
+        assert old in text
+        text = text.replace(old, new)
     source.rename(f"{source}~")
-    source.write_text(text.replace(old, new))
+    source.write_text(text)
+
+
+def edit(old: str, new: str, source: Path = SOURCE) -> None:
+    edit_all((old,), (new,), source)
 
 
 def other_processes_here() -> list[str]:
@@ -220,7 +230,7 @@ def reloads_after_each_kind_of_save(dev: Dev) -> None:
     Path("sub").mkdir()
     Path("sub/extra.h").symlink_to("../../extra.h")
     Path("sub/cycle").symlink_to("..")
-    edit("#include <mesh.h>", '#include <mesh.h>\n#include "sub/extra.h"')
+    edit("#include <mesh/actor.h>", '#include <mesh/actor.h>\n#include "sub/extra.h"')
     dev.expect("^mesh dev: reloaded")
     assert call(":read") == "202"
 
@@ -242,14 +252,14 @@ def reloads_after_each_kind_of_save(dev: Dev) -> None:
 
 
 def explains_refusals(dev: Dev) -> None:
-    edit("char last[256]", "char last[2]")
+    edit_all(WIDE, NARROW)
     dev.expect("^mesh dev: unreadable: Votes state.last: ")
     module, store = dev.expect("the node keeps the old code; .*: mesh check '(.*)' --store (.*)$").groups()
     dev.expect("start mesh dev again, or .*rm -r .mesh/store")
     mesh("check", module, "--store", store, code=3)
-    edit("char last[2]", "char last[256]")
+    edit_all(NARROW, WIDE)
     dev.expect("the code is unchanged")
-    edit("static int add(", f"{REFUSES}\nstatic int add(")
+    edit("int counter_add(", f"{REFUSES}\nint counter_add(")
     edit(".durable = true", ".restore = refuse, .durable = true")
     dev.expect("refuses their state: 1; .*main")
     dev.expect("mesh dev --fresh")
@@ -263,8 +273,8 @@ def explains_refusals(dev: Dev) -> None:
 
 
 def refuses_as_for_a_real_client(dev: Dev) -> None:
-    fails = "    if (amount.value == 13) return MESH_ETOOBIG;\n"
-    edit("    snprintf(", f"{fails}    snprintf(")
+    fails = "    if (amount == 13) return MESH_ETOOBIG;\n"
+    edit("    c->last =", f"{fails}    c->last =")
     dev.expect("^mesh dev: reloaded")
     for key in (), ("--key", "k"):
         assert call("{:add, %{value: 13}}", "--as", "bob", *key) == '{:error, 413, %{reason: "MESH_ETOOBIG"}}'
@@ -283,19 +293,19 @@ def promises_no_state_after_a_rename(dev: Dev) -> None:
 
 
 def reports_a_false_read_only_claim(dev: Dev) -> None:
-    edit("    c->total += amount.value;", "    c->total += amount.value + mesh_read_only(self);")
+    edit("    c->total += amount;", "    c->total += amount + mesh_read_only(self);")
     dev.expect("^mesh dev: reloaded")
     assert call(":read") == "1305"  # a step that starts the process is always saved
     assert "not_read_only" in call("{:add, %{value: 1}}", "--as", "bob", code=1)
 
 
 def restarts_after_an_overrun(dev: Dev) -> None:
-    edit("    mesh_client who;", "    mesh_client who;\n    ((volatile char *)state)[sizeof *c] = 1;")
+    edit(READ, f"{OVERRUN}\n    {READ}")
     dev.expect("^mesh dev: reloaded")
-    subprocess.run([MESH, "call", "votes", "Votes", "main"], capture_output=True, timeout=PATIENCE_S, check=False)
+    subprocess.run(READ_COMMAND, capture_output=True, timeout=PATIENCE_S, check=False)
     dev.expect("the node has crashed: Aborted")
     dev.expect("^mesh dev: restarted")
-    edit("((volatile char *)state)[sizeof *c] = 1;", "/* mended */")
+    edit(OVERRUN, "/* mended */")
     dev.expect("^mesh dev: reloaded")
     assert call(":read") == "1305"
 
@@ -303,7 +313,7 @@ def restarts_after_an_overrun(dev: Dev) -> None:
 def restarts_for_a_stuck_handler(dev: Dev) -> None:
     edit("/* mended */", "int pause(void); for (;;) pause();")
     dev.expect("^mesh dev: reloaded")
-    with subprocess.Popen([MESH, "call", "votes", "Votes", "main", f"--timeout-ms={PATIENCE_S}000"]) as caller:
+    with subprocess.Popen([*READ_COMMAND, f"--timeout-ms={PATIENCE_S}000"]) as caller:
         dev.expect("handler is stuck")
         caller.kill()
     edit("int pause(void); for (;;) pause();", "/* mended */")
@@ -367,7 +377,7 @@ def finds_a_use_after_free() -> None:
     edit("/* mended */", "char *volatile freed = __builtin_malloc(1); __builtin_free(freed); *freed = 1;")
     dev = Dev("--asan")
     dev.expect_ready()
-    subprocess.run([MESH, "call", "votes", "Votes", "main"], capture_output=True, timeout=PATIENCE_S, check=False)
+    subprocess.run(READ_COMMAND, capture_output=True, timeout=PATIENCE_S, check=False)
     dev.expect("AddressSanitizer: heap-use-after-free")
     dev.expect("^mesh dev: restarted")
     dev.stop(signal.SIGTERM)
@@ -438,7 +448,7 @@ def compares_types(dev: Dev) -> None:
     assert call("{:add, %{value: 5}}", "--as", "bob") == "{:ok, nil}"
     edit("total", "sum")
     dev.expect("^mesh dev: orphans data: Votes state.total: total is gone and sum is new")
-    edit("last[256]", "last[2]")
+    edit_all(WIDE, NARROW)
     assert dev.expect("orphans data|^mesh dev: unreadable")[0] != "orphans data"
     dev.expect("the node keeps the old code")
     edit("return 200;", "return 300;", Path("rules.c"))  # a restart would run the refused build
@@ -482,7 +492,7 @@ def runs_a_cmake_project() -> None:
     Path("Makefile").unlink()
     Path("CMakeLists.txt").write_text(CMAKE_PROJECT)
     Path("rules.c").write_text(RULES)
-    edit("#include <mesh.h>", '#include <mesh.h>\nlong bonus(void);\nconst char *zone = "$ORIGIN a.";\n/* more */')
+    edit("#include <mesh/actor.h>", '#include <mesh/actor.h>\nlong bonus(void);\nconst char *zone = "$ORIGIN a.";\n/* more */')
     edit(READ, READ.replace("c->total", "c->total + bonus()"))
     dev = Dev()
     dev.expect("^mesh dev: capability votes$")

@@ -63,7 +63,7 @@ written() {
         ".dockerignore .gitignore ./Dockerfile ./Makefile ./README.md ./image.yml ./mesh.yml ./${name}.c ./${name}_test.c" ] ||
         fail "other files than these: $(ls -A "$name")"
     ! grep -rn '@[A-Z]' "$name" || fail "a name was left out"
-    grep -qF ".name = \"$module\"" "$name/$name.c" || fail "the module has another name"
+    grep -qF "MESH_METHODS(product, \"$module\"" "$name/$name.c" || fail "the module has another name"
 }
 written price_list2 PriceList2
 ! grep -q Elixir price_list2/README.md || fail "Elixir in the README of one who did not ask"
@@ -117,10 +117,21 @@ printf 'Name: mesh\nDescription: Mesh\nVersion: 0\nCflags: -I%s/include\nLibs: -
 run 0 make -C price_list2 clean
 run 0 env PKG_CONFIG_PATH="$dir" LD_LIBRARY_PATH="$build" make -C price_list2 test
 has ': all tests passed$'
-# A fault in the module is found by its test.
-sed -i 's/{6, 570}/{6, 571}/' pricer/pricer.c
-run 2 make -C pricer test MESH="$tree" MESH_BUILD="$build"
-has_error '^%\{qty: 7\}: expected \{:ok, 6700\}, got \{:ok, 6710\}$'
+# found NAME EDIT ERROR: the test of a project fails after sed has made this edit in its module.
+found() {
+    cp "$1/$1.c" intact.c
+    sed -i "$2" "$1/$1.c"
+    ! cmp -s intact.c "$1/$1.c" || fail "this edit changes nothing: $2"
+    run 2 make -C "$1" test MESH="$tree" MESH_BUILD="$build" OPTIMIZE=-O0
+    has_error "$3"
+    cp intact.c "$1/$1.c"
+}
+found pricer 's/{6, 570}/{6, 571}/' 'Assertion .*== 6700'
+found pricer '/^int product_quote/,/^}/s/mesh_checkpoint(self)/MESH_OK/' 'Assertion .*quotes == 1'
+found pricer '/^int product_set_price/,/^}/s/mesh_checkpoint(self)/MESH_OK/' 'Assertion .*== 30'
+found pricer 's/, quotes);/);/' 'hazard=unlisted_member' # only a strict test ends there
+found votes 's/, \.durable = true//' 'Assertion .*total == 2'
+found votes 's/total, last);/total);/' 'hazard=unlisted_member'
 run 0 make -C pricer clean
 [ ! -e pricer/pricer.so ] || fail "clean leaves pricer.so"
 PKG_CONFIG_LIBDIR=/nowhere PKG_CONFIG_PATH='' run 2 make -C pricer
@@ -133,6 +144,6 @@ if command -v elixir >/dev/null; then
         defmodule(Mesh, do: (def call(r), do: {:ok, self(), r}; def cast(_), do: :ok))
         {:__block__, _, [client | _]} = Code.string_to_quoted!(File.read!("client.exs"))
         Code.eval_quoted(client)
-        %{module: MyApp.Pricer, payload: %{qty: 3}} = MyApp.PricerClient.price("sku_1", 3)
+        {:ok, %{module: MyApp.Pricer, payload: {:quote, 3}}} = MyApp.PricerClient.price("sku_1", 3)
         :ok = MyApp.PricerClient.set_price("sku_1", 250)'
 fi
