@@ -1,5 +1,5 @@
-# The example programs, built into build/PRESET/examples/. Like user programs they include only mesh.h, except that
-# wordcount and routing use the terminal helpers of the `mesh` program.
+# The example programs, built into build/PRESET/examples/. Like user programs they include only public headers,
+# except that wordcount and routing use the terminal helpers of the `mesh` program.
 function(mesh_example name)
     add_executable(${name} ${ARGN})
     target_link_libraries(${name} PRIVATE mesh_static mesh_flags)

@@ -34,7 +34,7 @@ static void start(mesh_store *store)
     static const mesh_module pager = {
         .size = sizeof pager, .name = "Pager", .handle_call = subscribe, .handle_info = count_alarm};
     assert(mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options), .store = store}, &node) == MESH_OK);
-    assert(mesh_register_module(node, &device) == MESH_OK && mesh_register_module(node, &fleet) == MESH_OK);
+    assert(mesh_register_module(node, &device_module) == MESH_OK && mesh_register_module(node, &fleet) == MESH_OK);
     assert(mesh_register_module(node, &pager) == MESH_OK && mesh_register_capability(node, "iot", NULL) == MESH_OK);
     expect("Pager", "p", ":listen", ":listen");
 }
@@ -48,6 +48,7 @@ int main(void)
     expect("Device", "d1", "{:report, %{model: \"T2\", place: %{floor: 2}, sensors: [%{value: 21}]}}", ":ok");
     expect("Device", "d2", "{:report, %{}}", ":ok");
     expect("Device", "d1", "{:report, %{place: %{floor: :top}}}", "{:error, :invalid}");
+    expect("Device", "d1", ":what", "{:error, :invalid}");
     mesh_test_advance(SILENCE_MS - 1000);
     expect("Device", "d2", "{:report, %{}}", ":ok");
     expect("Fleet", "all", "{:offline, \"\"}", "{:ok, [], \"\"}");
