@@ -1,11 +1,14 @@
 /* Turns each row of functions.def into a function, which runs in a subject's handler. */
 #include "simulated/endings/endings.h"
 
+#include <mesh/actor.h>
 #include <mesh/admin.h>
 #include <mesh/cpp_support.h>
 #include <mesh/endpoint.h>
 #include <mesh/plugin.h>
 #include <stdio.h>
+
+MESH_METHODS(target, "Target", (void, wait, (uint32_t)));
 
 struct scratch {
     /* Arguments. */
@@ -14,6 +17,7 @@ struct scratch {
     mesh_buf wait;           /* the same as a term */
     mesh_request call;       /* of the target, with that message */
     mesh_request stranger;   /* a process that does not run yet */
+    struct target_wait_frame_ invocation;
     mesh_server by_pid, by_name;
     mesh_pid own;
     uint32_t hold_ms;
@@ -102,7 +106,7 @@ static int awaited(struct scratch *s, int rc)
     static int use_##name(const struct use *u, void *scratch)                                                          \
     {                                                                                                                  \
         struct scratch *s = scratch;                                                                                   \
-        (void)s;                                                                                                       \
+        (void)u, (void)s;                                                                                              \
         return expression;                                                                                             \
     }
 #include "simulated/endings/functions.def"
@@ -120,6 +124,7 @@ static void scratch_init(struct scratch *s, const struct use *u)
     *s = (struct scratch){
         .call = u->target,
         .stranger = {.capability = "ends", .module = "Helper", .id = u->target.id, .timeout_ms = PATIENCE_MS},
+        .invocation = {{.method = &target_wait_method_}, u->hold_ms},
         .by_pid = mesh_server_pid(PID),
         .by_name = mesh_server_named("server", mesh_node_name(HERE)),
         .hold_ms = u->hold_ms,

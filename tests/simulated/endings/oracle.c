@@ -25,9 +25,9 @@ static const char *describe(const struct group *group, const char *broken)
 
 static bool blames_program(int error)
 {
-    static const int errors[] = {MESH_EINVAL,  MESH_ENOMATCH,   MESH_ETOOBIG,  MESH_ECONTEXT,
-                                 MESH_ENOROW,  MESH_EBADTERM,   MESH_EBADNAME, MESH_EBADID,
-                                 MESH_EBADURL, MESH_EBADHEADER, MESH_EBADCRON, MESH_EBADJSON};
+    static const int errors[] = {MESH_EINVAL,   MESH_ENOMATCH, MESH_ETOOBIG, MESH_ECONTEXT, MESH_ENOROW,
+                                 MESH_EBADTERM, MESH_EBADNAME, MESH_EBADID,  MESH_EBADURL,  MESH_EBADHEADER,
+                                 MESH_EBADCRON, MESH_EBADJSON, MESH_EREFUSED};
     for (size_t i = 0; i < COUNT_OF(errors); i++)
         if (errors[i] == error)
             return true;
@@ -78,6 +78,8 @@ void oracle_note_failure(struct group *group, int error, bool is_original, bool 
     const enum mark mark = mark_of(error, on_purpose, is_original);
     const bool crashes = on_purpose || may_crash(error, mark);
     atomic_compare_exchange_strong(&group->first_error, &(int){MESH_OK}, error);
+    if (error == MESH_EREFUSED && !on_purpose)
+        run.violation = "an ending has caused a refusal, which blames the program";
     if (crashes && mark != UNMARKED)
         group->has_crashed_marked = true;
     if (crashes && mark != MARKED)

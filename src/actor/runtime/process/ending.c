@@ -50,9 +50,9 @@ static bool ending_blames_program(int rc)
 #define ENDING_ERROR(name, text) MESH_##name,
     static const int known[] = {MESH_OK, MESH_ERRORS(ENDING_ERROR)};
 #undef ENDING_ERROR
-    static const int mistakes[] = {MESH_EINVAL,  MESH_ENOMATCH,   MESH_ETOOBIG,  MESH_ECONTEXT,
-                                   MESH_ENOROW,  MESH_EBADTERM,   MESH_EBADNAME, MESH_EBADID,
-                                   MESH_EBADURL, MESH_EBADHEADER, MESH_EBADCRON, MESH_EBADJSON};
+    static const int mistakes[] = {MESH_EINVAL,   MESH_ENOMATCH, MESH_ETOOBIG, MESH_ECONTEXT, MESH_ENOROW,
+                                   MESH_EBADTERM, MESH_EBADNAME, MESH_EBADID,  MESH_EBADURL,  MESH_EBADHEADER,
+                                   MESH_EBADCRON, MESH_EBADJSON, MESH_EREFUSED};
     for (size_t i = 0; i < sizeof mistakes / sizeof *mistakes; i++)
         if (rc == mistakes[i])
             return true;

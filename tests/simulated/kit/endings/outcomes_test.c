@@ -78,7 +78,8 @@ static bool blames_the_program(int error)
 {
     const char *name = mesh_error_name(error);
     return error == MESH_EINVAL || error == MESH_ENOMATCH || error == MESH_ETOOBIG || error == MESH_ECONTEXT ||
-           error == MESH_ENOROW || strncmp(name, "MESH_EBAD", 9) == 0 || strcmp(name, "MESH_EUNKNOWN") == 0;
+           error == MESH_ENOROW || error == MESH_EREFUSED || strncmp(name, "MESH_EBAD", 9) == 0 ||
+           strcmp(name, "MESH_EUNKNOWN") == 0;
 }
 
 static void a_stop_excuses_every_error_but_those_of_the_program(void **state)

@@ -7,7 +7,8 @@
 static bool blames_program(int error)
 {
     return error == MESH_EINVAL || error == MESH_ENOMATCH || error == MESH_ETOOBIG || error == MESH_ECONTEXT ||
-           error == MESH_ENOROW || strncmp(mesh_error_name(error), "MESH_EBAD", strlen("MESH_EBAD")) == 0;
+           error == MESH_ENOROW || error == MESH_EREFUSED ||
+           strncmp(mesh_error_name(error), "MESH_EBAD", strlen("MESH_EBAD")) == 0;
 }
 
 enum verdict verdict_on_error(const mesh_process *self, int error, bool may_be_signalled)
