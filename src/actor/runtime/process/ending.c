@@ -2,6 +2,7 @@
 #include "actor/runtime/process/ending.h"
 
 #include "actor/runtime/process/process.h"
+#include "actor/runtime/reload/instance.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -95,13 +96,13 @@ void ending_discard_state(struct coroutine *c, enum discard_cause cause)
 void ending_account_state(struct coroutine *c, enum ending_cause cause)
 {
     struct actor *a = c->self.actor;
-    const mesh_module *module = &a->class->module->ops;
+    const struct module *module = actor_module(a);
     const enum ending_state outcome = ending_rules[cause].state;
     const bool has_checkpoint = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0;
-    if (a->class->durable || a->class->capability->supervised || actor_is_tentative(a) || module->state_size == 0 ||
-        a->class->module->has_spare_state || (outcome == ENDING_DROPS && has_checkpoint))
+    if (a->class->durable || a->class->capability->supervised || actor_is_tentative(a) || module->ops.state_size == 0 ||
+        module->has_spare_state || (outcome == ENDING_DROPS && has_checkpoint))
         c->self.is_settled = true;
-    else if (module->snapshot == NULL || a->class->state_ops->put == NULL)
+    else if (module->ops.snapshot == NULL || a->class->state_ops->put == NULL)
         ending_discard_state(c, DISCARD_NO_SNAPSHOTS);
     else if (outcome == ENDING_LOSES)
         ending_discard_state(c, ending_is_near(c->self.runtime, a) ? DISCARD_CRASH_IN_ENDING : DISCARD_CRASH);

@@ -65,11 +65,31 @@ static void exempt_discards_are_counted(void **state)
 static void a_state_without_snapshots_is_counted(void **state)
 {
     (void)state;
-    subject_begin(NO_SNAPSHOTS);
-    mesh_node *node = subject_node("a@test", true);
-    assert_string_equal(subject_call(node, "s", "{:add, 1}"), "1");
-    assert_int_equal(mesh_passivate(node, "c", 0, NULL), MESH_OK);
-    assert_int_equal(subject_discards(node, "state", "no_snapshots"), 1);
+    for (unsigned traits = 0; traits <= RELOADABLE; traits += RELOADABLE) {
+        subject_begin(traits | NO_SNAPSHOTS);
+        mesh_node *node = subject_node("a@test", true);
+        assert_string_equal(subject_call(node, "s", "{:add, 1}"), "1");
+        assert_int_equal(mesh_passivate(node, "c", 0, NULL), MESH_OK);
+        assert_int_equal(subject_discards(node, "state", "no_snapshots"), 1);
+    }
+}
+
+static void a_reloadable_node_counts_and_reports_the_same_states(void **state)
+{
+    (void)state;
+    for (unsigned traits = 0; traits <= RELOADABLE; traits += RELOADABLE) {
+        int error;
+        subject_begin(traits);
+        mesh_node *node = subject_node("a@test", true);
+        subject_serve(node, "gate");
+        subject_cast(node, "stops", ":stop");
+        subject_cast(node, "crashes", ":crash");
+        subject_call_later(node, "s", "{:wait, -1}", &error);
+        mesh_test_advance(10);
+        assert_int_equal(subject_discards(node, "state", "on_purpose"), 1);
+        assert_int_equal(subject_discards(node, "state", "crash"), 1);
+        assert_int_equal(subject_stop(node), 1);
+    }
 }
 
 enum { QUEUED = 10 };
@@ -181,6 +201,7 @@ int main(void)
         TEST(the_manual_lists_every_cause),
         TEST(exempt_discards_are_counted),
         TEST(a_state_without_snapshots_is_counted),
+        TEST(a_reloadable_node_counts_and_reports_the_same_states),
         TEST(a_stop_reports_the_queued_casts_that_it_spoils),
         TEST(a_removal_counts_the_queued_casts_that_it_spoils),
         TEST(a_cast_is_lost_if_the_ending_begins_during_the_start_that_it_causes),

@@ -153,8 +153,11 @@ mesh_node *subject_node(const char *name, bool serves)
                                 .terminate = on_terminate,
                                 .handle_call = on_call,
                                 .handle_cast = on_cast};
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .store = subject.store, .log = logged_sink};
+    const mesh_node_options options = {.size = sizeof options,
+                                       .name = name,
+                                       .store = subject.store,
+                                       .log = logged_sink,
+                                       .reloadable = (subject.traits & RELOADABLE) != 0};
     mesh_node *node;
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);

@@ -14,7 +14,7 @@
 
 enum { SUBJECT_WAIT_MS = 60000, SUBJECT_SETTLE_MS = 5000 };
 
-enum subject_traits { DURABLE = 1, AWAKE = 2, MEMBER = 4, IN_MEMORY = 8, NO_SNAPSHOTS = 16 };
+enum subject_traits { DURABLE = 1, AWAKE = 2, MEMBER = 4, IN_MEMORY = 8, NO_SNAPSHOTS = 16, RELOADABLE = 32 };
 
 extern struct subject {
     unsigned traits;
