@@ -31,6 +31,6 @@ mesh_test(property product product/product_test.c product/actions.c product/appl
     product/applications/clerks.c product/applications/counters.c product/applications/team.c product/beam.c
     product/browsers.c product/bursts.c product/endings/casts.c product/endings/custody.c product/endings/discards.c
     product/endings/observed.c product/endings/stops.c product/endings/verdict.c product/faults.c
-    product/fetches/causes.c product/fetches/fetches.c product/fetches/provider.c product/history.c product/load.c
-    product/logs.c product/modules.c product/nodes.c product/plan.c product/run.c product/saves.c product/schedules.c
-    product/shelves.c product/stamps.c product/steps.c product/stored.c DETERMINISTIC RELEASE_TOO)
+    product/fetches/causes.c product/fetches/fetches.c product/fetches/provider.c product/history.c product/journals.c
+    product/load.c product/logs.c product/modules.c product/nodes.c product/plan.c product/run.c product/saves.c
+    product/schedules.c product/shelves.c product/stamps.c product/steps.c product/stored.c DETERMINISTIC RELEASE_TOO)

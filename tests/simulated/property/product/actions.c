@@ -10,6 +10,7 @@
 #include "simulated/property/product/endings/casts.h"
 #include "simulated/property/product/endings/observed.h"
 #include "simulated/property/product/fetches/fetches.h"
+#include "simulated/property/product/journals.h"
 #include "simulated/property/product/nodes.h"
 #include "simulated/property/product/plan.h"
 #include "simulated/property/product/schedules.h"
@@ -127,9 +128,18 @@ struct version *step_change(struct script_step *s)
     const struct node *node = nodes_find(s->node);
     v->op = s->op;
     *s->state = v->number;
+    if (journals_is_typed(s->process) && s->site < SITE_SNAPSHOT)
+        journals_add((struct journal *)s->state, v);
     if (node->life != NODE_KILLED && s->site < SITE_SNAPSHOT)
         history.processes[s->process].running[node->number] = v->number;
     return v;
+}
+
+int step_note_effect(struct script_step *s, int result)
+{
+    if (s->failed_effect == MESH_OK)
+        s->failed_effect = result;
+    return result;
 }
 
 /* The handler is about to call, await or block. */
@@ -177,9 +187,7 @@ static int call(mesh_node *node, void *arg)
     mesh_result result;
     to.timeout_ms = wait_timeout_ms();
     to.init_arg = run_draw_ballast();
-    op->calls++;
-    const int rc = mesh_callf(node, &to, &result, "~u", op->number);
-    history_on_outcome(op, rc, &result);
+    const int rc = journals_call(node, &to, op, &result);
     plan_on_outcome(nodes_find(node), op, rc);
     op->task_node = NULL;
     EXPECT(op->spawner == NULL || *op->spawner == 0 ||
@@ -241,7 +249,7 @@ static int set_timer(struct script_step *s)
     mesh_pid me;
     mesh_self(s->self, &me);
     op->due_ms = mesh_test_now_ms() + delay_ms;
-    return mesh_send_afterf(s->node, delay_ms, &me, NULL, "~u", op->number);
+    return SEND_OP(op, mesh_send_afterf, s->node, delay_ms, &me, NULL);
 }
 
 static int cast(struct script_step *s)
@@ -250,7 +258,7 @@ static int cast(struct script_step *s)
     mesh_request to = request_to(op->process);
     to.init_arg = run_draw_ballast();
     (void)casts_add(nodes_find(s->node), op->process, op);
-    const int rc = mesh_castf(s->node, &to, "~u", op->number);
+    const int rc = SEND_OP(op, mesh_castf, s->node, &to);
     plan_on_outcome(nodes_find(s->node), op, rc);
     if (s->site >= SITE_SNAPSHOT && observed_undo(s->self))
         op->is_accepted = false; /* it may be discarded with the step */
@@ -262,7 +270,7 @@ static int post_to(struct script_step *s, int process, bool is_last_hop)
     struct op *op = step_add_op(s, VIA_POST, process);
     op->depth = is_last_hop ? DEPTH_MAX : op->depth;
     const mesh_request to = request_to(op->process);
-    const int rc = mesh_postf(s->self, &to, "~u", op->number);
+    const int rc = SEND_OP(op, mesh_postf, s->self, &to);
     op->is_cancelled = rc != MESH_OK;
     version_at(*s->state)->is_confirmed |=
         rc == MESH_OK && s->op != NULL && s->op->via == VIA_REQUEST && !s->script->refuses;
@@ -283,10 +291,8 @@ static int post(struct script_step *s)
 static int remind(struct script_step *s)
 {
     struct op *op = step_add_op(s, VIA_REMINDER, s->process);
-    char name[16];
-    snprintf(name, sizeof name, "op%u", op->number);
     op->due_ms = run_one_in(4) ? 0 : mesh_now_ms() + run_duration(REMIND_MAX_MS);
-    const int rc = mesh_remindf(s->self, name, op->due_ms, 0, "~u", op->number);
+    const int rc = SEND_OP(op, mesh_remindf, s->self, op->name, op->due_ms, 0);
     op->is_cancelled = rc != MESH_OK;
     return rc;
 }
@@ -301,7 +307,7 @@ int step_broadcast(struct script_step *s)
     for (size_t i = 0; is_single && i < count && rc == MESH_OK; i++)
         rc = mesh_client_sendf(s->self, listed[i].id, "said", "~u", *s->state);
     if (!is_single)
-        rc = mesh_broadcastf(s->self, "said", "~u", *s->state);
+        rc = step_note_effect(s, mesh_broadcastf(s->self, "said", "~u", *s->state));
     version_at(*s->state)->said += rc == MESH_OK;
     return rc;
 }
@@ -396,17 +402,17 @@ static int perform(struct script_step *s, enum action action)
     case ACT_REPEAT_TIMER:
         return schedules_start_timer(s);
     case ACT_CRON:
-        return schedules_change_cron(s);
+        return step_note_effect(s, schedules_change_cron(s));
     case ACT_POST:
-        return post(s);
+        return step_note_effect(s, post(s));
     case ACT_REMIND:
-        return remind(s);
+        return step_note_effect(s, remind(s));
     case ACT_WRITE_ROW:
-        return write_row(s);
+        return step_note_effect(s, write_row(s));
     case ACT_READ_ROWS:
         return read_rows(s);
     case ACT_TAG:
-        return tag(s);
+        return step_note_effect(s, tag(s));
     default:
         return find(s);
     }

@@ -19,9 +19,10 @@ struct script_step {
     const struct script *script;
     struct op *op; /* or NULL */
     enum site site;
-    bool may_split;  /* it is a handler, and consumes no key, post or reminder */
-    bool has_output; /* so that a wait ends the step, if it may */
-    bool is_void;    /* a load has failed, so that nothing more of it may be saved */
+    int failed_effect; /* the first error of a post, a reminder, a write or a broadcast */
+    bool may_split;    /* it is a handler, and consumes no key, post or reminder */
+    bool has_output;   /* so that a wait ends the step, if it may */
+    bool is_void;      /* a load has failed, so that nothing more of it may be saved */
 };
 
 void actions_begin(void);
@@ -41,6 +42,9 @@ int step_act(struct script_step *s);
 /* Sometimes runs a new script in snapshot or terminate. It acts on a version that is never saved, so the usual checks
  * fail if a change to the saved data, or a request to stop or forget, takes effect in any process. */
 void actions_run_outside_step(mesh_process *self, int process, uint32_t version, enum site site);
+
+/* Records the result of an effect whose failure fails a typed method, and returns it. */
+int step_note_effect(struct script_step *s, int result);
 
 int step_broadcast(struct script_step *s);
 

@@ -6,6 +6,7 @@
 #include "base/util/minmax.h"
 #include "simulated/property/fate.h"
 #include "simulated/property/product/endings/custody.h"
+#include "simulated/property/product/journals.h"
 #include "simulated/property/product/plan.h"
 #include "simulated/property/product/stamps.h"
 
@@ -45,6 +46,7 @@ struct version *version_add(int process, uint32_t parent)
     *v = *version_at(parent);
     v->number = history.version_count;
     v->parent = parent;
+    v->depth++;
     v->process = process;
     v->made_ms = mesh_test_now_ms();
     v->op = v->returned = NULL;
@@ -81,9 +83,12 @@ struct op *op_add(enum via via, int process, struct script script, uint32_t orig
         run_fail("the test has made too many ops");
     struct op *op = &ops[++history.op_count];
     *op = (struct op){.number = history.op_count, .via = via, .process = process, .script = script, .origin = origin};
+    snprintf(op->name, sizeof op->name, "op%u", op->number);
+    journals_draw_form(op);
     op->made_ms = mesh_test_now_ms();
     op->least = versions[history.processes[process].answered].rank;
-    run_trace("[%c] op%u is a %s from v%u", letter_of(process), op->number, names[via], origin);
+    run_trace("[%c] op%u is a %s%s from v%u", letter_of(process), op->number, op->is_typed ? "typed " : "", names[via],
+              origin);
     return op;
 }
 
@@ -202,7 +207,7 @@ uint32_t version_in(mesh_bytes encoded)
 {
     uint32_t number = 0;
     const mesh_term term = {encoded.data, encoded.len, NULL};
-    if (mesh_match(term, "~u", &number) != MESH_OK)
+    if (mesh_match(term, "~u", &number) != MESH_OK && mesh_match(term, "%{version: ~u}", &number) != MESH_OK)
         EXPECT_OK(mesh_match(term, "{~u, _}", &number)); /* a large state */
     return number;
 }
@@ -211,6 +216,12 @@ static uint32_t version_in_reply(const struct op *op, mesh_term reply)
 {
     uint32_t version = 0, status = 0;
     mesh_bytes body = {0};
+    if (op->is_typed) {
+        const int rc = op->script.refuses ? mesh_match(reply, "{:error, ~u}", &version)
+                                          : mesh_match(reply, "%{version: ~u}", &version);
+        EXPECT(rc == MESH_OK, "the typed op%u gets no %s", op->number, op->script.refuses ? "refusal" : "result");
+        return version;
+    }
     if (!op->is_hook) {
         EXPECT_OK(mesh_match(reply, "{_, ~u}", &version));
         return version;
@@ -232,7 +243,7 @@ static void check_error(const struct op *op, int error, const mesh_result *resul
     EXPECT(error != MESH_EBACKOFF || !is_durable(op->process) || may_have_crashed, "%c backs off without a crash", id);
     if (error != MESH_ECRASHED && error != MESH_ENOREPLY)
         return;
-    EXPECT(result == NULL || mesh_match(result->value, "{:refused, _}") != MESH_OK,
+    EXPECT(result == NULL || mesh_match(result->value, "{:refused, %{run: _}}") != MESH_OK,
            "%c fails op%u with the reason of a roll-back", id, op->number);
     const bool was_killed_in_queue = op->may_be_requeued && error == MESH_ECRASHED && result != NULL &&
                                      mesh_match(result->value, ":killed") == MESH_OK;
@@ -272,6 +283,9 @@ void history_on_outcome(struct op *op, int error, const mesh_result *result)
     if (error != MESH_OK || run.phase == PHASE_OVER || check_roll_back(op, result->value))
         return;
     if (mesh_match(result->value, "{:error, 413, _}") == MESH_OK) /* its step was undone */
+        return;
+    if (journals_is_typed(op->process) && op_is_public(op) && op->failures > 0 &&
+        mesh_match(result->value, "{:error, _, %{reason: _}}") == MESH_OK) /* and so for more errors */
         return;
     if ((op->is_keyed_request && op->script.only_reads) || op_may_have_expired(op)) /* it may run again */
         op->answer = 0;

@@ -68,7 +68,7 @@ struct script {
     enum stamp_place stamp; /* stamps.h */
     bool only_reads;        /* its state */
     bool is_strict;         /* it fails if an action does */
-    bool refuses;           /* a client */
+    bool refuses;           /* a client, or a typed op. A typed post or reminder does so instead of failing */
 };
 
 enum via { VIA_CALL, VIA_CAST, VIA_KEY, VIA_REQUEST, VIA_JOIN, VIA_PUSH, VIA_TIMER, VIA_POST, VIA_REMINDER };
@@ -76,6 +76,7 @@ enum via { VIA_CALL, VIA_CAST, VIA_KEY, VIA_REQUEST, VIA_JOIN, VIA_PUSH, VIA_TIM
 /* One message to one process. */
 struct op {
     uint32_t number;
+    char name[16];
     enum via via;
     int process;
     struct script script;
@@ -100,6 +101,7 @@ struct op {
     uint32_t runs, failures, kills; /* of its handler */
     uint32_t deaths;                /* of nodes, while it was saved and unfinished */
     uint32_t saves;                 /* of steps that have handled it */
+    bool is_typed;                  /* journals.h */
     bool has_effect;                /* outside its own step */
     bool is_keyed_request, is_hook; /* kinds of VIA_REQUEST */
     bool has_started;               /* its process, in the same step */
@@ -117,6 +119,7 @@ struct pending_fetch {
 
 struct version {
     uint32_t number, parent; /* parent 0: made by init */
+    uint32_t depth;          /* its ancestors, with version 0 */
     int process;
     uint64_t made_ms;
     struct op *op;       /* whose handler has made it, or NULL */
@@ -132,6 +135,7 @@ struct version {
 
     /* The model of the state, which a version inherits. */
     uint32_t rows[ROWS], tag;                  /* the versions that have written them; 0: none */
+    const struct op *noted;                    /* the latest typed op that has changed it, or NULL */
     uint32_t said;                             /* broadcasts */
     struct pending_fetch fetches[FETCH_NAMES]; /* of a durable process */
     uint64_t cron_ms;                          /* the next time of its cron reminder; 0: it has none */
@@ -190,6 +194,12 @@ struct op *op_after(struct op *op);
 
 struct op *op_at(uint32_t number);
 struct op *op_add(enum via via, int process, struct script script, uint32_t origin);
+
+/* Whether a live client, a public request or a hook has sent it. */
+static inline bool op_is_public(const struct op *op)
+{
+    return op->via >= VIA_REQUEST && op->via <= VIA_PUSH;
+}
 
 /* Whether a post or reminder is saved, and is neither handled nor given up. */
 bool op_is_pending(const struct op *op);

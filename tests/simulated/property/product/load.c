@@ -13,10 +13,11 @@
 #include "simulated/property/product/beam.h"
 #include "simulated/property/product/endings/casts.h"
 #include "simulated/property/product/endings/custody.h"
+#include "simulated/property/product/journals.h"
 #include "simulated/property/product/modules.h"
 #include "simulated/property/product/plan.h"
 
-enum { LATE_MAX_MS = 100, LONG_TIMEOUT_MS = 30000, BURST_MAX = 24, CROWD = 24, KEY_SIZE = 16 };
+enum { LATE_MAX_MS = 100, LONG_TIMEOUT_MS = 30000, BURST_MAX = 24, CROWD = 24 };
 enum { SURGE_CALLERS = 4, SURGE_LENGTH = 4, DURABLE_CALLS = 8 };
 
 static struct call {
@@ -54,12 +55,6 @@ const struct op *load_find_open_call(void)
     return NULL;
 }
 
-static mesh_bytes key_of(const struct op *op, char key[KEY_SIZE])
-{
-    snprintf(key, KEY_SIZE, "op%u", op->number);
-    return mesh_str(key);
-}
-
 static void start_call(const struct node *node, struct op *op, const mesh_request *to, const struct client *client)
 {
     const mesh_identity who = {.subject = mesh_str(op->subject != NULL ? op->subject : "ada")};
@@ -69,17 +64,16 @@ static void start_call(const struct node *node, struct op *op, const mesh_reques
                                     .headers = mesh_constant("[]"),
                                     .body = {to->payload.data, to->payload.len}};
     struct call *call = calls_end++;
-    char key[KEY_SIZE];
     int rc = MESH_OK;
     *call = (struct call){op, node, mesh_test_now_ms() + to->timeout_ms};
     op->calls++;
     if (op->via == VIA_KEY)
-        rc = mesh_call_once_async(node->handle, to, key_of(op, key), on_done, call);
+        rc = mesh_call_once_async(node->handle, to, mesh_str(op->name), on_done, call);
     else if (op->is_hook)
         rc = mesh_hook_call(node->handle, to, &hook, on_done, call);
     else if (op->via == VIA_REQUEST)
         rc = mesh_public_request(node->handle, to, &who, mesh_str("do"),
-                                 op->is_keyed_request ? key_of(op, key) : mesh_str(""), on_done, call);
+                                 op->is_keyed_request ? mesh_str(op->name) : mesh_str(""), on_done, call);
     else if (client != NULL && client->is_beam)
         beam_push(client, to, on_done, call);
     else if (client != NULL)
@@ -100,7 +94,8 @@ static void send_from(struct node *node, struct op *op, const struct client *cli
     if (node == NULL)
         return;
     mesh_buf_init(&payload);
-    EXPECT_OK(mesh_build(&payload, "~u", op->number));
+    const int rc = SEND_OP(op, mesh_build, &payload);
+    EXPECT_OK(rc);
     to.payload = mesh_buf_term(&payload);
     to.timeout_ms = run_one_in(6) ? run_duration(DELAY_MAX_MS) : run_one_in(4) ? LONG_TIMEOUT_MS : 5000;
     to.timeout_ms = run.has[USES_ONLY_PLANS] ? PLAN_TIMEOUT_MS : to.timeout_ms;
@@ -125,10 +120,9 @@ static void send_op(struct op *op, const struct client *client)
 int load_repeat_key(struct op *op)
 {
     const mesh_request to = request_to(op->process);
-    char key[KEY_SIZE];
     mesh_result result;
     op->calls++;
-    const int rc = mesh_call_oncef(nodes_pick(NODE_SERVING)->handle, &to, key_of(op, key), &result, "~u", op->number);
+    const int rc = SEND_OP(op, mesh_call_oncef, nodes_pick(NODE_SERVING)->handle, &to, mesh_str(op->name), &result);
     history_on_outcome(op, rc, &result);
     mesh_result_release(&result);
     return rc;
@@ -139,9 +133,7 @@ int load_forget(int process)
     struct op *op = op_add(VIA_CALL, process, (struct script){.ending = END_FORGET}, 0);
     const mesh_request to = request_to(process);
     mesh_result result;
-    op->calls++;
-    const int rc = mesh_callf(nodes_pick(NODE_SERVING)->handle, &to, &result, "~u", op->number);
-    history_on_outcome(op, rc, &result);
+    const int rc = journals_call(nodes_pick(NODE_SERVING)->handle, &to, op, &result);
     mesh_result_release(&result);
     return rc;
 }

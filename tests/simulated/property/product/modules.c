@@ -1,5 +1,5 @@
-/* The callbacks of the test's modules: see modules.h. A message is the number of an op. The call :probe returns the
- * version and the number of clients, after a round trip through a timer and a topic. */
+/* The callbacks of the test's modules: see modules.h. A message is the number of an op, or a typed op. The call :probe
+ * returns the version and the number of clients, after a round trip through a timer and a topic. */
 #include "simulated/property/product/modules.h"
 
 #include <stdlib.h>
@@ -15,6 +15,7 @@
 #include "simulated/property/product/endings/stops.h"
 #include "simulated/property/product/fetches/causes.h"
 #include "simulated/property/product/fetches/fetches.h"
+#include "simulated/property/product/journals.h"
 #include "simulated/property/product/nodes.h"
 #include "simulated/property/product/plan.h"
 #include "simulated/property/product/schedules.h"
@@ -65,9 +66,17 @@ static int set_tick(mesh_process *self)
     return mesh_remindf(self, "tick", mesh_now_ms() + settings.tick_ms, settings.tick_ms, "nil");
 }
 
+/* The first id of each kind that moves with its state. */
+static bool is_large(const mesh_process *self)
+{
+    return run.has[USES_LARGE_STATES] && !is_durable(process_of(self)) && process_of(self) % IDS == 0;
+}
+
 static int start(struct script_step *s)
 {
     s->site = SITE_START;
+    if (journals_is_typed(s->process) && is_large(s->self))
+        ((struct journal *)s->state)->ballast = run_ballast();
     fetches_on_start(s);
     struct version *v = step_change(s);
     v->request = END_RETURN;
@@ -102,15 +111,10 @@ static int on_init(mesh_process *self, void *state, mesh_term init_arg)
     return start(&s);
 }
 
-/* The first id of each kind that moves with its state. */
-static bool is_large(const mesh_process *self)
-{
-    return run.has[USES_LARGE_STATES] && !is_durable(process_of(self)) && process_of(self) % IDS == 0;
-}
-
 static int on_restore(mesh_process *self, void *state, mesh_term snapshot)
 {
-    EXPECT_OK(mesh_match(snapshot, is_large(self) ? "{~u, _}" : "~u", (uint32_t *)state));
+    if (!journals_is_typed(process_of(self)))
+        EXPECT_OK(mesh_match(snapshot, is_large(self) ? "{~u, _}" : "~u", (uint32_t *)state));
     custody_on_start(process_of(self), self);
     struct script_step s = step_begin(self, state, &settings.start, mesh_is_reloading(self) ? "a reload" : "restore");
     if (mesh_is_reloading(self))
@@ -167,6 +171,8 @@ static void on_terminate(mesh_process *self, void *state, mesh_term reason)
     char text[64];
     run_trace("[%c] n%d terminates v%u: %s", letter_of(process), node, *(uint32_t *)state,
               mesh_inspect_text(reason, text, sizeof text));
+    if (journals_is_typed(process))
+        journals_check(state);
     EXPECT(plan_allows_exit(reason), "%c has crashed with %s", letter_of(process), text);
     EXPECT(mesh_match(reason, ":normal") != MESH_OK || may_stop(version_at(*(uint32_t *)state)),
            "%c stops without a request", letter_of(process));
@@ -265,12 +271,23 @@ static bool is_bare_refusal(const struct script_step *s)
            version_at(version_at(*s->state)->parent)->parent == 0 && observed_first_step(s->self);
 }
 
-/* from.call is NULL unless the op is a call. */
-static int handle_op(mesh_process *self, void *state, mesh_from from, struct op *op)
+/* A method fails in two more ways: it refuses a post or reminder, or it ignores the failure of an effect.
+ * error: of a strict script, or MESH_OK. */
+static int fail_op(struct script_step *s, int error)
 {
-    char name[16];
-    snprintf(name, sizeof name, "op%u", op->number);
-    struct script_step s = step_begin(self, state, &op->script, name);
+    struct op *op = s->op;
+    const bool ignores = op->is_typed && error == MESH_OK && s->failed_effect != MESH_OK;
+    const int rc = step_pass_on(s, ignores ? s->failed_effect : error);
+    op->failures++;
+    if (ignores)
+        return MESH_OK;
+    return error == MESH_OK && op->via >= VIA_POST && op->script.refuses ? mesh_refusef(0, ":not_now") : rc;
+}
+
+/* from.call is NULL unless the op is an untyped call. note: the argument of a typed op, or NULL. */
+static int handle_op(mesh_process *self, void *state, mesh_from from, struct op *op, const char *note)
+{
+    struct script_step s = step_begin(self, state, &op->script, op->name);
     const enum ending ending = op->script.ending;
     s.op = op;
     custody_on_message(s.process, self);
@@ -291,17 +308,20 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
         struct version *v = step_change(&s);
         v->is_first = true;
         v->is_confirmed |= op->via <= VIA_KEY || op->via == VIA_POST;
+        if (note != NULL) {
+            v->noted = op;
+            ((struct journal *)state)->note = note;
+        }
     }
     stamps_write(&s);
     if (from.call != NULL && op->script.reply == REPLY_FIRST)
         s.has_output = reply(from, op, *s.state) == MESH_OK;
     const int rc = step_act(&s);
-    if (rc != MESH_OK || (ending == END_FAIL && op->failures < op->script.times)) {
-        op->failures++;
-        return step_pass_on(&s, rc);
-    }
-    if (run.has[USES_UNDO] && run.phase == PHASE_FAULTS && is_durable(s.process) && op->via >= VIA_REQUEST &&
-        op->via <= VIA_PUSH && !op->script.only_reads && run_one_in(4)) {
+    if (rc != MESH_OK || (ending == END_FAIL && op->failures < op->script.times) ||
+        (op->is_typed && s.failed_effect != MESH_OK))
+        return fail_op(&s, rc);
+    if (run.has[USES_UNDO] && run.phase == PHASE_FAULTS && is_durable(s.process) && op_is_public(op) &&
+        !op->script.only_reads && run_one_in(4)) {
         run_note(USES_UNDO);
         return step_return_error(&s, MESH_ETOOBIG);
     }
@@ -316,7 +336,16 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
         finish_call(&s, from);
     if (ending == END_STOP || ending == END_FORGET)
         end_process(&s, ending);
-    return MESH_OK;
+    return op->is_typed && op->script.refuses && op->via < VIA_POST ? mesh_refusef(0, "~u", *s.state) : MESH_OK;
+}
+
+int journal_run(struct journal *j, mesh_process *self, uint32_t number, const char *name, struct journal *answer)
+{
+    run_note(USES_TYPED_ACTORS);
+    const int rc = handle_op(self, j, (mesh_from){0}, op_at(number), name);
+    *answer = *j;
+    answer->ballast = (mesh_term){0};
+    return rc;
 }
 
 static void do_nothing(void *arg)
@@ -353,7 +382,7 @@ static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term me
     mesh_hook_request hook;
     if (mesh_hook_read(message, &hook) == MESH_OK) {
         EXPECT_OK(mesh_match(((mesh_term){hook.body.data, hook.body.len, NULL}), "~u", &number));
-        return handle_op(self, state, from, op_at(number));
+        return handle_op(self, state, from, op_at(number), NULL);
     }
     if (mesh_match(message, ":probe") == MESH_OK)
         return begin_probe(self, state, from);
@@ -361,7 +390,7 @@ static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term me
         EXPECT_OK(mesh_match(message, "{_, _, _, ~u}", &number)); /* an event or a request */
     if (run.has[USES_PRESENCE])
         browsers_use_join_data(self, message);
-    return handle_op(self, state, from, op_at(number));
+    return handle_op(self, state, from, op_at(number), NULL);
 }
 
 static int on_tick(mesh_process *self, void *state)
@@ -423,12 +452,12 @@ static int on_notice(mesh_process *self, void *state, mesh_term message)
 {
     struct script_step s = step_begin(self, state, &no_script, "a notice");
     struct version *v = step_change(&s);
-    uint32_t number = 0;
+    mesh_term returned = {0};
     if (mesh_match(message, "{:left, _}") == MESH_OK) {
         (void)step_broadcast(&s);
     } else {
-        EXPECT_OK(mesh_match(message, "{:returned, :crashed, _, ~u}", &number));
-        v->returned = op_at(number);
+        EXPECT_OK(mesh_match(message, "{:returned, :crashed, _, ~t}", &returned));
+        v->returned = journals_op_in(returned);
     }
     return step_succeed(&s);
 }
@@ -441,7 +470,7 @@ static int on_message(mesh_process *self, void *state, mesh_term message)
     struct debt debt;
     if (mesh_match(message, "~u", &number) == MESH_OK ||
         mesh_match(message, "{:reminder, _, _, _, ~u}", &number) == MESH_OK)
-        return handle_op(self, state, (mesh_from){0}, op_at(number));
+        return handle_op(self, state, (mesh_from){0}, op_at(number), NULL);
     if (mesh_match(message, "{:reminder, \"tick\", _, _, _}") == MESH_OK)
         return on_tick(self, state);
     if (mesh_match(message, "{:reminder, \"cron\", ~u, ~u, _}", &at_ms, &missed) == MESH_OK)
@@ -513,7 +542,7 @@ static const mesh_shape *describe(void)
 }
 
 /* Builds differ in the size of their states, and some lack presence. */
-static mesh_module define(enum kind kind)
+static mesh_module define_untyped(enum kind kind)
 {
     return (mesh_module){.size = sizeof(mesh_module),
                          .name = request_to((int)kind * IDS).module,
@@ -534,6 +563,24 @@ static mesh_module define(enum kind kind)
                          .key_ms = history.key_ms,
                          .post_attempts = ATTEMPTS,
                          .reminder_attempts = ATTEMPTS};
+}
+
+MESH_ACTOR(journal);
+
+/* A typed kind has the same settings and handlers, with the fields and the method of a journal. */
+static mesh_module define(enum kind kind)
+{
+    static mesh_field tables[64][sizeof journal_fields / sizeof *journal_fields]; /* each build has its own */
+    mesh_module module = define_untyped(kind);
+    if (!journals_is_typed((int)kind * IDS))
+        return module;
+    module.fields = memcpy(tables[settings.builds % 64], journal_fields, sizeof journal_fields);
+    module.methods = journal_module.methods;
+    module.traits = journal_module.traits;
+    module.state_size = 0;
+    module.shape = NULL;
+    module.snapshot = NULL;
+    return module;
 }
 
 void modules_register(mesh_node *node)

@@ -33,6 +33,7 @@
 #include "simulated/property/product/fetches/causes.h"
 #include "simulated/property/product/fetches/fetches.h"
 #include "simulated/property/product/fetches/provider.h"
+#include "simulated/property/product/journals.h"
 #include "simulated/property/product/load.h"
 #include "simulated/property/product/modules.h"
 #include "simulated/property/product/plan.h"
@@ -428,6 +429,7 @@ static uint64_t play(uint64_t seed)
 {
     run_begin(seed);
     history_begin();
+    journals_begin();
     custody_begin();
     discards_begin();
     casts_begin();

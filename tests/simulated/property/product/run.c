@@ -136,7 +136,8 @@ static void draw_team(void)
 static void draw_traits(void)
 {
     bool *has = run.has;
-    draw_subset(0, FIRST_LIMIT, 30 + run_below(60));
+    draw_subset(0, USES_TYPED_ACTORS, 30 + run_below(60));
+    has[USES_TYPED_ACTORS] = run.seed % 4 >= 2; /* not drawn, so that the seeds which have found faults stay the same */
     draw_subset(FIRST_LIMIT, FIRST_FAULT, run_below(40));
     draw_subset(FIRST_FAULT, TRAITS, 10 + run_below(50));
     has[USES_ONLY_PLANS] = run_one_in(3);

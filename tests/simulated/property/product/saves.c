@@ -14,6 +14,7 @@
 #include "simulated/property/product/fetches/causes.h"
 #include "simulated/property/product/fetches/fetches.h"
 #include "simulated/property/product/fetches/provider.h"
+#include "simulated/property/product/journals.h"
 #include "simulated/property/product/schedules.h"
 #include "simulated/property/product/stamps.h"
 #include "simulated/property/product/stored.h"
@@ -33,14 +34,16 @@ static void on_dead_letter(int process, mesh_bytes value)
     struct process *p = &history.processes[process];
     const char id = letter_of(process);
     struct letter_dead dead;
-    uint32_t number = 0;
+    mesh_term message;
     EXPECT_OK(letter_decode_dead(value, &dead));
     run_trace("[%c] has a dead letter: %.*s", id, (int)dead.reason.len, (const char *)dead.reason.data);
-    if (mesh_match(dead.info, "{:reminder, _, _, _, ~u}", &number) == MESH_OK) {
-        give_up(op_at(number));
-    } else if (mesh_match(dead.info, "{:returned, _, _, ~u}", &number) == MESH_OK) {
-        EXPECT(p->was_deleted || op_at(number)->deaths >= 2, "%c has given up the return of op%u", id, number);
-        give_up(op_at(number));
+    if (mesh_match(dead.info, "{:reminder, _, _, _, ~t}", &message) == MESH_OK &&
+        mesh_match(message, "nil") != MESH_OK) {
+        give_up(journals_op_in(message));
+    } else if (mesh_match(dead.info, "{:returned, _, _, ~t}", &message) == MESH_OK) {
+        struct op *op = journals_op_in(message);
+        EXPECT(p->was_deleted || op->deaths >= 2, "%c has given up the return of op%u", id, op->number);
+        give_up(op);
     } else if (fetches_subject_of(dead.info) != NULL) {
         fetches_on_dead_letter(fetches_subject_of(dead.info), &dead);
     } else if (mesh_match(dead.info, "{:reminder, \"cron\", _, _, _}") == MESH_OK) {

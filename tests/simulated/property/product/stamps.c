@@ -31,7 +31,7 @@ static int delete_stamp(mesh_process *self, enum stamp_place place)
                          : mesh_table_delete_range(self, STAMP, NULL);
 }
 
-void stamps_write(const struct script_step *s)
+void stamps_write(struct script_step *s)
 {
     const enum stamp_place place = s->script->stamp;
     if (place == STAMP_NOWHERE || !is_durable(s->process))
@@ -41,7 +41,7 @@ void stamps_write(const struct script_step *s)
     run_trace("[%c] %s its %s as stamp%u", letter_of(s->process), deletes ? "deletes" : "writes",
               place == STAMP_IN_TAG ? "tag" : "row", serial);
     run_note(place == STAMP_IN_TAG ? USES_ONLY_TAGS : USES_ONLY_ROWS);
-    const int rc = deletes ? delete_stamp(s->self, place) : put_stamp(s->self, place, serial);
+    const int rc = step_note_effect(s, deletes ? delete_stamp(s->self, place) : put_stamp(s->self, place, serial));
     if (rc == MESH_OK && deletes)
         stamps.deleted[s->process][place] = serial;
     s->op->stamp = rc == MESH_OK ? serial : 0;

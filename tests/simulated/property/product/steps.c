@@ -6,6 +6,7 @@
 #include "simulated/property/product/endings/custody.h"
 #include "simulated/property/product/endings/observed.h"
 #include "simulated/property/product/fetches/causes.h"
+#include "simulated/property/product/journals.h"
 
 int process_of(const mesh_process *self)
 {
@@ -21,6 +22,8 @@ struct script_step step_begin(mesh_process *self, void *state, const struct scri
     causes_on_step(s.process, node, false);
     if (node->life != NODE_KILLED)
         history_on_state(s.process, *s.state);
+    if (journals_is_typed(s.process))
+        journals_check(state);
     return s;
 }
 
@@ -47,6 +50,12 @@ int step_return_error(struct script_step *s, int error)
     return error;
 }
 
+/* A typed process may put an error down to a client's value, and then fails only the message. */
+static bool may_blame_client(const struct script_step *s)
+{
+    return journals_is_typed(s->process) && (run.has[USES_CLIENTS] || (s->op != NULL && op_is_public(s->op)));
+}
+
 /* A half-made change stays with a state that survives. */
 int step_pass_on(struct script_step *s, int error)
 {
@@ -57,7 +66,8 @@ int step_pass_on(struct script_step *s, int error)
     if (verdict != VERDICT_SURVIVES)
         run_note(FAULT_BUGS);
     custody_on_error(s->process, s->self, rc, verdict);
-    version_at(*s->state)->is_boundary |= verdict != VERDICT_CRASHES && !is_durable(s->process);
+    version_at(*s->state)->is_boundary |=
+        (verdict != VERDICT_CRASHES || may_blame_client(s)) && !is_durable(s->process);
     return step_return_error(s, rc);
 }
 
