@@ -80,6 +80,7 @@ class Page:
         self.name = os.path.basename(path).replace(".", "-") + ".md"
         text = re.sub(r"#ifdef __cplusplus\n(#include <\w+>\n)*(extern \"C\" {|})\n#endif\n", "", text)
         text = re.sub(r"^#(include|ifndef|endif|undef).*\n|^#define \w+_HP?P?\n", "", text, flags=re.M)
+        text = re.sub(r"^/\* ---- The rest is internal.*?^// clang-format on\n\n.*?\n", "", text, flags=re.M | re.S)
         text = re.sub(r"^(#pragma |// clang-format ).*\n", "", text, flags=re.M)
         text = re.sub(r"^#define MESH_ARG_MAKER.*\\\n(.*\\\n)*.*\n", "", text, flags=re.M)
         text = re.sub(r"^MESH_ARG_MAKER\((\w+), (.*?), .*\)$", r"mesh_arg mesh_arg_\1(\2 value);", text, flags=re.M)
@@ -260,6 +261,7 @@ def main(include, folder, *others):
             return file.read()
 
     order = re.findall(r"#include <(mesh/.*)>", read("mesh.h"))
+    order.insert(0, "mesh/actor.h")
     order.insert(order.index("mesh/term.h") + 1, "mesh/pattern.h")
     order += ["mesh_test.h", "mesh.hpp"] + re.findall(r"#include <(mesh/cpp/.*)>", read("mesh.hpp"))
     order += ["mesh_test.hpp"]
@@ -267,21 +269,22 @@ def main(include, folder, *others):
                     if name.endswith(".h") and name not in ("export.h", "format.h") and f"mesh/{name}" not in order)
     pages = [Page(path, read(path)) for path in order]
     writer = Writer(pages)
+    cpp_writer = Writer(sorted(pages, key=lambda page: page.path.endswith(".h"))) # both languages have MESH_FIELDS
     os.makedirs(folder, exist_ok=True)
     for page in pages:
         with open(os.path.join(folder, page.name), "w", encoding="utf-8") as out:
-            out.write(writer.page(page))
+            out.write((writer if page.path.endswith(".h") else cpp_writer).page(page))
     with open(os.path.join(folder, "index.md"), "w", encoding="utf-8") as out:
-        out.write("# All names\n\nPrograms include `mesh.h`, or `mesh.hpp` in C++, which include the others; tests include "
-                  "`mesh_test.h`.\n")
+        out.write("# All names\n\nPrograms include `mesh/actor.h`, or `mesh.hpp` in C++, which include the others; "
+                  "tests include `mesh_test.h`.\n")
         for page in pages:
             what = prose(page.blocks[0][0])[0].split(". ")[0].rstrip(".:")
             out.write(f"\n## [{page.path}]({page.name})\n\n{writer.inline(what)}.\n\n")
             names = [name for block in page.blocks for name in block[2]]
-            out.write(" · ".join(f"[`{name}`]({writer.place[name]})" for name in names) + "\n")
-    names_of_c = {name: place for name, place in writer.place.items() if name.lower().startswith("mesh_")}
+            out.write(" · ".join(f"[`{name}`]({page.name}#{name})" for name in names) + "\n")
     for path in others:
-        link_names(path, folder, names_of_c)
+        places = (cpp_writer if path.endswith("cpp.md") else writer).place
+        link_names(path, folder, {name: place for name, place in places.items() if name.lower().startswith("mesh_")})
 
 
 if __name__ == "__main__":
