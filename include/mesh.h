@@ -1,30 +1,33 @@
-/* Mesh: virtual actors for C and C++. This is the only header that a C program needs to include.
+/* Mesh: virtual actors for C and C++. A C program includes mesh/actor.h, which adds typed actors to this header.
  *
  *     struct counter { int total; };
- *     static const mesh_field saved[] = {MESH_FIELD(struct counter, total), {0}};
+ *     MESH_FIELDS(counter, total);
+ *     MESH_METHODS(counter, "Counter", (int, add, (int)));
  *
- *     static int count(mesh_process *self, void *state, mesh_from from, mesh_term message)
+ *     int counter_add(struct counter *c, int amount, int *total)
  *     {
- *         return mesh_replyf(from, "~i", ++((struct counter *)state)->total);
+ *         *total = c->total += amount;
+ *         return MESH_OK;
  *     }
  *
- *     mesh_module counter = {.size = sizeof counter, .name = "Counter", .fields = saved, .handle_call = count};
- *     mesh_request apples = {.capability = "shop", .module = "Counter", .id = mesh_str("apples")};
+ *     MESH_ACTOR(counter);
+ *
+ *     mesh_request apples = {.capability = "shop", .id = mesh_str("apples")};
  *     mesh_node *node;
- *     mesh_result reply;
+ *     int total;
  *     mesh_node_start(NULL, &node);
- *     mesh_register_module(node, &counter);
+ *     mesh_register_module(node, &counter_module);
  *     mesh_register_capability(node, "shop", NULL);
- *     mesh_call(node, &apples, &reply);
- *     mesh_result_release(&reply);
+ *     mesh_invoke(node, &apples, NULL, counter_add, 1, &total);
  *     mesh_node_stop(node);
  *
  * A function that can fail returns MESH_OK or an error; the example omits those checks. Most programs need only these:
  *
  *     a node            mesh_node_start, mesh_register_module, mesh_register_capability, mesh_node_stop
  *     a cluster         mesh_cluster_join, mesh_wait_for
- *     callers           mesh_callf, mesh_castf, mesh_result_release, mesh_strerror
- *     handlers          mesh_match, mesh_replyf, mesh_process_node, mesh_send_later, mesh_blocking, mesh_stop
+ *     callers           mesh_invoke, mesh_castf, mesh_message, mesh_strerror
+ *     methods           mesh_refusef, mesh_push, mesh_textf, mesh_process_node, mesh_send_afterf, mesh_blocking
+ *     other messages    mesh_callf, mesh_result_release, mesh_match, mesh_replyf
  *     durable handlers  mesh_postf, mesh_remindf, mesh_roll_backf, mesh_forget
  *
  * The headers in mesh/ cover:

@@ -1,4 +1,5 @@
 /* Field tables: one description of a C struct, from which the library converts it to and from a term.
+ * MESH_FIELDS (mesh/actor.h) writes one from the names of the members. By hand, it is an array of rows:
  *
  *     static const mesh_field device_fields[] = {
  *         MESH_FIELD(struct device, model), MESH_STRUCT(struct device, place, place_fields),
@@ -15,9 +16,12 @@
  *     float, double             a float; an integer is read too
  *     bool                      true or false
  *     char[N]                   a binary of fewer than N bytes, none of them NUL
+ *     const char *, mesh_bytes  a binary; the first without NUL. Assign, and never free (mesh/actor.h)
  *     char *                    a binary without NUL, or nil for NULL. The struct owns it: malloc and free
- *     mesh_term                 any term, or nil if empty. The struct owns it: mesh_term_keep and mesh_term_release
+ *     mesh_term                 any term, or nil if empty. In MESH_FIELDS it is assigned too. In a table that is
+ *                               written by hand, the struct owns it: mesh_term_keep and mesh_term_release
  *     an enum (MESH_ENUM)       an atom; a binary is read too
+ *     a fixed array             a list of its length; a saved list may be shorter
  *     an array with a count     a list. Elements from the count on are ignored, and own nothing
  *
  * A read replaces all listed members. A missing field gets its default, which is zero unless the table has a
@@ -26,8 +30,10 @@
  * range, and a string or list that is too long. Only the key __struct__, which Elixir adds to its structs, is ignored.
  * A number is rounded to fit a float or double, except in a state or a row (docs/reference/types.md#rounding).
  *
- * Define tables at file scope, and end each with {0}. The macros are for C; C++ has MESH_FIELDS. The functions are
- * thread-safe. */
+ * A read allocates up to 1 GiB for the members that are assigned. That memory lasts until the calling handler or task
+ * returns, and elsewhere until mesh_struct_free.
+ *
+ * Define tables at file scope, and end each with {0}. The macros are for C. The functions are thread-safe. */
 #ifndef MESH_FIELDS_H
 #define MESH_FIELDS_H
 

@@ -1,4 +1,5 @@
 /* Modules: the table of callbacks that implements a kind of process (actor), and the interface of snapshot stores.
+ * MESH_ACTOR (mesh/actor.h) defines a module from a struct and its methods, and takes these members as settings.
  *
  * The handlers of one process never overlap. Handlers of different processes run in parallel, on any worker thread. A
  * handler may call mesh_call and other suspending functions; it resumes with its stack intact when the result arrives.
@@ -139,7 +140,7 @@ typedef struct mesh_module {
 
     /* The names of the hazards that the module has on purpose, separated by commas, such as "discarded_state". They are
      * neither logged, nor do they fail a strict test (docs/reference/hazards.md). Other names, such as "crash", only
-     * excuse a warning in a strict test (docs/testing.md). Optional, and not copied. */
+     * excuse a warning in a strict test. Optional, and not copied. */
     const char *on_purpose;
     uint32_t traits; /* private: of a C++ class or a typed actor */
 } mesh_module;
