@@ -30,7 +30,7 @@ extra:
     internals.md: internals/architecture.md
     languages.md: http.md
     log.md: reference/log-messages.md
-    loops.md: c.md#calling-from-an-event-loop
+    loops.md: embedding.md#event-loops
     modules.md: c.md
     operating.md: operate.md
     performance.md: reference/performance.md

@@ -61,8 +61,8 @@ foreach(document ${documents})
         ${CMAKE_BINARY_DIR}/snippets/${name} ${flags})
     set_tests_properties(${MESH_PRESET}.docs.${name} PROPERTIES WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 endforeach()
-mesh_add_test(docs README_c ${CMAKE_CURRENT_SOURCE_DIR}/readme_c_test.sh ${PROJECT_SOURCE_DIR}/README.md
-    ${CMAKE_BINARY_DIR}/snippets/README_c ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR} ${flags})
+mesh_add_test(docs README_cpp ${CMAKE_CURRENT_SOURCE_DIR}/readme_cpp_test.sh ${PROJECT_SOURCE_DIR}/README.md
+    ${CMAKE_BINARY_DIR}/snippets/README_cpp ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR} ${flags})
 mesh_add_test(docs snippets_selftest ${CMAKE_CURRENT_SOURCE_DIR}/snippets_test.sh ${flags})
 mesh_add_test(docs strict ${CMAKE_CURRENT_SOURCE_DIR}/strict_test.sh)
 mesh_add_test(docs links ${CMAKE_CURRENT_SOURCE_DIR}/links_test.sh)

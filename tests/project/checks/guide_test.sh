@@ -58,7 +58,8 @@ ERL_EPMD_ADDRESS=127.0.0.1
 no_proxy=127.0.0.1
 export no_proxy PATH PKG_CONFIG_PATH LD_LIBRARY_PATH MESH MESH_BUILD HOME ERL_EPMD_PORT ERL_EPMD_ADDRESS
 if grep -q '^mesh .* --gossip ' "$document"; then # epmd's number is still free for UDP
-    sed "/^mesh .* --gossip /s/\$/ --gossip-port $ERL_EPMD_PORT/" "$document" >"$folder/${document##*/}"
+    sed -e "/^mesh .* --gossip /s/\$/ --gossip-port $ERL_EPMD_PORT/" \
+        -e "s/mesh_gossip_options .* = {/&.port = $ERL_EPMD_PORT, /" "$document" >"$folder/${document##*/}"
     document="$folder/${document##*/}"
 fi
 # A precompiled header pays off only after several builds. With its OUT, make reuses the objects of mesh dev.

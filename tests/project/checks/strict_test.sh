@@ -37,7 +37,7 @@ tr '\n' ' ' <src/node/testkit/strict.def | awk -F '|' '
         next
     }
     /^## / { section = $0 }
-    FILENAME ~ /testing/ && section ~ /Strict/ && $2 ~ /`/ { gsub(/[ `]/, "", $2); documented[$2] = 1 }
+    FILENAME ~ /hazards/ && section ~ /Strict/ && $3 ~ /`/ { gsub(/[ `]/, "", $3); documented[$3] = 1 }
     FILENAME ~ /log-messages/ && $3 ~ /^ (warn|error) $/ {
         message = substr($2, 3, length($2) - 4)
         kinds = (message in mistakes)
@@ -59,7 +59,7 @@ tr '\n' ' ' <src/node/testkit/strict.def | awk -F '|' '
         }
         for (name in documented)
             if (!(name in named))
-                fail("docs/testing.md: strict.def lacks the name " name)
+                fail("docs/reference/hazards.md: strict.def lacks the name " name)
         exit failed
     }
-' - docs/reference/log-messages.md docs/testing.md
+' - docs/reference/log-messages.md docs/reference/hazards.md
