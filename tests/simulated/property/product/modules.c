@@ -276,6 +276,8 @@ static bool is_bare_refusal(const struct script_step *s)
 static int fail_op(struct script_step *s, int error)
 {
     struct op *op = s->op;
+    if (op->is_typed && error == MESH_OK && run_one_in(3)) /* few effects fail by themselves */
+        (void)step_note_effect(s, mesh_broadcast(s->self, NULL, mesh_constant("nil")));
     const bool ignores = op->is_typed && error == MESH_OK && s->failed_effect != MESH_OK;
     const int rc = step_pass_on(s, ignores ? s->failed_effect : error);
     op->failures++;
