@@ -164,16 +164,19 @@ static void add_losses(struct losses *losses, const struct group *group, int64_t
     losses->certain += count > 0 ? count : 0;
 }
 
-static bool read_tally(const struct group *group, enum role role, struct tally *tally)
+/* Returns NULL, or what has failed. */
+static const char *read_tally(const struct group *group, enum role role, struct tally *tally)
 {
-    char id[ID_SIZE];
+    char id[ID_SIZE], reason[64], failure[160];
     mesh_result result;
     const mesh_request to = process_address((size_t)(group - run.groups), role, id);
     int rc = mesh_callf(run.nodes[has_peer() ? NODE_PEER : NODE_HOME], &to, &result, ":read");
     if (rc == MESH_OK)
         rc = mesh_match(result.value, "{~i, ~i, ~i}", &tally->changes, &tally->handled, &tally->sent);
+    snprintf(failure, sizeof failure, "%s does not answer: %s, %s", id, mesh_error_name(rc),
+             mesh_inspect_text(result.value, reason, sizeof reason));
     mesh_result_release(&result);
-    return rc == MESH_OK;
+    return rc == MESH_OK ? NULL : describe(group, failure);
 }
 
 /* The last node takes its states in memory with it. */
@@ -244,8 +247,8 @@ static const char *check_group(const struct group *group, struct losses *losses)
     struct tally tallies[ROLES] = {{0}};
     const char *broken = check_control(group);
     for (enum role role = 0; role < ROLES && broken == NULL && exists(role); role++)
-        broken = read_tally(group, role, &tallies[role]) ? check_state(group, role, &tallies[role], losses)
-                                                         : describe(group, "a process does not answer");
+        if ((broken = read_tally(group, role, &tallies[role])) == NULL)
+            broken = check_state(group, role, &tallies[role], losses);
     return broken != NULL ? broken : check_casts(group, tallies, losses);
 }
 
