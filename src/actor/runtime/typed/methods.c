@@ -24,7 +24,7 @@
 
 enum {
     METHODS_NONE = -1,         /* in the place of an error: the message names no method */
-    METHODS_FRAME_BYTES = 128, /* of a frame that stays on the stack */
+    METHODS_FRAME_BYTES = 192, /* of a frame that stays on the stack, with its strings */
     METHODS_UNSET = 0xa5       /* each byte of a result that a checked method has not set yet */
 };
 
@@ -252,36 +252,64 @@ static OFF_PATH int methods_handle_any_call(mesh_process *self, void *state, mes
                : mesh_cpp_reject(self, &from, message, NULL);
 }
 
-/* ---- The fast path: the usual encoding of a method that takes and returns only integers ---- */
+/* ---- The fast path: the usual encoding of a method that takes only integers, bytes and short strings ---- */
 
-/* Returns the method and fills its frame, or returns NULL. Nor does it take a state that needs checks or copies. */
-static ON_PATH const mesh_method *methods_open_plain(mesh_process *self, mesh_term message, union methods_frame *frame)
+/* Reads an argument, and returns its end, or NULL. A string is copied to *text, which then points behind it. */
+static ON_PATH const uint8_t *methods_read_usual(const mesh_field *row, const uint8_t *term, union methods_frame *frame,
+                                                 uint8_t **text)
 {
-    const struct module *module = actor_module(self->actor);
-    const size_t skipped = message.data[0] == TAG_SMALL_TUPLE ? 0 : 2; /* of the prefix, by a name alone */
-    if (!module->is_plain)
+    void *at = frame->bytes + row->offset;
+    if (method_is_word(row))
+        return method_read_word(row, term, at);
+    if (!method_is_binary(row) || term[0] != TAG_BINARY)
         return NULL;
-    for (const mesh_method *method = module->declared.methods; method->name != NULL; method++) {
+    const mesh_bytes bytes = {term + METHOD_BINARY_HEAD, load_be32(term + 1)};
+    if (row->kind == MESH_FIELD_BYTES_) {
+        __builtin_memcpy(at, &bytes, sizeof bytes);
+    } else {
+        if (bytes.len >= (size_t)(frame->bytes + sizeof frame->bytes - *text) || memchr(bytes.data, 0, bytes.len))
+            return NULL;
+        __builtin_memcpy(at, text, sizeof *text);
+        *text = bytes_put(*text, bytes.data, bytes.len);
+        *(*text)++ = '\0';
+    }
+    return term + METHOD_BINARY_HEAD + bytes.len;
+}
+
+/* Returns the method and fills its frame, or returns NULL. */
+static ON_PATH const mesh_method *methods_open_usual(mesh_process *self, mesh_term message, union methods_frame *frame)
+{
+    const size_t skipped = message.data[0] == TAG_SMALL_TUPLE ? 0 : 2; /* of the prefix, by a name alone */
+    for (const mesh_method *method = methods_module(self)->methods; method->name != NULL; method++) {
         const mesh_typed_method_ *type = method_type_of(method);
         const size_t len = sizeof type->prefix + type->prefix[3] - skipped;
         if (len > message.len || !bytes_equal_few((const uint8_t *)type + skipped, message.data, len))
             continue;
-        const uint8_t *at = message.data + len;
-        const mesh_field *row = type->parameters;
-        for (; skipped == 0 && method_is_word(row); row++)
-            if ((at = method_read_word(row, at, frame->bytes + row->offset)) == NULL)
-                return NULL;
-        if (row->kind != MESH_FIELD_END_ || (type->result.kind != MESH_FIELD_END_ && !method_is_word(&type->result)))
+        if (type->frame_size > sizeof frame->bytes)
             return NULL;
+        const uint8_t *at = message.data + len;
+        uint8_t *text = frame->bytes + type->frame_size;
+        for (const mesh_field *row = type->parameters; row->kind != MESH_FIELD_END_; row++)
+            if (skipped > 0 || (at = methods_read_usual(row, at, frame, &text)) == NULL)
+                return NULL;
         frame->head.method = type;
-        if (type->is_const && self->requests.access == ACCESS_UNDECLARED)
-            self->requests.access = ACCESS_READS;
         return method;
     }
     return NULL;
 }
 
-/* Ends a method of the fast path that has failed, refused or used its scratch. */
+/* Begins a method that can do without methods_run: neither its state nor its result needs checks or copies. */
+static ON_PATH bool methods_begin_plain(mesh_process *self, const mesh_typed_method_ *type)
+{
+    if (!actor_module(self->actor)->is_plain ||
+        (!method_is_word(&type->result) && type->result.kind != MESH_FIELD_END_))
+        return false;
+    if (type->is_const && self->requests.access == ACCESS_UNDECLARED)
+        self->requests.access = ACCESS_READS;
+    return true;
+}
+
+/* Ends such a method that has failed, refused or used its scratch. */
 static OFF_PATH int methods_end_plain(mesh_process *self, const mesh_from *from, int rc, mesh_term result)
 {
     rc = methods_outcome(self, rc);
@@ -294,9 +322,12 @@ int methods_handle_call(mesh_process *self, void *state, mesh_from from, mesh_te
     union methods_frame frame;
     uint64_t result = 0;
     uint8_t reply[WIRE_INT_MAX] = {TAG_SMALL_ATOM_UTF8, 2, 'o', 'k'};
-    const mesh_method *method = methods_open_plain(self, message, &frame);
+    const mesh_method *method = methods_open_usual(self, message, &frame);
     if (method == NULL)
         return methods_handle_any_call(self, state, from, message);
+    if (!methods_begin_plain(self, frame.head.method))
+        return methods_run(&(struct methods_call){self, state, &(mesh_from){from.call, from.ticket}, message, NULL},
+                           method, &frame.head);
     const mesh_field *row = &frame.head.method->result;
     frame.head.result = &result;
     const int rc = methods_serve(method, self, state, &frame.head);
@@ -311,14 +342,15 @@ int methods_handle_call(mesh_process *self, void *state, mesh_from from, mesh_te
 int methods_handle_cast(mesh_process *self, void *state, mesh_term message)
 {
     union methods_frame frame;
-    const mesh_method *method = methods_open_plain(self, message, &frame);
-    if (method != NULL) {
+    const mesh_method *method = methods_open_usual(self, message, &frame);
+    if (method != NULL && methods_begin_plain(self, frame.head.method)) {
         frame.head.result = &(uint64_t){0};
         const int rc = methods_serve(method, self, state, &frame.head);
         return rc == MESH_OK && self->coroutine->scratch == NULL ? rc
                                                                  : methods_end_plain(self, NULL, rc, (mesh_term){0});
     }
-    const int rc = methods_dispatch(&(struct methods_call){.self = self, .state = state, .message = message}, true);
+    const struct methods_call call = {.self = self, .state = state, .message = message};
+    const int rc = method != NULL ? methods_run(&call, method, &frame.head) : methods_dispatch(&call, true);
     return rc != METHODS_NONE                          ? rc
            : methods_module(self)->handle_cast != NULL ? typed_state_handle_cast(self, state, message)
                                                        : mesh_cpp_reject(self, NULL, message, NULL);

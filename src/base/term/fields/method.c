@@ -33,6 +33,21 @@ int method_check(const mesh_typed_method_ *type, struct fields_fault *fault)
 
 /* ---- Writing ---- */
 
+/* Appends a const char * or a mesh_bytes if it is short and the buffer has room. */
+static ON_PATH bool method_write_short(const mesh_field *row, const void *at, mesh_buf *out)
+{
+    const mesh_bytes bytes =
+        row->kind == MESH_FIELD_TEXT_ ? mesh_str(*(const char *const *)at) : *(const mesh_bytes *)at;
+    if (bytes.data == NULL || bytes.len > COPY_FEW_MAX || out->cap - out->len < METHOD_BINARY_HEAD + bytes.len)
+        return false;
+    uint8_t *to = out->data + out->len;
+    to[0] = TAG_BINARY;
+    store_be32(to + 1, (uint32_t)bytes.len);
+    copy_few(to + METHOD_BINARY_HEAD, bytes.data, bytes.len);
+    out->len += METHOD_BINARY_HEAD + bytes.len;
+    return true;
+}
+
 ON_PATH int method_write_message(const mesh_frame_ *frame, mesh_buf *out, struct fields_fault *fault)
 {
     enum { METHOD_SHORT_BYTES = 32 };
@@ -52,6 +67,8 @@ ON_PATH int method_write_message(const mesh_frame_ *frame, mesh_buf *out, struct
             out->len = (size_t)(method_write_word(row, at, out->data + out->len) - out->data);
             continue;
         }
+        if (method_is_binary(row) && method_write_short(row, at, out))
+            continue;
         const int error = fields_write_value(row, at, out, fault);
         if (error != MESH_OK)
             return method_fail_in(fault, error, (size_t)(row - type->parameters));

@@ -1,7 +1,7 @@
 /* The messages of typed methods (mesh/actor.h): {:add, Item}, or :total without arguments. A list and a string are read
  * too, as JSON sends them. The arguments are members of a frame, and are converted like those of any struct.
  *
- * Most arguments and results are small integers, which have inline shortcuts. */
+ * Most arguments and results are small integers or short strings, which have inline shortcuts. */
 #ifndef BASE_TERM_FIELDS_METHOD_H
 #define BASE_TERM_FIELDS_METHOD_H
 
@@ -68,10 +68,10 @@ static ON_PATH const uint8_t *method_read_word(const mesh_field *row, const uint
         value = term[1];
     else if (term[0] != TAG_INTEGER || (value = load_be32(term + 1)) > INT32_MAX)
         return NULL;
-    if (row->size == sizeof value)
-        memcpy(at, &value, sizeof value);
+    if (row->size == sizeof value) /* the fortified memcpy would be a call */
+        __builtin_memcpy(at, &value, sizeof value);
     else
-        memcpy(at, &(uint64_t){value}, sizeof(uint64_t));
+        __builtin_memcpy(at, &(uint64_t){value}, sizeof(uint64_t));
     return term + (term[0] == TAG_SMALL_INTEGER ? 2 : 5);
 }
 
@@ -86,6 +86,14 @@ static ON_PATH uint8_t *method_write_word(const mesh_field *row, const void *at,
     }
     memcpy(&whole, at, sizeof whole);
     return row->kind == MESH_FIELD_INT_ ? wire_put_int(to, (int64_t)whole) : wire_put_uint(to, whole);
+}
+
+enum { METHOD_BINARY_HEAD = 5 }; /* the tag and the length */
+
+/* Whether a row is for a const char * or a mesh_bytes. */
+static ON_PATH bool method_is_binary(const mesh_field *row)
+{
+    return row->kind == MESH_FIELD_TEXT_ || row->kind == MESH_FIELD_BYTES_;
 }
 
 /* Whether a value of this row is always a valid term, which need not be checked. */
