@@ -46,7 +46,9 @@ static void note_answer(void *record, int error, const mesh_result *result)
     int64_t changes;
     ((struct record *)record)->answered +=
         error == MESH_OK && mesh_match(result->value, "{~i, _, _}", &changes) == MESH_OK;
-    run.failed_calls += error != MESH_OK;
+    if (error != MESH_OK && run.failed_calls++ == 0 && run.is_traced)
+        printf("a call has failed: %s, %s\n", mesh_error_name(error),
+               mesh_inspect_text(result->value, (char[128]){""}, 128));
     run.pending--;
 }
 
