@@ -236,6 +236,8 @@ static int build_check_keys(const struct mesh_pattern *p, size_t *column, mesh_b
 static OFF_PATH int build_message(mesh_buf *buf, const mesh_frame_ *frame)
 {
     struct fields_fault fault;
+    if (buf->data == NULL)
+        mesh_buf_init(buf);
     const int error = method_write_message(frame, buf, &fault);
     if (error)
         mesh_buf_clear(buf);
