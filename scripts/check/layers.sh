@@ -116,7 +116,7 @@ done | LC_ALL=C sort | awk '
         top = first(file)
         path = substr(file, length(top) + 2)
         is_source = file ~ /\.([ch]|cc|[ch]pp)$/
-        if (++files[parent(file)] == max_files + 1)
+        if (++files[parent(file)] == max_files + 1 && parent(file) != "include/mesh") # released headers cannot move
             blame(parent(file) " has more than " max_files " files: split it by subject")
         if (top in entries && path != "CMakeLists.txt" && !has(entries[top], first(path) (path ~ /\// ? "/" : "")))
             blame(top "/ has only " entries[top])
