@@ -16,9 +16,10 @@
  * terms of a C++ actor: {:add, 1}, 1 and %{total: 1}. Calls, casts, posts, reminders and timers all invoke methods.
  *
  * Assign, and never free. A const char *, mesh_bytes, mesh_term or list in the state or in a result may point to
- * anything that is valid when the handler has returned: an argument, a literal, the state, or the memory of mesh_textf
- * and mesh_push. The library then copies it. A pointer into the state lasts only until then too. A pointer to a local
- * variable crashes the process, with a reason that names the member.
+ * anything that is valid when the handler has returned: what an argument points to, a literal, the state, or the memory
+ * of mesh_textf and mesh_push. The library then copies it; until then, a list that was assigned shares its elements.
+ * A pointer into the state lasts only until then too. A pointer to a local variable, or to an array in a parameter,
+ * crashes the process, with a reason that names the member.
  *
  * mesh.h does not include this header. In C++ it is empty, and mesh.hpp has the macros of the same names. */
 #ifndef MESH_ACTOR_H
@@ -71,7 +72,7 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
         {.name = #tag}}
 
 /* void mesh_push(struct tag *list, type element) appends an element, which may move the others. The memory lasts until
- * the calling handler or task returns. On a plain thread it lasts until mesh_struct_free. */
+ * the calling handler returns. In a task or a plain thread, the list owns it until mesh_struct_free. */
 #define mesh_push(list, ...)                                                                                           \
     __extension__({                                                                                                    \
         __auto_type mesh_items_ = &(list)->items;                                                                      \
@@ -85,9 +86,9 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  *
  *     int tag_name(struct tag *state, parameter…, result *out);
  *
- * A type is one that MESH_LIST takes. A method with the result void has no `out`; any other must set it. A struct there
- * begins with its defaults, and a list empty. The parameter mesh_process * is not a part of the message. A method that
- * is listed as (result, name, (parameter…), const) gets a const state, and its step saves none.
+ * A type is one that MESH_LIST takes. A method with the result void has no `out`; any other must set it. Only a struct
+ * or list there is initialized, with its defaults. The parameter mesh_process * is not a part of the message. A method that
+ * is listed as (result, name, (parameter…), const) gets a const state, and its step saves none unless that has a list.
  *
  * A method returns MESH_OK, or the result of mesh_refusef or mesh_roll_backf. Any other value crashes the process. So
  * does a post, reminder, table write or broadcast that has failed in it, unless it refuses or rolls back. */

@@ -23,6 +23,12 @@
  *     an enum (MESH_ENUM)       an atom; a binary is read too
  *     a fixed array             a list of its length; a saved list may be shorter
  *     an array with a count     a list. Elements from the count on are ignored, and own nothing
+ *     const char *, mesh_bytes  a binary
+ *     a fixed array, MESH_LIST  a list
+ *
+ * What a handler reads into a const char *, mesh_bytes or MESH_LIST lasts until it returns, and a module's `fields`
+ * then copy what is in the state (mesh/actor.h). Outside a handler, and in a state without `fields`, the struct owns it
+ * until the next read or mesh_struct_free.
  *
  * A read replaces all listed members. A missing field gets its default, which is zero unless the table has a
  * MESH_DEFAULT. An unknown field is kept and written back at the top of a module's state, and in a struct with a

@@ -249,7 +249,7 @@ static const struct state_ops durable_ops = {
 };
 
 static const struct fields_host durable_fields_host = {
-    .is_in_row = tables_is_in_row, .warn = typed_state_warn, .memory = scratch_memory_here};
+    .is_in_row = tables_is_in_row, .warn = typed_state_warn, .memory = scratch_memory_for};
 
 void durable_init(struct durable *durable, struct runtime *rt, const mesh_store *store)
 {

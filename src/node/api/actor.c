@@ -28,7 +28,7 @@ const char *mesh_textf(const char *format, ...)
     va_start(args, format);
     const int len = vsnprintf(NULL, 0, format, args);
     va_end(args);
-    struct arena **memory = fields_host_memory();
+    struct arena **memory = fields_host_memory(NULL);
     if (memory == NULL && !atomic_flag_test_and_set(&has_warned)) {
         struct logger log;
         log_init(&log, MESH_LOG_WARN, NULL, NULL);
@@ -64,7 +64,7 @@ static int api_actor_keep(const mesh_field *row, void *value, struct arena *memo
 {
     const struct coroutine *c = state_pins_caller();
     if (kept_reply == NULL || (c != NULL && c->self.actor != NULL)) {
-        arena_join(scratch_memory_here(), memory);
+        arena_join(scratch_memory_for(NULL), memory);
         return MESH_OK;
     }
     const size_t size = fields_measure(row, value);
@@ -99,15 +99,18 @@ static int api_actor_read(const mesh_field *row, void *out, mesh_result *reply, 
     return rc;
 }
 
-/* A reply is a refusal only if it is no result. A void method may reply anything else, as its later version might. */
+/* A reply is a refusal only if it is no result, or if the result may be any term. A void method may reply anything
+ * else, as its later version might. */
 static OFF_PATH int api_actor_take_reply(const mesh_frame_ *frame, mesh_result *reply, bool is_kept)
 {
     const mesh_field *row = &frame->method->result;
     struct coroutine *c = coroutine_here();
     struct fields_fault fault;
     mesh_reason why;
-    const int rc = row->kind != MESH_FIELD_END_ ? api_actor_read(row, frame->result, reply, is_kept, &fault) : MESH_OK;
-    if (rc == MESH_OK && row->kind != MESH_FIELD_END_)
+    const bool may_be_result = row->kind != MESH_FIELD_END_ &&
+                               (row->kind != MESH_FIELD_VIEW_ || mesh_match(reply->value, "{:error, _}") != MESH_OK);
+    const int rc = may_be_result ? api_actor_read(row, frame->result, reply, is_kept, &fault) : MESH_OK;
+    if (rc == MESH_OK && may_be_result)
         return rc;
     if (rc != MESH_ENOMEM && mesh_match(reply->value, "{:error, ~t}", &reply->value) == MESH_OK) {
         if (c != NULL && c->self.actor != NULL)

@@ -48,7 +48,7 @@ void enrol(void) { static int times; if (times++) __builtin_abort(); }
 # Like the code that protoc generates, it registers itself with a library, which aborts at the second time.
 ENROLS = "void enrol(void); __attribute__((constructor)) static void begin(void) { enrol(); }"
 REFUSES = "int refuse(mesh_process *p, struct counter *s, mesh_term t) { return (void)p, (void)s, (void)t, MESH_ENOMATCH; }"
-OVERRUN = "for (int i = 0; i < 32; i++) ((volatile char *)c)[sizeof *c + i] = 1;"
+OVERRUN = "((volatile char *)c)[sizeof *c] = 1;"
 # The declaration of a member and its only use, as the template has them, and with a type too small for a saved value.
 WIDE, NARROW = ("mesh_bytes last;", "c->last = who.subject;"), ("char last[2];", "(void)who.subject;")
 UNIQUE = r'__asm__(".pushsection .data\n.globl price\n.type price, %gnu_unique_object\nprice: .byte 0\n.popsection");'

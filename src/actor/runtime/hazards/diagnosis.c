@@ -9,6 +9,7 @@
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/typed/scratch.h"
+#include "base/util/arena.h"
 #include "base/util/clock.h"
 #include "base/util/minmax.h"
 #include "base/util/reason.h"
@@ -114,15 +115,21 @@ int diagnosis_effect_result(const char *function, int rc)
     return scratch_note_effect(diagnosis_durable_result(function, rc));
 }
 
+/* Whether an address may be that of a value from the message. Typed methods and ~m get copies of its strings. */
+static bool diagnosis_is_input(const struct coroutine *c, const void *address)
+{
+    const mesh_term message = c->current != NULL ? payload_term(&c->current->body) : (mesh_term){0};
+    return (message.data != NULL && (uintptr_t)address - (uintptr_t)message.data <= message.len) ||
+           (c->scratch != NULL && arena_contains(c->scratch->memory, address));
+}
+
 /* An id that the handler has read from its message is the sender's mistake. */
 OFF_PATH int diagnosis_check_request(const mesh_request *r, int rc)
 {
     struct coroutine *c = coroutine_here();
     if (c == NULL || c->self.actor == NULL || r == NULL)
         return rc;
-    const mesh_term message = c->current != NULL ? payload_term(&c->current->body) : (mesh_term){0};
-    const bool is_empty = rc == MESH_EBADID && r->id.len == 0 &&
-                          (message.data == NULL || (uintptr_t)r->id.data - (uintptr_t)message.data > message.len);
+    const bool is_empty = rc == MESH_EBADID && r->id.len == 0 && !diagnosis_is_input(c, r->id.data);
     if ((is_empty || rc == MESH_EINVAL || rc == MESH_EBADTERM) && !c->diagnosis.is_reported)
         diagnosis_report(c, HAZARD_INVALID_REQUEST, log_name("to_module", mesh_str(r->module)), mesh_strerror(rc));
     return rc;

@@ -14,7 +14,9 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/containers/context.h"
+#include "base/term/fields/fields.h"
 #include "base/util/log/log_queue.h"
+#include "base/util/minmax.h"
 #include "base/util/os/journal.h"
 #include "base/util/threads/simulation.h"
 
@@ -88,13 +90,11 @@ __attribute__((no_sanitize_address)) static uint32_t guard_find_damage(struct ac
     return at;
 }
 
-static void guard_check(const struct guard_run *run, const char *when)
+static _Noreturn void guard_abort(const struct guard_run *run, size_t offset, const char *when)
 {
     struct actor *a = run->actor;
-    const mesh_module *module = &actor_module(a)->ops;
-    const uint32_t at = guard_find_damage(a);
-    if (at == guard_size_of(a))
-        return;
+    const struct module *module = actor_module(a);
+    const size_t size = module->declared.fields != NULL ? fields_size(module->declared.fields) : module->ops.state_size;
     char id[GUARD_ID_SHOWN + 1] = "";
     for (size_t i = 0; i < a->id_len && i < GUARD_ID_SHOWN; i++) /* an id must not control the terminal */
         id[i] = (char)(run->id[i] >= ' ' && run->id[i] < 0x7f ? run->id[i] : '?');
@@ -103,11 +103,25 @@ static void guard_check(const struct guard_run *run, const char *when)
     snprintf(line, sizeof line,
              "%smesh: write beyond the state of process module=\"%s\" id=\"%s\" at offset %zu (state_size is %zu), %s "
              "%s%s\n",
-             journal_prefix(MESH_LOG_ERROR), module->name, id, module->state_size + at, module->state_size, when,
-             run->callback, module->state_size == 0 ? "; set .fields or .state_size in the module" : "");
+             journal_prefix(MESH_LOG_ERROR), module->ops.name, id, offset, size, when, run->callback,
+             size == 0 ? "; set .fields or .state_size in the module" : "");
     (void)log_queue_write(line, strlen(line));
     log_queue_flush_briefly();
     abort();
+}
+
+static void guard_check(const struct guard_run *run, const char *when)
+{
+    const uint32_t at = guard_find_damage(run->actor);
+    if (at < guard_size_of(run->actor))
+        guard_abort(run, actor_module(run->actor)->ops.state_size + at, when);
+}
+
+void guard_report_overrun(struct actor *a, size_t offset)
+{
+    struct guard_run run = {.actor = a, .callback = "callback"};
+    memcpy(run.id, actor_id(a), min_u64(a->id_len, sizeof run.id));
+    guard_abort(&run, offset, "during its");
 }
 
 /* Returns the module's own callbacks. */

@@ -27,4 +27,7 @@ void guard_arm(struct actor *a);
  * has changed, they print the module, the id and the offset to standard error, and abort. */
 void guard_wrap(mesh_module *ops);
 
+/* Reports in that way a write to the library's own data between a state and its guard. */
+_Noreturn void guard_report_overrun(struct actor *a, size_t offset);
+
 #endif

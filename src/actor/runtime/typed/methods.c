@@ -25,7 +25,8 @@
 enum {
     METHODS_NONE = -1,         /* in the place of an error: the message names no method */
     METHODS_FRAME_BYTES = 192, /* of a frame that stays on the stack, with its strings */
-    METHODS_UNSET = 0xa5       /* each byte of a result that a checked method has not set yet */
+    METHODS_UNSET = 0xa5,      /* each byte of a result that a checked method has not set yet */
+    METHODS_NEAR = 2048        /* so one random 32-bit result in a million is taken for unset */
 };
 
 /* One message for a method. */
@@ -82,12 +83,20 @@ static bool methods_may_mark(const struct methods_call *call, const mesh_field *
            (result->size >= sizeof(int32_t) || result->kind == MESH_FIELD_BOOL_);
 }
 
+/* An integer that was added to, but never set, is still near the mark. */
+static bool methods_has_mark(const mesh_field *row, const uint8_t *result)
+{
+    uint8_t mark[sizeof(mesh_term)];
+    memset(mark, METHODS_UNSET, sizeof mark);
+    if (!method_is_word(row))
+        return memcmp(result, mark, row->size) == 0;
+    const uint64_t reach = row->size == sizeof(int32_t) ? METHODS_NEAR : UINT32_MAX;
+    return fields_load(result, row->size, false) - fields_load(mark, row->size, false) + reach <= 2 * reach;
+}
+
 static void methods_check_mark(const struct methods_call *call, const mesh_field *row, uint8_t *result)
 {
-    size_t same = 0;
-    while (same < row->size && result[same] == METHODS_UNSET)
-        same++;
-    if (same < row->size)
+    if (!methods_has_mark(row, result))
         return;
     hazard_report(call->self->coroutine, HAZARD_UNSET_RESULT, NULL);
     (void)fields_set_value_default(row, memset(result, 0, row->size));
@@ -130,7 +139,7 @@ static OFF_PATH int methods_run(const struct methods_call *call, const mesh_meth
         memset(frame->result, METHODS_UNSET, row->size);
     if (only_reads)
         (void)mesh_read_only(call->self);
-    typed_state_begin(call->self);
+    typed_state_begin(call->self, call->state);
     int rc = methods_serve(method, call->self, call->state, frame);
     if (rc != MESH_OK || c->scratch != NULL)
         rc = methods_outcome(call->self, rc);
@@ -254,7 +263,8 @@ static OFF_PATH int methods_handle_any_call(mesh_process *self, void *state, mes
 
 /* ---- The fast path: the usual encoding of a method that takes only integers, bytes and short strings ---- */
 
-/* Reads an argument, and returns its end, or NULL. A string is copied to *text, which then points behind it. */
+/* Reads an argument, and returns its end, or NULL. A string is copied to *text, which then points behind it.
+ * An empty one belongs in the scratch, where diagnosis_check_request takes it for input. */
 static ON_PATH const uint8_t *methods_read_usual(const mesh_field *row, const uint8_t *term, union methods_frame *frame,
                                                  uint8_t **text)
 {
@@ -267,7 +277,8 @@ static ON_PATH const uint8_t *methods_read_usual(const mesh_field *row, const ui
     if (row->kind == MESH_FIELD_BYTES_) {
         __builtin_memcpy(at, &bytes, sizeof bytes);
     } else {
-        if (bytes.len >= (size_t)(frame->bytes + sizeof frame->bytes - *text) || memchr(bytes.data, 0, bytes.len))
+        const size_t room = (size_t)(frame->bytes + sizeof frame->bytes - *text);
+        if (bytes.len == 0 || bytes.len >= room || memchr(bytes.data, 0, bytes.len))
             return NULL;
         __builtin_memcpy(at, text, sizeof *text);
         *text = bytes_put(*text, bytes.data, bytes.len);

@@ -90,7 +90,8 @@ static bool pointers_is_temporary(const struct coroutine *c, const void *address
 {
     const bool is_in_message =
         c->self.callback == IN_HANDLER && fields_is_within(payload_bytes(&c->current->body), address);
-    return is_in_message || (c->scratch != NULL && arena_contains(c->scratch->memory, address));
+    return is_in_message || fields_is_within(pointers_dead_stack(c, c->stack->top), address) ||
+           (c->scratch != NULL && arena_contains(c->scratch->memory, address));
 }
 
 /* The type of an unsaved member is unknown, so each of its words may be a pointer. */

@@ -2,7 +2,9 @@
 #include "actor/runtime/typed/scratch.h"
 
 #include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/reload/instance.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "base/term/fields/memory.h"
 #include "base/util/arena.h"
 
 struct scratch *scratch_of(struct coroutine *c)
@@ -15,10 +17,20 @@ struct scratch *scratch_of(struct coroutine *c)
     return c->scratch;
 }
 
-struct arena **scratch_memory_here(void)
+/* Whether an address is in a state that nothing copies after a callback. */
+static bool scratch_is_in_uncopied_state(struct actor *a, const void *address)
+{
+    const struct module *module = actor_module(a);
+    return (module->pointers & FIELDS_COPIED) == 0 &&
+           fields_is_within((mesh_bytes){actor_module_state(a), module->ops.state_size}, address);
+}
+
+struct arena **scratch_memory_for(const void *owner)
 {
     struct coroutine *c = (struct coroutine *)state_pins_caller(); /* it is suspended during its blocking function */
-    return c != NULL ? &scratch_of(c)->memory : NULL;
+    if (c == NULL || (owner != NULL && (c->self.actor == NULL || scratch_is_in_uncopied_state(c->self.actor, owner))))
+        return NULL;
+    return &scratch_of(c)->memory;
 }
 
 mesh_term scratch_copy(struct coroutine *c, mesh_term term)

@@ -18,7 +18,8 @@ struct scratch {
     int status;               /* of `refusal` */
     int failure;              /* the error of the first effect that has failed */
 
-    /* See pointers.h. */
+    /* On a node that checks its handlers; see pointers.h. */
+    const void *block; /* the pointer behind the state, which an overrun would change */
     bool tracks_views;
     uint32_t view_count;
     struct pointers_view *views;
@@ -26,8 +27,9 @@ struct scratch {
 
 struct scratch *scratch_of(struct coroutine *c);
 
-/* Returns the arena of the calling callback or task, or NULL on a plain thread. Any thread. */
-struct arena **scratch_memory_here(void);
+/* Returns the arena for the new values of a struct or a list, or NULL if that must own them: outside a callback, and in
+ * a state that is not copied. For the owner NULL, it returns that of the calling callback or task. Any thread. */
+struct arena **scratch_memory_for(const void *owner);
 
 /* Returns a copy of a term. Aborts without memory. */
 mesh_term scratch_copy(struct coroutine *c, mesh_term term);

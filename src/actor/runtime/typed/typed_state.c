@@ -5,6 +5,7 @@
 #include <mesh/messages.h>
 
 #include "actor/runtime/actor.h"
+#include "actor/runtime/process/guard.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/process/state_pins.h"
@@ -32,10 +33,19 @@ static void typed_state_release(mesh_process *self, void *state)
     relations_drop_unknown_fields(self->actor->relations);
 }
 
-void typed_state_begin(mesh_process *self)
+/* Returns the pointer that follows a state with copied members, or NULL. */
+static const void *typed_state_block(const struct module *module, void *state)
 {
-    if (self->actor->class->is_checked)
-        scratch_of(self->coroutine)->tracks_views = true;
+    return (module->pointers & FIELDS_COPIED) != 0 ? *(void **)fields_tail(module->declared.fields, state) : NULL;
+}
+
+void typed_state_begin(mesh_process *self, void *state)
+{
+    if (!self->actor->class->is_checked)
+        return;
+    struct scratch *s = scratch_of(self->coroutine);
+    s->tracks_views = true;
+    s->block = typed_state_block(actor_module(self->actor), state);
 }
 
 /* A crash that the callback has asked for keeps its reason. */
@@ -43,8 +53,11 @@ int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc)
 {
     const struct module *module = actor_module(self->actor);
     const char *dangling = NULL;
-    if (self->actor->class->is_checked)
+    if (self->actor->class->is_checked) {
+        if (scratch_of(self->coroutine)->block != typed_state_block(module, state))
+            guard_report_overrun(self->actor, fields_size(module->declared.fields));
         pointers_check_state(self->coroutine, module->declared.fields, state, dead);
+    }
     if ((module->pointers & FIELDS_COPIED) == 0)
         return rc;
     const int error = fields_keep_state(module->declared.fields, state, dead, &dangling);
@@ -58,14 +71,14 @@ int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc)
 static OFF_PATH int typed_state_run(mesh_process *self, void *state, mesh_term term,
                                     int (*callback)(mesh_process *, void *, mesh_term))
 {
-    typed_state_begin(self);
+    typed_state_begin(self, state);
     const int rc = callback != NULL ? callback(self, state, term) : MESH_OK;
     return typed_state_end(self, state, pointers_dead_stack(self->coroutine, __builtin_frame_address(0)), rc);
 }
 
 OFF_PATH int typed_state_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
-    typed_state_begin(self);
+    typed_state_begin(self, state);
     const int rc = typed_state_module(self)->handle_call(self, state, from, message);
     return typed_state_end(self, state, pointers_dead_stack(self->coroutine, __builtin_frame_address(0)), rc);
 }

@@ -17,7 +17,7 @@ void typed_state_wrap(mesh_module *ops);
 
 /* Surround a callback that may change the state. The second copies the state's values (base/term/fields/memory.h), and
  * returns the callback's result rc, or the error that crashes the process. dead: from pointers_dead_stack. */
-void typed_state_begin(mesh_process *self);
+void typed_state_begin(mesh_process *self, void *state);
 int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc);
 
 /* Run the module's own handlers between those two. */

@@ -329,6 +329,6 @@ void mesh_struct_free(mesh_arg value)
     struct fields_fault fault;
     if (fields_check_argument(&value, true, &fault) != MESH_OK)
         return;
+    fields_release_owned(value.as.object.fields, (void *)value.as.object.data);
     fields_clear(value.as.object.fields, (void *)value.as.object.data, true);
-    fields_release_struct(value.as.object.fields, value.as.object.data);
 }

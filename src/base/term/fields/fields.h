@@ -140,11 +140,11 @@ int fields_read_state(const mesh_field *fields, void *object, mesh_term term, bo
 struct fields_host {
     bool (*is_in_row)(const void *at); /* may be NULL; asked only before a number is rounded or a member is converted */
     bool (*warn)(const char *problem);
-    struct arena **(*memory)(void); /* returns that of the calling handler or task, or NULL */
+    struct arena **(*memory)(const void *owner); /* see scratch_memory_for */
 };
 void fields_set_host(const struct fields_host *host);
-bool fields_warn(const char *problem);   /* false without a host */
-struct arena **fields_host_memory(void); /* NULL without one */
+bool fields_warn(const char *problem);                /* false without a host */
+struct arena **fields_host_memory(const void *owner); /* NULL without one */
 
 /* An atomic read of a checked argument. fields_stage reads into an allocated copy of the struct, and sets *copy only on
  * success. fields_settle then replaces the struct with the copy, or discards the copy. */

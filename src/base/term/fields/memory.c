@@ -24,54 +24,57 @@ static size_t fields_round_up(size_t size, size_t multiple)
     return (size + multiple - 1) / multiple * multiple;
 }
 
-/* ---- The arenas of plain threads ---- */
+/* ---- Values that a struct owns ---- */
 
-struct fields_held {
-    struct hash_node hashed; /* must be first */
-    struct arena *memory;
-};
+/* Their addresses, which tell them from literals and views. Like malloc, the table grows only with what the program has
+ * not freed. It has only hashes, so that a leak checker finds a value that is lost. */
+static struct hash_table fields_owned_table;
+static struct spin fields_owned_lock; /* a leaf */
 
-/* By the address of their struct. Like malloc, the table grows only with what the program has not freed. */
-static struct hash_table fields_held_table;
-static struct spin fields_held_lock; /* a leaf */
-
-/* A bijection, so the hash identifies the owner. */
-static uint64_t fields_held_hash(const void *owner)
+/* A bijection, so the hash identifies the address. */
+static uint64_t fields_owned_hash(const void *address)
 {
-    return __builtin_bswap64((uintptr_t)owner * UINT64_C(0x9e3779b97f4a7c15));
+    return __builtin_bswap64((uintptr_t)address * UINT64_C(0x9e3779b97f4a7c15));
 }
 
-struct arena **fields_memory_for(const void *owner)
+static void *fields_allocate_owned(size_t size)
 {
-    struct arena **memory = fields_host_memory();
-    if (memory != NULL)
-        return memory;
-    spin_lock(&fields_held_lock);
-    struct fields_held *held = (struct fields_held *)hash_table_find(&fields_held_table, fields_held_hash(owner));
-    if (held == NULL) {
-        held = must_calloc(1, sizeof *held);
-        held->hashed.hash = fields_held_hash(owner);
-        hash_table_must_add(&fields_held_table, &held->hashed);
-    }
-    spin_unlock(&fields_held_lock);
-    return &held->memory;
+    void *value = must_malloc(size);
+    struct hash_node *entry = must_calloc(1, sizeof *entry);
+    entry->hash = fields_owned_hash(value);
+    spin_lock(&fields_owned_lock);
+    hash_table_must_add(&fields_owned_table, entry);
+    spin_unlock(&fields_owned_lock);
+    return value;
 }
 
-void fields_release_struct(const mesh_field *fields, const void *object)
+/* Removes an address from the table. True: it was there, and the caller frees it. */
+static bool fields_disown(const void *address)
 {
-    if ((fields_pointers(fields) & FIELDS_COPIED) == 0)
-        return;
-    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_ && !fields_is_list(row); row++)
-        for (size_t i = 0; row->kind == MESH_FIELD_STRUCT_ && i < (fields_is_array(row) ? row->capacity : 1); i++)
-            fields_release_struct(row->details, (const char *)object + row->offset + i * row->size);
-    spin_lock(&fields_held_lock);
-    struct fields_held *held = (struct fields_held *)hash_table_find(&fields_held_table, fields_held_hash(object));
-    if (held != NULL)
-        hash_table_remove(&fields_held_table, &held->hashed);
-    spin_unlock(&fields_held_lock);
-    if (held != NULL)
-        arena_free(held->memory);
-    free(held);
+    spin_lock(&fields_owned_lock);
+    struct hash_node *entry = hash_table_find(&fields_owned_table, fields_owned_hash(address));
+    if (entry != NULL)
+        hash_table_remove(&fields_owned_table, entry);
+    spin_unlock(&fields_owned_lock);
+    free(entry);
+    return entry != NULL;
+}
+
+static bool fields_release_value(struct fields_visitor *v, const mesh_field *row, void *at)
+{
+    const void *value = row->kind == MESH_FIELD_STRUCT_ ? ((struct fields_list *)at)->header : *(const void **)at;
+    if (value == NULL || !fields_disown(value))
+        return false;
+    if (row->kind == MESH_FIELD_STRUCT_)
+        fields_visit(row->details, at, v);
+    free((void *)value);
+    return false;
+}
+
+void fields_release_owned(const mesh_field *fields, void *object)
+{
+    fields_visit_value(&(mesh_field){.kind = MESH_FIELD_STRUCT_, .details = fields}, object,
+                       &(struct fields_visitor){.visit = fields_release_value, .wanted = FIELDS_COPIED});
 }
 
 /* ---- Lists ---- */
@@ -99,12 +102,19 @@ static void fields_adopt(struct fields_list *list, struct fields_header *header,
     list->items = header + 1;
 }
 
+/* In a handler, a list that was emptied gets new elements, since a copy of it may still have the old ones. */
 void *mesh_list_append(void *any_list, size_t element_size)
 {
     struct fields_list *list = any_list;
-    if (list->count >= fields_capacity(list)) {
-        const size_t capacity = 2 * list->count + 4, size = sizeof(struct fields_header) + capacity * element_size;
-        fields_adopt(list, arena_must_allocate(fields_memory_for(list), size), capacity, element_size);
+    const size_t capacity = fields_capacity(list);
+    struct arena **memory = list->count == 0 || list->count >= capacity ? fields_host_memory(list) : NULL;
+    if (list->count >= capacity || memory != NULL) {
+        const void *old = memory == NULL ? list->header : NULL;
+        const size_t wanted = 2 * list->count + 4, size = sizeof(struct fields_header) + wanted * element_size;
+        fields_adopt(list, memory != NULL ? arena_must_allocate(memory, size) : fields_allocate_owned(size), wanted,
+                     element_size);
+        if (old != NULL && fields_disown(old))
+            free((void *)old);
     }
     return (char *)list->items + list->count++ * element_size;
 }
@@ -151,11 +161,19 @@ struct fields_mover {
     mesh_bytes lists;              /* those that may stay */
     mesh_bytes dead;
     const char *dangling;
+    bool owns; /* each value gets its own allocation instead */
 };
+
+static bool fields_may_write(const struct fields_mover *m)
+{
+    return m->owns || (m->missing == 0 && m->low != NULL);
+}
 
 /* Returns memory, or NULL if there is none. */
 static void *fields_take(struct fields_mover *m, size_t size, bool is_list)
 {
+    if (m->owns)
+        return fields_allocate_owned(size);
     if (m->missing > 0 || size > (uintptr_t)m->high - (uintptr_t)m->low) {
         m->missing += size;
         return NULL;
@@ -175,7 +193,7 @@ static bool fields_move_list(struct fields_mover *m, const mesh_field *row, stru
     if (fields_is_within(m->lists, list->header) && list->count - 1 < fields_capacity(list))
         return true;
     if (list->count == 0 || fields_dangles(m, list->items)) {
-        if (m->missing == 0 && m->low != NULL)
+        if (fields_may_write(m))
             *list = (struct fields_list){0};
         return false;
     }
@@ -203,7 +221,7 @@ static bool fields_move(struct fields_visitor *v, const mesh_field *row, void *a
     if (copy != NULL)
         bytes_to_text(copy, (mesh_bytes){value.data, value.len});
     const void *empty = row->size == sizeof value ? NULL : ""; /* an empty term without data is nil */
-    if (m->missing == 0 && m->low != NULL)
+    if (fields_may_write(m))
         memcpy(at, &(mesh_term){copy != NULL ? (void *)copy : empty, value.len, NULL}, row->size);
     return false;
 }
@@ -229,6 +247,13 @@ void fields_relocate(const mesh_field *row, void *at, uint8_t *memory, size_t si
     struct fields_mover m = fields_mover_to(memory, size, (mesh_bytes){0});
     fields_visit_value(row, at, &m.visitor);
     assert(m.missing == 0);
+}
+
+void fields_own(const mesh_field *fields, void *object)
+{
+    struct fields_mover m = fields_mover_to(NULL, 0, (mesh_bytes){0});
+    m.owns = true;
+    fields_visit_value(&(mesh_field){.kind = MESH_FIELD_STRUCT_, .details = fields}, object, &m.visitor);
 }
 
 /* ---- States ---- */

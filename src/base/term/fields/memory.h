@@ -1,22 +1,21 @@
 /* The memory behind the members that are assigned and never freed: a const char *, mesh_bytes, a list, and a mesh_term
  * of MESH_FIELDS.
  *
- * While a handler or task runs, they point anywhere, and new values go to its arena. A plain thread has an arena for
- * each struct, until mesh_struct_free. After a handler, what a state points to is copied into one block, unless it is
- * there already. So a state takes one allocation, and a handler pays for the values that it has changed, and for a
- * walk over the pointers. */
+ * While a handler runs, they point anywhere, and new values go to its arena. After it, what a state points to is copied
+ * into one block, unless it is there already. So a state takes one allocation, and a handler pays for the values that
+ * it has changed, and for a walk over the pointers. Elsewhere a struct owns its new values, until mesh_struct_free. */
 #ifndef BASE_TERM_FIELDS_MEMORY_H
 #define BASE_TERM_FIELDS_MEMORY_H
 
 #include "base/term/fields/fields.h"
 
-/* ---- Temporary memory. Any thread ---- */
+/* ---- Values that a struct owns. Any thread ---- */
 
-/* Returns the arena for new values of a struct or a list. */
-struct arena **fields_memory_for(const void *owner);
+/* Replaces each value of a struct or a list by a copy that it owns. Aborts without memory. */
+void fields_own(const mesh_field *fields, void *object);
 
-/* Frees the arenas that a plain thread has got for a struct and for the lists in it. */
-void fields_release_struct(const mesh_field *fields, const void *object);
+/* Frees the values that it owns, and leaves the members as they are. */
+void fields_release_owned(const mesh_field *fields, void *object);
 
 /* ---- Walking the pointers of a value ---- */
 

@@ -55,10 +55,10 @@ bool fields_warn(const char *problem)
     return host != NULL && host->warn(problem);
 }
 
-struct arena **fields_host_memory(void)
+struct arena **fields_host_memory(const void *owner)
 {
     const struct fields_host *host = atomic_load_explicit(&fields_host, memory_order_relaxed);
-    return host != NULL ? host->memory() : NULL;
+    return host != NULL ? host->memory(owner) : NULL;
 }
 
 static bool fields_is_typed(const struct fields_input *in)
@@ -627,7 +627,7 @@ int fields_read_state(const mesh_field *fields, void *object, mesh_term term, bo
     mesh_reader r = mesh_reader_of(term);
     struct fields_input in = {.source = is_final ? FIELDS_FINAL : FIELDS_SAVED};
     if ((fields_pointers(fields) & FIELDS_COPIED) != 0)
-        in.memory = fields_host_memory();
+        in.memory = fields_host_memory(NULL);
     return fields_read_struct(fields, object, &r, rest, &in, fault);
 }
 
@@ -665,12 +665,18 @@ void fields_settle(const mesh_arg *value, void *copy, bool commit)
 {
     const mesh_field *fields = value->as.object.fields;
     void *object = (void *)value->as.object.data;
-    fields_clear(fields, commit ? object : copy, true);
     struct arena *memory = *(struct arena **)fields_tail(fields, copy);
+    const bool has_copied = commit && (fields_pointers(fields) & FIELDS_COPIED) != 0;
+    struct arena **temporary = has_copied ? fields_host_memory(object) : NULL;
+    if (has_copied && temporary == NULL)
+        fields_release_owned(fields, object);
+    fields_clear(fields, commit ? object : copy, true);
     if (commit)
         memcpy(object, copy, fields_size(fields));
-    if (commit && memory != NULL)
-        arena_join(fields_memory_for(object), memory);
+    if (has_copied && temporary == NULL)
+        fields_own(fields, object);
+    if (temporary != NULL)
+        arena_join(temporary, memory);
     else
         arena_free(memory);
     free(copy);

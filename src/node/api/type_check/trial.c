@@ -104,8 +104,9 @@ static struct trial_step trial_current;
 static struct plugin_table trial_modules;
 static struct arena *trial_arena; /* of the current value */
 
-static struct arena **trial_memory(void)
+static struct arena **trial_memory(const void *owner)
 {
+    (void)owner;
     return &trial_arena;
 }
 

@@ -33,7 +33,8 @@ MESH_METHODS(cart, "Cart", (size_t, add, (struct item)), (void, drop, (size_t)),
              (const char *, greet, (mesh_bytes who, bool loud), const), (int64_t, count, (int64_t)),
              (double, divide, (float, double)), (void, arm, (mesh_process *)),
              (int, err, (mesh_process *, const char *)), (struct keys, scan, (mesh_process *, bool)),
-             (void, shout, (mesh_process *, mesh_requester, const char *)));
+             (void, shout, (mesh_process *, mesh_requester, const char *)), (mesh_term, peek, (bool), const),
+             (void, tell, (mesh_process *, const char *)), (void, own, (const char *, mesh_bytes, const char *)));
 
 /* It has only integers, and so takes the fast path where handlers are not checked. */
 struct meter {
@@ -142,6 +143,28 @@ int cart_shout(struct cart *c, mesh_process *self, mesh_requester who, const cha
     return mesh_broadcastf(self, "heard", "%{text: ~s}", text);
 }
 
+int cart_peek(const struct cart *c, bool may, mesh_term *note)
+{
+    *note = c->note;
+    return may ? MESH_OK : mesh_refusef(403, ":private");
+}
+
+int cart_own(struct cart *c, const char *first, mesh_bytes second, const char *third)
+{
+    assert_string_equal(first, third);
+    assert_true(second.len == strlen(first) && memcmp(second.data, first, second.len) == 0);
+    c->owner = third;
+    return MESH_OK;
+}
+
+int cart_tell(struct cart *c, mesh_process *self, const char *id)
+{
+    (void)c;
+    const int rc =
+        mesh_postf(self, &(mesh_request){.capability = "shop", .id = mesh_str(id)}, mesh_message(cart_count, 1));
+    return rc == MESH_OK ? rc : mesh_refusef(422, ":bad_id");
+}
+
 /* Lists the keys of a table, as copies or as views. */
 int cart_scan(struct cart *c, mesh_process *self, bool copies, struct keys *keys)
 {
@@ -173,6 +196,8 @@ int cart_err(struct cart *c, mesh_process *self, const char *how, int *result)
     mesh_result reply;
     if (strcmp(how, "unset") == 0)
         return MESH_OK;
+    if (strcmp(how, "added") == 0)
+        return (*result += 7) == 0;
     *result = 7;
     if (strcmp(how, "callee") == 0)
         return mesh_invoke(mesh_process_node(self), &meter, NULL, meter_add, -1, 0, NULL);
@@ -301,6 +326,34 @@ static void arguments_are_read_like_fields(void **store)
                          "%{qty: 1, sku: \"\"}], name: \"nobody\", note: {:gift, 1}, starts: 1, total: 0}");
 }
 
+/* Short ones have a shortcut on both sides. */
+static void strings_of_every_length_arrive(void **store)
+{
+    char text[300] = "";
+    mesh_result reply;
+    struct cart copy;
+    (void)store;
+    for (size_t len = 0; len < sizeof text - 1; text[len++] = 'a') {
+        assert_int_equal(mesh_invoke(node, &ada, NULL, cart_own, text, mesh_str(text), text), MESH_OK);
+        assert_int_equal(mesh_invoke(node, &ada, &reply, cart_read, &copy), MESH_OK);
+        assert_string_equal(copy.owner, text);
+        mesh_result_release(&reply);
+    }
+    assert_cart("{:own, <<0>>, \"\", \"\"}",
+                "{:error, {:bad_argument, :own, \"argument 1: the string contains a NUL\"}}");
+}
+
+static void a_zeroed_buffer_takes_a_message(void **store)
+{
+    mesh_buf typed = {0}, untyped = {0};
+    (void)store;
+    assert_int_equal(mesh_build(&typed, mesh_message(cart_count, 1)), MESH_OK);
+    assert_int_equal(mesh_build(&untyped, "{:count, ~i}", 1), MESH_OK);
+    assert_true(mesh_term_equal(mesh_buf_term(&typed), mesh_buf_term(&untyped)));
+    mesh_buf_fini(&typed);
+    mesh_buf_fini(&untyped);
+}
+
 static void every_kind_of_message_invokes_a_method(void **store)
 {
     (void)store;
@@ -337,6 +390,8 @@ static void a_caller_gets_results_and_refusals(void **store)
     assert_int_equal(mesh_castf(node, &meter, mesh_message(meter_add, INT64_MAX, 0)), MESH_EINVAL);
     assert_int_equal(mesh_invoke(node, &ada, NULL, cart_divide, NAN, 1, NULL), MESH_EINVAL);
     assert_int_equal(mesh_invoke(node, NULL, &reply, meter_reset), MESH_EINVAL);
+    assert_int_equal(mesh_invoke(node, &ada, NULL, cart_peek, false, NULL), MESH_EREFUSED);
+    assert_int_equal(mesh_invoke(node, &ada, NULL, cart_peek, true, NULL), MESH_OK);
     assert_true(sum == 5 && count == 9);
     assert_int_equal(mesh_invoke(node, &meter, NULL, meter_add, 1, UINT64_MAX - 1, &sum), MESH_OK);
     assert_true(sum == UINT64_MAX);
@@ -437,6 +492,39 @@ static void an_untyped_module_has_the_same_members(void **store)
     (void)mesh_test_call(node, "shop", "Shelf", "b", ":constant");
 }
 
+static void shelf_terminate(mesh_process *self, void *state, mesh_term reason)
+{
+    (void)self;
+    (void)reason;
+    mesh_struct_free(mesh_struct(shelf_fields, (struct shelf *)state));
+}
+
+static int fill_in_task(mesh_node *here, void *shelf)
+{
+    (void)here;
+    return mesh_match(mesh_constant("%{label: \"of a task\"}"), "~m", mesh_struct(shelf_fields, (struct shelf *)shelf));
+}
+
+static void a_struct_that_nothing_copies_owns_its_strings(void **store)
+{
+    const mesh_module module = {.size = sizeof module,
+                                .name = "Shelf",
+                                .state_size = sizeof(struct shelf),
+                                .handle_call = shelf_handle_call,
+                                .terminate = shelf_terminate};
+    struct shelf shelf = {0};
+    mesh_task *task;
+    (void)store;
+    assert_int_equal(mesh_spawn(node, fill_in_task, &shelf, &task), MESH_OK);
+    assert_int_equal(mesh_await(task, 0, NULL), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    (void)mesh_test_call(node, "shop", "Shelf", "a", "{:set, %{label: \"top\"}}");
+    (void)mesh_test_call(node, "shop", "Shelf", "b", "{:set, %{label: \"low\"}}");
+    assert_shelf(":read", "%{corners: [0, 0], keys: [], label: \"top\", owned: nil}");
+    assert_string_equal(shelf.label, "of a task");
+    mesh_struct_free(mesh_struct(shelf_fields, &shelf));
+}
+
 /* ---- Mistakes ---- */
 
 static void assert_crash(const char *how, const char *reason)
@@ -468,9 +556,9 @@ static void a_method_that_would_lose_data_crashes(void **store)
 
 static void a_checked_node_reports_hazards(void **store)
 {
-    (void)store;
     assert_cart("{:scan, true}", "[\"tea\", \"jam\"]");
     assert_cart("{:err, \"none\"}", "7");
+    assert_cart("{:tell, \"\"}", "{:error, :bad_id}");
     assert_int_equal(logged_count("WARN*hazard=*"), 0);
     assert_cart("{:scan, false}", "[\"a\", \"b\"]");
     assert_logged("WARN member points to an earlier row* member=result module=Cart*hazard=ended_view*");
@@ -480,6 +568,10 @@ static void a_checked_node_reports_hazards(void **store)
     assert_logged("WARN method has returned MESH_OK without setting its result method=err*hazard=unset_result*");
     assert_cart("{:err, \"unsaved\"}", "7");
     assert_logged("WARN unsaved member points to memory that ends with its handler member=cached*");
+    mesh_test_crash(node); /* a node reports a hazard once */
+    start(*store, &cart_module, true);
+    assert_cart("{:err, \"added\"}", "0");
+    assert_logged("WARN method has returned MESH_OK without setting its result*");
 }
 
 struct legacy {
@@ -516,11 +608,19 @@ static void a_struct_that_owns_memory_is_no_argument_or_element(void **store)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(both_paths_give_the_same_replies),       TEST(arguments_are_read_like_fields),
-        TEST(every_kind_of_message_invokes_a_method), TEST(a_caller_gets_results_and_refusals),
-        TEST(the_strings_of_a_result_last_as_stated), TEST(a_state_survives_a_kill),
-        TEST(an_untyped_module_has_the_same_members), TEST(a_method_that_would_lose_data_crashes),
-        TEST(a_checked_node_reports_hazards),         TEST(a_struct_that_owns_memory_is_no_argument_or_element),
+        TEST(both_paths_give_the_same_replies),
+        TEST(arguments_are_read_like_fields),
+        TEST(every_kind_of_message_invokes_a_method),
+        TEST(a_caller_gets_results_and_refusals),
+        TEST(the_strings_of_a_result_last_as_stated),
+        TEST(a_state_survives_a_kill),
+        TEST(an_untyped_module_has_the_same_members),
+        TEST(a_method_that_would_lose_data_crashes),
+        TEST(strings_of_every_length_arrive),
+        TEST(a_zeroed_buffer_takes_a_message),
+        TEST(a_struct_that_nothing_copies_owns_its_strings),
+        TEST(a_checked_node_reports_hazards),
+        TEST(a_struct_that_owns_memory_is_no_argument_or_element),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

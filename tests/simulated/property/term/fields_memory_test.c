@@ -36,8 +36,9 @@ static struct model {
 
 static struct arena *handler_memory;
 
-static struct arena **memory_of_handler(void)
+static struct arena **memory_of_handler(const void *owner)
 {
+    (void)owner;
     return &handler_memory;
 }
 
@@ -69,7 +70,12 @@ static bool change(uint64_t *seed, struct library *l)
     case 0:
         *shelf = l->shelves.items[other];
         *expected = model.shelves[other];
-        return false;
+        if (at == other || random_below(seed, 2) == 0)
+            return false;
+        l->shelves.items[other].count = 0; /* the elements have moved, and the first list starts anew */
+        mesh_push(&l->shelves.items[other], (struct book){"", "next"});
+        model.shelves[other] = (struct model_shelf){1, {"next"}};
+        return true;
     case 1:
         *shelf = (struct books){.items = (struct book *)constant, .count = 1};
         *expected = (struct model_shelf){1, {"constant"}};
@@ -185,21 +191,35 @@ static void memory_follows_the_size_of_the_state(void **state)
     destroy_library(l);
 }
 
-/* LeakSanitizer cannot show this, since the library keeps a pointer to the memory. */
-static void a_plain_thread_has_its_memory_until_it_frees_the_struct(void **state)
+static void read_library(struct library *l)
+{
+    const mesh_term term = mesh_constant("%{motto: \"first\", shelves: [[%{title: \"a\"}], []]}");
+    assert_int_equal(mesh_match(term, "~m", mesh_struct(library_fields, l)), MESH_OK);
+}
+
+/* The sanitizers find a value that is freed too early, or never. */
+static void outside_a_handler_a_struct_owns_its_values(void **state)
 {
     struct library l = {0};
-    const mesh_term term = mesh_constant("%{motto: \"first\", shelves: [[%{title: \"a\"}]]}");
     (void)state;
-    assert_int_equal(mesh_match(term, "~m", mesh_struct(library_fields, &l)), MESH_OK);
-    const char *first = l.motto;
-    assert_int_equal(mesh_match(mesh_constant("%{motto: \"second\"}"), "~m", mesh_struct(library_fields, &l)), MESH_OK);
-    mesh_push(&l.shelves, (struct books){0});
-    assert_string_equal(first, "first");
-    assert_non_null(*fields_memory_for(&l));
+    read_library(&l);
+    const size_t before = mallinfo2().uordblks;
+    for (int i = 0; i < 1000; i++) {
+        read_library(&l);
+        for (int j = 0; j < 20; j++)
+            mesh_push(&l.shelves.items[1], (struct book){"", "a literal"});
+    }
+    assert_in_range(mallinfo2().uordblks, 0, before + 20000);
+    struct library moved = l;
+    l = (struct library){0};
+    read_library(&l);
+    mesh_struct_free(mesh_struct(shelves_fields, &l.shelves)); /* it has the address of its struct */
+    assert_string_equal(l.motto, "first");
     mesh_struct_free(mesh_struct(library_fields, &l));
-    assert_null(*fields_memory_for(&l));
     assert_null(l.motto);
+    mesh_push(&moved.shelves, (struct books){0});
+    assert_string_equal(moved.shelves.items[0].items[0].title, "a");
+    mesh_struct_free(mesh_struct(library_fields, &moved));
 }
 
 struct big {
@@ -229,7 +249,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_state_keeps_what_was_assigned),
         cmocka_unit_test(memory_follows_the_size_of_the_state),
-        cmocka_unit_test(a_plain_thread_has_its_memory_until_it_frees_the_struct),
+        cmocka_unit_test(outside_a_handler_a_struct_owns_its_values),
         cmocka_unit_test(a_short_term_cannot_take_unbounded_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
