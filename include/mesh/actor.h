@@ -159,8 +159,8 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
 /* The macros that take a pattern expand its arguments several times, and would repeat each error. So mesh_message pads
  * its count with a name that MESH_PICK_ (mesh/pattern.h) then selects, and that passes the arguments on as they are.
  * Without parentheses, that name is a constant. */
-enum { MESH_READY_ };
 #define MESH_READY_(f, ...) f##READY_(__VA_ARGS__)
+enum { MESH_READY_ };
 #define MESH_ARG_READY_(...) __VA_ARGS__
 #define MESH_FORMAT_READY_(function, n, types, spare, leading, ...) function(NULL, MESH_LIST_ leading, __VA_ARGS__)
 #define MESH_PADDING_ MESH_READY_, MESH_READY_, MESH_READY_, MESH_READY_, MESH_READY_, MESH_READY_, MESH_READY_,       \
