@@ -17,7 +17,7 @@ for top in src include tests scripts bench examples; do
     [ ! -d $top ] || find $top \( -name '.*' -o -name '*~' -o -name corpus -o -name __pycache__ \) -prune -o -type f -print
 done | LC_ALL=C sort | awk '
     BEGIN {
-        part("base", "", "util calendar term placement containers json schema web")
+        part("base", "", "util calendar containers term placement json schema web")
         part("store", "base", ".")
         part("cluster", "base", "shards elixir")
         part("actor", "base store", "loader trace runtime state durable fetch supervisor live inspect")

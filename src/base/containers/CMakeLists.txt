@@ -1,4 +1,5 @@
 mesh_sources(
+    arena.c
     backoff.c
     context.c
     fair_queue.c

@@ -14,7 +14,6 @@ mesh_helper_sources(
     defs/stat_defs.c
     utf8.c)
 mesh_sources(
-    arena.c
     build_id.c
     clock.c
     threads/completion.c

@@ -35,9 +35,9 @@ mesh_sources(
     store_errors.c
     supervisor.c
     table.c
-    test.c
-    test_clients.c
-    test_fetches.c
+    test/test.c
+    test/test_clients.c
+    test/test_fetches.c
     tls.c
     trace.c
     transfer.c

@@ -11,11 +11,11 @@
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/scratch.h"
+#include "base/containers/arena.h"
 #include "base/term/fields/memory.h"
 #include "base/term/fields/method.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
-#include "base/util/arena.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
 

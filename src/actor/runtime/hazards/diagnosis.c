@@ -9,7 +9,7 @@
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/typed/scratch.h"
-#include "base/util/arena.h"
+#include "base/containers/arena.h"
 #include "base/util/clock.h"
 #include "base/util/minmax.h"
 #include "base/util/reason.h"

@@ -16,11 +16,11 @@
 #include "actor/runtime/typed/pointers.h"
 #include "actor/runtime/typed/scratch.h"
 #include "actor/runtime/typed/typed_state.h"
+#include "base/containers/arena.h"
 #include "base/json/convert_typed_read.h"
 #include "base/schema/type_graph.h"
 #include "base/term/fields/method.h"
 #include "base/term/local_buf.h"
-#include "base/util/arena.h"
 
 enum {
     METHODS_NONE = -1,         /* in the place of an error: the message names no method */

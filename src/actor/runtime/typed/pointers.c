@@ -8,10 +8,10 @@
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/scratch.h"
+#include "base/containers/arena.h"
 #include "base/containers/stack.h"
 #include "base/term/fields/memory.h"
 #include "base/term/pattern.h"
-#include "base/util/arena.h"
 #include "base/util/log/log.h"
 
 enum { POINTERS_VIEWS_MAX = 256 }; /* that one callback keeps. A mistake in a loop shows in its first rounds */

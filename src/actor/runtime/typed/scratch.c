@@ -4,8 +4,8 @@
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "base/containers/arena.h"
 #include "base/term/fields/memory.h"
-#include "base/util/arena.h"
 
 struct scratch *scratch_of(struct coroutine *c)
 {

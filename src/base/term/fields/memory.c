@@ -7,8 +7,8 @@
 
 #include <mesh/actor.h>
 
+#include "base/containers/arena.h"
 #include "base/util/alloc.h"
-#include "base/util/arena.h"
 #include "base/util/bytes.h"
 #include "base/util/hash_table.h"
 #include "base/util/threads/lock.h"

@@ -11,11 +11,11 @@
 
 #include <mesh/clients.h>
 
+#include "base/containers/arena.h"
 #include "base/term/elixir_values.h"
 #include "base/term/fields/fields.h"
 #include "base/term/fields/memory.h"
 #include "base/term/local_buf.h"
-#include "base/util/arena.h"
 #include "base/util/bytes.h"
 #include "base/util/load.h"
 

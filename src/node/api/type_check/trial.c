@@ -8,12 +8,12 @@
 
 #include "actor/loader/canary.h"
 #include "actor/runtime/classes.h"
+#include "base/containers/arena.h"
 #include "base/term/fields/method.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/term/snapshot.h"
 #include "base/util/alloc.h"
-#include "base/util/arena.h"
 #include "base/util/bytes.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/quote.h"

@@ -4,8 +4,8 @@
 
 #include <mesh/actor.h>
 
+#include "base/containers/arena.h"
 #include "base/term/fields/memory.h"
-#include "base/util/arena.h"
 #include "support/check.h"
 #include "support/random.h"
 

@@ -1,5 +1,5 @@
 /* Arena: see arena.h. */
-#include "base/util/arena.h"
+#include "base/containers/arena.h"
 
 #include <stdlib.h>
 
