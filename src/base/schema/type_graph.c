@@ -20,12 +20,21 @@ static const struct {
   type_graph_string = {.shape.kind = MESH_SHAPE_STRING_},
   type_graph_converted = {.details = {.flags = MESH_SHAPE_HAND_WRITTEN_, .type_name = "MESH_CONVERT"}};
 
+/* A C++ class has one shape as a state and another as a value. Only a schema has the flag in which they differ. */
+static bool type_graph_is_node(const struct type_graph *g, const struct type_graph_node *n, enum type_graph_form form,
+                               const void *data)
+{
+    const mesh_shape *a = n->data, *b = data;
+    return n->form == form &&
+           (a == b || (form == TYPE_GRAPH_SHAPE && !g->is_schema && a->layout != NULL && a->layout == b->layout));
+}
+
 /* Adds a part to the current type, and queues the part's type if it is new. A table has the name of its first use. */
 static void type_graph_part(struct type_graph *g, const char *label, enum type_graph_form form, const void *data,
                             const char *name)
 {
     struct type_graph_node *n = &g->root, *to = g->current;
-    for (; n->form != form || n->data != data; n = n->next) {
+    for (; !type_graph_is_node(g, n, form, data); n = n->next) {
         if (n->index + 1 == MESH_DESCRIPTION_MAX_TYPES) {
             g->problem = "it has more than 2048 types and methods";
             return;
