@@ -27,17 +27,19 @@ static const struct catalog_part *compare_declared(const struct catalog_type *ty
     return NULL;
 }
 
-/* Returns the new member that is most likely the renamed `gone`, or NULL. */
+/* Returns the member that is most likely the renamed `gone`, or NULL. It is a new one, or the same one without its
+ * MESH_RENAMED, whose present label the older build has only read. */
 static const struct catalog_part *compare_successor(const struct compare_pair *at, const struct catalog_part *gone,
                                                     const bool *is_new)
 {
     const struct catalog_part *best = NULL;
     for (uint32_t i = 0, best_score = 0; i < at->next->count; i++) {
         const struct catalog_part *p = &at->next->parts[i];
-        const uint32_t score = 1u + 8u * (strcmp(p->declared, gone->declared) == 0) +
-                               4u * (schema_hash(p->type) == schema_hash(gone->type)) +
+        const bool is_same = strcmp(p->declared, gone->declared) == 0;
+        const struct catalog_part *older = is_same ? compare_reader(at->saved, p->label) : NULL;
+        const uint32_t score = 1u + 8u * is_same + 4u * (schema_hash(p->type) == schema_hash(gone->type)) +
                                2u * (p->type->kind == gone->type->kind) + (i == gone - at->saved->parts);
-        if (is_new[i] && score > best_score) {
+        if ((is_new[i] || (older != NULL && older->declared[0] == '\0')) && score > best_score) {
             best = p;
             best_score = score;
         }
