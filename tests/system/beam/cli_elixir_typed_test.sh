@@ -2,8 +2,8 @@
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
 # Tests calls from Elixir to typed modules, with a key, a timeout and a trace, and with payloads that nest too deeply.
 # Exits with 77 if Elixir is not installed.
-#   cli_elixir_typed_test.sh MESH SHELF CHECKOUT MIRROR BAG
-# SHELF: shelf.c; CHECKOUT: the C++ modules of examples/checkout; MIRROR: mirror.cpp; BAG: bag.cpp
+#   cli_elixir_typed_test.sh MESH SHELF CHECKOUT MIRROR BAG DEPOT
+# SHELF: shelf.c; CHECKOUT: the C++ modules of examples/checkout; MIRROR: mirror.cpp; BAG: bag.cpp; DEPOT: depot.c
 . "$(dirname "$0")/../../support/lib.sh"
 command -v elixir >/dev/null || skip "there is no elixir"
 
@@ -14,7 +14,7 @@ export ERL_EPMD_PORT ERL_EPMD_ADDRESS MESH_COOKIE
 "$program" epmd >"$dir/epmd.log" 2>&1 &
 await test -s "$dir/epmd.log"
 
-"$program" run --name c@127.0.0.1 --module "$2" --module "$3" --module "$4" --module "$5" \
+"$program" run --name c@127.0.0.1 --module "$2" --module "$3" --module "$4" --module "$5" --module "$6" \
     --store "$dir/shop.db" --capability shop >"$dir/c.out" 2>"$dir/c.err" &
 await grep -q 'is ready' "$dir/c.out"
 

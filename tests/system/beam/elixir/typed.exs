@@ -3,6 +3,10 @@ defmodule Item do
   defstruct sku: "tea", kind: :food, price: 3
 end
 
+defmodule Place do
+  defstruct city: "Oslo", floor: -2
+end
+
 defmodule Typed do
   @c :"c@127.0.0.1"
   @d :"d@127.0.0.1"
@@ -15,6 +19,7 @@ defmodule Typed do
     keywords()
     collections()
     times()
+    typed_c()
 
     for node <- [@c, @d] do
       key(node)
@@ -89,6 +94,31 @@ defmodule Typed do
     {3_723_000_004, :microsecond} = echo(fine: ~T[01:02:03.000004])
     if Code.ensure_loaded?(Duration), do: [{90, :minute}] = echo(waits: [struct!(Duration, hour: 2, minute: -30)])
     {:error, {:bad_argument, :echo, "argument 1.fine: expected duration, got a DateTime"}} = echo(fine: now)
+  end
+
+  # A BEAM sends a list of small integers as a string.
+  @spec typed_c() :: term
+  defp typed_c do
+    "C" = mesh_call(@c, Depot, :language)
+    :ok = mesh_call(@c, Depot, {:move, %Place{}})
+    1 = mesh_call(@d, Depot, {:add, sku: "tea", qty: 2})
+    2 = mesh_call(@c, Depot, {:add, []})
+    0 = mesh_call(@c, Depot, {:stack, 1, 70_000})
+    %{place: %{city: "Oslo", floor: -2}, items: items, shelves: [0, 70_000, 0]} = mesh_call(@d, Depot, :look)
+    [%{sku: "tea", qty: 2}, %{sku: "", qty: 1}] = items
+
+    for numbers <- [[], ~c"abc", [0, 255], [1, 256, -1], Enum.to_list(1..1000)] do
+      ^numbers = mesh_call(@c, Depot, {:reverse, Enum.reverse(numbers)})
+    end
+
+    parcel = mesh_call(@c, Depot, {:echo, size: ~c"abc", route: [%Place{}, [city: "Rome"]]})
+    %{size: ~c"abc", route: [%{city: "Oslo", floor: -2}, %{city: "Rome", floor: 1}]} = parcel
+
+    {:error, {:bad_quantity, 0}} = mesh_call(@d, Depot, {:add, qty: 0})
+    {:error, {:unknown_method, :steal}} = mesh_call(@c, Depot, :steal)
+    {:error, {:bad_argument, :add, "argument 1: unknown field " <> _}} = mesh_call(@c, Depot, {:add, %Item{}})
+    {:error, {:bad_argument, :add, "argument 1.sku: expected string" <> _}} = mesh_call(@c, Depot, {:add, sku: ~c"tea"})
+    {:error, {:bad_argument, :echo, "argument 1.size: expected 3" <> _}} = mesh_call(@c, Depot, {:echo, size: ~c"ab"})
   end
 
   # Returns one field of a struct in C++, as it has been read and written.
