@@ -1,5 +1,6 @@
 /* Typed actors in C: messages, results, refusals, the copying of states, and the mistakes that are found. */
 #include <math.h>
+#include <unistd.h>
 
 #include <mesh/actor.h>
 #include <mesh_test.h>
@@ -574,6 +575,26 @@ static void a_checked_node_reports_hazards(void **store)
     assert_logged("WARN method has returned MESH_OK without setting its result*");
 }
 
+/* No node is known there, so the line goes to standard error. */
+static void a_string_on_a_plain_thread_is_reported(void **store)
+{
+    char line[256] = "";
+    int ends[2];
+    const int original = dup(STDERR_FILENO);
+    (void)store;
+    assert_int_equal(pipe(ends), 0);
+    dup2(ends[1], STDERR_FILENO);
+    const char *text = mesh_textf("%d apples", 3);
+    const ssize_t len = read(ends[0], line, sizeof line - 1);
+    dup2(original, STDERR_FILENO);
+    assert_true(len > 0 && strstr(line, "string of mesh_textf is never freed") != NULL);
+    assert_string_equal(text, "3 apples");
+    free((void *)text);
+    close(original);
+    close(ends[0]);
+    close(ends[1]);
+}
+
 struct legacy {
     char *text;
 };
@@ -620,6 +641,7 @@ int main(void)
         TEST(a_zeroed_buffer_takes_a_message),
         TEST(a_struct_that_nothing_copies_owns_its_strings),
         TEST(a_checked_node_reports_hazards),
+        TEST(a_string_on_a_plain_thread_is_reported),
         TEST(a_struct_that_owns_memory_is_no_argument_or_element),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
