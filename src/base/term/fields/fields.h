@@ -115,7 +115,7 @@ enum fields_source {
     FIELDS_SAVED,    /* a state that goes to the module's restore */
     FIELDS_FINAL,    /* a state that may be saved again just as it was read */
     FIELDS_WRITTEN,  /* by the test of a conversion */
-    FIELDS_ARGUMENT, /* of a typed method. From here on, the rules and the texts are those of C++ */
+    FIELDS_ARGUMENT, /* of a typed method. From here on, the rules and the texts follow C++ */
     FIELDS_PAYLOAD,  /* the same from a live client, whose [] is no struct */
     FIELDS_REPLY     /* of a typed method; unknown fields are skipped */
 };
