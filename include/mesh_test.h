@@ -7,15 +7,18 @@
  *     mesh_node_stop(node);
  *     mesh_test_end();
  *
+ * Durable modules need a store: keep the result of mesh_test_store, and give it as `store` in the options of each node.
+ * After mesh_test_crash, start a node with the same store, and register the modules and capabilities again.
+ *
  * Between mesh_test_begin and mesh_test_end, nodes started by this thread have no threads of their own, and the clock
  * moves only as described here. Handlers run only inside the functions of this header, and inside the blocking
  * functions of mesh.h, such as mesh_call. When a blocking function has nothing left to run, the clock jumps to the next
  * timer or deadline, so an unanswered call times out without delay. A polling loop must call mesh_test_step to make
  * progress.
  *
- * The runtime is the production one, except that each node has one worker, stuck handlers and fatal signals are not
- * reported, and mesh_blocking runs its function in the test's thread. System functions (time, sleep) use the real
- * clock.
+ * The runtime is the production one, except that each node has one worker, stuck handlers are not reported, fatal
+ * signals only in a strict test, and mesh_blocking runs its function in the test's thread. System functions (time,
+ * sleep) use the real clock.
  *
  * The same seed and the same test produce the same order of events. Seed 0 schedules first in, first out. Any other
  * seed picks the next process at random, as on many cores, so running many seeds finds order-dependent bugs. Messages

@@ -8,6 +8,7 @@
 
 #include "actor/durable/delivery/due.h"
 #include "actor/inspect/waiting.h"
+#include "actor/runtime/crash/crash.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/state/store_adapter.h"
@@ -87,8 +88,19 @@ static void world_print_waits(struct runtime *rt)
     free(waits);
 }
 
+/* A strict test reports fatal signals, but not the abort that follows its own report. */
+static void world_end_strictness(void)
+{
+    struct simulation *s = simulation_here();
+    if (s != NULL && s->is_strict) {
+        s->is_strict = false;
+        crash_uninstall();
+    }
+}
+
 static void world_report(const struct world *world, const char *function, const char *message)
 {
+    world_end_strictness();
     fprintf(stderr, "%s: %s\n", function, message);
     if (world != NULL)
         fprintf(stderr, "  %llu ms after mesh_test_begin(%llu)\n", (unsigned long long)world_now_ms(world),
@@ -433,6 +445,7 @@ void world_destroy(struct world *world)
         world->threads->end();
     wires_destroy(world->wires);
     servers_destroy(world->servers);
+    world_end_strictness();
     simulation_set(NULL);
     mesh_buf_fini(&world->text);
     free(world);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "actor/runtime/actor.h"
+#include "actor/runtime/crash/crash.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
 #include "base/placement/phash2.h"
@@ -21,6 +22,8 @@ void mesh_test_begin(uint64_t seed)
 void mesh_test_strict(void)
 {
     (void)world_here("mesh_test_strict");
+    if (!simulation_here()->is_strict)
+        crash_install();
     simulation_here()->is_strict = true;
 }
 

@@ -81,6 +81,8 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
 static int handle_cast(mesh_process *self, void *state, mesh_term message)
 {
     (void)state;
+    if (IS(":abort"))
+        abort();
     if (IS(":busy"))
         return MESH_EBUSY;
     return IS(":crash") ? mesh_crashf(self, ":bug") : mesh_match(message, "{:credit, _}");
@@ -223,6 +225,16 @@ static void a_logged_mistake_fails_the_test(void **state)
     check(trials, sizeof trials / sizeof *trials);
 }
 
+static void a_fatal_signal_names_the_process(void **state)
+{
+    char printed[4096];
+    (void)state;
+    assert_false(passes(&(struct trial){.setup = PLAIN, .action = CAST, .message = ":abort"}, NULL, printed));
+    assert_non_null(strstr(printed, "crashed by SIGABRT in process module=\"Account\""));
+    assert_false(passes(&(struct trial){.setup = PLAIN, .action = CAST, .message = ":crash"}, NULL, printed));
+    assert_null(strstr(printed, "crashed by"));
+}
+
 static void a_refused_request_fails_the_test(void **state)
 {
     static const struct trial trials[] = {
@@ -318,6 +330,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_logged_mistake_fails_the_test),
+        cmocka_unit_test(a_fatal_signal_names_the_process),
         cmocka_unit_test(a_refused_request_fails_the_test),
         cmocka_unit_test(a_mishandled_reply_fails_the_test),
         cmocka_unit_test(correct_code_and_faults_pass),
