@@ -74,7 +74,7 @@ static void strict_fail(const struct simulation *s, const mesh_log_event *event,
     if (c != NULL && c->self.actor != NULL)
         fprintf(stderr, "  in: %s %.*s\n", c->self.actor->class->module->ops.name, (int)diagnosis_method(c).len,
                 (const char *)diagnosis_method(c).data);
-    if (m->remedy != NULL || name.len == 0)
+    if ((m->remedy != NULL || name.len == 0) && strict_field(event, "hint").len == 0)
         fprintf(stderr, "  remedy: %s\n", m->remedy != NULL ? m->remedy : "see docs/reference/log-messages.md");
     if (name.len > 0)
         fprintf(stderr, "  if it is intended: list %.*s in the module's on_purpose\n", (int)name.len,
