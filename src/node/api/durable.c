@@ -14,6 +14,7 @@
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/callback.h"
+#include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/calendar/cron.h"
 #include "base/term/local_buf.h"
@@ -33,7 +34,8 @@ static int api_durable_check(const mesh_process *self)
 {
     if (self == NULL || self->actor == NULL || !self->actor->class->durable)
         return MESH_EINVAL;
-    return self->coroutine->step != NULL && callback_permits(self->callback, OPERATION_SAVE_MESSAGE) != REFUSE
+    return self->coroutine == state_pins_caller() && self->coroutine->step != NULL &&
+                   callback_permits(self->callback, OPERATION_SAVE_MESSAGE) != REFUSE
                ? MESH_OK
                : MESH_ECONTEXT;
 }
