@@ -13,13 +13,14 @@
  *     MESH_ACTOR(counter);
  *
  * A caller writes mesh_invoke(node, &apples, NULL, counter_add, 1, &total). The messages, replies and states are the
- * terms of a C++ actor: {:add, 1}, 1 and %{total: 1}. Calls, casts, posts, reminders and timers all invoke methods.
+ * terms of a C++ actor: {:add, 1}, 1 and %{total: 1}. Casts, posts, reminders and timers invoke methods too:
+ * mesh_postf(self, &apples, mesh_message(counter_add, 1)).
  *
- * Assign, and never free. A const char *, mesh_bytes, mesh_term or list in the state or in a result may point to
- * anything that is valid when the handler has returned: what an argument points to, a literal, the state, or the memory
- * of mesh_textf and mesh_push. The library then copies it; until then, a list that was assigned shares its elements.
- * A pointer into the state lasts only until then too. A pointer to a local variable, or to an array in a parameter,
- * crashes the process, with a reason that names the member.
+ * Assign, and never strdup or free. A const char *, mesh_bytes, mesh_term or list in the state or in a result may point
+ * to anything that is valid when the handler has returned: what an argument points to, a literal, the state, or the
+ * memory of mesh_textf and mesh_push. The library then copies it; until then, a list that was assigned shares its
+ * elements. A string begins as "", and NULL becomes that too. A pointer into the state lasts only until the handler
+ * returns. One to a local variable, or to an array in a parameter, crashes the process with the member's name.
  *
  * mesh.h does not include this header. In C++ it is empty, and mesh.hpp has the macros of the same names. */
 #ifndef MESH_ACTOR_H
@@ -58,8 +59,12 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  *     (MESH_DEFAULT, name, 1)   any row of mesh/fields.h, without its type. Also (MESH_RENAMED, "old name") */
 #define MESH_FIELDS(tag, ...)                                                                                          \
     MESH_MAP_(MESH_MEMBER_CHECK_, tag, __VA_ARGS__)                                                                    \
-    static const mesh_field tag##_fields[] MESH_UNUSED_ = {                                                            \
-        MESH_MAP_(MESH_MEMBER_, tag, __VA_ARGS__) {.name = #tag, .owner_size = sizeof(struct tag)}}
+    static inline int tag##_clear_padding_(void *mesh_object_, mesh_term mesh_none_ MESH_UNUSED_)                      \
+    {                                                                                                                  \
+        return MESH_CLEAR_PADDING_((struct tag *)mesh_object_);                                                        \
+    }                                                                                                                  \
+    static const mesh_field tag##_fields[] MESH_UNUSED_ = {MESH_MAP_(MESH_MEMBER_, tag, __VA_ARGS__)                   \
+        {.name = #tag, .owner_size = sizeof(struct tag), .convert = tag##_clear_padding_}}
 
 /* MESH_LIST(tag, type) defines struct tag, a growable array that is empty when zeroed, and tag_fields. The type is one
  * that MESH_FIELDS takes, but no array. Its term is a list. To remove elements, lower the count. */
@@ -82,13 +87,14 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
     })
 
 /* MESH_METHODS(tag, "Module", (result, name, (parameter…))…) lists up to 64 methods, each with the types of up to 8
- * parameters. For each it declares the following function, and defines what callers need. So it may stand in a header.
+ * parameters, or (void). For each it declares the following function, and defines what callers need. So it may stand in
+ * a header.
  *
  *     int tag_name(struct tag *state, parameter…, result *out);
  *
  * A type is one that MESH_LIST takes. A method with the result void has no `out`; any other must set it. Only a struct
- * or list there is initialized, with its defaults. The parameter mesh_process * is not a part of the message. A method that
- * is listed as (result, name, (parameter…), const) gets a const state, and its step saves none unless that has a list.
+ * or list there is initialized, with its defaults. The parameter mesh_process * is not a part of the message. A method
+ * that is listed as (result, name, (parameter…), const) gets a const state, which is saved only if it has a list.
  *
  * A method returns MESH_OK, or the result of mesh_refusef or mesh_roll_backf. Any other value crashes the process. So
  * does a post, reminder, table write or broadcast that has failed in it, unless it refuses or rolls back. */
@@ -132,7 +138,7 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  * Calls a method, such as counter_add, like mesh_call. The request may omit its module. Put parentheses around a
  * compound literal in `to`.
  * out: may be NULL, and is absent if the result is void. Its strings and lists last until the calling handler returns.
- * In a task or a plain thread they last until `reply` is released, and only a task may omit that.
+ * Elsewhere they last until `reply` is released; if that is NULL, until the task returns. A plain thread needs a reply.
  * reply: may be NULL. Otherwise it is set as by mesh_call, and after MESH_EREFUSED its value is the reason.
  * Errors: those of mesh_call; MESH_EREFUSED; MESH_ENOMATCH (the reply has another type); MESH_EINVAL (also if an
  * integer does not fit its parameter). */
@@ -155,6 +161,13 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
 
 #define MESH_UNUSED_ __attribute__((unused))
 #define MESH_HIDDEN_ __attribute__((visibility("hidden")))
+
+/* Zeroes the padding of a struct, which tells it from a member without a row, and is MESH_OK. Only gcc can do that. */
+#if __has_builtin(__builtin_clear_padding)
+#define MESH_CLEAR_PADDING_(object) (__builtin_clear_padding(object), MESH_OK)
+#else
+#define MESH_CLEAR_PADDING_(object) ((void)(object), MESH_EINVAL)
+#endif
 
 /* The macros that take a pattern expand its arguments several times, and would repeat each error. So mesh_message pads
  * its count with a name that MESH_PICK_ (mesh/pattern.h) then selects, and that passes the arguments on as they are.

@@ -17,14 +17,14 @@
  *     bool                      true or false
  *     char[N]                   a binary of fewer than N bytes, none of them NUL
  *     const char *, mesh_bytes  a binary; the first without NUL. Assign, and never free (mesh/actor.h)
- *     char *                    a binary without NUL, or nil for NULL. The struct owns it: malloc and free
+ *     char *                    a binary without NUL, or nil for NULL. The struct owns it: malloc and free. It is not
+ *                               for MESH_FIELDS
  *     mesh_term                 any term, or nil if empty. In MESH_FIELDS it is assigned too. In a table that is
  *                               written by hand, the struct owns it: mesh_term_keep and mesh_term_release
  *     an enum (MESH_ENUM)       an atom; a binary is read too
  *     a fixed array             a list of its length; a saved list may be shorter
  *     an array with a count     a list. Elements from the count on are ignored, and own nothing
- *     const char *, mesh_bytes  a binary
- *     a fixed array, MESH_LIST  a list
+ *     a MESH_LIST               a list
  *
  * What a handler reads into a const char *, mesh_bytes or MESH_LIST lasts until it returns, and a module's `fields`
  * then copy what is in the state (mesh/actor.h). Outside a handler, and in a state without `fields`, the struct owns it
@@ -163,7 +163,8 @@ MESH_API void mesh_struct_free(mesh_arg value);
     {MESH_ROW_(T, member, MESH_OF_(T, member)), .kind = _Generic(&MESH_OF_(T, member), mesh_term *: MESH_FIELD_REST_)}
 
 /* A member of any type that is left out on purpose, such as a cache or a timer. In a state, it is zero after each
- * restore. A node that checks its handlers reports a member without a row, unless it fits into the struct's padding. */
+ * restore. A node that checks its handlers reports a member without a row. One that fits into the struct's padding is
+ * found only with MESH_FIELDS and gcc. */
 #define MESH_UNSAVED(T, member) {MESH_ROW_(T, member, __typeof__(MESH_OF_(T, member))), .kind = MESH_FIELD_UNSAVED_}
 
 /* The value of a listed member whose field is missing; in a module's state, also its value before init. member may be

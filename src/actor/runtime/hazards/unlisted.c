@@ -2,6 +2,7 @@
 #include "actor/runtime/hazards/unlisted.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include <mesh/fields.h>
 
@@ -70,6 +71,25 @@ static void unlisted_check_rows(const struct coroutine *c, const mesh_field *row
         hazard_report_in(c, HAZARD_UNLISTED_MEMBER, log_name("type", mesh_str(rows->owner_name)), gap.text);
 }
 
+/* Whether the compiler knows of bytes in a struct that are neither padding nor listed. See MESH_FIELDS. */
+static bool unlisted_is_incomplete(const mesh_field *rows)
+{
+    const mesh_field *end = rows;
+    while (end->kind != MESH_FIELD_END_)
+        end++;
+    if (fields_tag(rows) == NULL || end->convert == NULL)
+        return false;
+    while (rows->owner_size == 0) /* a row without a member */
+        rows++;
+    uint8_t *bytes = memset(must_malloc(end->owner_size), 0xff, end->owner_size);
+    const bool is_known = end->convert(bytes, (mesh_term){0}) == MESH_OK;
+    size_t at = 0;
+    while (at < end->owner_size && (bytes[at] == 0 || unlisted_next(rows, at).begin <= at))
+        at = bytes[at] == 0 ? at + 1 : unlisted_next(rows, at).end;
+    free(bytes);
+    return is_known && at < end->owner_size;
+}
+
 static void unlisted_check_shape(const struct coroutine *c, const mesh_shape_details *details)
 {
     if (details->size <= offsetof(mesh_shape_details, list_members) || details->list_members == NULL)
@@ -85,7 +105,7 @@ OFF_PATH void unlisted_check(const struct coroutine *c, enum type_graph_form for
     type_graph_init_schema(&graph, form, type);
     for (const struct type_graph_node *n = &graph.root; n != NULL; n = n->next) {
         if (n->form == TYPE_GRAPH_TABLE)
-            unlisted_check_rows(c, n->data, false);
+            unlisted_check_rows(c, n->data, unlisted_is_incomplete(n->data));
         else if (n->form == TYPE_GRAPH_SHAPE)
             unlisted_check_shape(c, mesh_shape_details_(n->data));
     }

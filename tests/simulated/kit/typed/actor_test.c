@@ -1,5 +1,6 @@
 /* Typed actors in C: messages, results, refusals, the copying of states, and the mistakes that are found. */
 #include <math.h>
+#include <pthread.h>
 #include <unistd.h>
 
 #include <mesh/actor.h>
@@ -575,6 +576,49 @@ static void a_checked_node_reports_hazards(void **store)
     assert_logged("WARN method has returned MESH_OK without setting its result*");
 }
 
+struct parcel {
+    const char *code;
+    int pin, grams;
+};
+MESH_FIELDS(parcel, code, pin);
+MESH_METHODS(parcel, "Parcel", (int, post_from_thread, (mesh_process *)));
+
+static void *post(void *self)
+{
+    return mesh_postf(self, &ada, mesh_message(cart_count, 1)) == MESH_ECONTEXT ? self : NULL;
+}
+
+int parcel_post_from_thread(struct parcel *p, mesh_process *self, int *is_refused)
+{
+    pthread_t thread;
+    void *result;
+    (void)p;
+    assert_int_equal(pthread_create(&thread, NULL, post, self), 0);
+    assert_int_equal(pthread_join(thread, &result), 0);
+    *is_refused = result != NULL;
+    return MESH_OK;
+}
+
+MESH_ACTOR(parcel, .durable = true);
+
+static void another_thread_cannot_post(void **store)
+{
+    (void)store;
+    assert_int_equal(mesh_register_module(node, &parcel_module), MESH_OK);
+    assert_string_equal(mesh_test_call(node, "shop", "Parcel", "p", ":post_from_thread"), "1");
+}
+
+static void a_member_in_the_place_of_padding_is_found(void **store)
+{
+#if __has_builtin(__builtin_clear_padding)
+    another_thread_cannot_post(store);
+    assert_logged("WARN*type=*parcel*the member after pin*hazard=unlisted_member*");
+#else
+    (void)store;
+    skip();
+#endif
+}
+
 /* No node is known there, so the line goes to standard error. */
 static void a_string_on_a_plain_thread_is_reported(void **store)
 {
@@ -641,6 +685,8 @@ int main(void)
         TEST(a_zeroed_buffer_takes_a_message),
         TEST(a_struct_that_nothing_copies_owns_its_strings),
         TEST(a_checked_node_reports_hazards),
+        TEST(another_thread_cannot_post),
+        TEST(a_member_in_the_place_of_padding_is_found),
         TEST(a_string_on_a_plain_thread_is_reported),
         TEST(a_struct_that_owns_memory_is_no_argument_or_element),
     };
