@@ -140,6 +140,17 @@ void result_check_released(struct runtime *rt)
         hazard_report_named(rt, HAZARD_UNRELEASED_RESULT, "", place, (mesh_bytes){0});
 }
 
+/* Overwrites the memory of result_extend, so that a string which is read after the release says so. */
+static void result_spoil_extension(const struct payload *reply)
+{
+    static const char mark[] = "(released result)";
+    if (reply->block == NULL || atomic_load_explicit(&reply->block->refs, memory_order_acquire) != 1)
+        return;
+    const size_t size = (size_t)((const uint8_t *)reply->data - reply->block->bytes);
+    for (size_t i = 0; i < size; i++)
+        reply->block->bytes[i] = i + 1 < size ? (uint8_t)mark[i % sizeof mark] : 0;
+}
+
 static void result_release_at_home(struct worker *w, struct deferred *p)
 {
     message_unref(w->runtime, w, container_of(p, struct message, arm));
@@ -152,8 +163,10 @@ static OFF_PATH void result_release_slow(struct worker *w, struct coroutine *c, 
     if (c != NULL && m->waiter == WAITER_COROUTINE && pointers_retire(c, payload_bytes(&m->reply)))
         return;
     const bool is_own = c != NULL && result_untrack(c, m), is_row = m->kind == MESSAGE_INFO;
-    if (m->waiter == WAITER_THREAD && m->done_context != NULL)
+    if (m->waiter == WAITER_THREAD && m->done_context != NULL) {
         atomic_fetch_sub_explicit((_Atomic uint64_t *)m->done_context, 1, memory_order_relaxed);
+        result_spoil_extension(&m->reply);
+    }
     if (m->waiter == WAITER_COROUTINE && !is_own) /* another handler releases it when it returns */
         return;
     if (m->waiter == WAITER_COROUTINE && w == NULL && !is_row) {

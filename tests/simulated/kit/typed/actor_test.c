@@ -6,6 +6,7 @@
 #include <mesh/actor.h>
 #include <mesh_test.h>
 
+#include "base/containers/context.h"
 #include "support/check.h"
 #include "support/logged.h"
 #include "support/record.h"
@@ -426,6 +427,9 @@ static void the_strings_of_a_result_last_as_stated(void **store)
     assert_string_equal(copy.items.items[0].sku, "jam");
     assert_int_equal(mesh_match(reply.value, "%{name: \"nobody\"}"), MESH_OK);
     mesh_result_release(&reply);
+#if !defined(CONTEXT_ASAN) && !defined(CONTEXT_TSAN) /* which report the read themselves */
+    assert_string_not_equal(copy.owner, "nobody");
+#endif
     assert_int_equal(mesh_spawn(node, greet_in_task, NULL, &task), MESH_OK);
     assert_int_equal(mesh_await(task, 0, NULL), MESH_OK);
 }
