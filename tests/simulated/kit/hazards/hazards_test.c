@@ -43,7 +43,7 @@ static void check_members(const mesh_field *fields, const char *message, const c
     assert_string_equal(scripted_call(till_node, "Till", "b", message), ":ok");
     if (gap != NULL)
         assert_logged("WARN member is not listed, so its value is not saved type=\"struct seat\" module=Till "
-                      "detail=\"%s*\" hint=\"add MESH_FIELD(*\" hazard=unlisted_member id=\"a\"",
+                      "detail=\"%s*\" hint=\"add it to MESH_FIELDS*\" hazard=unlisted_member id=\"a\"",
                       gap);
     till_end();
 }
