@@ -145,7 +145,9 @@ static OFF_PATH int methods_run(const struct methods_call *call, const mesh_meth
         rc = methods_outcome(call->self, rc);
     if (rc == MESH_OK && row->kind != MESH_FIELD_END_)
         rc = methods_write_result(call, row, frame->result, dead, &result);
-    if (!only_reads)
+    if (only_reads)
+        typed_state_end_reading(call->self, call->state);
+    else
         rc = typed_state_end(call->self, call->state, dead, rc);
     return rc == MESH_OK || rc == MESH_EREFUSED ? methods_answer(call, rc, mesh_buf_term(&result)) : rc;
 }

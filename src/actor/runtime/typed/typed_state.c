@@ -48,16 +48,21 @@ void typed_state_begin(mesh_process *self, void *state)
     s->block = typed_state_block(actor_module(self->actor), state);
 }
 
+void typed_state_end_reading(mesh_process *self, void *state)
+{
+    const struct module *module = actor_module(self->actor);
+    if (self->actor->class->is_checked && scratch_of(self->coroutine)->block != typed_state_block(module, state))
+        guard_report_overrun(self->actor, fields_size(module->declared.fields));
+}
+
 /* A crash that the callback has asked for keeps its reason. */
 int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc)
 {
     const struct module *module = actor_module(self->actor);
     const char *dangling = NULL;
-    if (self->actor->class->is_checked) {
-        if (scratch_of(self->coroutine)->block != typed_state_block(module, state))
-            guard_report_overrun(self->actor, fields_size(module->declared.fields));
+    typed_state_end_reading(self, state);
+    if (self->actor->class->is_checked)
         pointers_check_state(self->coroutine, module->declared.fields, state, dead);
-    }
     if ((module->pointers & FIELDS_COPIED) == 0)
         return rc;
     const int error = fields_keep_state(module->declared.fields, state, dead, &dangling);

@@ -20,6 +20,9 @@ void typed_state_wrap(mesh_module *ops);
 void typed_state_begin(mesh_process *self, void *state);
 int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc);
 
+/* Takes the place of typed_state_end after a callback that only reads. */
+void typed_state_end_reading(mesh_process *self, void *state);
+
 /* Run the module's own handlers between those two. */
 int typed_state_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message);
 int typed_state_handle_cast(mesh_process *self, void *state, mesh_term message);
