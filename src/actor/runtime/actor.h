@@ -41,8 +41,8 @@ struct module {
     struct build build;   /* of the object that has its handlers */
     uint32_t index;
     bool has_spare_state; /* it declares no state, and ops.state_size is LOSSES_SPARE_BYTES: hazards/losses.h */
-    uint8_t pointers; /* those of its fields: base/term/fields/fields.h */
-    bool is_plain;    /* its state has no values to copy, and the node does not check its handlers */
+    uint8_t pointers;     /* those of its fields: base/term/fields/fields.h */
+    bool is_plain;        /* its state has no values to copy, and the node does not check its handlers */
     /* Set by crash_limit_repeats. Relaxed: they publish no data, and a late reader only crashes once more. */
     atomic_bool skips_snapshot, skips_terminate;
     atomic_bool has_checked_members;  /* hazards/unlisted.h. Relaxed likewise */
