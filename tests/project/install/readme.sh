@@ -1,9 +1,10 @@
 #!/bin/sh
-# Extracts the README's first program and its expected output.
+# Extracts the program of the README's section "In your own program", and its expected output.
 #   readme.sh FOLDER    writes readme.c and readme.txt there
 set -eu
 awk -v OUT="$1" '
-    /^```c$/ && !name { name = OUT "/readme.c"; next }
+    /^## In your own program$/ { found = 1 }
+    /^```c$/ && found && !name { name = OUT "/readme.c"; next }
     /^```text$/ && name && !printed { name = OUT "/readme.txt"; printed = reading = 1; next }
     /^```$/ && name { if (printed) exit; reading = 0; ended = 1; next }
     name && (reading || !ended) { print >name }
