@@ -266,9 +266,9 @@ static OFF_PATH int methods_handle_any_call(mesh_process *self, void *state, mes
 /* ---- The fast path: the usual encoding of a method that takes only integers, bytes and short strings ---- */
 
 /* Reads an argument, and returns its end, or NULL. A string is copied to *text, which then points behind it.
- * An empty one belongs in the scratch, where diagnosis_check_request takes it for input. */
-static ON_PATH const uint8_t *methods_read_usual(const mesh_field *row, const uint8_t *term, union methods_frame *frame,
-                                                 uint8_t **text)
+ * The checks for hazards look for it in the scratch instead: those of a checked node, and that for an empty id. */
+static ON_PATH const uint8_t *methods_read_usual(const mesh_process *self, const mesh_field *row, const uint8_t *term,
+                                                 union methods_frame *frame, uint8_t **text)
 {
     void *at = frame->bytes + row->offset;
     if (method_is_word(row))
@@ -280,7 +280,7 @@ static ON_PATH const uint8_t *methods_read_usual(const mesh_field *row, const ui
         __builtin_memcpy(at, &bytes, sizeof bytes);
     } else {
         const size_t room = (size_t)(frame->bytes + sizeof frame->bytes - *text);
-        if (bytes.len == 0 || bytes.len >= room || memchr(bytes.data, 0, bytes.len))
+        if (bytes.len == 0 || bytes.len >= room || self->actor->class->is_checked || memchr(bytes.data, 0, bytes.len))
             return NULL;
         __builtin_memcpy(at, text, sizeof *text);
         *text = bytes_put(*text, bytes.data, bytes.len);
@@ -303,7 +303,7 @@ static ON_PATH const mesh_method *methods_open_usual(mesh_process *self, mesh_te
         const uint8_t *at = message.data + len;
         uint8_t *text = frame->bytes + type->frame_size;
         for (const mesh_field *row = type->parameters; row->kind != MESH_FIELD_END_; row++)
-            if (skipped > 0 || (at = methods_read_usual(row, at, frame, &text)) == NULL)
+            if (skipped > 0 || (at = methods_read_usual(self, row, at, frame, &text)) == NULL)
                 return NULL;
         frame->head.method = type;
         return method;

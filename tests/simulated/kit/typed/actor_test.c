@@ -329,13 +329,14 @@ static void arguments_are_read_like_fields(void **store)
                          "%{qty: 1, sku: \"\"}], name: \"nobody\", note: {:gift, 1}, starts: 1, total: 0}");
 }
 
-/* Short ones have a shortcut on both sides. */
+/* Short ones have a shortcut on both sides, unless the node checks its handlers. */
 static void strings_of_every_length_arrive(void **store)
 {
     char text[300] = "";
     mesh_result reply;
     struct cart copy;
-    (void)store;
+    mesh_test_crash(node);
+    start(*store, &cart_module, false);
     for (size_t len = 0; len < sizeof text - 1; text[len++] = 'a') {
         assert_int_equal(mesh_invoke(node, &ada, NULL, cart_own, text, mesh_str(text), text), MESH_OK);
         assert_int_equal(mesh_invoke(node, &ada, &reply, cart_read, &copy), MESH_OK);
