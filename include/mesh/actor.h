@@ -195,15 +195,16 @@ enum { MESH_READY_ };
     __attribute__((overloadable)) char name(char (*)[2]);                                                              \
     MESH_STRICT_ MESH_FORBID_("-Wdeprecated-declarations")                                                             \
     _Static_assert(sizeof name((char (*)[1 + !!(condition)])0) && (condition), text); MESH_LAX_
-#define MESH_CALLER_(T, name) __attribute__((overloadable)) static inline MESH_UNUSED_ T name
-#define MESH_CALLED_AS_(T, name, text) __attribute__((overloadable, unavailable(text))) T name(const void *, ...);
+#define MESH_CALLER_(T, name, text) __attribute__((overloadable, unavailable(text))) T name(const void *, ...);        \
+    __attribute__((overloadable)) static inline MESH_UNUSED_ T name
+#define MESH_CALLED_AS_(name)
 #define MESH_YIELD_ __auto_type mesh_value_ =
 #define MESH_YIELDED_ mesh_value_;
 #else
 #define MESH_FORBID_(warning) MESH_PRAGMA_(GCC diagnostic error warning)
 #define MESH_CHECK_(name, condition, text) _Static_assert(condition, text);
-#define MESH_CALLER_(T, name) static inline T name##is_
-#define MESH_CALLED_AS_(T, name, text) static __typeof__(name##is_) *const name MESH_UNUSED_ = name##is_;
+#define MESH_CALLER_(T, name, text) static inline T name##is_
+#define MESH_CALLED_AS_(name) static __typeof__(name##is_) *const name MESH_UNUSED_ = name##is_;
 #define MESH_YIELD_
 #define MESH_YIELDED_
 #endif
@@ -372,22 +373,23 @@ enum { MESH_READY_ };
         .module = tag##_name_, .parameters = m##_rows_, .frame_size = sizeof(struct m##_frame_),                       \
         .is_const = _Generic((C int *)0, int *: false, const int *: true)};                                            \
     struct m##_packed_ { struct m##_frame_ frame[1]; };                                                                \
-    MESH_CALLER_(struct m##_packed_, m##_message_)(mesh_node *mesh_method_ MESH_UNUSED_                                \
-        MESH_VALUES_(MESH_OF_CALLER_, m, list))                                                                        \
+    MESH_CALLER_(struct m##_packed_, m##_message_, #m " takes " #list ", except for a mesh_process *")                 \
+        (mesh_node *mesh_method_ MESH_UNUSED_ MESH_VALUES_(MESH_OF_CALLER_, m, list))                                  \
     {                                                                                                                  \
         struct m##_packed_ mesh_packed_ = {{{.head.method = &m##_method_}}};                                           \
         MESH_VALUES_(MESH_PACK_, m, list) return mesh_packed_;                                                         \
     }                                                                                                                  \
-    MESH_CALLED_AS_(struct m##_packed_, m##_message_, #m " takes " #list ", except for a mesh_process *")              \
-    MESH_CALLER_(int, m##_call_)(mesh_node *mesh_node_, const mesh_request *mesh_to_, mesh_result *mesh_reply_,        \
+    MESH_CALLED_AS_(m##_message_)                                                                                      \
+    MESH_CALLER_(int, m##_call_, #m " takes " #list ", except for a mesh_process *, and then a pointer to its "        \
+                 "result, unless that is void; it is " #R)                                                             \
+        (mesh_node *mesh_node_, const mesh_request *mesh_to_, mesh_result *mesh_reply_,                                \
         int mesh_method_ MESH_UNUSED_ MESH_VALUES_(MESH_OF_CALLER_, m, list) MESH_RESULT_(MESH_OUT_OF_CALLER_, m, R))  \
     {                                                                                                                  \
         struct m##_packed_ mesh_packed_ = {{{.head.method = &m##_method_}}};                                           \
         MESH_VALUES_(MESH_PACK_, m, list) MESH_RESULT_(MESH_PACK_RESULT_, m, R)                                        \
         return mesh_invoke_frame(mesh_node_, mesh_to_, mesh_reply_, &mesh_packed_.frame->head);                        \
     }                                                                                                                  \
-    MESH_CALLED_AS_(int, m##_call_, #m " takes " #list ", except for a mesh_process *, and then a pointer to its "     \
-                    "result, unless that is void; it is " #R)
+    MESH_CALLED_AS_(m##_call_)
 
 /* Its row in the module's methods, and the statement that calls it with a frame. */
 #define MESH_DESCRIBE_(tag, m) MESH_METHOD_(MESH_DESCRIBE_ONE_, tag, m)
