@@ -65,7 +65,8 @@ int step_pass_on(struct script_step *s, int error)
         run_note(USES_RETURNED_ERRORS);
     if (verdict != VERDICT_SURVIVES)
         run_note(FAULT_BUGS);
-    custody_on_error(s->process, s->self, rc, verdict);
+    /* The refusal undoes a durable step, and terminate then gets the error, during an ending too. */
+    custody_on_error(s->process, s->self, rc, may_blame_client(s) && is_durable(s->process) ? VERDICT_EITHER : verdict);
     version_at(*s->state)->is_boundary |=
         (verdict != VERDICT_CRASHES || may_blame_client(s)) && !is_durable(s->process);
     return step_return_error(s, rc);
