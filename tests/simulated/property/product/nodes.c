@@ -27,6 +27,7 @@
 #include "simulated/property/product/applications/counters.h"
 #include "simulated/property/product/applications/team.h"
 #include "simulated/property/product/browsers.h"
+#include "simulated/property/product/endings/casts.h"
 #include "simulated/property/product/faults.h"
 #include "simulated/property/product/fetches/provider.h"
 #include "simulated/property/product/logs.h"
@@ -388,8 +389,10 @@ void nodes_remove_capabilities(struct node *node, bool all)
 {
     static const char *const names[] = {TEAM, CAPABILITY, COUNTERS};
     run_trace("n%d removes %s", node->number, all ? "its capabilities" : "the team");
-    if (nodes_count(NODE_SERVING) == 1)
+    if (nodes_count(NODE_SERVING) == 1) {
         team_on_outage();
+        casts_on_last_removal();
+    }
     node->has_left_before = true;
     (void)mesh_unregister_capabilities(node->handle, names, all ? 3 : 1);
     mesh_test_advance(run_duration(REMOVAL_MAX_MS));

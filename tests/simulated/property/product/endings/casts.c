@@ -75,6 +75,12 @@ static bool may_be_under_way(const struct cast *c)
     return c->sent_ms >= since_ms;
 }
 
+void casts_on_last_removal(void)
+{
+    for (struct cast *c = casts; c < casts + ledger.count; c++)
+        c->may_be_discarded |= c->who >= FIRST_MEMBER && may_be_under_way(c);
+}
+
 void casts_on_fault(uint64_t until_ms)
 {
     ledger.excused_until_ms = max_u64(ledger.excused_until_ms, until_ms);

@@ -26,6 +26,9 @@ void casts_on_handled(uint32_t cast, bool has_effect);
 /* Even a smooth plan may discard it, for example because its module is absent. */
 void casts_allow_discard(uint32_t cast);
 
+/* The same for the casts that are on their way to the team when its last node removes it. */
+void casts_on_last_removal(void);
+
 /* Excuses the casts that are under way, and those accepted until then. */
 void casts_on_fault(uint64_t until_ms);
 
