@@ -13,6 +13,7 @@
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/process/process.h"
+#include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
@@ -226,6 +227,7 @@ const char *agenda_check(struct gate *g)
     struct process_info info;
     uint64_t now_ms, wake_ms;
     if (g->rows == NULL || g->has_ended || gate_is_busy(g) || gate_is_stale(g) ||
+        closing_delays_wakeup(rt, g->class, gate_id(g).id) ||
         !due_find_wakeup(rt, g->class, gate_id(g).id, &now_ms, &wake_ms))
         return NULL;
     const bool may_be_stale = g->loaded.count > 0 || quarantine_since_unclean_ms(rt) != UINT64_MAX;

@@ -264,8 +264,7 @@ bool due_find_wakeup(struct runtime *rt, struct class *class, mesh_bytes id, uin
     struct local_shard *shard = shard_lock(class->capability, phash2_range(id, class->capability->shards));
     const bool is_served = shard->held && !shard->guarded; /* the end of a guard brings a poll */
     spin_unlock(&shard->lock);
-    return is_served && !is_busy && !atomic_load_explicit(&rt->stopping, memory_order_relaxed) &&
-           !closing_delays_wakeup(rt, class, id);
+    return is_served && !is_busy && !atomic_load_explicit(&rt->stopping, memory_order_relaxed);
 }
 
 void due_poll_soon(struct runtime *rt)

@@ -51,7 +51,7 @@ void due_wake(struct runtime *rt, struct class *class, mesh_bytes id);
 void due_poll_after(struct runtime *rt, uint64_t delay_ms);
 
 /* For agenda_check: sets the scheduler's Unix time, and that of the next poll or wake-up of a process. False: it is
- * polling or waking now, does not serve that process, or postpones its work while its capability closes. */
+ * polling or waking now, or does not serve that process. */
 bool due_find_wakeup(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t *now_ms, uint64_t *at_ms);
 
 /* Schedules a poll, because shards or modules were added. Does nothing without a store. Thread-safe. */
