@@ -110,6 +110,9 @@ static void on_deletion(int process, int node, const struct gate *gate)
     run_trace("[%c] is deleted at v%u", letter_of(process), last->number);
     EXPECT(last->request == END_FORGET || !is_confirmed || p->may_be_deleted, "%c has been deleted at v%u",
            letter_of(process), last->number);
+    FOR_EACH_OP () /* the unsaved casts of a failed handler are discarded with its step */
+        if (last->has_failed && last->op != NULL && op->cause == last->op && version_at(op->origin)->rank == 0)
+            op->is_accepted = false;
     commit(process, last->number);
     FOR_EACH_OP ()
         op->is_cancelled |= op->via == VIA_REMINDER && op->process == process && op_is_pending(op);

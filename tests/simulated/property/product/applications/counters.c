@@ -151,8 +151,11 @@ void counters_start_stream(void)
 
 /* ---- Handlers ---- */
 
+/* The current build is also that of a node that is still starting. */
 static bool all_builds_are_awake(void)
 {
+    if (!counters.current.is_awake || counters.current.is_absent)
+        return false;
     FOR_EACH_NODE (NODE_STOPPING)
         if (!counters.builds[node->number].is_awake || counters.builds[node->number].is_absent)
             return false;
@@ -387,6 +390,7 @@ void counters_complete_builds(void)
             register_build(node);
         counters.builds[node->number].is_absent = false;
     }
+    counters.current.is_absent = false;
 }
 
 /* ---- Checks at rest ---- */
