@@ -66,13 +66,13 @@ struct rows {
     bool incomplete;                     /* the store has more rows: evicted marks, or parts unknown to this release */
     bool keys_incomplete;                /* the store may have more keys */
     bool affects_agenda;                 /* a due time may have changed since agenda_settle */
-    bool has_renewal;                    /* a step that may be unsaved has set a reminder without changing its row */
     uint32_t due_letters;                /* the dead letters whose retry is requested */
     uint32_t waiting;                    /* the fetches that rows_set_waiting has marked */
     uint32_t reservations;               /* of posts, among the attempts in the table */
     uint32_t anchored;                   /* the rows that need the anchor */
     uint32_t kept_marks;                 /* those that the last eviction left, because they were unsaved */
     uint64_t expiry_ms;                  /* no key in the table expires earlier; keys_expire raises it */
+    uint64_t ahead_version;              /* the count of the version on which due work may run unsaved, or 0 */
     uint64_t key_bytes;                  /* of the names and values of the keys in the table */
 };
 

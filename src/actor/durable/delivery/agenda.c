@@ -62,6 +62,17 @@ static void agenda_schedule(struct runtime *rt, struct class *class, mesh_bytes 
         due_add(rt, class, id, at_ms);
 }
 
+/* A handler may act outside Mesh on all that it finds in the state, so it waits for the saves of all earlier steps. A
+ * fetch acts only after its claim is saved. Skipping the work instead would starve it in a process that is busy. */
+static void agenda_await_saves(struct step *s, const struct store_row *row)
+{
+    struct gate *g = s->gate;
+    if (!rows_is_unsaved(row) && (row->part == STORE_FETCH || g->version.count == g->rows->ahead_version))
+        return;
+    gate_wait(g, s->coroutine->worker, s->coroutine);
+    g->rows->ahead_version = g->version.count;
+}
+
 enum fate agenda_handle(struct step *s, struct message *m)
 {
     struct coroutine *c = s->coroutine;
@@ -73,12 +84,8 @@ enum fate agenda_handle(struct step *s, struct message *m)
     const struct agenda_item next = agenda_next(s->gate, s->woken_ms);
     if (next.source == NULL || next.at_ms > s->woken_ms) /* a poll may have found keys that are not in memory */
         return keys_expire(s, m, NULL);
-    /* A handler may act outside Mesh, so it must not run before the step that has set its row is saved. Skipping the
-     * row instead of waiting would starve a reminder that every message sets again. */
-    if (next.row != NULL && (rows_is_unsaved(next.row) || s->gate->rows->has_renewal)) {
-        gate_wait(s->gate, c->worker, c);
-        s->gate->rows->has_renewal = false;
-    }
+    if (next.row != NULL)
+        agenda_await_saves(s, next.row);
     if (gate_is_stale(s->gate))
         return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
     return next.source->run(s, m, next.row);
@@ -154,6 +161,8 @@ void agenda_settle(struct step *s)
         next.at_ms = now_ms + (s->delivery != NULL ? s->delivery->wait_ms : AGENDA_RETRY_MS);
     const bool runs_ahead = next.at_ms <= now_ms && next.row != NULL && agenda_may_run_ahead(s, next.row) &&
                             agenda_wake_now(s->coroutine->worker, process);
+    if (runs_ahead && g->rows->ahead_version == g->version.count)
+        g->rows->ahead_version += rows_are_changed(g->rows);
     if (has_worked)
         g->rows->affects_agenda = false;
     if (fetch_hooks_have_waiters(&g->runtime->fetches))

@@ -145,7 +145,7 @@ static int reminders_schedule(struct coroutine *c, mesh_bytes name, uint64_t at_
         callback_is_start(&c->self) && pending->due_ms <= now_ms && !rows_is_of_step(rows, pending);
     const bool has_same_time = pending->due_ms == due_ms || (fires_first && due_ms <= now_ms);
     if (has_same_time && reminders_row_has(pending, every, message)) { /* it keeps its attempts and its key */
-        rows->has_renewal |= !callback_is_start(&c->self);             /* a start has only saved state */
+        rows->ahead_version = 0;
         return delivery_drop_row(rows, LETTER_SUCCESSOR, name);
     }
     if (callback_is_start(&c->self) && !fires_first && due_ms > pending->due_ms && mesh_match(every, "0") != MESH_OK &&

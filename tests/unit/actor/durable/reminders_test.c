@@ -397,13 +397,15 @@ static void a_repeat_waits_for_the_save_of_the_previous_one(void **state)
 static struct {
     struct fake *fake;
     uint64_t at_ms, every_ms;
+    bool sets_once;            /* only the first order after a charge sets it */
     uint64_t charged, unsaved; /* orders */
 } shop;
 
 static int shop_order(mesh_process *self, void *state, mesh_term message)
 {
     (void)message;
-    ++*(uint64_t *)state;
+    if (++*(uint64_t *)state > shop.charged + 1 && shop.sets_once)
+        return MESH_OK;
     return mesh_remindf(self, "charge", shop.at_ms, shop.every_ms, "nil");
 }
 
@@ -417,7 +419,7 @@ static int shop_charge(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-static void a_reminder_that_is_set_again_fires_after_that_save(void **state)
+static void a_reminder_fires_after_the_saves_of_earlier_steps(void **state)
 {
     enum { ORDERS = 200 };
     const mesh_module module = {.size = sizeof module,
@@ -430,13 +432,14 @@ static void a_reminder_that_is_set_again_fires_after_that_save(void **state)
                                 .durable = true};
     const mesh_request to = {.capability = "home", .module = "Shop", .id = mesh_str("a")};
     (void)state;
-    for (int i = 0; i < 8; i++) {
+    for (int i = 0; i < 16; i++) {
         struct shelf s = {.apart = false};
         shelf_open(&s, (i & 1) != 0);
         assert_int_equal(mesh_register_module(s.node, &module), MESH_OK);
         shop.fake = &s.fake;
         shop.at_ms = (i & 2) != 0 ? clock_wall_ms() + ORDERS / 2 : 0;
         shop.every_ms = (i & 4) != 0 ? 3600000 : 0;
+        shop.sets_once = (i & 8) != 0;
         shop.charged = shop.unsaved = 0;
         for (int n = 0; n < ORDERS; n++) {
             assert_int_equal(mesh_castf(s.node, &to, ":order"), MESH_OK);
@@ -756,7 +759,7 @@ int main(void)
         cmocka_unit_test_setup(a_failed_reminder_keeps_the_unsaved_steps_before_it, burst_reset),
         cmocka_unit_test_setup(only_one_outside_effect_is_repeated_after_a_refused_save, burst_reset),
         cmocka_unit_test_setup(a_repeat_waits_for_the_save_of_the_previous_one, burst_reset),
-        cmocka_unit_test(a_reminder_that_is_set_again_fires_after_that_save),
+        cmocka_unit_test(a_reminder_fires_after_the_saves_of_earlier_steps),
         cmocka_unit_test(a_poll_that_pauses_lists_each_page_once),
         cmocka_unit_test(reminders_wake_a_passivated_process),
         cmocka_unit_test(reminders_survive_a_node_restart),
