@@ -127,6 +127,8 @@ struct version *step_change(struct script_step *s)
     struct version *v = version_add(s->process, *s->state);
     const struct node *node = nodes_find(s->node);
     v->op = s->op;
+    v->is_start = s->site == SITE_START;
+    v->is_reminder = s->is_reminder;
     *s->state = v->number;
     if (journals_is_typed(s->process) && s->site < SITE_SNAPSHOT)
         journals_add((struct journal *)s->state, v);
@@ -290,6 +292,8 @@ static int post(struct script_step *s)
 
 static int remind(struct script_step *s)
 {
+    if (s->site < SITE_SNAPSHOT && run_one_in(2))
+        return schedules_set_flush(s);
     struct op *op = step_add_op(s, VIA_REMINDER, s->process);
     op->due_ms = run_one_in(4) ? 0 : mesh_now_ms() + run_duration(REMIND_MAX_MS);
     const int rc = SEND_OP(op, mesh_remindf, s->self, op->name, op->due_ms, 0);

@@ -20,6 +20,7 @@ struct script_step {
     struct op *op; /* or NULL */
     enum site site;
     int failed_effect; /* the first error of a post, a reminder, a write or a broadcast */
+    bool is_reminder;  /* it handles one */
     bool may_split;    /* it is a handler, and consumes no key, post or reminder */
     bool has_output;   /* so that a wait ends the step, if it may */
     bool is_void;      /* a load has failed, so that nothing more of it may be saved */

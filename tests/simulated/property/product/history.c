@@ -162,6 +162,13 @@ void history_on_output(uint32_t version)
            letter_of(v->process), version);
 }
 
+void history_on_reminder(uint32_t version)
+{
+    for (const struct version *v = version_at(version); v->number != 0 && v->rank == 0; v = version_at(v->parent))
+        EXPECT(v->is_start || v->is_reminder, "%c gets a reminder after v%u, which is not saved", letter_of(v->process),
+               v->number);
+}
+
 mesh_bytes history_tag_of(uint32_t version, mesh_buf *key)
 {
     if (version % 3 == 0)

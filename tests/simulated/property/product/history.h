@@ -24,6 +24,7 @@ enum {
     STARTS_MAX = 32, /* of nodes */
     ROWS = 4,
     FETCH_NAMES = 3,
+    FLUSH_NAMES = 2,
     SCRIPT_ACTIONS = 3,
     ATTEMPTS = 3, /* of a post or reminder */
     ROLL_BACK_STATUS = 409,
@@ -131,7 +132,8 @@ struct version {
     bool is_undone;      /* by mesh_roll_back */
     bool has_failed;     /* its handler has returned an error */
     bool is_tick;
-    uint32_t rank; /* its place among the saved versions of its process; 0: not saved */
+    bool is_start, is_reminder; /* made by one of those, which runs again if it is not saved */
+    uint32_t rank;              /* its place among the saved versions of its process; 0: not saved */
 
     /* The model of the state, which a version inherits. */
     uint32_t rows[ROWS], tag;                  /* the versions that have written them; 0: none */
@@ -139,6 +141,7 @@ struct version {
     uint32_t said;                             /* broadcasts */
     struct pending_fetch fetches[FETCH_NAMES]; /* of a durable process */
     uint64_t cron_ms;                          /* the next time of its cron reminder; 0: it has none */
+    uint32_t flushes[FLUSH_NAMES];             /* the versions that have last set those reminders; 0: not pending */
     enum ending request;                       /* to stop or forget, since the last start */
     bool ticks;                                /* it has a repeating reminder */
     bool is_confirmed;                         /* it must outlive the client that has started it */
@@ -226,6 +229,9 @@ void history_on_roll_back(uint32_t version, struct op *op);
 
 /* A reply, message or event of this version has arrived. */
 void history_on_output(uint32_t version);
+
+/* The handler of a reminder begins with this version, and may act on it outside Mesh. */
+void history_on_reminder(uint32_t version);
 
 /* Encodes the tag that a version sets: as many seconds, in a type and unit that vary. */
 mesh_bytes history_tag_of(uint32_t version, mesh_buf *key);

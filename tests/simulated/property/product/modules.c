@@ -27,6 +27,7 @@ static struct {
     uint32_t idle_ms, tick_ms, builds, roll_back_one_in;
     bool ticks_from_restore; /* the repeating reminder is set at every start, not only by init */
     bool keeps_phase;
+    bool flushes_ops; /* each op that changes a durable process sets a flush */
 } settings;
 
 static const struct script no_script;
@@ -292,6 +293,8 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
     struct script_step s = step_begin(self, state, &op->script, op->name);
     const enum ending ending = op->script.ending;
     s.op = op;
+    if (op->via == VIA_REMINDER)
+        step_begin_reminder(&s);
     custody_on_message(s.process, self);
     s.may_split = op->via != VIA_KEY && op->via < VIA_POST && !op->is_keyed_request;
     op->has_started |= op->is_keyed_request && observed_first_step(self);
@@ -315,6 +318,8 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
             ((struct journal *)state)->note = note;
         }
     }
+    if (settings.flushes_ops && is_durable(s.process) && !op->script.only_reads && !op_is_public(op))
+        (void)step_note_effect(&s, schedules_set_flush(&s));
     stamps_write(&s);
     if (from.call != NULL && op->script.reply == REPLY_FIRST)
         s.has_output = reply(from, op, *s.state) == MESH_OK;
@@ -398,8 +403,20 @@ static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term me
 static int on_tick(mesh_process *self, void *state)
 {
     struct script_step s = step_begin(self, state, &settings.tick, "a tick");
+    step_begin_reminder(&s);
     run_note(USES_REPEATS);
     step_change(&s)->is_tick = true;
+    if (run.phase != PHASE_QUIET)
+        (void)step_act(&s);
+    return step_succeed(&s);
+}
+
+static int on_flush(mesh_process *self, void *state, uint32_t name)
+{
+    struct script_step s = step_begin(self, state, run_one_in(2) ? &settings.tick : &no_script, "a flush");
+    step_begin_reminder(&s);
+    (void)step_change(&s);
+    schedules_on_flush(&s, name);
     if (run.phase != PHASE_QUIET)
         (void)step_act(&s);
     return step_succeed(&s);
@@ -408,6 +425,7 @@ static int on_tick(mesh_process *self, void *state)
 static int on_cron(mesh_process *self, void *state, uint64_t at_ms, uint64_t missed)
 {
     struct script_step s = step_begin(self, state, &no_script, "a cron reminder");
+    step_begin_reminder(&s);
     (void)step_change(&s);
     schedules_on_cron(&s, at_ms, missed);
     if (mesh_attempt(self) == 1 && draws_roll_back(&s))
@@ -475,6 +493,8 @@ static int on_message(mesh_process *self, void *state, mesh_term message)
         return handle_op(self, state, (mesh_from){0}, op_at(number), NULL);
     if (mesh_match(message, "{:reminder, \"tick\", _, _, _}") == MESH_OK)
         return on_tick(self, state);
+    if (mesh_match(message, "{:reminder, _, _, _, {:flush, ~u}}", &number) == MESH_OK)
+        return on_flush(self, state, number);
     if (mesh_match(message, "{:reminder, \"cron\", ~u, ~u, _}", &at_ms, &missed) == MESH_OK)
         return on_cron(self, state, at_ms, missed);
     if (fetches_subject_of(message) != NULL)
@@ -517,6 +537,7 @@ void modules_begin(void)
     settings.ticks_from_restore = run_one_in(2);
     settings.keeps_phase = run_one_in(2) || run.has[USES_CRON]; /* or a start each minute would postpone it forever */
     settings.roll_back_one_in = 2 + run_below(6);
+    settings.flushes_ops = run.has[USES_REMINDERS] && run_one_in(3);
     settings.builds = 0;
 }
 

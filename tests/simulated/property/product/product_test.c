@@ -158,6 +158,9 @@ static bool repeats_have_fired(void)
         const uint64_t cron_ms = is_durable(process) ? version_at(p->stored)->cron_ms : 0;
         if (cron_ms != 0 && cron_ms <= quiet_wall_ms && !schedules_may_give_up())
             return lacks("%c does not get its cron reminder", letter_of(process));
+        for (int name = 0; name < FLUSH_NAMES; name++)
+            if (version_at(p->stored)->flushes[name] != 0 && !schedules_may_give_up())
+                return lacks("%c does not get its flush", letter_of(process));
     }
     return true;
 }

@@ -37,8 +37,10 @@ static void on_dead_letter(int process, mesh_bytes value)
     mesh_term message;
     EXPECT_OK(letter_decode_dead(value, &dead));
     run_trace("[%c] has a dead letter: %.*s", id, (int)dead.reason.len, (const char *)dead.reason.data);
-    if (mesh_match(dead.info, "{:reminder, _, _, _, ~t}", &message) == MESH_OK &&
-        mesh_match(message, "nil") != MESH_OK) {
+    if (mesh_match(dead.info, "{:reminder, _, _, _, {:flush, _}}") == MESH_OK) {
+        EXPECT(schedules_may_give_up(), "%c has given up a flush", id);
+    } else if (mesh_match(dead.info, "{:reminder, _, _, _, ~t}", &message) == MESH_OK &&
+               mesh_match(message, "nil") != MESH_OK) {
         give_up(journals_op_in(message));
     } else if (mesh_match(dead.info, "{:returned, _, _, ~t}", &message) == MESH_OK) {
         struct op *op = journals_op_in(message);

@@ -1,9 +1,9 @@
-/* The models of cron reminders and repeating timers: see schedules.h. */
+/* The models of cron reminders, flushes and repeating timers: see schedules.h. */
 #include "simulated/property/product/schedules.h"
 
 #include <mesh_test.h>
 
-enum { MINUTE_MS = 60000, TIMERS_BUDGET = 40, TICKS_MAX = 6, RESOLUTION_MS = 2 };
+enum { MINUTE_MS = 60000, FLUSH_MS = 2000, TIMERS_BUDGET = 40, TICKS_MAX = 6, RESOLUTION_MS = 2 };
 
 static struct repeating_timer {
     mesh_timer handle;
@@ -49,6 +49,31 @@ void schedules_on_cron(const struct script_step *s, uint64_t at_ms, uint64_t mis
            id);
     run_note(USES_CRON);
     v->cron_ms = at_ms + (missed + 1) * MINUTE_MS;
+}
+
+/* ---- Flushes ---- */
+
+int schedules_set_flush(struct script_step *s)
+{
+    static const char *const names[FLUSH_NAMES] = {"flush0", "flush1"};
+    const uint64_t now_ms = mesh_now_ms(), past_ms = now_ms - now_ms % FLUSH_MS;
+    const uint64_t times_ms[] = {0, 0, 0, past_ms, past_ms + FLUSH_MS, now_ms};
+    const uint32_t name = run_one_in(4) ? run_below(FLUSH_NAMES) : 0;
+    const uint64_t at_ms = times_ms[run_below(sizeof times_ms / sizeof *times_ms)];
+    const int rc = mesh_remindf(s->self, names[name], at_ms, 0, "{:flush, ~u}", name);
+    if (rc == MESH_OK)
+        version_at(*s->state)->flushes[name] = *s->state;
+    return rc;
+}
+
+/* A start does not replace a flush that is due, and the next start would set it again. */
+void schedules_on_flush(const struct script_step *s, uint32_t name)
+{
+    struct version *v = version_at(*s->state);
+    const struct version *setter = version_at(v->flushes[name]);
+    EXPECT(setter->number == 0 || setter->rank != 0 || setter->is_start, "%c gets the flush of v%u, which is not saved",
+           letter_of(s->process), setter->number);
+    v->flushes[name] = 0;
 }
 
 /* ---- Repeating timers ---- */

@@ -27,6 +27,13 @@ struct script_step step_begin(mesh_process *self, void *state, const struct scri
     return s;
 }
 
+void step_begin_reminder(struct script_step *s)
+{
+    s->is_reminder = true;
+    if (nodes_find(s->node)->life != NODE_KILLED)
+        history_on_reminder(*s->state);
+}
+
 int step_succeed(struct script_step *s)
 {
     struct version *v = step_change(s);

@@ -9,6 +9,9 @@ int process_of(const mesh_process *self);
 /* name: for the trace. */
 struct script_step step_begin(mesh_process *self, void *state, const struct script *script, const char *name);
 
+/* Follows step_begin in the handler of a reminder. */
+void step_begin_reminder(struct script_step *s);
+
 /* Each returns the result of the callback. */
 int step_succeed(struct script_step *s);
 int step_return_error(struct script_step *s, int error);
