@@ -20,7 +20,6 @@
 #include "base/util/reason.h"
 #include "cli/client/search.h"
 #include "cli/config/certificate.h"
-#include "cli/config/config.h"
 #include "cli/config/dev_folder.h"
 #include "cli/text/screen.h"
 #include "cli/text/terminal.h"
@@ -364,8 +363,7 @@ static int client_find_target(struct client *c)
 /* Returns true if the user gave a host, in which case the node's name must match exactly. */
 static bool client_has_host(const struct client *c)
 {
-    const char *name = settings_text(&c->resolved.settings, SETTING_NAME);
-    name = name != NULL ? name : settings_text(&c->resolved.settings, SETTING_SNAME);
+    const char *name = settings_name(&c->resolved.settings);
     return name != NULL && strchr(name, '@') != NULL;
 }
 
@@ -413,22 +411,6 @@ static int client_open_store(struct client *c)
     return EXIT_FAILED;
 }
 
-/* Selects the node of a `mesh dev` in or above the working directory, unless the user has said how to connect. Its
- * settings are read first, so that they override variables such as MESH_COOKIE. */
-static int client_prefer_dev_node(struct client *c)
-{
-    mesh_reason reason;
-    bool is_given = c->resolved.file != NULL || getenv("MESH_NAME") != NULL || getenv("MESH_SNAME") != NULL;
-    for (enum setting which = 0; which < SETTING_COUNT; which++)
-        is_given |= c->resolved.settings.values[which].origin != FROM_DEFAULT;
-    if (is_given || !dev_folder_find(c->dev_settings))
-        return EXIT_DONE;
-    if (access(c->dev_settings, F_OK) != 0)
-        return client_fail(c, "the mesh dev of this folder has not started its node yet");
-    c->resolved.file = c->dev_settings;
-    return config_read(&c->resolved.settings, c->dev_settings, &reason) ? EXIT_DONE : client_fail(c, reason.text);
-}
-
 static bool client_uses_setting(const struct settings *s, enum setting which)
 {
     static const bool used[SETTING_COUNT] = {
@@ -439,15 +421,56 @@ static bool client_uses_setting(const struct settings *s, enum setting which)
     return used[which] || (which == SETTING_PORT && settings_on(s, SETTING_NO_EPMD));
 }
 
+/* Returns false if the user has named another node, another cookie, or by a flag the way to connect. `dev` is empty
+ * if `mesh dev` has no node. A variable such as MESH_COOKIE does not count, because it is set for a whole session. */
+static bool client_may_mean_dev(const struct settings *s, const struct settings *dev)
+{
+    const char *name = settings_name(s), *dev_name = settings_name(dev) != NULL ? settings_name(dev) : DEV_FOLDER_NODE;
+    const char *cookie = settings_text(s, SETTING_COOKIE), *file = settings_text(s, SETTING_COOKIE_FILE);
+    const enum setting_origin origin = s->values[file != NULL ? SETTING_COOKIE_FILE : SETTING_COOKIE].origin;
+    char in_file[COOKIE_SIZE];
+    for (enum setting which = SETTING_COOKIE_FILE + 1; which < SETTING_COUNT; which++)
+        if (s->values[which].origin == FROM_FLAG)
+            return false;
+    if (name != NULL &&
+        !bytes_equal_text((mesh_bytes){dev_name, strcspn(dev_name, strchr(name, '@') ? "" : "@")}, name))
+        return false;
+    if (file != NULL && cookie_read(file, in_file, &(mesh_reason){""}))
+        cookie = in_file;
+    return origin == FROM_DEFAULT || origin == FROM_VARIABLE ||
+           (cookie != NULL && bytes_equal_text(mesh_str(settings_text(dev, SETTING_COOKIE)), cookie));
+}
+
+/* Decides which node a command means: that of this folder's `mesh dev`, unless flags, variables or the file select
+ * another. If they name none, the name stays empty, which means the first local node. */
+static int client_choose_node(struct client *c)
+{
+    struct resolved *r = &c->resolved;
+    struct settings dev;
+    r->uses = client_uses_setting;
+    resolve_default_file(r);
+    if (resolve_sources(r, c->command) != EXIT_DONE)
+        return EXIT_USAGE;
+    settings_init(&dev);
+    const enum dev_folder_state state = dev_folder_find(&dev);
+    const bool means_dev = state != DEV_FOLDER_ABSENT && client_may_mean_dev(&r->settings, &dev);
+    if (means_dev && state == DEV_FOLDER_SERVING) {
+        settings_fini(&r->settings);
+        settings_merge(&r->settings, &dev);
+    }
+    settings_fini(&dev);
+    if (means_dev && state == DEV_FOLDER_STARTING)
+        return client_fail(c, "the mesh dev of this folder has not started its node yet");
+    if (means_dev && state == DEV_FOLDER_STOPPED)
+        (void)client_fail(c, "the mesh dev of this folder is not running; looking for another node");
+    return resolve_node(r, c->command);
+}
+
 int client_connect(struct client *c)
 {
     if (c->store_name != NULL)
         return client_open_store(c);
-    c->resolved.uses = client_uses_setting;
-    resolve_default_file(&c->resolved);
-    int code = client_prefer_dev_node(c);
-    if (code == EXIT_DONE)
-        code = resolve(&c->resolved, c->command);
+    int code = client_choose_node(c);
     if (code != EXIT_DONE)
         return code;
     memcpy(c->target, c->resolved.node, sizeof c->target);
@@ -457,6 +480,14 @@ int client_connect(struct client *c)
     }
     code = client_start_node(c);
     return code == EXIT_DONE ? client_check_target(c) : code;
+}
+
+void client_announce(const struct client *c)
+{
+    if (c->store != NULL)
+        return;
+    fprintf(stderr, "mesh %s", c->command->name);
+    client_write_between(stderr, ": connected to ", mesh_str(c->target), "\n");
 }
 
 void client_print(const struct client *c, struct columns *table)

@@ -3,8 +3,7 @@
  *
  *    mesh-PID-RANDOM@HOST  ->  target  ->  (cluster-wide subcommands only)  the target's peers
  *
- * The target is --node, else the node named in the --config file, else that of a `mesh dev` in this folder, else the
- * first node in the local epmd that responds. With --store there is no node: the target is that store, and the same
+ * client_choose_node selects the target. With --store there is no node: the target is that store, and the same
  * functions run in this program. Unless noted, functions print errors to stderr, prefixed with the subcommand, and
  * return an exit code. */
 #ifndef CLI_CLIENT_CLIENT_H
@@ -33,11 +32,10 @@ struct client {
     const struct command *command;
     struct resolved resolved;
     bool json;
-    const char *node_name;       /* of --node, or NULL */
-    const char *store_name;      /* of --store, or NULL */
-    mesh_store *store;           /* opened by client_connect */
-    uint32_t timeout_ms;         /* per request */
-    char dev_settings[PATH_MAX]; /* for resolved.file, if the target is the node of `mesh dev` */
+    const char *node_name;  /* of --node, or NULL */
+    const char *store_name; /* of --store, or NULL */
+    mesh_store *store;      /* opened by client_connect */
+    uint32_t timeout_ms;    /* per request */
     char target[MESH_NAME_SIZE];
     mesh_node *node; /* the hidden node; NULL until client_connect */
     struct failure failure;
@@ -62,6 +60,9 @@ int client_set_target(struct client *c, const char *name, const char *prefix);
 int client_connect(struct client *c);
 
 /* ---- After client_connect ---- */
+
+/* Names the target node on stderr. A command calls it before it deletes or drains. */
+void client_announce(const struct client *c);
 
 /* Returns a request whose failures are explained for the command line. */
 struct admin_request client_request(struct client *c, const char *function, mesh_term args, uint32_t timeout_ms);

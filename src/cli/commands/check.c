@@ -58,6 +58,7 @@ static int cli_types_retire(struct client *c, const char *store, mesh_term recor
         return client_fail(c, why.text);
     else if (client_connect(c) != EXIT_DONE)
         return client_fail(c, "nothing was accepted: name the node that has the store open with --node, or stop it");
+    client_announce(c);
     return client_call(c, c->target, "accept", CLIENT_ARGS(&args, "[~s, ~t]", path, records), &reply);
 }
 

@@ -118,6 +118,7 @@ static int cli_drain_check(struct invocation *in)
 static int cli_drain_run(struct invocation *in)
 {
     const struct cli_drain *o = in->options;
+    client_announce(in->client);
     return o->undo ? cli_drain_undo(in->client) : cli_drain_node(in->client, o->timeout_ms, o->force);
 }
 

@@ -29,7 +29,7 @@ static const struct flag invocation_store_flags[] = {
 static const struct flag invocation_client_flags[] = {
     {"node", "NAME[@HOST]",
      "node to query; without a host, a short name on this machine (default: the node in --config, else that of this "
-     "folder's mesh dev, else the first local C node, by name, that accepts the cookie)",
+     "folder's mesh dev unless another cookie is given, else the first local C node, by name, that accepts the cookie)",
      CLIENT_FIELD(node_name)},
     {"config", "FILE", "read the node's name, cookie and connection settings from FILE (default: $MESH_CONFIG)",
      CLIENT_FIELD(resolved.file)},

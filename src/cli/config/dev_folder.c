@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/util/reason.h"
+#include "cli/config/config.h"
 
 #define DEV_FOLDER_LOCK DEV_FOLDER "/lock"
 #define DEV_FOLDER_DRAFT DEV_FOLDER_SETTINGS ".tmp"
@@ -138,17 +139,21 @@ static bool dev_folder_is_active(const char *lock)
     return stat(process, &s) == 0 && s.st_uid == geteuid();
 }
 
-bool dev_folder_find(char path[PATH_MAX])
+enum dev_folder_state dev_folder_find(struct settings *s)
 {
+    enum dev_folder_state state = DEV_FOLDER_ABSENT;
+    char path[PATH_MAX];
     if (getcwd(path, PATH_MAX - sizeof "/" DEV_FOLDER_SETTINGS) == NULL)
-        return false;
+        return state;
     for (char *end = path + strlen(path); end != NULL; end = strrchr(path, '/')) {
         memcpy(end, "/" DEV_FOLDER_LOCK, sizeof "/" DEV_FOLDER_LOCK);
         if (dev_folder_is_active(path)) {
             memcpy(end, "/" DEV_FOLDER_SETTINGS, sizeof "/" DEV_FOLDER_SETTINGS);
-            return true;
+            return config_read(s, path, &(mesh_reason){""}) ? DEV_FOLDER_SERVING : DEV_FOLDER_STARTING;
         }
+        if (access(path, R_OK) == 0)
+            state = DEV_FOLDER_STOPPED;
         *end = '\0';
     }
-    return false;
+    return state;
 }

@@ -9,6 +9,7 @@
 
 #define DEV_FOLDER ".mesh"
 #define DEV_FOLDER_SETTINGS DEV_FOLDER "/dev.yml"
+#define DEV_FOLDER_NODE "dev@127.0.0.1" /* unless the user gives a name */
 #define DEV_FOLDER_STORE DEV_FOLDER "/store"
 #define DEV_FOLDER_DATABASE DEV_FOLDER_STORE "/dev.db"
 
@@ -25,9 +26,10 @@ bool dev_folder_clear(const char *folder, mesh_reason *reason);
  * node listens there without epmd. Requires the lock. */
 bool dev_folder_write_settings(const struct resolved *r, uint16_t port, mesh_reason *reason);
 
-/* Looks for a running `mesh dev` of this user in the working directory and above it. Returns true, and the path of its
- * settings, which exist once it has started a node. The `mesh dev` itself must not call this: it would lose its lock.
- */
-bool dev_folder_find(char path[PATH_MAX]);
+enum dev_folder_state { DEV_FOLDER_ABSENT, DEV_FOLDER_STOPPED, DEV_FOLDER_STARTING, DEV_FOLDER_SERVING };
+
+/* Looks for a `mesh dev` of this user in the working directory and above it. If that is serving, reads the settings
+ * that reach its node into the empty `s`. The `mesh dev` itself must not call this: it would lose its lock. */
+enum dev_folder_state dev_folder_find(struct settings *s);
 
 #endif

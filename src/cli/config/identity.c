@@ -105,11 +105,9 @@ size_t hosts_list_local(char hosts[HOSTS_LOCAL_MAX][MESH_NAME_SIZE])
 bool identity_name(const struct settings *s, const struct host *host, char name[MESH_NAME_SIZE], enum setting *which,
                    mesh_reason *reason)
 {
-    const char *given = settings_text(s, SETTING_NAME);
-    bool is_long = given != NULL;
+    const char *given = settings_name(s);
+    const bool is_long = settings_text(s, SETTING_NAME) != NULL;
     *which = is_long ? SETTING_NAME : SETTING_SNAME;
-    if (!is_long)
-        given = settings_text(s, SETTING_SNAME);
     name[0] = '\0';
     if (given == NULL)
         return true;

@@ -223,13 +223,11 @@ void resolve_default_file(struct resolved *r)
         r->file = file;
 }
 
-int resolve(struct resolved *r, const struct command *command)
+int resolve_node(struct resolved *r, const struct command *command)
 {
     struct host host = {"", ""};
     enum setting which;
     mesh_reason reason;
-    if (resolve_sources(r, command) != EXIT_DONE)
-        return EXIT_USAGE;
     const char *name = settings_text(&r->settings, SETTING_NAME);
     if (!settings_check(&r->settings, &which, &reason))
         return resolve_report(r, command, which, &reason);
@@ -248,6 +246,11 @@ int resolve(struct resolved *r, const struct command *command)
         return resolve_report(r, command, SETTING_CAPABILITIES, &reason);
     }
     return r->node[0] != '\0' ? resolve_cookie(r, command) : EXIT_DONE;
+}
+
+int resolve(struct resolved *r, const struct command *command)
+{
+    return resolve_sources(r, command) == EXIT_DONE ? resolve_node(r, command) : EXIT_USAGE;
 }
 
 int resolve_start(const struct resolved *r, const struct command *command)

@@ -30,8 +30,9 @@ int resolve(struct resolved *r, const struct command *command);
 /* For a command that starts no node: uses the file in MESH_CONFIG, unless one was given. */
 void resolve_default_file(struct resolved *r);
 
-/* Only merges the environment and the file into the settings, with the results of resolve. */
+/* The two steps of resolve: the merge, and the rest. */
 int resolve_sources(struct resolved *r, const struct command *command);
+int resolve_node(struct resolved *r, const struct command *command);
 
 /* Reads the file of SETTING_JWT_KEY_FILE, which must be set. Prints an error and returns NULL if it is unusable. */
 struct jwt_keys *resolve_keys(const struct resolved *r, const struct command *command);

@@ -340,6 +340,11 @@ uint32_t settings_u32(const struct settings *s, enum setting which)
     return (uint32_t)settings_number(s, which);
 }
 
+const char *settings_name(const struct settings *s)
+{
+    return settings_text(s, settings_text(s, SETTING_NAME) != NULL ? SETTING_NAME : SETTING_SNAME);
+}
+
 static bool settings_section_is_given(const struct settings *s, const char *section)
 {
     bool given = false;

@@ -79,6 +79,7 @@ void settings_merge(struct settings *over, struct settings *under);
 const char *settings_text(const struct settings *s, enum setting which);
 uint64_t settings_number(const struct settings *s, enum setting which);
 uint32_t settings_u32(const struct settings *s, enum setting which); /* for a setting whose range fits */
+const char *settings_name(const struct settings *s);                 /* name or sname */
 bool settings_on(const struct settings *s, enum setting which);
 
 /* Returns the first active setting that requires a node name, such as a discovery strategy, or SETTING_COUNT. */

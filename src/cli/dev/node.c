@@ -81,7 +81,7 @@ static void dev_node_default(struct dev_node *n, enum setting which, const char 
 static void dev_node_make_private(struct dev_node *n)
 {
     char cookie[2 * DEV_NODE_COOKIE_BYTES + 1];
-    dev_node_default(n, SETTING_NAME, "dev@" DEV_NODE_HOST);
+    dev_node_default(n, SETTING_NAME, DEV_FOLDER_NODE);
     dev_node_default(n, SETTING_NO_EPMD, "true");
     n->chooses_port = dev_node_put(n, SETTING_PORT, "1"); /* for the validation only */
     n->has_own_cookie = !dev_node_has(n, SETTING_COOKIE_FILE) && text_random_hex(cookie, sizeof cookie) &&

@@ -239,6 +239,7 @@ static int cli_forget_run(struct invocation *in)
     f->client = in->client;
     f->capability = in->words[0];
     f->module = in->words[1];
+    client_announce(f->client);
     return in->words[2] != NULL ? cli_forget_process(f, in->words[2]) : cli_forget_module(f, f->confirmed);
 }
 

@@ -196,6 +196,8 @@ static int cli_letters_run(struct invocation *in)
 {
     struct cli_letters *s = in->options;
     s->client = in->client;
+    if (s->action != CLI_LETTERS_LIST)
+        client_announce(s->client);
     const int code = cli_letters_do(s);
     letter_list_fini(&s->list);
     stores_fini(&s->stores);
