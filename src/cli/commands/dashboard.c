@@ -61,6 +61,8 @@ static int cli_dashboard_run(struct invocation *in)
     struct http_options options = {.endpoint = o->at, .dashboard_of = c->target};
     struct http_server *server;
     mesh_reason reason;
+    if (!shutdown_watch_signals())
+        return client_fail(c, "cannot start a thread");
     if (!text_random_hex(token, sizeof token))
         return client_fail(c, "cannot generate a token: getrandom failed");
     options.tokens = tokens_parse(mesh_str(token), &reason);
@@ -72,7 +74,6 @@ static int cli_dashboard_run(struct invocation *in)
     cli_dashboard_print_url(c, o->http, server, token);
     while (!shutdown_await(CLI_DASHBOARD_SWEEP_MS))
         http_sweep(server);
-    shutdown_unblock_signals();
     http_close(server);
     if (mesh_node_stop(c->node) != MESH_OK)
         return client_fail(c, "timed out waiting for pending requests");
@@ -83,7 +84,6 @@ static int cli_dashboard_run(struct invocation *in)
     return EXIT_DONE;
 }
 
-/* Also blocks the signals, before the hidden node starts its threads. */
 static int cli_dashboard_check(struct invocation *in)
 {
     struct cli_dashboard *o = in->options;
@@ -93,7 +93,6 @@ static int cli_dashboard_check(struct invocation *in)
     if (o->http != NULL && (!listen_address_parse(o->http, strlen(o->http), &o->at) || !o->at.loopback))
         return command_usage_error(&command_dashboard,
                                    "--http: expected a loopback address and a port, such as 127.0.0.1:8080");
-    shutdown_block_signals();
     signal(SIGPIPE, SIG_IGN); /* stdout may be a closed pipe */
     return EXIT_DONE;
 }

@@ -103,7 +103,7 @@ static void cli_run_check_host(const char *node)
         pthread_detach(thread);
 }
 
-/* Returns false if stdout is full, or a handler is blocked on it. This thread must stay free to take the signals. */
+/* Returns false if stdout is full, or a handler is blocked on it. This thread must stay free to begin a stop. */
 static bool cli_run_print_ready(mesh_node *node)
 {
     mesh_names *capabilities = NULL, *nodes = NULL;
@@ -230,7 +230,6 @@ static int cli_run_stop(mesh_node *node, const struct resolved *r, mesh_gateway 
 {
     systemd_notify("STOPPING=1");
     shutdown_log_begin();
-    shutdown_unblock_signals();
     (void)mesh_node_begin_stop(node);
     const size_t unanswered = gateway != NULL ? cli_run_close_gateway(node, r, gateway, code) : 0;
     uint64_t unsaved = 0;
@@ -258,15 +257,12 @@ static int cli_run_node(struct invocation *in)
     mesh_node *node;
     mesh_store *store = NULL;
     cli_run_raise_file_limit();
-    shutdown_block_signals();
-    signal(SIGPIPE, SIG_IGN);                /* stdout may be a closed pipe */
-    if (!log_queue_open(notice_log.is_json)) /* until the program exits */
+    signal(SIGPIPE, SIG_IGN);                                             /* stdout may be a closed pipe */
+    if (!shutdown_watch_signals() || !log_queue_open(notice_log.is_json)) /* both until the program exits */
         return start_fail(&command_run, "cannot start the node", "cannot start a thread");
     log_write(&notice_log, MESH_LOG_INFO, "node starting", log_name("version", mesh_str(mesh_version())),
               log_number("pid", getpid()));
-    const bool waits =
-        settings_on(&r->settings, SETTING_WAIT_FOR_STORE) && settings_text(&r->settings, SETTING_STORE) != NULL;
-    int code = waits ? store_wait_open(&r->settings, &store) : start_store(r, &command_run, &store);
+    int code = settings_text(&r->settings, SETTING_STORE) != NULL ? store_wait_open(&r->settings, &store) : EXIT_DONE;
     if (code != EXIT_DONE)
         return code;
     mesh_node_options options = start_options(r, store);

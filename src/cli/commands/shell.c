@@ -483,10 +483,11 @@ static int cli_shell_run(struct invocation *in)
 {
     const struct resolved *r = &in->client->resolved;
     mesh_node *node;
-    mesh_store *store;
-    int code = start_store(r, &command_shell, &store);
-    if (code != EXIT_DONE)
-        return code;
+    mesh_store *store = NULL;
+    mesh_reason reason;
+    const char *where = settings_text(&r->settings, SETTING_STORE);
+    if (where != NULL && mesh_store_open(where, &store, &reason) != MESH_OK)
+        return start_fail(&command_shell, "--store", reason.text);
     mesh_node_options options = start_options(r, store);
     /* The log must not bury the results, but with a store or in a cluster, warnings concern more than the shell. */
     const bool is_isolated = store == NULL && options.name == NULL;
@@ -497,7 +498,7 @@ static int cli_shell_run(struct invocation *in)
     if (rc != MESH_OK)
         return start_close_store(store, &command_shell,
                                  start_fail(&command_shell, "cannot start the node", mesh_strerror(rc)));
-    code = cli_shell_serve(node, r);
+    int code = cli_shell_serve(node, r);
     uint64_t lost = 0;
     rc = mesh_node_finish_stop(node, &lost);
     if (start_report_stop(&command_shell, rc, lost) != EXIT_DONE)

@@ -49,16 +49,6 @@ int start_check(struct invocation *in)
 
 /* ---- Options ---- */
 
-int start_store(const struct resolved *r, const struct command *command, mesh_store **store)
-{
-    const char *where = settings_text(&r->settings, SETTING_STORE);
-    mesh_reason reason;
-    *store = NULL;
-    return where == NULL || mesh_store_open(where, store, &reason) == MESH_OK
-               ? EXIT_DONE
-               : start_fail(command, "--store", reason.text);
-}
-
 int start_report_stop(const struct command *command, int rc, uint64_t unsaved)
 {
     char text[96];

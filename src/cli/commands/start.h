@@ -19,9 +19,6 @@ int start_check(struct invocation *in);
 /* Prints "what: why", or only `why` if `what` is "". Returns EXIT_FAILED. */
 int start_fail(const struct command *command, const char *what, const char *why);
 
-/* Opens the configured store. *store is NULL if none is configured. */
-int start_store(const struct resolved *r, const struct command *command, mesh_store **store);
-
 /* Turns the results of mesh_node_finish_stop into an exit code. Ends the program if rc is an error. */
 int start_report_stop(const struct command *command, int rc, uint64_t unsaved);
 

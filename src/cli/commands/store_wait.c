@@ -1,8 +1,8 @@
-/* The wait for an unavailable database: see store_wait.h.
+/* The opening of the store: see store_wait.h.
  *
- * An attempt can block in the resolver or on a silent server, so it runs on a thread of its own. The main thread takes
- * the signals, and tells supervisors that the program is alive. A node cannot exist without its store, so an HTTP
- * server without a node answers the probes. */
+ * An attempt can block in the resolver or on a silent server, so it runs on a thread of its own. The main thread ends
+ * the program at a signal. With --wait-for-store, it also tells supervisors that the program is alive. A node cannot
+ * exist without its store, so an HTTP server without a node answers the probes. */
 #include "cli/commands/store_wait.h"
 
 #include <stdio.h>
@@ -88,9 +88,9 @@ static void store_wait_report(struct store_wait *w)
     w->report_ms = os_now_ms() + STORE_WAIT_REPORT_MS;
 }
 
-static void store_wait_poll(struct store_wait *w)
+static void store_wait_poll(struct store_wait *w, uint32_t pause_ms)
 {
-    if (shutdown_await(STORE_WAIT_POLL_MS))
+    if (shutdown_await(pause_ms))
         store_wait_exit(w, EXIT_DONE);
     if (os_now_ms() >= w->report_ms)
         store_wait_report(w);
@@ -108,7 +108,7 @@ static void store_wait_pause(struct store_wait *w, const mesh_reason *why)
         w->log_ms = now_ms + STORE_WAIT_LOG_MS;
     }
     while (os_now_ms() < now_ms + STORE_WAIT_RETRY_MS)
-        store_wait_poll(w);
+        store_wait_poll(w, STORE_WAIT_POLL_MS);
 }
 
 static void *store_wait_run_attempt(void *attempt)
@@ -123,24 +123,27 @@ static bool store_wait_try(struct store_wait *w, struct store_wait_attempt *a)
     *a = (struct store_wait_attempt){.where = settings_text(w->settings, SETTING_STORE)};
     if (!os_thread_start(&w->thread, NULL, "mesh-open", store_wait_run_attempt, a))
         store_wait_exit(w, start_fail(&command_run, "--store", "cannot start a thread"));
-    while ((w->is_trying = pthread_tryjoin_np(w->thread, NULL) != 0))
-        store_wait_poll(w);
+    for (uint32_t pause_ms = 1; (w->is_trying = pthread_tryjoin_np(w->thread, NULL) != 0);
+         pause_ms += pause_ms < STORE_WAIT_POLL_MS) /* most stores open at once */
+        store_wait_poll(w, pause_ms);
     return a->store != NULL;
 }
 
 int store_wait_open(const struct settings *s, mesh_store **store)
 {
+    const bool waits = settings_on(s, SETTING_WAIT_FOR_STORE);
     struct store_wait w = {
         .settings = s,
         .health = {.size = sizeof w.health, .state = MESH_HEALTH_STARTING, .why = {"the store is being opened"}},
-        .report_ms = os_now_ms() + STORE_WAIT_REPORT_MS};
+        .report_ms = waits ? os_now_ms() + STORE_WAIT_REPORT_MS : UINT64_MAX};
     struct store_wait_attempt attempt;
-    while (!store_wait_try(&w, &attempt) && phrase_in(attempt.why.text, PHRASE_STORE_AWAY))
+    while (!store_wait_try(&w, &attempt) && waits && phrase_in(attempt.why.text, PHRASE_STORE_AWAY))
         store_wait_pause(&w, &attempt.why);
     if (w.server != NULL)
         (void)http_stop(w.server, STORE_WAIT_REPORT_MS); /* succeeds: it has no calls */
     tokens_destroy(w.tokens);
-    systemd_notify("STATUS=");
+    if (waits)
+        systemd_notify("STATUS=");
     if (attempt.store == NULL)
         return start_fail(&command_run, "--store", attempt.why.text);
     if (w.log_ms != 0)

@@ -1,4 +1,4 @@
-/* The wait of `mesh run --wait-for-store` for a database that is unavailable. */
+/* The opening of the store of `mesh run`, which with --wait-for-store waits for a database that is unavailable. */
 #ifndef CLI_COMMANDS_STORE_WAIT_H
 #define CLI_COMMANDS_STORE_WAIT_H
 
@@ -6,7 +6,7 @@
 
 #include "cli/config/settings.h"
 
-/* Opens the configured store, and returns an exit code. The shutdown signals must be blocked. If one arrives first, or
+/* Opens the configured store, and returns an exit code. Requires shutdown_watch_signals. If one arrives first, or
  * the HTTP port cannot be opened, this function ends the program. */
 int store_wait_open(const struct settings *s, mesh_store **store);
 

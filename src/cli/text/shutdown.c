@@ -1,6 +1,8 @@
-/* Shutdown signals, received with sigtimedwait or by a handler. */
+/* Shutdown signals, received by a handler or on a thread of their own. That thread takes them while the main thread is
+ * stuck, as in the constructor of a module, and a handler that a module installs cannot intercept them. */
 #include "cli/text/shutdown.h"
 
+#include <semaphore.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stddef.h>
@@ -20,6 +22,7 @@ static const int shutdown_signals[] = {SIGTERM, SIGINT, SIGHUP};
  * whoever sees the signal also sees its time. */
 static _Atomic int shutdown_first;
 static _Atomic uint64_t shutdown_first_ms;
+static sem_t shutdown_arrived; /* wakes shutdown_await */
 
 void shutdown_request(int number)
 {
@@ -27,8 +30,11 @@ void shutdown_request(int number)
         shutdown_first_ms = os_now_ms();
         shutdown_first = number;
     } else if (os_now_ms() >= shutdown_first_ms + SHUTDOWN_DUPLICATE_MS) {
+        sigset_t none;
+        sigemptyset(&none);
         signal(number, SIG_DFL);
-        raise(number); /* delivered when the handler returns */
+        pthread_sigmask(SIG_SETMASK, &none, NULL);
+        raise(number);
     }
 }
 
@@ -47,22 +53,29 @@ static void shutdown_signal_set(sigset_t *set)
         sigaddset(set, SIGHUP);
 }
 
-void shutdown_block_signals(void)
+static void *shutdown_watch(void *arg)
 {
     sigset_t set;
     shutdown_signal_set(&set);
+    for (int number; sigwait(&set, &number) == 0; sem_post(&shutdown_arrived))
+        shutdown_request(number);
+    return arg;
+}
+
+bool shutdown_watch_signals(void)
+{
+    pthread_t thread;
+    sigset_t set;
+    shutdown_signal_set(&set);
     pthread_sigmask(SIG_BLOCK, &set, NULL);
+    return sem_init(&shutdown_arrived, 0, 0) == 0 &&
+           os_thread_start(&thread, NULL, "mesh-signals", shutdown_watch, NULL) && pthread_detach(thread) == 0;
 }
 
 bool shutdown_await(uint32_t timeout_ms)
 {
-    const struct timespec timeout = os_timespec(timeout_ms * NS_PER_MS);
-    sigset_t set;
-    shutdown_signal_set(&set);
-    const int number = sigtimedwait(&set, NULL, &timeout);
-    if (number > 0)
-        shutdown_request(number);
-    return number > 0;
+    const struct timespec until = os_timespec(os_clock_ns(CLOCK_REALTIME) + timeout_ms * NS_PER_MS);
+    return shutdown_first != 0 || sem_timedwait(&shutdown_arrived, &until) == 0;
 }
 
 void shutdown_log_begin(void)
@@ -108,9 +121,4 @@ void shutdown_handle_signals(void (*handler)(int))
         if (sigismember(&set, shutdown_signals[i]))
             sigaction(shutdown_signals[i], &action, NULL);
     pthread_sigmask(SIG_UNBLOCK, &set, NULL);
-}
-
-void shutdown_unblock_signals(void)
-{
-    shutdown_handle_signals(shutdown_request);
 }

@@ -8,10 +8,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Blocks the signals in this thread and in the threads that it creates afterwards. */
-void shutdown_block_signals(void);
+/* Blocks the signals in this thread and in those that it creates afterwards, and starts a thread that takes them.
+ * Returns false if that cannot be started. */
+bool shutdown_watch_signals(void);
 
-/* Waits for a shutdown signal. Returns false on timeout. */
+/* Waits until that thread has taken a signal. Returns false on timeout. */
 bool shutdown_await(uint32_t timeout_ms);
 
 /* Log the beginning and the end of a node's stop, if a signal has caused it. A failed start ends with its error. */
@@ -27,8 +28,7 @@ void shutdown_request(int number);
 /* Returns the first signal, or 0. */
 int shutdown_signal(void);
 
-/* Unblock the signals and install a handler: the given one, or shutdown_request. */
+/* In place of shutdown_watch_signals: installs a handler, and unblocks the signals. */
 void shutdown_handle_signals(void (*handler)(int));
-void shutdown_unblock_signals(void);
 
 #endif
