@@ -119,7 +119,8 @@ static void letter_list_put_receiver(struct columns *t, mesh_term to, bool json)
 
 static void letter_list_put_payload(struct columns *t, const struct listed_letter *l, bool whole)
 {
-    char start[LETTER_LIST_PAYLOAD_SIZE + 3];
+    static const char rest[] = "... (--json has all)";
+    char start[LETTER_LIST_PAYLOAD_SIZE + sizeof rest];
     LOCAL_BUF(text);
     if (l->store == NULL) {
         columns_none(t);
@@ -128,7 +129,7 @@ static void letter_list_put_payload(struct columns *t, const struct listed_lette
     } else {
         const size_t len = strlen(mesh_inspect_text(l->payload, start, LETTER_LIST_PAYLOAD_SIZE));
         if (len + 4 >= LETTER_LIST_PAYLOAD_SIZE) /* within a character of the limit */
-            memcpy(start + len, "...", 4);
+            memcpy(start + len, rest, sizeof rest);
         columns_text(t, mesh_str(start));
     }
 }

@@ -25,7 +25,7 @@ static int cli_log_compare(const void *x, const void *y)
                                 : (a->number > b->number) - (a->number < b->number);
 }
 
-/* Text is not printed as a table, which would cut the fields off. */
+/* Text is not printed as a table, which a terminal would get in parts. */
 static void cli_log_print(const struct client *c, const struct cli_log_line *lines, size_t count)
 {
     static const char *const keys[] = {"time", "node", "level", "message", "fields"};

@@ -303,11 +303,11 @@ void columns_print_json(const struct columns *t, FILE *to)
 
 /* ---- Splitting wide tables ---- */
 
-/* Counts the columns from `first` on that fit next to column 0. */
+/* Counts the columns from `first` on that fit next to column 0. The first counts even if it is too wide. */
 static size_t columns_fitting(const struct columns *t, size_t first, size_t max_width)
 {
     size_t count = 0, width = columns_width_of(t, 0);
-    while (first + count < t->columns && (width += 2 + columns_width_of(t, first + count)) <= max_width)
+    while (first + count < t->columns && ((width += 2 + columns_width_of(t, first + count)) <= max_width || count == 0))
         count++;
     return count;
 }
@@ -334,17 +334,12 @@ static void columns_print_part(const struct columns *t, size_t first, size_t cou
 
 void columns_print_parts(const struct columns *t, FILE *to, bool colour, size_t max_width)
 {
-    bool fits = t->columns > 1;
-    for (size_t i = 1; i < t->columns && fits; i++)
-        fits = columns_fitting(t, i, max_width) > 0;
-    if (!fits) {
-        columns_print_within(t, to, colour, max_width);
-        return;
-    }
-    for (size_t first = 1, count; first < t->columns; first += count) {
-        count = columns_fitting(t, first, max_width);
+    size_t first = 1;
+    do {
+        const size_t count = columns_fitting(t, first, max_width);
         if (first > 1)
             fputc('\n', to);
         columns_print_part(t, first, count, to, colour);
-    }
+        first += count;
+    } while (first < t->columns);
 }

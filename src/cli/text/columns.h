@@ -54,7 +54,7 @@ void columns_print_within(const struct columns *table, FILE *to, bool colour, si
 void columns_print_json(const struct columns *table, FILE *to);
 
 /* Like columns_print, but splits a table wider than `max_width` into stacked tables that each repeat the first column.
- * Falls back to truncation if a single column is too wide. */
+ * It cuts nothing: a column that is too wide gets a table of its own, which the terminal wraps. */
 void columns_print_parts(const struct columns *table, FILE *to, bool colour, size_t max_width);
 
 #endif

@@ -92,7 +92,8 @@ static void a_wide_table_is_split(void **state)
         {29, "NODE  CALLS  CASTS  LAST SEEN\na@h       1      2  now\n"},
         {20, "NODE  CALLS  CASTS\na@h       1      2\n\nNODE  LAST SEEN\na@h   now\n"},
         {15, "NODE  CALLS\na@h       1\n\nNODE  CASTS\na@h       2\n\nNODE  LAST SEEN\na@h   now\n"},
-        {14, "NODE  CALLS  CASTS  LAST SEEN\na@h       1      2  now\n"}, /* the last column does not fit at all */
+        {14, "NODE  CALLS\na@h       1\n\nNODE  CASTS\na@h       2\n\nNODE  LAST SEEN\na@h   now\n"}, /* the last is
+                                                                                                         wider */
     };
     struct columns *t = columns_create(wide, 4);
     (void)state;
@@ -114,7 +115,7 @@ static void a_wide_table_is_split(void **state)
 }
 
 /* Ids may be long. */
-static void an_oversized_column_is_truncated(void **state)
+static void an_oversized_column_is_printed_whole(void **state)
 {
     static const char *const two[] = {"node", "id", "calls"};
     struct columns *t = columns_create(two, 3);
@@ -128,7 +129,7 @@ static void an_oversized_column_is_truncated(void **state)
     assert_non_null(to);
     columns_print_parts(t, to, false, 30);
     fclose(to);
-    assert_string_equal(text, "NODE  ID                 CALLS\na@h   0123456789012345…      1\n");
+    assert_string_equal(text, "NODE  ID\na@h   0123456789012345678901234567890123456789\n\nNODE  CALLS\na@h       1\n");
     free(text);
     columns_destroy(t);
 }
@@ -236,11 +237,11 @@ int main(void)
 {
     text_use_utf8();
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(columns_align_by_display_width),    cmocka_unit_test(invisible_characters_are_escaped),
-        cmocka_unit_test(a_table_without_rows_has_headings), cmocka_unit_test(a_wide_table_is_split),
-        cmocka_unit_test(an_oversized_column_is_truncated),  cmocka_unit_test(decimals_and_nulls_are_right_aligned),
-        cmocka_unit_test(string_lists_are_json_arrays),      cmocka_unit_test(invalid_bytes_are_escaped),
-        cmocka_unit_test(progress_is_not_written_to_files),  cmocka_unit_test(unknown_values_take_linear_time),
+        cmocka_unit_test(columns_align_by_display_width),       cmocka_unit_test(invisible_characters_are_escaped),
+        cmocka_unit_test(a_table_without_rows_has_headings),    cmocka_unit_test(a_wide_table_is_split),
+        cmocka_unit_test(an_oversized_column_is_printed_whole), cmocka_unit_test(decimals_and_nulls_are_right_aligned),
+        cmocka_unit_test(string_lists_are_json_arrays),         cmocka_unit_test(invalid_bytes_are_escaped),
+        cmocka_unit_test(progress_is_not_written_to_files),     cmocka_unit_test(unknown_values_take_linear_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -166,13 +166,7 @@ static int cli_letters_act(struct cli_letters *s)
         return command_fail(&command_letters, "%zu letters match, and none was dropped; add --yes to drop them",
                             s->list.count);
     const int code = cli_letters_edit(c, &s->stores, &s->list, s->action);
-    struct columns *table = letter_list_table(&s->list, (struct letter_format){c->json, true, drops});
-    if (drops && !c->json) { /* the only copy of the payloads, so it is not cut to fit a terminal */
-        columns_print(table, stdout, false);
-        columns_destroy(table);
-    } else {
-        client_print(c, table);
-    }
+    client_print(c, letter_list_table(&s->list, (struct letter_format){c->json, true, drops}));
     return code;
 }
 

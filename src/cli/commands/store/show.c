@@ -187,7 +187,7 @@ static void show_tables_write_quoted(FILE *to, mesh_bytes word)
 /* The notes go to standard error, so that the output has only rows. */
 static void show_tables_print_page(const struct show_tables_reply *page)
 {
-    columns_print(page->rows, stdout, terminal_colours(stdout)); /* not fitted to the width, which would cut keys */
+    columns_print(page->rows, stdout, terminal_colours(stdout));
     columns_destroy(page->rows);
     fflush(stdout);
     fprintf(stderr, "%" PRIu32 " of %" PRIu64 " rows", page->listed, page->count);
