@@ -141,7 +141,7 @@ MESH_API int mesh_store_reclaim(const char *where, mesh_reclaim *reclaim, mesh_r
  *         matches: [{Id, Value}], next: a page as of mesh_find. All keys after `tag` are optional, and values are
  *         terms, as for mesh_key_from_term. A result without matches is a redirect to a node with the capability.
  *     forget(Capability, Module, Id, TimeoutMs)
- *         existed, unless a node has run it. Deletes what mesh_forget deletes.
+ *         existed: the process was running or had a state. Deletes what mesh_forget deletes.
  *     purge(Capability, Module, Cursor, TimeoutMs)
  *         processes, keys, next. Forgets a page of the module's processes, and at last deletes their idempotency keys.
  *         A node that has the module refuses it.

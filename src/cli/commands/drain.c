@@ -73,7 +73,11 @@ static void cli_drain_watch(struct client *c, mesh_task *task, uint64_t total)
 static int cli_drain_undo(struct client *c)
 {
     LOCAL_BUF(value);
-    int code = client_call(c, c->target, "undrain", client_no_args(), &value);
+    LOCAL_BUF(before);
+    int code = client_call(c, c->target, "progress", client_no_args(), &before);
+    if (code == EXIT_DONE && mesh_match(mesh_buf_term(&before), "%{draining: false, drained: false}") == MESH_OK)
+        (void)client_fail(c, "the node was not drained");
+    code = code == EXIT_DONE ? client_call(c, c->target, "undrain", client_no_args(), &value) : code;
     if (code == EXIT_DONE && c->json)
         puts("{}");
     else if (code == EXIT_DONE)

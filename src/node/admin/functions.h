@@ -83,7 +83,7 @@
  *    look(Capability, Module, Id)    doing: nil | :idle | :running | :waiting; unless nil also mailbox, max_mailbox
  *    stop(Capability, Module, Id)    kills the process with the exit signal :kill; its saved state remains
  *    sleep(Capability, Module, Id)   passivates the process
- *    forget(Capability, Module, Id, TimeoutMs)    stops the process and deletes its saved state
+ *    forget(Capability, Module, Id, TimeoutMs)    existed. Stops the process and deletes its saved state
  *    ids(Capability, Prefix, After)  ids: [{Module, Id}]: the next page of processes with a state in the store, sorted
  *                                      by module and id. After is the last entry of the previous page, or nil
  *    tagged(Query)                   matches, next: a page of the processes that have a tag: see mesh_store_admin

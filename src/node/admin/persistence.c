@@ -228,9 +228,17 @@ enum spawn_outcome admin_show(struct functions *f, mesh_term args, mesh_buf *res
 
 #define PERSISTENCE_RETRY_NS UINT64_C(20000000)
 
+/* A state that cannot be read counts too. */
+static bool persistence_exists(struct runtime *rt, const struct process_argument *p)
+{
+    const mesh_store_key key = {p->capability.text, p->module.text, p->id};
+    LOCAL_BUF(state);
+    return live_number(rt, &key) != 0 || state_read(rt, &key, &state) != MESH_ENOPROCESS;
+}
+
 /* Retries while the shard is moving, because its previous holder may still modify the process. */
 static int persistence_forget(struct functions *f, const struct process_argument *p, uint32_t timeout_ms,
-                              char owner[MESH_NAME_SIZE])
+                              char owner[MESH_NAME_SIZE], bool *existed)
 {
     struct runtime *rt = &f->node->runtime;
     const uint64_t until = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
@@ -238,6 +246,7 @@ static int persistence_forget(struct functions *f, const struct process_argument
         int rc = view_home(f->node, p, owner);
         if (rc != MESH_OK || strcmp(owner, rt->name) != 0)
             return rc;
+        *existed = *existed || persistence_exists(rt, p);
         const uint64_t now = clock_now_ns();
         const mesh_request request = {.module = p->module.text,
                                       .capability = p->capability.text,
@@ -287,15 +296,18 @@ enum spawn_outcome admin_forget(struct functions *f, mesh_term args, mesh_buf *r
     struct process_argument p;
     char owner[MESH_NAME_SIZE];
     uint32_t timeout_ms;
+    bool existed = false;
     if (!arguments_process_timeout(args, &p, &timeout_ms))
         return outcome_badarg(result);
-    const int rc = f->node != NULL ? persistence_forget(f, &p, timeout_ms, owner) : MESH_OK;
+    const int rc = f->node != NULL ? persistence_forget(f, &p, timeout_ms, owner, &existed) : MESH_OK;
     if (f->node == NULL || ((rc == MESH_ENOMODULE || rc == MESH_ENOCAPABILITY) && f->store != NULL))
         return persistence_forget_stored(f, &p, timeout_ms, rc, result);
     if (rc == MESH_OK && unsaved_has(&f->node->runtime, &(mesh_store_key){p.capability.text, p.module.text, p.id}))
         return outcome_of_store(MESH_ETIMEOUT, result); /* the deletion is only kept for a retry */
     if (rc == MESH_EINVAL)
         return outcome_failed(rc, "processes of this module save no state, or the store cannot delete it", result);
+    if (rc == MESH_OK && strcmp(owner, functions_name(f)) == 0)
+        return OUTCOME_BUILD(result, "{:ok, %{node: ~s, existed: ~o}}", (const char *)owner, existed);
     return rc == MESH_OK ? outcome_node(owner, result) : outcome_failed(rc, NULL, result);
 }
 

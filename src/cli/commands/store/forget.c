@@ -54,9 +54,10 @@ static int cli_forget_process(const struct cli_forget *f, const char *id)
     else if (c->store != NULL)
         puts(existed ? "deleted the process's state" : "the store has no state of this process");
     else if (c->json)
-        JSON_PRINT(stdout, "%{node: ~b}", node);
+        JSON_PRINT(stdout, existed ? "%{node: ~b}" : "%{node: ~b, existed: false}", node);
     else
-        client_write_between(stdout, "", node, " has deleted the process's state\n");
+        client_write_between(stdout, "", node,
+                             existed ? " has deleted the process's state\n" : " has no state of this process\n");
     return EXIT_DONE;
 }
 
