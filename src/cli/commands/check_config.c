@@ -314,7 +314,7 @@ static int check_config_run(struct invocation *in)
         return command_usage_error(&command_check_config, "expected a file");
     int code = resolve(c->resolved, &command_check_config);
     env_warn_typos(command_check_config.name, stderr);
-    items_warn_atoms(&c->resolved->settings, command_check_config.name, stderr);
+    items_warn_names(&c->resolved->settings, command_check_config.name, stderr);
     if (code == EXIT_DONE)
         code = check_config_validate_store(&c->resolved->settings);
     struct outside_problem problem;

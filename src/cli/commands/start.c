@@ -43,7 +43,7 @@ int start_check(struct invocation *in)
     notice_configure((mesh_log_level)settings_number(&r->settings, SETTING_LOG_LEVEL),
                      settings_number(&r->settings, SETTING_LOG_FORMAT) == SETTING_FORMAT_JSON);
     env_warn_typos(command->name, stderr);
-    items_warn_atoms(&r->settings, command->name, stderr);
+    items_warn_names(&r->settings, command->name, stderr);
     return code;
 }
 

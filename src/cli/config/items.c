@@ -7,6 +7,8 @@
 #include "base/util/os/journal.h"
 #include "base/util/reason.h"
 #include "base/web/web_text.h"
+#include "cli/text/secrets.h"
+#include "cli/text/text.h"
 
 /* Like strcspn, for a string with a length. */
 static size_t items_span(const char *text, size_t len, const char *ends)
@@ -87,12 +89,16 @@ bool items_put_all(struct settings *s, enum setting which, const char *text, siz
     return true;
 }
 
-void items_warn_atoms(const struct settings *s, const char *command, FILE *to)
+void items_warn_names(const struct settings *s, const char *command, FILE *to)
 {
     for (size_t i = 0; i < s->capability_count; i++) {
         const char *name = s->capabilities[i].name;
         if (name[0] == ':' && name[1] != '\0')
             fprintf(to, "%smesh %s: the colon in %s is part of the capability name; for Elixir's %s, write %s\n",
                     journal_prefix(MESH_LOG_WARN), command, name, name, name + 1);
+        if (strchr(name, '=') != NULL)
+            fprintf(
+                to, "%smesh %s: %s is a capability name, not an option; write \"NAME,OPTION=VALUE\" with the quotes\n",
+                journal_prefix(MESH_LOG_WARN), command, secrets_quote_value(name, (char[QUOTE_SIZE]){""}, QUOTE_SIZE));
     }
 }

@@ -14,7 +14,8 @@ bool items_put_one(struct settings *s, enum setting which, const char *text, siz
  * HTTP headers contain both, and are separated by line breaks. Services are separated by unescaped spaces. */
 bool items_put_all(struct settings *s, enum setting which, const char *text, size_t len, mesh_reason *reason);
 
-/* Warns about capabilities written as atoms (":game"). The colon becomes part of the name, unlike in Elixir. */
-void items_warn_atoms(const struct settings *s, const char *command, FILE *to);
+/* Warns about capability names that were probably meant as an atom (":game") or as an option ("shards=64"), which
+ * YAML's [a,b] separates from its name. Applying that option would move the shards of a running cluster. */
+void items_warn_names(const struct settings *s, const char *command, FILE *to);
 
 #endif
