@@ -157,7 +157,7 @@ static int invocation_parse_setting(struct invocation_parser *p, enum setting wh
     mesh_reason reason;
     if (!flags_parse(&p->in.client->resolved.settings, which, &p->args, arg, &reason))
         return command_usage_error(p->command, "%s", reason.text);
-    for (int i = first; i < p->args.at; i++)
+    for (int i = first; which != SETTING_MODULES && i < p->args.at; i++)
         p->in.setting_words[p->setting_word_count++] = p->args.words[i];
     return EXIT_DONE;
 }

@@ -8,7 +8,7 @@
 /* A parsed command line. The parser owns all of it. */
 struct invocation {
     const char **words;         /* the positional arguments; absent ones are NULL */
-    const char **setting_words; /* the flags of node settings and their values, as given, and then NULL */
+    const char **setting_words; /* the flags of node settings but --module, with their values, and then NULL */
     void *options;              /* the struct of the command's own flags */
     struct client *client;      /* has the settings of any command, and the connection of a client */
     struct view view;           /* with COMMAND_VIEWS_CLUSTER */

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "actor/loader/module_file.h"
+#include "base/util/bytes.h"
 #include "cli/config/dev_folder.h"
 
 #define DEV_BUILD_TARGET "mesh-dev"
@@ -206,6 +207,15 @@ void dev_build_list_outputs(const struct dev_build *b, struct dev_words *outputs
         dev_build_list_folder(".", 0, outputs);
         dev_build_list_folder("build", DEV_BUILD_DEPTH, outputs);
     }
+}
+
+const char *dev_build_find_output(const struct dev_words *outputs, const char *module)
+{
+    for (size_t i = 0; i < outputs->count; i++)
+        if (bytes_have_prefix(mesh_str(outputs->at[i]), DEV_FOLDER "/") &&
+            strcmp(basename(outputs->at[i]), basename(module)) == 0)
+            return outputs->at[i];
+    return module;
 }
 
 /* Returns 0 for a file in this folder or in DEV_FOLDER, 1 for one in build/, and 2 for one below that. */

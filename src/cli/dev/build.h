@@ -21,6 +21,9 @@ bool dev_build_run(struct dev_build *b, struct dev_watch *w);
 /* Appends the paths of the shared objects in the places where the last build may have left them. */
 void dev_build_list_outputs(const struct dev_build *b, struct dev_words *outputs);
 
+/* Returns the output in DEV_FOLDER that has the file name of a configured module, or else that module. */
+const char *dev_build_find_output(const struct dev_words *outputs, const char *module);
+
 /* Reads the outputs, and appends those that declare modules. A damaged file counts if it is among the `loaded`. */
 void dev_build_select_modules(const struct dev_words *outputs, const struct dev_words *loaded,
                               struct dev_words *modules);

@@ -206,14 +206,16 @@ static bool dev_loop_scan_modules(struct dev_loop *l)
     struct dev_words outputs = {0};
     uint64_t stamp = 0;
     struct stat s;
-    dev_words_add_all(&outputs, &(struct dev_words){given->list, given->count});
-    if (given->count == 0)
-        dev_build_list_outputs(l->build, &outputs);
-    for (size_t i = 0; i < outputs.count; i++)
-        stamp += stat(outputs.at[i], &s) == 0 ? dev_watch_stamp(&s) : 0;
-    if (given->count > 0 && l->modules.count == 0) {
-        dev_words_add_all(&l->modules, &outputs);
-    } else if (given->count == 0 && stamp != l->outputs_stamp) {
+    dev_build_list_outputs(l->build, &outputs);
+    if (given->count > 0) {
+        dev_words_clear(&l->modules);
+        for (size_t i = 0; i < given->count; i++)
+            dev_words_add(&l->modules, "%s", dev_build_find_output(&outputs, given->list[i]));
+    }
+    const struct dev_words *files = given->count > 0 ? &l->modules : &outputs;
+    for (size_t i = 0; i < files->count; i++)
+        stamp += stat(files->at[i], &s) == 0 ? dev_watch_stamp(&s) : 0;
+    if (given->count == 0 && stamp != l->outputs_stamp) {
         dev_words_clear(&l->modules);
         dev_build_select_modules(&outputs, &l->loaded, &l->modules);
     }
@@ -252,7 +254,7 @@ static void dev_loop_start(struct dev_loop *l)
     dev_libraries_learn(&l->libraries, l->node->pid);
     (void)dev_libraries_find_binding(&l->libraries, &l->modules); /* the next build may lack the symbol */
     if (!dev_words_equal(&l->modules, &l->loaded))
-        dev_node_print_capabilities(l->node, &l->modules);
+        dev_node_print_modules(l->node, &l->modules);
     dev_words_clear(&l->loaded);
     dev_words_add_all(&l->loaded, &l->modules);
     if (is_first || l->shown_port != l->node->http_port)

@@ -207,9 +207,11 @@ void dev_node_print_addresses(const struct dev_node *n)
     dev_say("%s  http://%s/", settings_on(s, SETTING_HTTP_NO_DASHBOARD) ? "HTTP     " : "dashboard", address);
 }
 
-void dev_node_print_capabilities(const struct dev_node *n, const struct dev_words *modules)
+void dev_node_print_modules(const struct dev_node *n, const struct dev_words *modules)
 {
     struct dev_words capabilities = {0};
+    for (size_t i = 0; i < modules->count && dev_node_has(n, SETTING_MODULES); i++)
+        dev_say("module     %s", modules->at[i]);
     if (!dev_node_has(n, SETTING_CAPABILITIES))
         dev_build_list_capabilities(modules, &capabilities);
     for (size_t i = 0; i < capabilities.count; i++)
@@ -256,7 +258,7 @@ static _Noreturn void dev_node_exec(const struct dev_node *n, const struct dev_w
     struct dev_words flags = {0}, capabilities = {0};
     dev_words_add_all(&flags, &n->flags);
     dev_build_list_capabilities(modules, &capabilities);
-    for (size_t i = 0; i < modules->count && !dev_node_has(n, SETTING_MODULES); i++)
+    for (size_t i = 0; i < modules->count; i++)
         dev_words_add(&flags, "--module=%s", modules->at[i]);
     for (size_t i = 0; i < capabilities.count && !dev_node_has(n, SETTING_CAPABILITIES); i++)
         dev_words_add(&flags, "--capability=%s", capabilities.at[i]);

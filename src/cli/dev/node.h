@@ -46,7 +46,7 @@ void dev_node_stop(struct dev_node *n);
 
 void dev_node_print_addresses(const struct dev_node *n);
 
-/* Prints the capabilities that the node serves with these modules, unless the user has listed them. */
-void dev_node_print_capabilities(const struct dev_node *n, const struct dev_words *modules);
+/* Prints the files that stand for the modules that the user has listed, and the capabilities unless they are listed. */
+void dev_node_print_modules(const struct dev_node *n, const struct dev_words *modules);
 
 #endif
