@@ -27,7 +27,7 @@
 #include "cli/text/terminal.h"
 #include "cli/text/text.h"
 
-enum { SHOWN_BYTES = 4096, CLI_SHELL_EXIT_SIGNAL = 128 /* plus its number, as in sh */ };
+enum { SHOWN_BYTES = 4096, CLI_SHELL_PEER_MS = 3000, CLI_SHELL_EXIT_SIGNAL = 128 /* plus its number, as in sh */ };
 
 static const char cli_shell_description[] =
     "Starts a node, reads Elixir expressions from stdin and prints their values. Supports literals,\n"
@@ -418,12 +418,47 @@ static int cli_shell_run_session(mesh_node *node, const struct resolved *r)
     return code;
 }
 
+/* Whether another node serves the capability with something that the shell lacks: a store, or any module. */
+static bool cli_shell_is_unequal(mesh_node *node, const struct settings *s, const char *capability)
+{
+    mesh_names *peers = NULL;
+    mesh_bytes store = {NULL, 0};
+    LOCAL_BUF(reply);
+    const bool is_served = mesh_nodes_for(node, capability, &peers) == MESH_OK && peers->count > 0;
+    if (is_served &&
+        mesh_rpc(node, peers->name[0], ADMIN_MODULE, "store", client_no_args(), CLIENT_TIMEOUT_MS, &reply) == MESH_OK)
+        (void)mesh_match(mesh_buf_term(&reply), "{:ok, %{store: ~b}}", &store);
+    mesh_names_free(peers);
+    return is_served && (store.len > 0 || (s->values[SETTING_MODULES].count == 0 &&
+                                           s->values[SETTING_CAPABILITIES].origin == FROM_FILE));
+}
+
+/* Joins the cluster. A shell that has a node's file but not its store or modules must not take that node's ids, so
+ * *serves may become false. A script waits for a first peer, or its first lines would find none. */
+static int cli_shell_join(mesh_node *node, const struct resolved *r, bool must_serve, bool *serves)
+{
+    const struct settings *s = &r->settings;
+    const uint32_t others = settings_u32(s, SETTING_WAIT_FOR);
+    const bool may_decline = *serves && !must_serve && s->capability_count > 0 && !settings_text(s, SETTING_STORE);
+    const int code = start_join(node, r, &command_shell);
+    if (code != EXIT_DONE)
+        return code;
+    if (others > 0)
+        (void)mesh_wait_for(node, others + 1, MESH_NEVER);
+    else if (settings_find_cluster_only(s) != SETTING_COUNT && (may_decline || !terminal_is(stdin)))
+        (void)mesh_wait_for(node, 2, CLI_SHELL_PEER_MS);
+    for (size_t i = 0; may_decline && *serves && i < s->capability_count; i++)
+        *serves = !r->has_unused_store && !cli_shell_is_unequal(node, s, s->capabilities[i].name);
+    if (may_decline && !*serves)
+        notice_print(MESH_LOG_WARN, command_shell.name,
+                     "this shell lacks the store or modules of the nodes, so it serves no configured capability");
+    return EXIT_DONE;
+}
+
 /* Loads the user's modules, then the demo modules whose names remain free. The durable modules of a node's file cannot
  * run without that node's store. The shell then must not take any of their ids, so *serves is false. */
-static int cli_shell_load_modules(mesh_node *node, const struct settings *s, bool *serves)
+static int cli_shell_load_modules(mesh_node *node, const struct settings *s, bool must_serve, bool *serves)
 {
-    const bool must_serve =
-        s->values[SETTING_MODULES].origin == FROM_FLAG || s->values[SETTING_CAPABILITIES].origin == FROM_FLAG;
     const char *skipped = NULL;
     const int code = start_modules(node, s, &command_shell, must_serve ? NULL : &skipped);
     if (code != EXIT_DONE)
@@ -439,19 +474,16 @@ static int cli_shell_load_modules(mesh_node *node, const struct settings *s, boo
 static int cli_shell_serve(mesh_node *node, const struct resolved *r)
 {
     const struct settings *s = &r->settings;
+    const bool must_serve =
+        s->values[SETTING_MODULES].origin == FROM_FLAG || s->values[SETTING_CAPABILITIES].origin == FROM_FLAG;
     bool serves = false;
     int code = start_services(node, r, &command_shell);
     if (code == EXIT_DONE)
-        code = cli_shell_load_modules(node, s, &serves);
+        code = cli_shell_load_modules(node, s, must_serve, &serves);
     if (code == EXIT_DONE)
         code = start_traces(node, s, &command_shell);
     if (code == EXIT_DONE && r->node[0] != '\0')
-        code = start_join(node, r, &command_shell);
-    if (code == EXIT_DONE && r->node[0] != '\0') {
-        uint32_t others = (uint32_t)settings_number(s, SETTING_WAIT_FOR);
-        if (others > 0)
-            mesh_wait_for(node, others + 1, MESH_NEVER);
-    }
+        code = cli_shell_join(node, r, must_serve, &serves);
     if (code == EXIT_DONE && !signals_begin()) /* before the node can hold shards */
         code = start_fail(&command_shell, "cannot handle signals", strerror(errno));
     if (code == EXIT_DONE && serves)

@@ -205,6 +205,7 @@ int resolve_sources(struct resolved *r, const struct command *command)
     for (enum setting i = 0; i < SETTING_COUNT; i++) {
         const struct setting_value *v = &r->settings.values[i];
         if (r->uses != NULL && v->origin != FROM_FLAG && !r->uses(&r->settings, i)) {
+            r->has_unused_store |= i == SETTING_STORE && (v->text != NULL || v->problem != NULL);
             settings_reset(&r->settings, i);
         } else if (v->problem != NULL) {
             mesh_reason reason;

@@ -17,6 +17,7 @@ struct resolved {
     /* Selects the settings that the command takes from the file and the environment; NULL selects all. The others may
      * depend on flags, variables and files that only a node has, so they keep their defaults. */
     bool (*uses)(const struct settings *s, enum setting which);
+    bool has_unused_store; /* the file or the environment has a store that `uses` has left out */
 };
 
 /* resolved_fini frees the settings and wipes the cookie and tokens. */
