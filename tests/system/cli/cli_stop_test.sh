@@ -158,3 +158,20 @@ await grep -q 'handler is stuck' "$dir/stuck.err"
 kill -TERM "$shell"
 run 1 wait "$shell"
 grep -q 'cannot stop the node' "$dir/stuck.err" || fail "$(cat "$dir/stuck.err")"
+
+# A second signal ends a node whose start is stuck in the constructor of a module.
+SLOW_HANGS_AT_LOAD=1 "$program" run --module "$module" 2>"$dir/loading.err" &
+node=$!
+await grep -q 'hangs at load' "$dir/loading.err"
+has_ended() { ! kill -TERM "$node" || grep -q '^State:.Z' "/proc/$node/status"; }
+await has_ended
+run 143 wait "$node"
+
+# A signal ends a dashboard that is still connecting.
+start frozen --name frozen@127.0.0.1 --cookie mesh
+kill -STOP "$node"
+"$program" dashboard --node frozen@127.0.0.1 --cookie mesh --timeout-ms 100000 &
+dashboard=$!
+await grep -q '^Threads:.[2-9]' "/proc/$dashboard/status"
+kill -TERM "$dashboard"
+run 143 wait "$dashboard"

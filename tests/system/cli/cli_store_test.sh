@@ -97,7 +97,14 @@ grep -qx "bank@127.0.0.1 has deleted the process's state" "$dir/forget" || fail 
 if show alice >"$dir/show" 2>&1; then fail "alice is not forgotten: $(cat "$dir/show")"; fi
 [ "$("$program" ids accounts --cookie mesh --json)" = '[]' ] || fail "ids of those that are forgotten"
 [ "$(call '{:deposit, 5}')" = 5 ] || fail "after alice was forgotten"
+kill -TERM "$pid"
+wait "$pid" || fail "exit code after SIGTERM"
+start --store "$dir/copy.db" # alice is now asleep
 [ "$("$program" forget accounts Account alice --cookie mesh --json)" = '{"node": "bank@127.0.0.1"}' ] || fail "by --json"
+run 0 "$program" forget accounts Account alice --cookie mesh
+has_line 'bank@127.0.0.1 has no state of this process'
+run 0 "$program" forget accounts Account alice --cookie mesh --json
+has_line '{"node": "bank@127.0.0.1", "existed": false}'
 kill -KILL "$pid"
 wait "$pid" 2>/dev/null || true
 

@@ -81,6 +81,11 @@ await test -S "$dir/.s.PGSQL.5432"
 start "host=$dir port=5432 connect_timeout=600"
 await answers /live ' 200$'
 stop
+: >"$dir/err"
+"$program" run --store "host=$dir port=5432 connect_timeout=100" 2>"$dir/err" &
+node=$!
+await grep -q 'node starting' "$dir/err"
+stop
 
 exits_with "$postgres_url&user=guest&password=hunter2" 'password authentication failed'
 exits_with "$postgres_url&user=guest&password=hunter2&host=$dir/none,$postgres_base" 'password authentication failed'

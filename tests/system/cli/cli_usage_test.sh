@@ -103,6 +103,11 @@ printf 'capabilities:\n  - :game\n  - hall\n' >atom.yml
 run 0 "$program" check-config atom.yml
 said "mesh check-config: the colon in :game is part of the capability name; for Elixir's :game, write game"
 
+# Within brackets, a comma separates an option from its capability.
+echo 'capabilities: [game,shards=64]' >option.yml
+run 0 "$program" check-config option.yml
+has_error '^mesh check-config: "shards=64" is a capability name, not an option'
+
 # Faults: the line, what was expected, nothing else, exit code 2.
 printf 'port: 1\nname: [a]\n' >bad.yml
 refused "$program" check-config bad.yml

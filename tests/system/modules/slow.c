@@ -13,6 +13,15 @@ struct slow {
     char path[512];
 };
 
+__attribute__((constructor)) static void slow_hang_at_load(void)
+{
+    if (getenv("SLOW_HANGS_AT_LOAD") == NULL)
+        return;
+    fputs("hangs at load\n", stderr);
+    for (;;)
+        pause();
+}
+
 static _Atomic int slow_opening;
 
 __attribute__((destructor)) static void slow_unload(void)

@@ -358,30 +358,39 @@ static void saved_ids_are_paginated(void **state)
 /* ---- forget ---- */
 
 static const char forget_keeper[] = "[\"test\", \"Keeper\", \"x\", 60000]";
+static const char forget_found[] = "{:ok, %{existed: true, node: \"n0@test\"}}";
+static const char forget_found_none[] = "{:ok, %{existed: false, node: \"n0@test\"}}";
+
+/* `existed` is read from the node's own store, which this node lacks. cli_store_test.sh checks it for a stored state.
+ */
+static void forget_sleeping_keeper(struct kept *k)
+{
+    assert_int_equal(mesh_match(admin_call(&k->client, "forget", forget_keeper), "{:ok, %{node: \"n0@test\"}}"),
+                     MESH_OK);
+}
 
 static void forget_deletes_saved_state(void **state)
 {
     struct kept k;
     (void)state;
     kept_open(&k, true);
-    admin_call_expect(&k.client, "forget", forget_keeper, "{:ok, %{node: \"n0@test\"}}"); /* there is nothing */
+    admin_call_expect(&k.client, "forget", forget_keeper, forget_found_none); /* there is nothing */
     for (int i = 0; i < 2; i++) {
         assert_int_equal(add(&k, "Keeper", "x"), 1);
-        admin_call_expect(&k.client, "forget", forget_keeper, "{:ok, %{node: \"n0@test\"}}"); /* it lives */
+        admin_call_expect(&k.client, "forget", forget_keeper, forget_found); /* it lives */
         assert_int_equal(add(&k, "Keeper", "x"), 1);
         agent_passivate(k.node, 1);
         const int restores = script_count(&script.restores);
-        admin_call_expect(&k.client, "forget", forget_keeper,
-                          "{:ok, %{node: \"n0@test\"}}"); /* it sleeps, and is not woken */
+        forget_sleeping_keeper(&k); /* it is not woken */
         assert_int_equal(script_count(&script.restores), restores);
         admin_call_expect(&k.client, "ids", "[\"test\", \"\", nil]", "{:ok, %{ids: [], node: \"n0@test\"}}");
     }
     /* In the node's store, too. */
     assert_int_equal(add(&k, "Agent", "x"), 1);
     agent_passivate(k.node, 1);
-    admin_call_expect(&k.client, "forget", "[\"test\", \"Agent\", \"x\", 60000]", "{:ok, %{node: \"n0@test\"}}");
+    admin_call_expect(&k.client, "forget", "[\"test\", \"Agent\", \"x\", 60000]", forget_found);
     assert_int_equal(add(&k, "Agent", "x"), 1);
-    admin_call_expect(&k.client, "forget", "[\"test\", \"Agent\", \"x\", 60000]", "{:ok, %{node: \"n0@test\"}}");
+    admin_call_expect(&k.client, "forget", "[\"test\", \"Agent\", \"x\", 60000]", forget_found);
     assert_int_equal(add(&k, "Agent", "x"), 1);
     admin_call_refused(&k.client, "forget", "[\"test\", \"Nobody\", \"x\", 60000]", "MESH_ENOMODULE");
     kept_close(&k);
@@ -407,7 +416,7 @@ static void forget_deletes_an_unreadable_state(void **state)
         mesh_result_release(&result);
     assert_int_equal(rc, MESH_EBACKOFF);
     mesh_buf_fini(&message);
-    admin_call_expect(&k.client, "forget", forget_keeper, "{:ok, %{node: \"n0@test\"}}");
+    forget_sleeping_keeper(&k);
     assert_int_equal(add(&k, "Keeper", "x"), 1);
     mesh_buf_fini(&bad);
     kept_close(&k);

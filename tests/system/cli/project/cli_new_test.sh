@@ -2,7 +2,7 @@
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
 # Tests the files that mesh new creates and the input that it rejects. With TREE and BUILD, also builds and tests them.
 #   cli_new_test.sh MESH [TREE BUILD]
-. "$(dirname "$0")/../../support/lib.sh"
+. "$(dirname "$0")/../../../support/lib.sh"
 tree="${2:-}" build="${3:-}"
 cd "$dir" || exit
 unset MESH MAKEFLAGS CFLAGS CXXFLAGS

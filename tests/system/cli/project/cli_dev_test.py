@@ -20,7 +20,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
 
-sys.path.append(str(Path(__file__).parents[1]))
+sys.path.append(str(Path(__file__).parents[2]))
 from evidence import temporary_folder
 
 MESH, TREE = (str(Path(word).resolve()) for word in sys.argv[1:3])
