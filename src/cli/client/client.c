@@ -59,17 +59,6 @@ int client_check_process(const struct client *c, const char *capability, const c
     return code;
 }
 
-int client_set_target(struct client *c, const char *name, const char *prefix)
-{
-    mesh_reason reason;
-    const char *at = strchr(name, '@');
-    enum setting which = at != NULL && strchr(at, '.') != NULL ? SETTING_NAME : SETTING_SNAME;
-    if (settings_begin(&c->resolved.settings, which, FROM_FLAG, 0, &reason) &&
-        settings_put(&c->resolved.settings, which, name, strlen(name), &reason))
-        return EXIT_DONE;
-    return command_usage_error(c->command, "%s%s", prefix, reason.text);
-}
-
 /* ---- Hidden node ---- */
 
 static void client_on_log(void *context, const mesh_log_event *event)
@@ -290,9 +279,8 @@ bool client_try_holder(struct client *c, const char *node, const char *function,
 
 int client_bad_reply(const struct client *c, const char *function)
 {
-    fprintf(stderr, "mesh %s: %s: unexpected reply from %s:%s (incompatible version?)\n", c->command->name, c->target,
-            ADMIN_MODULE, function);
-    return EXIT_FAILED;
+    return command_fail(c->command, "%s: unexpected reply from %s:%s (incompatible version?)", c->target, ADMIN_MODULE,
+                        function);
 }
 
 mesh_term client_built_args(const mesh_buf *buf, int rc)
@@ -325,18 +313,17 @@ bool client_adopt_peer_name(struct client *c)
  * which hosts epmd is hung, which hides all other local nodes. */
 static int client_report_epmd_error(const struct client *c, const mesh_reason *reason)
 {
-    if (phrase_in(reason->text, PHRASE_EPMD_ABSENT))
-        fprintf(stderr, "mesh %s: no node is running on this machine (epmd: %s); use --node for a remote node\n",
-                c->command->name, reason->text);
-    else if (phrase_in(reason->text, PHRASE_NO_LOOPBACK))
-        fprintf(stderr, "mesh %s: %s, so its nodes cannot be reached from it; use --node for a remote node\n",
-                c->command->name, reason->text);
-    else
-        fprintf(stderr,
-                "mesh %s: the local epmd does not respond (%s); the node that hosts it may be hung. To bypass epmd, "
-                "use --node NAME --no-epmd --port PORT\n",
-                c->command->name, reason->text);
-    return EXIT_FAILED;
+    const char *why = reason->text;
+    if (phrase_in(why, PHRASE_EPMD_ABSENT))
+        return command_fail(c->command, "no node is running on this machine (epmd: %s); use --node for a remote node",
+                            why);
+    if (phrase_in(why, PHRASE_NO_LOOPBACK))
+        return command_fail(c->command, "%s, so its nodes cannot be reached from it; use --node for a remote node",
+                            why);
+    return command_fail(c->command,
+                        "the local epmd does not respond (%s); the node that hosts it may be hung. To bypass epmd, "
+                        "use --node NAME --no-epmd --port PORT",
+                        why);
 }
 
 static int client_find_target(struct client *c)
@@ -496,9 +483,7 @@ void client_print(const struct client *c, struct columns *table)
     screen_size(&width, &height);
     if (c->json)
         columns_print_json(table, stdout);
-    else if (terminal_is(stdout))
-        columns_print_parts(table, stdout, terminal_colours(stdout), width);
     else
-        columns_print(table, stdout, false);
+        columns_print_parts(table, stdout, terminal_colours(stdout), terminal_is(stdout) ? width : SIZE_MAX);
     columns_destroy(table);
 }

@@ -53,9 +53,6 @@ void client_fini(struct client *c);
 /* Validates the names of a process. Each may be NULL. */
 int client_check_process(const struct client *c, const char *capability, const char *module, const char *id);
 
-/* Sets the target from the name of a node. An error begins with `prefix`. */
-int client_set_target(struct client *c, const char *name, const char *prefix);
-
 /* Starts the hidden node, connects to the target, and verifies that it is a C node. Or opens the store. */
 int client_connect(struct client *c);
 

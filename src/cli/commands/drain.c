@@ -116,7 +116,7 @@ static int cli_drain_check(struct invocation *in)
         return command_usage_error(&command_drain, "expected --force or --undo, not both");
     if (c->node_name != NULL)
         return command_usage_error(&command_drain, "give the node as NODE, not with --node");
-    return client_set_target(c, in->words[0], "");
+    return EXIT_DONE;
 }
 
 static int cli_drain_run(struct invocation *in)
@@ -131,7 +131,7 @@ const struct command command_drain = {"drain",
                                       "Move all shards off a node",
                                       cli_drain_description,
                                       .traits = COMMAND_CLIENT,
-                                      .words = {.min = 1, .max = 1, .missing = "a node name"},
+                                      .words = {.min = 1, .max = 1, .is_node = true, .missing = "a node name"},
                                       .timeout_ms = DRAIN_MS,
                                       .flags = cli_drain_flags,
                                       .options_size = sizeof(struct cli_drain),

@@ -230,6 +230,21 @@ static int invocation_check_words(const struct invocation_parser *p)
     return client_check_process(p->in.client, process[0], process[1], process[2]);
 }
 
+static int invocation_set_target(const struct invocation_parser *p)
+{
+    struct client *c = p->in.client;
+    const char *name = c->node_name == NULL && p->command->words.is_node ? p->in.words[0] : c->node_name;
+    if (name == NULL)
+        return EXIT_DONE;
+    mesh_reason reason;
+    const char *at = strchr(name, '@');
+    const enum setting which = at != NULL && strchr(at, '.') != NULL ? SETTING_NAME : SETTING_SNAME;
+    if (settings_begin(&c->resolved.settings, which, FROM_FLAG, 0, &reason) &&
+        settings_put(&c->resolved.settings, which, name, strlen(name), &reason))
+        return EXIT_DONE;
+    return command_usage_error(p->command, "%s%s", c->node_name != NULL ? "--node: " : "", reason.text);
+}
+
 /* A switch that follows the last positional argument counts even after `--`. */
 static void invocation_accept_late_switch(const struct invocation_parser *p, struct arg *arg)
 {
@@ -240,7 +255,6 @@ static void invocation_accept_late_switch(const struct invocation_parser *p, str
 
 static int invocation_parse(struct invocation_parser *p)
 {
-    struct client *c = p->in.client;
     for (struct arg arg, previous = {.word = ""}; args_next(&p->args, &arg); previous = arg) {
         invocation_accept_late_switch(p, &arg);
         if (arg.flag[0] == '\0' && p->word_count == p->command->words.max)
@@ -250,9 +264,7 @@ static int invocation_parse(struct invocation_parser *p)
         else if (invocation_parse_flag(p, &arg) != EXIT_DONE)
             return EXIT_USAGE;
     }
-    if (c->node_name != NULL && client_set_target(c, c->node_name, "--node: ") != EXIT_DONE)
-        return EXIT_USAGE;
-    if (invocation_check_words(p) != EXIT_DONE)
+    if (invocation_set_target(p) != EXIT_DONE || invocation_check_words(p) != EXIT_DONE)
         return EXIT_USAGE;
     for (size_t i = 0; i < p->flag_count; i++) {
         const struct flag *flag = p->flags[i];

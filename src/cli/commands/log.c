@@ -70,12 +70,6 @@ static int cli_log_show(const struct client *c, const struct view *view)
     return is_read ? view_report_failures(view, c) : client_bad_reply(c, "log");
 }
 
-static int cli_log_check(struct invocation *in)
-{
-    const bool names_target = in->words[0] != NULL && in->client->node_name == NULL;
-    return names_target ? client_set_target(in->client, in->words[0], "") : EXIT_DONE;
-}
-
 static int cli_log_run(struct invocation *in)
 {
     struct client *c = in->client;
@@ -91,6 +85,5 @@ const struct command command_log = {"log",
                                     "Show the recent log lines of the nodes",
                                     cli_log_description,
                                     .traits = COMMAND_CLIENT | COMMAND_VIEWS_CLUSTER,
-                                    .words.max = 1,
-                                    .check = cli_log_check,
+                                    .words = {.max = 1, .is_node = true},
                                     .run = cli_log_run};

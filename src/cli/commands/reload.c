@@ -390,13 +390,12 @@ static int cli_reload_check(struct invocation *in)
 {
     struct client *c = in->client;
     struct cli_reload *r = in->options;
-    const char *node = in->words[0];
     r->client = c;
     r->canary_ms = c->timeout_ms;
     c->timeout_ms = CLIENT_TIMEOUT_MS;
-    if (node != NULL && c->node_name != NULL)
+    if (in->words[0] != NULL && c->node_name != NULL)
         return command_usage_error(c->command, "expected NODE or --node, not both");
-    return node != NULL ? client_set_target(c, node, "") : EXIT_DONE;
+    return EXIT_DONE;
 }
 
 static int cli_reload_run(struct invocation *in)
@@ -415,7 +414,7 @@ const struct command command_reload = {"reload",
                                        "Load new builds of modules without a restart",
                                        cli_reload_description,
                                        .traits = COMMAND_CLIENT,
-                                       .words.max = 1,
+                                       .words = {.max = 1, .is_node = true},
                                        .timeout_ms = CLI_RELOAD_CANARY_MS,
                                        .flags = cli_reload_flags,
                                        .options_size = sizeof(struct cli_reload),

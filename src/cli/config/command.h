@@ -47,10 +47,10 @@ struct flag {
 /* The positional arguments of a command. */
 struct command_words {
     size_t min, max;
-    size_t of_process; /* this many begin the sequence of capability, module and id, and are validated */
-    bool are_files;
-    const char *missing; /* follows "expected" if there are too few; not needed for those of a process */
-    const char *surplus; /* replaces the error "unexpected argument %s"; may omit the %s */
+    size_t of_process;       /* this many begin the sequence of capability, module and id, and are validated */
+    bool are_files, is_node; /* is_node: without --node, the first names the target */
+    const char *missing;     /* follows "expected" if there are too few; not needed for those of a process */
+    const char *surplus;     /* replaces the error "unexpected argument %s"; may omit the %s */
 };
 
 enum command_trait {

@@ -15,6 +15,7 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/os/os_clock.h"
+#include "cli/text/shutdown.h"
 #include "cli/text/text.h"
 
 enum { DEV_CHILD_POLL_MS = 100, DEV_CHILD_GRACE_MS = 2000 };
@@ -74,13 +75,8 @@ void dev_say(const char *format, ...)
 
 void dev_block_signals(void)
 {
-    struct sigaction hangup;
-    sigemptyset(&dev_signals);
+    shutdown_signal_set(&dev_signals);
     sigaddset(&dev_signals, SIGCHLD);
-    sigaddset(&dev_signals, SIGINT);
-    sigaddset(&dev_signals, SIGTERM);
-    if (sigaction(SIGHUP, NULL, &hangup) != 0 || hangup.sa_handler != SIG_IGN) /* nohup */
-        sigaddset(&dev_signals, SIGHUP);
     signal(SIGCHLD, SIG_DFL); /* if it were ignored, no status could be collected */
     signal(SIGPIPE, SIG_IGN); /* stdout may be a closed pipe */
     sigprocmask(SIG_BLOCK, &dev_signals, NULL);

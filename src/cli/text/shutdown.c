@@ -3,7 +3,6 @@
 #include "cli/text/shutdown.h"
 
 #include <semaphore.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -15,8 +14,6 @@
 #include "cli/text/notice.h"
 
 enum { SHUTDOWN_DUPLICATE_MS = 1000 };
-
-static const int shutdown_signals[] = {SIGTERM, SIGINT, SIGHUP};
 
 /* The first signal and its time. Handlers on any thread write them, the time first; sequentially consistent, so that
  * whoever sees the signal also sees its time. */
@@ -43,7 +40,7 @@ int shutdown_signal(void)
     return shutdown_first;
 }
 
-static void shutdown_signal_set(sigset_t *set)
+void shutdown_signal_set(sigset_t *set)
 {
     struct sigaction hangup;
     sigemptyset(set);
@@ -117,8 +114,8 @@ void shutdown_handle_signals(void (*handler)(int))
     const struct sigaction action = {.sa_handler = handler, .sa_flags = SA_RESTART};
     sigset_t set;
     shutdown_signal_set(&set);
-    for (size_t i = 0; i < sizeof shutdown_signals / sizeof *shutdown_signals; i++)
-        if (sigismember(&set, shutdown_signals[i]))
-            sigaction(shutdown_signals[i], &action, NULL);
+    for (int number = 1; number < NSIG; number++)
+        if (sigismember(&set, number) == 1)
+            sigaction(number, &action, NULL);
     pthread_sigmask(SIG_UNBLOCK, &set, NULL);
 }

@@ -5,8 +5,11 @@
 #ifndef CLI_TEXT_SHUTDOWN_H
 #define CLI_TEXT_SHUTDOWN_H
 
+#include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
+
+void shutdown_signal_set(sigset_t *set);
 
 /* Blocks the signals in this thread and in those that it creates afterwards, and starts a thread that takes them.
  * Returns false if that cannot be started. */

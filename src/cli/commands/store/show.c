@@ -9,7 +9,6 @@
 #include "base/term/local_buf.h"
 #include "cli/client/stores.h"
 #include "cli/commands/invocation.h"
-#include "cli/text/terminal.h"
 #include "cli/text/text.h"
 
 static const char cli_show_description[] =
@@ -185,10 +184,9 @@ static void show_tables_write_quoted(FILE *to, mesh_bytes word)
 }
 
 /* The notes go to standard error, so that the output has only rows. */
-static void show_tables_print_page(const struct show_tables_reply *page)
+static void show_tables_print_page(const struct client *c, const struct show_tables_reply *page)
 {
-    columns_print(page->rows, stdout, terminal_colours(stdout));
-    columns_destroy(page->rows);
+    client_print(c, page->rows);
     fflush(stdout);
     fprintf(stderr, "%" PRIu32 " of %" PRIu64 " rows", page->listed, page->count);
     if (page->next.data != NULL) {
@@ -234,7 +232,7 @@ static int show_tables_handle_reply(const struct client *c, const char *table, m
     if (c->json)
         show_tables_print_json(c, table, &page);
     else
-        show_tables_print_page(&page);
+        show_tables_print_page(c, &page);
     return EXIT_DONE;
 }
 
