@@ -205,7 +205,7 @@ static bool client_explain_refusal(const struct admin_failure *f, mesh_reason *r
 {
     const char *name = f->name.data, *text = f->text.data;
     const int cut = f->text.len < 256 ? (int)f->text.len : 256;
-    char shown[256];
+    char shown[CLIENT_REASON_SIZE];
     if (f->store_error.text[0] != '\0')
         return reason_fail(reason, "%.*s: %s", cut, text, f->store_error.text);
     if (mesh_match(f->reason, "nil") == MESH_OK)

@@ -27,6 +27,7 @@ struct failure {
 };
 
 enum { CLIENT_TIMEOUT_MS = 5000, CLIENT_TIMEOUT_MAX_MS = 3600000 };
+enum { CLIENT_REASON_SIZE = 256 }; /* an error has this much of the text of a node's reason */
 
 struct client {
     const struct command *command;

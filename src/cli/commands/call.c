@@ -93,10 +93,15 @@ static int cli_call_print_reply(const struct client *c, mesh_term reply)
     return EXIT_DONE;
 }
 
-/* Prints a hint for errors whose text does not name the usual cause. */
+/* Prints what the text of an error lacks: the rest of a long reason, or the usual cause. */
 static void cli_call_print_hint(const struct cli_call_args *m, mesh_term reply)
 {
-    if (m->key != NULL && mesh_match(reply, "{:error, %{error: :MESH_EINVAL}}") == MESH_OK)
+    mesh_term reason;
+    LOCAL_BUF(text);
+    if (mesh_match(reply, "{:error, %{reason: ~t}}", &reason) == MESH_OK && mesh_inspect(reason, &text) == MESH_OK &&
+        text.len >= CLIENT_REASON_SIZE)
+        client_write_between(stderr, "The whole reason: ", mesh_buf_bytes(&text), "\n");
+    else if (m->key != NULL && mesh_match(reply, "{:error, %{error: :MESH_EINVAL}}") == MESH_OK)
         fputs("A key cannot be reused with a different payload.\n", stderr);
     else if (mesh_match(reply, "{:error, %{error: :MESH_ENOCAPABILITY}}") == MESH_OK)
         fputs("See mesh capabilities. A node has none while it waits for its peers (--wait-for).\n", stderr);

@@ -130,6 +130,8 @@ printf 'capabilities: [hall]\nconnect: [e@127.0.0.3]\nwait-for: 1\n' >>"$dir/d.y
 d=$!
 start e --name e@127.0.0.3 --listen 127.0.0.3 --no-epmd --port "${ports#* }" --connect d@127.0.0.2 --wait-for 1
 await grep -q 'd@127.0.0.2 is ready; connected to 1 nodes' "$dir/d.out"
+run 1 "$program" call hall Greeter door "[$(seq -s , 1001 1200)]" --config "$dir/d.yml"
+has_error '1199, 1200\]' # a long reason of a crash is not cut
 run 1 "$program" drain f --config "$dir/d.yml"
 run 0 "$program" drain d@127.0.0.2 --force --config "$dir/d.yml"
 run 0 "$program" drain d@127.0.0.2 --undo --config "$dir/d.yml"
