@@ -237,14 +237,11 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
     step_set_phase(s, STEP_UNDOING);
     if (s->is_split && cause == STEP_CRASH)
         hazard_report(c, HAZARD_SPLIT_STEP, NULL);
-    const bool rolls_back = c->self.requests.roll_back && cause == STEP_CRASH;
-    if (rolls_back)
-        undo_begin_late(s, &late);
     cause = step_find_cause(s, cause, &f);
     const struct step_rule *rule = &step_rules[cause];
     rule->describe(s, &f);
 
-    const bool continues = f.refusal.may_continue && undo_in_place(s, &f.refusal);
+    const bool continues = f.refusal.may_continue && undo_in_place(s, &late, &f.refusal);
     if (!continues)
         step_roll_back(s, &f, s->begun->rows);
     if (rule->keep != NULL)
@@ -257,10 +254,9 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
     if (cause != STEP_FATAL_SIGNAL)
         step_end_attempt(s, f.message);
     step_set_phase(s, STEP_CLOSED);
-    /* A roll-back is an ordinary refusal. If it ends a process that was running, or should be, restore sets the timers
-     * and subscriptions again at once. */
-    if (rolls_back && cause == STEP_BAD_VALUE && s->gate->hash != 0 &&
-        (s->gate->has_snapshot || s->gate->class->module->ops.awake)) {
+    /* If a refusal ends a process that was running, or should be, restore sets the timers and subscriptions again at
+     * once. */
+    if (cause == STEP_BAD_VALUE && s->gate->hash != 0 && (s->gate->has_snapshot || s->gate->class->module->ops.awake)) {
         f.ending.cause = ENDING_ROLL_BACK;
         process_wake_next(c, (mesh_term){0});
     }

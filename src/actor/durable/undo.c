@@ -37,10 +37,9 @@ void undo_begin(struct step *s, struct undo *u)
     s->coroutine->speculation = &u->speculation;
 }
 
-void undo_begin_late(struct step *s, struct undo *u)
+/* The state of a step that was not recorded counts as changed. */
+static void undo_begin_late(struct step *s, struct undo *u)
 {
-    if (s->undo != NULL || !s->gate->has_snapshot)
-        return;
     undo_begin(s, u);
     u->object_len = 0;
     u->speculation.timers = s->timers;
@@ -73,8 +72,10 @@ static bool undo_shows_change(struct coroutine *c, const struct undo *u)
     return rc != MESH_OK || !gate_has_state(g, mesh_buf_bytes(&state));
 }
 
-bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
+bool undo_in_place(struct step *s, struct undo *late, const struct undo_refusal *refusal)
 {
+    if (s->undo == NULL)
+        undo_begin_late(s, late);
     struct coroutine *c = s->coroutine;
     struct undo *u = s->undo;
     struct actor *a = c->self.actor;
@@ -145,7 +146,7 @@ bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal 
         call->error = is_set && reply.len > 0 ? MESH_OK : MESH_ECRASHED;
     }
     const bool may_owe_reply = m == NULL && s->handles_call && call == NULL; /* it would report undone work as done */
-    refusal->may_continue = s->undo != NULL && !may_owe_reply && !is_overdue;
+    refusal->may_continue = s->gate->has_snapshot && !may_owe_reply && !is_overdue;
     refusal->ends_chain = m != NULL && m->kind == MESSAGE_INFO && m->expired && m->is_chained;
     if (m != NULL)
         message_unref(c->self.runtime, c->worker, m);

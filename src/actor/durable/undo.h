@@ -1,8 +1,8 @@
-/* Undoing a durable step that has failed over a client's value, such as a key that is too long to be put, or
+/* Undoing a durable step that has failed over a caller's value, such as a key that is too long to be put, or
  * whose handler has called mesh_roll_back.
  *
  * A crash would discard the step too, but it would also end all joins, fail the queued calls and start a back-off.
- * Instead the client gets a refusal. The step's rows, tables, output and timers are taken back like those of a
+ * Instead the caller gets a refusal. The step's rows, tables, output and timers are taken back like those of a
  * speculation (reload.h), and the state is restored from the store. So a step that succeeds takes no extra snapshot. A
  * restore wipes what is not saved, such as the deferred replies of others, so a state that shows no change is kept.
  *
@@ -34,15 +34,12 @@ struct undo_refusal {
 void undo_begin(struct step *s, struct undo *u);
 void undo_end(struct step *s);
 
-/* Lets a step that was not recorded be undone, unless it is the first. Its state then counts as changed. */
-void undo_begin_late(struct step *s, struct undo *u);
-
 /* Whether a client's value may have caused the error rc. If so, consumes m, and sets *refusal. m NULL: the handler has
  * succeeded, but not its snapshot. */
 bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal *refusal);
 
-/* Takes back the recorded step. False: the activation cannot continue. */
-bool undo_in_place(struct step *s, const struct undo_refusal *refusal);
+/* Takes back the step. One that was not recorded uses *late until undo_end. False: the activation cannot continue. */
+bool undo_in_place(struct step *s, struct undo *late, const struct undo_refusal *refusal);
 
 /* Adds the refusal to the step, after its rollback. */
 void undo_reply(struct step *s, const struct undo_refusal *refusal);

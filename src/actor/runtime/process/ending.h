@@ -27,7 +27,7 @@ enum ending_cause {
     ENDING_FAILED_START,
     ENDING_REFUSED_START,  /* it may not start here now, or need not */
     ENDING_FAILED_ATTEMPT, /* or a refused snapshot: the saved state is sound, so other callers are not affected */
-    ENDING_ROLL_BACK,      /* of a process that was running */
+    ENDING_ROLL_BACK,      /* or a bad value, in a process that was running */
     ENDING_DISCARDED_STEP, /* a void or stale step, or one that has failed over a client's value */
     ENDING_INTERRUPTED_STEP,
     ENDING_CAUSES

@@ -411,6 +411,64 @@ template <bool is_durable> void a_bad_value_does_not_end_a_chain_of_timers(void 
     }
 }
 
+// ---- A process without clients ----
+
+struct meter {
+    int number = 0;
+
+    void init(mesh::process &self)
+    {
+        after_restore(self);
+    }
+    void after_restore(mesh::process &self)
+    {
+        self.every(1s, &meter::tick);
+    }
+    void tick() const
+    {
+        ticks++;
+    }
+    void put(mesh::process &self, int error, bool cancels)
+    {
+        number++;
+        const mesh_timer timer = self.send_after(1s, &meter::tick);
+        if (cancels) // so the step cannot be undone in place
+            self.node().cancel(timer);
+        throw mesh::error(error);
+    }
+    int look() const
+    {
+        return number;
+    }
+};
+MESH_FIELDS(meter, number);
+MESH_METHODS(meter, tick, put, look);
+
+void expect_timer_to_continue(int error, text way)
+{
+    mesh::test test(options());
+    test.add<meter>("Meter", mesh::durable);
+    prepare(test);
+    const auto one = test.get<meter>("c", "a");
+    assert_int_equal(one.call(&meter::look), 0);
+    if (way == "cast")
+        one.cast(&meter::put, error, false);
+    else
+        assert_true(!(way == "key" ? one.with_key("k") : one).try_call(&meter::put, error, way == "cancel"));
+    ticks = 0;
+    test.advance(3500ms);
+    assert_int_equal(ticks, 3);
+    assert_int_equal(one.call(&meter::look), 0);
+    assert_int_equal(logged_count("WARN handler failed; message refused *"), 1);
+}
+
+void a_bad_value_in_a_plain_request_ends_no_timer(void **)
+{
+    for (const int error : {MESH_EBADJSON, MESH_ETOOBIG, MESH_EBADID, MESH_EBADNAME})
+        for (const char *way : {"call", "key", "cast", "cancel"})
+            expect_timer_to_continue(error, way);
+}
+
 } // namespace
 
 int main()
@@ -425,6 +483,7 @@ int main()
         cmocka_unit_test(an_undone_acceptance_is_followed_by_left_if_the_join_is_saved),
         cmocka_unit_test(a_bad_value_does_not_end_a_chain_of_timers<false>),
         cmocka_unit_test(a_bad_value_does_not_end_a_chain_of_timers<true>),
+        cmocka_unit_test(a_bad_value_in_a_plain_request_ends_no_timer),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);
 }
