@@ -44,7 +44,7 @@ enum { DURABLE_TABLE_QUEUE_BYTES = 4 << 20 };
 /* ---- Steps ---- */
 
 /* Creates the gate of an activation. Errors: MESH_ENOMEM. */
-static int durable_begin(struct runtime *rt, struct actor *a, const struct message *m)
+static int durable_begin(struct runtime *rt, struct actor *a)
 {
     struct relations *relations = relations_of(a);
     const mesh_store_key key = state_key_of(a);
@@ -53,10 +53,26 @@ static int durable_begin(struct runtime *rt, struct actor *a, const struct messa
         return rc;
     relations->gate->class = a->class;
     relations->since_ms = clock_wall_ms();
-    if (actor_has_fact(a, ACTOR_FAILED_POST) && m->kind == MESSAGE_CALL)
-        posts_inherit_round(relations->gate, m, clock_now_ns());
-    actor_set_fact(a, ACTOR_FAILED_POST, false);
     return MESH_OK;
+}
+
+/* The new gate continues where the old one has ended, so another node's write makes it stale in the same way. Only a
+ * load resets the claims of fetches. */
+void durable_inherit(struct actor *a, struct gate *old, uint64_t generation)
+{
+    if (durable_begin(old->runtime, a) != MESH_OK)
+        return;
+    struct gate *g = a->relations->gate;
+    g->copies_state = true;
+    if (!old->copies_state || gate_is_stale(old) || old->superseded || old->may_be_stray ||
+        rows_count(old->rows, STORE_FETCH) > 0)
+        return;
+    gate_set_loaded(g, old->stored, old->state_copy);
+    if (generation != 0)
+        (void)gate_overlay(g, generation);
+    g->rows = old->rows;
+    g->rows->ahead_version = 0;
+    old->rows = NULL;
 }
 
 /* Waits for the store if the process changes its tables faster than they are saved. Its mailbox fills meanwhile. */
@@ -94,11 +110,12 @@ static int durable_admit(struct runtime *rt, struct actor *a, const struct messa
     return durable_start_delay_ms(rt, a) > 0 ? MESH_EBACKOFF : MESH_OK;
 }
 
-/* Ends a dormant process that has nothing left to do. */
+/* Ends a dormant process that has nothing left to do. One with many rows keeps them for its next attempts. */
 static enum fate durable_keep_or_end(struct coroutine *c, struct actor *a)
 {
-    if (!actor_is_dormant(a) || process_has_messages(a) || posts_are_pending(a->relations->gate->posts) ||
-        keys_are_expiring(a->relations->gate) || actor_has_transfers(a))
+    const struct gate *g = actor_is_dormant(a) ? a->relations->gate : NULL;
+    if (g == NULL || process_has_messages(a) || posts_are_pending(g->posts) || keys_are_expiring(g) ||
+        actor_has_transfers(a) || (g->copies_state && rows_are_many(g->rows)))
         return ACTOR_KEPT;
     return process_end_passivated(c);
 }
@@ -144,9 +161,13 @@ static enum fate durable_step(struct coroutine *c, struct actor *a, struct messa
     if (rc != MESH_OK)
         return durable_refuse_step(c, a, m, rc, signal);
     if (a->relations == NULL || a->relations->gate == NULL)
-        rc = durable_begin(rt, a, m);
+        rc = durable_begin(rt, a);
     if (rc != MESH_OK)
         return process_fail_start(c, m, rc);
+    if (actor_has_fact(a, ACTOR_FAILED_POST) && m->kind == MESSAGE_CALL) {
+        posts_inherit_round(a->relations->gate, m, clock_now_ns());
+        actor_set_fact(a, ACTOR_FAILED_POST, false);
+    }
     return durable_run_step(c, a, m);
 }
 

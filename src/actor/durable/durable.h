@@ -14,6 +14,7 @@
 #include "base/util/threads/lock.h"
 #include "store/store.h"
 
+struct actor;
 struct coroutine;
 struct gate;
 struct message;
@@ -101,6 +102,11 @@ void durable_read_stats(const struct durable *durable, mesh_stats *stats);
 
 /* Reads the state of the process that starts on c. MESH_ENOPROCESS: the store has none. */
 int durable_load(struct coroutine *c, mesh_buf *state);
+
+/* Follows the end of an activation whose attempt has failed, if a signal is about to start the next. That one gets a
+ * gate that keeps a copy of its state. If the old gate has one too, it also gets the rows, and needs no load.
+ * generation: of the saved tables. */
+void durable_inherit(struct actor *a, struct gate *old, uint64_t generation);
 
 /* Waits for the saves of the running process, and reads its state back. False: the store does not deliver it. */
 bool durable_read_state(struct coroutine *c, mesh_buf *state);

@@ -135,6 +135,7 @@ void gate_release(struct gate *g)
     if (g->runtime->simulation != NULL)
         gate_set_listed(g, false);
     free((void *)g->dormant_state.data);
+    free((void *)g->state_copy.data);
     rows_free(g->rows);
     overlay_free(g->overlay);
     posts_free(g->posts);

@@ -84,6 +84,7 @@ struct gate {
     bool changes;                       /* the queued save is a new version, not a version check */
     bool superseded;                    /* a lookup has seen another activation's save */
     bool has_failed_work;               /* an attempt of one of its own rows has failed. Owner only */
+    bool copies_state;                  /* a step has failed among many rows, so state_copy is kept. Owner only */
     bool has_ended;                     /* its activation. Owner only */
     bool has_snapshot;                  /* the newest state is a snapshot of this activation. Owner only */
     bool may_be_stray;                  /* of the loaded state: actor/state/stray_beacon.h. Owner only */
@@ -102,6 +103,7 @@ struct gate {
     struct posts *posts;                   /* outgoing posts, or NULL. Owner only */
     struct keys *keys;                     /* idempotency keys, or NULL. Owner only */
     mesh_bytes dormant_state;              /* owned: the loaded state, until the module starts. Owner only */
+    mesh_bytes state_copy;                 /* owned: the newest state, if copies_state; data NULL: none. Owner only */
     struct store_version loaded;           /* when the activation began. Owner only */
     uint64_t receivers;                    /* of the output of finished steps: pending_output.c. Owner only */
     uint64_t current_receivers;            /* the same for the running step */
@@ -127,6 +129,9 @@ struct store_id gate_id(const struct gate *g);
 
 /* Records the version and the state (data NULL: none) that were loaded from the store. */
 void gate_set_loaded(struct gate *g, struct store_version version, mesh_bytes state);
+
+/* Replaces state_copy, if the gate keeps one. */
+void gate_copy_state(struct gate *g, mesh_bytes state);
 
 /* Records the stored version at the time of a lookup, or {0, 0}. If another activation has written it, all further
  * saves and version checks are refused, even if a failover undoes that write. */

@@ -13,6 +13,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/state/awake_beacon.h"
+#include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
 #include "store/subqueues.h"
@@ -27,6 +28,14 @@ bool gate_has_state(const struct gate *g, mesh_bytes state)
     return gate_hash(g, state) == g->hash;
 }
 
+void gate_copy_state(struct gate *g, mesh_bytes state)
+{
+    if (!g->copies_state)
+        return;
+    free((void *)g->state_copy.data);
+    g->state_copy = (mesh_bytes){state.data != NULL ? must_copy(state.data, state.len) : NULL, state.len};
+}
+
 void gate_set_loaded(struct gate *g, struct store_version version, mesh_bytes state)
 {
     assert(g->active_save == NULL);
@@ -34,6 +43,7 @@ void gate_set_loaded(struct gate *g, struct store_version version, mesh_bytes st
     g->version.count = version.count;
     g->hash = state.data != NULL ? gate_hash(g, state) : 0;
     g->state_bytes = state.len;
+    gate_copy_state(g, state);
 }
 
 /* ---- Saving ---- */
@@ -259,6 +269,8 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
         rows_release_removed(g->rows);
     if (start)
         gate_submit(g, w);
+    if (differs || step->deletes)
+        gate_copy_state(g, differs ? step->state : (mesh_bytes){0});
     if (refused != MESH_OK)
         gate_discard_list(g, w, &now, refused, effect_step);
     else

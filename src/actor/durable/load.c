@@ -145,7 +145,7 @@ static int durable_settle_snapshot(struct coroutine *c)
     return rc;
 }
 
-int durable_load(struct coroutine *c, mesh_buf *state)
+static int durable_load_stored(struct coroutine *c, mesh_buf *state)
 {
     struct gate *g = c->step->gate;
     struct store_version version;
@@ -156,18 +156,28 @@ int durable_load(struct coroutine *c, mesh_buf *state)
         rc = durable_read_process(c, &q, &version);
     if (rc == MESH_OK)
         rc = durable_drop_outdated_rows(g);
-    c->load_failed = rc != MESH_OK;
     if (rc != MESH_OK)
         return rc;
     (void)delivery_drop_stale_rows(g->rows); /* without memory: at the next load */
+    g->may_be_stray = q.saved_ms == 0 && stray_beacon_is_possible(mesh_buf_term(state), version.count);
+    gate_set_loaded(g, version, version.count > 0 && state->len > 0 ? mesh_buf_bytes(state) : (mesh_bytes){0});
+    return MESH_OK;
+}
+
+int durable_load(struct coroutine *c, mesh_buf *state)
+{
+    struct gate *g = c->step->gate;
+    const bool has_inherited = g->loaded.count > 0;
+    const int rc =
+        has_inherited ? mesh_buf_append(state, g->state_copy.data, g->state_copy.len) : durable_load_stored(c, state);
+    c->load_failed = rc != MESH_OK;
+    if (rc != MESH_OK)
+        return rc;
     posts_resume(c);
     const struct fetch_hooks *fetches = &g->runtime->fetches;
     if (fetch_hooks_have_waiters(fetches) && fetches->resume(c) && g->rows != NULL && c->current != NULL)
         g->rows->affects_agenda |= c->current->kind != MESSAGE_DUE; /* no poll prompts it to mark its waiting rows */
-    const bool found = version.count > 0 && state->len > 0;
-    g->may_be_stray = q.saved_ms == 0 && stray_beacon_is_possible(mesh_buf_term(state), version.count);
-    gate_set_loaded(g, version, found ? mesh_buf_bytes(state) : (mesh_bytes){0});
-    return found ? MESH_OK : MESH_ENOPROCESS;
+    return g->hash != 0 ? MESH_OK : MESH_ENOPROCESS;
 }
 
 bool durable_read_state(struct coroutine *c, mesh_buf *state)
@@ -175,6 +185,12 @@ bool durable_read_state(struct coroutine *c, mesh_buf *state)
     struct gate *g = c->step->gate;
     struct durable_query q = {.gate = g, .state = state, .only_state = true};
     gate_wait(g, c->worker, c);
-    return durable_read_process(c, &q, &(struct store_version){0}) == MESH_OK &&
-           gate_has_state(g, mesh_buf_bytes(state));
+    if (g->copies_state)
+        return !gate_is_stale(g) && g->hash != 0 &&
+               mesh_buf_append(state, g->state_copy.data, g->state_copy.len) == MESH_OK;
+    if (durable_read_process(c, &q, &(struct store_version){0}) != MESH_OK || !gate_has_state(g, mesh_buf_bytes(state)))
+        return false;
+    g->copies_state = rows_are_many(g->rows);
+    gate_copy_state(g, mesh_buf_bytes(state));
+    return true;
 }

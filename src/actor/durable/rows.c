@@ -11,6 +11,8 @@
 #include "base/util/bytes.h"
 #include "base/util/container_of.h"
 
+enum { ROWS_MANY = 32 };
+
 enum rows_origin { ROWS_LOADED, ROWS_OWN, ROWS_OWN_CLAIM };
 
 struct rows_entry {
@@ -222,6 +224,12 @@ uint32_t rows_count(const struct rows *rows, enum store_part part)
 {
     const unsigned table = rows_table_of_part(part);
     return rows != NULL && table < ROWS_PARTS ? rows->table[table].count : 0;
+}
+
+bool rows_are_many(const struct rows *rows)
+{
+    const uint32_t messages = rows_count(rows, STORE_POST) + rows_count(rows, STORE_REMINDER);
+    return messages + rows_count(rows, STORE_ATTEMPT) + rows_count(rows, STORE_DEAD_LETTER) >= ROWS_MANY;
 }
 
 const struct store_row *rows_next(const struct rows *rows, enum store_part part, const struct store_row *row)

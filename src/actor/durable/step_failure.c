@@ -13,7 +13,10 @@
  *   failed end                 the row of an attempt          is ending already
  *   fatal signal               nothing                        ends with its node
  *
- * An activation that ends also withdraws the claims of the fetches that it has not sent. The others go on. */
+ * An activation that ends also withdraws the claims of the fetches that it has not sent. The others go on.
+ *
+ * A load after each failed attempt would make a backlog of failing messages quadratic. So a process with many rows
+ * passes them to its next activation: durable_inherit. */
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/delivery/notes.h"
 #include "actor/durable/durable.h"
@@ -258,11 +261,16 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
      * once. */
     if (cause == STEP_BAD_VALUE && s->gate->hash != 0 && (s->gate->has_snapshot || s->gate->class->module->ops.awake)) {
         f.ending.cause = ENDING_ROLL_BACK;
-        process_wake_next(c, (mesh_term){0});
+        (void)process_wake_next(c, MESSAGE_WAKE, (mesh_term){0});
     }
+    /* That signal is a POSTS_RETRY for no queue, so the next activation begins dormant. */
+    const bool passes_rows = f.ending.cause == ENDING_FAILED_ATTEMPT && cause == STEP_FAILED_ATTEMPT &&
+                             rows_are_many(s->gate->rows) && process_wake_next(c, MESSAGE_POSTS, (mesh_term){0});
 
     gate_hold(s->gate);
     const enum fate fate = rule->ends_activation ? process_end(c, &f.ending) : ACTOR_KEPT;
+    if (passes_rows)
+        durable_inherit(c->self.actor, s->gate, s->begun->generation);
     const bool retries_calls = cause == STEP_VOID && s->void_error == MESH_ENOTSAVED;
     gate_discard_list(s->gate, cause != STEP_FATAL_SIGNAL ? c->worker : NULL, &f.output,
                       retries_calls ? MESH_ENOTSAVED : MESH_OK, s->gate->effect_step);

@@ -143,7 +143,7 @@ void awake_beacon_on_end(struct coroutine *c)
         if (shard_has_just_started(a)) /* each start may make a link that ends it */
             rt->kinds.restart_awake(rt, AWAKE_AFTER_CRASH_MS);
         else
-            process_wake_next(c, term_nil());
+            (void)process_wake_next(c, MESSAGE_WAKE, term_nil());
     }
     if (!awake_beacon_is_stored(c))
         return;

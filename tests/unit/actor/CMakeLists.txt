@@ -2,6 +2,7 @@
 mesh_test(unit durable_steps durable/durable_test.c)
 mesh_test(unit durable_backlog durable/backlog_test.c DETERMINISTIC)
 mesh_test(unit durable_failover durable/failover_test.c DETERMINISTIC)
+mesh_test(unit durable_failure_costs durable/failure_costs_test.c DETERMINISTIC)
 mesh_test(unit durable_failures durable/failures_test.c DETERMINISTIC)
 mesh_test(unit durable_housekeeping durable/housekeeping_test.c DETERMINISTIC)
 mesh_test(unit durable_keys_equal durable/keys_equal_test.c DETERMINISTIC)

@@ -81,7 +81,7 @@ enum fate posts_handle_event(struct runtime *rt, struct coroutine *c, struct mes
 enum fate posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
 /* Begins the first round of posts (posts_receive.c) in an activation that follows a failed post. m: its first
- * message, a call. */
+ * call. */
 void posts_inherit_round(struct gate *g, const struct message *m, uint64_t now_ns);
 
 /* Whether a post has been sent and awaits its acknowledgement; whether there is any; whether there is any, and one has

@@ -377,14 +377,15 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
     return fate;
 }
 
-void process_wake_next(struct coroutine *c, mesh_term body)
+bool process_wake_next(struct coroutine *c, enum message_kind kind, mesh_term body)
 {
     struct message *m = message_get(&c->self.runtime->messages, worker_messages(c->worker));
     if (m == NULL)
-        return;
-    m->kind = MESSAGE_WAKE;
+        return false;
+    m->kind = (uint8_t)kind;
     m->body = (struct payload){.data = body.data, .len = body.len};
     actor_put_first(c->self.actor, m);
+    return true;
 }
 
 enum fate process_end_passivated(struct coroutine *c)

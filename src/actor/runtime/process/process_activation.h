@@ -86,8 +86,8 @@ struct process_ending process_note_interruption(struct coroutine *c, int rc, uin
 /* Logs and traces a crash. If it fails the queued calls, it also counts towards the back-off. */
 void process_report_crash(struct coroutine *c, const struct process_ending *e);
 
-/* Makes a MESSAGE_WAKE the next message of an ending process, unless there is no memory. body is a constant. */
-void process_wake_next(struct coroutine *c, mesh_term body);
+/* Makes a signal the next message of an ending process, so that it restarts. body is a constant. False: no memory. */
+bool process_wake_next(struct coroutine *c, enum message_kind kind, mesh_term body);
 
 /* Consumes a message without handling it, and notifies its sender if possible. w: the running worker or NULL. */
 void process_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m, int error,

@@ -1,0 +1,229 @@
+/* A backlog of failing messages loads its process a few times, and not once for each failure. */
+#include "support/check.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include <mesh.h>
+#include <mesh_test.h>
+
+#include "node/core/node.h"
+#include "support/store/fake.h"
+
+enum { MANY = 150, ATTEMPTS = 3, FEW_ROWS = 32 };
+
+static const mesh_request to_ledger = {.capability = "c", .module = "Ledger", .id = {"l", 1}};
+static const struct store_id ledger_id = {{"c", 1}, {"Ledger", 6}, {"l", 1}};
+
+static struct fake fake;
+static struct store *store;
+static mesh_node *node;
+static uint32_t runs, returned, ends;
+
+/* ---- A ledger counts what it has handled, in its state and in a table. Multiples of 5 succeed ---- */
+
+static int sender_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)state;
+    assert_int_equal(mesh_postf(self, &to_ledger, "~t", message), MESH_OK);
+    return mesh_replyf(from, ":ok");
+}
+
+static int sender_info(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self, (void)state, (void)message;
+    returned++;
+    return MESH_OK;
+}
+
+static int ledger_enter(mesh_process *self, int64_t *count, int64_t number)
+{
+    runs++;
+    ++*count;
+    assert_int_equal(mesh_table_putf(self, "entries", ((mesh_bytes){&number, sizeof number}), "~i", *count), MESH_OK);
+    return number % 5 == 0 ? MESH_OK : MESH_EINVAL;
+}
+
+static int ledger_post(mesh_process *self, void *state, mesh_term message)
+{
+    int64_t number;
+    assert_int_equal(mesh_match(message, "~i", &number), MESH_OK);
+    return ledger_enter(self, state, number);
+}
+
+static int ledger_info(mesh_process *self, void *state, mesh_term message)
+{
+    int64_t number;
+    assert_int_equal(mesh_match(message, "{:reminder, _, _, _, ~i}", &number), MESH_OK);
+    return ledger_enter(self, state, number);
+}
+
+static int ledger_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    uint64_t entries, at_ms;
+    int64_t number;
+    if (mesh_match(message, "{:enter, ~i}", &number) == MESH_OK && ledger_enter(self, state, number) != MESH_OK)
+        return mesh_roll_backf(self, 0, ":no");
+    for (int i = 0; i < MANY && mesh_match(message, "{:remind, ~u}", &at_ms) == MESH_OK; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "r%d", i);
+        assert_int_equal(mesh_remindf(self, name, at_ms + 10 * (uint64_t)i, 0, "~i", i), MESH_OK);
+    }
+    assert_int_equal(mesh_table_count(self, "entries", &entries), MESH_OK);
+    return mesh_replyf(from, "{~i, ~u}", *(int64_t *)state, entries);
+}
+
+static void ledger_terminate(mesh_process *self, void *state, mesh_term reason)
+{
+    (void)self, (void)state, (void)reason;
+    ends++;
+}
+
+static int save_number(mesh_process *self, const void *state, mesh_buf *out)
+{
+    (void)self;
+    return mesh_build(out, "~i", *(const int64_t *)state);
+}
+
+static int restore_number(mesh_process *self, void *state, mesh_term saved)
+{
+    (void)self;
+    return mesh_match(saved, "~i", (int64_t *)state);
+}
+
+/* ---- Fixture ---- */
+
+static void ignore_log(void *context, const mesh_log_event *event)
+{
+    (void)context, (void)event;
+}
+
+static int begin(void **is_shared)
+{
+    const mesh_node_options options = {.size = sizeof options, .log = ignore_log};
+    mesh_module module = {.size = sizeof module,
+                          .name = "Sender",
+                          .state_size = sizeof(int64_t),
+                          .handle_call = sender_call,
+                          .handle_info = sender_info,
+                          .snapshot = save_number,
+                          .restore = restore_number,
+                          .durable = true,
+                          .post_attempts = ATTEMPTS,
+                          .post_retry_ms = 2000,
+                          .reminder_attempts = ATTEMPTS};
+    runs = returned = ends = 0;
+    mesh_test_begin(1);
+    fake_init(&fake);
+    store = fake_open(&fake, *is_shared != NULL);
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node->durable.store = store;
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    module.name = "Ledger", module.terminate = ledger_terminate;
+    module.handle_call = ledger_call, module.handle_cast = ledger_post, module.handle_info = ledger_info;
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, "c", NULL), MESH_OK);
+    return 0;
+}
+
+static int end(void **state)
+{
+    (void)state;
+    mesh_test_end();
+    store_close(store, 0);
+    fake_fini(&fake);
+    return 0;
+}
+
+static void call(mesh_request to, const char *pattern, uint64_t number)
+{
+    mesh_result result;
+    assert_int_equal(mesh_callf(node, &to, &result, pattern, number), MESH_OK);
+    mesh_result_release(&result);
+}
+
+static void post_from_many(void)
+{
+    for (int i = 0; i < MANY; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "s%d", i);
+        call((mesh_request){.capability = "c", .module = "Sender", .id = mesh_str(id)}, "~u", (uint64_t)i);
+        mesh_test_advance(5);
+    }
+}
+
+static void expect_ledger(int64_t count, uint64_t entries)
+{
+    mesh_result result;
+    int64_t found_count;
+    uint64_t found_entries;
+    assert_int_equal(mesh_call(node, &to_ledger, &result), MESH_OK);
+    assert_int_equal(mesh_match(result.value, "{~i, ~u}", &found_count, &found_entries), MESH_OK);
+    mesh_result_release(&result);
+    assert_int_equal(found_count, count);
+    assert_int_equal(found_entries, entries);
+}
+
+/* ---- Tests ---- */
+
+enum { SUCCESSES = MANY / 5, FAILURES = MANY - SUCCESSES };
+
+/* Each sender is loaded once, and the ledger for each message while it has few rows. */
+static void failing_posts_share_a_load(void **state)
+{
+    (void)state;
+    post_from_many();
+    mesh_test_advance(10000);
+    assert_int_equal(returned, FAILURES);
+    assert_int_equal(runs, SUCCESSES + ATTEMPTS * FAILURES);
+    assert_int_equal(ends, ATTEMPTS * FAILURES);
+    assert_in_range(fake.loads, MANY, MANY + 3 * FEW_ROWS);
+    assert_int_equal(fake_count_due(&fake, STORE_ATTEMPT, UINT64_MAX), 0);
+    expect_ledger(SUCCESSES, SUCCESSES);
+}
+
+static void so_do_failing_reminders(void **state)
+{
+    (void)state;
+    call(to_ledger, "{:remind, ~u}", mesh_now_ms());
+    mesh_test_advance(10000);
+    assert_int_equal(fake_count_due(&fake, STORE_DEAD_LETTER, UINT64_MAX), FAILURES);
+    assert_int_equal(runs, SUCCESSES + ATTEMPTS * FAILURES);
+    assert_int_equal(fake.loads, 2);
+    expect_ledger(SUCCESSES, SUCCESSES);
+}
+
+static void so_do_calls_that_roll_back(void **state)
+{
+    (void)state;
+    call(to_ledger, "{:remind, ~u}", mesh_now_ms() + 3600000);
+    for (uint64_t i = 0; i < MANY; i++)
+        call(to_ledger, "{:enter, ~u}", i);
+    assert_int_equal(fake.loads, 2);
+    expect_ledger(SUCCESSES, SUCCESSES);
+}
+
+static void a_write_of_another_node_is_not_hidden(void **state)
+{
+    static const uint8_t hundred[] = {97, 100};
+    struct store_version version;
+    (void)state;
+    post_from_many();
+    (void)fake_state(&fake, &ledger_id, &version);
+    fake_write(&fake, &ledger_id, (struct store_version){version.count + 1, 7}, (mesh_bytes){hundred, sizeof hundred});
+    mesh_test_advance(20000);
+    assert_int_equal(returned, FAILURES);
+    expect_ledger(100, SUCCESSES);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(failing_posts_share_a_load, begin, end),
+        cmocka_unit_test_prestate_setup_teardown(failing_posts_share_a_load, begin, end, &fake),
+        cmocka_unit_test_setup_teardown(so_do_failing_reminders, begin, end),
+        cmocka_unit_test_setup_teardown(so_do_calls_that_roll_back, begin, end),
+        cmocka_unit_test_prestate_setup_teardown(a_write_of_another_node_is_not_hidden, begin, end, &fake),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
