@@ -598,6 +598,11 @@ static void rows_release_node(struct hash_node *node)
     rows_release(container_of(node, struct rows_entry, hashed));
 }
 
+static void rows_free_node(struct hash_node *node)
+{
+    free(node);
+}
+
 void rows_free(struct rows *rows)
 {
     if (rows == NULL)
@@ -605,6 +610,7 @@ void rows_free(struct rows *rows)
     for (int part = 0; part < ROWS_PARTS; part++)
         hash_table_fini(&rows->table[part], rows_release_node);
     reminders_order_fini(&rows->reminders);
+    hash_table_fini(&rows->exposures, rows_free_node);
     rows_free(rows->looked_up);
     rows_release_removed(rows);
     rows_release_all(&rows->current);

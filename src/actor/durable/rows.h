@@ -62,6 +62,7 @@ struct rows {
     struct rows_changes in_flight;       /* of the save in flight */
     struct store_row *list;              /* the same as an array, for the store */
     struct hash_node *removed;           /* the rows that `current` replaces or deletes, newest first */
+    struct hash_table exposures;         /* by sender, for the marks: posts_receive.c. Each node is an allocation */
     struct rows *looked_up;              /* the names of rows_note_looked_up, or NULL */
     bool incomplete;                     /* the store has more rows: evicted marks, or parts unknown to this release */
     bool keys_incomplete;                /* the store may have more keys */

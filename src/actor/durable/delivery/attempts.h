@@ -10,8 +10,8 @@
  * A crash report names the message. A node that is killed names none, so for a while after an unclean end a "started"
  * note is committed before each handler, and a note that was never cleared counts as a signal. Many innocent messages
  * are in progress at such a time. So a suspect runs only when no node has died for a while, and only alone,
- * unless the previous one has run for as long. The first copy of a post, and a reminder that the running activation
- * has set, have ended no node and need no note. If one ends this node, its next attempt has one.
+ * unless the previous one has run for as long. A post that is not exposed (posts_receive.c), and a reminder that the
+ * running activation has set, have ended no node and need no note. If one ends this node, its next attempt has one.
  *
  * In a shared store, a note may also be that of a live node beyond a partition. A node that finds one therefore
  * *probes* it: at intervals, it raises a count in the note, which a live writer resets (notes.h). The note is a signal

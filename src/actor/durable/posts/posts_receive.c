@@ -23,9 +23,11 @@
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/posts/posts_marks.h"
+#include "actor/durable/posts/posts_window.h"
 #include "actor/durable/rows.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/ticket.h"
+#include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process.h"
@@ -34,11 +36,14 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/term/local_buf.h"
+#include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
 
 #define POSTS_ROUND_NS UINT64_C(100000000)
+
+enum { POSTS_SKEW_MS = 250 }; /* by which a delay must outlast a death, since two clocks have measured them */
 
 uint32_t posts_marks_cached = 4096;
 uint32_t posts_reservations_max = POSTS_MAX;
@@ -149,6 +154,48 @@ static enum fate posts_finish(struct coroutine *c, struct message *m, int rc)
     return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
 }
 
+/* ---- Exposed posts ----
+ *
+ * A post is *exposed* if its handler may have been running when a node died. Any other is treated like a first copy,
+ * which needs no note (attempts.h): if it ends this node, it is exposed then. So an error here blames nothing.
+ *
+ * A post is sent only when all but a window of those before it are saved. So only the first post that an activation
+ * gets from a sender, and the window behind it, can be exposed. That window was closed if no post of the sender has
+ * been handled, or if the first had been delayed before the death. And no post runs during its own delay. */
+
+struct posts_exposure {
+    struct hash_node hashed; /* first. The hash stands for the sender */
+    uint64_t number;         /* the latest exposed post */
+    uint32_t left;           /* those behind it */
+};
+
+/* Unless notes are needed, it does not look. */
+static bool posts_may_be_exposed(struct gate *g, const struct posts_incoming *post)
+{
+    const uint64_t since_ms = quarantine_since_unclean_ms(g->runtime);
+    if (!attempts_need_notes(since_ms, g->runtime->options.quarantine_ms) || g->runtime->durable->posts_window == 0)
+        return true;
+    const struct store_row *mark = rows_find(gate_rows(g), STORE_MARK, post->sender);
+    const uint64_t hash = siphash13(g->runtime->key, post->sender.data, post->sender.len);
+    struct posts_exposure *e = (struct posts_exposure *)hash_table_find(&g->rows->exposures, hash);
+    if (mark != NULL && rows_is_own(mark)) {
+        if (e != NULL && e->left > 0 && e->number != post->number)
+            *e = (struct posts_exposure){e->hashed, post->number, e->left - 1};
+        return e != NULL && e->number == post->number;
+    }
+    struct letter_attempt attempt;
+    (void)delivery_read_row(g->rows, LETTER_INCOMING, post->sender, post->number, &attempt);
+    const struct attempts *h = &attempt.history;
+    const uint64_t died_ms = clock_wall_ms() - since_ms;
+    const bool was_delayed = h->since_ms != 0 && h->since_ms < died_ms && h->signals == 0 && !h->started;
+    if (mark != NULL && !was_delayed && e == NULL) {
+        e = must_calloc(1, sizeof *e);
+        *e = (struct posts_exposure){{.hash = hash}, post->number, POSTS_WINDOW_MAX};
+        hash_table_must_add(&g->rows->exposures, &e->hashed);
+    }
+    return !was_delayed || h->last_ms >= died_ms || attempts_remaining_ms(h, died_ms) < POSTS_SKEW_MS;
+}
+
 /* ---- Rounds ---- */
 
 /* Failed attempts end their activations, whose time for posts is then lost. So the whole wait of m counts. */
@@ -191,7 +238,7 @@ static enum fate posts_receive_new(struct coroutine *c, struct message *m, struc
                                              .name = post->sender,
                                              .subject = post->number,
                                              .term = post->payload,
-                                             .is_first = post->is_first};
+                                             .is_first = post->is_first || !posts_may_be_exposed(c->step->gate, post)};
     if (post->withdrawn)
         return posts_finish(c, m, posts_refuse(c->step, post));
     return posts_round_has_time(c, m) ? deliver(c->step, m, &message, &ops, post) : posts_skip(c, m, post);

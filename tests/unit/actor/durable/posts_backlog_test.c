@@ -5,6 +5,7 @@
 
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_throttle.h"
+#include "actor/durable/posts/posts_window.h"
 
 enum {
     SENDERS = 300,
@@ -281,6 +282,122 @@ static void nor_do_callers_that_keep_ending_the_activation(void **state)
     expect_posts_beside(10, 5, 1, 2);
 }
 
+/* ---- A kill of the senders too, which then do not know what they have sent ---- */
+
+enum { BACKLOG = 1000 };
+
+/* Returns the commits so far. */
+static uint32_t kill_and_restart_both(void)
+{
+    mesh_test_crash(senders);
+    mesh_test_crash(receivers);
+    const uint32_t commits = fake.commits;
+    scene.has_markers = true, scene.is_dying = false, scene.retry_ms = 0;
+    receivers = scene_start_node("b@test", "in", 0);
+    senders = scene_start_node("a@test", "out", 0);
+    return commits;
+}
+
+static void expect_few_commits_after_kill(int64_t handled)
+{
+    const uint32_t commits = kill_and_restart_both();
+    mesh_test_advance(OUTAGE_MS);
+    assert_int_equal(count_handled(), handled);
+    assert_in_range(scene.noted_runs, 0, 1);
+    assert_in_range(fake.commits - commits, 1, 200);
+}
+
+static void the_first_posts_of_a_sender_need_one_marker(void **state)
+{
+    (void)state;
+    kill_receivers();
+    receivers = scene_start_node("c@test", "other", 0);
+    send_posts("s", BACKLOG);
+    expect_few_commits_after_kill(BACKLOG);
+}
+
+static void so_do_those_behind_a_delayed_post(void **state)
+{
+    (void)state;
+    send_posts("s", 1);
+    mesh_test_advance(1000);
+    scene.retry_ms = 100;
+    send_posts("s", BACKLOG);
+    mesh_test_advance(1000);
+    expect_few_commits_after_kill(1 + BACKLOG);
+}
+
+static void posts_whose_delay_outlasts_the_kill_need_none(void **state)
+{
+    (void)state;
+    scene.retry_ms = 4000;
+    post_from(SENDERS, 1);
+    mesh_test_advance(1000);
+    expect_few_commits_after_kill(SENDERS);
+}
+
+/* Returns whether the fatal post has run again before the backlog was gone. */
+static bool await_death(void)
+{
+    for (int ms = 0; ms < SETTLE_MS && !scene.is_dying && count_waiting() > 0; ms += 4)
+        mesh_test_advance(4);
+    return scene.is_dying;
+}
+
+static void a_kill_during_the_delivery_costs_markers_for_one_window(void **state)
+{
+    (void)state;
+    scene.fatal = 50;
+    send_posts("s", BACKLOG);
+    assert_true(await_death());
+    scene.fatal = 0;
+    (void)kill_and_restart_both();
+    mesh_test_advance(OUTAGE_MS);
+    assert_int_equal(count_handled(), BACKLOG);
+    assert_int_equal(scene.noted_runs, 1 + POSTS_WINDOW_MAX);
+}
+
+static void expect_three_deaths(int64_t fatal)
+{
+    uint32_t deaths = 0;
+    scene.fatal = scene.poison = fatal;
+    for (; await_death() && deaths < 5; deaths++)
+        (void)kill_and_restart_both();
+    assert_int_equal(deaths, 3);
+    assert_int_equal(scene.returned, 1);
+}
+
+static void a_post_that_kills_nodes_is_found_far_behind_the_last_save(void **state)
+{
+    (void)state;
+    send_posts("s", 400);
+    expect_three_deaths(380);
+    assert_int_equal(count_handled(), 399);
+}
+
+static void so_is_one_that_had_been_delayed(void **state)
+{
+    (void)state;
+    scene.retry_ms = 4000;
+    send_posts("s", 3);
+    mesh_test_advance(1000);
+    scene.retry_ms = 0;
+    expect_three_deaths(1);
+    assert_int_equal(count_handled(), 2);
+}
+
+static void neighbours_that_each_meet_one_death_are_not_given_up(void **state)
+{
+    (void)state;
+    send_posts("s", 20);
+    scene.fatal = 10;
+    while (await_death()) {
+        scene.fatal = scene.fatal < 14 ? scene.fatal + 1 : 0;
+        (void)kill_and_restart_both();
+    }
+    assert_int_equal(count_handled(), 20);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, scene_begin, scene_end)
 #define SMALL_TEST(name) cmocka_unit_test_setup_teardown(name, begin_with_small_mailbox, scene_end)
 
@@ -300,6 +417,13 @@ int main(void)
         TEST(nor_do_posts_whose_handler_fails),
         SMALL_TEST(callers_that_fill_a_quarter_of_the_mailbox_do_not_starve_posts),
         TEST(nor_do_callers_that_keep_ending_the_activation),
+        TEST(the_first_posts_of_a_sender_need_one_marker),
+        TEST(so_do_those_behind_a_delayed_post),
+        TEST(posts_whose_delay_outlasts_the_kill_need_none),
+        TEST(a_kill_during_the_delivery_costs_markers_for_one_window),
+        TEST(a_post_that_kills_nodes_is_found_far_behind_the_last_save),
+        TEST(so_is_one_that_had_been_delayed),
+        TEST(neighbours_that_each_meet_one_death_are_not_given_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

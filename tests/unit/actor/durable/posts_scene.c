@@ -74,6 +74,11 @@ static int receiver_cast(mesh_process *self, void *state, mesh_term message)
     scene.runs++;
     scene.noted_runs += delivery != NULL && delivery->attempt.history.started;
     scene.most_weight = weight > scene.most_weight ? weight : scene.most_weight;
+    if (scene.retry_ms != 0)
+        return mesh_retry_after(self, scene.retry_ms);
+    scene.is_dying = scene.is_dying || number == scene.fatal;
+    if (number == scene.fatal)
+        hang(self, "in", SETTLE_MS);
     if (scene.slow_from != 0 && number >= scene.slow_from)
         hang(self, "in", HANDLER_MS);
     ++*(int64_t *)state;

@@ -16,6 +16,9 @@ enum { HANDLER_MS = 50, SETTLE_MS = 120000 };
 extern struct scene {
     int64_t poison;           /* the number of a post whose handler always fails */
     int64_t slow_from;        /* the first post or cast whose handler takes HANDLER_MS, or 0 */
+    int64_t fatal;            /* a post whose handler sets is_dying, and hangs */
+    bool is_dying;            /* the test must kill the nodes */
+    uint32_t retry_ms;        /* the delay that each handler asks for, or 0 */
     uint32_t padding;         /* bytes in each post */
     bool short_lived;         /* a setting of the modules of new nodes */
     uint32_t idle_timeout_ms; /* another */
