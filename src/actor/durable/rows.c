@@ -11,7 +11,7 @@
 #include "base/util/bytes.h"
 #include "base/util/container_of.h"
 
-enum { ROWS_MANY = 32 };
+uint32_t rows_many = 32;
 
 enum rows_origin { ROWS_LOADED, ROWS_OWN, ROWS_OWN_CLAIM };
 
@@ -229,7 +229,7 @@ uint32_t rows_count(const struct rows *rows, enum store_part part)
 bool rows_are_many(const struct rows *rows)
 {
     const uint32_t messages = rows_count(rows, STORE_POST) + rows_count(rows, STORE_REMINDER);
-    return messages + rows_count(rows, STORE_ATTEMPT) + rows_count(rows, STORE_DEAD_LETTER) >= ROWS_MANY;
+    return messages + rows_count(rows, STORE_ATTEMPT) + rows_count(rows, STORE_DEAD_LETTER) >= rows_many;
 }
 
 const struct store_row *rows_next(const struct rows *rows, enum store_part part, const struct store_row *row)

@@ -93,6 +93,7 @@ const struct store_row *rows_next(const struct rows *rows, enum store_part part,
 
 /* Whether a load of the process is costly. Its marks and keys do not count, because a load has only some. */
 bool rows_are_many(const struct rows *rows);
+extern uint32_t rows_many; /* tests lower it */
 
 /* Whether the running step has put this row. It takes time in proportion to the step's changes. */
 bool rows_is_of_step(const struct rows *rows, const struct store_row *row);

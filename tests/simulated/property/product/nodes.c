@@ -12,6 +12,7 @@
 #include "actor/durable/keys/keys_waiters.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_window.h"
+#include "actor/durable/rows.h"
 #include "actor/fetch/transfer.h"
 #include "actor/state/store_adapter.h"
 #include "base/util/defs/defaults.h"
@@ -50,9 +51,13 @@ static uint32_t adopted_count;
 static const struct global_limit {
     enum trait trait;
     uint32_t *value;
-} global_limits[] = {{TINY_DUE_ITEMS, &due_items_max},      {TINY_DUE_WINDOW, &due_window_max},
-                     {TINY_KEY_WAITERS, &keys_waiters_max}, {TINY_POSTS, &posts_reservations_max},
-                     {TINY_CACHES, &keys_cached},           {TINY_CACHES, &posts_marks_cached}};
+} global_limits[] = {{TINY_DUE_ITEMS, &due_items_max},
+                     {TINY_DUE_WINDOW, &due_window_max},
+                     {TINY_KEY_WAITERS, &keys_waiters_max},
+                     {TINY_POSTS, &posts_reservations_max},
+                     {TINY_CACHES, &keys_cached},
+                     {TINY_CACHES, &posts_marks_cached},
+                     {TINY_CACHES, &rows_many}};
 
 enum { GLOBAL_LIMITS = sizeof global_limits / sizeof global_limits[0] };
 
