@@ -52,13 +52,14 @@ static int database_create(struct database *s)
     return rc == SQLITE_OK ? sqlite_run(s->db, statements) : rc;
 }
 
-/* Each commit removes the free pages from the file, so zeroing them, as Debian's SQLite would, gains nothing. */
+/* Each commit removes the free pages from the file, so zeroing them, as Debian's SQLite would, gains nothing. A
+ * statement that deletes many rows needs a journal of its own, and there may be no temporary directory for it. */
 static int database_configure(struct database *s)
 {
-    char settings[224];
+    char settings[256];
     snprintf(settings, sizeof settings,
              "PRAGMA busy_timeout=%d; PRAGMA synchronous=FULL; PRAGMA wal_autocheckpoint=0;"
-             "PRAGMA journal_size_limit=16777216; PRAGMA secure_delete=FAST",
+             "PRAGMA journal_size_limit=16777216; PRAGMA secure_delete=FAST; PRAGMA temp_store=MEMORY",
              DATABASE_BUSY_MS);
     const int rc = sqlite_run(s->db, settings);
     return rc == SQLITE_OK ? database_extend_cache(s, 0) : rc;
