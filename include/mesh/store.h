@@ -41,7 +41,9 @@ MESH_API int mesh_store_open(const char *where, mesh_store **store, mesh_reason 
 /* Closes and frees a store opened by mesh_store_open. NULL is ignored.
  * Errors: MESH_ESTUCK (a node that uses the store has not stopped; the store stays open), MESH_EINVAL (the store is not
  * from mesh_store_open), MESH_ETIMEOUT (the disk or database made no progress for the drain_ms of the last node, and at
- * least a second; the store is freed and its files are released in the background, and no confirmed save is lost). */
+ * least a second; the store is freed and its files are released in the background, and no confirmed save is lost),
+ * MESH_ESYSTEM (the store is closed and nothing is lost, but a write has failed, so its main file is not complete
+ * without the files beside it). */
 MESH_API int mesh_store_close(mesh_store *store);
 
 /* Backs up a SQLite store, which may be in use, to a new self-contained file at the path `to`. The copy is consistent
@@ -66,7 +68,7 @@ typedef struct mesh_store_stats {
     size_t size;
     uint64_t waiting;          /* states queued for saving, whose callers are still waiting for their replies */
     uint64_t saved;            /* states saved */
-    uint64_t not_saved;        /* states rejected because another node had changed the process */
+    uint64_t not_saved;        /* states rejected: another node had changed the process, or a permanent error */
     uint64_t commits;          /* commits; each saves all states that were queued when it began */
     uint64_t failures;         /* failed commits, which are retried */
     uint64_t failing_since_ms; /* time since which the store has been failing or stalled, in ms since 1970; or 0 */

@@ -153,7 +153,10 @@ struct store_engine {
     /* Commits a list of saves, each for a different process, and sets each outcome to MESH_OK or MESH_ENOTSAVED. On an
      * error (full disk, lost connection) all outcomes are unknown, and why is filled. The same list is then passed with
      * `retry` until it succeeds, which must be idempotent: a save that an earlier attempt committed is MESH_OK. A call
-     * without `retry` abandons the previous list. Called by one thread at a time. */
+     * without `retry` abandons the previous list. Called by one thread at a time.
+     *
+     * A permanent error does not fail the commit. Its reason, with STORE_CAUSE_CONTENT, goes into why, and each save
+     * that may have caused it gets the outcome MESH_ESYSTEM. No attempt may have committed such a save. */
     int (*commit)(void *context, struct store_save *batch, bool retry, store_reason *why);
 
     /* Optional, for a database. It replaces `load`, `find`, `read_table` and `count_table`. Serves the first one or

@@ -73,6 +73,7 @@ struct store {
     _Atomic bool has_several_users;
     _Atomic uint32_t groups;      /* calls of store_new_group; relaxed */
     struct log_limit read_errors; /* rate limit for logging read errors */
+    struct log_limit save_errors; /* likewise for permanent errors of saves */
     _Atomic bool list_failed;     /* the last due listing failed, so retries are not logged; relaxed */
 
     /* Calls of store_note_progress; relaxed. A merge writes it for each row, and each durable step reads the above. */
@@ -106,11 +107,13 @@ struct store {
         uint64_t logged_ns;         /* 0: it succeeded */
         store_reason why;
     } unreadable;
+    mesh_reason permanent_error; /* of the latest save that had one */
     struct store_stop stop;
     pthread_cond_t watch; /* wakes the monitor */
     bool active;          /* a save or load has begun since the monitor's last turn */
     bool parked;          /* the monitor waits without a deadline */
     bool closed;          /* the store thread has closed the engine */
+    bool is_incomplete;   /* a file store's close has left commits outside its main file; set before `closed` */
     bool working;         /* simulation: a commit job is running or scheduled */
     bool closing;
     unsigned holds;   /* simulation: see store_hold */
@@ -183,6 +186,9 @@ const struct store_query *store_oldest_query(const struct list *queries);
 
 /* Records and logs a failed attempt to commit. */
 void store_record_failure(struct store *store, const store_reason *why);
+
+/* Records and logs the permanent error of a save. */
+void store_record_permanent_error(struct store *store, const struct store_id *of, const store_reason *why);
 
 /* Records the outcome of a probe or a load of the system rows, and logs a failure. */
 void store_record_system_load(struct store *store, int error, const store_reason *why);

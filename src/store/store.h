@@ -125,8 +125,9 @@ struct store_save {
     const void *prefetch; /* 256 bytes that `done` will write, to prefetch; or NULL */
     int outcome;          /* set by the store */
     /* Completion callback. MESH_OK: the save is durable. MESH_ENOTSAVED: it was rejected, because the stored version
-     * differs. MESH_ELOST: the store gave up, and the outcome is unknown. It runs on a thread of the store and delays
-     * the next commit, so it must not block. It may call store_put. */
+     * differs. MESH_ESYSTEM: it is not saved, because of a permanent error, which has been logged. MESH_ELOST: the
+     * store gave up, and the outcome is unknown. It runs on a thread of the store and delays the next commit, so it
+     * must not block. It may call store_put. */
     void (*done)(struct store_save *save, int outcome);
 };
 
@@ -141,7 +142,8 @@ int store_open_existing(const char *where, struct store **store, mesh_reason *wh
 void store_close(struct store *store, uint32_t timeout_ms);
 
 /* Like store_close, with the patience that the last stop has left, or else timeout_ms. MESH_ETIMEOUT: the engine has
- * made no progress for that long, and at least a second. The store then closes and frees itself in the background. */
+ * made no progress for that long, and at least a second. The store then closes and frees itself in the background.
+ * MESH_ESYSTEM: a file store is closed, but its main file is not complete alone. */
 int store_close_or_abandon(struct store *store, uint32_t timeout_ms);
 
 /* Waits until the callbacks of all saves have returned. After timeout_ms the remaining saves get MESH_ELOST. If the
@@ -169,6 +171,9 @@ bool store_delays_stop(struct store *store);
 
 /* Enqueues a save. Thread-safe, non-blocking, and callable with locks held. */
 void store_put(struct store *store, struct store_save *save);
+
+/* Reads the cause of the latest save that has ended with MESH_ESYSTEM. Thread-safe. */
+void store_read_permanent_error(struct store *store, mesh_reason *why);
 
 /* A store is stalled while saves have waited this long without a successful commit, or a load has run this long.
  * Tests lower it before they open a store. */

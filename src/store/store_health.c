@@ -246,6 +246,27 @@ void store_record_failure(struct store *store, const store_reason *why)
               log_number("waiting", (int64_t)waiting), log_number("oldest_unsaved_ms", (int64_t)unsaved_ms));
 }
 
+void store_record_permanent_error(struct store *store, const struct store_id *of, const store_reason *why)
+{
+    pthread_mutex_lock(&store->lock);
+    reason_fail(&store->permanent_error, "%s", why->text);
+    pthread_mutex_unlock(&store->lock);
+    struct logger *logger = store_log_begin(store);
+    if (logger == NULL)
+        return;
+    log_limited(logger, &store->save_errors, clock_now_ns(), MESH_LOG_ERROR, "store cannot save a process",
+                log_name("module", of->module), log_name("capability", of->capability), log_bytes("id", of->id),
+                log_bytes("why", mesh_str(why->text)));
+    store_log_end(store);
+}
+
+void store_read_permanent_error(struct store *store, mesh_reason *why)
+{
+    pthread_mutex_lock(&store->lock);
+    *why = store->permanent_error;
+    pthread_mutex_unlock(&store->lock);
+}
+
 void store_record_system_load(struct store *store, int error, const store_reason *why)
 {
     pthread_mutex_lock(&store->lock);

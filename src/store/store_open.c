@@ -138,6 +138,7 @@ static int store_create(const struct store_engine *engine, const char *where, bo
                             .left_open = info.left_open,
                             .simulated = simulation_here() != NULL,
                             .read_errors = LOG_LIMIT(5),
+                            .save_errors = LOG_LIMIT(10),
                             .stop = {.give_up_ns = UINT64_MAX, .flush_ns = UINT64_MAX}};
     store->last = &store->first;
     list_init(&store->watches);
@@ -343,6 +344,7 @@ int store_close_or_abandon(struct store *store, uint32_t timeout_ms)
             pthread_detach(thread);
         return MESH_ETIMEOUT;
     }
+    const int error = store->is_incomplete ? MESH_ESYSTEM : MESH_OK;
     store_finish_close(store);
-    return MESH_OK;
+    return error;
 }

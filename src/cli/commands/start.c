@@ -65,7 +65,9 @@ int start_report_stop(const struct command *command, int rc, uint64_t unsaved)
 int start_close_store(mesh_store *store, const struct command *command, int code)
 {
     const int rc = mesh_store_close(store);
-    return rc == MESH_OK || code != EXIT_DONE ? code : start_fail(command, "cannot close the store", mesh_strerror(rc));
+    const char *why = rc == MESH_ESYSTEM ? "its last merge has failed: nothing is lost, but keep all its files together"
+                                         : mesh_strerror(rc);
+    return rc == MESH_OK || code != EXIT_DONE ? code : start_fail(command, "cannot close the store", why);
 }
 
 int start_open_scratch(struct start_scratch *s, mesh_reason *reason)

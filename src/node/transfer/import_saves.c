@@ -165,6 +165,12 @@ static int import_take_outcome(struct import *im, struct import_process *p)
         p->stored_version = p->save.version;
         return MESH_OK;
     }
+    if (p->save.outcome == MESH_ESYSTEM) {
+        mesh_reason cause;
+        store_read_permanent_error(im->store, &cause);
+        return reason_set(im->why, MESH_ESYSTEM, "cannot save %s: %s", records_describe(&p->save.of, &text),
+                          cause.text);
+    }
     if (p->save.outcome != MESH_ENOTSAVED)
         return MESH_ESYSTEM;
     return reason_set(im->why, MESH_ENOTSAVED, "a node or another import has changed %s meanwhile",

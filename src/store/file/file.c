@@ -81,11 +81,11 @@
 #include "base/util/defs/defaults.h"
 #include "base/util/random.h"
 #include "base/util/threads/wait.h"
-#include "store/engine.h"
 #include "store/file/directory.h"
 #include "store/file/file_set.h"
 #include "store/file/record.h"
 #include "store/file/sqlite/sqlite.h"
+#include "store/front.h"
 
 /* ---- Paths ---- */
 
@@ -379,6 +379,15 @@ static int file_open_existing(const char *where, void **context, store_reason *w
     return store_refuse(why, "%s is not a store: %s", where, found ? "the file is empty" : strerror(errno));
 }
 
+/* SQLite reports no failure of its last checkpoint, but then keeps the -wal file. */
+static bool file_has_wal(const struct file *f)
+{
+    char name[PATH_MAX + 32];
+    struct stat wal;
+    snprintf(name, sizeof name, "%s-wal", f->database.path);
+    return stat(name, &wal) == 0 && wal.st_size > 0;
+}
+
 static void file_close(void *context)
 {
     struct file *f = context;
@@ -389,6 +398,9 @@ static void file_close(void *context)
     if (clean)
         journal_shrink(&f->journal, f->database.merged);
     journal_close(&f->journal, clean);
+    struct store *front = atomic_load_explicit(&f->database.front, memory_order_acquire);
+    if (front != NULL)
+        front->is_incomplete = !clean || file_has_wal(f);
     file_free(f);
 }
 

@@ -94,7 +94,24 @@ static int file_find_version(struct file *f, const struct store_id *of, struct s
     return p != NULL ? MESH_OK : database_version(&f->database, of, version, why);
 }
 
-/* Sets the outcome of each save by comparing its expected version with the stored one, and fills f->hashes. */
+/* Returns the outcome of a save, or MESH_ESYSTEM for a failed read. Damage is a permanent error, unless the journal may
+ * have the save from a failed attempt. */
+static int file_check_version(struct file *f, const struct store_save *save, uint64_t hash, store_reason *why)
+{
+    struct store_version version;
+    if (save->generation != 0 && f->database.format < DATABASE_FORMAT)
+        return store_explain_as(why, STORE_CAUSE_CONTENT, "%s: " FILE_NO_TABLES, f->database.path);
+    if (!version_cache_find(&f->version_cache, hash, &version)) {
+        if (file_find_version(f, &save->of, &version, why) != MESH_OK) {
+            why->cause = why->cause == STORE_CAUSE_DAMAGE && !f->journal.failed ? STORE_CAUSE_CONTENT : why->cause;
+            return MESH_ESYSTEM;
+        }
+        version_cache_put(&f->version_cache, hash, version);
+    }
+    return store_version_same(version, save->expected) ? MESH_OK : MESH_ENOTSAVED;
+}
+
+/* Sets the outcome of each save, and fills f->hashes. */
 static int file_check_versions(struct file *f, struct store_save *batch, store_reason *why)
 {
     struct unmerged_hasher hasher = {.key = f->key};
@@ -107,17 +124,9 @@ static int file_check_versions(struct file *f, struct store_save *batch, store_r
     }
     n = 0;
     for (struct store_save *save = batch; save != NULL; save = save->next, n++) {
-        if (save->generation != 0 && f->database.format < DATABASE_FORMAT)
-            return store_explain(why, "%s: " FILE_NO_TABLES, f->database.path);
-        const uint64_t hash = f->hashes[n];
-        struct store_version version;
-        if (!version_cache_find(&f->version_cache, hash, &version)) {
-            const int error = file_find_version(f, &save->of, &version, why);
-            if (error)
-                return error;
-            version_cache_put(&f->version_cache, hash, version);
-        }
-        save->outcome = store_version_same(version, save->expected) ? MESH_OK : MESH_ENOTSAVED;
+        save->outcome = file_check_version(f, save, f->hashes[n], why);
+        if (save->outcome == MESH_ESYSTEM && why->cause != STORE_CAUSE_CONTENT)
+            return MESH_ESYSTEM;
     }
     return MESH_OK;
 }
@@ -128,8 +137,9 @@ static bool file_is_written(const struct store_save *save)
     return save->outcome == MESH_OK && (save->row_count > 0 || !store_version_same(save->version, save->expected));
 }
 
-/* Encodes the accepted saves into a malloc'ed commit, and compacts f->hashes to match. *len is 0 if there are none. */
-static int file_encode(struct file *f, const struct store_save *batch, uint8_t **commit, size_t *len, store_reason *why)
+/* Encodes the accepted saves into a malloc'ed commit, and compacts f->hashes to match. *len is 0 if there are none,
+ * or if they are too large, which is a permanent error. */
+static int file_encode(struct file *f, struct store_save *batch, uint8_t **commit, size_t *len, store_reason *why)
 {
     size_t size = RECORD_HEAD_BYTES;
     for (const struct store_save *save = batch; save != NULL; save = save->next)
@@ -137,7 +147,13 @@ static int file_encode(struct file *f, const struct store_save *batch, uint8_t *
     *len = 0;
     if (size == RECORD_HEAD_BYTES)
         return MESH_OK;
-    *commit = size <= INT_MAX ? malloc(size) : NULL;
+    if (size > journal_max_bytes(&f->journal)) {
+        for (struct store_save *save = batch; save != NULL; save = save->next)
+            save->outcome = MESH_ESYSTEM;
+        store_explain_as(why, STORE_CAUSE_CONTENT, "%s: a save of %zu bytes is too large", f->database.path, size);
+        return MESH_OK;
+    }
+    *commit = malloc(size);
     if (*commit == NULL)
         return store_explain(why, "%s: out of memory for %zu bytes of states", f->database.path, size);
     uint8_t *end = *commit + RECORD_HEAD_BYTES;

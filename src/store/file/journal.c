@@ -23,7 +23,8 @@ enum {
 };
 
 /* Debian's SQLite defaults to secure_delete, which would zero each trimmed commit just before its space is reused. */
-#define JOURNAL_SETTINGS "PRAGMA locking_mode=EXCLUSIVE; PRAGMA synchronous=FULL; PRAGMA secure_delete=FAST;"
+#define JOURNAL_SETTINGS                                                                                               \
+    "PRAGMA locking_mode=EXCLUSIVE; PRAGMA synchronous=FULL; PRAGMA secure_delete=FAST; PRAGMA temp_store=MEMORY;"
 
 int journal_report_open(const char *path, store_reason *why)
 {
@@ -230,7 +231,7 @@ void journal_shrink(struct journal *j, uint64_t merged)
     if (journal_last(j, &last, &(store_reason){0}) != MESH_OK || last > merged) /* an abandoned commit */
         return;
     if (sqlite_run(j->db, "BEGIN; DELETE FROM commits") != SQLITE_OK || journal_stamp(j, merged) != SQLITE_OK ||
-        sqlite_run(j->db, "COMMIT; PRAGMA temp_store=MEMORY; VACUUM") != SQLITE_OK)
+        sqlite_run(j->db, "COMMIT; VACUUM") != SQLITE_OK)
         sqlite_run(j->db, "ROLLBACK"); /* fails harmlessly if SQLite has rolled back */
 }
 
@@ -267,6 +268,12 @@ int journal_read(struct journal *j, uint64_t after, journal_commit_fn commit, vo
         error = sqlite_explain(j->db, j->path, why);
     sql.finalize(rows);
     return error;
+}
+
+size_t journal_max_bytes(const struct journal *j)
+{
+    enum { JOURNAL_ROW_HEAD_BYTES = 32 };
+    return (size_t)sql.limit(j->db, SQLITE_LIMIT_LENGTH, -1) - JOURNAL_ROW_HEAD_BYTES;
 }
 
 /* Appends a commit and trims old ones in one transaction. Returns an SQLite code. */

@@ -73,6 +73,9 @@ int journal_last(struct journal *j, uint64_t *number, store_reason *why);
 typedef int (*journal_commit_fn)(void *context, uint64_t number, mesh_bytes commit, store_reason *why);
 int journal_read(struct journal *j, uint64_t after, journal_commit_fn commit, void *context, store_reason *why);
 
+/* Returns the size of the largest commit that SQLite takes. */
+size_t journal_max_bytes(const struct journal *j);
+
 /* Appends and syncs a commit, and trims a few that are numbered below `merged`. The last merged commit stays, to detect
  * a table that was rolled back. After MESH_ESYSTEM the commit may or may not exist, and may be retried. */
 int journal_put(struct journal *j, uint64_t number, mesh_bytes commit, uint64_t merged, store_reason *why);

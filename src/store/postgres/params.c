@@ -2,7 +2,6 @@
  * flag, element type, element count, lower bound (1), then each element's length (-1 for NULL) and bytes. */
 #include "store/postgres/params.h"
 
-#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -26,7 +25,8 @@ void params_fini(struct params *p)
 static uint8_t *params_extend(struct params *p, size_t len)
 {
     const int i = p->count - 1;
-    if (p->failed || len > INT_MAX - p->used) {
+    p->total_bytes += len;
+    if (p->failed || p->total_bytes > PARAMS_MAX_BYTES) {
         p->failed = true;
         return NULL;
     }

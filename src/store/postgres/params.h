@@ -11,7 +11,7 @@
 
 enum params_type { PARAMS_BYTES = 17, PARAMS_INT8 = 20 }; /* PostgreSQL's type OIDs */
 
-enum { PARAMS_MAX = 38 };
+enum { PARAMS_MAX = 38, PARAMS_MAX_BYTES = (1 << 30) - (1 << 20) /* the server takes less than 1 GiB in a message */ };
 
 /* Empty when zeroed. */
 struct params {
@@ -21,8 +21,9 @@ struct params {
     int lengths[PARAMS_MAX], formats[PARAMS_MAX];
     uint8_t *bytes[PARAMS_MAX]; /* owned buffers */
     size_t used, capacity;      /* of the last parameter */
+    size_t total_bytes;         /* of all parameters */
     uint32_t elements;          /* in the last array */
-    bool failed;                /* out of memory, or an array is too large for PostgreSQL */
+    bool failed;                /* out of memory, or above PARAMS_MAX_BYTES */
 };
 
 void params_fini(struct params *p);

@@ -31,6 +31,7 @@ struct postgres_writer {
     bool done;        /* its current batch has its outcomes */
     uint32_t settled; /* saves of its share of the current commit that were in earlier batches */
     uint32_t limit;   /* of the saves in a batch, until the commit ends */
+    uint32_t cuts;    /* attempts of its current batch that had one save, and were cut short */
 };
 
 enum { POSTGRES_INDEX_OTHERS, POSTGRES_INDEX_DATED, POSTGRES_INDEX_UNITS, POSTGRES_INDEXES };
@@ -82,6 +83,8 @@ struct postgres {
     struct postgres_conn *conn; /* for commits; NULL if disconnected */
     struct postgres_writer writers[POSTGRES_WRITERS];
     bool replicated;        /* commits wait for a synchronous standby, according to the last response */
+    bool was_cancelled;     /* a statement of the current commit, as by a statement_timeout */
+    store_reason refusal;   /* the current commit's permanent error; otherwise its cause is STORE_CAUSE_OTHER */
     store_reason last_risk; /* like risk, as of the last reconnect */
 
     /* When the default deadline of a wait last passed, and how often it is doubled. Relaxed: they order nothing. */

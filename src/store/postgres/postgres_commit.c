@@ -17,6 +17,8 @@
 #include "store/postgres/postgres_fence.h"
 #include "store/postgres/postgres_tables.h"
 
+enum { POSTGRES_CUTS_MAX = 4 }; /* a lone save that is cut short this often, by a server that responds, never fits */
+
 /* The second column tells whether version checks must write. One that does not write would succeed on a demoted server,
  * which the last column prevents. */
 #define POSTGRES_COMMIT_COLUMNS                                                                                        \
@@ -199,6 +201,18 @@ static int postgres_reconnect(struct postgres *p, store_reason *why)
     return postgres_review_risk(p, why);
 }
 
+/* Ends a batch that has a permanent error, and that no attempt has committed. */
+static int postgres_refuse(struct postgres *p, struct postgres_writer *w, const struct postgres_batch *batch,
+                           const char *why)
+{
+    for (uint32_t i = 0; i < batch->count; i++)
+        batch->saves[i]->outcome = MESH_ESYSTEM;
+    store_explain_as(&p->refusal, STORE_CAUSE_CONTENT, "%s", why);
+    w->done = true;
+    return MESH_EMOVED;
+}
+
+/* MESH_EMOVED: the batch has its outcomes without being sent. */
 static int postgres_send(struct postgres *p, struct postgres_conn *conn, struct postgres_writer *w,
                          struct postgres_batch *batch, store_reason *why)
 {
@@ -216,6 +230,12 @@ static int postgres_send(struct postgres *p, struct postgres_conn *conn, struct 
     postgres_put_batch(&params, batch);
     if (has_tables)
         postgres_put_table_changes(&params, batch);
+    if (params.total_bytes > PARAMS_MAX_BYTES) {
+        params_fini(&params);
+        return postgres_refuse(p, w, batch, "the save is too large for PostgreSQL");
+    }
+    if (p->was_cancelled)
+        postgres_lift_timeout(conn);
     const int error =
         postgres_begin_run(p, conn, has_tables ? postgres_commit_tables_sql : postgres_commit_sql, &params, NULL, why);
     if (error)
@@ -223,12 +243,15 @@ static int postgres_send(struct postgres *p, struct postgres_conn *conn, struct 
     return error;
 }
 
-/* Waits for the batch's result. MESH_EMOVED: it was certainly not committed, and should be sent again at once. */
+/* Waits for the batch's result. MESH_EMOVED: it was certainly not committed. Unless w->done is set, it should be sent
+ * again at once. */
 static int postgres_receive(struct postgres *p, struct postgres_conn *conn, struct postgres_writer *w,
                             const struct postgres_batch *batch, store_reason *why)
 {
     char state[6];
     PGresult *result = postgres_end_commit(p, conn, state, why);
+    if (result == NULL && state[0] != '\0' && why->cause == STORE_CAUSE_CONTENT)
+        return postgres_refuse(p, w, batch, why->text);
     if (result == NULL && state[0] != '\0')
         return strncmp(state, "40", 2) == 0 ? MESH_EMOVED : MESH_ESYSTEM; /* deadlock or serialization failure */
     if (result == NULL) {
@@ -289,6 +312,9 @@ static int postgres_try(struct postgres *p, struct postgres_batch *batches, stor
             error = postgres_move_writer(p, w, why);
         if (error == MESH_OK && w->fence == 0 && (batches[i].count > 0 || w->batch > 0))
             error = postgres_resume(p, w, &batches[i], why);
+        if (error == MESH_OK && !w->done && w->cuts >= POSTGRES_CUTS_MAX)
+            error = postgres_refuse(p, w, &batches[i],
+                                    "PostgreSQL or its pooler keeps interrupting this save: check their timeouts");
     }
     if (error)
         return error;
@@ -330,6 +356,7 @@ static int postgres_commit_next(struct postgres *p, const struct postgres_batch 
     for (int i = 0; i < POSTGRES_WRITERS && error == MESH_OK; i++) {
         p->writers[i].settled += batches[i].count;
         p->writers[i].done = false;
+        p->writers[i].cuts = 0;
     }
     if (error == MESH_OK && p->store != NULL)
         store_note_progress(p->store);
@@ -353,15 +380,19 @@ int postgres_commit(void *context, struct store_save *batch, bool retry, store_r
                                                             {saves + split, count - split, keys + split, false}};
     for (struct postgres_writer *w = p->writers; !retry && w < p->writers + POSTGRES_WRITERS; w++) {
         w->done = w->in_doubt = false; /* the outcome of an abandoned batch says nothing about this one */
-        w->settled = 0;
+        w->settled = w->cuts = 0;
         w->limit = UINT32_MAX;
     }
+    p->was_cancelled = p->was_cancelled && retry;
+    p->refusal.cause = retry ? p->refusal.cause : STORE_CAUSE_OTHER;
     int error;
     do
         error = postgres_commit_next(p, shares, why);
     while (error == MESH_OK && p->writers[0].settled + p->writers[1].settled < count);
     if (p->conn != NULL && p->conn->lost)
         postgres_close_connection(p);
+    if (error == MESH_OK && p->refusal.cause == STORE_CAUSE_CONTENT)
+        *why = p->refusal;
     free(keys);
     free(saves);
     return error;

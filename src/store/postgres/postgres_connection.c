@@ -148,9 +148,17 @@ static bool postgres_collect(struct postgres_conn *conn)
     while (pq.isBusy(conn->pq) == 0) {
         PGresult *next = pq.getResult(conn->pq);
         if (next == NULL) {
-            conn->lost = conn->lost || conn->result == NULL || pq.status(conn->pq) != PQ_CONNECTION_OK ||
-                         pq.transactionStatus(conn->pq) == PQ_TRANSACTION_ACTIVE;
+            const bool is_active = pq.transactionStatus(conn->pq) == PQ_TRANSACTION_ACTIVE;
+            if (is_active && conn->is_pipelined) /* only one of its statements has ended */
+                continue;
+            conn->lost = conn->lost || conn->result == NULL || pq.status(conn->pq) != PQ_CONNECTION_OK || is_active ||
+                         conn->is_pipelined;
             return true;
+        }
+        if (conn->is_pipelined && pq.resultStatus(next) == PQ_PIPELINE_SYNC) {
+            pq.clear(next);
+            conn->is_pipelined = pq.exitPipelineMode(conn->pq) == 0;
+            continue;
         }
         const bool replaces = conn->result == NULL || postgres_is_success(conn->result);
         pq.clear(replaces ? conn->result : next);
@@ -199,6 +207,7 @@ static void postgres_set_state(char state[6], const char *code)
 static int postgres_flush(struct postgres *p, struct postgres_conn *conn, bool queued, char state[6], store_reason *why)
 {
     struct postgres_wait wait = postgres_wait_begin(conn->limit_ms);
+    queued = queued && (!conn->is_pipelined || pq.pipelineSync(conn->pq) != 0);
     int unsent = queued ? pq.flush(conn->pq) : -1, error = MESH_OK;
     bool ready;
     while (unsent > 0 && (error = postgres_poll(p, conn, POLLIN | POLLOUT, &wait, &ready, why)) == MESH_OK)
@@ -208,6 +217,14 @@ static int postgres_flush(struct postgres *p, struct postgres_conn *conn, bool q
         return MESH_OK;
     conn->lost = true;
     return error ? MESH_ESYSTEM : postgres_explain(p, "", pq.errorMessage(conn->pq), why);
+}
+
+void postgres_lift_timeout(struct postgres_conn *conn)
+{
+    static const char statement[] = "SELECT set_config('statement_timeout', '0', true)";
+    conn->is_pipelined = !conn->lost && pq.enterPipelineMode != NULL && pq.enterPipelineMode(conn->pq) != 0;
+    if (conn->is_pipelined && pq.sendQueryParams(conn->pq, statement, 0, NULL, NULL, NULL, NULL, 1) == 0)
+        conn->lost = true;
 }
 
 int postgres_begin_run(struct postgres *p, struct postgres_conn *conn, const char *statement, struct params *params,
@@ -220,7 +237,7 @@ int postgres_begin_run(struct postgres *p, struct postgres_conn *conn, const cha
         const int error = postgres_send_large(p, conn, statement, params, why);
         params_fini(params);
         postgres_set_state(state, error == MESH_ETIMEOUT || error == MESH_ESTOPPING ? POSTGRES_ABANDONED : "");
-        return error ? MESH_ESYSTEM : MESH_OK;
+        return error ? MESH_ESYSTEM : postgres_flush(p, conn, true, state, why);
     }
     const bool queued = fits && !conn->lost &&
                         pq.sendQueryParams(conn->pq, statement, params->count, params->types, params->values,
@@ -228,6 +245,7 @@ int postgres_begin_run(struct postgres *p, struct postgres_conn *conn, const cha
     params_fini(params);
     if (fits)
         return postgres_flush(p, conn, queued, state, why);
+    conn->lost = conn->lost || conn->is_pipelined;
     postgres_set_state(state, "54000");
     return store_explain(why, "%s: out of memory, or the statement is too large", p->name);
 }

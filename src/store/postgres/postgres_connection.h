@@ -21,6 +21,7 @@ struct postgres_conn {
     bool writable;       /* the server was writable when it was opened */
     bool lost;           /* it has broken, or a wait has ended early: it can only be closed */
     bool unconfirmed;    /* the last statement's commit has stopped waiting for the synchronous standby */
+    bool is_pipelined;   /* from postgres_lift_timeout until the end of the next statement */
 };
 
 /* The intervals of the store, which tests shorten before they open it. */
@@ -87,6 +88,10 @@ PGresult *postgres_run(struct postgres *p, struct postgres_conn *conn, const cha
 int postgres_begin_run(struct postgres *p, struct postgres_conn *conn, const char *statement, struct params *params,
                        char state[6], store_reason *why);
 PGresult *postgres_end_run(struct postgres *p, struct postgres_conn *conn, char state[6], store_reason *why);
+
+/* Exempts the next statement from statement_timeout. The setting is part of that statement's transaction, so it works
+ * behind a pooler too. Does nothing with a libpq before 14. */
+void postgres_lift_timeout(struct postgres_conn *conn);
 
 /* Like postgres_run, for several statements. The result is the last one's, as text. */
 PGresult *postgres_run_script(struct postgres *p, struct postgres_conn *conn, const char *statements, char state[6],

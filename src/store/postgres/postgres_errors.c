@@ -143,6 +143,26 @@ bool postgres_is_away(const char *state, const char *message)
     return strstr(message, "not currently accepting connections") != NULL; /* its SQLSTATE is generic */
 }
 
+/* Whether an error comes from the rows that a statement writes. Other errors, such as those of the schema and of
+ * privileges, hit all saves until an operator repairs them. A trigger can raise any SQLSTATE, and is recognized as the
+ * innermost function of the message's context. */
+static bool postgres_is_of_content(const char *state, const char *message)
+{
+    /* Unsupported feature, cardinality, data, constraint, triggered change, external routines, check option,
+     * temp_file_limit, program limit, PL/pgSQL; a corrupt row or an oversized allocation. */
+    static const char *const states[] = {"0A", "21", "22",    "23", "27", "2F", "38",
+                                         "39", "44", "53400", "54", "P0", "XX"};
+    static const char function[] = "PL/pgSQL function ";
+    for (size_t i = 0; i < sizeof states / sizeof *states; i++)
+        if (strncmp(state, states[i], strlen(states[i])) == 0)
+            return true;
+    if (postgres_lacks_state(state) || postgres_is_away(state, message))
+        return false;
+    const char *innermost = strstr(message, function);
+    return strstr(message, "violates " POSTGRES_ROW_SECURITY) != NULL ||
+           (innermost != NULL && strncmp(innermost + strlen(function), "mesh_", strlen("mesh_")) != 0);
+}
+
 static const char *postgres_advise(const char *state, const char *line)
 {
     if (strstr(line, POSTGRES_ROW_SECURITY) != NULL) /* it shares its SQLSTATE with a missing privilege */
@@ -162,8 +182,9 @@ int postgres_explain(const struct postgres *p, const char *state, const char *me
     char line[250];
     size_t len = 0;
     const char *statement = message != NULL ? strstr(message, "\nLINE ") : NULL; /* omit the SQL excerpt */
-    if (message != NULL && statement == NULL)
-        statement = strstr(message, "\nCONTEXT: ");
+    const bool is_of_content = message != NULL && postgres_is_of_content(state, message);
+    if (message != NULL && statement == NULL) /* the detail of a violation has the row, and so the state */
+        statement = strstr(message, strncmp(state, "23", 2) == 0 ? "\n" : "\nCONTEXT: ");
     for (; message != NULL && *message != '\0' && message != statement && len + 1 < sizeof line; message++)
         if (*message != '\n' && *message != '\t')
             line[len++] = *message;
@@ -175,6 +196,7 @@ int postgres_explain(const struct postgres *p, const char *state, const char *me
     const bool is_full =
         postgres_lacks_state(state) ? strstr(line, POSTGRES_NO_SPACE) != NULL : strcmp(state, POSTGRES_DISK_FULL) == 0;
     const enum store_cause cause = is_full                         ? STORE_CAUSE_SPACE
+                                   : is_of_content                 ? STORE_CAUSE_CONTENT
                                    : postgres_is_away(state, line) ? STORE_CAUSE_AWAY
                                                                    : STORE_CAUSE_OTHER;
     return store_explain_as(why, cause, "%s: %s%s%s", p->name, len > 0 ? line : "the connection broke",

@@ -36,6 +36,7 @@ PGresult *postgres_end_commit(struct postgres *p, struct postgres_conn *conn, ch
     }
     if (result != NULL)
         return result;
+    p->was_cancelled = p->was_cancelled || strcmp(state, POSTGRES_ABANDONED) == 0;
     if (!postgres_is_rolled_back(conn, state))
         state[0] = '\0';
     /* A server that is read-only was demoted in a switchover. */
@@ -65,8 +66,8 @@ void postgres_doubt(struct postgres_writer *w)
  * An update that has waited for a move follows the row. A first raise that is delayed until after a move can leave a
  * second row, which has no batches, and a key that no move takes.
  *
- * It also lifts the session's statement_timeout, or a save that needs longer would block all others for ever. A
- * pooler's session is shared, and stays as it is. The pooler is recognized by its own process id in $5. */
+ * It also lifts the session's statement_timeout. A pooler's session is shared, and stays as it is
+ * (postgres_lift_timeout). The pooler is recognized by its own process id in $5. */
 static const char postgres_fence_sql[] =
     "WITH s AS (SELECT FROM mesh_store WHERE id=$2"
     "  AND (SELECT set_config('lock_timeout', $3::text, true) || " POSTGRES_SHOW_WARNINGS
@@ -149,8 +150,10 @@ int postgres_resume(struct postgres *p, struct postgres_writer *w, struct postgr
         return MESH_ESYSTEM;
     if (last < w->batch)
         postgres_report_loss(p, w->batch - last);
-    if (w->in_doubt && !committed)
+    if (w->in_doubt && !committed) {
+        w->cuts += batch->count == 1;
         w->limit = batch->count = (batch->count + 1) / 2;
+    }
     w->fence = fence;
     w->batch = last;
     w->in_doubt = false;

@@ -24,17 +24,9 @@ struct postgres_sender {
     bool ended, sent;
 };
 
-static size_t postgres_size_of(const struct params *params)
-{
-    size_t bytes = 0;
-    for (int i = 0; i < params->count; i++)
-        bytes += (size_t)params->lengths[i];
-    return bytes;
-}
-
 bool postgres_is_large(const struct params *params)
 {
-    return postgres_size_of(params) >= POSTGRES_LARGE_BYTES;
+    return params->total_bytes >= POSTGRES_LARGE_BYTES;
 }
 
 static void *postgres_run_sender(void *arg)
@@ -69,7 +61,7 @@ static int postgres_await_sender(struct postgres *p, struct postgres_conn *conn,
                                  store_reason *why)
 {
     struct postgres_wait wait = postgres_wait_begin(conn->limit_ms);
-    const uint64_t allowed_ms = wait.began_ms + postgres_size_of(s->params) / POSTGRES_BYTES_PER_MS;
+    const uint64_t allowed_ms = wait.began_ms + s->params->total_bytes / POSTGRES_BYTES_PER_MS;
     int error = MESH_OK;
     while (error == MESH_OK && !postgres_sender_has_ended(s)) {
         const uint64_t now_ms = os_now_ms();

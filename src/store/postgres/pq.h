@@ -16,7 +16,7 @@ typedef struct pq_option {
 
 enum { PQ_CONNECTION_OK = 0, PQ_CONNECTION_BAD = 1 };
 enum { PQ_POLLING_READING = 1, PQ_POLLING_WRITING = 2, PQ_POLLING_OK = 3 };
-enum { PQ_COMMAND_OK = 1, PQ_TUPLES_OK = 2 };
+enum { PQ_COMMAND_OK = 1, PQ_TUPLES_OK = 2, PQ_PIPELINE_SYNC = 10 };
 enum { PQ_TRANSACTION_ACTIVE = 1 };
 enum { PQ_ERRORS_DEFAULT = 1, PQ_ERRORS_VERBOSE = 2 };
 enum { PQ_SQLSTATE = 'C', PQ_SEVERITY = 'V', PQ_SOURCE = 'F' }; /* fields of a message; none is translated */
@@ -94,6 +94,8 @@ struct pq_functions {
 #define PQ_MEMBER(name) __typeof__(PQ##name) *(name);
     PQ_FUNCTIONS(PQ_MEMBER)
 #undef PQ_MEMBER
+    /* From libpq 14; otherwise NULL. */
+    int (*enterPipelineMode)(PGconn *conn), (*pipelineSync)(PGconn *conn), (*exitPipelineMode)(PGconn *conn);
 };
 
 /* Filled by pq_load, then immutable. */

@@ -27,7 +27,7 @@ block() {
 {
     constants CURL base/web/web_curl.h
     constants WEB_Z_ base/web/web_job.c | sed '/^WEB_Z_GZIP_OR_ZLIB /s/^[^ ]*/MAX_WBITS/; s/^WEB_//'
-    constants PQ_ store/postgres/pq.h | sed -E 's/^PQ_(CONNECTION_)/\1/; s/^PQ_(POLLING_|COMMAND_|TUPLES_)/PGRES_\1/
+    constants PQ_ store/postgres/pq.h | sed -E 's/^PQ_(CONNECTION_)/\1/; s/^PQ_(POLLING_|COMMAND_|TUPLES_|PIPELINE_)/PGRES_\1/
         s/^PQ_TRANSACTION_/PQTRANS_/; s/^PQ_ERRORS_/PQERRORS_/; s/^PQ_SQLSTATE/PG_DIAG_SQLSTATE/
         s/^PQ_SEVERITY/PG_DIAG_SEVERITY_NONLOCALIZED/; s/^PQ_SOURCE/PG_DIAG_SOURCE_FILE/'
 } | while read -r name value; do

@@ -62,6 +62,17 @@ static void fake_take(struct fake *f, struct store_save *save)
         f->on_refusal(f, save);
 }
 
+/* Returns whether the batch has a permanent error, and if so sets its outcomes. The lock is held. */
+static bool fake_find_poison(struct fake *f, struct store_save *batch)
+{
+    bool is_found = false;
+    for (const struct store_save *save = batch; f->is_poison != NULL && save != NULL; save = save->next)
+        is_found |= f->is_poison(f, save);
+    for (struct store_save *save = batch; is_found && save != NULL; save = save->next)
+        save->outcome = MESH_ESYSTEM;
+    return is_found;
+}
+
 static int fake_commit(void *context, struct store_save *batch, bool again, store_reason *why)
 {
     struct fake *f = context;
@@ -87,7 +98,7 @@ static int fake_commit(void *context, struct store_save *batch, bool again, stor
     f->lose -= loses && f->lose != UINT32_MAX;
     if (!again)
         f->landed = false;
-    if (!fails && !f->landed)
+    if (!fails && !f->landed && !fake_find_poison(f, batch))
         for (struct store_save *save = batch; save != NULL; save = save->next)
             fake_take(f, save);
     f->landed = f->landed || !fails;
@@ -99,6 +110,8 @@ static int fake_commit(void *context, struct store_save *batch, bool again, stor
         on_commit();
     if (late)
         f->meanwhile(f);
+    if (!fails && !loses && batch->outcome == MESH_ESYSTEM)
+        store_explain_as(why, STORE_CAUSE_CONTENT, "poison");
     if (!fails && !loses)
         return MESH_OK;
     *why = reason;

@@ -42,6 +42,8 @@ struct fake {
     void (*on_commit)(void);           /* runs without the lock after each commit to these states, by any fake */
     /* Runs without the lock before each commit, load and query, and may wait. False: the operation fails. */
     bool (*reach)(struct fake *f);
+    /* Runs under the lock. True: the save has a permanent error, for which its whole batch is rolled back. */
+    bool (*is_poison)(struct fake *f, const struct store_save *save);
     /* Runs under the lock of this fake after each save that it has accepted. */
     void (*on_save)(struct fake *f, const struct store_save *save);
     void (*on_refusal)(struct fake *f, const struct store_save *save); /* likewise, after any other */

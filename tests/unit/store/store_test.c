@@ -49,6 +49,53 @@ static void queued_saves_form_the_next_commit(void **state)
     fake_fini(&f);
 }
 
+static bool has_poisoned_state(struct fake *f, const struct store_save *save)
+{
+    (void)f;
+    return bytes_equal_text(save->rows[0].value, "poison");
+}
+
+/* Every `stride`th save of one batch is poisoned. Acknowledgements are lost meanwhile. Returns the attempts. */
+static uint32_t commit_with_poison(int stride)
+{
+    enum { SAVES = 256 };
+    static struct store_step first, steps[SAVES];
+    struct fake f;
+    fake_init(&f);
+    f.is_poison = has_poisoned_state;
+    struct store *store = fake_open(&f, false);
+    fake_hold(&f, true);
+    step_begin(store, &first, "first", 0, "a");
+    fake_await(&f, &f.begun, 1);
+    for (int i = 0; i < SAVES; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%d", i);
+        step_begin(store, &steps[i], id, 0, i % stride == stride - 1 ? "poison" : "sound");
+    }
+    fake_set(&f, &f.lose, 3);
+    fake_hold(&f, false);
+    assert_int_equal(step_await(&first), MESH_OK);
+    for (int i = 0; i < SAVES; i++) {
+        const bool fails = i % stride == stride - 1;
+        assert_int_equal(step_await(&steps[i]), fails ? MESH_ESYSTEM : MESH_OK);
+        assert_state(&f, steps[i].id, !fails, fails ? "" : "sound");
+    }
+    mesh_reason why;
+    store_read_permanent_error(store, &why);
+    assert_string_equal(why.text, "poison");
+    store_close(store, 1000);
+    fake_fini(&f);
+    return f.begun;
+}
+
+static void a_permanent_error_fails_only_its_save(void **state)
+{
+    (void)state;
+    assert_in_range(commit_with_poison(171), 10, 40);
+    assert_in_range(commit_with_poison(7), 36, 512);
+    assert_in_range(commit_with_poison(1), 256, 280);
+}
+
 static void count_saved(struct store_save *save, int outcome)
 {
     *(int *)(uintptr_t)save->prefetch += outcome == MESH_OK;
@@ -381,6 +428,7 @@ int main(void)
         cmocka_unit_test(queued_saves_form_the_next_commit),
         cmocka_unit_test(saves_in_subqueues_are_counted_and_join_the_next_commit),
         cmocka_unit_test(groups_share_no_commit),
+        cmocka_unit_test(a_permanent_error_fails_only_its_save),
         cmocka_unit_test(saves_are_accepted_or_rejected_individually),
         cmocka_unit_test(a_failed_commit_is_retried_and_logged),
         cmocka_unit_test(a_lost_acknowledgement_is_retried),

@@ -434,7 +434,7 @@ static void a_failed_merge_is_logged_and_loses_nothing(void **state)
     assert_int_equal(store_settle(store, &(mesh_reason){""}), MESH_ESYSTEM);
     assert_logged("WARN store cannot merge its journal why=*wrong checksum*");
     assert_int_equal(mesh_node_stop(node), MESH_OK);
-    assert_int_equal(mesh_store_close(opened), MESH_OK);
+    assert_int_equal(mesh_store_close(opened), MESH_ESYSTEM);
     edit_database("UPDATE tables SET sum=~sum");
     open_store("a.db");
     settle();

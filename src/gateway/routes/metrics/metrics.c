@@ -66,7 +66,7 @@ static const struct stat_def metrics_of_cluster[] = {
 static const struct stat_def metrics_of_store[] = {
     METRICS_STORE(waiting, "store_waiting", "States that are not saved yet."),
     METRICS_STORE(saved, "store_saved_total", "States that were saved."),
-    METRICS_STORE(not_saved, "store_not_saved_total", "States rejected because another node changed them."),
+    METRICS_STORE(not_saved, "store_not_saved_total", "States rejected after a conflict or a permanent error."),
     METRICS_STORE(commits, "store_commits_total", "Commits of the store."),
     METRICS_STORE(failures, "store_failures_total", "Commits that failed and were retried."),
     METRICS_STORE(failing_since_ms, NULL, NULL),

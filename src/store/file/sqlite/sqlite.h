@@ -37,6 +37,7 @@
     X(last_insert_rowid)                                                                                               \
     X(libversion)                                                                                                      \
     X(libversion_number)                                                                                               \
+    X(limit)                                                                                                           \
     X(open_v2)                                                                                                         \
     X(prepare_v2)                                                                                                      \
     X(reset)                                                                                                           \

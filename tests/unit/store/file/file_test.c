@@ -16,6 +16,9 @@
 
 #include "store/file/database/database_tables.h"
 #include "store/file/file.h"
+#include "store/file/sqlite/sqlite.h"
+#include "store/file/sqlite/vfs.h"
+#include "store/front.h"
 #include "store/page.h"
 #include "support/rounds.h"
 #include "support/shortage.h"
@@ -544,6 +547,83 @@ static void a_file_size_limit_acts_like_a_full_disk(void **state)
     assert_int_equal(status, 0);
 }
 
+/* SQLite's limit is lowered so far that the sound saves do not fit into one commit either. */
+static void a_save_that_is_too_large_fails_alone(void **state)
+{
+    static struct store_step steps[100];
+    static char large[2000];
+    const struct store_row row = {.part = STORE_STATE, .value = {large, sizeof large}};
+    mesh_reason why;
+    (void)state;
+    struct store *store = open_file();
+    sql.limit(((struct file *)store->context)->journal.db, SQLITE_LIMIT_LENGTH, 1000);
+    for (int i = 0; i < 100; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%d", i);
+        steps[i].save = (struct store_save){.of = step_id("large"), .version = {1, 1}, .rows = &row, .row_count = 1};
+        if (i == 42)
+            step_begin_save(store, &steps[i]);
+        else
+            step_begin(store, &steps[i], id, 0, "new");
+    }
+    for (int i = 0; i < 100; i++)
+        assert_int_equal(step_await(&steps[i]), i == 42 ? MESH_ESYSTEM : MESH_OK);
+    store_read_permanent_error(store, &why);
+    assert_says(why.text, "too large");
+    store_close(store, LONG_MS);
+    store = open_file();
+    step_assert(store, "large", 0, "");
+    step_assert(store, "43", 1, "new");
+    store_close(store, LONG_MS);
+}
+
+static int (*open_in_vfs)(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int flags, int *out_flags);
+
+static int open_unless_temporary(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int flags, int *out_flags)
+{
+    file->pMethods = NULL;
+    return name != NULL ? open_in_vfs(vfs, name, file, flags, out_flags) : SQLITE_CANTOPEN;
+}
+
+static void a_merge_needs_no_temporary_directory(void **state)
+{
+    static struct store_row rows[1000];
+    static char value[1000];
+    (void)state;
+    for (size_t i = 0; i < 1000; i++)
+        rows[i] = (struct store_row){STORE_REMINDER, {value, 1 + i}, {value, sizeof value}, 1};
+    struct store *store = open_file();
+    step_save(store, &(struct store_save){.of = step_id("a"), .version = {1, 1}, .rows = rows, .row_count = 1000},
+              MESH_OK);
+    store_close(store, LONG_MS);
+    sqlite3_vfs *vfs = sql.vfs_find(VFS_NAME);
+    open_in_vfs = vfs->xOpen;
+    vfs->xOpen = open_unless_temporary;
+    store = open_file();
+    step_save(store, &(struct store_save){.of = step_id("a"), .expected = {1, 1}}, MESH_OK);
+    const int error = store_close_or_abandon(store, LONG_MS);
+    vfs->xOpen = open_in_vfs;
+    assert_int_equal(error, MESH_OK);
+}
+
+/* The table is large, so that one limit fails the merge, and the other only its checkpoint. */
+static void a_close_reports_that_the_main_file_is_incomplete(void **state)
+{
+    static char large[500000];
+    const struct store_row row = {.part = STORE_STATE, .value = {large, sizeof large}};
+    const rlim_t limits[] = {RLIM_INFINITY, 800000, 200000};
+    (void)state;
+    for (size_t i = 0; i < 3; i++) {
+        struct store *store = open_file();
+        const struct store_id of = step_id(&"abc"[i]);
+        step_save(store, &(struct store_save){.of = of, .version = {1, 1}, .rows = &row, .row_count = 1}, MESH_OK);
+        setrlimit(RLIMIT_FSIZE, &(struct rlimit){limits[i], RLIM_INFINITY});
+        const int error = store_close_or_abandon(store, LONG_MS);
+        setrlimit(RLIMIT_FSIZE, &(struct rlimit){RLIM_INFINITY, RLIM_INFINITY});
+        assert_int_equal(error, i == 0 ? MESH_OK : MESH_ESYSTEM);
+    }
+}
+
 static void a_file_size_limit_fails_a_rescue(void **state)
 {
     (void)state;
@@ -844,6 +924,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_deleted_store_can_be_backed_up, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(the_name_of_a_copy_is_not_a_uri, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_file_size_limit_acts_like_a_full_disk, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_save_that_is_too_large_fails_alone, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_merge_needs_no_temporary_directory, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_close_reports_that_the_main_file_is_incomplete, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_file_size_limit_fails_a_rescue, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_shortage_of_descriptors_loses_nothing, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_shortage_of_threads_loses_nothing, folder_make, folder_remove),

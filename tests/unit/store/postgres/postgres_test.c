@@ -345,6 +345,130 @@ static void a_save_may_exceed_the_statement_timeout(void **state)
     assert_string_equal(server_ask("SELECT count(*) FROM mesh_states WHERE state='new'"), "1");
 }
 
+/* ---- Permanent errors ---- */
+
+/* Saves 100 new processes together. Only "42" may fail, and must if `words` of the cause are given. */
+static void save_many(struct store *store, const char *words)
+{
+    static struct store_step steps[100];
+    mesh_reason why;
+    for (int i = 0; i < 100; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%d", i);
+        step_begin(store, &steps[i], id, 0, i == 42 ? "secret" : "new");
+    }
+    for (int i = 0; i < 100; i++)
+        assert_int_equal(step_await(&steps[i]), i == 42 && words != NULL ? MESH_ESYSTEM : MESH_OK);
+    assert_string_equal(server_ask("SELECT count(*) FROM mesh_states"), words != NULL ? "99" : "100");
+    store_read_permanent_error(store, &why);
+    if ((words != NULL && strstr(why.text, words) == NULL) || strstr(why.text, "736563726574") != NULL)
+        fail_msg("the cause is \"%s\"", why.text);
+    server_ask("DELETE FROM mesh_states");
+}
+
+/* Runs an action whenever the process "42" is inserted. */
+static void add_trigger(const char *action, const char *timing)
+{
+    char text[1024];
+    snprintf(text, sizeof text,
+             "CREATE FUNCTION spoil() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN %s; RETURN NULL; END $$;"
+             "CREATE CONSTRAINT TRIGGER spoil AFTER INSERT ON mesh_states INITIALLY %s"
+             " FOR EACH ROW WHEN (NEW.id='42') EXECUTE FUNCTION spoil()",
+             action, timing);
+    server_ask(text);
+}
+
+static void a_permanent_error_fails_only_its_save(void **state)
+{
+    static const char *const objects[][3] = {
+        {"ALTER TABLE mesh_states ADD CONSTRAINT rule CHECK(id<>'42')", "check constraint",
+         "ALTER TABLE mesh_states DROP CONSTRAINT rule"},
+        {"CREATE INDEX rule ON mesh_states((1/(length(state)-6)))", "division by zero", "DROP INDEX rule"},
+        {"CREATE FUNCTION noise(bytea) RETURNS text IMMUTABLE LANGUAGE sql AS $$"
+         " SELECT string_agg(md5(n::text), '') FROM generate_series(1, CASE $1 WHEN '42' THEN 200 ELSE 1 END) n $$;"
+         "CREATE INDEX rule ON mesh_states(noise(id))",
+         "index row", "DROP FUNCTION noise CASCADE"},
+    };
+    static const char *const triggers[][3] = {
+        {"RAISE 'not this one'", "IMMEDIATE", "not this one"},
+        {"RAISE 'not at the end'", "DEFERRED", "not at the end"},
+        {"RAISE insufficient_privilege", "IMMEDIATE", "insufficient_privilege"},
+        {"RAISE 'own code' USING ERRCODE='ZZ001'", "IMMEDIATE", "own code"},
+        {"INSERT INTO audit VALUES(1)", "IMMEDIATE", "audit"},
+        {"RAISE data_corrupted", "IMMEDIATE", "data_corrupted"},
+    };
+    (void)state;
+    struct store *store = open_server();
+    for (size_t i = 0; i < sizeof objects / sizeof *objects; i++) {
+        server_ask(objects[i][0]);
+        save_many(store, objects[i][1]);
+        server_ask(objects[i][2]);
+    }
+    for (size_t i = 0; i < sizeof triggers / sizeof *triggers; i++) {
+        add_trigger(triggers[i][0], triggers[i][1]);
+        save_many(store, triggers[i][2]);
+        server_ask("DROP FUNCTION spoil CASCADE");
+    }
+    save_many(store, NULL);
+    store_close(store, LONG_MS);
+}
+
+/* Commits one save without the front end and its delays. Returns the outcome. */
+static int commit_alone(enum database_route way, const struct store_row *rows, uint32_t count)
+{
+    struct store_save save = {.of = step_id("42"), .version = step_version(1), .rows = rows, .row_count = count};
+    store_reason why = {0};
+    void *engine = NULL;
+    assert_int_equal(postgres_engine.open(server_address(way), &engine, &why), MESH_OK);
+    for (int failures = 0; postgres_engine.commit(engine, &save, failures > 0, &why) != MESH_OK; failures++)
+        assert_in_range(failures, 0, 9);
+    postgres_engine.close(engine);
+    assert_true(save.outcome != MESH_ESYSTEM || why.cause == STORE_CAUSE_CONTENT);
+    return save.outcome;
+}
+
+static void a_save_that_is_always_interrupted_fails(void **state)
+{
+    const struct store_row row = {.part = STORE_STATE, .value = mesh_str("new")};
+    (void)state;
+    store_close(open_server(), LONG_MS);
+    add_trigger("PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(60)", "IMMEDIATE");
+    assert_int_equal(commit_alone(DATABASE_DIRECT, &row, 1), MESH_ESYSTEM);
+    server_ask("DROP FUNCTION spoil CASCADE");
+    assert_string_equal(server_ask("SELECT count(*) FROM mesh_states"), "0");
+}
+
+static void a_save_above_the_size_of_a_message_fails(void **state)
+{
+    const struct store_row row = {.part = STORE_STATE, .value = {"never read", 1 << 30}};
+    (void)state;
+    assert_int_equal(commit_alone(DATABASE_DIRECT, &row, 1), MESH_ESYSTEM);
+}
+
+/* The trigger cancels the statement unless the timeout is lifted for its transaction. The large save takes the other
+ * way of sending. */
+static void a_save_may_exceed_the_statement_timeout_of_a_pooler(void **state)
+{
+    static const char lifted[] = "IF (SELECT source FROM pg_settings WHERE name='statement_timeout')<>'session'"
+                                 " THEN RAISE query_canceled; END IF";
+    static char large[21 << 20];
+    char action[256];
+    (void)state;
+    if (!database_can_pool())
+        skip();
+    struct store *store = open_by(DATABASE_TRANSACTION_POOL);
+    add_trigger(lifted, "IMMEDIATE");
+    save_many(store, NULL);
+    const struct store_row row = {.part = STORE_STATE, .value = {large, sizeof large}};
+    assert_int_equal(commit_alone(DATABASE_TRANSACTION_POOL, &row, 1), MESH_OK);
+    server_ask("DROP FUNCTION spoil CASCADE; DELETE FROM mesh_states");
+    snprintf(action, sizeof action, "%s; RAISE 'not even then'", lifted);
+    add_trigger(action, "IMMEDIATE");
+    save_many(store, "not even then");
+    server_ask("DROP FUNCTION spoil CASCADE");
+    store_close(store, LONG_MS);
+}
+
 /* ---- Many loads ---- */
 
 static void cut_connections(int n)
@@ -803,6 +927,10 @@ int main(void)
         cmocka_unit_test_setup(a_commit_that_fails_after_its_rows_is_retried, clear),
         cmocka_unit_test_setup(a_commit_that_times_out_is_repeated_in_parts, clear),
         cmocka_unit_test_setup(a_save_may_exceed_the_statement_timeout, clear),
+        cmocka_unit_test_setup(a_permanent_error_fails_only_its_save, clear),
+        cmocka_unit_test_setup(a_save_that_is_always_interrupted_fails, clear),
+        cmocka_unit_test_setup(a_save_above_the_size_of_a_message_fails, clear),
+        cmocka_unit_test_setup(a_save_may_exceed_the_statement_timeout_of_a_pooler, clear),
         cmocka_unit_test_setup(concurrent_loads_get_their_own_rows, clear),
         cmocka_unit_test_setup(one_of_several_servers_is_enough, clear),
         cmocka_unit_test_setup(cut_connections_are_reopened, clear),
