@@ -27,7 +27,8 @@ extern "C" {
  * logs the return, and the sender must undo its half of the work.
  * request: copied; its timeout_ms is ignored.
  * Errors: MESH_EINVAL (NULL, or self is not durable), MESH_ECONTEXT (called from terminate), MESH_EBADNAME,
- * MESH_EBADID, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM, MESH_ELIMIT (the process has 100,000 unacknowledged posts). */
+ * MESH_EBADID, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM, MESH_ELIMIT (the process has 100,000 unacknowledged posts, or
+ * the step 512 MiB of posts and reminders). */
 MESH_API int mesh_post(mesh_process *self, const mesh_request *request);
 
 /* Schedules a persistent reminder for the calling durable process. When it is due, handle_info receives {:reminder,
@@ -40,7 +41,7 @@ MESH_API int mesh_post(mesh_process *self, const mesh_request *request);
  * message: copied; nil if data is NULL.
  * Errors: MESH_EINVAL (NULL, self is not durable, or a time after the year 9999), MESH_ECONTEXT (called from
  * terminate), MESH_EBADNAME, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM, MESH_ELIMIT (the process has 1,000
- * reminders). */
+ * reminders, or the step 512 MiB of posts and reminders). */
 MESH_API int mesh_remind(mesh_process *self, const char *name, uint64_t at_ms, uint64_t every_ms, mesh_term message);
 
 /* Schedules a reminder that repeats every every_ms, and is first due after one interval. In init and restore, a

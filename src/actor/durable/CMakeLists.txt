@@ -45,6 +45,7 @@ mesh_sources(
     posts/posts_window.c
     delivery/reminders.c
     delivery/reminders_order.c
+    rejections.c
     retry.c
     rows.c
     savepoint.c

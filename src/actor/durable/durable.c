@@ -52,6 +52,7 @@ static int durable_begin(struct runtime *rt, struct actor *a)
     if (rc != MESH_OK)
         return rc;
     relations->gate->class = a->class;
+    relations->gate->saves_alone = rejections_are_recent(&rt->durable->rejections, relations->gate->shard);
     relations->since_ms = clock_wall_ms();
     return MESH_OK;
 }
@@ -75,10 +76,13 @@ void durable_inherit(struct actor *a, struct gate *old, uint64_t generation)
     old->rows = NULL;
 }
 
-/* Waits for the store if the process changes its tables faster than they are saved. Its mailbox fills meanwhile. */
+/* Waits for the store if the process changes its tables faster than they are saved, or saves each step alone
+ * (rejections.h). Its mailbox fills meanwhile. */
 static void durable_pace(struct coroutine *c, const struct actor *a)
 {
     struct gate *g = a->relations != NULL ? a->relations->gate : NULL;
+    if (g != NULL && g->saves_alone && rejections_are_recent(&g->runtime->durable->rejections, g->shard))
+        gate_wait(g, c->worker, c);
     if (g == NULL || g->overlay == NULL || gate_unsaved_table_bytes(g) < DURABLE_TABLE_QUEUE_BYTES)
         return;
     limit_reached(c->self.runtime->limits, LIMIT_TABLE_QUEUE);
@@ -299,6 +303,7 @@ void durable_fini(struct durable *durable)
     assert(durable->gate_count == 0); /* counted in the test kit only */
     assert(atomic_load_explicit(&durable->posts_weight, memory_order_relaxed) == 0);
     posts_throttles_fini(&durable->throttles);
+    rejections_fini(&durable->rejections);
     schemas_free(durable->schemas);
     due_free(durable->scheduler);
 }

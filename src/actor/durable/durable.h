@@ -7,6 +7,7 @@
 #include "actor/durable/awake_restart.h"
 #include "actor/durable/delivery/watermark.h"
 #include "actor/durable/posts/posts_throttle.h"
+#include "actor/durable/rejections.h"
 #include "actor/durable/tables/overlay_cache.h"
 #include "actor/runtime/classes.h"
 #include "base/util/list.h"
@@ -74,6 +75,7 @@ struct durable {
 
     struct durable_share shares[DURABLE_SHARES];
     _Atomic uint64_t refusals[DURABLE_REFUSAL_SLOTS]; /* keys_refusals.c */
+    struct rejections rejections;
 };
 
 static inline enum durable_peers durable_peers_of(const struct durable *durable, mesh_bytes capability)

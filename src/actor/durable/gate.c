@@ -136,6 +136,7 @@ void gate_release(struct gate *g)
         gate_set_listed(g, false);
     free((void *)g->dormant_state.data);
     free((void *)g->state_copy.data);
+    free(g->permanent_error);
     rows_free(g->rows);
     overlay_free(g->overlay);
     posts_free(g->posts);

@@ -11,7 +11,10 @@
  *
  * If the store has another version, another node has changed the process. The save is refused, this activation is
  * stale, and its unsaved steps are discarded with their output. retry.h decides whether a caller gets a retry,
- * MESH_ENOTSAVED (the call has had no effect) or MESH_ELOST (an effect may remain). */
+ * MESH_ENOTSAVED (the call has had no effect) or MESH_ELOST (an effect may remain).
+ *
+ * A permanent error of a save ends the activation in the same way, but a caller that gets no retry gets MESH_ECRASHED
+ * with the cause. See also rejections.h. */
 #ifndef ACTOR_DURABLE_GATE_H
 #define ACTOR_DURABLE_GATE_H
 
@@ -50,6 +53,13 @@ struct pending_output {
     void (*emit)(struct worker *w, struct pending_output *out, int outcome);
 };
 
+/* The steps whose changes share a save. */
+struct gate_steps {
+    uint32_t count;
+    uint32_t casts, others; /* those whose failure nobody learns of: casts; infos and endings */
+    uint64_t message;       /* if count is 1: its coroutine.saved_message */
+};
+
 /* A save with its copy of the state, in one allocation. It is freed once the save completes, by a worker if it has
  * output, so an idle process keeps no second copy. */
 struct gate_save_request {
@@ -59,6 +69,7 @@ struct gate_save_request {
     struct defer_chain chain;  /* the callbacks of the saves that have completed just before this one */
     struct store_row row;      /* the state; value.data NULL: unchanged or deleted */
     bool has_rows, has_tables; /* whether it includes changes of g->rows, and of g->overlay */
+    struct gate_steps steps;   /* once it is in flight */
     void *table_rows;          /* from overlay_add_to_save, or NULL */
     char bytes[];
 };
@@ -87,6 +98,7 @@ struct gate {
     bool copies_state;                  /* a step has failed among many rows, so state_copy is kept. Owner only */
     bool has_ended;                     /* its activation. Owner only */
     bool has_snapshot;                  /* the newest state is a snapshot of this activation. Owner only */
+    bool saves_alone;                   /* it has begun soon after a permanent error. Owner only */
     bool may_be_stray;                  /* of the loaded state: actor/state/stray_beacon.h. Owner only */
     bool has_effect;                    /* it has sent, called or scheduled something: serve.c. Owner only */
     _Atomic bool has_sent;              /* see gate_note_send. Relaxed: it orders no other data */
@@ -96,6 +108,7 @@ struct gate {
     uint64_t hash;                         /* of that state; 0: none */
     size_t state_bytes;                    /* of that state. Owner only */
     struct store_version stored;           /* in the store, once the save in flight commits */
+    struct gate_steps queued_steps;        /* of queued_save */
     struct gate_save_request *active_save; /* in flight, or NULL */
     struct gate_save_request *queued_save; /* follows active_save, or NULL */
     struct rows *rows;                     /* NULL: none. rows.h has their locking rules */
@@ -109,16 +122,18 @@ struct gate {
     uint64_t current_receivers;            /* the same for the running step */
     uint64_t round_ns;                     /* when the round of posts began: posts_receive.c. Owner only */
     uint64_t round_posts_ns;               /* the time of the posts in that round. Owner only */
+    char *_Atomic permanent_error;         /* owned: why a save has failed, or NULL. Set once, before `refused` */
     struct list in_node;                   /* in durable->gates, in the test kit */
     char names[];                          /* capability, module and id */
 };
 
 /* The result of a step. */
 struct gate_step {
-    mesh_bytes state;  /* data NULL: unchanged */
-    bool deletes;      /* delete the state. A process without a state is deleted with its last row */
-    bool partial;      /* the handler continues, and its remainder is saved later */
-    bool handles_call; /* whose reply may be deferred */
+    mesh_bytes state;        /* data NULL: unchanged */
+    bool deletes;            /* delete the state. A process without a state is deleted with its last row */
+    bool partial;            /* the handler continues, and its remainder is saved later */
+    bool handles_call;       /* whose reply may be deferred */
+    struct gate_steps steps; /* this one, if it has run user code */
 };
 
 /* Creates the gate of a starting process, with one reference. Errors: MESH_ENOMEM. */

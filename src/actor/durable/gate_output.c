@@ -11,6 +11,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "base/term/local_buf.h"
 #include "base/util/container_of.h"
 #include "base/util/hot_path.h"
 
@@ -71,6 +72,16 @@ static int gate_error_for(const struct message *m, int refused, uint64_t effect_
     return refused == MESH_ENOTSAVED && retry_is_safe(m, effect_step) ? MESH_ENOTSAVED : MESH_ELOST;
 }
 
+/* A caller would repeat its call after MESH_ENOTSAVED. The sender of a post must do that, and count no crash. */
+static void gate_set_save_error(const struct gate *g, struct message *m, int error)
+{
+    const bool has_cause = g->permanent_error != NULL && !message_is_post(m);
+    LOCAL_BUF(reason);
+    gate_set_error(m, has_cause ? MESH_ECRASHED : error);
+    if (has_cause && mesh_build(&reason, "{:not_saved, ~s}", (const char *)g->permanent_error) == MESH_OK)
+        (void)payload_set(&m->reply, m->inline_reply, mesh_buf_term(&reason)); /* nil if out of memory */
+}
+
 void gate_discard_list(struct gate *g, struct worker *w, struct gate_list *list, int refused, uint64_t effect_step)
 {
     struct deferred *next;
@@ -82,7 +93,7 @@ void gate_discard_list(struct gate *g, struct worker *w, struct gate_list *list,
             if (error == MESH_ENOTSAVED && w != NULL && retry_call(g, w, m))
                 continue;
             if (error != MESH_OK)
-                gate_set_error(m, error);
+                gate_set_save_error(g, m, error);
             p->deliver(w, p);
         } else {
             struct pending_output *out = (struct pending_output *)p;
@@ -182,7 +193,7 @@ void gate_reply(struct runtime *rt, struct worker *w, struct message *m)
     spin_unlock(&g->lock);
     if (list == NULL) {
         if (refused != MESH_OK)
-            gate_set_error(m, MESH_ELOST);
+            gate_set_save_error(g, m, MESH_ELOST);
         ticket_deliver(rt, w, m);
     }
     if (keyed)

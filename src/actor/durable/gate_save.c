@@ -50,6 +50,11 @@ void gate_set_loaded(struct gate *g, struct store_version version, mesh_bytes st
 
 static void gate_on_saved(struct store_save *save, int outcome);
 
+static struct gate_steps gate_add_steps(struct gate_steps a, struct gate_steps b)
+{
+    return (struct gate_steps){a.count + b.count, a.casts + b.casts, a.others + b.others, a.message | b.message};
+}
+
 /* Allocates a save with a copy of the state (data NULL: none). Returns NULL if out of memory. */
 static struct gate_save_request *gate_create_save(struct gate *g, mesh_bytes state)
 {
@@ -88,6 +93,8 @@ static void gate_start_save(struct gate *g)
     /* A save without rows is a version check or a deletion. */
     s->save.row_count = g->changes && !g->deletes && (s->row.value.data != NULL || g->deletes_state);
     s->row.due_ms = clock_wall_ms(); /* for a state row, the time of the save */
+    s->steps = g->queued_steps;
+    g->queued_steps = (struct gate_steps){0};
     g->changes = false;
     gate_hold(g);
 }
@@ -112,6 +119,25 @@ __attribute__((cold)) static void gate_report_lost(const struct gate *g)
     discard_state(g->runtime, DISCARD_NOT_SAVED, &key);
 }
 
+/* Counts what a permanent error has discarded without an answer. */
+__attribute__((cold)) static void gate_count_discards(const struct gate *g, struct gate_steps steps)
+{
+    for (uint32_t i = 0; i < steps.casts; i++)
+        discard_message(g->runtime, NULL, class_index_of(g->class), DISCARD_CAST, DISCARD_NOT_SAVED);
+    if (steps.others > 0)
+        gate_report_lost(g);
+}
+
+/* Records the permanent error of the save in flight. */
+__attribute__((cold)) static void gate_note_permanent_error(struct gate *g, struct gate_steps steps)
+{
+    struct durable *durable = g->runtime->durable;
+    mesh_reason why;
+    store_read_permanent_error(durable->store, &why);
+    g->permanent_error = must_strdup(why.text);
+    rejections_add(&durable->rejections, g->shard, steps.count == 1 ? steps.message : 0, why.text);
+}
+
 /* Releases the changes of a save that has ended. Those of tables stay in their log if it was refused. */
 static void gate_release_changes(struct gate *g, struct gate_save_request *s, int outcome)
 {
@@ -131,6 +157,8 @@ static void gate_end_save(struct gate_save_request *s, int outcome, struct defer
     const struct store_save *save = &s->save;
     struct gate *g = s->gate;
     gate_release_changes(g, s, outcome);
+    if (outcome == MESH_ESYSTEM)
+        gate_note_permanent_error(g, s->steps);
     spin_lock(&g->lock);
     assert(g->active_save == s);
     g->active_save = NULL;
@@ -141,7 +169,7 @@ static void gate_end_save(struct gate_save_request *s, int outcome, struct defer
     if (outcome == MESH_OK) {
         gate_move(&g->ready, &g->in_flight);
     } else {
-        g->refused = outcome;
+        g->refused = outcome == MESH_ELOST ? MESH_ELOST : MESH_ENOTSAVED;
         gate_move(&g->failed, &g->in_flight);
         gate_move(&g->failed, &g->queued);
         lost = g->queued_save;
@@ -159,6 +187,8 @@ static void gate_end_save(struct gate_save_request *s, int outcome, struct defer
         rows_end_save(g->rows);
     if (overlay != NULL && outcome != MESH_OK)
         overlay_on_saved(overlay, true);
+    if (outcome == MESH_ESYSTEM) /* no step is queued any more */
+        gate_count_discards(g, gate_add_steps(s->steps, g->queued_steps));
     if (loses)
         gate_report_lost(g);
     if (more)
@@ -202,8 +232,9 @@ static struct gate_save_request *gate_queue_save(struct gate *g, struct gate_sav
 /* Queues the changes of the running step under a new version. s has the new state, or none if only rows have changed.
  * Returns like gate_queue_save. Lock held. */
 static struct gate_save_request *gate_queue_changes(struct gate *g, struct gate_save_request *s, uint64_t hash,
-                                                    bool deletes)
+                                                    bool deletes, struct gate_steps steps)
 {
+    g->queued_steps = gate_add_steps(g->queued_steps, steps);
     const bool newer = s->row.value.data != NULL || deletes;
     if (newer) {
         g->hash = hash;
@@ -247,7 +278,7 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     const int refused = g->refused;
     const uint64_t effect_step = g->effect_step;
     if (refused == MESH_OK && changes)
-        s = gate_queue_changes(g, s, hash, step->deletes || (hash == 0 && g->hash == 0));
+        s = gate_queue_changes(g, s, hash, step->deletes || (hash == 0 && g->hash == 0), step->steps);
     else if (refused == MESH_OK && gate_needs_version_check(g, step))
         s = gate_queue_save(g, s, false);
     struct gate_list *tail = refused == MESH_OK ? gate_tail_list(g) : NULL;
@@ -271,6 +302,8 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
         gate_submit(g, w);
     if (differs || step->deletes)
         gate_copy_state(g, differs ? step->state : (mesh_bytes){0});
+    if (refused != MESH_OK && changes && g->permanent_error != NULL)
+        gate_count_discards(g, step->steps);
     if (refused != MESH_OK)
         gate_discard_list(g, w, &now, refused, effect_step);
     else

@@ -249,11 +249,17 @@ static void rows_clear(struct rows_changes *changes)
     *changes = (struct rows_changes){.last = &changes->first};
 }
 
+static size_t rows_entry_bytes(const struct rows_entry *k)
+{
+    return sizeof *k + k->row.name.len + k->row.value.len;
+}
+
 static void rows_append(struct rows_changes *changes, struct rows_entry *k)
 {
     k->in_changes = NULL;
     *changes->last = k;
     changes->last = &k->in_changes;
+    changes->bytes += rows_entry_bytes(k);
 }
 
 static void rows_move(struct rows_changes *to, struct rows_changes *from)
@@ -466,10 +472,7 @@ bool rows_are_changed(const struct rows *rows)
 
 size_t rows_changed_bytes(const struct rows *rows)
 {
-    size_t bytes = 0;
-    for (const struct rows_entry *k = rows != NULL ? rows->current.first : NULL; k != NULL; k = k->in_changes)
-        bytes += sizeof *k + k->row.name.len + k->row.value.len;
-    return bytes;
+    return rows != NULL ? rows->current.bytes : 0;
 }
 
 bool rows_are_empty(const struct rows *rows)
@@ -504,6 +507,7 @@ void rows_roll_back(struct rows *rows, struct rows_position to)
     *rows->current.last = NULL;
     for (struct rows_entry *k = undone.first; k != NULL; k = k->in_changes) {
         k->is_undone = true;
+        rows->current.bytes -= rows_entry_bytes(k);
         if (rows_lookup(rows, k->row.part, k->row.name) != k)
             continue;
         rows_unlink(rows, k);

@@ -45,6 +45,7 @@ struct rows_entry;
 /* Unsaved changes, oldest first. */
 struct rows_changes {
     struct rows_entry *first, **last;
+    size_t bytes; /* their memory; only in rows->current */
 };
 
 /* A point among the running step's changes, which is valid until they are saved. Zeroed: before the first. */

@@ -22,6 +22,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/state/state.h"
 #include "base/term/local_buf.h"
+#include "base/util/log/limits.h"
 
 /* ---- Phases ---- */
 
@@ -68,6 +69,7 @@ bool step_open(struct step *s, struct savepoint *begun, struct coroutine *c, str
                        .gate = c->self.actor->relations->gate,
                        .may_split = !durable_is_housekeeping(m) && m->kind != MESSAGE_RELOAD,
                        .is_of_client = m->client,
+                       .is_of_cast = m->kind == MESSAGE_CAST,
                        .begun = begun};
     c->step = s;
     const bool is_current = gate_begin(s->gate, c->worker) == MESH_OK;
@@ -99,13 +101,25 @@ void step_end_load(const struct coroutine *c)
         step_set_phase(c->step, c->step->resumes);
 }
 
+size_t step_rows_max_bytes = 512 << 20;
+
+int step_check_room(const struct step *s)
+{
+    if (rows_changed_bytes(s->gate->rows) < step_rows_max_bytes)
+        return MESH_OK;
+    return limit_refuse(s->gate->runtime->limits, LIMIT_STEP_BYTES, MESH_ELIMIT);
+}
+
 /* ---- Saving ---- */
 
 /* Passes the changes so far to the gate. No later failure takes them back. */
 static int step_submit(struct step *s, struct gate_step result)
 {
     assert(s->phase == STEP_OPEN && s->void_error == MESH_OK);
+    const bool is_unanswered = s->ran_user_code && !s->handles_call && s->delivery == NULL;
     result.handles_call = s->handles_call;
+    result.steps = (struct gate_steps){s->ran_user_code, is_unanswered && s->is_of_cast,
+                                       is_unanswered && !s->is_of_cast, s->coroutine->saved_message};
     const int rc = gate_save(s->gate, s->coroutine->worker, &result);
     if (rc == MESH_OK && result.partial)
         *s->begun = savepoint_of(s->gate);

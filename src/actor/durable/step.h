@@ -41,6 +41,11 @@ void step_track_call(struct step *s, struct message *m);
 void step_begin_load(const struct coroutine *c);
 void step_end_load(const struct coroutine *c);
 
+/* MESH_ELIMIT: the step's rows have reached step_rows_max_bytes, so it may add no post or reminder. With the largest
+ * state, that still fits into a commit of either engine. Tests lower it. */
+extern size_t step_rows_max_bytes;
+int step_check_room(const struct step *s);
+
 /* Saves the rows of a step that has run no user code, and waits for the commit. The step continues. MESH_ENOMEM:
  * nothing was done. MESH_ENOTSAVED, MESH_ELOST: the activation is stale. */
 int step_commit_rows(struct step *s);

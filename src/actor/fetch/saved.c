@@ -20,7 +20,10 @@
 #include "base/util/clock.h"
 #include "base/util/quote.h"
 
-enum { FETCH_UNREADABLE_MS = 3600 * 1000 };
+enum {
+    FETCH_UNREADABLE_MS = 3600 * 1000,
+    FETCH_REJECTIONS_MAX = 4, /* then the result itself cannot be saved, and its attempt counts as lost */
+};
 
 /* ---- Rows ---- */
 
@@ -432,8 +435,10 @@ void fetch_saved_keep_transfers(struct runtime *rt, struct actor *a)
         return;
     for (struct transfer *t, *next = owned_next(a, NULL); (t = next) != NULL;) {
         next = owned_next(a, t);
+        const bool is_current = fetch_saved_is_current(g->rows, t);
+        t->rejections += !is_current && g->permanent_error != NULL;
         if (t->record.stream != MESH_FETCH_WHOLE || !transfer_interrupt(t, true) ||
-            (!gate_is_stale(g) && !fetch_saved_is_current(g->rows, t)))
+            (!gate_is_stale(g) && !is_current) || t->rejections == FETCH_REJECTIONS_MAX)
             continue;
         owned_give_up(a, t);
         waiters_add_orphan(a, t);

@@ -39,6 +39,7 @@ struct step {
     bool ran_user_code;           /* so the state may have changed. Only callback.h sets it */
     bool may_split;               /* a suspension may save a part of it. Constant */
     bool is_of_client;            /* its message is a client's. Constant */
+    bool is_of_cast;              /* its message is a cast. Constant */
     bool is_polled;               /* its MESSAGE_DUE is from the scheduler, not from the process */
     bool handles_call;            /* a reply may pass on what it has read */
     bool checks_write;            /* a write to a table is being checked, and must not suspend */

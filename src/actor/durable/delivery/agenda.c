@@ -73,6 +73,12 @@ static void agenda_await_saves(struct step *s, const struct store_row *row)
     g->rows->ahead_version = g->version.count;
 }
 
+/* The earliest time for the work that an activation leaves. After a permanent error, it may well fail again. */
+static uint64_t agenda_earliest_ms(const struct gate *g)
+{
+    return g->permanent_error != NULL ? clock_wall_ms() + AGENDA_RETRY_MS : 0;
+}
+
 enum fate agenda_handle(struct step *s, struct message *m)
 {
     struct coroutine *c = s->coroutine;
@@ -113,7 +119,7 @@ static void agenda_on_saved(struct worker *w, struct pending_output *out, int ou
     /* While fetches wait, polls rely on the time that agenda_settle has reported, which a refusal outdates. */
     const bool polls_are_outdated = fetch_hooks_have_waiters(&g->runtime->fetches);
     if (outcome != MESH_OK && (wakeup->is_own_work || polls_are_outdated))
-        agenda_schedule(g->runtime, g->class, gate_id(g).id, 0);
+        agenda_schedule(g->runtime, g->class, gate_id(g).id, agenda_earliest_ms(g));
     else if (outcome == MESH_OK && (wakeup->at_ms > clock_wall_ms() || !agenda_wake_now(w, wakeup->process)))
         agenda_schedule(g->runtime, g->class, gate_id(g).id, wakeup->at_ms);
     if (outcome == MESH_OK)
@@ -201,6 +207,7 @@ void agenda_on_exit(struct actor *a, struct gate *g)
         at_ms = now_ms + durable_start_delay_ms(g->runtime, a);
     if (g->rows != NULL && agenda_is_interrupted(a, g)) /* a failed attempt delays only its own message */
         at_ms = min_u64(at_ms, now_ms + (g->has_failed_work ? 0 : AGENDA_RETRY_MS));
+    at_ms = max_u64(at_ms, agenda_earliest_ms(g));
     if (fetch_hooks_have_waiters(&g->runtime->fetches))
         g->runtime->fetches.on_agenda(g, at_ms, true);
     agenda_schedule(g->runtime, g->class, gate_id(g).id, at_ms);

@@ -364,6 +364,20 @@ static bool delivery_commit_note(struct coroutine *c, uint32_t failed_starts)
     return rc == MESH_OK;
 }
 
+/* Counts the previous attempt if its save has had a permanent error (rejections.h). */
+static void delivery_count_rejection(struct coroutine *c, struct delivery *d)
+{
+    char *why =
+        rejections_take_blame(&c->self.runtime->durable->rejections, c->step->gate->shard, delivery_identity(d));
+    if (why == NULL)
+        return;
+    attempts_on_failure(&d->attempt.history, &d->policy, clock_wall_ms());
+    stats_count(worker_stats(c->worker, class_index_of(c->self.actor->class)), COUNT_FAILED_ATTEMPTS);
+    delivery_set_reason(d, why);
+    free(why);
+    (void)delivery_save_attempt(c->step); /* without memory, the attempt is not counted */
+}
+
 enum delivery_verdict { DELIVERY_RUN, DELIVERY_WAIT, DELIVERY_GIVE_UP };
 
 /* Sets c->step->delivery, and decides about an attempt. May suspend c. */
@@ -376,6 +390,7 @@ static enum delivery_verdict delivery_begin(struct coroutine *c, const struct de
         delivery_set_reason(d, message->undeliverable);
         return DELIVERY_GIVE_UP;
     }
+    delivery_count_rejection(c, d);
     const uint32_t failed_starts = d->attempt.history.started ? 0 : d->attempt.history.failed_starts;
     const struct attempts_decision decision = delivery_decide(c, d, message->is_first);
     d->wait_ms = decision.wait_ms > 0 ? decision.wait_ms : DELIVERY_NO_MEMORY_MS;

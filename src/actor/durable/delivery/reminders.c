@@ -135,6 +135,8 @@ static int reminders_schedule(struct coroutine *c, mesh_bytes name, uint64_t at_
     const struct store_row *pending = rows_find(rows, STORE_REMINDER, name);
     if (pending == NULL && rows_count(rows, STORE_REMINDER) >= REMINDERS_MAX)
         return limit_refuse(c->self.runtime->limits, LIMIT_REMINDERS, MESH_ELIMIT);
+    if (step_check_room(c->step) != MESH_OK)
+        return MESH_ELIMIT;
     const uint64_t due_ms = at_ms != 0 ? at_ms : STORE_DUE_AT_ONCE;
     if (message.data == NULL)
         message = term_nil();

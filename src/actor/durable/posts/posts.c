@@ -22,6 +22,7 @@
 #include "actor/durable/posts/posts_window.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/start.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/hazards/diagnosis.h"
@@ -361,6 +362,8 @@ int posts_add(struct coroutine *c, const mesh_request *request)
                            .init_arg = request->init_arg.data != NULL ? request->init_arg : term_nil()};
     if (p->count >= POSTS_MAX)
         return limit_refuse(c->self.runtime->limits, LIMIT_POSTS, MESH_ELIMIT);
+    if (step_check_room(c->step) != MESH_OK)
+        return MESH_ELIMIT;
     uint64_t number;
     struct posts_queue *queue = posts_queue_of(c->self.runtime, p, &v);
     int rc = posts_assign_number(c, &v, &number);

@@ -87,6 +87,7 @@ struct logger;
     X(LIMIT_REPORTS, "reports")                                                                                        \
     X(LIMIT_DISCOVERED_NAMES, "discovered_names")                                                                      \
     X(LIMIT_UNFINISHED_MESSAGES, "unfinished_messages")                                                                \
+    X(LIMIT_STEP_BYTES, "step_bytes")                                                                                  \
     X(LIMIT_LOG_QUEUE, "log_queue")                                                                                    \
     /* end of LIMITS */
 

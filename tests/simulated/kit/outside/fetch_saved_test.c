@@ -49,6 +49,53 @@ static void a_step_that_the_store_refuses_sends_nothing(void **state)
     scene_end();
 }
 
+static bool has_changed_state(struct fake *database, const struct store_save *save)
+{
+    (void)database;
+    return bytes_equal_text(save->of.id, "ada") && save->row_count > 0 && save->rows[0].part == STORE_STATE;
+}
+
+static void an_outcome_whose_step_cannot_be_saved_becomes_a_dead_letter(void **state)
+{
+    (void)state;
+    scene_begin("Saved");
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    scene.database.is_poison = has_changed_state;
+    respond(await_request(0), 200, "paid");
+    for (int hours = 0; hours < 24; hours++)
+        mesh_test_advance(3600000);
+    assert_null(mesh_test_next_fetch());
+    assert_int_equal(stored_rows(STORE_FETCH), 0);
+    assert_int_equal(fake_count_due(&scene.database, STORE_DEAD_LETTER, INT64_MAX), 1);
+    scene_end();
+}
+
+static bool has_bad_response(struct fake *database, const struct store_save *save)
+{
+    bool has = has_changed_state(database, save);
+    for (uint32_t i = 0; i < save->row_count; i++)
+        has |= save->rows[i].value.data != NULL &&
+               memmem(save->rows[i].value.data, save->rows[i].value.len, "BAD", 3) != NULL;
+    return has;
+}
+
+static void a_response_that_cannot_be_saved_counts_as_lost(void **state)
+{
+    (void)state;
+    scene_begin("Saved");
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    scene.database.is_poison = has_bad_response;
+    const uint32_t begun = scene.database.begun;
+    respond(await_request(0), 200, "BAD");
+    mesh_test_fetch *again = await_request(20000);
+    assert_in_range(scene.database.begun - begun, 4, 30);
+    scene.database.is_poison = NULL;
+    respond(again, 200, "paid");
+    mesh_test_advance(20000);
+    assert_string_equal(ask(":outcomes"), "1");
+    scene_end();
+}
+
 static void a_kill_starts_the_fetch_again_unprompted(void **state)
 {
     (void)state;
@@ -514,6 +561,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_request_is_sent_only_after_its_commit),
         cmocka_unit_test(a_step_that_the_store_refuses_sends_nothing),
+        cmocka_unit_test(an_outcome_whose_step_cannot_be_saved_becomes_a_dead_letter),
+        cmocka_unit_test(a_response_that_cannot_be_saved_counts_as_lost),
         cmocka_unit_test(a_kill_starts_the_fetch_again_unprompted),
         cmocka_unit_test(a_start_that_kills_its_node_is_given_up),
         cmocka_unit_test(a_start_for_a_retry_is_saved_with_its_output),

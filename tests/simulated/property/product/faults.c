@@ -4,6 +4,7 @@
 #include <mesh_test.h>
 
 #include "actor/runtime/scheduler/thread_slot.h"
+#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/minmax.h"
 #include "base/util/threads/shortage.h"
@@ -34,6 +35,8 @@ enum {
 static struct {
     bool is_pausing;
     uint32_t store_delay_ms;
+    int unsavable;               /* the process whose changes have a permanent error, … */
+    uint64_t unsavable_until_ms; /* … until then */
     uint64_t shortage_until_ms;
     uint32_t shortage_kinds, shortage_one_in;
 } faults;
@@ -80,9 +83,23 @@ static void delay_response(struct fake *fake)
         run_sleep(run_duration(500));
 }
 
+/* The steps in the save are discarded, and count as failed attempts. */
+static bool is_unsavable(struct fake *fake, const struct store_save *save)
+{
+    if (mesh_test_now_ms() >= faults.unsavable_until_ms || save->row_count == 0 ||
+        !bytes_equal_text(save->of.capability, CAPABILITY) ||
+        *(const char *)save->of.id.data != letter_of(faults.unsavable))
+        return false;
+    fake->on_refusal(fake, save);
+    FOR_EACH_OP ()
+        op->failures += op->process == faults.unsavable && op->runs > 0 && op->saves == 0;
+    return true;
+}
+
 void faults_attach(struct node *node)
 {
     node->fake.reach = reach_store;
+    node->fake.is_poison = is_unsavable;
     node->fake.meanwhile = delay_response;
 }
 
@@ -113,6 +130,12 @@ static void disturb_store(struct node *node, enum trait fault)
         f->late_reads += run_below(3);
     } else if (fault == FAULT_STORE_STALL || run_one_in(3)) {
         lose_store(node, fault == FAULT_STORE_STALL);
+    } else if (run_one_in(3)) {
+        const uint32_t ms = run_duration(5000);
+        faults.unsavable = (int)run_below(PROCESSES);
+        faults.unsavable_until_ms = mesh_test_now_ms() + ms;
+        run_trace("[%c] cannot be saved for %u ms", letter_of(faults.unsavable), ms);
+        note_store_fault(FAULT_STORE_ERROR, ms);
     } else {
         const uint32_t which = run_below(5);
         run_trace("n%d: the store has errors of kind %u", node->number, which);
@@ -359,7 +382,7 @@ void faults_inject(void)
 
 void faults_begin(void)
 {
-    faults.store_delay_ms = 0;
+    faults.unsavable_until_ms = faults.store_delay_ms = 0;
 }
 
 /* All clocks step to the furthest time, or a reminder that a fast one has set would take an hour. */
@@ -374,7 +397,7 @@ void faults_end(void)
 {
     nodes_add_services();
     faults_end_shortage();
-    faults.store_delay_ms = 0;
+    faults.unsavable_until_ms = faults.store_delay_ms = 0;
     if (run.occurred[FAULT_CLOCK])
         faults_skip_time(0);
     FOR_EACH_NODE (NODE_KILLED) {
