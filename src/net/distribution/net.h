@@ -115,8 +115,8 @@ struct net_ops {
     enum refusal (*expected)(void *context, struct net_link *link, mesh_bytes message, struct block *hold);
 
     /* A message exceeded a limit and was skipped. *control is its prefix, with the atom `toobig` for each missing part,
-     * which is enough to notify a waiting caller. May be NULL. */
-    void (*skipped)(void *context, struct net_link *link, const struct control *control);
+     * which is enough to notify a waiting caller. Unless is_oversized, it only found no room. May be NULL. */
+    void (*skipped)(void *context, struct net_link *link, const struct control *control, bool is_oversized);
 
     /* The link has ended. net_find no longer returns it, and sending on it gives MESH_ESTOPPED. */
     void (*down)(void *context, struct net_link *link, const struct net_reason *reason);

@@ -2,6 +2,8 @@
  * worker. Reading never waits for writing, because two nodes with full buffers would deadlock. */
 #include <errno.h>
 
+#include "actor/runtime/classes.h"
+#include "actor/runtime/process/discard.h"
 #include "base/term/local_buf.h"
 #include "base/util/container_of.h"
 #include "base/util/hot_path.h"
@@ -33,17 +35,22 @@ static void net_link_skip_message(struct net_link *link, mesh_bytes prefix, size
 {
     struct net *net = link->net;
     struct control control;
-    log_limited(&net->runtime->log, &net->log_skipped, clock_now_ns(), MESH_LOG_WARN, "oversized message skipped",
-                log_bytes("peer", mesh_str(link->peer)), log_number("bytes", (int64_t)size),
-                log_number("max_message", net->runtime->options.max_message),
-                log_bytes("why", mesh_str(refusal_text(why))));
-    if (net->ops->skipped == NULL)
-        return;
+    const bool is_oversized = why == REFUSAL_TOO_BIG || why == REFUSAL_TERM_LIMITS;
+    const mesh_log_field peer = log_bytes("peer", mesh_str(link->peer)), bytes = log_number("bytes", (int64_t)size),
+                         cause = log_bytes("why", mesh_str(refusal_text(why)));
+    if (is_oversized)
+        log_limited(&net->runtime->log, &net->log_skipped, clock_now_ns(), MESH_LOG_WARN, "oversized message skipped",
+                    peer, bytes, log_number("max_message", net->runtime->options.max_message), cause);
+    else
+        log_limited(&net->runtime->log, &net->log_skipped, clock_now_ns(), MESH_LOG_WARN,
+                    "message skipped for lack of room", peer, bytes, cause);
     LOCAL_BUF(repaired);
     prefix.len = prefix.len < FRAME_PREFIX_BYTES ? prefix.len : FRAME_PREFIX_BYTES;
-    if (truncated_repair(prefix, "toobig", &repaired) == MESH_OK &&
+    if (net->ops->skipped != NULL && truncated_repair(prefix, "toobig", &repaired) == MESH_OK &&
         control_read(mesh_buf_bytes(&repaired), mesh_str(link->peer), &net->terms, &control) == REFUSAL_NONE)
-        net->ops->skipped(net->context, link, &control);
+        net->ops->skipped(net->context, link, &control, is_oversized);
+    else /* its kind is unknown, and a cast counts as a loss */
+        discard_message(net->runtime, NULL, CLASS_UNLISTED, DISCARD_CAST, DISCARD_LIMIT);
 }
 
 static OFF_PATH enum refusal net_link_deliver_term(struct net_link *link, const struct frame *frame)

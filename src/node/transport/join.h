@@ -228,7 +228,8 @@ bool oversized_handle_envelope(struct join_peer *p, struct worker *w, mesh_term 
 
 /* Notifies a remote caller that its call was too large. Returns true if *instead is to be delivered in place of the
  * message; its terms may point into buf, which must be empty on entry. */
-bool oversized_replace(struct join_peer *p, const struct control *c, struct control *instead, mesh_buf *buf);
+bool oversized_replace(struct join_peer *p, const struct control *c, bool is_oversized, struct control *instead,
+                       mesh_buf *buf);
 
 /* rotation.c */
 void rotation_on_link_up(struct join *j, const struct net_link *link);

@@ -149,7 +149,7 @@ static enum refusal join_link_on_expected(void *context, struct net_link *link, 
 }
 
 /* Handles a message that was too large: delivers a short error in its place, where possible. */
-static void join_link_on_skipped(void *context, struct net_link *link, const struct control *control)
+static void join_link_on_skipped(void *context, struct net_link *link, const struct control *control, bool is_oversized)
 {
     struct join_peer *p = net_link_user(link);
     struct control instead;
@@ -164,7 +164,7 @@ static void join_link_on_skipped(void *context, struct net_link *link, const str
         clients_on_dropped(rt, thread_slot_current()->worker, runtime_number(rt, &to), control->message);
     }
     LOCAL_BUF(buf);
-    if (oversized_replace(p, control, &instead, &buf))
+    if (oversized_replace(p, control, is_oversized, &instead, &buf))
         join_link_on_message(context, link, &instead, NULL);
 }
 

@@ -8,8 +8,11 @@
  *    exit reason              replaced with toobig
  *    a C node's call          MESH_ETOOBIG
  *    a C node's reply         MESH_ENOREPLY, because the call was handled; an error loses only its reason
- *    any other message        dropped and counted */
+ *    any other message        dropped and counted
+ *
+ * For a message that only found no room, the reason is system_limit in place of toobig. */
 #include "actor/runtime/classes.h"
+#include "base/term/local_buf.h"
 #include "net/distribution/net.h"
 #include "net/remote/remote.h"
 #include "node/core/calls/relay.h"
@@ -47,21 +50,23 @@ static void oversized_refuse_spawn(struct join_peer *p, const struct control *c)
 }
 
 static void oversized_refuse_call(struct join_peer *p, const struct control *c, const struct service_call *call,
-                                  mesh_term toobig)
+                                  mesh_term reason)
 {
     const mesh_term watch = service_monitor_ref(call);
     const struct control down = {
-        .kind = CONTROL_DOWN, .from = c->to, .to = call->from, .ref = watch, .message = toobig};
+        .kind = CONTROL_DOWN, .from = c->to, .to = call->from, .ref = watch, .message = reason};
+    LOCAL_BUF(reply);
     if (watch.len > 0)
         oversized_send(p, &down);
-    else if (mesh_match(c->to, ":rex") == MESH_OK) /* other callers without a monitor time out */
+    else if (mesh_match(c->to, ":rex") == MESH_OK && /* other callers without a monitor time out */
+             mesh_build(&reply, "{:badrpc, ~t}", reason) == MESH_OK)
         service_reply_term(&p->join->system.service, mesh_str(net_link_peer(p->link)), PIDS_SERVICES + SYSTEM_REX, call,
-                           mesh_constant("{:badrpc, :toobig}"));
+                           mesh_buf_term(&reply));
 }
 
 /* Replaces an oversized reply with a failure. Returns false for any other message. */
 static bool oversized_fail_reply(const struct join_peer *p, const struct control *c, struct control *instead,
-                                 mesh_term toobig, mesh_buf *buf)
+                                 mesh_term reason, mesh_buf *buf)
 {
     mesh_term tag;
     uint64_t number = 0;
@@ -69,7 +74,7 @@ static bool oversized_fail_reply(const struct join_peer *p, const struct control
         return false;
     *instead = *c;
     if ((uint32_t)number == PIDS_CALLERS || (uint32_t)number == PIDS_ELIXIR) {
-        const int rc = mesh_build(buf, "{~t, {:badrpc, ~t}}", tag, toobig);
+        const int rc = mesh_build(buf, "{~t, {:badrpc, ~t}}", tag, reason);
         instead->message = mesh_buf_term(buf);
         return rc == MESH_OK;
     }
@@ -77,13 +82,14 @@ static bool oversized_fail_reply(const struct join_peer *p, const struct control
         return false;
     instead->kind = CONTROL_DOWN;
     instead->ref = tag;
-    instead->message = toobig;
+    instead->message = reason;
     return true;
 }
 
-bool oversized_replace(struct join_peer *p, const struct control *c, struct control *instead, mesh_buf *buf)
+bool oversized_replace(struct join_peer *p, const struct control *c, bool is_oversized, struct control *instead,
+                       mesh_buf *buf)
 {
-    const mesh_term toobig = mesh_constant(":toobig");
+    const mesh_term reason = is_oversized ? mesh_constant(":toobig") : mesh_constant(":system_limit");
     struct service_call call;
     switch (c->kind) {
     case CONTROL_SPAWN:
@@ -92,19 +98,19 @@ bool oversized_replace(struct join_peer *p, const struct control *c, struct cont
     case CONTROL_SEND:
     case CONTROL_SEND_NAME:
     case CONTROL_SEND_ALIAS:
-        if (oversized_fail_reply(p, c, instead, toobig, buf))
+        if (oversized_fail_reply(p, c, instead, reason, buf))
             return true;
         if (!service_is_call(c->message, &call)) {
             remote_discard(&p->join->node->runtime, c->message, DISCARD_LIMIT);
             return false;
         }
-        oversized_refuse_call(p, c, &call, toobig);
+        oversized_refuse_call(p, c, &call, reason);
         *instead = (struct control){.kind = CONTROL_DEMONITOR, .from = call.from, .to = c->to};
         instead->ref = service_monitor_ref(&call);
         return instead->ref.len > 0;
     default: /* an exit signal: replace its reason */
         *instead = *c;
-        instead->message = toobig;
+        instead->message = reason;
         return true;
     }
 }

@@ -112,10 +112,10 @@ static enum refusal expected(void *context, struct net_link *link, mesh_bytes by
     return why;
 }
 
-static void skipped(void *context, struct net_link *link, const struct control *control)
+static void skipped(void *context, struct net_link *link, const struct control *control, bool is_oversized)
 {
     struct party *p = context;
-    (void)link;
+    (void)link, (void)is_oversized;
     pthread_mutex_lock(&p->lock);
     p->skipped++;
     mesh_inspect_text(control->message, p->left, sizeof p->left);

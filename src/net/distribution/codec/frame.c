@@ -10,6 +10,7 @@
 #include "base/util/array.h"
 #include "base/util/bytes.h"
 #include "base/util/hot_path.h"
+#include "base/util/minmax.h"
 #include "net/distribution/codec/cursor.h"
 
 enum {
@@ -259,13 +260,6 @@ static enum frame_event frame_append(struct frame_reader *reader, struct frame_u
     return u->left > 1 ? FRAME_MORE : frame_complete(reader, u, out);
 }
 
-static enum refusal frame_may_begin(const struct frame_reader *reader, uint64_t sequence, uint64_t count)
-{
-    if (count == 0 || frame_find(reader, sequence))
-        return REFUSAL_FRAGMENT;
-    return reader->unfinished_count >= reader->limits.unfinished ? REFUSAL_UNFINISHED : REFUSAL_NONE;
-}
-
 /* Stores a message's atom references. If they exceed the limit, the message is skipped without a readable prefix. */
 static void frame_store_references(struct frame_reader *reader, struct frame_unfinished *u, struct atoms_refs *refs)
 {
@@ -294,8 +288,12 @@ static enum frame_event frame_first_fragment(struct frame_reader *reader, struct
     mesh_bytes piece = cursor_rest(c);
     if (why == REFUSAL_NONE && piece.len == 0)
         why = REFUSAL_MALFORMED;
-    if (why == REFUSAL_NONE)
-        why = frame_may_begin(reader, sequence, count);
+    if (why == REFUSAL_NONE && (count == 0 || frame_find(reader, sequence)))
+        why = REFUSAL_FRAGMENT;
+    if (why == REFUSAL_NONE && reader->unfinished_count >= reader->limits.unfinished) {
+        reader->untracked += count > 1;
+        return frame_skip(reader, piece, min_u64(count, UINT32_MAX) * piece.len, refs, REFUSAL_UNFINISHED, out);
+    }
     if (why == REFUSAL_NONE && (u = frame_add(reader, sequence, count)) == NULL)
         why = REFUSAL_MEMORY;
     if (why != REFUSAL_NONE) {
@@ -319,6 +317,10 @@ static enum frame_event frame_next_fragment(struct frame_reader *reader, struct 
     if (c->failed || piece.len == 0)
         return frame_refuse(reader, REFUSAL_MALFORMED);
     struct frame_unfinished *u = frame_find(reader, sequence);
+    if (!u && count > 0 && reader->untracked > 0) {
+        reader->untracked -= count == 1;
+        return FRAME_MORE;
+    }
     if (!u || count == 0 || count != u->left - 1)
         return frame_refuse(reader, REFUSAL_FRAGMENT);
     u->left = count;

@@ -83,7 +83,7 @@ struct frame {
     struct block *block;    /* or NULL */
     uint64_t received;      /* FRAME_ACK only */
     uint16_t port;          /* FRAME_ACK only; 0: not stated */
-    size_t size;            /* FRAME_SKIPPED only: size of the whole body on the wire */
+    size_t size;            /* FRAME_SKIPPED only: size of the whole body on the wire; an estimate if untracked */
     enum frame_cause cause; /* FRAME_END only */
 };
 
@@ -102,6 +102,7 @@ struct frame_reader {
     uint32_t unfinished_count;
     size_t unfinished_cap;
     size_t unfinished_bytes;
+    uint64_t untracked;       /* unfinished messages beyond limits.unfinished, which were skipped at once */
     struct atoms_in *atoms;   /* NULL: the cache is not negotiated */
     struct buffer_pool *pool; /* for large blocks; set by the owner, or NULL */
     enum refusal refused;     /* sticky */

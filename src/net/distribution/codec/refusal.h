@@ -46,7 +46,7 @@
     X(ATOM_TEXT, "atom is too long or not UTF-8")                                                                      \
     X(FRAGMENT, "fragment out of order")                                                                               \
     X(TOO_BIG, "message exceeds max_message")                                                                          \
-    X(UNFINISHED, "too many unfinished messages")                                                                      \
+    X(UNFINISHED, "too many large messages at once; a BEAM peer needs a larger +zdbbl")                                \
     /* control messages */                                                                                             \
     X(TERM_LIMITS, "term has too many elements or levels")                                                             \
     X(TERM, "malformed term")                                                                                          \

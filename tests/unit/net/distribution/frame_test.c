@@ -410,8 +410,15 @@ static void limits_hold(void **state)
     FEED(&r, FIRST("\x14", "\1", "\3", "x"));
     FEED(&r, FIRST("\x14", "\2", "\3", "x"));
     assert_int_equal(r.why, REFUSAL_NONE);
-    FEED(&r, FIRST("\x14", "\3", "\3", "x"));
-    assert_int_equal(r.why, REFUSAL_UNFINISHED);
+    FEED(&r, FIRST("\x14", "\3", "\3", "y"));
+    assert_skipped(&r, REFUSAL_UNFINISHED, 3, "y");
+    FEED(&r, NEXT("\x13", "\3", "\2", "y"));
+    FEED(&r, NEXT("\x13", "\1", "\2", "x"));
+    FEED(&r, NEXT("\x13", "\3", "\1", "y"));
+    FEED(&r, NEXT("\x13", "\1", "\1", "x"));
+    assert_true(r.messages == 1 && r.skipped == 1);
+    FEED(&r, NEXT("\x13", "\3", "\1", "y")); /* the skipped message has ended */
+    assert_int_equal(r.why, REFUSAL_FRAGMENT);
     teardown(&r);
 
     setup(&r, &pieces); /* all unfinished messages together */

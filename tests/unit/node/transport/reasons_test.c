@@ -12,7 +12,9 @@
 
 #define BYTES(literal) literal, sizeof(literal) - 1
 
-#define WHOLE "\x83\x44\0" /* the header of an unfragmented message */
+#define WHOLE "\x83\x44\0"                                     /* the header of an unfragmented message */
+#define TO_MESH "\x68\4\x61\6" PID_OF(PEER) "\x77\0\x77\4mesh" /* the control term of a send to that name */
+#define REF_OF(name) "\x5a\0\1\x77\x0b" name "\0\0\0\7\0\0\0\1"
 
 struct input {
     const char *bytes;
@@ -279,17 +281,45 @@ static void an_invalid_packet_ends_the_link(void **state)
     assert_link_refused("atom cache used without negotiation");
 }
 
-static void too_many_unfinished_messages_end_the_link(void **state)
+static void begin_two_fragments(uint64_t sequence, const char *piece, size_t len)
 {
-    uint8_t first[20] = {0x83, 0x45, [17] = 2, [19] = 0x6a}; /* the first of two fragments */
+    uint8_t first[200] = {0x83, 0x45, [17] = 2};
+    store_be64(first + 2, sequence);
+    memcpy(first + 19, piece, len);
+    send_packet(first, 19 + len);
+}
+
+static uint64_t casts_lost_at_limits(void)
+{
+    mesh_discard d;
+    for (size_t i = 0; mesh_discard_read(node, i, &d) == MESH_OK; i++)
+        if (strcmp(d.kind, "cast") == 0 && strcmp(d.cause, "limit") == 0)
+            return d.count;
+    return 0;
+}
+
+static void messages_beyond_the_unfinished_ones_are_skipped_and_counted(void **state)
+{
+    uint64_t sequence = 0;
+    struct control down;
     (void)state;
     node_start((mesh_cluster_options){0});
     peer_connect(&peer, 0);
-    for (uint64_t sequence = 0; sequence <= FRAME_MAX_UNFINISHED; sequence++) {
-        store_be64(first + 2, sequence);
-        send_packet(first, sizeof first);
-    }
-    assert_link_refused("too many unfinished messages");
+    while (sequence <= FRAME_MAX_UNFINISHED) /* the last is skipped, and unreadable */
+        begin_two_fragments(sequence++, BYTES("\x6a"));
+    begin_two_fragments(sequence++, BYTES(TO_MESH "\x68\2\x77\x09$gen_cast\x6d\0\1\0\0"));
+    begin_two_fragments(sequence++,
+                        BYTES(TO_MESH "\x68\3\x77\x09$gen_call\x68\2" PID_OF(PEER) REF_OF(PEER) "\x6d\0\1\0\0"));
+    do
+        assert_true(link_next(&peer, &down));
+    while (down.kind != CONTROL_DOWN);
+    assert_int_equal(mesh_match(down.message, ":system_limit"), MESH_OK);
+    assert_int_equal(casts_lost_at_limits(), 2);
+    assert_logged("WARN message skipped for lack of room peer=\"" PEER "\" bytes=2 "
+                  "why=\"too many large messages at once; a BEAM peer needs a larger +zdbbl\"");
+    assert_int_equal(mesh_disconnect(node, PEER), MESH_OK);
+    assert_disconnected("disconnected on request"); /* so it was still up */
+    finish();
 }
 
 static void an_oversized_message_is_skipped(void **state)
@@ -414,7 +444,7 @@ int main(void)
         cmocka_unit_test(another_creation_is_logged),
         cmocka_unit_test(the_end_of_a_link_is_logged),
         cmocka_unit_test(an_invalid_packet_ends_the_link),
-        cmocka_unit_test(too_many_unfinished_messages_end_the_link),
+        cmocka_unit_test(messages_beyond_the_unfinished_ones_are_skipped_and_counted),
         cmocka_unit_test(an_oversized_message_is_skipped),
         cmocka_unit_test(a_refused_update_of_elixir_mesh_is_logged),
         cmocka_unit_test(a_differing_view_of_elixir_mesh_is_reported),
