@@ -110,10 +110,11 @@ static void different_settings_are_logged_until_they_match(void **state)
     mesh_test_advance(SETTLE_MS);
     assert_logged("ERROR capability settings differ between nodes peer=d@test capability=test number=16 "
                   "text=\"*set shards to 16*\"");
-    assert_logged("ERROR capability settings differ between nodes peer=\"\" * text=\"this node differs*\"");
+    assert_logged(
+        "ERROR capability settings differ between nodes capability=test number=16 text=\"this node differs*\"");
     assert_int_equal(mesh_node_stop(odd), MESH_OK);
     mesh_test_advance(SETTLE_MS);
-    assert_logged("INFO capability settings match again * capability=test *");
+    assert_logged("INFO capability settings match again capability=test number=16");
 }
 
 static void too_many_capabilities_are_logged(void **state)
@@ -150,13 +151,13 @@ static void a_partial_partition_is_logged_until_it_heals(void **state)
     join_three();
     mesh_test_cut(a, b);
     mesh_test_advance(UINT64_C(2) * SETTLE_MS);
-    assert_logged("WARN partial partition detected peer=?@test * number=2 *");
-    assert_logged("WARN peer is linked to other nodes but not to this one peer=a@test *");
-    assert_logged("WARN peer is linked to other nodes but not to this one peer=b@test *");
+    assert_logged("WARN partial partition detected peer=?@test number=2");
+    assert_logged("WARN peer is linked to other nodes but not to this one peer=a@test");
+    assert_logged("WARN peer is linked to other nodes but not to this one peer=b@test");
     assert_true(reports_partial_partition(c));
     mesh_test_heal();
     mesh_test_advance(SETTLE_MS);
-    assert_logged("INFO partial partition healed *");
+    assert_logged("INFO partial partition healed");
     assert_false(reports_partial_partition(c));
 }
 
@@ -181,11 +182,11 @@ static void a_minority_refuses_calls_and_says_why(void **state)
     mesh_test_cut(a, b);
     mesh_test_cut(a, c);
     mesh_test_advance(SETTLE_MS);
-    assert_logged("ERROR quorum lost; not serving * number=3 *");
+    assert_logged("ERROR quorum lost; not serving number=3");
     assert_error(act_call(a, id, act_ok, NULL, NULL), MESH_ENOQUORUM);
     mesh_test_heal();
     mesh_test_advance(SETTLE_MS);
-    assert_logged("INFO quorum restored * number=3 *");
+    assert_logged("INFO quorum restored number=3");
     assert_int_equal(act_call(a, id, act_ok, NULL, NULL), MESH_OK);
 }
 
@@ -238,7 +239,7 @@ static void a_lost_lease_is_logged(void **state)
     mesh_test_break(a, b);
     mesh_test_cut(a, b);
     mesh_test_advance(SETTLE_MS);
-    assert_logged("WARN shards released: majority lease lost * capability=test number=[1-9]*");
+    assert_logged("WARN shards released: majority lease lost capability=test number=[1-9]*");
 }
 
 static void a_pause_is_logged_until_the_peers_answer(void **state)
@@ -249,8 +250,8 @@ static void a_pause_is_logged_until_the_peers_answer(void **state)
     mesh_test_advance(2500);
     pause_node(a, false);
     mesh_test_advance(SETTLE_MS);
-    assert_logged("WARN node was paused; probing peers before serving * number=2??? *");
-    assert_logged("INFO node resumed serving *");
+    assert_logged("WARN node was paused; probing peers before serving number=2???");
+    assert_logged("INFO node resumed serving");
 }
 
 static void an_unanswered_claim_is_logged(void **state)
@@ -330,7 +331,7 @@ static void an_incomplete_handover_is_logged(void **state)
     mesh_test_cut(a, b);
     mesh_test_cut(a, c);
     assert_int_equal(mesh_node_stop(a), MESH_OK);
-    assert_logged("WARN stopping before handover is complete drain_ms=%d busy=\"\" awaits=\"states\" *", DRAIN_MS);
+    assert_logged("WARN stopping before handover is complete drain_ms=%d awaits=\"states\" *", DRAIN_MS);
 }
 
 /* ---- Stores ---- */
@@ -374,7 +375,7 @@ static void a_wait_for_the_proof_of_a_store_is_logged(void **state)
     assert_logged("ERROR store is not proven to be shared; durable processes wait peer=a@test capability=test "
                   "number=5??? text=\"the peer cannot write to its database*\"");
     mesh_test_advance(UINT64_C(3) * SETTLE_MS);
-    assert_logged("INFO store is proven to be shared * capability=test number=[1-9]*");
+    assert_logged("INFO store is proven to be shared capability=test number=[1-9]*");
     assert_int_equal(mesh_node_stop(b), MESH_OK);
 }
 

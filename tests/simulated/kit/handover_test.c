@@ -498,8 +498,7 @@ static void a_drain_that_times_out_names_the_busy_process(void **state)
     assert_non_null(strstr(mesh_inspect_text(mesh_buf_term(&value), text, sizeof text), "for rooms Room \\\"r\\\""));
     mesh_buf_fini(&value);
     (void)stop_within(3 * DRAIN_MS);
-    assert_logged(
-        "WARN stopping before handover is complete * busy=\"rooms Room ?\"r?\"\" awaits=\"states\" count=1 *");
+    assert_logged("WARN stopping before handover is complete * busy=\"rooms Room ?\"r?\"\" awaits=\"states\" count=1");
 }
 
 static void a_stop_reports_a_process_that_is_stuck(void **state)

@@ -160,7 +160,7 @@ static void failures_of_a_supervisor_are_logged(void **state)
     mesh_pid pid;
     (void)state;
     assert_int_equal(mesh_supervisor_start(node, &supervisor, &pid), MESH_EINIT);
-    assert_logged("WARN supervised child failed to start child=\"worker\" error=MESH_ENOMODULE reason=\"\"");
+    assert_logged("WARN supervised child failed to start child=\"worker\" error=MESH_ENOMODULE");
     child.module = "Agent";
     assert_int_equal(mesh_supervisor_start(node, &supervisor, &pid), MESH_OK);
     assert_int_equal(mesh_whereis(node, "worker", &pid), MESH_OK);

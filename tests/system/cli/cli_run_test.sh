@@ -73,7 +73,7 @@ done
     start b --name b@127.0.0.1 --listen 127.0.0.1 --connect a@127.0.0.1 --connect c@127.0.0.1 --wait-for 2 \
         --capability hall,shards=64
     await grep -q 'is ready; connected to 2 nodes' "$dir/b.out"
-    await grep -qF 'ERROR capability settings differ between nodes peer="" capability=hall number=4096 text="this node differs' \
+    await grep -qF 'ERROR capability settings differ between nodes capability=hall number=4096 text="this node differs' \
         "$dir/b.err"
     await grep -qF 'ERROR capability settings differ between nodes peer=b@127.0.0.1 capability=hall' "$dir/c.err"
     kill -KILL "$pid"

@@ -67,13 +67,9 @@ static inline bool log_enabled(struct logger *logger, mesh_log_level level)
 void log_forward(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,
                  size_t count);
 
-/* The same for a message of Mesh, which may fail a strict test. */
+/* The same for a message of Mesh, which may fail a strict test. It omits the fields whose text is empty. */
 void log_emit(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,
               size_t count);
-
-/* The same without the empty texts after the first field, which it removes from the array. */
-void log_emit_filled(struct logger *logger, mesh_log_level level, const char *message, mesh_log_field *fields,
-                     size_t count);
 
 #define LOG_FIELDS(...)                                                                                                \
     (const mesh_log_field[])                                                                                           \

@@ -71,6 +71,20 @@ static mesh_log_field count_call(int *calls)
     return log_number("n", 1);
 }
 
+static void only_a_programs_own_messages_have_empty_fields(void **state)
+{
+    const mesh_log_field fields[] = {log_name("peer", mesh_str("")), log_number("casts", 0),
+                                     log_bytes("why", mesh_str(NULL)), log_bytes("id", mesh_str("a"))};
+    struct capture c = {0};
+    struct logger logger;
+    (void)state;
+    log_init(&logger, MESH_LOG_INFO, keep, &c);
+    log_emit(&logger, MESH_LOG_INFO, "m", fields, 4);
+    assert_string_equal(c.line, START " casts=0 id=\"a\"\n");
+    log_forward(&logger, MESH_LOG_INFO, "m", fields, 4);
+    assert_string_equal(c.line, START " peer=\"\" casts=0 why=\"\" id=\"a\"\n");
+}
+
 static void disabled_levels_do_not_evaluate_fields(void **state)
 {
     (void)state;
@@ -375,6 +389,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_long_message_or_name_keeps_its_beginning),
         cmocka_unit_test(a_message_reaches_the_sink_with_its_fields),
+        cmocka_unit_test(only_a_programs_own_messages_have_empty_fields),
         cmocka_unit_test(disabled_levels_do_not_evaluate_fields),
         cmocka_unit_test(values_are_escaped),
         cmocka_unit_test(every_byte_gives_one_printable_line),

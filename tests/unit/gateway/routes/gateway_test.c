@@ -159,7 +159,7 @@ static void notices_are_events_of_the_nodes_log(void **state)
     w->port = mesh_gateway_public_port(gateway);
     assert_int_equal(ask(w, "POST /request/lab/Probe/1/add", LOCAL "Authorization: Bearer a.b.c\r\n", "{}"), 401);
     assert_true(dprintf(fd, "%064d\n", 2) > 0);
-    assert_logged("WARN client refused * detail=\"refused a *HTTP_TOKEN*; times: 1\"");
+    assert_logged("WARN client refused detail=\"refused a *HTTP_TOKEN*; times: 1\"");
     assert_logged("INFO credentials loaded setting=jwt-key-file detail=\"reloaded; keys in use: 2\"");
     assert_int_equal(ftruncate(fd, 0), 0);
     assert_logged("ERROR cannot load credentials setting=jwt-key-file detail=\"keeping the previous keys: *");

@@ -639,12 +639,12 @@ static void test_dropped_messages_are_reported(void **state)
     static const struct {
         const char *message, *fields;
     } cases[] = {
-        {"{:\"$gen_cast\", {:cast, :test, :Agent, 17, :hi}}", "MESH_ENOMATCH *"},
-        {"{:\"$gen_cast\", {:cast, :test, :Agent, \"\", :hi}}", "MESH_EBADID *"},
-        {"{:\"$gen_cast\", {:cast, :test, :Nobody, \"x\", :hi}}", "MESH_ENOMODULE capability=test module=Nobody *"},
+        {"{:\"$gen_cast\", {:cast, :test, :Agent, 17, :hi}}", "MESH_ENOMATCH"},
+        {"{:\"$gen_cast\", {:cast, :test, :Agent, \"\", :hi}}", "MESH_EBADID"},
+        {"{:\"$gen_cast\", {:cast, :test, :Nobody, \"x\", :hi}}", "MESH_ENOMODULE capability=test module=Nobody"},
         {"{:\"$gen_cast\", {:cast, :test, :Agent, \"x\", :hi, nil, [{:key, \"k\"}]}}", "MESH_EINVAL * option=key"},
-        {"{:\"$gen_cast\", {:call, :test, :Agent, \"x\", :hi}}", "MESH_ENOMATCH *"},
-        {":hello", "MESH_ENOMATCH *"},
+        {"{:\"$gen_cast\", {:call, :test, :Agent, \"x\", :hi}}", "MESH_ENOMATCH capability=test module=Agent"},
+        {":hello", "MESH_ENOMATCH"},
     };
     enum { CASES = sizeof cases / sizeof cases[0], FLOOD = 1000 };
     (void)state;
