@@ -196,10 +196,12 @@ static int public_route_read_path(struct public_exchange *p, const char *path)
     return rc == MESH_ETOOBIG ? MESH_EBADNAME : rc;
 }
 
-/* Only a WebSocket may have its token outside Authorization, since a browser cannot set that header for one. */
+/* Only a WebSocket may have its token outside Authorization, since a browser cannot set that header for one.
+ * Credentials of another scheme are meant for a proxy, and are no token. A header without a scheme is malformed. */
 static bool public_route_identify(struct public_exchange *p)
 {
-    const char *header = p->x->request->headers[HEADER_AUTHORIZATION], *token = header == NULL ? "" : NULL;
+    const char *header = p->x->request->headers[HEADER_AUTHORIZATION];
+    const char *token = header == NULL || header[strcspn(header, " \t")] == ' ' ? "" : NULL;
     char copy[JWT_MAX_BYTES + 1];
     if (p->x->target.kind == TARGET_SOCKET)
         token = ws_handshake_token(p->x->request, copy, sizeof copy) ? copy : NULL;

@@ -378,11 +378,15 @@ static void anonymous_clients_reach_only_anonymous_modules(void **state)
     assert_answer(post(w, "lab/Lobby/1/x", NULL, "", ""), 401, "HTTP_TOKEN");
     assert_answer(post(w, "lab/Vault/1/x", NULL, "", ""), 401, "HTTP_TOKEN");
     assert_answer(post(w, "lab/Board/1/x", token_of("{'sub':'ada','exp':1}"), "", ""), 401, "expired");
-    assert_answer(post(w, "lab/Board/1/x", NULL, "Authorization: Basic YQ==\r\n", ""), 401, "HTTP_TOKEN");
+    assert_answer(post(w, "lab/Lobby/1/x", NULL, "Authorization: Basic YQ==\r\n", ""), 401, "expected a token");
+    assert_answer(post(w, "lab/Board/1/x", NULL, "Authorization: a.b.c\r\n", ""), 401, "HTTP_TOKEN");
+    assert_answer(post(w, "lab/Board/1/x", "", "", ""), 401, "HTTP_TOKEN");
     assert_int_equal(ask(w, "POST /request/lab/Board/1/x", LOCAL "Content-Type: text/plain\r\n", "1"), 415);
     assert_int_equal(server.handled, 0);
     joins(w, fd, "lab:Board:1", "'response':['',{}]");
     assert_answer(post(w, "lab/Board/1/x", NULL, "", ""), 200, "'subject':null");
+    assert_answer(post(w, "lab/Board/1/x", NULL, "Authorization: Basic YQ==\r\n", ""), 200, "'subject':null");
+    assert_answer(post(w, "lab/Board/1/x", NULL, "Authorization: Negotiate YQ==\r\n", ""), 200, "'subject':null");
     close(fd);
     end_public(w);
 }
