@@ -18,15 +18,16 @@ static bool jwt_claims_member(mesh_term object, mesh_bytes name, mesh_term *valu
     return false;
 }
 
+/* The name is a setting or a constant, and its dots bound the recursion. */
 bool jwt_claims_find(mesh_term object, mesh_bytes name, mesh_term *value)
 {
-    while (!jwt_claims_member(object, name, value)) {
-        const char *text = name.data, *dot = memchr(text, '.', name.len);
-        if (dot == NULL || !jwt_claims_member(object, (mesh_bytes){text, (size_t)(dot - text)}, &object))
-            return false;
-        name = (mesh_bytes){dot + 1, name.len - (size_t)(dot + 1 - text)};
-    }
-    return true;
+    const char *text = name.data;
+    mesh_term inner;
+    bool found = jwt_claims_member(object, name, value);
+    for (size_t at = 0; !found && at < name.len; at++)
+        found = text[at] == '.' && jwt_claims_member(object, (mesh_bytes){text, at}, &inner) &&
+                jwt_claims_find(inner, (mesh_bytes){text + at + 1, name.len - at - 1}, value);
+    return found;
 }
 
 mesh_bytes jwt_claims_text(mesh_term object, const char *name)

@@ -4,7 +4,8 @@
 
 #include <mesh/term.h>
 
-/* Finds the member of that name. If there is none, a name such as "a.b" selects the member b of the object a. */
+/* Finds the member of that name. If there is none, a name such as "a.b" selects the member b of the object a. Either
+ * part may have dots itself; the first dot that leads to a member counts. */
 bool jwt_claims_find(mesh_term object, mesh_bytes name, mesh_term *value);
 
 /* Returns a member that is a string, or else no bytes. */

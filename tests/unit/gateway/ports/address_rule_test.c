@@ -50,6 +50,19 @@ static void rules_conflict_if_different_claims_guard_one_id(void **state)
             fail_msg("%s and %s", cases[i].a, cases[i].b);
 }
 
+static void a_dot_selects_a_member_also_below_a_name_with_dots(void **state)
+{
+    static const char clients[] = "{\"r\":{\"api\":{\"roles\":\"x\"},\"api.example\":{\"roles\":\"y\"}}}";
+    static const char both[] = "{\"a.b\":{\"c\":\"y\"},\"a\":{\"b\":{\"c\":\"x\"}}}";
+    (void)state;
+    assert_true(admits("a:B:{https://a.example/app.org}", "{\"https://a.example/app\":{\"org\":\"x\"}}", "x"));
+    assert_true(admits("a:B:{r.api.example.roles}", clients, "y"));
+    assert_false(admits("a:B:{r.api.example.roles}", clients, "x"));
+    assert_true(admits("a:B:{a.b.c}", both, "x"));
+    assert_false(admits("a:B:{a.b.c}", both, "y"));
+    assert_false(admits("a:B:{a.b}", "{\"a\":[\"b\",\"x\"]}", "x"));
+}
+
 static void only_strings_and_lists_of_them_match(void **state)
 {
     (void)state;
@@ -106,6 +119,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ambiguous_rules_are_refused),
         cmocka_unit_test(rules_conflict_if_different_claims_guard_one_id),
+        cmocka_unit_test(a_dot_selects_a_member_also_below_a_name_with_dots),
         cmocka_unit_test(only_strings_and_lists_of_them_match),
         cmocka_unit_test(no_value_reaches_the_ids_of_another),
     };
