@@ -112,6 +112,10 @@ void collector_post(struct collector *collector, mesh_bytes body, struct collect
     *result = (struct collector_result){.outcome = COLLECTOR_ACCEPTED};
     if (r.status / 100 == 2) {
         result->response = collector_read_response(collector, &r);
+    } else if (r.status == 415) {
+        result->outcome = COLLECTOR_PERMANENT;
+        reason_fail(&result->why, "status 415; try --otlp-protocol %s, without compression",
+                    collector->sends_protobuf ? "http/json" : "http/protobuf");
     } else if (r.outcome == WEB_COMPLETE || r.status >= 200) {
         const bool is_transient = r.status == 429 || r.status == 502 || r.status == 503 || r.status == 504;
         result->outcome = is_transient ? COLLECTOR_TRANSIENT : COLLECTOR_PERMANENT;

@@ -65,15 +65,18 @@ def the_client_decides_and_else_the_node(a: Node, b: Node, collector: Collector)
 
 def rejected_spans_are_counted_and_the_rest_is_flushed_at_exit(a: Node, collector: Collector) -> None:
     a.await_metric("mesh_trace_spans_sent_total 3")
-    collector.script = [Response(400)]
-    a.post("/call/a/Courier/1", None, SAMPLED)
-    wait_until(lambda: a.logged("span export failed") == [{"level": "warn", "why": "status 400"}])
-    a.await_metric("mesh_trace_spans_dropped_total 1")
+    collector.script = [Response(400), Response(415)]
+    failures = []
+    for why in ("status 400", "status 415; try --otlp-protocol http/protobuf, without compression"):
+        a.post("/call/a/Courier/1", None, SAMPLED)
+        failures.append({"level": "warn", "why": why})
+        wait_until(lambda: a.logged("span export failed") == failures)
+    a.await_metric("mesh_trace_spans_dropped_total 2")
     a.await_metric("mesh_trace_spans_waiting 0")
     a.post("/call/a/Courier/" + "x" * 1000, None, SAMPLED)
     a.close()
     assert collector.take(1)[0].process == "x" * 128
-    assert a.logged("span export recovered") == [{"level": "info", "dropped": 1}]
+    assert a.logged("span export recovered") == [{"level": "info", "dropped": 2}]
 
 
 def main(stack: ExitStack) -> None:
