@@ -346,7 +346,9 @@ static void joins_on_join(mesh_endpoint *e, struct endpoint_command *command)
     if (e->leaves >= ROOMS_LEAVES_MAX)
         rc = limit_refuse(e->runtime->limits, LIMIT_UNANSWERED_JOINS, MESH_EBUSY);
     call->command.run = joins_on_answered;
+    tracing_set_here(tracing_from_copy(&call->trace));
     rooms_send(e, call, join->room, rc, call->body);
+    tracing_set_here(NULL);
 }
 
 static void joins_on_leave(mesh_endpoint *e, struct endpoint_command *command)
@@ -389,6 +391,7 @@ static int joins_submit(struct rooms_call *call, const mesh_request *to, void *c
     made->client = client;
     made->deadline_ns = dispatch_deadline_ns(clock_now_ns(), to->timeout_ms, 0);
     call->timeout_ms = to->timeout_ms;
+    call->trace = tracing_keep(tracing_here());
     *join = call->join = made;
     if (endpoint_submit(e, &call->command))
         return MESH_OK;

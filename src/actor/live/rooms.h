@@ -8,6 +8,7 @@
 #define ACTOR_LIVE_ROOMS_H
 
 #include "actor/live/endpoint.h"
+#include "actor/runtime/metrics/tracing.h"
 
 enum { ROOMS_LEAVES_MAX = 1 << 20 }; /* unconfirmed leaves, at which the endpoint refuses joins */
 
@@ -35,6 +36,7 @@ struct rooms_call {
     uint32_t timeout_ms;
     int error;
     mesh_term body, init_arg, reply; /* owned */
+    struct tracing_copy trace;       /* of the thread that has asked for a join */
 };
 
 /* Any thread. Returns a room that is in no table. */

@@ -6,6 +6,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include <mesh/trace.h>
+
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
@@ -50,6 +52,16 @@ void ws_channel_detach(struct ws_channel *c)
     else
         mesh_endpoint_leave(c->join);
     c->join = NULL;
+}
+
+/* Samples a join or a push like a request. If it returns true, the caller clears the thread's trace after sending. */
+static bool ws_channel_begin_trace(const struct ws_channel *c)
+{
+    mesh_trace trace;
+    const bool is_traced = mesh_trace_sample(c->socket->server->node, &trace);
+    if (is_traced)
+        mesh_trace_set(&trace);
+    return is_traced;
 }
 
 /* ---- Messages to the client ---- */
@@ -192,7 +204,10 @@ static int ws_channel_open(struct ws_socket *s, const struct ws_message *m, cons
                              .ref = m->ref,
                              .topic_len = (uint8_t)m->topic.len};
     memcpy(c->topic, m->topic.data, m->topic.len);
+    const bool is_traced = ws_channel_begin_trace(c);
     const int rc = mesh_endpoint_join(s->server->endpoint, &request, &s->identity->who, c, &c->join);
+    if (is_traced)
+        mesh_trace_set(NULL);
     if (rc != MESH_OK) {
         ws_window_release(s->hub, window);
         free(c);
@@ -281,7 +296,10 @@ static void ws_channel_push(struct ws_reply_to to, const struct ws_message *m, s
     push->channel = c;
     push->ref = m->ref;
     atomic_fetch_add_explicit(&c->hub->calls, 1, memory_order_relaxed);
+    const bool is_traced = ws_channel_begin_trace(c);
     const int rc = mesh_endpoint_push(c->join, m->event, m->payload, 0, ws_push_done, push);
+    if (is_traced)
+        mesh_trace_set(NULL);
     if (rc == MESH_OK) {
         ws_push_begin(push, c);
         return;

@@ -26,6 +26,7 @@ static struct {
     sem_t reloaded, warned, has_deferred;
     mesh_from deferred;
     atomic_int handled; /* messages that have reached a handler */
+    atomic_int traced;  /* those of them with a trace */
 } server;
 
 /* ---- The modules ---- */
@@ -44,6 +45,9 @@ static int room_call(mesh_process *self, void *state, mesh_from from, mesh_term 
     mesh_client client;
     mesh_trace trace;
     server.handled++;
+    server.traced += mesh_trace_get(&trace);
+    if (mesh_match(message, "{:event, _, _, _}") == MESH_OK)
+        return mesh_replyf(from, "{:ok, ~o}", mesh_trace_get(&trace));
     if (mesh_match(message, "{:join, ~t, _}", &who) == MESH_OK && mesh_client_read(who, &client) == MESH_OK)
         return mesh_replyf(from, "{:ok, [~b, ~t]}", client.subject, client.claims);
     if (mesh_match(message, "{:request, ~t, ~b, ~t}", &who, &name, &payload) != MESH_OK)
@@ -104,7 +108,7 @@ static struct world *begin_public(mesh_gateway_options o)
     }
     snprintf(server.key_file, sizeof server.key_file, "/tmp/mesh-public-XXXXXX");
     server.key_fd = mkstemp(server.key_file);
-    server.handled = 0;
+    server.handled = server.traced = 0;
     assert_int_equal(write(server.key_fd, SECRET "\n", sizeof SECRET), sizeof SECRET);
     o.size = sizeof o;
     o.public_timeout_ms = o.public_timeout_ms != 0 ? o.public_timeout_ms : ANSWER_MS;
@@ -272,6 +276,27 @@ static int remove_store(void **state)
 }
 
 /* The handler counts its refusals in its state, and a second node reads the store. */
+static void joins_and_pushes_are_sampled_like_requests(void **state)
+{
+    struct world *w = begin_public((mesh_gateway_options){0});
+    const int fd = connect_with(w, token_of(BOB), LOCAL);
+    char url[32];
+    (void)state;
+    joins(w, fd, "lab:Room:1", "'status':'ok'");
+    say(fd, "['1','2','lab:Room:1','say',{}]");
+    hears(w, fd, "'response':false");
+    assert_int_equal(server.traced, 0);
+    snprintf(url, sizeof url, "http://127.0.0.1:%u", mesh_gateway_port(server.gateway)); /* it refuses the spans */
+    const mesh_trace_options options = {.size = sizeof options, .url = url, .one_in = 1};
+    assert_int_equal(mesh_trace_export(w->node, &options, NULL), MESH_OK);
+    joins(w, fd, "lab:Room:2", "'status':'ok'");
+    assert_int_equal(server.traced, 1);
+    say(fd, "['1','3','lab:Room:1','say',{}]");
+    hears(w, fd, "'response':true");
+    close(fd);
+    end_public(w);
+}
+
 static void a_refusal_saves_nothing_for_an_id_without_state(void **state)
 {
     struct world *w = begin_public((mesh_gateway_options){0});
@@ -825,6 +850,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_of_the_private_port_is_served),
+        cmocka_unit_test(joins_and_pushes_are_sampled_like_requests),
         cmocka_unit_test(a_post_is_a_request_in_plain_json),
         cmocka_unit_test_setup_teardown(a_refusal_saves_nothing_for_an_id_without_state, open_store, remove_store),
         cmocka_unit_test_setup_teardown(idempotency_keys_belong_to_a_subject, open_store, remove_store),
