@@ -2,7 +2,7 @@
  *
  * The page's address selects the user and the process: ?user=ada&id=main. The node believes any name, which is only
  * for development. In production, connect to the public port with a token that your application has signed:
- * new Socket("wss://example.com/socket", {params: {token}}). */
+ * new Socket("wss://example.com/socket", {params: () => ({token})}), and renew it in socket.onClose. */
 import {Socket} from "./phoenix.js";
 
 const query = new URLSearchParams(location.search);

@@ -23,15 +23,28 @@ await test("manual: the page of the chat room joins, speaks and hears", async ()
     const code = block("js").replace("127.0.0.1:18094", ROUTES.directly).split('from "phoenix";')[1];
     const run = new Function(
         "{Presence, Socket}",
-        "token",
-        `${code}\nreturn () => (online[0] === "ada" ? lines : []);`,
+        "fetchToken",
+        `return (async () => {${code}\nreturn () => (online[0] === "ada" ? lines : []);})();`,
     );
-    const open = () => run(fromNpm("phoenix"), ada);
+    const open = (...tokens) => run(fromNpm("phoenix"), async () => (tokens.length > 0 ? tokens.shift() : ada));
     const hello = {from: "ada", text: "hello"};
-    const first = open();
+    const first = await open();
     await until("the first page has its line", async () => first().length === 1);
-    const second = open();
+    const second = await open("stale");
     await until("both pages have both lines", async () => first().length === 2 && second().length === 2);
     assert.deepEqual([...first(), ...second()], Array(4).fill(hello));
+
+    let refusals = 0;
+    globalThis.WebSocket = class extends globalThis.WebSocket {
+        constructor(...args) {
+            super(...args);
+            this.on("error", () => refusals++);
+        }
+    };
+    await open("stale", null);
+    const attempts = ["stale", "stale", "stale", "stale"];
+    const last = await open(...attempts);
+    await until("a page that has retried four times has its line", async () => last().length === 3);
+    assert.equal(refusals, 1 + attempts.length, "the page of a user who has logged out does not retry");
 });
 finish();
