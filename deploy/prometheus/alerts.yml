@@ -222,9 +222,12 @@ groups:
           runbook: docs/runbook.md#meshidquarantined
 
       - alert: MeshClientsRefused
+        # A refused page retries every 5 s, while an accepted one keeps its socket.
         expr: |
-          sum by (job, instance) (rate(mesh_public_refused_total[5m])) > 0.1
+          sum by (job, instance) (rate(mesh_public_refused_total[5m])) > 1
           > sum by (job, instance) (rate(mesh_public_identified_total[5m])) / 4
+          unless sum by (job, instance) (rate(mesh_public_refused_total[5m])) * 5
+          <= sum by (job, instance) (mesh_sockets) / 4
         for: 5m
         labels: {severity: critical}
         annotations:

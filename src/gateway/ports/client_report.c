@@ -49,9 +49,13 @@ int client_report_build(struct client_report *report, uint64_t now_ms, mesh_buf 
     LOCAL_ITEMS(limits);
     LOCAL_BUF(subjects);
     LOCAL_BUF(settings);
-    for (size_t i = 0; report->port != NULL && i < PUBLIC_REFUSALS; i++)
-        if (now.refused[i] > then->refused[i])
-            ITEMS_ADD(&refused, "%{reason: ~s, count: ~u}", reasons[i], now.refused[i] - then->refused[i]);
+    uint64_t recent[PUBLIC_REFUSALS];
+    for (size_t i = 0; report->port != NULL && i < PUBLIC_REFUSALS; i++) {
+        recent[i] = now.refused[i] - then->refused[i];
+        if (recent[i] > 0)
+            ITEMS_ADD(&refused, "%{reason: ~s, count: ~u}", reasons[i], recent[i]);
+    }
+    const uint64_t clients = report->port != NULL ? public_port_count_refused(report->port, recent, then->at_ms) : 0;
     for (enum ws_limit limit = 0; limit < WS_LIMITS_COUNT; limit++) /* port scanners never finish a handshake */
         if (now.limits[limit] > then->limits[limit] && !ws_limit_is_routine(limit) && limit != WS_LIMIT_HANDSHAKE)
             ITEMS_ADD(&limits, "%{reason: ~s, count: ~u}", ws_limit_name(limit),
@@ -63,8 +67,8 @@ int client_report_build(struct client_report *report, uint64_t now_ms, mesh_buf 
     return rc ? rc
               : mesh_build(out,
                            "%{sockets: ~u, joins: ~u, span_ms: ~u, opened: ~u, peak: ~u, identified: ~u, refused: ~t, "
-                           "limits: ~t, subjects: ~t, key_problem: ~s, settings: ~t}",
+                           "refused_clients: ~u, limits: ~t, subjects: ~t, key_problem: ~s, settings: ~t}",
                            usage.sockets, usage.joins, now_ms - then->at_ms, now.opened - then->opened, then->peak,
-                           now.identified - then->identified, refused_list, limit_list, mesh_buf_term(&subjects),
-                           (const char *)report->key_problem.text, mesh_buf_term(&settings));
+                           now.identified - then->identified, refused_list, clients, limit_list,
+                           mesh_buf_term(&subjects), (const char *)report->key_problem.text, mesh_buf_term(&settings));
 }

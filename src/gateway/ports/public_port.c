@@ -10,11 +10,15 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/defs/defaults.h"
+#include "base/util/minmax.h"
+#include "base/util/os/os_clock.h"
 #include "base/util/reason.h"
+#include "base/util/siphash.h"
 #include "gateway/ports/address_rule.h"
 #include "gateway/routes/exchange.h"
 
 enum { PUBLIC_HOOK_BYTES = 1 << 20 }; /* more than for a client, since the user does not control a hook's sender */
+enum { PUBLIC_RETRIES_MAX = 40 };     /* of one client in the time of a report: one a second */
 
 static const struct {
     const char *label;
@@ -34,8 +38,16 @@ static const struct {
 
 /* ---- Guards ---- */
 
-static enum public_guard public_port_count(struct public_port *port, enum public_guard guard)
+/* A client is told from others by its token, subject or origin. A chosen collision only hides the one who chose it. */
+static void public_port_note_refused(struct public_port *port, mesh_bytes client)
 {
+    const uint64_t hash = siphash13((struct siphash_key){0, 0}, client.data, client.len);
+    atomic_store_explicit(&port->refused_ms[hash % PUBLIC_REFUSED_CELLS], os_now_ms(), memory_order_relaxed);
+}
+
+static enum public_guard public_port_count(struct public_port *port, enum public_guard guard, mesh_bytes client)
+{
+    public_port_note_refused(port, client);
     atomic_fetch_add_explicit(&port->refused[guard], 1, memory_order_relaxed);
     return guard;
 }
@@ -53,7 +65,7 @@ const char *public_port_allow_origin(struct public_port *port, const char *origi
         if (strcasecmp(port->origins[i], origin) == 0)
             return origin;
     }
-    public_port_count(port, PUBLIC_ORIGIN);
+    public_port_count(port, PUBLIC_ORIGIN, mesh_str(origin));
     return NULL;
 }
 
@@ -72,16 +84,17 @@ enum public_guard public_port_authorize(const struct public_client *client, cons
                                         mesh_bytes id)
 {
     struct public_port *port = client->port;
+    const mesh_bytes subject = client->identity.who.subject;
     const struct exposure *e = exposure_find(port->modules, port->module_count, capability, module);
     if (e != NULL && e->access == EXPOSURE_ANONYMOUS)
         return PUBLIC_PASSED;
-    if (client->identity.who.subject.len == 0 && public_port_takes_tokens(port))
-        return public_port_count(port, PUBLIC_NO_TOKEN);
+    if (subject.len == 0 && public_port_takes_tokens(port))
+        return public_port_count(port, PUBLIC_NO_TOKEN, mesh_str(""));
     if (e == NULL)
-        return public_port_count(port, PUBLIC_MODULE);
+        return public_port_count(port, PUBLIC_MODULE, subject);
     return e->access == EXPOSURE_ANY_TOKEN || public_port_is_listed(client, e, id)
                ? PUBLIC_PASSED
-               : public_port_count(port, PUBLIC_TOPIC);
+               : public_port_count(port, PUBLIC_TOPIC, subject);
 }
 
 /* ---- Clients ---- */
@@ -132,7 +145,7 @@ struct public_client *public_port_identify(struct public_port *port, const char 
     if (token != NULL && token[0] == '\0') {
         if (port->admits_anonymous)
             return public_client_create(port, NULL);
-        public_port_describe(public_port_count(port, PUBLIC_NO_TOKEN), refusal);
+        public_port_describe(public_port_count(port, PUBLIC_NO_TOKEN, mesh_str(token)), refusal);
         return NULL;
     }
     struct jwt verified;
@@ -146,7 +159,7 @@ struct public_client *public_port_identify(struct public_port *port, const char 
         const enum public_guard guard = waiter->outcome == OIDC_CROWDED ? PUBLIC_KEY_WAITERS : PUBLIC_NO_KEYS;
         waiter->key_id = verified.key_id;
         if (waiter->outcome != OIDC_NOT_ASKED)
-            public_port_describe(public_port_count(port, guard), refusal);
+            public_port_describe(public_port_count(port, guard, mesh_str(token)), refusal);
         return NULL;
     }
     if (fault == JWT_VALID && verified.expires_s - time(NULL) > INT64_C(86400) * 365 * PUBLIC_ENDLESS_YEARS)
@@ -155,6 +168,7 @@ struct public_client *public_port_identify(struct public_port *port, const char 
         ws_note_subjects(port->sockets, WS_SUBJECTS_SEEN);
     struct public_client *client = fault == JWT_VALID ? public_client_create(port, &verified) : NULL;
     if (client == NULL) {
+        public_port_note_refused(port, mesh_str(token));
         atomic_fetch_add_explicit(&port->refused_tokens[fault], 1, memory_order_relaxed);
         const bool is_issuer_unused = !public_port_takes_tokens(port) && port->jwt.rules.issuer != NULL;
         refusal_make(refusal, 401, "HTTP_TOKEN",
@@ -177,6 +191,19 @@ void public_port_read_refusals(struct public_port *port, const struct http_serve
         counts[n] = atomic_load_explicit(&port->refused_tokens[f], memory_order_relaxed);
     reasons[n] = "connections", counts[n] = http_rejected_connections(server);
     reasons[n + 1] = "evicted", counts[n + 1] = http_evicted_connections(server);
+}
+
+/* Clients that send the same are told apart only by their pace. Each refusal counts as a client if the cells are
+ * crowded, and for the last two reasons, which precede any token. */
+uint64_t public_port_count_refused(struct public_port *port, const uint64_t counts[PUBLIC_REFUSALS], uint64_t since_ms)
+{
+    uint64_t guarded = 0, cells = 0;
+    for (size_t i = 0; i < PUBLIC_REFUSALS - 2; i++)
+        guarded += counts[i];
+    for (size_t i = 0; guarded > 0 && i < PUBLIC_REFUSED_CELLS; i++)
+        cells += atomic_load_explicit(&port->refused_ms[i], memory_order_relaxed) >= since_ms;
+    const uint64_t clients = cells > PUBLIC_REFUSED_CELLS / 2 ? guarded : max_u64(cells, guarded / PUBLIC_RETRIES_MAX);
+    return clients + counts[PUBLIC_REFUSALS - 2] + counts[PUBLIC_REFUSALS - 1];
 }
 
 void public_port_write_metrics(struct public_port *port, const struct http_server *server, FILE *to)

@@ -29,6 +29,7 @@ enum public_guard {
 };
 
 enum { PUBLIC_ENDLESS_YEARS = 100, PUBLIC_REFUSALS = (int)PUBLIC_PASSED + (int)JWT_VALID + 2 };
+enum { PUBLIC_REFUSED_CELLS = 2048 };
 
 struct public_port {
     struct ws_server *sockets;
@@ -47,7 +48,8 @@ struct public_port {
 
     /* Relaxed counters. */
     _Atomic uint64_t refused[PUBLIC_PASSED], refused_tokens[JWT_VALID], identified;
-    atomic_bool keys_failing;        /* the last attempt to read or fetch them */
+    _Atomic uint64_t refused_ms[PUBLIC_REFUSED_CELLS]; /* the last refusal of a client, by a hash of what it sent */
+    atomic_bool keys_failing;                          /* the last attempt to read or fetch them */
     _Atomic uint64_t endless_tokens; /* accepted, with an expiry more than PUBLIC_ENDLESS_YEARS ahead */
 };
 
@@ -90,6 +92,9 @@ enum public_guard public_port_authorize(const struct public_client *client, cons
 
 /* Describes a guard that has refused. */
 void public_port_describe(enum public_guard guard, struct http_refusal *refusal);
+
+/* Estimates how many clients have got these refusals by reason, which were counted from since_ms (os_now_ms) on. */
+uint64_t public_port_count_refused(struct public_port *port, const uint64_t counts[PUBLIC_REFUSALS], uint64_t since_ms);
 
 /* Read the refusals by reason, and write the mesh_public_* metrics. `server` is the port's HTTP server. */
 void public_port_read_refusals(struct public_port *port, const struct http_server *server,

@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "base/util/minmax.h"
+
 enum {
     RULES_SLOW_STORE_MS = 2000,
     RULES_SLOW_COMMIT_MS = 500, /* a call may wait for two */
@@ -206,9 +208,9 @@ static void rules_name_busiest(mesh_term report, char *text, size_t size)
                  FINDINGS_TEXT(subject), per_s);
 }
 
-/* A port on the internet always refuses a few strangers, so only a share of all its clients counts. */
-static void rules_refusals(struct findings *f, mesh_term report, struct culprit node, uint64_t identified,
-                           uint64_t span_ms)
+/* A port on the internet always refuses a few strangers, so only a share of all its clients counts. A refused page
+ * keeps retrying while an accepted one keeps its socket, so the share is one of clients and not of attempts. */
+static void rules_refusals(struct findings *f, mesh_term report, struct culprit node, uint64_t served, uint64_t span_ms)
 {
     uint64_t total = 0, most = 0, count;
     mesh_bytes reason, commonest = {NULL, 0};
@@ -219,10 +221,12 @@ static void rules_refusals(struct findings *f, mesh_term report, struct culprit 
         if (count > most)
             most = count, commonest = reason;
     }
-    if (total >= RULES_REFUSALS_MIN && total > identified / (RULES_REFUSED_ONE_IN - 1))
+    uint64_t clients = total;
+    (void)mesh_match(report, "%{refused_clients: ~u}", &clients);
+    if (clients >= RULES_REFUSALS_MIN && clients > served / (RULES_REFUSED_ONE_IN - 1))
         findings_add(f, FINDING_CLIENTS_REFUSED, FINDINGS_CAUSE(node, commonest),
-                     "Has refused %s of its public port in the last %s, %" PRIu64 " with the reason \"%.*s\".",
-                     findings_count(total, "client").text, findings_time(span_ms).text, most, FINDINGS_TEXT(commonest));
+                     "Has refused clients of its public port %s in the last %s, %" PRIu64 " with the reason \"%.*s\".",
+                     findings_count(total, "time").text, findings_time(span_ms).text, most, FINDINGS_TEXT(commonest));
 }
 
 static void rules_gateway(struct findings *f, mesh_term report, struct culprit node)
@@ -234,7 +238,7 @@ static void rules_gateway(struct findings *f, mesh_term report, struct culprit n
                    &peak, &identified, &problem) != MESH_OK)
         return;
     rules_name_busiest(report, busiest, sizeof busiest);
-    rules_refusals(f, report, node, identified, span_ms);
+    rules_refusals(f, report, node, max_u64(identified, peak), span_ms);
     if (problem.len > 0)
         findings_add(f, FINDING_TOKEN_KEYS, node, "Cannot renew the keys that verify tokens: %.*s.",
                      FINDINGS_TEXT(problem));

@@ -10,6 +10,7 @@
 #include <mesh/gateway.h>
 
 #include "base/json/convert.h"
+#include "base/util/threads/wait.h"
 #include "support/limits.h"
 #include "unit/gateway/ports/forge.h"
 
@@ -365,6 +366,35 @@ static void a_client_needs_a_valid_token(void **state)
     assert_int_equal(server.handled, 0);
     has_metric(w, "mesh_public_refused_total{reason='algorithm'} 4\n");
     has_metric(w, "mesh_public_refused_total{reason='no_token'} 5\n");
+    end_public(w);
+}
+
+/* Waits for the report that has this many refusals. */
+static void reports_refused(struct world *w, const char *refusals, const char *clients)
+{
+    w->port = mesh_gateway_port(server.gateway);
+    for (int left_ms = ANSWER_MS; left_ms > 0; left_ms -= 20) {
+        if (ask(w, "GET /admin/vitals", LOCAL, "") == 200 && strstr(w->answer, refusals) != NULL)
+            break;
+        wait_ns(20000000);
+    }
+    assert_answer(w, 200, clients);
+    w->port = mesh_gateway_public_port(server.gateway);
+}
+
+static void a_client_that_retries_is_reported_once(void **state)
+{
+    struct world *w = begin_public((mesh_gateway_options){0});
+    char claims[64];
+    (void)state;
+    for (int i = 0; i < 30; i++) {
+        snprintf(claims, sizeof claims, "{'sub':'user%d','exp':1}", i % 3);
+        assert_int_equal(connect_with(w, token_of(claims), LOCAL), -1);
+    }
+    reports_refused(w, "\"count\":30", "'refused_clients':3,");
+    for (int i = 0; i < 170; i++) /* too many for the clients so far */
+        assert_int_equal(connect_with(w, NULL, LOCAL), -1);
+    reports_refused(w, "\"count\":170", "'refused_clients':5,");
     end_public(w);
 }
 
@@ -855,6 +885,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_refusal_saves_nothing_for_an_id_without_state, open_store, remove_store),
         cmocka_unit_test_setup_teardown(idempotency_keys_belong_to_a_subject, open_store, remove_store),
         cmocka_unit_test(a_client_needs_a_valid_token),
+        cmocka_unit_test(a_client_that_retries_is_reported_once),
         cmocka_unit_test(a_token_opens_only_its_topics_of_exposed_modules),
         cmocka_unit_test(anonymous_clients_reach_only_anonymous_modules),
         cmocka_unit_test(only_allowed_origins_are_served),

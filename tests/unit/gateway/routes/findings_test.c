@@ -138,8 +138,12 @@ static const struct example {
      "certificate expired|b@h|Its certificate expired 1 s ago.\n"},
 
     {"vitals", GATEWAY(0, 0, 0, REFUSED(3)), GATEWAY(0, 0, 40, REFUSED(9)), ""},
+    {"vitals", GATEWAY(0, 40, 0, REFUSED(9)), GATEWAY(0, 0, 0, "refused_clients: 4, " REFUSED(99)), ""},
+    {"vitals", GATEWAY(0, 19, 0, "refused_clients: 5, " REFUSED(99)), NULL,
+     "clients refused|a@h|Has refused clients of its public port 100 times in the last 35 s, 99 with the reason "
+     "\"signature\".\n"},
     {"vitals", GATEWAY(0, 0, 39, REFUSED(9)), NULL,
-     "clients refused|a@h|Has refused 10 clients of its public port in the last 35 s, 9 with the reason "
+     "clients refused|a@h|Has refused clients of its public port 10 times in the last 35 s, 9 with the reason "
      "\"signature\".\n"},
     {"vitals", GATEWAY(0, 0, 0, "key_problem: \"junk\""), NULL,
      "token keys|a@h|Cannot renew the keys that verify tokens: junk.\n"},
