@@ -436,7 +436,8 @@ void fetch_saved_keep_transfers(struct runtime *rt, struct actor *a)
     for (struct transfer *t, *next = owned_next(a, NULL); (t = next) != NULL;) {
         next = owned_next(a, t);
         const bool is_current = fetch_saved_is_current(g->rows, t);
-        t->rejections += !is_current && g->permanent_error != NULL;
+        if (!is_current && g->permanent_error != NULL)
+            t->rejections++;
         if (t->record.stream != MESH_FETCH_WHOLE || !transfer_interrupt(t, true) ||
             (!gate_is_stale(g) && !is_current) || t->rejections == FETCH_REJECTIONS_MAX)
             continue;
