@@ -75,7 +75,8 @@ enum spawn_outcome outcome_of_store(int error, mesh_buf *result)
     const char *text = error == MESH_ETIMEOUT || error == MESH_ELOST
                            ? "the change is not confirmed, and may still be saved"
                        : error == MESH_ENOTSAVED ? "the process kept changing; nothing was saved"
-                       : error == MESH_ESYSTEM   ? "the store cannot be read or written; the node's log has the cause"
+                       : error == MESH_ESYSTEM   ? "the store cannot be read or written"
+                       : error == MESH_ECRASHED  ? "the process or its save has failed; the node's log has the cause"
                                                  : NULL;
     return outcome_failed(error, text, result);
 }

@@ -304,6 +304,8 @@ enum spawn_outcome admin_forget(struct functions *f, mesh_term args, mesh_buf *r
         return persistence_forget_stored(f, &p, timeout_ms, rc, result);
     if (rc == MESH_OK && unsaved_has(&f->node->runtime, &(mesh_store_key){p.capability.text, p.module.text, p.id}))
         return outcome_of_store(MESH_ETIMEOUT, result); /* the deletion is only kept for a retry */
+    if (rc == MESH_ECRASHED)
+        return outcome_of_store(rc, result);
     if (rc == MESH_EINVAL)
         return outcome_failed(rc, "processes of this module save no state, or the store cannot delete it", result);
     if (rc == MESH_OK && strcmp(owner, functions_name(f)) == 0)
