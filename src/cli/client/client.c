@@ -409,7 +409,7 @@ static bool client_uses_setting(const struct settings *s, enum setting which)
 }
 
 /* Returns false if the user has named another node, another cookie, or by a flag the way to connect. `dev` is empty
- * if `mesh dev` has no node. A variable such as MESH_COOKIE does not count, because it is set for a whole session. */
+ * if `mesh dev` has stopped. A variable such as MESH_COOKIE does not count, because it is set for a whole session. */
 static bool client_may_mean_dev(const struct settings *s, const struct settings *dev)
 {
     const char *name = settings_name(s), *dev_name = settings_name(dev) != NULL ? settings_name(dev) : DEV_FOLDER_NODE;

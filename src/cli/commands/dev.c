@@ -62,7 +62,7 @@ static int cli_dev_prepare(struct cli_dev *d)
         return code;
     if (d->fresh && !d->node.has_own_store)
         return command_usage_error(&command_dev, "--fresh: deletes only the store in .mesh/, so it excludes --store");
-    if (!dev_folder_lock(&reason))
+    if (!dev_folder_lock(d->node.resolved, &reason))
         return command_fail(&command_dev, "%s", reason.text);
     if (!dev_node_can_listen(&d->node))
         return EXIT_FAILED;
@@ -82,6 +82,7 @@ static int cli_dev_run(struct invocation *in)
     if (code == EXIT_DONE)
         code = dev_loop_run(&d->watch, &d->build, &d->node);
     dev_node_fini(&d->node);
+    dev_folder_remove_settings();
     dev_watch_fini(&d->watch);
     return code;
 }

@@ -15,7 +15,7 @@
 #include "cli/config/config.h"
 
 #define DEV_FOLDER_LOCK DEV_FOLDER "/lock"
-#define DEV_FOLDER_DRAFT DEV_FOLDER_SETTINGS ".tmp"
+#define DEV_FOLDER_DRAFT DEV_FOLDER_SETTINGS ".tmp" /* has the name and the cookie until the first node starts */
 
 static int dev_folder_lock_fd = -1;
 
@@ -37,29 +37,6 @@ static bool dev_folder_write_gitignore(mesh_reason *reason)
     FILE *to = fopen(DEV_FOLDER "/.gitignore", "we");
     const bool written = to != NULL && fputs("*\n", to) >= 0;
     return (to != NULL && fclose(to) == 0 && written) || dev_folder_fail(DEV_FOLDER "/.gitignore", reason);
-}
-
-bool dev_folder_lock(mesh_reason *reason)
-{
-    if (dev_folder_lock_fd >= 0)
-        close(dev_folder_lock_fd);
-    dev_folder_lock_fd = -1;
-    if ((mkdir(DEV_FOLDER, 0700) != 0 && errno != EEXIST) || (mkdir(DEV_FOLDER_STORE, 0700) != 0 && errno != EEXIST))
-        return dev_folder_fail(DEV_FOLDER, reason);
-    const int fd = open(DEV_FOLDER_LOCK, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return dev_folder_fail(DEV_FOLDER_LOCK, reason);
-    if (fcntl(fd, F_SETLK, &(struct flock){.l_type = F_WRLCK}) == 0) {
-        dev_folder_lock_fd = fd;
-        (void)unlink(DEV_FOLDER_SETTINGS);
-        return dev_folder_write_gitignore(reason);
-    }
-    if (errno == EAGAIN || errno == EACCES)
-        reason_fail(reason, "already running in this folder, as process %ld", (long)dev_folder_read_pid(fd));
-    else
-        dev_folder_fail(DEV_FOLDER_LOCK, reason);
-    close(fd);
-    return false;
 }
 
 bool dev_folder_is_locked(void)
@@ -110,7 +87,7 @@ static void dev_folder_put_settings(FILE *to, const struct resolved *r, uint16_t
             dev_folder_put_text(to, paths[i], path);
 }
 
-bool dev_folder_write_settings(const struct resolved *r, uint16_t port, mesh_reason *reason)
+static bool dev_folder_write_draft(const struct resolved *r, uint16_t port, mesh_reason *reason)
 {
     const int fd = open(DEV_FOLDER_DRAFT, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     FILE *to = fd >= 0 ? fdopen(fd, "w") : NULL;
@@ -121,8 +98,44 @@ bool dev_folder_write_settings(const struct resolved *r, uint16_t port, mesh_rea
         return false;
     }
     dev_folder_put_settings(to, r, port);
-    return (fclose(to) == 0 && rename(DEV_FOLDER_DRAFT, DEV_FOLDER_SETTINGS) == 0) ||
-           dev_folder_fail(DEV_FOLDER_SETTINGS, reason);
+    return fclose(to) == 0 || dev_folder_fail(DEV_FOLDER_SETTINGS, reason);
+}
+
+bool dev_folder_write_settings(const struct resolved *r, uint16_t port, mesh_reason *reason)
+{
+    return dev_folder_write_draft(r, port, reason) &&
+           (rename(DEV_FOLDER_DRAFT, DEV_FOLDER_SETTINGS) == 0 || dev_folder_fail(DEV_FOLDER_SETTINGS, reason));
+}
+
+bool dev_folder_lock(const struct resolved *r, mesh_reason *reason)
+{
+    if (dev_folder_lock_fd >= 0)
+        close(dev_folder_lock_fd);
+    dev_folder_lock_fd = -1;
+    if ((mkdir(DEV_FOLDER, 0700) != 0 && errno != EEXIST) || (mkdir(DEV_FOLDER_STORE, 0700) != 0 && errno != EEXIST))
+        return dev_folder_fail(DEV_FOLDER, reason);
+    const int fd = open(DEV_FOLDER_LOCK, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return dev_folder_fail(DEV_FOLDER_LOCK, reason);
+    if (fcntl(fd, F_SETLK, &(struct flock){.l_type = F_WRLCK}) == 0) {
+        dev_folder_lock_fd = fd;
+        (void)unlink(DEV_FOLDER_SETTINGS);
+        return dev_folder_write_gitignore(reason) && dev_folder_write_draft(r, 0, reason);
+    }
+    if (errno == EAGAIN || errno == EACCES)
+        reason_fail(reason, "already running in this folder, as process %ld", (long)dev_folder_read_pid(fd));
+    else
+        dev_folder_fail(DEV_FOLDER_LOCK, reason);
+    close(fd);
+    return false;
+}
+
+void dev_folder_remove_settings(void)
+{
+    if (!dev_folder_is_locked())
+        return;
+    (void)unlink(DEV_FOLDER_SETTINGS);
+    (void)unlink(DEV_FOLDER_DRAFT);
 }
 
 /* Another user's folder, as in /tmp, must not redirect this user's commands. The owner of the process decides, because
@@ -143,13 +156,18 @@ enum dev_folder_state dev_folder_find(struct settings *s)
 {
     enum dev_folder_state state = DEV_FOLDER_ABSENT;
     char path[PATH_MAX];
-    if (getcwd(path, PATH_MAX - sizeof "/" DEV_FOLDER_SETTINGS) == NULL)
+    if (getcwd(path, PATH_MAX - sizeof "/" DEV_FOLDER_DRAFT) == NULL)
         return state;
     for (char *end = path + strlen(path); end != NULL; end = strrchr(path, '/')) {
         memcpy(end, "/" DEV_FOLDER_LOCK, sizeof "/" DEV_FOLDER_LOCK);
         if (dev_folder_is_active(path)) {
             memcpy(end, "/" DEV_FOLDER_SETTINGS, sizeof "/" DEV_FOLDER_SETTINGS);
-            return config_read(s, path, &(mesh_reason){""}) ? DEV_FOLDER_SERVING : DEV_FOLDER_STARTING;
+            if (config_read(s, path, &(mesh_reason){""}))
+                return DEV_FOLDER_SERVING;
+            settings_fini(s);
+            memcpy(end, "/" DEV_FOLDER_DRAFT, sizeof "/" DEV_FOLDER_DRAFT);
+            (void)config_read(s, path, &(mesh_reason){""});
+            return DEV_FOLDER_STARTING;
         }
         if (access(path, R_OK) == 0)
             state = DEV_FOLDER_STOPPED;

@@ -13,8 +13,9 @@
 #define DEV_FOLDER_STORE DEV_FOLDER "/store"
 #define DEV_FOLDER_DATABASE DEV_FOLDER_STORE "/dev.db"
 
-/* Creates the folder in the working directory if necessary, and locks it until the program ends or calls this again. */
-bool dev_folder_lock(mesh_reason *reason);
+/* Creates the folder in the working directory if necessary, and locks it until the program ends or calls this again.
+ * From then on, commands know the name and the cookie in `r`. */
+bool dev_folder_lock(const struct resolved *r, mesh_reason *reason);
 
 /* Returns false if the locked file has been deleted or replaced, as by `git clean`. */
 bool dev_folder_is_locked(void);
@@ -26,10 +27,13 @@ bool dev_folder_clear(const char *folder, mesh_reason *reason);
  * node listens there without epmd. Requires the lock. */
 bool dev_folder_write_settings(const struct resolved *r, uint16_t port, mesh_reason *reason);
 
+/* Deletes the files that have the cookie, if this program has the lock. */
+void dev_folder_remove_settings(void);
+
 enum dev_folder_state { DEV_FOLDER_ABSENT, DEV_FOLDER_STOPPED, DEV_FOLDER_STARTING, DEV_FOLDER_SERVING };
 
-/* Looks for a `mesh dev` of this user in the working directory and above it. If that is serving, reads the settings
- * that reach its node into the empty `s`. The `mesh dev` itself must not call this: it would lose its lock. */
+/* Looks for a `mesh dev` of this user in the working directory and above it. If that is running, reads the settings
+ * of its node into the empty `s`. The `mesh dev` itself must not call this: it would lose its lock. */
 enum dev_folder_state dev_folder_find(struct settings *s);
 
 #endif

@@ -349,7 +349,7 @@ static bool dev_loop_recover(struct dev_loop *l, mesh_reason *reason)
     dev_say("files in " DEV_FOLDER "/ were deleted; starting again with %s store",
             dev_loop_has_lost_store(l) ? "an empty" : "the same");
     l->restart_ms = 0;
-    if (!dev_folder_lock(reason))
+    if (!dev_folder_lock(l->node->resolved, reason))
         return false;
     (void)dev_watch_scan(l->watch);
     dev_loop_build(l);
@@ -416,8 +416,6 @@ int dev_loop_run(struct dev_watch *watch, struct dev_build *build, struct dev_no
             dev_loop_act(&l, !sources_differ && !modules_differ);
     }
     dev_node_stop(node);
-    if (dev_folder_is_locked())
-        (void)unlink(DEV_FOLDER_SETTINGS);
     dev_libraries_clear(&l.libraries);
     dev_words_clear(&l.modules);
     dev_words_clear(&l.loaded);

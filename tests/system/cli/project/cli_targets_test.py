@@ -134,6 +134,14 @@ def prefers_the_dev_node() -> None:
         assert "mesh dev of this folder is not running" in mesh("nodes", *flags, code=2, HOME="/nonexistent").stderr
 
 
+def waits_for_a_dev_without_a_node() -> None:
+    """The other node has the same cookie."""
+    with serving("the build failed", "dev", "--config", "cookie.yml", "--build", "false"):
+        assert "has not started its node" in mesh("forget", *PROCESS.split(), "--config", "cookie.yml", code=1).stderr
+        assert target("--node", OTHER) == OTHER
+    assert not list(Path(".mesh").glob("dev.yml*"))
+
+
 def call_from_a_shell(file: str, *flags: str) -> None:
     """The shell serves nothing, and its first line finds the cluster."""
     cast = 'Mesh.cast(%Mesh.Request{module: Fund, id: "main", payload: :read, capability: :fund})'
@@ -172,4 +180,5 @@ with temporary_folder() as folder:
     flags = f"--name={OTHER}", "--module=./fund.so", f"--store={folder}/other.db", "--spin-us=0"
     with serving("listening", "epmd"), serving("is ready", "run", "--config", "mesh.yml", *flags):
         prefers_the_dev_node()
+        waits_for_a_dev_without_a_node()
         works_with_the_file_of_the_tutorial()
