@@ -409,9 +409,10 @@ static bool client_uses_setting(const struct settings *s, enum setting which)
 }
 
 /* Returns false if the user has named another node, another cookie, or by a flag the way to connect. `dev` is empty
- * if `mesh dev` has stopped. A variable such as MESH_COOKIE does not count, because it is set for a whole session. */
-static bool client_may_mean_dev(const struct settings *s, const struct settings *dev)
+ * if `mesh dev` has stopped. MESH_COOKIE alone does not count, because it is set for a whole session. */
+static bool client_may_mean_dev(const struct resolved *r, const struct settings *dev)
 {
+    const struct settings *s = &r->settings;
     const char *name = settings_name(s), *dev_name = settings_name(dev) != NULL ? settings_name(dev) : DEV_FOLDER_NODE;
     const char *cookie = settings_text(s, SETTING_COOKIE), *file = settings_text(s, SETTING_COOKIE_FILE);
     const enum setting_origin origin = s->values[file != NULL ? SETTING_COOKIE_FILE : SETTING_COOKIE].origin;
@@ -424,7 +425,7 @@ static bool client_may_mean_dev(const struct settings *s, const struct settings 
         return false;
     if (file != NULL && cookie_read(file, in_file, &(mesh_reason){""}))
         cookie = in_file;
-    return origin == FROM_DEFAULT || origin == FROM_VARIABLE ||
+    return (origin != FROM_FLAG && !r->file_has_cookie) ||
            (cookie != NULL && bytes_equal_text(mesh_str(settings_text(dev, SETTING_COOKIE)), cookie));
 }
 
@@ -440,10 +441,11 @@ static int client_choose_node(struct client *c)
         return EXIT_USAGE;
     settings_init(&dev);
     const enum dev_folder_state state = dev_folder_find(&dev);
-    const bool means_dev = state != DEV_FOLDER_ABSENT && client_may_mean_dev(&r->settings, &dev);
+    const bool means_dev = state != DEV_FOLDER_ABSENT && client_may_mean_dev(r, &dev);
     if (means_dev && state == DEV_FOLDER_SERVING) {
         settings_fini(&r->settings);
         settings_merge(&r->settings, &dev);
+        r->file = DEV_FOLDER_SETTINGS; /* for errors */
     }
     settings_fini(&dev);
     if (means_dev && state == DEV_FOLDER_STARTING)

@@ -72,6 +72,7 @@ static bool resolve_read(struct resolved *r, const struct command *command, cons
     settings_init(&lower);
     lower.defers_variables = r->uses != NULL;
     const bool ok = file != NULL ? config_read(&lower, file, &reason) : env_read(&lower, &reason);
+    r->file_has_cookie = file != NULL && settings_group_is_given(&lower, SETTING_COOKIE);
     if (ok)
         settings_merge(&r->settings, &lower);
     else if (file != NULL)

@@ -18,6 +18,7 @@ struct resolved {
      * depend on flags, variables and files that only a node has, so they keep their defaults. */
     bool (*uses)(const struct settings *s, enum setting which);
     bool has_unused_store; /* the file or the environment has a store that `uses` has left out */
+    bool file_has_cookie;  /* even if a flag or a variable overrides it */
 };
 
 /* resolved_fini frees the settings and wipes the cookie and tokens. */

@@ -292,7 +292,7 @@ bool settings_add_capability(struct settings *s, struct capability_setting *c, m
 
 /* ---- Merging ---- */
 
-static bool settings_group_is_given(const struct settings *s, enum setting which)
+bool settings_group_is_given(const struct settings *s, enum setting which)
 {
     unsigned group = setting_defs[which].group;
     bool given = s->values[which].origin != FROM_DEFAULT;

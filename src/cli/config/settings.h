@@ -82,6 +82,9 @@ uint32_t settings_u32(const struct settings *s, enum setting which); /* for a se
 const char *settings_name(const struct settings *s);                 /* name or sname */
 bool settings_on(const struct settings *s, enum setting which);
 
+/* Returns whether the setting has been given, or an alternative to it, such as cookie-file for cookie. */
+bool settings_group_is_given(const struct settings *s, enum setting which);
+
 /* Returns the first active setting that requires a node name, such as a discovery strategy, or SETTING_COUNT. */
 enum setting settings_find_cluster_only(const struct settings *s);
 

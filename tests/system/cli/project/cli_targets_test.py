@@ -128,7 +128,11 @@ def prefers_the_dev_node() -> None:
         Path("cookie.yml").write_text("cookie-file: ~/.erlang.cookie\n")
         assert target("--node", OTHER) == target(MESH_NAME=OTHER) == target("--config", "named.yml") == OTHER
         assert target("--cookie", "other") == target("--config", "cookie.yml") == OTHER
+        assert target("--config", "cookie.yml", MESH_COOKIE="other") == OTHER
         assert target("--epmd-port", os.environ["ERL_EPMD_PORT"]) == OTHER
+        with Path(".mesh/dev.yml").open("a") as settings:
+            settings.write("tls-cert: lone.pem\n")
+        assert mesh("nodes", code=2).stderr.startswith(".mesh/dev.yml:")
     assert target() == OTHER
     for flags in (), ("--config", "mesh.yml"), ("--node", name):
         assert "mesh dev of this folder is not running" in mesh("nodes", *flags, code=2, HOME="/nonexistent").stderr
