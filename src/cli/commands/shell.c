@@ -433,19 +433,21 @@ static bool cli_shell_is_unequal(mesh_node *node, const struct settings *s, cons
                                            s->values[SETTING_CAPABILITIES].origin == FROM_FILE));
 }
 
-/* Joins the cluster. A shell that has a node's file but not its store or modules must not take that node's ids, so
- * *serves may become false. A script waits for a first peer, or its first lines would find none. */
+/* Joins the cluster. A shell that has a node's file but not its store or modules must not take the ids of its
+ * peers, so *serves may become false. A script waits for a first peer, or its first lines would find none. */
 static int cli_shell_join(mesh_node *node, const struct resolved *r, bool must_serve, bool *serves)
 {
     const struct settings *s = &r->settings;
     const uint32_t others = settings_u32(s, SETTING_WAIT_FOR);
-    const bool may_decline = *serves && !must_serve && s->capability_count > 0 && !settings_text(s, SETTING_STORE);
+    const bool seeks_peers = settings_find_cluster_only(s) != SETTING_COUNT;
+    const bool may_decline =
+        seeks_peers && *serves && !must_serve && s->capability_count > 0 && !settings_text(s, SETTING_STORE);
     const int code = start_join(node, r, &command_shell);
     if (code != EXIT_DONE)
         return code;
     if (others > 0)
         (void)mesh_wait_for(node, others + 1, MESH_NEVER);
-    else if (settings_find_cluster_only(s) != SETTING_COUNT && (may_decline || !terminal_is(stdin)))
+    else if (may_decline || (seeks_peers && !terminal_is(stdin)))
         (void)mesh_wait_for(node, 2, CLI_SHELL_PEER_MS);
     for (size_t i = 0; may_decline && *serves && i < s->capability_count; i++)
         *serves = !r->has_unused_store && !cli_shell_is_unequal(node, s, s->capabilities[i].name);

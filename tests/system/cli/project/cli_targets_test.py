@@ -154,6 +154,11 @@ def call_from_a_shell(file: str, *flags: str) -> None:
     assert done.stdout == ':ok\n[:"a@127.0.0.1"]\n' and "serves no configured capability" in done.stderr, done
 
 
+def serves_in_a_lone_shell() -> None:
+    Path("lone.yml").write_text("name: lone@127.0.0.1\ncapabilities: [lone]\nstore: lone.db\n")
+    assert mesh("shell", "--config", "lone.yml", script="Mesh.nodes_for(:lone)\n").stdout == '[:"lone@127.0.0.1"]\n'
+
+
 def works_with_the_file_of_the_tutorial() -> None:
     name = "a@127.0.0.1"
     with dev("--config", "cluster.yml", "--name", name, "--store", f"{folder}/a.db") as log:
@@ -185,4 +190,5 @@ with temporary_folder() as folder:
     with serving("listening", "epmd"), serving("is ready", "run", "--config", "mesh.yml", *flags):
         prefers_the_dev_node()
         waits_for_a_dev_without_a_node()
+        serves_in_a_lone_shell()
         works_with_the_file_of_the_tutorial()
