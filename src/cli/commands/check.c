@@ -27,7 +27,8 @@ struct cli_types {
 };
 
 static const struct flag cli_types_flags[] = {
-    {"store", "FILE", "a store, a backup or a postgresql:// URL", FLAG_FIELD(struct cli_types, transfer.options.store)},
+    {"store", "FILE", "a store, a backup or a postgresql:// URL (default: the store in --config)",
+     FLAG_FIELD(struct cli_types, transfer.options.store)},
     {"module", "NAME", "check only this module", FLAG_FIELD(struct cli_types, modules)},
     {"strict", NULL, "also fail for a harmful difference behind a conversion", FLAG_FIELD(struct cli_types, strict)},
     {"ignore", "PATH", "excuse the difference with this path, which is converted or never saved",
@@ -86,10 +87,30 @@ static bool cli_types_print(mesh_term differences, mesh_term data, mesh_term acc
     return is_partial;
 }
 
+static bool cli_types_uses_setting(const struct settings *s, enum setting which)
+{
+    (void)s;
+    return which == SETTING_STORE;
+}
+
+/* Selects the store that a node with the file of --config would open. */
+static int cli_types_read_config(struct client *c, const char **store)
+{
+    c->resolved.uses = cli_types_uses_setting;
+    const int code = resolve_sources(&c->resolved, c->command);
+    *store = settings_text(&c->resolved.settings, SETTING_STORE);
+    if (code == EXIT_DONE && *store == NULL)
+        (void)client_fail(c, "the file names no store, so no saved data is checked; name one with --store");
+    return code;
+}
+
 static int cli_types_run(struct invocation *in)
 {
     struct cli_types *o = in->options;
     struct client *c = in->client;
+    if (c->resolved.file != NULL && o->transfer.options.store == NULL && in->words[1] == NULL &&
+        cli_types_read_config(c, &o->transfer.options.store) != EXIT_DONE)
+        return EXIT_USAGE;
     const char *store = o->transfer.options.store;
     const mesh_check_options options = {sizeof options, in->words[0], in->words[1], store,
                                         o->modules,     o->accept,    o->force,     cli_types_on_progress,
@@ -100,8 +121,8 @@ static int cli_types_run(struct invocation *in)
     LOCAL_BUF(report);
     if (store != NULL && options.old_file != NULL)
         return command_usage_error(c->command, "expected either OLD.so or --store");
-    if (o->accept[0] == NULL && (c->node_name != NULL || c->resolved.file != NULL))
-        return command_usage_error(c->command, "--node and --config are only for --accept: name a store with --store");
+    if (o->accept[0] == NULL && c->node_name != NULL)
+        return command_usage_error(c->command, "--node is only for --accept: name a store with --store");
     for (const char **name = o->modules; *name != NULL; name++)
         if (secrets_is_private_url(*name))
             return command_bad_value(c->command, *name, "--module: expected a name");

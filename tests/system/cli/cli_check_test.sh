@@ -176,6 +176,13 @@ run 1 check "$till_1" "$dir/old.jsonl"
 run 1 check "$till_1" --module Meter
 run 2 check "$till_1" "$till_2" --store "$store"
 run 2 check "$till_1" --accept state
+run 2 check "$till_1" --node a@127.0.0.1
+echo 'capabilities: [shop]' >"$dir/node.yml"
+run 0 check "$till_1" --config "$dir/node.yml"
+has_error 'names no store'
+echo "store: $dir/absent.db" >>"$dir/node.yml"
+run 1 check "$till_1" --config "$dir/node.yml"
+has_error 'absent\.db'
 
 # ---- Differences behind a conversion, and ignored ones ----
 set -- "$till_2" "$till_1" --ignore tables.sales.key --ignore tables.notes.value --ignore 'Till tables.drafts' \

@@ -105,7 +105,10 @@ def try_every_command(file: str, node: str) -> None:
     wait_until(lambda: attempt("tables").returncode == 0)  # until the node has measured its store
     for command, arguments in COMMANDS.items():
         words = [word.replace("NODE", node) for word in arguments.split(" ") if word]
-        if "\n  --config " in mesh(command, "--help").stdout and command != "check":  # there it requires --accept
+        if command == "check":  # a variable overrides the file's store, as for a node
+            done = mesh(command, *words, "--config", file, MESH_STORE=f"{folder}/other.db")
+            assert "The store has no data" in done.stdout, done
+        elif "\n  --config " in mesh(command, "--help").stdout:
             done = mesh(command, *words, "--config", file)
         else:
             done = mesh(command, *words, MESH_CONFIG=file)
