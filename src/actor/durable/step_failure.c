@@ -29,6 +29,7 @@
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/runtime.h"
 #include "actor/state/state.h"
 #include "base/util/clock.h"
@@ -40,6 +41,7 @@ struct step_failure {
     int reply_error;              /* replaces the replies that the step has made */
     struct process_ending ending; /* of the activation */
     struct undo_refusal refusal;  /* of a bad value */
+    bool rolls_back;              /* that value is the reason of mesh_roll_back */
     struct gate_list output;      /* of the step, which is discarded last */
     uint8_t space[MESSAGE_INLINE];
 };
@@ -136,8 +138,8 @@ static void step_describe_error(struct step *s, struct step_failure *f)
 static void step_describe_bad_value(struct step *s, struct step_failure *f)
 {
     s->reason = (mesh_term){0};
-    const char *reason = s->coroutine->self.requests.roll_back ? "rolled_back" : mesh_error_name(f->error);
-    f->ending.reason = process_atom_term(reason, f->space);
+    f->rolls_back = s->coroutine->self.requests.roll_back;
+    f->ending.reason = process_atom_term(f->rolls_back ? "rolled_back" : mesh_error_name(f->error), f->space);
     f->message = NULL; /* undo_refuse has consumed it */
 }
 
@@ -228,6 +230,24 @@ static void step_end_attempt(struct step *s, struct message *m)
         message_unref(c->self.runtime, c->worker, m);
 }
 
+/* Lets the next activation begin at once, where that is useful. Returns whether it inherits the rows. It has the same
+ * memory for its state, so only a roll-back insists while a task may write there. */
+static bool step_plan_restart(struct step *s, enum step_cause cause, struct step_failure *f)
+{
+    struct coroutine *c = s->coroutine;
+    const struct gate *g = s->gate;
+    if (!f->rolls_back && state_pins_has(g->runtime, actor_state(c->self.actor)))
+        return false;
+    /* If a refusal ends a process that was running, or should be, restore sets the timers and subscriptions again. */
+    if (cause == STEP_BAD_VALUE && g->hash != 0 && (g->has_snapshot || g->class->module->ops.awake)) {
+        f->ending.cause = ENDING_ROLL_BACK;
+        (void)process_wake_next(c, MESSAGE_WAKE, (mesh_term){0});
+    }
+    /* That signal is a POSTS_RETRY for no queue, so the next activation begins dormant. */
+    return cause == STEP_FAILED_ATTEMPT && f->ending.cause == ENDING_FAILED_ATTEMPT && rows_are_many(g->rows) &&
+           process_wake_next(c, MESSAGE_POSTS, (mesh_term){0});
+}
+
 __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_cause cause, struct message *m, int error)
 {
     struct coroutine *c = s->coroutine;
@@ -257,15 +277,7 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
     if (cause != STEP_FATAL_SIGNAL)
         step_end_attempt(s, f.message);
     step_set_phase(s, STEP_CLOSED);
-    /* If a refusal ends a process that was running, or should be, restore sets the timers and subscriptions again at
-     * once. */
-    if (cause == STEP_BAD_VALUE && s->gate->hash != 0 && (s->gate->has_snapshot || s->gate->class->module->ops.awake)) {
-        f.ending.cause = ENDING_ROLL_BACK;
-        (void)process_wake_next(c, MESSAGE_WAKE, (mesh_term){0});
-    }
-    /* That signal is a POSTS_RETRY for no queue, so the next activation begins dormant. */
-    const bool passes_rows = f.ending.cause == ENDING_FAILED_ATTEMPT && cause == STEP_FAILED_ATTEMPT &&
-                             rows_are_many(s->gate->rows) && process_wake_next(c, MESSAGE_POSTS, (mesh_term){0});
+    const bool passes_rows = step_plan_restart(s, cause, &f);
 
     gate_hold(s->gate);
     const enum fate fate = rule->ends_activation ? process_end(c, &f.ending) : ACTOR_KEPT;
