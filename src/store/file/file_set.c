@@ -3,6 +3,7 @@
 #include "store/file/file_set.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/util/alloc.h"
 #include "store/file/database/database.h"
@@ -140,7 +141,7 @@ static int file_set_read_database(struct file_database *d, const char *path, boo
         d->in_main = file_set_read_row(image, d->store_page);
     d->is_unfinished = image_read(image, d->store_page, head) == VFS_PAGE_UNFINISHED;
     image->skips_wal = false;
-    if (file_set_may_drop_last_commit(d) && !wal_assume_torn(image->wal, &image->frames))
+    if (file_set_may_drop_last_commit(d) && !wal_revise_index(image->wal, &image->frames, false))
         return store_explain(why, "%s-wal: out of memory", image->path);
     d->row = image->frames.count > 0 ? file_set_read_row(image, d->store_page) : d->in_main;
     d->fault = file_set_find_fault(d, is_table);
@@ -204,7 +205,23 @@ static bool file_set_wal_lacks_row(const struct file_set *set)
            wal_count_up_to(frames, SQLITE_STORE_PAGE) == wal_count_up_to(frames, SQLITE_STORE_PAGE - 1);
 }
 
-static void file_set_read_commits(struct file_set *set)
+/* Whether the frames that SQLite would drop have a commit beyond the one after `newest`, which alone can be torn.
+ * Damage that erases the end of a commit leaves no other trace. Each commit takes a frame, which bounds its number. */
+static bool file_set_drops_commits(const struct image *image, uint64_t newest)
+{
+    uint8_t frame[WAL_FRAME_BYTES + VFS_PAGE_BYTES];
+    struct btree_page page;
+    struct btree_cell cell;
+    off_t offset = (off_t)image->frames.damage_offset;
+    for (uint64_t highest = newest + 1; pread(fileno(image->wal), frame, sizeof frame, offset) == sizeof frame;
+         highest++, offset += (off_t)sizeof frame)
+        if (btree_read_page(frame + WAL_FRAME_BYTES, &page) && !page.is_index && page.cell_count > 0 &&
+            btree_read_cell(&page, page.cell_count - 1, &cell) && cell.rowid > newest + 1 && cell.rowid <= highest)
+            return true;
+    return false;
+}
+
+static int file_set_read_commits(struct file_set *set, store_reason *why)
 {
     struct file_database *d = &set->journal;
     const struct file_end last = file_set_find_end(&d->image, true);
@@ -222,6 +239,13 @@ static void file_set_read_commits(struct file_set *set)
         d->fault = FILE_WAL_OLDER;
     if (d->fault == FILE_CONSISTENT && set->needs_wal && file_set_wal_lacks_row(set))
         d->fault = FILE_WAL_UNRELATED;
+    if (d->fault != FILE_CONSISTENT || newest == 0 || !d->image.frames.has_head ||
+        !file_set_drops_commits(&d->image, newest))
+        return MESH_OK;
+    d->fault = FILE_WAL_DAMAGED;
+    return wal_revise_index(d->image.wal, &d->image.frames, true)
+               ? MESH_OK
+               : store_explain(why, "%s-wal: out of memory", d->image.path);
 }
 
 /* ---- Opening ---- */
@@ -236,12 +260,12 @@ int file_set_open(const char *path, struct file_set **result, store_reason *why)
         journal_report_open(journal, why);
     if (error == MESH_OK)
         error = file_set_read_database(&set->table, path, true, why);
+    if (error == MESH_OK && !set->journal.is_blank && !set->journal.is_in_transaction)
+        error = file_set_read_commits(set, why);
     if (error) {
         file_set_close(set);
         return error;
     }
-    if (!set->journal.is_blank && !set->journal.is_in_transaction)
-        file_set_read_commits(set);
     *result = set;
     return MESH_OK;
 }

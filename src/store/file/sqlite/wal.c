@@ -12,7 +12,7 @@
 #include "base/util/load.h"
 #include "store/file/sqlite/vfs.h"
 
-enum { WAL_HEAD_BYTES = 32, WAL_FRAME_BYTES = 24, WAL_PAGE_MAX_BYTES = 65536 };
+enum { WAL_HEAD_BYTES = 32, WAL_PAGE_MAX_BYTES = 65536, WAL_SECTOR_BYTES = 512 };
 
 struct wal_sum {
     uint32_t a, b;
@@ -156,9 +156,28 @@ static bool wal_has_one_wrong_bit(const struct wal_walk *w, bool *in_commit_fiel
     return found || *in_commit_field || wal_is_bit(difference, first);
 }
 
+/* Whether the header of the last frame read ends a commit, whatever its checksum is. If a sector begins at its salts, a
+ * torn write can leave the commit field of an older frame in front of them. */
+static bool wal_marks_commit(const struct wal_walk *w, bool ours)
+{
+    const long salts_offset = ftell(w->file) - (long)(WAL_FRAME_BYTES + w->page_bytes) + 8;
+    return ours && load_be32(w->frame + 4) != 0 && salts_offset % WAL_SECTOR_BYTES != 0;
+}
+
+/* Whether the last frame read is preallocated, or from an earlier use of the file. Each use increments the first salt
+ * and the header's checkpoint number. */
+static bool wal_is_unused(const struct wal_walk *w)
+{
+    const uint32_t age = load_be32(w->salts) - load_be32(w->frame + 8);
+    if (load_be64(w->frame + 8) == 0)
+        return memcmp(w->frame, w->frame + 1, WAL_FRAME_BYTES + w->page_bytes - 1) == 0;
+    return age > 0 && age <= load_be32(w->head + 12);
+}
+
 /* A commit interrupted by a power cut may lack any of its frames, so one commit that ends at or after the invalid frame
- * is no evidence of damage. Two are, and so is one with a single flipped bit. A flipped bit without a commit is not: a
- * kill can leave a new frame header in front of an older, nearly identical page. */
+ * is no evidence of damage. Two are, and so is one with a single flipped bit, or with a write behind it, which began
+ * after its sync. A flipped bit without a commit is not: a kill can leave a new frame header in front of an older,
+ * nearly identical page. */
 static void wal_check(FILE *file, struct wal_index *index)
 {
     struct wal_walk *w = must_calloc(1, sizeof *w);
@@ -169,9 +188,12 @@ static void wal_check(FILE *file, struct wal_index *index)
     } else if (wal_find_damage(w, &index->damage_offset, &ends)) {
         const bool has_wrong_bit = wal_has_one_wrong_bit(w, &in_commit_field);
         unsigned commits = ends;
-        for (enum wal_kind kind = WAL_PAGE; kind != WAL_END && commits < 2; commits += kind == WAL_COMMIT)
-            kind = wal_next(w, &ours);
-        index->may_be_torn = commits < 2 && has_wrong_bit && (commits > 0 || in_commit_field);
+        bool has_ended = wal_marks_commit(w, ends), is_followed = false;
+        for (enum wal_kind kind; commits < 2 && (kind = wal_next(w, &ours)) != WAL_END; commits += kind == WAL_COMMIT) {
+            is_followed = is_followed || (has_ended && !wal_is_unused(w));
+            has_ended = has_ended || wal_marks_commit(w, ours);
+        }
+        index->may_be_torn = commits < 2 && (is_followed || (has_wrong_bit && (commits > 0 || in_commit_field)));
         index->is_damaged = commits >= 2 || index->may_be_torn;
     }
     free(w);
@@ -234,9 +256,10 @@ bool wal_read_index(FILE *file, struct wal_index *index)
     return wal_fill_index(file, index);
 }
 
-bool wal_assume_torn(FILE *file, struct wal_index *index)
+bool wal_revise_index(FILE *file, struct wal_index *index, bool is_damaged)
 {
-    index->is_damaged = index->may_be_torn = false;
+    index->is_damaged = is_damaged;
+    index->may_be_torn = false;
     index->count = 0;
     return wal_fill_index(file, index);
 }

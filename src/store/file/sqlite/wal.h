@@ -13,6 +13,8 @@
 #include <stdint.h>
 #include <stdio.h>
 
+enum { WAL_FRAME_BYTES = 24 }; /* of the header in front of each page */
+
 struct wal_frame {
     uint32_t page;
     bool is_valid;
@@ -24,21 +26,21 @@ struct wal_index {
     size_t count, capacity;
     bool has_head;
     /* The header or the frame at damage_offset is invalid in a way that an interrupted write cannot explain: a complete
-     * commit has one flipped bit, or complete commits follow it. */
+     * commit has one flipped bit, or another commit follows it. */
     bool is_damaged;
-    /* The only evidence of damage is a flipped bit in the last commit. A lost write can change the checksum in the same
-     * way, especially one that changes only a few small counters, because SQLite's checksum is linear. */
+    /* A crash can imitate the evidence of damage. A lost write can change the linear checksum as a flipped bit does.
+     * And unless the file is emptied after an interrupted commit, its frames may lie behind a later, torn one. */
     bool may_be_torn;
-    uint64_t damage_offset;
+    uint64_t damage_offset; /* of the first invalid frame, even if the file is not damaged */
 };
 
 /* Lists the frames of the commits that SQLite would recover. In a damaged file it lists all frames that belong to the
  * file's header, and the caller must verify the data by other means. Returns false if memory is exhausted. */
 bool wal_read_index(FILE *file, struct wal_index *index);
 
-/* Lists the frames again, as SQLite would recover them, and clears is_damaged. For a caller that detects the loss of
- * the last commit by other means. Returns false if memory is exhausted. */
-bool wal_assume_torn(FILE *file, struct wal_index *index);
+/* Sets is_damaged, and lists the frames again. For a caller that detects the loss of commits by other means. Returns
+ * false if memory is exhausted. */
+bool wal_revise_index(FILE *file, struct wal_index *index, bool is_damaged);
 
 /* Returns the number of frames of the pages up to and including `page`. */
 size_t wal_count_up_to(const struct wal_index *index, uint32_t page);

@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "store/file/file.h"
 #include "store/file/journal.h"
 #include "store/file/sqlite/sqlite.h"
 #include "store/file/sqlite/vfs.h"
@@ -571,6 +572,128 @@ static void rescue_recovers_the_commits_after_a_zeroed_header(void **state)
     assert_int_equal(rescue(), 0);
 }
 
+/* ---- Damage near the end of the journal ---- */
+
+enum { WAL_FRAME = 24 + VFS_PAGE_BYTES, LAST_SAVES = 8 };
+
+/* Leaves the files of a store that was killed after saving a state of this size several times. Sets ends[n] to the
+ * size of the journal's -wal file after n + 1 saves. */
+static void make_killed_store(size_t state_bytes, long ends[LAST_SAVES])
+{
+    static char value[3 * VFS_PAGE_BYTES];
+    const struct store_row row = {.part = STORE_STATE, .value = {memset(value, 'x', state_bytes), state_bytes}};
+    struct store *store;
+    file_idle_ms = LONG_MS; /* no merge changes the files while they are copied */
+    assert_int_equal(store_open(folder_path("live.db"), &store, &(mesh_reason){""}), MESH_OK);
+    for (uint64_t n = 0; n < LAST_SAVES; n++) {
+        const struct store_save save = {.of = step_id("a"),
+                                        .expected = step_version(n),
+                                        .version = step_version(n + 1),
+                                        .rows = &row,
+                                        .row_count = 1};
+        step_save(store, &save, MESH_OK);
+        ends[n] = (long)size_of(folder_path("live.db.journal-wal"));
+    }
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+        char live[64], kept[64];
+        snprintf(live, sizeof live, "live%s", files[i] + 1);
+        snprintf(kept, sizeof kept, "%s.kept", files[i]);
+        folder_copy(folder_path(live), folder_path(kept));
+    }
+    store_close(store, LONG_MS);
+}
+
+/* Restores the killed store, and overwrites a part of the journal's -wal file. */
+static void overwrite_journal(long from, long to, int byte)
+{
+    bring_back();
+    FILE *file = fopen(folder_path("a.db.journal-wal"), "r+b");
+    assert_non_null(file);
+    assert_int_equal(fseek(file, from, SEEK_SET), 0);
+    for (long at = from; at < to; at++)
+        putc_unlocked(byte, file);
+    assert_int_equal(fclose(file), 0);
+}
+
+static uint64_t count_saves_in(const char *name)
+{
+    struct store *store;
+    struct store_version version;
+    const struct store_id of = step_id("a");
+    mesh_reason why = {""};
+    if (store_open(folder_path(name), &store, &why) != MESH_OK)
+        fail_msg("%s", why.text);
+    assert_int_equal(store_load(store, &of, &version, keep_value, &(struct found){""}), MESH_OK);
+    store_close(store, 0);
+    return version.count;
+}
+
+/* A commit that has a successor was complete. The damage begins before the last commit, and spares its last page. */
+static void assert_damage_is_found(size_t state_bytes)
+{
+    static const long sizes[] = {SECTOR, 4096, 8192};
+    long ends[LAST_SAVES];
+    make_killed_store(state_bytes, ends);
+    const long last = ends[LAST_SAVES - 2], end = ends[LAST_SAVES - 1];
+    for (long header = last - 3L * WAL_FRAME; header < last; header += WAL_FRAME)
+        for (size_t i = 0; i < 2 * sizeof sizes / sizeof *sizes; i++) {
+            const long size = sizes[i / 2], from = header / size * size;
+            if (from + size > end - WAL_FRAME)
+                continue;
+            overwrite_journal(from, from + size, i % 2 == 0 ? 0 : 0xa5);
+            assert_refused("a.db.journal-wal: the file is damaged");
+            if (header == last - WAL_FRAME && i == 0)
+                assert_true(count_damaged_commits() > 0);
+        }
+}
+
+static void damage_before_a_small_last_commit_is_found(void **state)
+{
+    (void)state;
+    assert_damage_is_found(10);
+}
+
+static void damage_before_a_large_last_commit_is_found(void **state)
+{
+    (void)state;
+    assert_damage_is_found((size_t)2 * VFS_PAGE_BYTES);
+}
+
+/* The frame headers that remain could be those of one torn commit. */
+static void rescue_recovers_the_commit_after_a_lost_frame_header(void **state)
+{
+    (void)state;
+    long ends[LAST_SAVES];
+    make_killed_store(10, ends);
+    overwrite_journal(ends[LAST_SAVES - 2] - WAL_FRAME, ends[LAST_SAVES - 2] - VFS_PAGE_BYTES, 0);
+    assert_refused("a.db.journal-wal: the file is damaged");
+    assert_int_equal(store_rescue(folder_path("a.db"), folder_path("new.db"), &(struct store_rescued){0}, NULL),
+                     MESH_OK);
+    assert_int_equal(count_saves_in("new.db"), LAST_SAVES);
+}
+
+/* Only the end of the last page shows that the commit before it was complete. */
+static void damage_across_the_last_two_commits_is_found(void **state)
+{
+    (void)state;
+    long ends[LAST_SAVES];
+    make_killed_store(10, ends);
+    overwrite_journal(ends[LAST_SAVES - 2] - SECTOR, ends[LAST_SAVES - 1] - SECTOR, 0);
+    assert_refused("a.db.journal-wal: the file is damaged");
+}
+
+static void a_last_commit_may_lack_any_sector(void **state)
+{
+    (void)state;
+    long ends[LAST_SAVES];
+    make_killed_store(VFS_PAGE_BYTES, ends);
+    const long last = ends[LAST_SAVES - 2], end = ends[LAST_SAVES - 1];
+    for (long from = last; from < end; from += rounds_of(WAL_FRAME / 2, SECTOR)) {
+        overwrite_journal(from, from + SECTOR < end ? from + SECTOR : end, 0);
+        assert_in_range(count_saves_in("a.db"), LAST_SAVES - 1, LAST_SAVES);
+    }
+}
+
 int main(void)
 {
     journal_preallocate_bytes = 0; /* a bit there says nothing */
@@ -597,6 +720,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(intact_pages_may_lack_checksums_and_end_in_zeros, folder_make, folder_remove),
         cmocka_unit_test(an_overflow_page_of_a_huge_file_may_end_in_zeros),
         cmocka_unit_test_setup_teardown(rescue_recovers_the_commits_after_a_zeroed_header, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(damage_before_a_small_last_commit_is_found, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(damage_before_a_large_last_commit_is_found, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(rescue_recovers_the_commit_after_a_lost_frame_header, folder_make,
+                                        folder_remove),
+        cmocka_unit_test_setup_teardown(damage_across_the_last_two_commits_is_found, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_last_commit_may_lack_any_sector, folder_make, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
