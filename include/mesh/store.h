@@ -60,7 +60,8 @@ MESH_API int mesh_store_copy(const mesh_store *store, const char *to, mesh_reaso
  * damaged: may be NULL; receives the number of corrupt ones, at least one for each unreadable page or for a missing,
  * stale or foreign file. It is 0 only if nothing was lost.
  * why: may be NULL; receives an explanation if the rescue fails. Otherwise it names a file that does not fit, or is "".
- * Errors: MESH_EINVAL (NULL, the source does not exist, or the destination does), MESH_ESYSTEM (also: it is open). */
+ * Errors: MESH_EINVAL (NULL, the source does not exist, or the destination or its journal with commits does),
+ * MESH_ESYSTEM (also: it is open). */
 MESH_API int mesh_store_rescue(const char *from, const char *to, uint64_t *whole, uint64_t *damaged, mesh_reason *why);
 
 /* The health and counters of a store, since it was opened. Set size to sizeof(mesh_store_stats). */

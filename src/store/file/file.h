@@ -79,6 +79,10 @@ int file_resolve(const char *where, char path[PATH_MAX], store_reason *why);
  * the files of its name. */
 bool file_is_source(const char *name, const char *source);
 
+/* Removes an empty journal beside the unused name of a copy, as a command leaves it after reading a backup. It would
+ * not match the copy. MESH_EINVAL: the journal may have commits. May return MESH_ESYSTEM. */
+int file_clear_journal(const char *to, store_reason *why);
+
 void file_pin(struct file *f, struct file_pinned *pinned);
 void file_unpin(struct file *f, struct file_pinned *pinned);
 

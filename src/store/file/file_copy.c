@@ -10,6 +10,7 @@
 #include "store/file/database/database_tables.h"
 #include "store/file/directory.h"
 #include "store/file/file.h"
+#include "store/file/file_set.h"
 #include "store/file/record.h"
 
 /* The unmerged changes at one moment. */
@@ -105,6 +106,22 @@ static int file_complete(const struct file *f, const struct file_backup *b, cons
     return error;
 }
 
+int file_clear_journal(const char *to, store_reason *why)
+{
+    char name[PATH_MAX + 16];
+    struct file_set *set;
+    int error = file_set_open(to, &set, why);
+    if (error)
+        return error;
+    const struct image *journal = &set->journal.image;
+    snprintf(name, sizeof name, "%s" JOURNAL_SUFFIX, to);
+    if (journal->wal != NULL || (journal->main != NULL && (!set->has_no_commits || unlink(name) != 0)))
+        error = store_refuse(why, "%s%s is left from another store: remove it, or choose a new file", name,
+                             journal->wal != NULL ? "-wal" : "");
+    file_set_close(set);
+    return error;
+}
+
 int file_copy(void *context, const char *to, store_reason *why)
 {
     struct file *f = context;
@@ -115,7 +132,9 @@ int file_copy(void *context, const char *to, store_reason *why)
         return store_refuse(why, "%s is the store itself, and would be the temporary file: choose another name", part);
     struct stat now;
     int lock;
-    int error = directory_begin_draft(part, stat(f->database.path, &now) == 0 ? &now : &f->paths[0], &lock, why);
+    int error = file_clear_journal(to, why);
+    if (error == MESH_OK)
+        error = directory_begin_draft(part, stat(f->database.path, &now) == 0 ? &now : &f->paths[0], &lock, why);
     if (error)
         return error;
     struct file_backup backup;

@@ -228,7 +228,9 @@ static int rescue_publish(struct rescue *r, const char *draft, const char *to)
     const struct image *model = &(r->from->table.image.main != NULL ? &r->from->table : &r->from->journal)->image;
     struct stat s;
     int lock;
-    int error = directory_begin_draft(draft, stat(model->path, &s) == 0 ? &s : NULL, &lock, r->why);
+    int error = file_clear_journal(to, r->why);
+    if (error == MESH_OK)
+        error = directory_begin_draft(draft, stat(model->path, &s) == 0 ? &s : NULL, &lock, r->why);
     if (error)
         return error;
     error = rescue_write(r, draft);

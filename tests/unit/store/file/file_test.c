@@ -706,6 +706,42 @@ static void a_shortage_of_threads_loses_nothing(void **state)
     assert_true(saves > 0);
 }
 
+/* A nightly job makes a backup, reads it, and moves it away. */
+static void a_backup_replaces_the_empty_journal_of_an_earlier_one(void **state)
+{
+    (void)state;
+    struct store *store = open_file();
+    for (uint64_t night = 1; night <= 2; night++) {
+        assert_int_equal(step_do(store, "a", night - 1, "kept"), MESH_OK);
+        assert_int_equal(store_copy(store, folder_path("copy.db"), NULL), MESH_OK);
+        assert_saves("copy.db", night);
+        assert_int_equal(unlink(folder_path("copy.db")), 0);
+    }
+    store_close(store, LONG_MS);
+    assert_int_equal(store_rescue(folder_path("a.db"), folder_path("copy.db"), &(struct store_rescued){0}, NULL),
+                     MESH_OK);
+    assert_saves("copy.db", 2);
+}
+
+/* They may be the only copy of a store's last changes. */
+static void a_copy_is_refused_beside_a_journal_with_commits(void **state)
+{
+    (void)state;
+    struct store *store = open_file();
+    mesh_reason why = {""};
+    assert_int_equal(step_do(store, "a", 0, "kept"), MESH_OK);
+    store_close(store, LONG_MS);
+    folder_copy(folder_path("a.db.journal"), folder_path("copy.db.journal"));
+    assert_int_equal(store_rescue(folder_path("a.db"), folder_path("copy.db"), &(struct store_rescued){0}, &why),
+                     MESH_EINVAL);
+    assert_says(why.text, "copy.db.journal is left from another store");
+    store = open_file();
+    assert_int_equal(store_copy(store, folder_path("copy.db"), NULL), MESH_EINVAL);
+    store_close(store, LONG_MS);
+    assert_int_equal(access(folder_path("copy.db"), F_OK), -1);
+    assert_int_equal(access(folder_path("copy.db.journal"), F_OK), 0);
+}
+
 static void the_name_of_a_copy_is_not_a_uri(void **state)
 {
     (void)state;
@@ -922,6 +958,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(symbolic_links_are_resolved, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(saves_fail_while_a_file_is_missing, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_deleted_store_can_be_backed_up, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_backup_replaces_the_empty_journal_of_an_earlier_one, folder_make,
+                                        folder_remove),
+        cmocka_unit_test_setup_teardown(a_copy_is_refused_beside_a_journal_with_commits, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(the_name_of_a_copy_is_not_a_uri, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_file_size_limit_acts_like_a_full_disk, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_save_that_is_too_large_fails_alone, folder_make, folder_remove),
