@@ -65,19 +65,25 @@ static void file_rows_visit(struct file_rows *list, sqlite3_stmt *rows)
         store_page_add(&list->merged, &key);
 }
 
+/* The rows of the part ?6 from the name ?7 of the process ?2, ?3 at the time ?4. In the index, the process's shard
+ * precedes the name. */
+static const char file_rows_from[] =
+    "SELECT module, id, name, due FROM states INDEXED BY states_due WHERE capability=?1 AND +part=?6 AND due<=?5"
+    " AND (due, module, id, shard, part, name)>=(?4, ?2, ?3, coalesce((SELECT shard FROM states INDEXED BY states_due"
+    " WHERE " DATABASE_OF " AND due=?4 AND " DATABASE_IS_DUE "), 0), ?6, ?7) AND " DATABASE_IS_DUE
+    " ORDER BY due, module, id, shard, part, name";
+
 static int file_rows_collect_merged(struct file_rows *list, store_reason *why)
 {
     const struct store_range *range = list->range;
-    const struct store_id first = {.capability = range->like.capability};
-    const struct store_id *from = range->after != NULL ? &range->after->of : &first;
+    const struct store_entry first = {.of.capability = range->like.capability};
+    const struct store_entry *from = range->after != NULL ? range->after : &first;
     struct database *s = &list->file->database;
     struct database_reader *reader = database_get_reader(s);
-    sqlite3_stmt *rows = query_first(
-        &reader->query,
-        "SELECT module, id, name, due FROM states INDEXED BY states_due WHERE +part=?6 AND " DATABASE_DUE_FROM
-        ", shard, part, name",
-        QUERY_WITH(QUERY_ID(from), query_number(range->from_ms), query_number(range->until_ms),
-                   query_number(range->part)));
+    sqlite3_stmt *rows =
+        query_first(&reader->query, file_rows_from,
+                    QUERY_WITH(QUERY_ID(&from->of), query_number(range->from_ms), query_number(range->until_ms),
+                               query_number(range->part), query_bytes(from->row.name)));
     for (; rows != NULL; rows = query_next(&reader->query, rows)) {
         file_rows_visit(list, rows);
         if (store_page_is_full(&list->merged))

@@ -13,6 +13,7 @@
 #include "store/file/file.h"
 #include "store/file/sqlite/sqlite.h"
 #include "store/front.h"
+#include "store/page.h"
 #include "support/check.h"
 #include "support/rounds.h"
 #include "support/store/folder.h"
@@ -417,6 +418,93 @@ static void listing_unmerged_reminders_is_linear(void **state)
     assert_in_range(work_of(fire_reminders, "b.db", MANY), few + 1, GROWTH_MAX * few);
 }
 
+/* ---- Queries of the table. Their work is counted in SQLite's instructions. ---- */
+
+static uint64_t count_instructions(struct store *store)
+{
+    const struct file *f = store->context;
+    uint64_t count = 0;
+    for (const struct database_reader *reader = f->database.readers; reader != NULL; reader = reader->next)
+        for (unsigned i = 0; i < reader->query.count; i++)
+            count += (uint64_t)sqlite3_stmt_status(reader->query.statements[i], SQLITE_STMTSTATUS_VM_STEP, true);
+    return count;
+}
+
+/* Gives the process "p" rows of a part, the first of which is due at first_ms. Returns the store with all merged. */
+static struct store *merge_rows(struct store *store, const char *name, uint8_t part, int count, uint64_t first_ms,
+                                uint64_t others_ms)
+{
+    static struct store_row rows[MANY];
+    static char names[MANY][16];
+    for (int i = 0; i < count; i++) {
+        snprintf(names[i], sizeof names[i], "%05d", i);
+        rows[i] = (struct store_row){part, mesh_str(names[i]), mesh_str("1"), i == 0 ? first_ms : others_ms};
+    }
+    const struct store_save save = {
+        .of = step_id("p"), .version = step_version(1), .shard = 7, .rows = rows, .row_count = (uint32_t)count};
+    step_save(store, &save, MESH_OK);
+    store_close(store, LONG_MS);
+    store = open_store(name);
+    (void)count_instructions(store);
+    return store;
+}
+
+static uint64_t work_of_listing_posts(const char *name, int count)
+{
+    struct store *store = merge_rows(open_store(name), name, STORE_POST, count, STORE_DUE_AT_ONCE, STORE_DUE_AT_ONCE);
+    struct store_rows_query query = {.part = STORE_POST, .until_ms = STORE_DUE_AT_ONCE, .limit = PAGE};
+    struct store_page previous = {0};
+    for (int i = 0; i < count; i += PAGE) {
+        struct store_page page;
+        assert_int_equal(store_list_rows(store, &query, &page), MESH_OK);
+        assert_int_equal(page.count, PAGE);
+        store_page_fini(&previous);
+        previous = page;
+        query.after = &page.entries[PAGE - 1];
+    }
+    store_page_fini(&previous);
+    const uint64_t work = count_instructions(store);
+    store_close(store, LONG_MS);
+    return work;
+}
+
+static void listing_the_posts_of_one_sender_is_linear(void **state)
+{
+    (void)state;
+    const uint64_t few = work_of_listing_posts("a.db", FEW);
+    assert_in_range(work_of_listing_posts("b.db", MANY), few + 1, GROWTH_MAX * few);
+}
+
+static void count_row(void *context, const struct store_row *row)
+{
+    (void)row;
+    ++*(int *)context;
+}
+
+/* One of the keys has expired, amid overdue reminders of other processes. */
+static uint64_t work_of_expiry(const char *name, int keys, int reminders)
+{
+    struct store *store = open_store(name);
+    const struct store_id of = step_id("p");
+    int expired = 0;
+    save_reminders(store, 0, reminders, 0, 1);
+    store = merge_rows(store, name, STORE_KEY, keys, (uint64_t)reminders / 2, MANY + 1);
+    assert_int_equal(store_list_expired(store, &of, MANY, PAGE, &(struct store_cursor){0}, count_row, &expired),
+                     MESH_OK);
+    assert_int_equal(expired, 1);
+    const uint64_t work = count_instructions(store);
+    store_close(store, LONG_MS);
+    return work;
+}
+
+static void key_expiry_passes_neither_a_backlog_nor_many_keys(void **state)
+{
+    (void)state;
+    const uint64_t small = work_of_expiry("a.db", FEW / 2, FEW / 2);
+    assert_in_range(work_of_expiry("b.db", FEW / 2, MANY), 1, 2 * small);
+    assert_in_range(work_of_expiry("c.db", MANY, PAGE), 1, 2 * small);
+}
+
 /* ---- Processes ---- */
 
 static int note_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -535,6 +623,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_stop_saves_while_a_merge_hangs, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(listing_unmerged_ids_is_linear, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(listing_unmerged_reminders_is_linear, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(listing_the_posts_of_one_sender_is_linear, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(key_expiry_passes_neither_a_backlog_nor_many_keys, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(passivated_processes_use_no_memory, set_up, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
