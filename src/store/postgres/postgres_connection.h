@@ -17,6 +17,7 @@ struct postgres_conn {
     PGconn *pq;
     PGresult *result;    /* of the running statement: its first error, or else its last result so far */
     uint64_t generation; /* of the server that it leads to (postgres_primary.h) */
+    uint64_t used_ms;    /* when it last returned to the pool */
     uint32_t limit_ms;   /* how long the server may be silent; 0 for the store's default */
     bool writable;       /* the server was writable when it was opened */
     bool lost;           /* it has broken, or a wait has ended early: it can only be closed */
@@ -29,7 +30,7 @@ extern struct postgres_times {
     uint32_t stall_ms;  /* a wait requests a search for the primary at this interval */
     uint32_t silent_ms; /* a wait fails after this time without a byte from or to the server */
     uint32_t lock_ms;   /* the server ends a wait for a lock; less than silent_ms */
-    uint32_t idle_ms;   /* a store with several hosts searches after this time without a commit */
+    uint32_t idle_ms;   /* after this time without use, a connection closes, and a store with several hosts searches */
     uint32_t sweep_ms;  /* the sweeper looks for deleted rows of tables at this interval */
 } postgres_default_times;
 

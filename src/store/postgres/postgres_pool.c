@@ -1,7 +1,8 @@
 /* The connection pool of the PostgreSQL store: see postgres_pool.h. It runs on the callers' threads.
  *
  * The pool needs one connection, and further ones only make it faster. If the server refuses one of those, or a pooler
- * keeps it waiting, the callers share the connections that are open.
+ * keeps it waiting, the callers share the connections that are open. Other nodes may need the server's connections, so
+ * the further ones close when they are idle. A caller takes the one that was used last, which lets the others age.
  *
  * Queries get their connections in order of arrival. Otherwise a thread that returns one takes it again for its next
  * read, and under overload another read waits until its deadline. */
@@ -137,6 +138,7 @@ struct postgres_conn *postgres_pool_borrow(struct postgres *p)
 void postgres_pool_return(struct postgres *p, struct postgres_conn *conn)
 {
     struct postgres_pool *pool = &p->pool;
+    conn->used_ms = os_now_ms();
     pthread_mutex_lock(&p->lock);
     assert(pool->used_count > 0 && pool->used_count + pool->idle_count <= POSTGRES_POOL_MAX);
     pool->used_count--;
@@ -150,15 +152,28 @@ void postgres_pool_return(struct postgres *p, struct postgres_conn *conn)
         postgres_disconnect(conn);
 }
 
+void postgres_pool_trim(struct postgres *p, unsigned kept, uint32_t idle_ms)
+{
+    struct postgres_pool *pool = &p->pool;
+    unsigned count = 0;
+    pthread_mutex_lock(&p->lock);
+    const struct postgres_pool before = *pool;
+    while (count + kept < pool->idle_count && pool->idle[count]->used_ms + idle_ms <= os_now_ms())
+        count++;
+    pool->idle_count -= count;
+    for (unsigned i = 0; i < pool->idle_count; i++)
+        pool->idle[i] = before.idle[count + i];
+    pthread_mutex_unlock(&p->lock);
+    for (unsigned i = 0; i < count; i++)
+        postgres_disconnect(before.idle[i]);
+}
+
 void postgres_pool_shrink(struct postgres *p)
 {
     pthread_mutex_lock(&p->lock);
-    const struct postgres_pool before = p->pool;
-    p->pool.idle_count = 0;
     postgres_pool_set_limit(p, 1);
     pthread_mutex_unlock(&p->lock);
-    for (unsigned i = 0; i < before.idle_count; i++)
-        postgres_disconnect(before.idle[i]);
+    postgres_pool_trim(p, 0, 0);
 }
 
 /* ---- Queries ---- */

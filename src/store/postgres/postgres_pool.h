@@ -35,6 +35,9 @@ struct postgres_conn *postgres_pool_borrow(struct postgres *p);
 /* Gives a connection back. A lost or outdated one is closed. */
 void postgres_pool_return(struct postgres *p, struct postgres_conn *conn);
 
+/* Closes the connections that have been idle for idle_ms, except for the `kept` that were used last. */
+void postgres_pool_trim(struct postgres *p, unsigned kept, uint32_t idle_ms);
+
 /* Closes the idle connections, and keeps the pool small for a while, so that the server has room for another one. */
 void postgres_pool_shrink(struct postgres *p);
 

@@ -3,7 +3,7 @@
  * All connections lead to one server, which only the monitor thread changes. It searches when a connection is needed,
  * when a statement stalls, and periodically while nothing is committed, because a deposed primary still serves loads.
  * It does not search while commits succeed. A change of server increases the generation, which ends all waits for the
- * old one. */
+ * old one. Between searches, the monitor trims the pool. */
 #include "store/postgres/postgres_primary.h"
 
 #include <stdlib.h>
@@ -49,25 +49,16 @@ static uint64_t postgres_count_batches(const struct postgres *p)
     return count;
 }
 
-/* Waits until a search is due, and returns false if the store closes. The lock must be held. */
+/* Waits up to times.idle_ms for a request, and returns whether a search is due. The lock must be held. */
 static bool postgres_await_request(struct postgres *p)
 {
     struct postgres_primary *primary = &p->primary;
-    uint64_t batches = postgres_count_batches(p), until_ms = os_now_ms() + p->times.idle_ms;
-    while (!primary->closing && !primary->is_requested) {
-        if (!primary->has_several_hosts) {
-            pthread_cond_wait(&primary->requested, &p->lock);
-        } else if (os_now_ms() < until_ms) {
-            postgres_sleep(&primary->requested, &p->lock, until_ms);
-        } else {
-            const uint64_t before = batches;
-            batches = postgres_count_batches(p);
-            primary->is_requested = batches == before;
-            until_ms = os_now_ms() + p->times.idle_ms;
-        }
-    }
+    const uint64_t batches = postgres_count_batches(p), until_ms = os_now_ms() + p->times.idle_ms;
+    while (!primary->closing && !primary->is_requested && os_now_ms() < until_ms)
+        postgres_sleep(&primary->requested, &p->lock, until_ms);
+    const bool is_due = primary->is_requested || (primary->has_several_hosts && postgres_count_batches(p) == batches);
     primary->is_requested = false;
-    return !primary->closing;
+    return is_due && !primary->closing;
 }
 
 /* Whether the store moves to a server that a search has found. A copy of the database on another host replaces the
@@ -148,16 +139,16 @@ static void postgres_monitor(void *arg)
 {
     struct postgres *p = arg;
     struct postgres_hosts *hosts = must_calloc(1, sizeof *hosts);
-    for (;;) {
+    while (!atomic_load_explicit(&p->primary.closing, memory_order_relaxed)) {
         pthread_mutex_lock(&p->lock);
         const bool is_due = postgres_await_request(p);
         struct postgres_expected expected = p->primary.expected;
         const bool has_failed = p->primary.seekers > 0;
-        p->primary.begun++;
+        p->primary.begun += is_due;
         pthread_mutex_unlock(&p->lock);
-        if (!is_due)
-            break;
-        postgres_run_search(p, &expected, has_failed, hosts);
+        postgres_pool_trim(p, 1, p->times.idle_ms);
+        if (is_due)
+            postgres_run_search(p, &expected, has_failed, hosts);
     }
     free(hosts);
 }

@@ -335,6 +335,30 @@ static void two_connections_are_enough(void **state)
     store_close(store, LONG_MS);
 }
 
+static bool app_has_connections(int count)
+{
+    return atoi(ask("SELECT count(*) FROM pg_stat_activity WHERE usename='app'")) == count;
+}
+
+/* One connection remains for commits, and one for reads. */
+static void idle_connections_are_closed(void **state)
+{
+    struct postgres_conn *burst[POSTGRES_POOL_MAX];
+    (void)state;
+    postgres_default_times.idle_ms = 50;
+    postgres_default_times.sweep_ms = UINT32_MAX;
+    struct store *store = open_as_app();
+    for (int i = 0; i < POSTGRES_POOL_MAX; i++)
+        AWAIT((burst[i] = postgres_pool_borrow(store->context)) != NULL);
+    AWAIT(app_has_connections(1 + POSTGRES_POOL_MAX));
+    for (int i = 0; i < POSTGRES_POOL_MAX; i++)
+        postgres_pool_return(store->context, burst[i]);
+    AWAIT(app_has_connections(2));
+    assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
+    step_assert(store, "a", 1, "one");
+    store_close(store, LONG_MS);
+}
+
 /* The restart breaks no connection of the store, and nothing stalls. */
 static void the_pool_grows_after_a_restart_behind_a_pooler(void **state)
 {
@@ -667,6 +691,7 @@ int main(void)
         cmocka_unit_test_setup(an_abandoned_batch_is_not_taken_for_the_next, reset),
         cmocka_unit_test_setup(a_commit_has_a_deadline_and_leaves_one_backend, reset),
         cmocka_unit_test_setup(two_connections_are_enough, reset),
+        cmocka_unit_test_setup(idle_connections_are_closed, reset),
         cmocka_unit_test_setup(the_pool_grows_after_a_restart_behind_a_pooler, reset),
         cmocka_unit_test_setup(another_store_is_refused, reset),
         cmocka_unit_test_setup(lost_commits_are_reported, reset),

@@ -540,7 +540,8 @@ int main(void)
         skip_program("PostgreSQL is not installed");
     snprintf(address, sizeof address, "%s", server_address(DATABASE_DIRECT));
     control = pq.connectdbParams((const char *[]){"dbname", NULL}, (const char *[]){address, NULL}, 1);
-    postgres_default_times.sweep_ms = UINT32_MAX; /* a sweep would take a call's number at a random moment */
+    /* A sweep, or closing an idle connection, would take a call's number at a random moment. */
+    postgres_default_times.sweep_ms = postgres_default_times.idle_ms = UINT32_MAX;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_call_may_fail_while_a_store_opens), /* first, since it creates the tables */
         cmocka_unit_test(any_call_may_fail_during_commits),
