@@ -207,3 +207,24 @@ void postgres_delete_writers(struct postgres *p)
     p->conn->limit_ms = POSTGRES_CLOSE_MS;
     pq.clear(postgres_run(p, p->conn, statement, &params, NULL, &why));
 }
+
+/* A node that misses its row reports lost commits, and releases before 0.6 mark theirs only when they use them. Hence
+ * the long wait. */
+static const char postgres_expire_sql[] =
+    "WITH u AS (UPDATE mesh_writers SET seen=now() WHERE writer&$1 IN ($2, $3) AND seen<now()-interval '1 hour'),"
+    " w AS (DELETE FROM mesh_writers WHERE writer&$1 NOT IN ($2, $3) AND seen<now()-interval '1 year' RETURNING "
+    "writer),"
+    " r AS (DELETE FROM mesh_refused WHERE writer IN (TABLE w)) SELECT set_config('synchronous_commit', 'off', true)";
+
+void postgres_expire_writers(struct postgres *p)
+{
+    struct postgres_conn *conn = postgres_pool_borrow(p);
+    struct params params = {0};
+    if (conn == NULL)
+        return;
+    params_number(&params, ~(uint64_t)(POSTGRES_WRITER_KEYS - 1));
+    for (int i = 0; i < POSTGRES_WRITERS; i++)
+        params_number(&params, p->writers[i].number);
+    pq.clear(postgres_run(p, conn, postgres_expire_sql, &params, NULL, &(store_reason){0}));
+    postgres_pool_return(p, conn);
+}

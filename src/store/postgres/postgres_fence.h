@@ -1,4 +1,5 @@
-/* Fences of the PostgreSQL store's writers, and the confirmation of their commits. Used by the store thread only. */
+/* Fences of the PostgreSQL store's writers, and the confirmation of their commits. Used by the store thread, unless
+ * noted. */
 #ifndef STORE_POSTGRES_POSTGRES_FENCE_H
 #define STORE_POSTGRES_POSTGRES_FENCE_H
 
@@ -37,5 +38,8 @@ int postgres_move_writer(struct postgres *p, struct postgres_writer *w, store_re
 
 /* Deletes the rows of the writers that have a fence, if that is quick. */
 void postgres_delete_writers(struct postgres *p);
+
+/* Marks the rows of this store's writers as seen, and deletes those that nobody has seen for a year. Thread-safe. */
+void postgres_expire_writers(struct postgres *p);
 
 #endif

@@ -1,4 +1,5 @@
-/* The thread of the PostgreSQL store that removes the rows in gaps (postgres_tables_schema.c).
+/* The thread of the PostgreSQL store that removes the rows in gaps (postgres_tables_schema.c), and the writers of
+ * killed nodes.
  *
  * It polls, because older nodes and nodes that have ended leave gaps too. All progress is in the database, so any node
  * continues the work of another. A sweep is one short transaction on a connection of the pool. After each the thread
@@ -6,10 +7,12 @@
 #include "base/util/log/log.h"
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
+#include "store/postgres/postgres_fence.h"
 #include "store/postgres/postgres_tables.h"
 
 enum {
     POSTGRES_SWEEP_ROWS = 2000,
+    POSTGRES_SWEEP_WRITERS_MS = 24 * 60 * 60 * 1000,
     POSTGRES_SWEEP_FAILURES = 3, /* in a row are logged; fewer accompany every failover */
 };
 
@@ -34,7 +37,7 @@ static bool postgres_sweeper_pause(struct postgres *p, uint64_t pause_ms)
 static void postgres_sweeper_run(void *arg)
 {
     struct postgres *p = arg;
-    uint64_t failures = 0;
+    uint64_t failures = 0, writers_ms = 0;
     for (uint64_t pause_ms = p->times.sweep_ms; postgres_sweeper_pause(p, pause_ms);) {
         const uint64_t began_ms = os_now_ms();
         store_reason why = {0};
@@ -45,6 +48,10 @@ static void postgres_sweeper_run(void *arg)
         if (failures == POSTGRES_SWEEP_FAILURES)
             store_log(atomic_load_explicit(&p->store, memory_order_acquire), MESH_LOG_WARN,
                       "store cannot remove deleted rows of tables; retrying", log_bytes("why", mesh_str(why.text)));
+        if (failures == 0 && began_ms >= writers_ms) {
+            postgres_expire_writers(p);
+            writers_ms = began_ms + POSTGRES_SWEEP_WRITERS_MS;
+        }
         pause_ms = has_swept ? os_now_ms() - began_ms : p->times.sweep_ms;
     }
 }

@@ -13,6 +13,7 @@
 #include "base/util/load.h"
 #include "base/util/log/log.h"
 #include "store/front.h"
+#include "store/postgres/postgres_fence.h"
 #include "store/postgres/postgres_schema.h"
 #include "support/check.h"
 #include "support/logged.h"
@@ -315,6 +316,30 @@ static void a_commit_deletes_a_bounded_number_of_rows(void **state)
     assert_int_equal(read_keys(store, "a", 0, END, false, KEYS).found[1], 4500);
     assert_int_equal(count_except(store, "a", 0, 0), 3);
     close_store(store);
+}
+
+/* The rows of the running node are as old as those of the killed one. */
+static void the_sweeper_deletes_the_rows_of_killed_nodes(void **state)
+{
+    (void)state;
+    struct store *running = open_as("app");
+    assert_int_equal(step_do(running, "a", 0, "one"), MESH_OK);
+    server_ask(
+        "UPDATE mesh_writers SET seen=now()-interval '400 days';"
+        "INSERT INTO mesh_writers VALUES(1, 1, 1, now()-interval '400 days'), (2, 1, 1, now()-interval '300 days');"
+        "INSERT INTO mesh_refused VALUES(1, 1, 1), (2, 1, 1)");
+    postgres_expire_writers(running->context);
+    assert_string_equal(server_ask("SELECT count(*) FROM mesh_writers WHERE seen>now()-interval '1 day'"), "1");
+    assert_string_equal(server_ask("SELECT sum(writer) FROM mesh_refused"), "2");
+
+    server_ask("UPDATE mesh_writers SET seen=seen-interval '100 days'");
+    postgres_default_times.sweep_ms = 1;
+    struct store *other = open_as("app");
+    await_answer("SELECT count(*) FROM mesh_writers FULL JOIN mesh_refused USING(writer)", "1");
+    close_store(other);
+    assert_int_equal(step_do(running, "a", 1, "two"), MESH_OK);
+    assert_string_equal(server_ask("SELECT batch FROM mesh_writers"), "2");
+    close_store(running);
 }
 
 static void a_failing_sweep_is_logged(void **state)
@@ -998,6 +1023,7 @@ int postgres_tables_run_tests(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(gaps_follow_a_model, reset),
         cmocka_unit_test_setup(a_commit_deletes_a_bounded_number_of_rows, reset),
+        cmocka_unit_test_setup(the_sweeper_deletes_the_rows_of_killed_nodes, reset),
         cmocka_unit_test_setup(a_failing_sweep_is_logged, reset),
         cmocka_unit_test_setup(the_longest_names_fit_even_if_incompressible, reset),
         cmocka_unit_test(plans_use_indexes_whatever_the_statistics),
