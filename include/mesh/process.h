@@ -79,8 +79,8 @@ MESH_API int mesh_read_only(mesh_process *self);
 
 /* Stops the calling durable process when the current handler returns, and deletes its saved state, reminders, tables
  * and tags atomically with the handler's other effects. Its pending posts and idempotency keys remain, as do the rows
- * that detect duplicate posts (see `short_lived` and `mesh reclaim`). The next message to its id starts it with `init`.
- * Has no effect in `snapshot` and `terminate`.
+ * that detect duplicate posts (see `short_lived` and `mesh reclaim`) or keep attempt keys unique. The next message to
+ * its id starts it with `init`. Has no effect in `snapshot` and `terminate`.
  * Errors: MESH_EINVAL (self is NULL, or the module is not durable). */
 MESH_API int mesh_forget(mesh_process *self);
 
