@@ -49,8 +49,8 @@ MESH_API int mesh_store_close(mesh_store *store);
 /* Backs up a SQLite store, which may be in use, to a new self-contained file at the path `to`. The copy is consistent
  * and includes everything saved before the call. This blocks, so a handler must wrap it in mesh_blocking.
  * why: may be NULL; receives an explanation if copying fails.
- * Errors: MESH_EINVAL (NULL; the store is not from mesh_store_open; the file exists; the store is PostgreSQL, for which
- * pg_dump exists), MESH_ESYSTEM (no file was created). */
+ * Errors: MESH_EINVAL (NULL; the store is not from mesh_store_open; the file exists, or its journal with commits;
+ * the store is PostgreSQL, for which pg_dump exists), MESH_ESYSTEM (no file was created). */
 MESH_API int mesh_store_copy(const mesh_store *store, const char *to, mesh_reason *why);
 
 /* Copies all intact data from the SQLite store at the path `from`, which is corrupt or lacks matching files, into a new
