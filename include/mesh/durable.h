@@ -36,7 +36,8 @@ MESH_API int mesh_post(mesh_process *self, const mesh_request *request);
  * time, and missed counts the later repeats that have also passed and are skipped. mesh_forget cancels all reminders.
  * name: 1 to 255 bytes of UTF-8, delivered as a binary. Replaces any reminder of the same name. In init and
  * restore, one that is already due is delivered first, and replaced afterwards.
- * at_ms: the due time in milliseconds since 1970 (UTC), by the node's clock. A past time fires immediately.
+ * at_ms: the due time in milliseconds since 1970 (UTC), by the node's clock. A past time fires immediately, and
+ * its repeats count from that time. 0 means at once, and its repeats count from now.
  * every_ms: the repeat interval; 0 for once. A repeat fires only after the handling of the previous one is saved.
  * message: copied; nil if data is NULL.
  * Errors: MESH_EINVAL (NULL, self is not durable, or a time after the year 9999), MESH_ECONTEXT (called from

@@ -102,6 +102,7 @@ struct gate {
     bool may_be_stray;                  /* of the loaded state: actor/state/stray_beacon.h. Owner only */
     bool has_effect;                    /* it has sent, called or scheduled something: serve.c. Owner only */
     _Atomic bool has_sent;              /* see gate_note_send. Relaxed: it orders no other data */
+    _Atomic bool is_woken;              /* it has a MESSAGE_DUE of its own: agenda.c. Sequentially consistent */
     uint8_t capability_len, module_len; /* constant, like `names` */
     uint16_t id_len, shard;
     struct store_version version;          /* of the newest state, saved or not */

@@ -20,6 +20,7 @@ struct rows_entry {
     _Atomic uint16_t refs;   /* the table and a list of changes */
     bool is_undone : 1;      /* it was added by changes that rows_roll_back takes back */
     bool is_waiting : 1;     /* rows_set_waiting */
+    bool has_turn : 1;       /* rows_set_turn */
     uint8_t origin;          /* enum rows_origin */
     uint32_t order;          /* position in its save */
     struct hash_node hashed; /* in the table, or else in rows->removed */
@@ -361,6 +362,16 @@ void rows_set_waiting(struct rows *rows, const struct store_row *row, bool is_wa
 bool rows_is_waiting(const struct store_row *row)
 {
     return ((const struct rows_entry *)row)->is_waiting;
+}
+
+void rows_set_turn(const struct store_row *row, bool has_turn)
+{
+    container_of(row, struct rows_entry, row)->has_turn = has_turn;
+}
+
+bool rows_has_turn(const struct store_row *row)
+{
+    return ((const struct rows_entry *)row)->has_turn;
 }
 
 int rows_drop(struct rows *rows, enum store_part part, mesh_bytes name)

@@ -68,6 +68,7 @@ struct rows {
     bool incomplete;                     /* the store has more rows: evicted marks, or parts unknown to this release */
     bool keys_incomplete;                /* the store may have more keys */
     bool affects_agenda;                 /* a due time may have changed since agenda_settle */
+    uint32_t turns;                      /* by which the agenda rotates its sources */
     uint32_t due_letters;                /* the dead letters whose retry is requested */
     uint32_t waiting;                    /* the fetches that rows_set_waiting has marked */
     uint32_t reservations;               /* of posts, among the attempts in the table */
@@ -119,6 +120,10 @@ void rows_adopt_claim(struct rows *rows, const struct store_row *row);
  * it. That is no change: it is neither saved nor rolled back. */
 void rows_set_waiting(struct rows *rows, const struct store_row *row, bool is_waiting);
 bool rows_is_waiting(const struct store_row *row);
+
+/* Marks a row of the table that has a turn in the current round (reminders.h), or unmarks it. No change either. */
+void rows_set_turn(const struct store_row *row, bool has_turn);
+bool rows_has_turn(const struct store_row *row);
 
 /* Deletes a row, if it exists. MESH_ENOMEM: the row remains. */
 int rows_drop(struct rows *rows, enum store_part part, mesh_bytes name);

@@ -24,6 +24,7 @@ mesh_test(unit durable_rows durable/rows_test.c durable/own_rows.c)
 mesh_test(unit durable_splits durable/splits_test.c NOT_UNDER thread)
 mesh_test(unit durable_table_faults durable/table_faults_test.c NOT_UNDER thread)
 mesh_test(unit durable_tables durable/tables_test.c DETERMINISTIC)
+mesh_test(unit durable_turns durable/turns_test.c DETERMINISTIC)
 
 mesh_test(unit runtime_background runtime/background_test.c NOT_UNDER thread)
 mesh_test(unit runtime_backlog runtime/backlog_test.c DETERMINISTIC RELEASE_TOO)

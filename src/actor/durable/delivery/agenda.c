@@ -24,7 +24,7 @@
 
 enum { AGENDA_RETRY_MS = 1000 };
 
-/* The kinds of due work. If several are due, the first goes first. */
+/* The kinds of due work. The first precedes the others, which rotate. */
 static const struct agenda_source {
     /* Returns the Unix time of its next work, or UINT64_MAX. Sets *row if that work is a saved message. */
     uint64_t (*next_ms)(const struct gate *g, uint64_t now_ms, const struct store_row **row);
@@ -37,18 +37,22 @@ static const struct agenda_source {
     {keys_next_ms, keys_expire},
 };
 
+enum { AGENDA_SOURCES = sizeof agenda_sources / sizeof *agenda_sources };
+
 struct agenda_item {
     uint64_t at_ms; /* UINT64_MAX: there is no work */
     const struct agenda_source *source;
     const struct store_row *row;
+    uint32_t place; /* of the source, in the order in which they were asked */
 };
 
+/* The rotation begins at random, because each activation may end after one turn. */
 static struct agenda_item agenda_next(const struct gate *g, uint64_t now_ms)
 {
-    const size_t count = g->rows != NULL ? sizeof agenda_sources / sizeof *agenda_sources : 0;
     struct agenda_item next = {.at_ms = UINT64_MAX};
-    for (size_t i = 0; i < count && next.at_ms > now_ms; i++) {
-        struct agenda_item item = {.source = &agenda_sources[i]};
+    for (uint32_t i = 0; g->rows != NULL && i < AGENDA_SOURCES && next.at_ms > now_ms; i++) {
+        const uint64_t rotated = 1 + (g->version.activation + g->rows->turns + i) % (AGENDA_SOURCES - 1);
+        struct agenda_item item = {.source = &agenda_sources[i > 0 ? rotated : 0], .place = i};
         item.at_ms = item.source->next_ms(g, now_ms, &item.row);
         if (item.at_ms < next.at_ms)
             next = item;
@@ -82,6 +86,10 @@ static uint64_t agenda_earliest_ms(const struct gate *g)
 enum fate agenda_handle(struct step *s, struct message *m)
 {
     struct coroutine *c = s->coroutine;
+    if (m->by_pid)
+        s->gate->is_woken = false;
+    else if (s->gate->is_woken) /* a later message does the work */
+        return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
     s->woken_ms = clock_wall_ms();
     s->is_polled = !m->by_pid;
     awake_drop_stale_beacon(s);
@@ -90,6 +98,9 @@ enum fate agenda_handle(struct step *s, struct message *m)
     const struct agenda_item next = agenda_next(s->gate, s->woken_ms);
     if (next.source == NULL || next.at_ms > s->woken_ms) /* a poll may have found keys that are not in memory */
         return keys_expire(s, m, NULL);
+    s->gate->rows->turns += next.place;
+    if (s->gate->rows->keys_incomplete) /* the process may never come to the case above */
+        s->gate->rows->expiry_ms = min_u64(s->gate->rows->expiry_ms, s->woken_ms + DUE_POLL_MS);
     if (next.row != NULL)
         agenda_await_saves(s, next.row);
     if (gate_is_stale(s->gate))
@@ -99,9 +110,13 @@ enum fate agenda_handle(struct step *s, struct message *m)
 
 /* ---- Wake-ups ---- */
 
-static bool agenda_wake_now(struct worker *w, uint64_t process)
+static bool agenda_wake_now(struct gate *g, struct worker *w, uint64_t process)
 {
-    return signal_push(w->runtime, w, process, &(struct signal){.kind = MESSAGE_DUE}) == MESH_OK;
+    if (atomic_exchange(&g->is_woken, true) ||
+        signal_push(w->runtime, w, process, &(struct signal){.kind = MESSAGE_DUE}) == MESH_OK)
+        return true;
+    g->is_woken = false;
+    return false;
 }
 
 /* The scheduler learns a time only after the commit: a poll of the store that ran in between would forget it. */
@@ -115,12 +130,12 @@ struct agenda_wakeup {
 static void agenda_on_saved(struct worker *w, struct pending_output *out, int outcome)
 {
     const struct agenda_wakeup *wakeup = (struct agenda_wakeup *)out;
-    const struct gate *g = wakeup->gate;
+    struct gate *g = wakeup->gate;
     /* While fetches wait, polls rely on the time that agenda_settle has reported, which a refusal outdates. */
     const bool polls_are_outdated = fetch_hooks_have_waiters(&g->runtime->fetches);
     if (outcome != MESH_OK && (wakeup->is_own_work || polls_are_outdated))
         agenda_schedule(g->runtime, g->class, gate_id(g).id, agenda_earliest_ms(g));
-    else if (outcome == MESH_OK && (wakeup->at_ms > clock_wall_ms() || !agenda_wake_now(w, wakeup->process)))
+    else if (outcome == MESH_OK && (wakeup->at_ms > clock_wall_ms() || !agenda_wake_now(g, w, wakeup->process)))
         agenda_schedule(g->runtime, g->class, gate_id(g).id, wakeup->at_ms);
     if (outcome == MESH_OK)
         due_note_saved(g->runtime);
@@ -166,7 +181,7 @@ void agenda_settle(struct step *s)
     if (next.at_ms <= now_ms && !has_worked) /* the work is blocked, as by a quarantine */
         next.at_ms = now_ms + (s->delivery != NULL ? s->delivery->wait_ms : AGENDA_RETRY_MS);
     const bool runs_ahead = next.at_ms <= now_ms && next.row != NULL && agenda_may_run_ahead(s, next.row) &&
-                            agenda_wake_now(s->coroutine->worker, process);
+                            agenda_wake_now(g, s->coroutine->worker, process);
     if (runs_ahead && g->rows->ahead_version == g->version.count)
         g->rows->ahead_version += rows_are_changed(g->rows);
     if (has_worked)

@@ -5,6 +5,9 @@
  * posts and open fetches have timers and messages of their own, and enter the agenda only at that end. A fetch that
  * waits for a place is woken by its lane instead.
  *
+ * Each MESSAGE_DUE does one piece of work. The kinds of work take turns whatever their times, and the process keeps one
+ * such message in its mailbox at most, so endless work of one kind starves neither the others nor posts and calls.
+ *
  * The functions need ownership of the process, except for agenda_check. */
 #ifndef ACTOR_DURABLE_DELIVERY_AGENDA_H
 #define ACTOR_DURABLE_DELIVERY_AGENDA_H

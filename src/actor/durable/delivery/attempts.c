@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "base/util/minmax.h"
 #include "base/util/retry_policy.h"
 
 static uint32_t attempts_add(uint32_t a, uint32_t b)
@@ -24,6 +25,12 @@ uint64_t attempts_remaining_ms(const struct attempts *a, uint64_t now_ms)
         return now_ms - a->last_ms < a->delay_ms ? a->delay_ms - (now_ms - a->last_ms) : 0;
     /* This clock is behind the one that began the delay. If it is far behind, the times are not comparable. */
     return a->last_ms - now_ms <= a->delay_ms ? a->delay_ms + (a->last_ms - now_ms) : 0;
+}
+
+uint64_t attempts_turn_ms(const struct attempts *a, uint64_t due_ms, uint64_t now_ms)
+{
+    const uint64_t remaining_ms = attempts_remaining_ms(a, now_ms), ended_ms = a->last_ms + a->delay_ms;
+    return max_u64(due_ms, remaining_ms > 0 ? now_ms + remaining_ms : ended_ms <= now_ms ? ended_ms : 0);
 }
 
 uint32_t attempts_next_number(const struct attempts *a)

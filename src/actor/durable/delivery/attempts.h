@@ -105,6 +105,10 @@ bool attempts_withdraw(struct attempts *stored, const struct attempts *noted);
 /* Returns the rest of the current delay. A step of the clock prolongs a delay to at most twice its length. */
 uint64_t attempts_remaining_ms(const struct attempts *a, uint64_t now_ms);
 
+/* Returns the time by which a message that is due at due_ms takes its turn: the end of its delay, if that is later. So
+ * a retry without a delay cannot starve other messages. */
+uint64_t attempts_turn_ms(const struct attempts *a, uint64_t due_ms, uint64_t now_ms);
+
 /* Returns the number of the next attempt, from 1. */
 uint32_t attempts_next_number(const struct attempts *a);
 

@@ -92,14 +92,14 @@ bool dead_letters_is_reminder(const struct store_row *row)
 uint64_t dead_letters_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row)
 {
     uint64_t next_ms = UINT64_MAX;
-    for (const struct store_row *each = NULL; g->rows->due_letters > 0 && next_ms > now_ms &&
+    for (const struct store_row *each = NULL; g->rows->due_letters > 0 && next_ms > STORE_DUE_AT_ONCE &&
                                               (each = rows_next(g->rows, STORE_DEAD_LETTER, each)) != NULL;) {
         struct letter_dead dead;
         struct letter_attempt attempt;
         if (each->due_ms == 0 || letter_decode_dead(each->value, &dead) != MESH_OK)
             continue;
         (void)delivery_read_row(g->rows, LETTER_DEAD, each->name, dead.died_ms, &attempt);
-        const uint64_t due_ms = now_ms + attempts_remaining_ms(&attempt.history, now_ms);
+        const uint64_t due_ms = attempts_turn_ms(&attempt.history, STORE_DUE_AT_ONCE, now_ms);
         if (due_ms < next_ms) {
             *row = each;
             next_ms = due_ms;

@@ -180,13 +180,29 @@ int delivery_supersede(struct step *s, enum letter_kind kind, mesh_bytes name)
     return delivery_drop_row(s->gate->rows, kind, name);
 }
 
+/* Whether a reminder or fetch of an earlier activation is due. */
+static bool delivery_has_loaded_work(struct rows *rows, uint64_t now_ms)
+{
+    for (uint32_t i = 0; i < rows->reminders.count; i++) {
+        const struct store_row *row = reminders_order_at(&rows->reminders, i);
+        if (!rows_is_own(row))
+            return row->due_ms <= now_ms;
+    }
+    return false;
+}
+
 int delivery_reset_reminder(struct step *s, mesh_bytes name, uint64_t at_ms)
 {
+    struct gate *g = s->gate;
+    const uint64_t now_ms = clock_wall_ms();
+    const bool has_nonce = delivery_reads_keys(g->rows) && at_ms <= now_ms + DELIVERY_SKEW_MS;
+    /* A round ends with its activation, which may be after each turn. So the row saves when the reminder was set. */
+    const bool is_dated = at_ms < now_ms && delivery_has_loaded_work(g->rows, now_ms);
+    const struct letter_attempt attempt = {.subject = at_ms,
+                                           .nonce = has_nonce ? g->version.activation + g->step : 0,
+                                           .history.last_ms = is_dated ? now_ms : 0};
     const int rc = delivery_supersede(s, LETTER_REMINDER, name);
-    if (rc != MESH_OK || !delivery_reads_keys(s->gate->rows) || at_ms > clock_wall_ms() + DELIVERY_SKEW_MS)
-        return rc;
-    const struct letter_attempt attempt = {.subject = at_ms, .nonce = s->gate->version.activation + s->gate->step};
-    return delivery_put_row(s->gate->rows, LETTER_REMINDER, name, &attempt);
+    return rc == MESH_OK && (has_nonce || is_dated) ? delivery_put_row(g->rows, LETTER_REMINDER, name, &attempt) : rc;
 }
 
 /* Marks the process as one that reads keys. The handler may already have set its own reminder again. */

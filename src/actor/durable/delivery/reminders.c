@@ -18,6 +18,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
+#include "base/util/minmax.h"
 
 /* A reminder that is due. */
 struct reminders_occurrence {
@@ -73,10 +74,14 @@ static int reminders_advance(mesh_term every, uint64_t due_ms, uint64_t now_ms, 
     return rc;
 }
 
+/* A reminder that stays due keeps its turn. */
 static int reminders_replace(struct step *s, mesh_bytes name, uint64_t at_ms, mesh_term every, mesh_term message)
 {
+    const struct store_row *old = rows_find(s->gate->rows, STORE_REMINDER, name);
     s->gate->has_effect = true;
     int rc = reminders_put(s->gate, name, at_ms, every, message);
+    if (rc == MESH_OK && old != NULL && rows_has_turn(old) && at_ms <= clock_wall_ms())
+        rows_set_turn(rows_find(s->gate->rows, STORE_REMINDER, name), true);
     if (rc == MESH_OK)
         rc = delivery_reset_reminder(s, name, at_ms);
     return rc == MESH_OK ? delivery_drop_row(s->gate->rows, LETTER_SUCCESSOR, name) : rc;
@@ -129,6 +134,15 @@ static int reminders_promote_successor(struct step *s, void *letter)
 
 /* ---- Setting ---- */
 
+/* Returns the time for which 0 stands. A series counts its repeats from now, unless it is due already. */
+static uint64_t reminders_at_once_ms(const struct store_row *pending, mesh_term every, mesh_term message)
+{
+    if (mesh_match(every, "0") == MESH_OK)
+        return STORE_DUE_AT_ONCE;
+    const bool is_same = pending != NULL && reminders_row_has(pending, every, message);
+    return min_u64(clock_wall_ms(), is_same ? pending->due_ms : UINT64_MAX);
+}
+
 static int reminders_schedule(struct coroutine *c, mesh_bytes name, uint64_t at_ms, mesh_term every, mesh_term message)
 {
     struct rows *rows = gate_rows(c->step->gate);
@@ -137,9 +151,9 @@ static int reminders_schedule(struct coroutine *c, mesh_bytes name, uint64_t at_
         return limit_refuse(c->self.runtime->limits, LIMIT_REMINDERS, MESH_ELIMIT);
     if (step_check_room(c->step) != MESH_OK)
         return MESH_ELIMIT;
-    const uint64_t due_ms = at_ms != 0 ? at_ms : STORE_DUE_AT_ONCE;
     if (message.data == NULL)
         message = term_nil();
+    const uint64_t due_ms = at_ms != 0 ? at_ms : reminders_at_once_ms(pending, every, message);
     if (pending == NULL || delivery_handles_reminder(c->step, name))
         return reminders_replace(c->step, name, due_ms, every, message);
     const uint64_t now_ms = clock_wall_ms();
@@ -247,36 +261,55 @@ int reminders_forget(struct rows *rows)
     return rc ? rc : delivery_drop_letters(rows, LETTER_FETCH, NULL);
 }
 
+/* ---- Rounds ---- */
+
 /* Returns the time at which a reminder fires: its due time, or the end of its delay after an attempt. */
 static uint64_t reminders_time_of(const struct rows *rows, const struct store_row *row, uint64_t now_ms)
 {
     struct letter_attempt attempt;
-    if (rows_count(rows, STORE_ATTEMPT) == 0 ||
-        !delivery_read_row(rows, row->part == STORE_FETCH ? LETTER_FETCH : LETTER_REMINDER, row->name, row->due_ms,
-                           &attempt))
-        return row->due_ms;
-    const uint64_t remaining_ms = attempts_remaining_ms(&attempt.history, now_ms);
-    if (remaining_ms > 0)
-        return now_ms + remaining_ms > row->due_ms ? now_ms + remaining_ms : row->due_ms;
-    /* A retry takes its turn by the end of its delay, so that one without a delay cannot starve the others. */
-    const uint64_t ended_ms = attempt.history.last_ms + attempt.history.delay_ms;
-    return ended_ms > row->due_ms && ended_ms <= now_ms ? ended_ms : row->due_ms;
+    (void)delivery_read_row(rows, row->part == STORE_FETCH ? LETTER_FETCH : LETTER_REMINDER, row->name, row->due_ms,
+                            &attempt);
+    return rows_is_waiting(row) ? UINT64_MAX : attempts_turn_ms(&attempt.history, row->due_ms, now_ms);
 }
 
-uint64_t reminders_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row)
+/* Finds the earliest row; with in_round, only among those that are due and have a turn. */
+static uint64_t reminders_find_first(struct rows *rows, uint64_t now_ms, bool in_round, const struct store_row **row)
 {
-    uint64_t next_ms = UINT64_MAX;
-    for (uint32_t i = 0; i < g->rows->reminders.count; i++) {
-        const struct store_row *each = reminders_order_at(&g->rows->reminders, i);
+    uint64_t next_ms = in_round ? now_ms + 1 : UINT64_MAX;
+    for (uint32_t i = 0; i < rows->reminders.count; i++) {
+        const struct store_row *each = reminders_order_at(&rows->reminders, i);
         if (each->due_ms >= next_ms)
-            break; /* only a row that waits for a retry or a place lets later ones pass */
-        const uint64_t due_ms = rows_is_waiting(each) ? UINT64_MAX : reminders_time_of(g->rows, each, now_ms);
+            break;
+        const uint64_t due_ms = in_round && !rows_has_turn(each) ? UINT64_MAX : reminders_time_of(rows, each, now_ms);
         if (due_ms < next_ms) {
             *row = each;
             next_ms = due_ms;
         }
+        if (due_ms == each->due_ms)
+            break; /* only a row that waits for a retry, a place or a round lets later ones pass */
     }
     return next_ms;
+}
+
+uint64_t reminders_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row)
+{
+    const uint64_t first_ms = reminders_find_first(g->rows, now_ms, false, row);
+    if (first_ms <= now_ms && !rows_has_turn(*row))
+        (void)reminders_find_first(g->rows, now_ms, true, row);
+    return first_ms;
+}
+
+/* Uses up the turn of the next row. If it has none, a round begins. */
+static void reminders_take_turn(struct rows *rows, const struct store_row *row, uint64_t now_ms)
+{
+    const bool begins_round = !rows_has_turn(row);
+    for (uint32_t i = 0; begins_round && i < rows->reminders.count; i++) {
+        const struct store_row *each = reminders_order_at(&rows->reminders, i);
+        if (each->due_ms > now_ms)
+            break;
+        rows_set_turn(each, reminders_time_of(rows, each, now_ms) <= now_ms);
+    }
+    rows_set_turn(row, false);
 }
 
 /* ---- Firing ---- */
@@ -306,6 +339,7 @@ static int reminders_put_back(struct step *s, void *letter, uint64_t wait_ms)
 {
     const struct reminders_occurrence *o = letter;
     (void)wait_ms;
+    rows_set_turn(o->row, true); /* it stays if no handler has run, whereas a new row has none */
     return s->delivery->retry_requested ? rows_put(s->gate->rows, o->row) : MESH_OK;
 }
 
@@ -331,6 +365,7 @@ enum fate reminders_fire(struct step *s, struct message *m, const struct store_r
                                           .postponed = reminders_put_back,
                                           .given_up = reminders_give_up};
     const struct gate *g = s->gate;
+    reminders_take_turn(g->rows, row, s->woken_ms);
     if (row->part == STORE_FETCH)
         return g->runtime->fetches.fire(s->coroutine, m, row);
     LOCAL_BUF(info);

@@ -4,6 +4,9 @@
  * reminder fires per step, in reminders_fire, and only when its row is saved. A reminder that waits for a retry
  * (delivery.h) keeps its time, and lets the others pass.
  *
+ * Reminders fire in *rounds*. Each that is due when a round begins has one turn in it, in the order of their times. One
+ * that is set meanwhile waits for the next round, however early its time, so it cannot starve the others.
+ *
  * Fetches that are not being sent are in the same order, and fetch_hooks.fire handles them.
  *
  * A start does not replace a reminder that is due, or one that sets it each time would keep it from ever firing. The
