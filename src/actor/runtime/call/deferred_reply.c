@@ -17,21 +17,25 @@
 #include "actor/runtime/process/lru.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
+#include "actor/runtime/reload/instance.h"
 #include "actor/runtime/routing/overdue.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/clock.h"
+#include "base/util/durations.h"
 #include "base/util/hot_path.h"
 #include "base/util/minmax.h"
 
 #define DEFERRED_CHECK_NS UINT64_C(100000000)       /* also the minimum time between two checks */
-#define DEFERRED_KEY_NS UINT64_C(10000000000)       /* extra time under an idempotency key, for the caller's retry */
+#define DEFERRED_KEY_NS UINT64_C(10000000000)       /* the least extra time under an idempotency key */
 #define DEFERRED_CHECK_MAX_NS UINT64_C(10000000000) /* between two checks, since a later call may expire sooner */
 #define DEFERRED_OPEN_NS UINT64_C(1000000000)       /* from a release until the mailbox closes, for twice as long */
 
 enum { DEFERRED_SCAN_MAX = 64 }; /* a longer list is not searched for each removed monitor */
+
+uint32_t deferred_reply_key_ms = 15 * 60 * 1000;
 
 static struct spin *deferred_reply_lock(struct runtime *rt, const struct actor *a)
 {
@@ -70,9 +74,14 @@ static void deferred_resend_releases(struct runtime *rt, struct worker *w, const
     }
 }
 
+/* A call with a key must fail well before the key expires, or a caller that keeps repeating it would run it again. */
 static uint64_t deferred_expiry_ns(const struct message *m)
 {
-    return m->deadline_ns + DEFERRED_CHECK_NS + (m->once == MESSAGE_ONCE_DEFERRED ? DEFERRED_KEY_NS : 0);
+    if (m->once != MESSAGE_ONCE_DEFERRED)
+        return m->deadline_ns + DEFERRED_CHECK_NS;
+    const uint64_t key_ms = actor_module(m->replier)->ops.key_ms;
+    const uint64_t extra_ms = min_u64(deferred_reply_key_ms, key_ms != 0 ? key_ms / 2 : UINT64_MAX);
+    return m->deadline_ns + DEFERRED_CHECK_NS + max_u64(extra_ms * NS_PER_MS, DEFERRED_KEY_NS);
 }
 
 static void deferred_schedule_check(struct worker *w, struct actor *a, uint64_t at_ns)

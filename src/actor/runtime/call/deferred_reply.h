@@ -28,6 +28,9 @@ struct worker;
 
 enum { DEFERRED_REPLY_LOCKS = 64 };
 
+/* For how long a call with an idempotency key outlives its deadline, since repeats need its reply. Tests lower it. */
+extern uint32_t deferred_reply_key_ms;
+
 /* Consumes the handler's reference to m after it has returned, and lists m if it is an open call. Owner only. */
 void deferred_reply_on_return(struct runtime *rt, struct worker *w, struct actor *a, struct message *m);
 

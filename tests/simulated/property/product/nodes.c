@@ -14,6 +14,7 @@
 #include "actor/durable/posts/posts_window.h"
 #include "actor/durable/rows.h"
 #include "actor/fetch/transfer.h"
+#include "actor/runtime/call/deferred_reply.h"
 #include "actor/state/store_adapter.h"
 #include "base/util/defs/defaults.h"
 #include "base/util/log/limits.h"
@@ -70,6 +71,7 @@ static void draw_limits(void)
     static uint32_t defaults[GLOBAL_LIMITS];
     for (int limit = FIRST_LIMIT; limit < FIRST_FAULT; limit++)
         tiny[limit] = run.has[limit] ? (least[limit] != 0 ? least[limit] : 1) * (1 + run_below(3)) : 0;
+    deferred_reply_key_ms = 20000; /* some calls are never answered */
     for (int i = 0; i < GLOBAL_LIMITS; i++) {
         const struct global_limit *g = &global_limits[i];
         defaults[i] = defaults[i] != 0 ? defaults[i] : *g->value;

@@ -601,6 +601,44 @@ static void waiting_repeats_fail_when_the_first_call_is_dropped(void **state)
     assert_int_equal(repeat.error, MESH_ENOREPLY);
 }
 
+/* The caller repeats its call after each timeout, or only when the reply is there. */
+static void a_late_reply_is_stored_with_its_key(void **state)
+{
+    struct outcome o;
+    (void)state;
+    for (int repeats = 0; repeats < 2; repeats++) {
+        begin(FAKE_FILE, 0);
+        call_async(1, ":defer", &o);
+        for (int second = 0; second < 602; second++) {
+            mesh_test_advance(1000);
+            assert_true(!o.done || o.error == MESH_ETIMEOUT);
+            if (repeats && o.done)
+                call_async(1, ":defer", &o);
+        }
+        assert_int_equal(mesh_replyf(deferred[0], "7"), MESH_OK);
+        mesh_test_settle();
+        assert_int_equal(o.number, repeats ? 7 : 0);
+        assert_int_equal(call(1, ":defer").number, 7);
+        assert_int_equal(deferred_count, 1);
+        end();
+    }
+}
+
+static void an_unanswered_call_fails_before_its_key_expires(void **state)
+{
+    struct outcome o;
+    (void)state;
+    for (uint64_t key_ms = 0; key_ms <= KEY_MS; key_ms += KEY_MS) {
+        begin(FAKE_FILE, key_ms);
+        call_async(1, ":defer", &o);
+        mesh_test_advance((key_ms != 0 ? key_ms / 2 : HOUR_MS / 4) + 6000);
+        assert_int_equal(call(1, ":defer").error, MESH_ENOREPLY);
+        passivate();
+        assert_int_equal(read_stats().processes, 0);
+        end();
+    }
+}
+
 /* ---- Expiry ---- */
 
 enum presence { RUNNING, PASSIVATED, FORGOTTEN, PRESENCES };
@@ -937,6 +975,8 @@ int main(void)
         cmocka_unit_test(postponed_posts_do_not_delay_those_to_other_receivers),
         cmocka_unit_test(a_repeat_that_is_queued_before_the_deferred_reply_gets_it),
         cmocka_unit_test(waiting_repeats_fail_when_the_first_call_is_dropped),
+        cmocka_unit_test(a_late_reply_is_stored_with_its_key),
+        cmocka_unit_test(an_unanswered_call_fails_before_its_key_expires),
         cmocka_unit_test(expired_keys_are_deleted_while_the_node_runs),
         cmocka_unit_test(keys_expire_after_a_step_back_of_the_clock),
         cmocka_unit_test(keys_expire_after_an_outage_of_the_store),
