@@ -346,10 +346,10 @@ static inline uint8_t message_once_of(const struct message *m)
 }
 
 /* Returns the deadline that nested calls inherit from m, or 0. A live client passes on none: with a short timeout, or
- * by filling the mailbox, it could make them fail halfway. */
+ * by filling the mailbox, it could make them fail halfway. Nor does a post, which is handled even if it is late. */
 static inline uint64_t message_inherited_deadline_ns(const struct message *m)
 {
-    return m->kind == MESSAGE_CALL && !m->client ? m->deadline_ns : 0;
+    return m->kind == MESSAGE_CALL && !m->client && m->once != MESSAGE_ONCE_POST ? m->deadline_ns : 0;
 }
 
 static inline struct message *message_of_item(struct deferred *p)

@@ -384,9 +384,10 @@ enum {
         ACTOR_PHASE | ACTOR_PAUSED | ACTOR_SLOW | ACTOR_COMPARES | ACTOR_SUPERSEDED | ACTOR_ENDING | ACTOR_CLOSED
 };
 
+/* A post is never too late. Behind slow handlers, its next copy would be just as late. */
 static ON_PATH bool process_call_has_expired(const struct worker *w, const struct message *call)
 {
-    return w->now_ns > call->deadline_ns && call->deadline_ns != 0;
+    return w->now_ns > call->deadline_ns && call->deadline_ns != 0 && call->once != MESSAGE_ONCE_POST;
 }
 
 static ON_PATH void process_accept_call(struct worker *w, struct actor *a, struct message *m)

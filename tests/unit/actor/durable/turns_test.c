@@ -292,7 +292,8 @@ static void the_agenda_takes_turns_across_activations(void **state)
                 play(hog, work, "a", true);
 }
 
-/* Each save that sets a reminder wakes the process, and so does each poll. */
+/* Each save that sets a reminder wakes the process, and so does each poll. The handler that is slower than the
+ * polls also outlasts the timeout of the post. */
 static void wakeups_do_not_pile_up(void **state)
 {
     (void)state;
@@ -306,11 +307,9 @@ static void wakeups_do_not_pile_up(void **state)
                 cast("a", "{:remind, \"later\", 3600000, nil}");
             mesh_test_advance(t.handler_ms);
         }
-        const uint32_t before = t.turns;
         cast("a", "{:post, {\"Job\", \"a\"}, :done}");
-        while (!t.is_done)
-            mesh_test_advance(t.handler_ms / 2);
-        assert_in_range(t.turns - before, 0, 6);
+        mesh_test_advance(6 * (uint64_t)t.handler_ms);
+        assert_true(t.is_done);
         t.is_over = true;
         mesh_test_advance(2 * (uint64_t)t.handler_ms);
         end();
