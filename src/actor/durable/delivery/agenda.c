@@ -99,7 +99,7 @@ enum fate agenda_handle(struct step *s, struct message *m)
     if (next.source == NULL || next.at_ms > s->woken_ms) /* a poll may have found keys that are not in memory */
         return keys_expire(s, m, NULL);
     s->gate->rows->turns += next.place;
-    if (s->gate->rows->keys_incomplete) /* the process may never come to the case above */
+    if (s->gate->rows->keys_incomplete) /* a busy process has no idle turn in which to look for the others */
         s->gate->rows->expiry_ms = min_u64(s->gate->rows->expiry_ms, s->woken_ms + DUE_POLL_MS);
     if (next.row != NULL)
         agenda_await_saves(s, next.row);
