@@ -91,6 +91,7 @@ static bool is_unsavable(struct fake *fake, const struct store_save *save)
         *(const char *)save->of.id.data != letter_of(faults.unsavable))
         return false;
     fake->on_refusal(fake, save);
+    causes_on_permanent_error(faults.unsavable);
     FOR_EACH_OP ()
         op->failures += op->process == faults.unsavable && op->runs > 0 && op->saves == 0;
     return true;

@@ -232,6 +232,14 @@ void causes_on_write(int process, const struct node *node)
     }
 }
 
+void causes_on_permanent_error(int process)
+{
+    FOR_EACH_ATTEMPT () {
+        if (fetch_of(a)->process == process)
+            lose(a, "unsavable");
+    }
+}
+
 void causes_on_split(uint64_t until_ms)
 {
     causes.split_until_ms = until_ms;

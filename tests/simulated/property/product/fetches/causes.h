@@ -10,6 +10,7 @@
  *   lease       Its shard leaves a node that has lost its lease.
  *   deadline    It was sent, and its shard has left or its node's stop has begun long enough ago. An unsent claim
  *               needs a stop that has taken all of drain_ms, and so could not give it back.
+ *   unsavable   A save of its process has a permanent error.
  *   stream      It was sent, is a stream, and its activation ends.
  *   leaving     It was sent, and its shard is leaving while a crash or a stop of the process has left it no activation.
  *
@@ -62,6 +63,9 @@ void causes_on_revocation(uint32_t fetch);
 
 /* A node has changed the stored process. */
 void causes_on_write(int process, const struct node *node);
+
+/* A save of the process has a permanent error. */
+void causes_on_permanent_error(int process);
 
 /* Until then, a process may run on two nodes. */
 void causes_on_split(uint64_t until_ms);
