@@ -35,7 +35,8 @@ static void a_refused_definition_is_explained(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         assert_int_equal(mesh_register_module(node, &cases[i].module), MESH_EINVAL);
-        assert_logged("WARN definition refused function=mesh_register_module name=* why=\"%s\"", cases[i].why);
+        assert_logged("WARN definition refused function=mesh_register_module %swhy=\"%s\"",
+                      cases[i].module.name != NULL ? "name=A " : "", cases[i].why);
     }
     assert_int_equal(mesh_register_capability(node, "other", &(mesh_capability_options){.shards = 4}), MESH_EINVAL);
     assert_logged("WARN definition refused function=mesh_register_capability name=other why=\"set .size*");
