@@ -222,9 +222,12 @@ groups:
           runbook: docs/runbook.md#meshidquarantined
 
       - alert: MeshClientsRefused
-        # A refused page retries every 5 s, while an accepted one keeps its socket.
+        # A refused page retries every 5 s, while an accepted one keeps its socket. The reasons that point to a wrong
+        # key or setting need only more than one such page.
         expr: |
-          sum by (job, instance) (rate(mesh_public_refused_total[5m])) > 1
+          (sum by (job, instance) (rate(mesh_public_refused_total[5m])) > 1
+           or sum by (job, instance) (rate(mesh_public_refused_total{
+             reason=~"signature|unknown_key|algorithm|issuer|audience|origin"}[5m])) > 0.25)
           > sum by (job, instance) (rate(mesh_public_identified_total[5m])) / 4
           unless sum by (job, instance) (rate(mesh_public_refused_total[5m])) * 5
           <= sum by (job, instance) (mesh_sockets) / 4

@@ -18,7 +18,7 @@
 #include "gateway/routes/exchange.h"
 
 enum { PUBLIC_HOOK_BYTES = 1 << 20 }; /* more than for a client, since the user does not control a hook's sender */
-enum { PUBLIC_RETRIES_MAX = 40 };     /* of one client in the time of a report: one a second */
+enum { PUBLIC_RETRIES_MAX = 10 };     /* of one client in the time of a report; a page retries every 5 s */
 
 static const struct {
     const char *label;

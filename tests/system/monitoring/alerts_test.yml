@@ -465,6 +465,17 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'mesh_public_refused_total{reason="signature"}', values: '0+14x30 436+16x29'}
+      - {series: 'mesh_public_identified_total', values: '40x60'}
+      - {series: 'mesh_sockets', values: '0x60'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 29m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshClientsRefused"}', value: 1}]
+
+  - interval: 1m
+    input_series:
       - {series: 'mesh_public_keys_failing', values: '0x29 1x30'}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 29m, exp_samples: []}

@@ -276,7 +276,6 @@ static int remove_store(void **state)
     return 0;
 }
 
-/* The handler counts its refusals in its state, and a second node reads the store. */
 static void joins_and_pushes_are_sampled_like_requests(void **state)
 {
     struct world *w = begin_public((mesh_gateway_options){0});
@@ -298,6 +297,7 @@ static void joins_and_pushes_are_sampled_like_requests(void **state)
     end_public(w);
 }
 
+/* The handler counts its refusals in its state, and a second node reads the store. */
 static void a_refusal_saves_nothing_for_an_id_without_state(void **state)
 {
     struct world *w = begin_public((mesh_gateway_options){0});
@@ -392,9 +392,9 @@ static void a_client_that_retries_is_reported_once(void **state)
         assert_int_equal(connect_with(w, token_of(claims), LOCAL), -1);
     }
     reports_refused(w, "\"count\":30", "'refused_clients':3,");
-    for (int i = 0; i < 170; i++) /* too many for the clients so far */
+    for (int i = 0; i < 20; i++) /* too many for the clients so far */
         assert_int_equal(connect_with(w, NULL, LOCAL), -1);
-    reports_refused(w, "\"count\":170", "'refused_clients':5,");
+    reports_refused(w, "\"count\":20", "'refused_clients':5,");
     end_public(w);
 }
 
