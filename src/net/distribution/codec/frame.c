@@ -291,8 +291,9 @@ static enum frame_event frame_first_fragment(struct frame_reader *reader, struct
     if (why == REFUSAL_NONE && (count == 0 || frame_find(reader, sequence)))
         why = REFUSAL_FRAGMENT;
     if (why == REFUSAL_NONE && reader->unfinished_count >= reader->limits.unfinished) {
+        const size_t size = min_u64(count, UINT32_MAX) * (piece.len + reader->dropped);
         reader->untracked += count > 1;
-        return frame_skip(reader, piece, min_u64(count, UINT32_MAX) * piece.len, refs, REFUSAL_UNFINISHED, out);
+        return frame_skip(reader, piece, size, refs, REFUSAL_UNFINISHED, out);
     }
     if (why == REFUSAL_NONE && (u = frame_add(reader, sequence, count)) == NULL)
         why = REFUSAL_MEMORY;

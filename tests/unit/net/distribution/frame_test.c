@@ -381,6 +381,25 @@ static void the_reader_owns_the_prefix_of_a_skipped_message(void **state)
 }
 
 /* What is over a limit is skipped; what comes behind it is read. */
+static void an_untracked_message_has_one_size_at_any_split(void **state)
+{
+    enum { HEAD = 4 + 19, PIECE = 2 * FRAME_PREFIX_BYTES };
+    const struct frame_limits limits = {.max_message = 8, .unfinished = 1, .unfinished_bytes = 8};
+    uint8_t packet[HEAD + PIECE] = {[4] = 0x83, [5] = 0x45, [13] = 2, [21] = 3}; /* the first of three fragments */
+    (void)state;
+    store_be32(packet, sizeof packet - 4);
+    for (size_t split = 0; split <= HEAD; split += HEAD) {
+        struct reading r;
+        setup(&r, &limits);
+        FEED(&r, FIRST("\x14", "\1", "\2", "x"));
+        feed(&r, (mesh_bytes){packet, split});
+        feed(&r, (mesh_bytes){packet + split, sizeof packet - split});
+        assert_int_equal(r.skipped, 1);
+        assert_int_equal(r.size, 3 * PIECE);
+        teardown(&r);
+    }
+}
+
 static void limits_hold(void **state)
 {
     (void)state;
@@ -613,6 +632,7 @@ int main(void)
         cmocka_unit_test(invalid_packets_are_refused_permanently),
         cmocka_unit_test(the_reader_owns_the_prefix_of_a_skipped_message),
         cmocka_unit_test(limits_hold),
+        cmocka_unit_test(an_untracked_message_has_one_size_at_any_split),
         cmocka_unit_test(limits_count_received_not_announced_bytes),
         cmocka_unit_test(an_oversized_packet_is_not_buffered),
         cmocka_unit_test(memory_grows_with_the_received_bytes),
