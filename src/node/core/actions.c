@@ -312,10 +312,9 @@ static void action_log(struct membership *m, const struct cluster_action *a, con
         peer = a->text;
         text = mesh_str("");
     }
-    const mesh_log_field none = log_name("number", mesh_str(""));
     log_write(&m->runtime->log, action_notes[a->note].level, action_notes[a->note].text, log_name("peer", peer),
-              log_name("capability", a->capability), a->number != 0 ? log_number("number", (int64_t)a->number) : none,
-              log_bytes("text", text));
+              log_name("capability", a->capability),
+              log_unused_if(a->number == 0, log_number("number", (int64_t)a->number)), log_bytes("text", text));
 }
 
 void action_send_message(const struct node_link *link, struct block *block)

@@ -174,7 +174,7 @@ class Scenario:
             self.lanes.order(station, "pause", 1)
         self.stop(self.nodes[0], Burst(out_mb=48, quiet=True), expected_code=1)
         for event in self.complaints(self.nodes[0]):
-            if event["msg"] == "stopping with undelivered messages" and event["bytes"] > 0 and "peer" in event:
+            if event["msg"] == "stopping with undelivered messages" and event["bytes"] > 0 and event["peer"]:
                 return f"exit code 1, and the log names {event['bytes']} bytes for {event['peer']}"
         raise Violation(f"{self.nodes[0].log} does not name the undelivered casts")
 

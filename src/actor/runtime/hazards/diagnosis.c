@@ -212,16 +212,15 @@ OFF_PATH void diagnosis_log(const struct coroutine *c, struct log_limit *limit, 
     struct logger *log = &c->self.runtime->log;
     if (!log_enabled(log, MESH_LOG_WARN) || !log_admit(log, limit, clock_now_ns(), MESH_LOG_WARN, text))
         return;
-    const mesh_log_field fields[] = {
-        log_name("module", a->class->module_name),
-        log_name("capability", a->class->capability_name),
-        log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}),
-        log_bytes("reason", mesh_str(mesh_inspect_text(reason, printed, sizeof printed))),
-        log_name("method", diagnosis_method(c)),
-        log_name("function", mesh_str(has_cause ? d->function : "")),
-        log_bytes("why", mesh_str(has_cause ? why : "")),
-        log_bytes("hint", mesh_str(diagnosis_hint(has_cause ? d->error : MESH_OK, reason)))};
-    log_emit(log, MESH_LOG_WARN, text, fields, sizeof fields / sizeof *fields);
+    mesh_log_field fields[] = {log_name("module", a->class->module_name),
+                               log_name("capability", a->class->capability_name),
+                               log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}),
+                               log_bytes("reason", mesh_str(mesh_inspect_text(reason, printed, sizeof printed))),
+                               log_name("method", diagnosis_method(c)),
+                               log_name("function", mesh_str(has_cause ? d->function : "")),
+                               log_bytes("why", mesh_str(has_cause ? why : "")),
+                               log_bytes("hint", mesh_str(diagnosis_hint(has_cause ? d->error : MESH_OK, reason)))};
+    log_emit_filled(log, MESH_LOG_WARN, text, fields, sizeof fields / sizeof *fields);
 }
 
 void diagnosis_log_unknown_method(const struct coroutine *c)

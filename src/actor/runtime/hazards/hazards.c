@@ -66,13 +66,13 @@ static uint32_t hazard_add(struct hazards *hazards, enum hazard hazard, const st
 /* The id comes last, since a long line is cut. */
 static void hazard_log(struct logger *log, enum hazard hazard, const struct hazard_site *site, const char *hint)
 {
-    const mesh_log_field fields[] = {site->place,
-                                     log_name("module", mesh_str(site->module->name)),
-                                     log_bytes("detail", site->detail),
-                                     log_bytes("hint", mesh_str(hint)),
-                                     log_name("hazard", mesh_str(hazard_rows[hazard].name)),
-                                     log_bytes("id", site->id)};
-    log_emit(log, MESH_LOG_WARN, hazard_rows[hazard].message, fields, sizeof fields / sizeof *fields);
+    mesh_log_field fields[] = {site->place,
+                               log_name("module", mesh_str(site->module->name)),
+                               log_bytes("detail", site->detail),
+                               log_bytes("hint", mesh_str(hint)),
+                               log_name("hazard", mesh_str(hazard_rows[hazard].name)),
+                               log_bytes("id", site->id)};
+    log_emit_filled(log, MESH_LOG_WARN, hazard_rows[hazard].message, fields, sizeof fields / sizeof *fields);
 }
 
 OFF_PATH void hazard_report_at(struct runtime *rt, enum hazard hazard, const struct hazard_site *site)

@@ -115,8 +115,9 @@ static void watchdog_report(struct runtime *rt, struct thread_slot *thread, uint
         log_bytes("hint", mesh_str("end the loop, or move the wait into mesh_blocking")),
         log_bytes("stack", (mesh_bytes){stack, len}),
     };
+    size_t count = sizeof fields / sizeof fields[0];
     if (log_enabled(&rt->log, MESH_LOG_WARN))
-        log_emit(&rt->log, MESH_LOG_WARN, "handler is stuck", fields, sizeof fields / sizeof *fields);
+        log_emit(&rt->log, MESH_LOG_WARN, "handler is stuck", fields, len > 0 ? count : count - 1);
 }
 
 static void watchdog_report_if_due(struct runtime *rt, struct thread_slot *thread, uint64_t now_ns)

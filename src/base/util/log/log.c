@@ -109,16 +109,24 @@ bool log_is_checked(struct logger *logger, mesh_log_level level)
 void log_emit(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,
               size_t count)
 {
-    mesh_log_field filled[MESH_LOG_FIELDS_MAX];
-    size_t kept = 0;
+    mesh_log_field marked[MESH_LOG_FIELDS_MAX];
     assert(count <= MESH_LOG_FIELDS_MAX);
     for (size_t i = 0; i < count; i++)
-        if (fields[i].kind == MESH_LOG_NUMBER || fields[i].bytes.len > 0)
-            filled[kept++] = fields[i];
+        marked[i] = log_unused_if(fields[i].kind != MESH_LOG_NUMBER && fields[i].bytes.len == 0, fields[i]);
     if (log_is_checked(logger, level))
         simulation_here()->check_log(simulation_here(),
-                                     &(mesh_log_event){level, clock_wall_ms(), message, filled, kept});
-    log_forward(logger, level, message, filled, kept);
+                                     &(mesh_log_event){level, clock_wall_ms(), message, marked, count});
+    log_forward(logger, level, message, marked, count);
+}
+
+void log_emit_filled(struct logger *logger, mesh_log_level level, const char *message, mesh_log_field *fields,
+                     size_t count)
+{
+    size_t kept = 1;
+    for (size_t i = 1; i < count; i++)
+        if (fields[i].kind == MESH_LOG_NUMBER || fields[i].bytes.len > 0)
+            fields[kept++] = fields[i];
+    log_emit(logger, level, message, fields, kept);
 }
 
 bool log_limit_pass(struct log_limit *limit, uint64_t now_ns)

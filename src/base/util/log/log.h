@@ -67,9 +67,17 @@ static inline bool log_enabled(struct logger *logger, mesh_log_level level)
 void log_forward(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,
                  size_t count);
 
-/* The same for a message of Mesh, which may fail a strict test. It omits the fields whose text is empty. */
+/* Marks a field that is empty or 0 as unused. The text format omits such a field, and a NULL name. Callbacks and
+ * JSON get all fields, since programs may read them by position. */
+mesh_log_field log_unused_if(bool is_unused, mesh_log_field field);
+
+/* Like log_forward, for a message of Mesh, which may fail a strict test. Its empty fields are unused. */
 void log_emit(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,
               size_t count);
+
+/* The same without the empty texts after the first field, which it removes from the array. */
+void log_emit_filled(struct logger *logger, mesh_log_level level, const char *message, mesh_log_field *fields,
+                     size_t count);
 
 #define LOG_FIELDS(...)                                                                                                \
     (const mesh_log_field[])                                                                                           \

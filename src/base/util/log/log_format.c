@@ -141,6 +141,20 @@ static const struct {
     [MESH_LOG_DEBUG] = {"DEBUG", "\033[2m"},
 };
 
+static const char log_unused_mark[] = ""; /* its address marks a field */
+
+mesh_log_field log_unused_if(bool is_unused, mesh_log_field field)
+{
+    if (is_unused)
+        field.bytes = (mesh_bytes){log_unused_mark, 0};
+    return field;
+}
+
+static bool log_is_unused(const mesh_log_field *field)
+{
+    return field->bytes.data == log_unused_mark || (field->kind == MESH_LOG_NAME && field->bytes.data == NULL);
+}
+
 size_t log_line(const mesh_log_event *event, bool colour, char *line, size_t size)
 {
     struct log_line_writer l = {.capacity = size - END_MAX_BYTES};
@@ -156,7 +170,8 @@ size_t log_line(const mesh_log_event *event, bool colour, char *line, size_t siz
     log_line_put(&l, " ", 1);
     log_line_put_text(&l, mesh_str(event->message));
     for (size_t i = 0; i < event->count && !l.truncated; i++)
-        log_line_put_field(&l, &event->fields[i]);
+        if (!log_is_unused(&event->fields[i]))
+            log_line_put_field(&l, &event->fields[i]);
     bool truncated = l.truncated;
     l.truncated = false;
     l.capacity = size;

@@ -71,15 +71,26 @@ static mesh_log_field count_call(int *calls)
     return log_number("n", 1);
 }
 
-static void only_a_programs_own_messages_have_empty_fields(void **state)
+static void keep_json(void *context, const mesh_log_event *event)
+{
+    char *line = context;
+    line[log_json_line(event, line)] = '\0';
+}
+
+static void only_the_text_format_omits_unused_fields(void **state)
 {
     const mesh_log_field fields[] = {log_name("peer", mesh_str("")), log_number("casts", 0),
-                                     log_bytes("why", mesh_str(NULL)), log_bytes("id", mesh_str("a"))};
+                                     log_bytes("why", mesh_str(NULL)), log_bytes("id", mesh_str("a")),
+                                     log_unused_if(true, log_number("n", 0))};
+    char json[LOG_JSON_MAX_BYTES + 1];
     struct capture c = {0};
     struct logger logger;
     (void)state;
+    log_init(&logger, MESH_LOG_INFO, keep_json, json);
+    log_emit(&logger, MESH_LOG_INFO, "m", fields, 5);
+    assert_non_null(strstr(json, "\"peer\":\"\",\"casts\":0,\"why\":\"\",\"id\":\"a\",\"n\":0}"));
     log_init(&logger, MESH_LOG_INFO, keep, &c);
-    log_emit(&logger, MESH_LOG_INFO, "m", fields, 4);
+    log_emit(&logger, MESH_LOG_INFO, "m", fields, 5);
     assert_string_equal(c.line, START " casts=0 id=\"a\"\n");
     log_forward(&logger, MESH_LOG_INFO, "m", fields, 4);
     assert_string_equal(c.line, START " peer=\"\" casts=0 why=\"\" id=\"a\"\n");
@@ -389,7 +400,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_long_message_or_name_keeps_its_beginning),
         cmocka_unit_test(a_message_reaches_the_sink_with_its_fields),
-        cmocka_unit_test(only_a_programs_own_messages_have_empty_fields),
+        cmocka_unit_test(only_the_text_format_omits_unused_fields),
         cmocka_unit_test(disabled_levels_do_not_evaluate_fields),
         cmocka_unit_test(values_are_escaped),
         cmocka_unit_test(every_byte_gives_one_printable_line),
