@@ -79,7 +79,8 @@ __attribute__((format(printf, 5, 6))) static void gateway_log(const mesh_gateway
     REASON_FORMAT(text, format);
     const mesh_log_field fields[] = {{"setting", MESH_LOG_NAME, mesh_str(setting), 0},
                                      {"detail", MESH_LOG_BYTES, mesh_str(text), 0}};
-    (void)mesh_log(g->node, level, message, fields, 2);
+    const size_t unused = setting == NULL;
+    (void)mesh_log(g->node, level, message, fields + unused, 2 - unused);
     if (g->notice != NULL)
         g->notice(g->notice_context, level, setting, text);
 }

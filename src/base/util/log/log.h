@@ -67,8 +67,8 @@ static inline bool log_enabled(struct logger *logger, mesh_log_level level)
 void log_forward(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,
                  size_t count);
 
-/* Marks a field that is empty or 0 as unused. The text format omits such a field, and a NULL name. Callbacks and
- * JSON get all fields, since programs may read them by position. */
+/* Marks a field that is empty or 0 as unused. The text format omits it. Callbacks and JSON get all fields,
+ * since programs may read them by position. */
 mesh_log_field log_unused_if(bool is_unused, mesh_log_field field);
 
 /* Like log_forward, for a message of Mesh, which may fail a strict test. Its empty fields are unused. */

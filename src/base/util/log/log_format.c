@@ -150,11 +150,6 @@ mesh_log_field log_unused_if(bool is_unused, mesh_log_field field)
     return field;
 }
 
-static bool log_is_unused(const mesh_log_field *field)
-{
-    return field->bytes.data == log_unused_mark || (field->kind == MESH_LOG_NAME && field->bytes.data == NULL);
-}
-
 size_t log_line(const mesh_log_event *event, bool colour, char *line, size_t size)
 {
     struct log_line_writer l = {.capacity = size - END_MAX_BYTES};
@@ -170,7 +165,7 @@ size_t log_line(const mesh_log_event *event, bool colour, char *line, size_t siz
     log_line_put(&l, " ", 1);
     log_line_put_text(&l, mesh_str(event->message));
     for (size_t i = 0; i < event->count && !l.truncated; i++)
-        if (!log_is_unused(&event->fields[i]))
+        if (event->fields[i].bytes.data != log_unused_mark)
             log_line_put_field(&l, &event->fields[i]);
     bool truncated = l.truncated;
     l.truncated = false;
