@@ -187,13 +187,14 @@ static void wal_check(FILE *file, struct wal_index *index)
         index->is_damaged = wal_recover_head(w);
     } else if (wal_find_damage(w, &index->damage_offset, &ends)) {
         const bool has_wrong_bit = wal_has_one_wrong_bit(w, &in_commit_field);
-        unsigned commits = ends;
         bool has_ended = wal_marks_commit(w, ends), is_followed = false;
+        unsigned commits = has_ended;
         for (enum wal_kind kind; commits < 2 && (kind = wal_next(w, &ours)) != WAL_END; commits += kind == WAL_COMMIT) {
             is_followed = is_followed || (has_ended && !wal_is_unused(w));
             has_ended = has_ended || wal_marks_commit(w, ours);
         }
-        index->may_be_torn = commits < 2 && (is_followed || (has_wrong_bit && (commits > 0 || in_commit_field)));
+        index->may_be_torn =
+            commits < 2 && (is_followed || (has_wrong_bit && (ends || commits > 0 || in_commit_field)));
         index->is_damaged = commits >= 2 || index->may_be_torn;
     }
     free(w);

@@ -1,4 +1,5 @@
 /* Tests of damaged file stores: damage is reported and never served, and `mesh rescue` recovers the rest. */
+#include <assert.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -580,7 +581,7 @@ enum { WAL_FRAME = 24 + VFS_PAGE_BYTES, LAST_SAVES = 8 };
  * size of the journal's -wal file after n + 1 saves. */
 static void make_killed_store(size_t state_bytes, long ends[LAST_SAVES])
 {
-    static char value[3 * VFS_PAGE_BYTES];
+    static char value[5 * VFS_PAGE_BYTES];
     const struct store_row row = {.part = STORE_STATE, .value = {memset(value, 'x', state_bytes), state_bytes}};
     struct store *store;
     file_idle_ms = LONG_MS; /* no merge changes the files while they are copied */
@@ -694,6 +695,23 @@ static void a_last_commit_may_lack_any_sector(void **state)
     }
 }
 
+/* A sector begins at the salts of this frame. The sector before it still has the fields of an older frame. */
+static void an_old_commit_field_in_a_torn_header_ends_no_commit(void **state)
+{
+    enum { HEADER = 32 + 41 * WAL_FRAME, SALTS = HEADER + 8 };
+    static_assert(SALTS % SECTOR == 0, "the header is split");
+    (void)state;
+    long ends[LAST_SAVES];
+    make_killed_store((size_t)5 * VFS_PAGE_BYTES, ends);
+    uint64_t saves = 0;
+    while (saves < LAST_SAVES - 1 && ends[saves] <= HEADER)
+        saves++;
+    assert_true(ends[saves] > HEADER + WAL_FRAME);
+    overwrite_journal(HEADER, SALTS, 3);
+    assert_int_equal(truncate(folder_path("a.db.journal-wal"), ends[saves]), 0);
+    assert_int_equal(count_saves_in("a.db"), saves);
+}
+
 int main(void)
 {
     journal_preallocate_bytes = 0; /* a bit there says nothing */
@@ -726,6 +744,8 @@ int main(void)
                                         folder_remove),
         cmocka_unit_test_setup_teardown(damage_across_the_last_two_commits_is_found, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_last_commit_may_lack_any_sector, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(an_old_commit_field_in_a_torn_header_ends_no_commit, folder_make,
+                                        folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
