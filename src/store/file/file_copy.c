@@ -115,7 +115,7 @@ int file_clear_journal(const char *to, store_reason *why)
         return error;
     const struct image *journal = &set->journal.image;
     snprintf(name, sizeof name, "%s" JOURNAL_SUFFIX, to);
-    if (journal->wal != NULL || (journal->main != NULL && (!set->has_no_commits || unlink(name) != 0)))
+    if (journal->wal != NULL || (!set->journal.is_blank && (!set->has_no_commits || unlink(name) != 0)))
         error = store_refuse(why, "%s%s is left from another store: remove it, or choose a new file", name,
                              journal->wal != NULL ? "-wal" : "");
     file_set_close(set);

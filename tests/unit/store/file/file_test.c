@@ -723,6 +723,18 @@ static void a_backup_replaces_the_empty_journal_of_an_earlier_one(void **state)
     assert_saves("copy.db", 2);
 }
 
+/* A program that fails while it creates a store can leave one. */
+static void a_blank_journal_does_not_prevent_a_backup(void **state)
+{
+    (void)state;
+    struct store *store = open_file();
+    assert_int_equal(step_do(store, "a", 0, "kept"), MESH_OK);
+    assert_int_equal(fclose(fopen(folder_path("copy.db.journal"), "w")), 0);
+    assert_int_equal(store_copy(store, folder_path("copy.db"), NULL), MESH_OK);
+    store_close(store, LONG_MS);
+    assert_saves("copy.db", 1);
+}
+
 /* They may be the only copy of a store's last changes. */
 static void a_copy_is_refused_beside_a_journal_with_commits(void **state)
 {
@@ -960,6 +972,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_deleted_store_can_be_backed_up, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_backup_replaces_the_empty_journal_of_an_earlier_one, folder_make,
                                         folder_remove),
+        cmocka_unit_test_setup_teardown(a_blank_journal_does_not_prevent_a_backup, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_copy_is_refused_beside_a_journal_with_commits, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(the_name_of_a_copy_is_not_a_uri, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_file_size_limit_acts_like_a_full_disk, folder_make, folder_remove),
