@@ -105,7 +105,7 @@ static int postgres_open_with(const char *where, bool may_create, void **context
     if (error == MESH_OK) {
         p->last_risk = p->risk;
         postgres_require_id(p, p->id);
-        error = may_create && p->tables.can_write ? postgres_sweeper_start(p, why) : MESH_OK;
+        error = may_create ? postgres_sweeper_start(p, why) : MESH_OK;
     }
     if (error == MESH_OK)
         *context = p;

@@ -22,6 +22,20 @@ static void postgres_fill_sweep(struct params *params, const void *context)
     params_number(params, POSTGRES_SWEEP_ROWS);
 }
 
+/* Returns whether it has removed anything. *failures counts the failures in a row. */
+static bool postgres_sweep_gaps(struct postgres *p, uint64_t *failures)
+{
+    store_reason why = {0};
+    PGresult *result = postgres_query(p, "SELECT * FROM mesh_sweep($1)", postgres_fill_sweep, NULL, &why);
+    const bool has_swept = result != NULL && postgres_number(result, 0, 0) != 0;
+    *failures = result != NULL ? 0 : *failures + 1;
+    pq.clear(result);
+    if (*failures == POSTGRES_SWEEP_FAILURES)
+        store_log(atomic_load_explicit(&p->store, memory_order_acquire), MESH_LOG_WARN,
+                  "store cannot remove deleted rows of tables; retrying", log_bytes("why", mesh_str(why.text)));
+    return has_swept;
+}
+
 /* Returns false if the store closes. */
 static bool postgres_sweeper_pause(struct postgres *p, uint64_t pause_ms)
 {
@@ -40,15 +54,8 @@ static void postgres_sweeper_run(void *arg)
     uint64_t failures = 0, writers_ms = 0;
     for (uint64_t pause_ms = p->times.sweep_ms; postgres_sweeper_pause(p, pause_ms);) {
         const uint64_t began_ms = os_now_ms();
-        store_reason why = {0};
-        PGresult *result = postgres_query(p, "SELECT * FROM mesh_sweep($1)", postgres_fill_sweep, NULL, &why);
-        const bool has_swept = result != NULL && postgres_number(result, 0, 0) != 0;
-        failures = result != NULL ? 0 : failures + 1;
-        pq.clear(result);
-        if (failures == POSTGRES_SWEEP_FAILURES)
-            store_log(atomic_load_explicit(&p->store, memory_order_acquire), MESH_LOG_WARN,
-                      "store cannot remove deleted rows of tables; retrying", log_bytes("why", mesh_str(why.text)));
-        if (failures == 0 && began_ms >= writers_ms) {
+        const bool has_swept = p->tables.can_write && postgres_sweep_gaps(p, &failures);
+        if (began_ms >= writers_ms) {
             postgres_expire_writers(p);
             writers_ms = began_ms + POSTGRES_SWEEP_WRITERS_MS;
         }

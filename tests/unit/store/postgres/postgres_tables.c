@@ -342,6 +342,18 @@ static void the_sweeper_deletes_the_rows_of_killed_nodes(void **state)
     close_store(running);
 }
 
+/* The same statement marks its own rows, which another node would otherwise delete while it runs. */
+static void a_node_without_tables_expires_writers(void **state)
+{
+    (void)state;
+    server_ask("INSERT INTO mesh_writers VALUES(1, 1, 1, now()-interval '400 days')");
+    postgres_default_times.sweep_ms = 1;
+    struct store *store = open_as("clerk");
+    assert_non_null(store_lacks_tables(store));
+    await_answer("SELECT count(*) FROM mesh_writers WHERE writer=1", "0");
+    close_store(store);
+}
+
 static void a_failing_sweep_is_logged(void **state)
 {
     (void)state;
@@ -1024,6 +1036,7 @@ int postgres_tables_run_tests(void)
         cmocka_unit_test_setup(gaps_follow_a_model, reset),
         cmocka_unit_test_setup(a_commit_deletes_a_bounded_number_of_rows, reset),
         cmocka_unit_test_setup(the_sweeper_deletes_the_rows_of_killed_nodes, reset),
+        cmocka_unit_test_setup(a_node_without_tables_expires_writers, reset),
         cmocka_unit_test_setup(a_failing_sweep_is_logged, reset),
         cmocka_unit_test_setup(the_longest_names_fit_even_if_incompressible, reset),
         cmocka_unit_test(plans_use_indexes_whatever_the_statistics),
