@@ -261,5 +261,7 @@ void step_on_suspend(struct worker *w, struct coroutine *c, const struct dispatc
     if (call != NULL && (splits || output_may_precede(s->gate, call))) {
         gate_wait(s->gate, w, c);
         s->gate->receivers = 0;
+    } else if (s->delivery != NULL && s->delivery->kind == LETTER_REMINDER) {
+        gate_wait(s->gate, w, c); /* it may now act outside Mesh on what earlier reminders have left unsaved */
     }
 }

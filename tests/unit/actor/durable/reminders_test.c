@@ -227,12 +227,14 @@ static void firing_does_not_search_all_reminders_of_the_process(void **state)
 enum { BURST = 50 };
 
 static struct {
-    enum { BURST_PLAIN, BURST_READS_KEY, BURST_BLOCKS } manner;
+    enum { BURST_PLAIN, BURST_READS_KEY, BURST_BLOCKS, BURST_LAST_BLOCKS } manner;
+    struct fake *fake;
     uint64_t every_ms;
     bool stops;    /* a reminder is cancelled at its first repeat */
     int64_t fails; /* this reminder fails once */
     uint32_t runs;
     int64_t order[2 * BURST];
+    uint8_t saved; /* the stored count of runs, as the last blocking work has found it */
 } burst;
 
 static int burst_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -250,6 +252,12 @@ static void do_nothing(void *arg)
     (void)arg;
 }
 
+static void note_saved_runs(void *fake)
+{
+    static const struct store_id of = {{"home", 4}, {"Burst", 5}, {"a", 1}};
+    burst.saved = (uint8_t)fake_state(fake, &of, &(struct store_version){0})[1]; /* after the tag */
+}
+
 static int burst_info(mesh_process *self, void *state, mesh_term message)
 {
     char key[MESH_ATTEMPT_KEY_SIZE];
@@ -261,6 +269,8 @@ static int burst_info(mesh_process *self, void *state, mesh_term message)
     snprintf(key, sizeof key, "%02d", (int)burst.order[burst.runs - 1]);
     if (burst.stops && burst.runs > BURST)
         return mesh_cancel_reminder(self, key);
+    if (burst.manner == BURST_LAST_BLOCKS && burst.runs == BURST)
+        return mesh_blocking(mesh_process_node(self), note_saved_runs, burst.fake);
     if (burst.manner == BURST_BLOCKS)
         return mesh_blocking(mesh_process_node(self), do_nothing, NULL);
     return burst.manner == BURST_READS_KEY ? mesh_attempt_key(self, key) : MESH_OK;
@@ -301,6 +311,7 @@ static void burst_open(struct shelf *s, bool shared)
     module.snapshot = burst_snapshot;
     module.restore = burst_restore;
     burst.runs = 0;
+    burst.fake = &s->fake;
     shelf_open(s, shared);
     assert_int_equal(mesh_register_module(s->node, &module), MESH_OK);
     assert_string_equal(mesh_test_call(s->node, "home", "Burst", "a", ":set"), "0");
@@ -368,6 +379,20 @@ static void only_one_outside_effect_is_repeated_after_a_refused_save(void **stat
         fake_write(&s.fake, &of, (struct store_version){7, 99}, (mesh_bytes){"\x61\x00", 2});
         mesh_test_advance(5000);
         assert_int_equal(burst.runs, BURST + (burst.manner == BURST_PLAIN ? BURST : 1));
+        burst_close(&s);
+    }
+}
+
+static void blocking_work_follows_the_saves_of_earlier_reminders(void **state)
+{
+    struct shelf s = {.apart = false};
+    (void)state;
+    burst.manner = BURST_LAST_BLOCKS;
+    for (int shared = 0; shared < 2; shared++) {
+        burst_open(&s, shared != 0);
+        mesh_test_advance(2000);
+        assert_int_equal(burst.saved, BURST - 1);
+        assert_in_range(s.fake.commits, 1, 5);
         burst_close(&s);
     }
 }
@@ -758,6 +783,7 @@ int main(void)
         cmocka_unit_test_setup(due_reminders_of_one_process_share_commits, burst_reset),
         cmocka_unit_test_setup(a_failed_reminder_keeps_the_unsaved_steps_before_it, burst_reset),
         cmocka_unit_test_setup(only_one_outside_effect_is_repeated_after_a_refused_save, burst_reset),
+        cmocka_unit_test_setup(blocking_work_follows_the_saves_of_earlier_reminders, burst_reset),
         cmocka_unit_test_setup(a_repeat_waits_for_the_save_of_the_previous_one, burst_reset),
         cmocka_unit_test(a_reminder_fires_after_the_saves_of_earlier_steps),
         cmocka_unit_test(a_poll_that_pauses_lists_each_page_once),
