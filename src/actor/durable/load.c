@@ -1,6 +1,7 @@
 /* Loading a durable process from the store. Runs on the process's coroutine. */
 #include "base/util/load.h"
 #include "actor/durable/delivery/delivery.h"
+#include "actor/durable/delivery/due.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/rows.h"
@@ -175,8 +176,10 @@ int durable_load(struct coroutine *c, mesh_buf *state)
         return rc;
     posts_resume(c);
     const struct fetch_hooks *fetches = &g->runtime->fetches;
-    if (fetch_hooks_have_waiters(fetches) && fetches->resume(c) && g->rows != NULL && c->current != NULL)
-        g->rows->affects_agenda |= c->current->kind != MESSAGE_DUE; /* no poll prompts it to mark its waiting rows */
+    /* No poll prompts it to mark its waiting rows, and one may be too late for a key that an earlier sweep lacked. */
+    const bool has_waiting = fetch_hooks_have_waiters(fetches) && fetches->resume(c);
+    if (g->rows != NULL && c->current != NULL && c->current->kind != MESSAGE_DUE)
+        g->rows->affects_agenda |= has_waiting || g->rows->expiry_ms < clock_wall_ms() + DUE_POLL_MS;
     return g->hash != 0 ? MESH_OK : MESH_ENOPROCESS;
 }
 

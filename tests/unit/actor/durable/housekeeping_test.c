@@ -705,6 +705,24 @@ static void keys_expire_after_an_outage_of_the_store(void **state)
     end();
 }
 
+/* The sweep of the first keys does not know the last one, and leaves it to a poll. */
+static void a_load_schedules_the_keys_that_a_sweep_has_not_seen(void **state)
+{
+    enum { LIFETIME_MS = 16000, LATER_MS = 5000, ROUNDING_MS = 1100 };
+    (void)state;
+    begin(FAKE_FILE, LIFETIME_MS);
+    call_keys(1, 3 * CACHED);
+    mesh_test_advance(LATER_MS);
+    call_keys(3 * CACHED + 1, 3 * CACHED + 1);
+    passivate();
+    mesh_test_advance(LIFETIME_MS - LATER_MS + 2 * ROUNDING_MS);
+    assert_int_equal(stored_keys(), 1);
+    (void)mesh_test_call(node, "shop", "Till", "a", "nil");
+    mesh_test_advance(LATER_MS);
+    assert_int_equal(stored_keys(), 0);
+    end();
+}
+
 static void a_reminder_does_not_hide_an_expiry(void **state)
 {
     (void)state;
@@ -980,6 +998,7 @@ int main(void)
         cmocka_unit_test(expired_keys_are_deleted_while_the_node_runs),
         cmocka_unit_test(keys_expire_after_a_step_back_of_the_clock),
         cmocka_unit_test(keys_expire_after_an_outage_of_the_store),
+        cmocka_unit_test(a_load_schedules_the_keys_that_a_sweep_has_not_seen),
         cmocka_unit_test(a_reminder_does_not_hide_an_expiry),
         cmocka_unit_test(a_key_that_is_used_again_survives_the_sweep),
         cmocka_unit_test(a_far_expiry_causes_no_work),
