@@ -238,7 +238,7 @@ static void a_repeat_that_waits_for_a_deferred_reply_is_not_reported(void **stat
                              .handle_call = leave_unanswered});
     for (int i = 0; i < 2; i++)
         assert_int_equal(mesh_call_once(till_node, &poll, mesh_str("k"), &result), MESH_ETIMEOUT);
-    mesh_test_advance(20000);
+    mesh_test_advance(1000000); /* the call expires after 15 minutes */
     till_end();
 }
 

@@ -631,7 +631,10 @@ static void an_unanswered_call_fails_before_its_key_expires(void **state)
     for (uint64_t key_ms = 0; key_ms <= KEY_MS; key_ms += KEY_MS) {
         begin(FAKE_FILE, key_ms);
         call_async(1, ":defer", &o);
-        mesh_test_advance((key_ms != 0 ? key_ms / 2 : HOUR_MS / 4) + 6000);
+        mesh_test_advance((key_ms != 0 ? key_ms / 2 : HOUR_MS / 4));
+        passivate();
+        assert_int_equal(read_stats().processes, 1);
+        mesh_test_advance(6000);
         assert_int_equal(call(1, ":defer").error, MESH_ENOREPLY);
         passivate();
         assert_int_equal(read_stats().processes, 0);
