@@ -94,8 +94,8 @@ static int file_find_version(struct file *f, const struct store_id *of, struct s
     return p != NULL ? MESH_OK : database_version(&f->database, of, version, why);
 }
 
-/* Returns the outcome of a save, or MESH_ESYSTEM for a failed read. Damage is a permanent error, unless the journal may
- * have the save from a failed attempt. */
+/* Returns the outcome of a save, or MESH_ESYSTEM for a failed read. Damage is a permanent error, unless an earlier
+ * attempt has accepted the save, and so may have written it to the journal. */
 static int file_check_version(struct file *f, const struct store_save *save, uint64_t hash, store_reason *why)
 {
     struct store_version version;
@@ -103,7 +103,8 @@ static int file_check_version(struct file *f, const struct store_save *save, uin
         return store_explain_as(why, STORE_CAUSE_CONTENT, "%s: " FILE_NO_TABLES, f->database.path);
     if (!version_cache_find(&f->version_cache, hash, &version)) {
         if (file_find_version(f, &save->of, &version, why) != MESH_OK) {
-            why->cause = why->cause == STORE_CAUSE_DAMAGE && !f->journal.failed ? STORE_CAUSE_CONTENT : why->cause;
+            if (why->cause == STORE_CAUSE_DAMAGE && save->outcome != MESH_OK)
+                why->cause = STORE_CAUSE_CONTENT;
             return MESH_ESYSTEM;
         }
         version_cache_put(&f->version_cache, hash, version);
@@ -112,7 +113,7 @@ static int file_check_version(struct file *f, const struct store_save *save, uin
 }
 
 /* Sets the outcome of each save, and fills f->hashes. */
-static int file_check_versions(struct file *f, struct store_save *batch, store_reason *why)
+static int file_check_versions(struct file *f, struct store_save *batch, bool retry, store_reason *why)
 {
     struct unmerged_hasher hasher = {.key = f->key};
     size_t n = 0;
@@ -121,12 +122,15 @@ static int file_check_versions(struct file *f, struct store_save *batch, store_r
             return store_explain(why, "%s: out of memory for a commit", f->database.path);
         f->hashes[n] = unmerged_hash_next(&hasher, &save->of);
         version_cache_prefetch(&f->version_cache, f->hashes[n]);
+        if (!retry)
+            save->outcome = MESH_ESYSTEM;
     }
     n = 0;
     for (struct store_save *save = batch; save != NULL; save = save->next, n++) {
-        save->outcome = file_check_version(f, save, f->hashes[n], why);
-        if (save->outcome == MESH_ESYSTEM && why->cause != STORE_CAUSE_CONTENT)
+        const int outcome = file_check_version(f, save, f->hashes[n], why);
+        if (outcome == MESH_ESYSTEM && why->cause != STORE_CAUSE_CONTENT)
             return MESH_ESYSTEM;
+        save->outcome = outcome;
     }
     return MESH_OK;
 }
@@ -193,13 +197,13 @@ void file_bind(void *context, struct store *store)
     atomic_store_explicit(&f->database.front, store, memory_order_release);
 }
 
+/* A retry reuses the commit number, and so replaces the failed attempt. */
 int file_commit(void *context, struct store_save *batch, bool retry, store_reason *why)
 {
-    (void)retry; /* a retry reuses the commit number, and so replaces the failed attempt */
     struct file *f = context;
     uint8_t *commit = NULL;
     size_t len = 0;
-    int error = file_check_versions(f, batch, why);
+    int error = file_check_versions(f, batch, retry, why);
     if (error == MESH_OK)
         error = file_throttle(f, why);
     if (error == MESH_OK)

@@ -447,6 +447,96 @@ static void a_damaged_row_in_an_intact_page_is_not_served(void **state)
     store_close(store, LONG_MS);
 }
 
+/* Leaves a closed store in which the page of the process "42", and of a few others, is damaged. */
+static void make_store_with_damaged_page(void)
+{
+    static char file[1 << 20], value[200];
+    const struct store_row row = {.part = STORE_STATE, .value = {value, sizeof value}};
+    struct store *store;
+    assert_int_equal(try_open(&store), MESH_OK);
+    for (int i = 0; i < IDS; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%d", i);
+        memset(value, i == 42 ? '!' : '.', sizeof value);
+        step_save(store,
+                  &(struct store_save){.of = step_id(id), .version = step_version(1), .rows = &row, .row_count = 1},
+                  MESH_OK);
+    }
+    store_close(store, LONG_MS);
+    FILE *stream = fopen(folder_path("a.db"), "rb");
+    assert_non_null(stream);
+    const char *found = memmem(file, fread(file, 1, sizeof file, stream), "!!!!!!!!", 8);
+    fclose(stream);
+    assert_non_null(found);
+    flip_bit(folder_path("a.db"), found - file, 0);
+}
+
+static void damage_fails_only_the_saves_of_its_page(void **state)
+{
+    static struct store_step steps[IDS];
+    struct store *store;
+    mesh_reason why;
+    int failed = 0;
+    (void)state;
+    make_store_with_damaged_page();
+    assert_int_equal(try_open(&store), MESH_OK);
+    for (int i = 0; i < IDS; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%d", i);
+        step_begin(store, &steps[i], id, 1, "new");
+    }
+    for (int i = 0; i < IDS; i++)
+        failed += step_await(&steps[i]) != MESH_OK;
+    assert_int_equal(steps[42].outcome, MESH_ESYSTEM);
+    assert_in_range(failed, 1, IDS / 3);
+    step_assert(store, "7", 2, "new");
+    store_read_permanent_error(store, &why);
+    assert_non_null(strstr(why.text, "damaged"));
+    store_close(store, LONG_MS);
+}
+
+/* Opens the engine, and makes an attempt to commit the batch that fails in its write. */
+static struct file *fail_first_write(struct store_save *batch)
+{
+    void *engine = NULL;
+    store_reason why = {0};
+    make_store_with_damaged_page();
+    assert_int_equal(file_engine.open(folder_path("a.db"), &engine, &why), MESH_OK);
+    struct file *f = engine;
+    assert_int_equal(sqlite_run(f->journal.db, "PRAGMA query_only=1"), SQLITE_OK);
+    assert_int_equal(file_commit(f, batch, false, &why), MESH_ESYSTEM);
+    assert_int_equal(sqlite_run(f->journal.db, "PRAGMA query_only=0"), SQLITE_OK);
+    return f;
+}
+
+static void damage_does_not_stop_the_retry_of_a_failed_write(void **state)
+{
+    struct store_save sound = {.of = step_id("7"), .expected = step_version(1), .version = step_version(2)};
+    struct store_save damaged = {
+        .next = &sound, .of = step_id("42"), .expected = step_version(1), .version = step_version(2)};
+    (void)state;
+    struct file *f = fail_first_write(&damaged);
+    const int error = file_commit(f, &damaged, true, &(store_reason){0});
+    file_engine.close(f);
+    assert_int_equal(error, MESH_OK);
+    assert_int_equal(damaged.outcome, MESH_ESYSTEM);
+    assert_int_equal(sound.outcome, MESH_OK);
+}
+
+/* The change of the id stands for damage that appears between two attempts. An attempt can also fail after its write
+ * has succeeded. */
+static void a_save_that_the_journal_may_have_is_not_failed_for_damage(void **state)
+{
+    struct store_save save = {.of = step_id("7"), .expected = step_version(1), .version = step_version(2)};
+    (void)state;
+    struct file *f = fail_first_write(&save);
+    f->journal.failed = false;
+    save.of = step_id("42");
+    for (int i = 0; i < 2; i++)
+        assert_int_equal(file_commit(f, &save, true, &(store_reason){0}), MESH_ESYSTEM);
+    file_engine.close(f);
+}
+
 static void a_side_file_that_cannot_be_read_is_not_taken_for_absent(void **state)
 {
     (void)state;
@@ -728,6 +818,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_lost_file_is_not_taken_for_an_interrupted_creation, folder_make,
                                         folder_remove),
         cmocka_unit_test_setup_teardown(a_damaged_row_in_an_intact_page_is_not_served, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(damage_fails_only_the_saves_of_its_page, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(damage_does_not_stop_the_retry_of_a_failed_write, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_save_that_the_journal_may_have_is_not_failed_for_damage, folder_make,
+                                        folder_remove),
         cmocka_unit_test_setup_teardown(a_side_file_that_cannot_be_read_is_not_taken_for_absent, folder_make,
                                         folder_remove),
         cmocka_unit_test_setup_teardown(a_newer_format_is_refused, folder_make, folder_remove),

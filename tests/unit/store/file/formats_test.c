@@ -373,6 +373,34 @@ static void commands_leave_format_2_as_it_is(void **state)
     store_close(store, LONG_MS);
 }
 
+static void a_save_with_tables_fails_alone_in_format_2(void **state)
+{
+    static struct store_step steps[100];
+    const struct store_row row = {STORE_TABLE_ROW, TEXT("t\0a"), TEXT("1"), 0};
+    struct store *store = NULL;
+    mesh_reason why;
+    (void)state;
+    folder_copy_vector("2-closed.db", "a.db");
+    assert_int_equal(store_open_existing(folder_path("a.db"), &store, &why), MESH_OK);
+    steps[42].save = (struct store_save){
+        .of = step_id("42"), .version = step_version(1), .rows = &row, .row_count = 1, .generation = 7};
+    for (int i = 0; i < 100; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%d", i);
+        if (i == 42)
+            step_begin_save(store, &steps[i]);
+        else
+            step_begin(store, &steps[i], id, 0, "new");
+    }
+    for (int i = 0; i < 100; i++)
+        assert_int_equal(step_await(&steps[i]), i == 42 ? MESH_ESYSTEM : MESH_OK);
+    store_read_permanent_error(store, &why);
+    assert_non_null(strstr(why.text, FILE_NO_TABLES));
+    step_assert(store, "42", 0, "");
+    step_assert(store, "43", 1, "new");
+    store_close(store, LONG_MS);
+}
+
 static void an_upgrade_is_logged_and_keeps_the_permissions(void **state)
 {
     (void)state;
@@ -404,6 +432,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(a_store_of_format_3_opens, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(rescue_and_export_read_format_2_without_an_upgrade, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(commands_leave_format_2_as_it_is, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_save_with_tables_fails_alone_in_format_2, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(an_upgrade_is_logged_and_keeps_the_permissions, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_newly_written_store_opens, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(copies_have_every_row, folder_make, folder_remove),
