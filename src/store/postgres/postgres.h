@@ -111,6 +111,12 @@ int postgres_explain(const struct postgres *p, const char *state, const char *me
 /* Whether a failure, given as for postgres_explain, may end without a change to the node's settings or privileges. */
 bool postgres_is_away(const char *state, const char *message);
 
+/* Whether a statement has failed because the server is away or full, and not because it refuses that statement. */
+static inline bool postgres_is_outage(const store_reason *why)
+{
+    return why->cause == STORE_CAUSE_AWAY || why->cause == STORE_CAUSE_SPACE;
+}
+
 #define POSTGRES_ROW_SECURITY "row-level security"
 #define POSTGRES_OTHER_STORE "has another store than the one that this node opened"
 #define POSTGRES_SILENT "did not respond within connect_timeout"

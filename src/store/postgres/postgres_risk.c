@@ -35,7 +35,7 @@ static PGresult *postgres_ask_risk(struct postgres *p, store_reason *why)
         PGresult *result = postgres_run(p, p->conn, postgres_risk_queries[i], NULL, NULL, &failure);
         if (result != NULL)
             return result;
-        if (p->conn->lost || failure.cause != STORE_CAUSE_OTHER)
+        if (p->conn->lost || postgres_is_outage(&failure))
             break;
     }
     *why = failure;

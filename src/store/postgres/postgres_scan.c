@@ -203,7 +203,7 @@ int postgres_count_clients(void *context, struct store_clients *clients, store_r
 {
     store_reason failure = {0};
     PGresult *result = postgres_query(context, postgres_scan_clients, NULL, NULL, &failure);
-    if (result == NULL && failure.cause != STORE_CAUSE_OTHER) {
+    if (result == NULL && postgres_is_outage(&failure)) {
         *why = failure;
         return MESH_ESYSTEM;
     }

@@ -277,6 +277,27 @@ static void rows_that_are_hidden_later_fail_the_reads(void **state)
     store_close(store, LONG_MS);
 }
 
+static void a_policy_fails_only_the_save_that_violates_it(void **state)
+{
+    static struct store_step steps[100];
+    mesh_reason why;
+    (void)state;
+    struct store *store = open_store();
+    server_ask("CREATE POLICY most ON mesh_states USING (true) WITH CHECK (id<>'42');"
+               "ALTER TABLE mesh_states ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY");
+    for (int i = 0; i < 100; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%d", i);
+        step_begin(store, &steps[i], id, 0, "new");
+    }
+    for (int i = 0; i < 100; i++)
+        assert_int_equal(step_await(&steps[i]), i == 42 ? MESH_ESYSTEM : MESH_OK);
+    store_read_permanent_error(store, &why);
+    assert_contains(why.text, "violates row-level security");
+    store_close(store, LONG_MS);
+    assert_string_equal(server_ask("SELECT count(*) FROM mesh_states"), "99");
+}
+
 /* ---- Schemas ---- */
 
 static void tables_are_upgraded_where_they_are(void **state)
@@ -472,6 +493,23 @@ static void set_hidden(const char *objects, bool hidden)
     server_ask(statement);
 }
 
+/* In a commit, this error would be a permanent one. */
+static void a_managed_service_may_not_support_a_view(void **state)
+{
+    struct store_clients clients;
+    (void)state;
+    server_ask("CREATE FUNCTION unsupported() RETURNS bool IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN"
+               " RAISE feature_not_supported; END $$;"
+               "CREATE VIEW public.pg_stat_replication AS SELECT * FROM pg_stat_replication WHERE unsupported();"
+               "CREATE VIEW public.pg_stat_activity AS SELECT * FROM pg_stat_activity WHERE unsupported();"
+               "GRANT SELECT ON ALL TABLES IN SCHEMA public TO app; ALTER ROLE app SET search_path=public, pg_catalog");
+    struct store *store = open_store();
+    assert_contains(store->warning, "is hidden");
+    assert_int_equal(store->engine->count_clients(store->context, &clients, &(store_reason){0}), MESH_OK);
+    assert_true(clients.hidden);
+    store_close(store, LONG_MS);
+}
+
 /* Without the system's identifier, a restart cannot be told from a move to a restored dump. */
 static void a_managed_service_may_hide_its_internals(void **state)
 {
@@ -517,6 +555,7 @@ int main(void)
         cmocka_unit_test_setup(a_read_is_repeated_after_a_serialization_failure, reset),
         cmocka_unit_test_setup(a_store_that_may_hide_rows_is_refused, reset),
         cmocka_unit_test_setup(rows_that_are_hidden_later_fail_the_reads, reset),
+        cmocka_unit_test_setup(a_policy_fails_only_the_save_that_violates_it, reset),
         cmocka_unit_test_setup(tables_are_upgraded_where_they_are, reset),
         cmocka_unit_test_setup(tables_and_functions_may_be_in_different_schemas, reset),
         cmocka_unit_test_setup(a_database_may_have_two_stores, reset),
@@ -524,6 +563,7 @@ int main(void)
         cmocka_unit_test_setup(a_missing_table_is_created_unless_it_had_data, reset),
         cmocka_unit_test_setup(a_role_without_create_is_told_what_it_needs, reset),
         cmocka_unit_test_setup(the_sources_of_functions_may_be_hidden, reset),
+        cmocka_unit_test_setup(a_managed_service_may_not_support_a_view, reset),
         cmocka_unit_test(a_managed_service_may_hide_its_internals),
         cmocka_unit_test_setup(a_ready_store_needs_no_ddl, reset),
         cmocka_unit_test_setup(a_missing_index_is_built_or_reported, reset),
