@@ -314,7 +314,7 @@ static int postgres_try(struct postgres *p, struct postgres_batch *batches, stor
             error = postgres_resume(p, w, &batches[i], why);
         if (error == MESH_OK && !w->done && w->cuts >= POSTGRES_CUTS_MAX)
             error = postgres_refuse(p, w, &batches[i],
-                                    "PostgreSQL or its pooler keeps interrupting this save: check their timeouts");
+                                    "PostgreSQL or its pooler keeps interrupting this save: check their logs");
     }
     if (error)
         return error;

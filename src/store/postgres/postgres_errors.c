@@ -149,7 +149,7 @@ bool postgres_is_away(const char *state, const char *message)
 static bool postgres_is_of_content(const char *state, const char *message)
 {
     /* Unsupported feature, cardinality, data, constraint, triggered change, external routines, check option,
-     * temp_file_limit, program limit, PL/pgSQL; a corrupt row or an oversized allocation. */
+     * temp_file_limit, program limit, PL/pgSQL; a corrupt row or index. */
     static const char *const states[] = {"0A", "21", "22",    "23", "27", "2F", "38",
                                          "39", "44", "53400", "54", "P0", "XX"};
     static const char function[] = "PL/pgSQL function ";

@@ -17,12 +17,12 @@
 
 enum { POSTGRES_CLOSE_MS = 1000 };
 
-/* Whether an error proves that the statement was rolled back. SQLSTATE classes 08 (connection) and 57 (shutdown), which
- * poolers also report, and 40003 leave the outcome unknown. */
+/* Whether an error proves that the statement was rolled back. SQLSTATE classes 08 (connection) and 57 (shutdown) and
+ * XX000 (internal error), which poolers also report, and 40003 leave the outcome unknown. */
 static bool postgres_is_rolled_back(const struct postgres_conn *conn, const char state[6])
 {
     return !conn->lost && state[0] != '\0' && strncmp(state, "08", 2) != 0 && strncmp(state, "57", 2) != 0 &&
-           strcmp(state, "40003") != 0;
+           strcmp(state, "XX000") != 0 && strcmp(state, "40003") != 0;
 }
 
 PGresult *postgres_end_commit(struct postgres *p, struct postgres_conn *conn, char state[6], store_reason *why)

@@ -438,6 +438,22 @@ static void a_save_that_is_always_interrupted_fails(void **state)
     assert_string_equal(server_ask("SELECT count(*) FROM mesh_states"), "0");
 }
 
+/* An internal error may pass, or come from a pooler that has lost the response to a commit. */
+static void a_save_fails_only_if_an_internal_error_persists(void **state)
+{
+    const struct store_row row = {.part = STORE_STATE, .value = mesh_str("new")};
+    (void)state;
+    store_close(open_server(), LONG_MS);
+    server_ask("CREATE SEQUENCE commits");
+    add_trigger("IF nextval('commits')<>3 THEN RAISE internal_error; END IF", "DEFERRED");
+    const int passing = commit_alone(DATABASE_DIRECT, &row, 1);
+    server_ask("DELETE FROM mesh_states");
+    const int lasting = commit_alone(DATABASE_DIRECT, &row, 1);
+    server_ask("DROP FUNCTION spoil CASCADE; DROP SEQUENCE commits");
+    assert_int_equal(passing, MESH_OK);
+    assert_int_equal(lasting, MESH_ESYSTEM);
+}
+
 static void a_save_above_the_size_of_a_message_fails(void **state)
 {
     const struct store_row row = {.part = STORE_STATE, .value = {"never read", 1 << 30}};
@@ -929,6 +945,7 @@ int main(void)
         cmocka_unit_test_setup(a_save_may_exceed_the_statement_timeout, clear),
         cmocka_unit_test_setup(a_permanent_error_fails_only_its_save, clear),
         cmocka_unit_test_setup(a_save_that_is_always_interrupted_fails, clear),
+        cmocka_unit_test_setup(a_save_fails_only_if_an_internal_error_persists, clear),
         cmocka_unit_test_setup(a_save_above_the_size_of_a_message_fails, clear),
         cmocka_unit_test_setup(a_save_may_exceed_the_statement_timeout_of_a_pooler, clear),
         cmocka_unit_test_setup(concurrent_loads_get_their_own_rows, clear),
