@@ -22,7 +22,7 @@
 
 enum {
     FETCH_UNREADABLE_MS = 3600 * 1000,
-    FETCH_REJECTIONS_MAX = 4, /* then the result itself cannot be saved, and its attempt counts as lost */
+    FETCH_REJECTED_MS = 600 * 1000, /* a result whose saves have permanent errors for this long counts as lost */
 };
 
 /* ---- Rows ---- */
@@ -436,13 +436,14 @@ void fetch_saved_keep_transfers(struct runtime *rt, struct actor *a)
     for (struct transfer *t, *next = owned_next(a, NULL); (t = next) != NULL;) {
         next = owned_next(a, t);
         const bool is_current = fetch_saved_is_current(g->rows, t);
-        if (!is_current && g->permanent_error != NULL)
-            t->rejections++;
+        const bool is_rejected = !is_current && g->permanent_error != NULL;
+        if (is_rejected && t->give_up_ms == 0)
+            t->give_up_ms = clock_now_ms() + FETCH_REJECTED_MS;
         if (t->record.stream != MESH_FETCH_WHOLE || !transfer_interrupt(t, true) ||
-            (!gate_is_stale(g) && !is_current) || t->rejections == FETCH_REJECTIONS_MAX)
+            (!gate_is_stale(g) && !is_current) || (is_rejected && clock_now_ms() >= t->give_up_ms))
             continue;
         owned_give_up(a, t);
-        waiters_add_orphan(a, t);
+        waiters_add_orphan(a, t, g->permanent_error != NULL);
     }
 }
 

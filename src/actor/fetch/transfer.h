@@ -123,7 +123,7 @@ struct transfer {
     struct web_stream *stream;
     struct transfer_bytes taken; /* from `received` */
     mesh_bytes unread;           /* the rest of `taken` */
-    uint32_t rejections;         /* saves of its result that have had a permanent error */
+    uint64_t give_up_ms;         /* 0 until a save of its result has had a permanent error */
 
     /* Under fetches->lock. Once has_result is set, the result's fields are constant. */
     uint64_t process;      /* the number of its pid; 0 between two activations */

@@ -203,12 +203,14 @@ bool waiters_next_offer(struct fetches *f, struct actor *a, char lane[SERVICES_L
     return waiter != NULL;
 }
 
-void waiters_add_orphan(struct actor *a, struct transfer *t)
+void waiters_add_orphan(struct actor *a, struct transfer *t, bool is_delayed)
 {
     pthread_mutex_lock(&t->fetches->lock);
     struct waiters_entry *waiter = waiters_add(t->fetches, a, t->claim.lane);
     waiter->orphan = t;
     waiters_end_offer(t->fetches, waiter);
+    if (is_delayed)
+        waiters_note_woken(t->fetches, waiter);
     pthread_mutex_unlock(&t->fetches->lock);
 }
 

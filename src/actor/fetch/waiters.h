@@ -40,8 +40,9 @@ void waiters_use_offer(struct actor *a, struct transfer *t);
 /* Takes notice of the process's next new offer, and copies the name of its lane. False: there is none. */
 bool waiters_next_offer(struct fetches *f, struct actor *a, char lane[SERVICES_LANE_SIZE]);
 
-/* The first takes the reference to a transfer of an ending activation. The second returns one, or NULL. */
-void waiters_add_orphan(struct actor *a, struct transfer *t);
+/* The first takes the reference to a transfer of an ending activation. With is_delayed, it wakes the process only
+ * after WAITERS_OFFER_MS. The second returns one, or NULL. */
+void waiters_add_orphan(struct actor *a, struct transfer *t, bool is_delayed);
 struct transfer *waiters_take_orphan(struct fetches *f, struct actor *a);
 
 /* Offers the places of a ticket to the next waiters. Only this function needs fetches->lock to be held. */

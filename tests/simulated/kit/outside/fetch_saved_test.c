@@ -79,6 +79,30 @@ static bool has_bad_response(struct fake *database, const struct store_save *sav
     return has;
 }
 
+enum { REJECTED_MS = 10 * 60 * 1000 };
+
+static bool has_any_change(struct fake *database, const struct store_save *save)
+{
+    (void)database;
+    return save->row_count > 0;
+}
+
+static void a_response_outlasts_an_error_that_fails_all_saves_for_a_while(void **state)
+{
+    (void)state;
+    scene_begin("Saved");
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_fetch *request = await_request(0);
+    scene.database.is_poison = has_any_change;
+    respond(request, 200, "paid");
+    mesh_test_advance(REJECTED_MS / 2);
+    scene.database.is_poison = NULL;
+    mesh_test_advance(20000);
+    assert_null(mesh_test_next_fetch());
+    assert_string_equal(ask(":outcomes"), "1");
+    scene_end();
+}
+
 static void a_response_that_cannot_be_saved_counts_as_lost(void **state)
 {
     (void)state;
@@ -87,8 +111,10 @@ static void a_response_that_cannot_be_saved_counts_as_lost(void **state)
     scene.database.is_poison = has_bad_response;
     const uint32_t begun = scene.database.begun;
     respond(await_request(0), 200, "BAD");
+    mesh_test_advance(REJECTED_MS - 1000);
+    assert_null(mesh_test_next_fetch());
     mesh_test_fetch *again = await_request(20000);
-    assert_in_range(scene.database.begun - begun, 4, 30);
+    assert_in_range(scene.database.begun - begun, REJECTED_MS / 5000, REJECTED_MS / 200);
     scene.database.is_poison = NULL;
     respond(again, 200, "paid");
     mesh_test_advance(20000);
@@ -562,6 +588,7 @@ int main(void)
         cmocka_unit_test(a_request_is_sent_only_after_its_commit),
         cmocka_unit_test(a_step_that_the_store_refuses_sends_nothing),
         cmocka_unit_test(an_outcome_whose_step_cannot_be_saved_becomes_a_dead_letter),
+        cmocka_unit_test(a_response_outlasts_an_error_that_fails_all_saves_for_a_while),
         cmocka_unit_test(a_response_that_cannot_be_saved_counts_as_lost),
         cmocka_unit_test(a_kill_starts_the_fetch_again_unprompted),
         cmocka_unit_test(a_start_that_kills_its_node_is_given_up),
