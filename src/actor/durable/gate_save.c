@@ -10,6 +10,7 @@
 #include "actor/durable/gate_output.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/tables/overlay.h"
+#include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/state/awake_beacon.h"
@@ -135,6 +136,7 @@ __attribute__((cold)) static void gate_note_permanent_error(struct gate *g, stru
     mesh_reason why;
     store_read_permanent_error(durable->store, &why);
     g->permanent_error = must_strdup(why.text);
+    stats_note_shared(g->runtime, class_index_of(g->class), COUNT_SAVE_FAILURES);
     rejections_add(&durable->rejections, g->shard, steps.count == 1 ? steps.message : 0, why.text);
 }
 

@@ -180,6 +180,17 @@ static void a_call_fails_with_the_cause_and_those_in_its_save_pass(void **state)
     assert_int_equal(discarded("cast") + discarded("info") + discarded("state"), 0);
 }
 
+/* The counter has an alert and a finding. The store counts as healthy, since its commits succeed. */
+static void a_failed_save_is_counted(void **state)
+{
+    mesh_stats stats = {.size = sizeof stats};
+    (void)state;
+    assert_string_equal(call("a", ":add"), "1");
+    (void)call("a", ":spoil");
+    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
+    assert_in_range(stats.save_failures, 1, 2); /* the call is retried once */
+}
+
 static void a_cast_is_counted_as_lost(void **state)
 {
     const mesh_request to = request_to("a");
@@ -260,6 +271,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
     const struct CMUnitTest tests[] = {
         TEST(a_call_fails_with_the_cause_and_those_in_its_save_pass),
+        TEST(a_failed_save_is_counted),
         TEST(a_cast_is_counted_as_lost),
         TEST(the_change_of_an_info_is_counted_as_lost),
         TEST(a_post_returns_to_its_sender),
