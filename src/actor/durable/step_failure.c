@@ -270,6 +270,7 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
     if (rule->keep != NULL)
         rule->keep(s, &f);
     if (continues) {
+        s->is_undone = true;
         step_set_phase(s, STEP_OPEN);
         return ACTOR_KEPT;
     }

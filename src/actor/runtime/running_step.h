@@ -44,6 +44,7 @@ struct step {
     bool handles_call;            /* a reply may pass on what it has read */
     bool checks_write;            /* a write to a table is being checked, and must not suspend */
     bool is_split;                /* a suspension has saved changes */
+    bool is_undone;               /* in place. If its save fails too, the activation ends */
     int void_error;               /* why it is void, or MESH_OK */
     uint64_t woken_ms;            /* when its MESSAGE_DUE has looked for work, in Unix time; otherwise 0 */
     struct savepoint *begun;      /* to which a failure rolls back */

@@ -411,6 +411,43 @@ template <bool is_durable> void a_bad_value_does_not_end_a_chain_of_timers(void 
     }
 }
 
+// ---- A restored state that cannot be saved either ----
+
+int restores;
+
+struct hoard {
+    std::string notes;
+
+    void after_restore(mesh::process &)
+    {
+        if (++restores < 10) // so that an endless loop fails the test
+            notes.assign(2000, 'x');
+    }
+    void join(const mesh::client &)
+    {
+    }
+    void fill(const mesh::client &)
+    {
+        notes.assign(2000, 'x');
+    }
+};
+MESH_FIELDS(hoard, notes);
+MESH_METHODS(hoard, join, fill);
+
+void a_step_is_undone_in_place_only_once(void **)
+{
+    mesh::test_options made = options();
+    made.node.max_state = 1024;
+    mesh::test test(made);
+    test.add<hoard>("Hoard", mesh::durable);
+    prepare(test);
+    mesh::test_client player = test.connect("player");
+    assert_int_equal(player.join(test.get<hoard>("c", "a")).error, MESH_OK);
+    restores = 0;
+    assert_int_equal(player.push("fill").status, 413);
+    assert_in_range(restores, 1, 3); // in place, for the restart, and for the next join
+}
+
 // ---- A process without clients ----
 
 struct meter {
@@ -483,6 +520,7 @@ int main()
         cmocka_unit_test(an_undone_acceptance_is_followed_by_left_if_the_join_is_saved),
         cmocka_unit_test(a_bad_value_does_not_end_a_chain_of_timers<false>),
         cmocka_unit_test(a_bad_value_does_not_end_a_chain_of_timers<true>),
+        cmocka_unit_test(a_step_is_undone_in_place_only_once),
         cmocka_unit_test(a_bad_value_in_a_plain_request_ends_no_timer),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);
