@@ -135,7 +135,7 @@ static void keys_sweep(struct coroutine *c, uint64_t now_ms)
     }
     const bool continues = batch.rc == MESH_OK && (incomplete ? batch.room < size : batch.room == 0);
     keys->batch_version = continues ? g->version.count + 1 : 0;
-    g->rows->expiry_ms = batch.rc == MESH_OK ? batch.next_ms : now_ms + DUE_POLL_MS;
+    g->rows->expiry_ms = continues ? now_ms : batch.rc == MESH_OK ? batch.next_ms : now_ms + DUE_POLL_MS;
     g->rows->affects_agenda = true;
     rows_shrink(g->rows, STORE_KEY);
     if (!continues && batch.rc == MESH_OK && incomplete)

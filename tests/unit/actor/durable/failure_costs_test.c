@@ -7,6 +7,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "actor/durable/keys/keys.h"
 #include "node/core/node.h"
 #include "support/store/fake.h"
 
@@ -19,6 +20,8 @@ static struct fake fake;
 static struct store *store;
 static mesh_node *node;
 static uint32_t runs, returned, ends;
+static uint64_t spacing_ms; /* of the reminders */
+static uint64_t expiry_ms;  /* of the last key that was saved */
 
 /* ---- A ledger counts what it has handled, in its state and in a table. Multiples of 5 succeed ---- */
 
@@ -54,20 +57,27 @@ static int ledger_post(mesh_process *self, void *state, mesh_term message)
 static int ledger_info(mesh_process *self, void *state, mesh_term message)
 {
     int64_t number;
+    if (mesh_match(message, "{:returned, _, _, _}") == MESH_OK) {
+        returned++;
+        return MESH_EINVAL;
+    }
     assert_int_equal(mesh_match(message, "{:reminder, _, _, _, ~i}", &number), MESH_OK);
     return ledger_enter(self, state, number);
 }
 
 static int ledger_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
+    const mesh_request to_plain = {.capability = "c", .module = "Plain", .id = mesh_str("p")};
     uint64_t entries, at_ms;
     int64_t number;
+    if (mesh_match(message, "{:post, ~i}", &number) == MESH_OK)
+        assert_int_equal(mesh_postf(self, &to_plain, "~i", number), MESH_OK);
     if (mesh_match(message, "{:enter, ~i}", &number) == MESH_OK && ledger_enter(self, state, number) != MESH_OK)
         return mesh_roll_backf(self, 0, ":no");
     for (int i = 0; i < MANY && mesh_match(message, "{:remind, ~u}", &at_ms) == MESH_OK; i++) {
         char name[16];
         snprintf(name, sizeof name, "r%d", i);
-        assert_int_equal(mesh_remindf(self, name, at_ms + 10 * (uint64_t)i, 0, "~i", i), MESH_OK);
+        assert_int_equal(mesh_remindf(self, name, at_ms + spacing_ms * (uint64_t)i, 0, "~i", i), MESH_OK);
     }
     assert_int_equal(mesh_table_count(self, "entries", &entries), MESH_OK);
     return mesh_replyf(from, "{~i, ~u}", *(int64_t *)state, entries);
@@ -101,6 +111,7 @@ static void ignore_log(void *context, const mesh_log_event *event)
 static int begin(void **is_shared)
 {
     const mesh_node_options options = {.size = sizeof options, .log = ignore_log};
+    const mesh_module plain = {.size = sizeof plain, .name = "Plain", .handle_cast = sender_info};
     mesh_module module = {.size = sizeof module,
                           .name = "Sender",
                           .state_size = sizeof(int64_t),
@@ -109,15 +120,18 @@ static int begin(void **is_shared)
                           .snapshot = save_number,
                           .restore = restore_number,
                           .durable = true,
+                          .key_ms = 5000,
                           .post_attempts = ATTEMPTS,
                           .post_retry_ms = 2000,
                           .reminder_attempts = ATTEMPTS};
     runs = returned = ends = 0;
+    spacing_ms = 10;
     mesh_test_begin(1);
     fake_init(&fake);
     store = fake_open(&fake, *is_shared != NULL);
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     node->durable.store = store;
+    assert_int_equal(mesh_register_module(node, &plain), MESH_OK);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     module.name = "Ledger", module.terminate = ledger_terminate;
     module.handle_call = ledger_call, module.handle_cast = ledger_post, module.handle_info = ledger_info;
@@ -216,6 +230,32 @@ static void a_write_of_another_node_is_not_hidden(void **state)
     expect_ledger(100, SUCCESSES);
 }
 
+static void note_expiry(struct fake *f, const struct store_save *save)
+{
+    (void)f;
+    for (uint32_t i = 0; i < save->row_count; i++)
+        expiry_ms = save->rows[i].part == STORE_KEY ? save->rows[i].due_ms : expiry_ms;
+}
+
+static void a_failure_does_not_end_a_sweep_of_keys(void **state)
+{
+    const uint32_t usual = keys_cached;
+    (void)state;
+    keys_cached = 64; /* all fit, but a sweep takes four batches */
+    fake.on_save = note_expiry;
+    for (uint8_t key = 1; key < keys_cached; key++) {
+        mesh_result result;
+        assert_int_equal(mesh_call_once(node, &to_ledger, (mesh_bytes){&key, 1}, &result), MESH_OK);
+        mesh_result_release(&result);
+    }
+    spacing_ms = 0;
+    call(to_ledger, "{:remind, ~u}", expiry_ms);
+    call(to_ledger, "{:enter, ~u}", 1); /* after which the first failure passes the rows on */
+    mesh_test_advance(10000);
+    keys_cached = usual;
+    assert_int_equal(fake_count_due(&fake, STORE_KEY, UINT64_MAX), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -224,6 +264,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(so_do_failing_reminders, begin, end),
         cmocka_unit_test_setup_teardown(so_do_calls_that_roll_back, begin, end),
         cmocka_unit_test_prestate_setup_teardown(a_write_of_another_node_is_not_hidden, begin, end, &fake),
+        cmocka_unit_test_setup_teardown(a_failure_does_not_end_a_sweep_of_keys, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
