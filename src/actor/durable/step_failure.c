@@ -235,7 +235,7 @@ static void step_end_attempt(struct step *s, struct message *m)
 static bool step_plan_restart(struct step *s, enum step_cause cause, struct step_failure *f)
 {
     struct coroutine *c = s->coroutine;
-    const struct gate *g = s->gate;
+    struct gate *g = s->gate;
     if (!f->rolls_back && state_pins_has(g->runtime, actor_state(c->self.actor)))
         return false;
     /* If a refusal ends a process that was running, or should be, restore sets the timers and subscriptions again. */
@@ -243,9 +243,11 @@ static bool step_plan_restart(struct step *s, enum step_cause cause, struct step
         f->ending.cause = ENDING_ROLL_BACK;
         (void)process_wake_next(c, MESSAGE_WAKE, (mesh_term){0});
     }
+    if (cause != STEP_FAILED_ATTEMPT || f->ending.cause != ENDING_FAILED_ATTEMPT || !rows_are_many(g->rows))
+        return false;
+    gate_wait(g, c->worker, c); /* if the attempt is not saved, it has no delay, and a restart would repeat it */
     /* That signal is a POSTS_RETRY for no queue, so the next activation begins dormant. */
-    return cause == STEP_FAILED_ATTEMPT && f->ending.cause == ENDING_FAILED_ATTEMPT && rows_are_many(g->rows) &&
-           process_wake_next(c, MESSAGE_POSTS, (mesh_term){0});
+    return !gate_is_stale(g) && process_wake_next(c, MESSAGE_POSTS, (mesh_term){0});
 }
 
 __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_cause cause, struct message *m, int error)

@@ -256,6 +256,23 @@ static void a_failure_does_not_end_a_sweep_of_keys(void **state)
     assert_int_equal(fake_count_due(&fake, STORE_KEY, UINT64_MAX), 0);
 }
 
+static bool fails_after_a_return(struct fake *f, const struct store_save *save)
+{
+    (void)f, (void)save;
+    return returned > 0 && returned < MANY;
+}
+
+static void a_failure_that_cannot_be_saved_is_not_repeated_at_once(void **state)
+{
+    (void)state;
+    mesh_test_advance(1000); /* the first poll is over */
+    fake.is_poison = fails_after_a_return;
+    call(to_ledger, "{:remind, ~u}", mesh_now_ms() + 3600000);
+    call(to_ledger, "{:post, ~u}", 1);
+    mesh_test_advance(3500);
+    assert_in_range(returned, 2, 4);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -265,6 +282,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(so_do_calls_that_roll_back, begin, end),
         cmocka_unit_test_prestate_setup_teardown(a_write_of_another_node_is_not_hidden, begin, end, &fake),
         cmocka_unit_test_setup_teardown(a_failure_does_not_end_a_sweep_of_keys, begin, end),
+        cmocka_unit_test_setup_teardown(a_failure_that_cannot_be_saved_is_not_repeated_at_once, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
