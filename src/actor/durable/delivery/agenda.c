@@ -243,12 +243,12 @@ static bool agenda_has_work_before(const struct gate *g, uint64_t now_ms, uint64
     const struct agenda_item next = agenda_next(g, now_ms);
     if (next.at_ms >= until_ms || next.source->run != keys_expire)
         return next.at_ms < until_ms;
-    for (const struct store_row *key = NULL; (key = rows_next(g->rows, STORE_KEY, key)) != NULL;) {
-        const bool may_be_polled = g->rows->keys_incomplete || !rows_is_own(key); /* if an activation has lacked it */
-        if (key->due_ms + (may_be_polled ? DUE_POLL_MS : 0) < until_ms)
-            return true;
-    }
-    return false;
+    if (g->rows->keys_incomplete) /* an earlier activation may have left a key that it lacked to a poll */
+        until_ms -= DUE_POLL_MS;
+    const struct store_row *key = rows_next(g->rows, STORE_KEY, NULL);
+    while (key != NULL && key->due_ms >= until_ms)
+        key = rows_next(g->rows, STORE_KEY, key);
+    return key != NULL;
 }
 
 /* Blocked work is tried again within DURABLE_QUARANTINE_POLL_MS. Rows that another node saves may wait for a poll. */

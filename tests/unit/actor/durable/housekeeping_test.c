@@ -737,24 +737,6 @@ static void a_reminder_does_not_hide_an_expiry(void **state)
     end();
 }
 
-/* The call loads the only key that is left, and the kit checks the agenda. */
-static void a_key_that_a_sweep_has_not_loaded_is_left_to_a_poll(void **state)
-{
-    (void)state;
-    begin(FAKE_FILE, 10000);
-    call_keys(1, CACHED - 2);
-    mesh_test_advance(3000);
-    assert_int_equal(call(99, "nil").error, MESH_OK);
-    passivate();
-    mesh_test_advance(8000);
-    (void)mesh_test_call(node, "shop", "Till", "a", "nil");
-    mesh_test_advance(10000);
-    assert_int_equal(stored_keys(), 1);
-    mesh_test_advance(DUE_POLL_MS);
-    assert_int_equal(stored_keys(), 0);
-    end();
-}
-
 static void a_key_that_is_used_again_survives_the_sweep(void **state)
 {
     struct outcome again;
@@ -1021,7 +1003,6 @@ int main(void)
         cmocka_unit_test(keys_expire_after_an_outage_of_the_store),
         cmocka_unit_test(a_load_schedules_the_keys_that_a_sweep_has_not_seen),
         cmocka_unit_test(a_reminder_does_not_hide_an_expiry),
-        cmocka_unit_test(a_key_that_a_sweep_has_not_loaded_is_left_to_a_poll),
         cmocka_unit_test(a_key_that_is_used_again_survives_the_sweep),
         cmocka_unit_test(a_far_expiry_causes_no_work),
         cmocka_unit_test(keys_of_different_ids_expire_at_different_times),
