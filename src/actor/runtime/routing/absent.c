@@ -19,13 +19,13 @@ enum {
     ABSENT_PROBES = 16,     /* slots examined for reuse before a new one is taken */
 };
 
-/* The owner of an index. */
+/* The capability and module to which a class index is assigned. */
 struct absent_slot {
     struct hash_node hashed; /* must be first */
     const struct module *module;
     uint32_t index;
     uint64_t uses;            /* increases with each new class */
-    _Atomic uint32_t classes; /* raised under the lock. Release in absent_release, acquire in absent_is_unused */
+    _Atomic uint32_t classes; /* live classes. Incremented under the lock; absent_drop pairs with absent_is_unused */
     char capability[MESH_NAME_SIZE];
 };
 
@@ -44,11 +44,11 @@ struct absent_table {
 
 struct absent_object {
     struct class class;                    /* must be first */
-    _Atomic uint64_t refs;                 /* including the stock */
-    _Atomic(const struct worker *) keeper; /* of the stock, or NULL. Relaxed: only the keeper finds itself here */
+    _Atomic uint64_t refs;                 /* includes the keeper's stock */
+    _Atomic(const struct worker *) keeper; /* owns the stock, or NULL. Relaxed: others only see that it is not them */
     uint64_t stock;                        /* the references that the keeper has not handed out */
     struct absent_slot *slot;              /* NULL for CLASS_UNLISTED */
-    struct module module;                  /* this and the next are placeholders that have only a name */
+    struct module module;                  /* `module` and `capability` are placeholders that have only a name */
     struct capability capability;
     char names[];
 };
@@ -90,7 +90,7 @@ static bool absent_is_unused(const struct absent_slot *slot)
     return atomic_load_explicit(&slot->classes, memory_order_acquire) == 0;
 }
 
-/* Asks the cluster, and releases the lock meanwhile. name must not point into a slot. */
+/* Whether any node has the capability. Releases the lock meanwhile, so name must not point into a slot. */
 static bool absent_exists(struct runtime *rt, const char *name)
 {
     pthread_mutex_unlock(&rt->absent->lock);
@@ -146,7 +146,7 @@ static struct absent_slot *absent_assign(struct runtime *rt, uint64_t hash, cons
 
 /* ---- Classes ---- */
 
-/* Returns the slot of the names with one more class counted, or NULL if they get none. */
+/* Finds or assigns the slot for the names, and counts one more class in it. NULL: the names get no slot. */
 static struct absent_slot *absent_acquire_slot(struct runtime *rt, const struct absent_names *names)
 {
     const uint64_t hash = siphash13(rt->key, names->capability_name, strlen(names->capability_name)) +

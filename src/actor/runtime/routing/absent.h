@@ -32,7 +32,7 @@ struct absent_names {
 /* Returns a new absent class with one reference. Thread-safe; the caller must hold no lock. */
 struct class *absent_class(struct runtime *rt, const struct absent_names *names);
 
-void absent_count(const struct worker *w, const struct class *class, int change); /* for class_count */
+void absent_count(const struct worker *w, const struct class *class, int change); /* the slow path of class_count */
 
 /* Takes (1) or drops (-1) a reference to a class, which may be NULL. Only absent classes count them. w: the running
  * worker, entered, or NULL. Thread-safe. */
@@ -61,7 +61,7 @@ void class_set_keeper(const struct class *class, const struct worker *w);
 uint32_t absent_each_index(struct runtime *rt, const char *capability, const struct module *module,
                            void (*visit)(struct runtime *rt, void *context, uint32_t index), void *context);
 
-enum { ABSENT_ERRORS_MAX = 256 }; /* pairs of names whose errors are counted apart */
+enum { ABSENT_ERRORS_MAX = 256 }; /* the most (capability, module) pairs whose errors are counted separately */
 
 /* Counts an error under the names of an absent class, since its index does not tell modules apart. False, without
  * counting: no node has these names, or the table is full. Thread-safe; takes a leaf lock. */

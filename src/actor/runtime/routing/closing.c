@@ -47,7 +47,7 @@ bool closing_delays_wakeup(struct runtime *rt, const struct class *class, mesh_b
            !(route_inspect(rt, route_number(rt, class, id), &info, NULL) && info.has_deferred);
 }
 
-/* At this tick, a process notices that its fetches have to end (actor/fetch/owned.c). */
+/* Signals an idle process that has fetches, so that it notices that they must end (actor/fetch/owned.c). */
 static void closing_tick_fetches(void *rt, const struct shard_member *p)
 {
     if (p->has_transfers && !p->busy)
@@ -88,7 +88,7 @@ static uint64_t closing_count_handled(struct runtime *rt)
     return handlers.count;
 }
 
-/* A handler can pass its work to a process that the scan has already seen, but then it ends during the scan. */
+/* Work can move to a process that the scan has passed. The sending handler then ends, so `handled` reveals that. */
 struct closing_work closing_find_work(struct runtime *rt)
 {
     struct closing_work work = {.handled = closing_count_handled(rt)};

@@ -23,33 +23,33 @@ static inline bool capability_is_closing(const struct capability *cap)
     return atomic_load_explicit(&cap->closing, memory_order_relaxed);
 }
 
-/* It refuses work only while runtime_is_leaving, which is all that the fast paths test. Supervised processes never
- * close. */
+/* Marks a capability as closing, unless it is supervised. The mark refuses work only while runtime_is_leaving, so that
+ * the fast paths need to test nothing else. */
 void closing_set(struct capability *cap, bool closing);
 
-/* Returns the error for a request of the calling thread to a capability, or MESH_OK. */
+/* Returns the error with which a closing capability refuses the calling thread's request, or MESH_OK. */
 int closing_refusal(struct runtime *rt, const char *capability);
 
 /* Whether the calling thread runs a handler of this node, or a task, completion or blocking function of one. */
 bool closing_is_in_handler(const struct runtime *rt);
 
-/* Whether the timers of a process have to wait, and it refuses casts by pid from outside a handler. That does not hold
- * for one that owes a reply, which may depend on them. */
+/* Whether a closing process must delay its timers, and refuse casts by pid from outside a handler. A process that owes
+ * a reply is exempt, because the reply may depend on them. */
 bool closing_delays_timers(struct runtime *rt, uint64_t number);
 
-/* Whether the due work of a process, which need not be running, has to wait. The same exception applies. */
+/* Like closing_delays_timers, for the due work (such as reminders) of a process that need not be running. */
 bool closing_delays_wakeup(struct runtime *rt, const struct class *class, mesh_bytes id);
 
-/* The work of all processes. Of a supervised one, which may never rest, only the queued messages count. */
+/* The remaining work of all processes. A supervised process may never rest, so only its queued messages count. */
 struct closing_work {
-    uint64_t queued;  /* messages; while they become fewer, the work is not endless */
-    uint64_t handled; /* messages, since the start of the node */
+    uint64_t queued;  /* messages in mailboxes; while this number falls, the work is not endless */
+    uint64_t handled; /* messages handled since the node started */
     bool running;     /* a handler runs, or has run during the scan, or an idle process has a message or a fetch */
     bool suspended;   /* a handler waits for a call or a task */
     bool deferred;    /* a process owes a reply */
 };
 
-/* Visits every process. In a stop, those with fetches begin to end them. */
+/* Scans all processes for remaining work. During a stop, this also makes processes end their fetches. */
 struct closing_work closing_find_work(struct runtime *rt);
 
 #endif

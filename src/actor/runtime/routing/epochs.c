@@ -13,7 +13,7 @@
 
 enum { EPOCHS_LOGGED_MS = 1000 };
 
-/* Returns the previous value. */
+/* Raises *word to at least min, and returns its previous value. */
 static uint64_t epochs_raise(_Atomic uint64_t *word, uint64_t min)
 {
     uint64_t before = atomic_load_explicit(word, memory_order_relaxed);

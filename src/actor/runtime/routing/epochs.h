@@ -15,10 +15,10 @@ struct runtime;
 
 enum { EPOCH_COUNTER_BITS = 16 };
 
-/* Epochs from here on (the year 4199) are ignored, which keeps the arithmetic within 63 bits. */
+/* Epochs at or above this (the year 4199) are ignored, which keeps the arithmetic within 63 bits. */
 #define EPOCH_LIMIT (UINT64_C(1) << 62)
 
-/* The epoch clock in milliseconds since 1970, at a reading of clock_now_ns. */
+/* Converts a reading of clock_now_ns to the epoch clock, in milliseconds since 1970. */
 uint64_t epochs_ms_at(const struct runtime *rt, uint64_t at_ns);
 
 /* Returns an epoch greater than all that were returned or observed before. */
@@ -38,10 +38,10 @@ void epochs_observe_stored(struct runtime *rt, uint64_t epoch);
  * A token is at least the epoch of the shard's hold. It is kept apart from that epoch, which orders states, so raising
  * it does not change which of two states wins. */
 
-/* The value of mesh_epoch. */
+/* Returns the fencing token of a process, which is the value of mesh_epoch. */
 uint64_t epochs_token(const struct runtime *rt, const struct actor *a);
 
-/* Raises the token of the process's shard to at least this one, which is below EPOCH_LIMIT. */
+/* Raises the token of the process's shard to at least `token`, which must be below EPOCH_LIMIT. */
 void epochs_raise_token(struct runtime *rt, const struct actor *a, uint64_t token);
 
 /* Raises the tokens of the shards that this node holds and has not paused. */

@@ -21,7 +21,7 @@ bool lease_stall(struct runtime *rt, struct actor *a, uint64_t now_ns)
 {
     struct local_shard *local = actor_shard(a);
     spin_lock(&local->lock);
-    /* Sequentially consistent, like lease_renew: either this sees the new deadline, or that sees `stalls`. */
+    /* Sequentially consistent: either this thread sees the new deadline, or lease_renew sees `stalls`. */
     atomic_store_explicit(&rt->lease.stalls, true, memory_order_seq_cst);
     const uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
     const bool stalls = now_ns > atomic_load_explicit(&rt->lease.until_ns, memory_order_seq_cst) &&
@@ -34,7 +34,7 @@ bool lease_stall(struct runtime *rt, struct actor *a, uint64_t now_ns)
     return stalls;
 }
 
-/* A peer's state that arrived during the stall is merged before the older messages are handled. Owner only. */
+/* Moves states that peers sent during the stall to the front, to merge them before older messages run. Owner only. */
 static void lease_put_conflicts_first(struct actor *a)
 {
     struct message *conflicts = NULL, **last_conflict = &conflicts, *others = NULL, **last_other = &others;
@@ -49,7 +49,7 @@ static void lease_put_conflicts_first(struct actor *a)
     a->pending = conflicts;
 }
 
-/* The caller holds the shard's lock. */
+/* Enqueues the stalled processes of a shard. The caller holds the shard's lock. */
 static void lease_resume_shard(struct runtime *rt, struct local_shard *local)
 {
     for (uint32_t i = 0; local->stalls && i < local->count; i++) {
@@ -64,7 +64,7 @@ static void lease_resume_shard(struct runtime *rt, struct local_shard *local)
 
 void lease_renew(struct runtime *rt, uint64_t until_ns)
 {
-    /* every call reads this cache line */
+    /* Avoid a needless write, because every call reads this cache line. */
     if (atomic_load_explicit(&rt->lease.until_ns, memory_order_relaxed) != until_ns)
         atomic_store_explicit(&rt->lease.until_ns, until_ns, memory_order_seq_cst);
     if (!atomic_load_explicit(&rt->lease.stalls, memory_order_seq_cst))

@@ -27,11 +27,11 @@ struct runtime;
 /* Times are those of clock_now_ns. */
 struct lease {
     _Atomic uint64_t until_ns;
-    _Atomic uint64_t revoked_ns; /* the last revocation */
+    _Atomic uint64_t revoked_ns; /* the time of the last revocation */
     _Atomic bool stalls;         /* some process may be stalled */
 };
 
-/* Relaxed: lease_stall checks again. Any thread. */
+/* Any thread may ask. A relaxed load is enough, because lease_stall checks again. */
 static inline bool lease_has_expired(struct lease *lease, uint64_t now_ns)
 {
     return now_ns > atomic_load_explicit(&lease->until_ns, memory_order_relaxed);

@@ -35,8 +35,8 @@ static void overdue_mark(void *context, const struct shard_member *p)
         overdue_log(scan->runtime, info.class, (mesh_bytes){id, info.id_len}, "move");
 }
 
-/* A release that waits for deferred replies gives them up when it comes again. Each scan repeats the signal, which
- * must not pile up behind a blocked handler. */
+/* Repeats a release that waits for deferred replies, which makes it give them up. Every scan sends this signal, so a
+ * full mailbox is skipped: the signals must not pile up behind a blocked handler. */
 static void overdue_retry_release(void *context, const struct shard_member *p)
 {
     const struct overdue_scan *scan = context;
@@ -67,7 +67,7 @@ static void overdue_interrupt_waits(struct worker *w, struct deferred *p)
 void overdue_interrupt(struct runtime *rt, uint64_t patience_ns)
 {
     struct overdue_scan scan = {rt, patience_ns >> TICK_SHIFT};
-    overdue_visit(&scan, overdue_mark); /* all of them first: a failed call would crash a caller that is not marked */
+    overdue_visit(&scan, overdue_mark); /* mark all first: a failed call would crash an unmarked caller */
     overdue_visit(&scan, overdue_retry_release);
     runtime_defer_to_all(rt, overdue_interrupt_waits);
 }

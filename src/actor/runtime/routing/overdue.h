@@ -13,14 +13,14 @@
 struct class;
 struct runtime;
 
-/* In units of drain_ms. */
+/* The deadlines, in multiples of the option drain_ms. */
 enum {
     OVERDUE_REPLY_DRAINS = 2,   /* how long a move or a reload waits for deferred replies */
     OVERDUE_HANDLER_DRAINS = 6, /* how long a drain waits for one handler */
 };
 
 /* Interrupts the busy processes whose shard has left for another node, unless they have finished a handler within
- * patience_ns. Repeat it, for the processes and tasks that begin to wait later. Any thread, without a lock. */
+ * patience_ns. Call it repeatedly, to catch waits that begin later. Any thread, without a lock. */
 void overdue_interrupt(struct runtime *rt, uint64_t patience_ns);
 
 /* Logs that a process is overdue. delays: "move" or "reload". Any thread, without a lock. */

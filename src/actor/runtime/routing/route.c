@@ -68,7 +68,7 @@ static bool route_is_cycle(struct runtime *rt, struct actor *a, const struct mes
     return false;
 }
 
-/* Whether m must not be behind the release that ends its process. Such a request would have to be forwarded, and the
+/* Whether m must not queue behind a release, which ends the process. Such a request would have to be forwarded, and the
  * sender's next one could overtake it on a direct route. The call of a suspended handler is exempt: its sender sends
  * nothing more before the reply, and cycles are found only in mailboxes (deadlock.h). */
 static bool route_is_ordered(const struct message *m)
@@ -109,23 +109,23 @@ static OFF_PATH int route_admit_to_last_quarter(struct runtime *rt, const struct
     return rt->clients.may_queue(a, m) ? backlog_admit(rt, a, m) : limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
 }
 
-/* Posts can be sent again, so they leave most of a mailbox to callers. Once a quarter of it is taken, by whatever
- * messages, they get a sixteenth more. */
+/* Admits a post to a long mailbox. Posts can be sent again, so they leave most of the room to callers: once the mailbox
+ * is a quarter full, posts may take only another sixteenth of it. */
 static OFF_PATH int route_admit_post(struct runtime *rt, struct actor *a, struct message *m, uint32_t queued,
                                      uint32_t max)
 {
     const uint8_t late = atomic_load_explicit(&a->late_posts, memory_order_relaxed);
     const bool is_late = queued >= max / 4;
     if (is_late && late >= min_u64(max / 16 + 1, UINT8_MAX))
-        return MESH_EBUSY; /* its sender counts a retry */
+        return MESH_EBUSY; /* the post's sender retries, and counts that instead of a refusal */
     const int rc = backlog_admit(rt, a, m);
     if (rc == MESH_OK && is_late)
         atomic_fetch_add_explicit(&a->late_posts, 1, memory_order_relaxed);
     return rc;
 }
 
-/* A state from another node would be lost. Casts that have waited arrive all at once, and would need a retry of all of
- * them for each mailbox that they fill. */
+/* Two kinds of cast may exceed max_mailbox: a state from another node, which would be lost, and casts that have waited
+ * for their shard. Those arrive in a burst, and each full mailbox would force a retry of all of them. */
 static bool route_may_exceed_mailbox(const struct message *m, uint32_t queued)
 {
     enum { ROUTE_WAITED_MAX = 16384 };
@@ -203,7 +203,7 @@ ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r
             route_shard(r);
             path_fetch(r->local);
         }
-    } else if (r->known != w->fetched) { /* a second prefetch would take the lines from the core that runs it */
+    } else if (r->known != w->fetched) { /* prefetching again would steal the lines from the core that runs it */
         w->fetched = r->known;
         path_fetch(r->known);
         path_fetch((const char *)r->known + r->class->state_at);
@@ -211,7 +211,7 @@ ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r
     }
 }
 
-/* Reads without locks: at worst it prefetches the wrong lines. */
+/* Reads the shard without its lock: a stale value only prefetches the wrong cache lines. */
 ON_PATH void route_fetch(struct runtime *rt, struct route *r)
 {
     if (r->hash == 0)
@@ -252,7 +252,7 @@ static ON_PATH struct actor *route_lock_id(struct runtime *rt, struct route *r, 
 __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct worker *w, struct route *r)
 {
     struct id_table_stripe *stripe;
-    struct worker *home = w == NULL ? r->message->home : NULL; /* of a plain thread's asynchronous call */
+    struct worker *home = w == NULL ? r->message->home : NULL; /* set for a plain thread's asynchronous call */
     bool queue = false;
     struct actor *a = route_lock_id(rt, r, &stripe);
     int rc = a != NULL ? route_deliver(rt, w, a, r, &queue) : MESH_OK;

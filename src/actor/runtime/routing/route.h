@@ -16,11 +16,11 @@ struct local_shard;
 struct runtime;
 struct worker;
 
-/* The cause of MESH_EBUSY, for a cast that can wait for room. Such a refusal is not counted. */
+/* Why a cast got MESH_EBUSY, so that its sender can wait for room (offer.h). Such a refusal is not counted. */
 struct route_obstacle {
     uint64_t pid;  /* the number of the process whose mailbox is full, or 0 */
     uint16_t peer; /* the slot of the peer whose link is full, or 0 */
-    uint8_t ref;   /* of the cast's message */
+    uint8_t ref;   /* message.ref of the refused cast */
 };
 
 /* A message and its destination. */
@@ -30,8 +30,8 @@ struct route {
     mesh_term init_arg;
     struct message *message;
     bool direct; /* in: take ownership instead of pushing, if possible. Needs a worker */
-    /* if not 0, routing.take has allowed a start under this epoch (1: the shard has none), and is not consulted
-     * again */
+    /* If not 0, routing.take has already allowed a start under this epoch (1 if the shard has none), and is not
+     * consulted again. */
     uint64_t permit;
     uint32_t timeout_ms;             /* as in a request; for call_batch.h */
     struct actor *actor;             /* out: the acquired actor; the message was not pushed then */
@@ -43,15 +43,15 @@ struct route {
     struct local_shard *local; /* cached by route_shard, or NULL; only for prefetching */
     uint32_t shard;            /* valid if `local` is set */
 
-    const struct call_server *server; /* if not NULL, the destination; class is NULL then */
+    const struct call_server *server; /* if not NULL, the destination is this server, and class is NULL */
     uint64_t remote_call;             /* the number from remote.call, or 0 */
 };
 
-/* Initializes an indirect route for route_prepare. On the hot path, so it sets only what it must. */
+/* Initializes a route that is not `direct`, for route_prepare. On the hot path, so it sets only what it must. */
 static inline void route_init(struct route *r, struct class *class, mesh_bytes id, mesh_term init_arg, uint64_t permit)
 {
     r->class = class;
-    r->id.data = id.data; /* field by field, as they were just written: see cmake/flags.cmake */
+    r->id.data = id.data; /* copied by field, to avoid a store-forwarding stall: see cmake/flags.cmake */
     r->id.len = id.len;
     r->init_arg = init_arg;
     r->direct = false;
@@ -65,7 +65,7 @@ static inline void route_init(struct route *r, struct class *class, mesh_bytes i
  * be cleared, but not set. Here and below, w is the running worker or NULL. */
 void route_prepare(struct runtime *rt, struct worker *w, struct route *r);
 
-/* The second stage of prefetching, for when the lines of route_prepare have arrived. */
+/* The second stage of prefetching. Call it once the cache lines that route_prepare requested have had time to load. */
 void route_fetch(struct runtime *rt, struct route *r);
 
 /* Finds or starts the process, and pushes the message or takes ownership. Consumes the message unless it fails. */
@@ -82,8 +82,8 @@ uint64_t route_number(struct runtime *rt, const struct class *class, mesh_bytes 
  * A call or cast to a quarantined id is consumed, and the call answered with MESH_EBACKOFF. */
 int route_activate(struct runtime *rt, struct worker *w, struct route *r);
 
-/* Removes an ending actor from all tables and frees it. If messages are queued, it instead gets a new pid, runs init
- * before the next message, and the result is false. Owner only. */
+/* Removes an ending actor from all tables and frees it. If messages are queued, returns false instead: the actor gets a
+ * new pid, and runs init before the next message. Owner only. */
 bool route_remove(struct runtime *rt, struct worker *w, struct actor *a);
 
 /* Frees an actor that is in no table. w: the running worker or NULL. */
@@ -94,7 +94,7 @@ bool route_has_ordered_requests(const struct actor *a);
 
 /* ---- For the other route_*.c ---- */
 
-/* Gives up an actor that was acquired in vain. */
+/* Releases an actor that was acquired but not run, and enqueues it if a message has arrived meanwhile. */
 void route_put_back(struct runtime *rt, struct worker *w, struct actor *a);
 
 /* Reopens a mailbox that a release had closed. Owner only. */

@@ -29,7 +29,7 @@ static ON_PATH struct message *route_cast_make(struct runtime *rt, struct worker
     return m;
 }
 
-/* Passes the ownership of a, which was idle, to the run queue, or gives it up. */
+/* Casts to a, which the caller has just acquired, and enqueues it. On failure, releases a and returns false. */
 static ON_PATH bool route_cast_to_idle(struct runtime *rt, struct worker *w, struct actor *a, const struct class *class,
                                        mesh_bytes id, mesh_bytes term)
 {
@@ -44,7 +44,7 @@ static ON_PATH bool route_cast_to_idle(struct runtime *rt, struct worker *w, str
     return true;
 }
 
-/* Under the stripe lock. Sets *queue like route_deliver. */
+/* Pushes the cast, or returns false if there is no room. Under the stripe lock. Sets *queue like route_deliver. */
 static ON_PATH bool route_cast_push(struct runtime *rt, struct worker *w, struct actor *a, mesh_bytes term, bool *queue)
 {
     const uint32_t queued = actor_queued(a);

@@ -62,7 +62,7 @@ static inline void route_hint_note(struct worker *w, const struct route *r, stru
     uint64_t *set = route_hint_set(w, r->hint), hint = route_hint_tag(r->hint) | (uint64_t)(uintptr_t)a;
     if (a == r->known || actor_bytes(r->class, r->id.len) > SLAB_MAX_BYTES)
         return;
-    int way = 0; /* to replace: the one with this tag, or else the oldest */
+    int way = 0; /* the way to replace: the one with this tag, or else the oldest */
     while (way < HINT_WAYS - 1 && (set[way] ^ hint) >> ID_TABLE_POINTER_BITS != 0)
         way++;
     for (; way > 0; way--)

@@ -16,7 +16,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/containers/id_table.h"
 
-/* Like route_lock_slot, for the process of a number. */
+/* Like route_lock_slot, but by pid number: returns NULL if the slot now belongs to another activation. */
 static ON_PATH struct actor *route_lock_actor(struct runtime *rt, uint64_t number, struct id_table_stripe **stripe)
 {
     struct actor *a = route_lock_slot(rt, (uint32_t)number, stripe);
@@ -85,7 +85,7 @@ static void route_interrupt_if_ending(struct runtime *rt, struct actor *a, struc
         coroutine_interrupt(rt, waiting, actor_number(a));
 }
 
-/* An exit signal is void if its link has been removed since it was queued, or is trapped by now. Owner only. */
+/* Whether list m has an interrupting signal. An exit that is now unlinked or trapped does not count. Owner only. */
 static bool route_any_is_interrupting(const struct actor *a, const struct message *m)
 {
     for (; !inbox_is_empty(m); m = (const struct message *)m->item.next)
@@ -96,7 +96,7 @@ static bool route_any_is_interrupting(const struct actor *a, const struct messag
     return false;
 }
 
-/* Relaxed: a sender sets the flag and pushes its signal under the same lock. */
+/* Relaxed accesses suffice: a sender sets ACTOR_ENDING and pushes its signal under the stripe lock. */
 void route_end_interruption(struct runtime *rt, struct actor *a)
 {
     struct id_table_stripe *stripe;

@@ -11,14 +11,14 @@ struct message;
 struct runtime;
 struct worker;
 
-/* Pushes a message. MESH_ENOPROCESS, or MESH_EBUSY except for signals. w: the running worker or NULL. */
+/* Pushes a message. Fails with MESH_ENOPROCESS or, unless m is a signal, MESH_EBUSY. w: the running worker or NULL. */
 int route_to_pid(struct runtime *rt, struct worker *w, uint64_t number, struct message *m);
 
 /* Lets a process make calls again after it has dequeued, unlinked or trapped the signal that interrupted them, unless
  * it is ending or overdue, or another such signal is queued. On its coroutine. */
 void route_end_interruption(struct runtime *rt, struct actor *a);
 
-/* Whether the process is alive. It is false before any monitor or link is notified. Thread-safe. */
+/* Whether the process is alive. This turns false before any monitor or link is notified of the end. Thread-safe. */
 bool route_is_alive(struct runtime *rt, uint64_t number);
 
 /* Marks a process as overdue, without ending its wait (overdue.h). False: it was marked already, is not running, or
@@ -33,12 +33,12 @@ enum process_activity {
 
 struct process_info {
     const struct class *class;
-    uint32_t messages; /* queued */
-    uint32_t waiting;  /* actor->waiting. On the worker that it names, it stays valid until the next handler runs */
+    uint32_t messages; /* the length of its mailbox */
+    uint32_t waiting;  /* actor->waiting. Stable on the worker that it names, until that runs another handler */
     uint16_t id_len;
     enum process_activity activity;
     uint32_t last_use; /* in ticks, as in a MESSAGE_PASSIVATE */
-    bool has_deferred; /* replies */
+    bool has_deferred; /* it owes deferred replies */
 };
 
 /* Describes a process, and copies its id_len bytes to id unless that is NULL. False: it has ended. Thread-safe. */

@@ -67,7 +67,7 @@ void route_discard(struct runtime *rt, struct worker *w, struct actor *a)
 
 /* ---- The shard list ---- */
 
-/* Capacities match the slab's cell sizes: 4, 6, 8, 12 … The caller holds the shard's lock. */
+/* Grows the list to the slab's next cell size: 4, 6, 8, 12 … The caller holds the shard's lock. */
 static int route_shard_grow(struct runtime *rt, struct local_shard *local)
 {
     uint32_t now = local->capacity, capacity = now == 0 ? 4 : (now & (now - 1)) == 0 ? now / 2 * 3 : now / 3 * 4;
@@ -82,7 +82,7 @@ static int route_shard_grow(struct runtime *rt, struct local_shard *local)
     return MESH_OK;
 }
 
-/* A post may take one place beyond max_shard, because its sender may hold the last one whenever it tries. */
+/* Lists a in its shard. A post may exceed max_shard by one, since its own sender may occupy the last place. */
 static int route_shard_add(struct runtime *rt, struct actor *a, const struct route *r)
 {
     const uint32_t max = rt->options.max_shard;
@@ -195,7 +195,7 @@ static int route_enter(struct runtime *rt, struct worker *w, struct id_table_str
     }
     perturb();
     route_count_started(rt, w);
-    atomic_store_explicit(&slot->actor, a, memory_order_release); /* after `stripe`: see route_lock_slot */
+    atomic_store_explicit(&slot->actor, a, memory_order_release); /* after the store to `stripe`: route_lock_slot */
     if (rt->options.max_processes != 0)
         lru_add(&rt->lru, a, w != NULL ? w->now_ns : clock_now_ns());
     if (r->direct) {
@@ -333,7 +333,7 @@ bool route_remove(struct runtime *rt, struct worker *w, struct actor *a)
     route_retire_pid(rt, a);
     const uint16_t closed = atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_CLOSED | ACTOR_AWAITED);
     if (a->pending != NULL || atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_RUNNING) {
-        /* Pairs with lru_evict. */
+        /* Acquire-release: pairs with lru_evict, which sets ACTOR_EVICTING. */
         const uint16_t flags =
             atomic_exchange_explicit(&a->flags, (uint16_t)(PHASE_RESTARTING | closed), memory_order_acq_rel);
         id_table_unlock(stripe);

@@ -103,7 +103,7 @@ static ON_PATH struct actor *route_lock_slot(struct runtime *rt, uint32_t index,
     return NULL;
 }
 
-/* The same for the slot of a hinted actor, if its process has this key. */
+/* Like route_lock_slot, for the slot of a hinted actor. NULL unless the process there has this class and id. */
 static ON_PATH struct actor *route_lock_hinted(struct runtime *rt, const struct actor *hinted,
                                                const struct class *class, mesh_bytes id,
                                                struct id_table_stripe **stripe)

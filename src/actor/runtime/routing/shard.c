@@ -12,7 +12,7 @@
 
 enum { SHARD_CHUNK = 8 };
 
-/* The tick of an awake process's start. It lies unaligned before the bytes of its kind, under the shard's lock. */
+/* Where an awake process keeps its start tick: unaligned, before state_ops' extra bytes. Under the shard's lock. */
 static char *shard_start_tick(struct actor *a)
 {
     return actor_id(a) - a->class->state_ops->extra_bytes - sizeof(uint32_t);
@@ -66,7 +66,7 @@ static uint32_t shard_read_members(struct capability *cap, uint32_t shard, uint3
     return n;
 }
 
-/* The caller holds the shard's lock. */
+/* Sets ACTOR_COMPARES on the processes whose kind of state can compare. The caller holds the shard's lock. */
 static void shard_mark_for_comparison(struct local_shard *local)
 {
     for (uint32_t i = 0; i < local->count; i++)
@@ -77,7 +77,7 @@ static void shard_mark_for_comparison(struct local_shard *local)
 void shard_compare_with_store(struct capability *cap, uint32_t shard)
 {
     struct local_shard *local = shard_lock(cap, shard);
-    if (local->held && !local->paused) /* a pause ends with shard_hold */
+    if (local->held && !local->paused) /* for a paused shard, shard_hold does this when the pause ends */
         shard_mark_for_comparison(local);
     spin_unlock(&local->lock);
 }
@@ -87,7 +87,7 @@ void shard_hold(struct capability *cap, uint32_t shard, uint64_t epoch)
     struct local_shard *local = shard_lock(cap, shard);
     local->held = local != &cap->vacant; /* a hold may come late, for a capability that was removed */
     local->epoch = epoch;
-    if (local->paused) /* another node has held it, too */
+    if (local->paused) /* another node has held the shard too, and may have saved later states */
         shard_mark_for_comparison(local);
     spin_unlock(&local->lock);
 }

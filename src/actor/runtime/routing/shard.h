@@ -23,7 +23,7 @@ void shard_compare_with_store(struct capability *cap, uint32_t shard);
 /* Forbids starts: they fail with MESH_EMOVED. Returns the epoch of the hold that ends. */
 uint64_t shard_end_hold(struct runtime *rt, struct capability *cap, uint32_t shard);
 
-/* Ends the hold, and asks all processes to end with :shutdown. idle: counts those outside a handler; may be NULL. */
+/* Ends the hold, and asks all processes to end with :shutdown. The group `idle`, if any, waits for the idle ones. */
 void shard_close(struct runtime *rt, struct capability *cap, uint32_t shard, struct wait_group *idle);
 
 /* Asks the processes that have been idle for idle_ms to passivate. group may be NULL. */
@@ -36,7 +36,7 @@ void shard_supersede(struct runtime *rt, struct capability *cap, uint32_t shard)
 /* Sets whether a start in a held shard must go through routing.take first. False also ends a pause. */
 void shard_set_guarded(struct capability *cap, uint32_t shard, bool guarded);
 
-/* Also diverts the requests for running processes to routing.take. Running handlers continue. */
+/* Guards the shard, and also diverts requests for its running processes to routing.take. Running handlers continue. */
 void shard_pause(struct capability *cap, uint32_t shard);
 
 /* Tells the live clients of a paused shard's processes to join again, since another node may have run these too.
@@ -55,9 +55,9 @@ bool shard_has_process(struct capability *cap, uint32_t shard, const mesh_store_
 
 enum { SHARD_USE_OUTDATED = 1 }; /* the last_use that merge_outdate sets */
 
-/* An awake process starts without a message, and its last_use still dates its state. So its idle time counts from its
- * start, which its owner records after `init` or `restore`. Likewise, that of an outdated process counts from
- * merge_outdate, which has overwritten its last_use. shard_idle_since needs the shard's lock. */
+/* Record and read the tick from which a process counts as idle. That is usually last_use, with two exceptions. An awake
+ * process starts without a message, so its owner records the start after `init` or `restore`. An outdated process has
+ * lost its last_use, and counts from merge_outdate. shard_idle_since needs the shard's lock. */
 void shard_note_start(struct actor *a);
 uint32_t shard_idle_since(struct actor *a, uint32_t last_use);
 
@@ -68,9 +68,9 @@ bool shard_has_just_started(struct actor *a);
 struct shard_member {
     uint64_t number;
     uint32_t last_use;
-    uint32_t idle_since; /* unless it is busy */
+    uint32_t idle_since; /* in ticks; 0 if the process is busy */
     bool busy;           /* it is in a handler, or has messages */
-    bool has_deferred;   /* replies */
+    bool has_deferred;   /* it owes deferred replies */
     bool has_clients, has_transfers;
 };
 
@@ -78,7 +78,7 @@ struct shard_member {
 void shard_each_remaining(struct capability *cap, void (*visit)(void *context, const struct shard_member *p),
                           void *context);
 
-/* Likewise for the processes of one shard, held or not. */
+/* Visits every process of one shard, held or not, on the calling thread and without a lock. */
 void shard_each_member(struct capability *cap, uint32_t shard,
                        void (*visit)(void *context, const struct shard_member *p), void *context);
 
@@ -88,15 +88,15 @@ struct shard_scan {
     struct capability *capability;
     uint32_t shard;
     uint32_t place;           /* private */
-    struct wait_group *group; /* has the scan as a pending item; may be NULL */
-    /* w: worker 0, or NULL in shard_scan_start. False: the pid has ended. The scan then reads that place again, because
-     * the actor may have stayed for its next activation. */
+    struct wait_group *group; /* counts the scan as pending until it ends; may be NULL */
+    /* Called for each process. w: worker 0, or NULL in shard_scan_start. Returns false if the pid has ended. The scan
+     * then reads that place again, because the actor may have stayed for its next activation. */
     bool (*visit)(struct runtime *rt, struct worker *w, const struct shard_scan *scan, const struct shard_member *p);
-    struct wait_group *second;     /* loses a pending item when the scan ends; may be NULL */
+    struct wait_group *second;     /* a second group, which is told when the scan ends; may be NULL */
     uint32_t now_tick, idle_ticks; /* for shard_passivate */
 };
 
-/* Starts a copy of the scan. */
+/* Starts a scan. *scan is copied, so it may be on the caller's stack. */
 void shard_scan_start(struct runtime *rt, const struct shard_scan *scan);
 
 /* Sends a request to end to a visited process, as a pending item of `group` (may be NULL). False: it is gone. */

@@ -20,12 +20,12 @@ struct shard_table {
     struct local_shard shards[];
 };
 
-/* The unused tables. A zeroed struct is empty. Guarded by runtime->lock, like the changes below. */
+/* The unused tables. A zeroed pool is empty. runtime->lock guards it, and must be held for the functions below. */
 struct shard_table_pool {
     struct shard_table *unused[SHARD_TABLE_ORDERS];
 };
 
-/* Gives a capability that has no table one in which no shard is held. MESH_ENOMEM. */
+/* Attaches a table, with no shard held, to a capability that has none. Fails with MESH_ENOMEM. */
 int shard_table_attach(struct shard_table_pool *pool, struct capability *cap);
 
 /* Takes a capability's table back. Returns false, without effect, if a shard is held or has a process. */
