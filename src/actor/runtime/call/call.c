@@ -103,8 +103,8 @@ static ON_PATH bool call_must_stop(struct runtime *rt, struct coroutine *c)
            !coroutine_grant_grace(c);
 }
 
-/* A handler whose calls inherit its deadline ends at that deadline, so in an overload no call expires in its mailbox.
- */
+/* Reports an overload if the handler's own deadline has passed. Handlers whose calls inherit their deadline end on
+ * time, so their queued calls never expire, which is the usual sign of an overload. */
 static void call_note_timeout(struct worker *w, struct actor *a)
 {
     const struct coroutine *c = worker_running(w);
@@ -116,7 +116,7 @@ static void call_note_timeout(struct worker *w, struct actor *a)
 __attribute__((noinline, cold)) static void call_note_error(struct runtime *rt, struct worker *w, struct actor *a,
                                                             const struct route *r, int error)
 {
-    if (r->permit == 0) /* otherwise it is no call: see struct dispatch */
+    if (r->permit == 0) /* with a permit, this was a start or a repair, not a call: see struct dispatch */
         stats_note_error(rt, w, r->class, error);
     if (a != NULL && error == MESH_ETIMEOUT)
         call_note_timeout(w, a);
@@ -155,8 +155,8 @@ static ON_PATH int call_admit(struct runtime *rt, struct worker *w, struct corou
     return MESH_OK;
 }
 
-/* Whether the call of an overrunning handler would be admitted. Only then does it return to its worker, which its
- * retries would otherwise block again. */
+/* Checks whether an overrunning handler's call would be admitted, before the handler returns to its worker. A handler
+ * that retries a refused call would otherwise block the worker again. */
 static OFF_PATH int call_check_overrunning(struct runtime *rt, struct coroutine *c, const struct dispatch *d)
 {
     struct route r;
@@ -217,7 +217,7 @@ static ON_PATH int call_end_answered(struct coroutine *c, const struct route *r,
     struct worker *w = c->worker;
     struct message *m = r->message;
     call_leave(c, r);
-    if (__builtin_expect(m->error != MESH_OK, 0)) /* even a timeout, which the callee may notice first */
+    if (__builtin_expect(m->error != MESH_OK, 0)) /* this includes a timeout that the callee noticed first */
         call_note_error(w->runtime, w, c->self.actor, r, m->error);
     if (r->class != NULL)
         stats_count_call(w, m);
@@ -272,7 +272,7 @@ struct call_helper_job {
     struct runtime *rt;
     const struct dispatch *dispatch;
     mesh_result *result;
-    uint64_t deadline_ns; /* of the handler; 0: none */
+    uint64_t deadline_ns; /* the calling handler's deadline; 0: none */
     int rc;
 };
 
@@ -412,7 +412,7 @@ static bool call_is_gated(const struct runtime *rt, const struct coroutine *c)
     return __builtin_expect(c != NULL && c->step != NULL, 0) && c->self.runtime == rt;
 }
 
-/* A cast that fails only to repeat itself is endless work, and is not lost. */
+/* Marks the current cast if its handler failed to cast to itself: such a loop is endless, so its end is no loss. */
 static OFF_PATH void call_note_refused_cast(const struct coroutine *c, const mesh_request *request)
 {
     struct actor *a = c->self.actor;
@@ -424,7 +424,7 @@ static OFF_PATH void call_note_refused_cast(const struct coroutine *c, const mes
 
 int call_cast(struct runtime *rt, const mesh_request *request, struct route_obstacle *obstacle)
 {
-    /* Not in call_cast_traced, which also sends the accepted casts of durable steps. */
+    /* This check is not in call_send_cast, which must still send the accepted casts of durable steps. */
     const int refusal = runtime_is_leaving(rt) ? closing_refusal(rt, request->capability) : MESH_OK;
     if (refusal != MESH_OK)
         return refusal;
@@ -465,7 +465,7 @@ ON_PATH bool call_cast_fast(struct runtime *rt, const mesh_request *to, mesh_byt
     return is_sent;
 }
 
-/* Casts on behalf of the running process. */
+/* Casts to a server on another node, with the running process as the sender. */
 static int call_cast_remote(struct runtime *rt, struct worker *w, const struct call_server *to)
 {
     uint64_t from = signal_running(rt), number;

@@ -18,8 +18,8 @@ struct call_server {
     const mesh_pid *pid; /* NULL: by name */
     mesh_bytes name, node;
     mesh_term message;
-    const mesh_trace *trace;     /* of a cast; NULL: none */
-    struct offer_waiter *waiter; /* if not NULL, the call is an offer, which goes nowhere without a number: offer.h */
+    const mesh_trace *trace;     /* the trace context of a cast, or NULL */
+    struct offer_waiter *waiter; /* if set, the call is an offer (offer.h); with number 0, the sender only sleeps */
 };
 
 /* Returns the node of a remote server. */
@@ -35,8 +35,8 @@ int call_run(struct runtime *rt, const mesh_request *request, mesh_result *resul
 /* call_run, for inlining into mesh_call only. */
 int call_run_inline(struct runtime *rt, const mesh_request *request, mesh_result *result);
 
-/* Only starts a process, under a permit (struct route), and links it to the local process `parent` (0: none). The
- * result has its pid. Otherwise like call_run. */
+/* Starts a process under a permit (struct route) without calling it, and links it to the local process `parent` (0:
+ * none). The result has the new pid. Otherwise like call_run. */
 int call_start(struct runtime *rt, const mesh_request *request, uint64_t permit, uint64_t parent, mesh_result *result);
 
 /* Ends the process of an id and deletes its saved state, even an unreadable one, so that the next message runs init. A

@@ -81,7 +81,7 @@ static void call_async_prepare(struct runtime *rt, struct worker *w, struct mess
     ticket_open(m);
 }
 
-/* Takes over the reference to pin, which may be NULL, only on success. */
+/* Sends the call. On success, takes over the reference to pin, which may be NULL. */
 static int call_async_send(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace,
                            mesh_done_fn done, void *context, struct state_pin *pin)
 {

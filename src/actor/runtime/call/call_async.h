@@ -11,7 +11,7 @@ struct message;
 struct runtime;
 struct worker;
 
-/* A mailbox does not bound these calls, because a process may defer its replies. */
+/* The most asynchronous calls in flight. Mailboxes do not bound them, because a process may defer its replies. */
 enum { CALL_ASYNC_MAX = 1 << 22 };
 
 /* Implements mesh_call_async for validated arguments. After an error, done is not called. */

@@ -67,7 +67,7 @@ ON_PATH void call_batch_add(struct worker *w, struct coroutine *c)
 {
     struct call_batch *s = &w->call_batch;
     assert(s->count < CALL_BATCH_MAX);
-    if (s->count > 0 && s->last_unhinted) /* its first prefetch has arrived by now */
+    if (s->count > 0 && s->last_unhinted) /* the previous call's first prefetch has completed by now */
         call_batch_fetch_last(w);
     s->last_unhinted = c->route->hash != 0;
     *call_batch_at(s, s->count++) = c;
@@ -115,10 +115,10 @@ static OFF_PATH bool call_batch_begin(struct worker *w)
     return true;
 }
 
-/* Whether the callee may run at once, ahead of the run queue. That queue gets its turn before callers resume, so of the
- * usual calls only a long chain of nested ones must be queued. So must a call to a durable process that is probably not
- * in the cache, if other callers are ready: the queue prefetches its state meanwhile. A small mailbox could overflow in
- * that time. */
+/* Whether the callee may run at once, ahead of the run queue. Usually it may, because that queue gets its turn before
+ * callers resume. There are two exceptions. A long chain of nested calls would starve the queue. And if other callers
+ * are ready, a durable process that is probably not in the CPU cache is queued, so that its state is prefetched
+ * meanwhile, unless its mailbox is small enough to overflow in that time. */
 static ON_PATH bool call_batch_is_direct(const struct worker *w, const struct route *r)
 {
     if (__builtin_expect(r->known == NULL, 0) && r->class != NULL && r->class->durable && w->ready != NULL &&
@@ -136,7 +136,7 @@ ON_PATH void call_batch_send_next(struct worker *w, struct coroutine *self)
     struct coroutine *c = *call_batch_at(s, 0);
     struct route *r = c->route;
     call_batch_drop_oldest(s);
-    if (c->ready) /* timed out or interrupted: it cancels the call itself */
+    if (c->ready) /* the caller has timed out or was interrupted, and cancels the call itself */
         return;
     r->direct = call_batch_is_direct(w, r);
     const int rc = dispatch_send(w->runtime, w, c->self.actor, r);
@@ -162,7 +162,7 @@ ON_PATH struct message *call_batch_take_for(struct worker *w, struct actor *a)
     struct coroutine *c = *call_batch_at(s, 0);
     const struct route *r = c->route;
     if (__builtin_expect(r->known != a, 1) || c->ready || routing_has_waiting(&w->runtime->routing) ||
-        !actor_has_started(a) || /* needs init_arg */
+        !actor_has_started(a) || /* a start needs the init_arg */
         !route_has_key(a, r->class, r->id))
         return NULL;
     call_batch_stamp(w);

@@ -22,16 +22,16 @@ enum {
     CALL_BATCH_USUAL = 4,  /* the normal size of a batch */
     CALL_BATCH_MAX = 64,   /* its maximum size, while the target is busy */
     CALL_BATCH_NS = 10000, /* the maximum time to fill it */
-    CALL_BATCH_EAGER = 64, /* calls that are timed individually after that was exceeded */
+    CALL_BATCH_EAGER = 64, /* how many calls are timed individually after a slow batch */
 
-    CALL_BATCH_QUEUED_MAILBOX = 1024, /* the smallest max_mailbox with which a call is queued to be prefetched */
+    CALL_BATCH_QUEUED_MAILBOX = 1024, /* the least max_mailbox for which a call may queue: call_batch_is_direct */
 };
 
 struct call_batch {
-    uint32_t first, count; /* in the ring */
+    uint32_t first, count; /* the occupied range of `ring` */
     uint32_t threshold;    /* the count at which calls are sent; 0: sending now */
     uint32_t usual;        /* CALL_BATCH_USUAL, but less in a simulation, which runs one handler at a time */
-    uint32_t untimed;      /* the newest calls, which have no timestamp yet */
+    uint32_t untimed;      /* how many of the newest calls have no timestamp yet */
     uint32_t eager;        /* remaining calls to time individually */
     bool last_unhinted;    /* the newest call has no hint */
     uint64_t until_ns;     /* a call after this time closes the batch */

@@ -146,7 +146,7 @@ static int call_thread_run(struct runtime *rt, const struct dispatch *d, uint64_
     return rc;
 }
 
-/* rt->callers keeps the node alive meanwhile, because the reply is in the node's memory. */
+/* rt->callers keeps the node alive during the call, because the reply is written to the node's memory. */
 int call_in_thread(struct runtime *rt, const struct dispatch *d, uint64_t latest_ns, mesh_result *result)
 {
     /* Sequentially consistent: either runtime_stop sees this caller, or this caller sees `stopping`. */

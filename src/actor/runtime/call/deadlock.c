@@ -171,7 +171,7 @@ static void deadlock_break_cycle(struct worker *w, struct actor *a, struct messa
     stats_note_refused(rt, w, a->class, MESH_ECYCLE);
     deadlock_dequeue(a, m);
     ticket_fail(rt, w, m, MESH_ECYCLE, reason);
-    message_unref(rt, w, m); /* the mailbox's reference */
+    message_unref(rt, w, m); /* drops the mailbox's reference */
 }
 
 /* ---- Forwarding ---- */
@@ -250,7 +250,7 @@ static void deadlock_step(struct worker *w, const struct coroutine *c, struct de
     struct message *queued = NULL;
     const struct probe_observation seen = deadlock_observe(w, c, q, &queued);
     const enum probe_next next = probe_step(&q->probe, &seen);
-    if (next == PROBE_BREAK_CYCLE && queued != NULL) /* queued is never NULL then */
+    if (next == PROBE_BREAK_CYCLE && queued != NULL) /* the second test always holds if the first does */
         deadlock_break_cycle(w, c->self.actor, queued, q);
     if (next != PROBE_FORWARD) {
         deadlock_end(q);

@@ -25,23 +25,23 @@ struct worker;
 
 enum {
     DEADLOCK_PROBE_MS = 100,
-    DEADLOCK_BUSY_MS = 10,       /* the interval while DEADLOCK_PROBES_MAX is reached */
-    DEADLOCK_PROBES_MAX = 4096,  /* queued at this node's workers */
-    DEADLOCK_NAMES_BYTES = 1024, /* for the names of a cycle; further processes are only counted */
-    DEADLOCK_ID_MAX = 64,        /* bytes of an id in those names */
+    DEADLOCK_BUSY_MS = 10,       /* the retry interval while DEADLOCK_PROBES_MAX is reached */
+    DEADLOCK_PROBES_MAX = 4096,  /* the most probes that may be queued at this node's workers */
+    DEADLOCK_NAMES_BYTES = 1024, /* room for the names in a cycle; further processes are only counted */
+    DEADLOCK_ID_MAX = 64,        /* ids in those names are cut to this many bytes */
 };
 
-#define DEADLOCK_TASK UINT64_MAX /* the process number of a task */
+#define DEADLOCK_TASK UINT64_MAX /* stands for a task where a process number is expected */
 
 struct deadlock_probe {
     struct deferred item;   /* must be first. This and the next four fields are local to the node */
-    uint64_t number;        /* the process to observe next, … */
-    struct mesh_task *task; /* … or the task (a reference), or NULL */
+    uint64_t number;        /* the process to observe next, unless `task` is set */
+    struct mesh_task *task; /* the task to observe next (a counted reference), or NULL */
     uint64_t from, ref;     /* the monitor of the followed call, if it came from another node; otherwise ref is 0 */
 
     struct probe probe;
-    uint32_t hops;  /* between nodes, since the probe last found a process */
-    uint32_t named; /* entries of `names`, each an encoded {Module, Id} */
+    uint32_t hops;  /* hops between nodes since the probe last found a process */
+    uint32_t named; /* the number of entries in `names`, each an encoded {Module, Id} */
     uint32_t names_len;
     uint8_t names[DEADLOCK_NAMES_BYTES];
 };

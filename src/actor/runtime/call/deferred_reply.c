@@ -29,9 +29,9 @@
 #include "base/util/minmax.h"
 
 #define DEFERRED_CHECK_NS UINT64_C(100000000)       /* also the minimum time between two checks */
-#define DEFERRED_KEY_NS UINT64_C(10000000000)       /* the least extra time under an idempotency key */
-#define DEFERRED_CHECK_MAX_NS UINT64_C(10000000000) /* between two checks, since a later call may expire sooner */
-#define DEFERRED_OPEN_NS UINT64_C(1000000000)       /* from a release until the mailbox closes, for twice as long */
+#define DEFERRED_KEY_NS UINT64_C(10000000000)       /* the least extension for a call with an idempotency key */
+#define DEFERRED_CHECK_MAX_NS UINT64_C(10000000000) /* the longest gap between checks: new calls may expire sooner */
+#define DEFERRED_OPEN_NS UINT64_C(1000000000)       /* how long the mailbox stays open after a release */
 
 enum { DEFERRED_SCAN_MAX = 64 }; /* a longer list is not searched for each removed monitor */
 
@@ -74,7 +74,7 @@ static void deferred_resend_releases(struct runtime *rt, struct worker *w, const
     }
 }
 
-/* A call with a key must fail well before the key expires, or a caller that keeps repeating it would run it again. */
+/* When a deferred call fails. A call with a key fails well before the key expires, or a retry would run it again. */
 static uint64_t deferred_expiry_ns(const struct message *m)
 {
     if (m->once != MESSAGE_ONCE_DEFERRED)
@@ -139,7 +139,7 @@ void deferred_reply_on_sent(struct runtime *rt, struct worker *w, struct message
     const struct class *class = NULL;
     uint64_t number = 0;
     spin_lock(lock);
-    if (m->replier != NULL) { /* otherwise the process has ended */
+    if (m->replier != NULL) { /* NULL if the process has ended */
         class = m->replier->class;
         number = actor_number(m->replier);
         releases = deferred_reply_unlink(m->replier, m);
@@ -176,7 +176,7 @@ void deferred_reply_fail_all(struct runtime *rt, struct worker *w, struct actor 
         struct message *m = a->relations->deferred_replies;
         bool deferred;
         (void)deferred_reply_unlink(a, m);
-        if (ticket_close(m, ticket_value(m), &deferred)) { /* otherwise a reply is in progress */
+        if (ticket_close(m, ticket_value(m), &deferred)) { /* fails if a reply is in progress */
             m->reply_next = ended;
             ended = m;
         }
@@ -237,7 +237,7 @@ static void deferred_fail_abandoned(struct runtime *rt, struct worker *w, struct
         bool deferred;
         next = m->reply_next;
         if (!deferred_is_abandoned(m, search) ||
-            !ticket_close(m, ticket_value(m), &deferred)) /* or a reply is in progress */
+            !ticket_close(m, ticket_value(m), &deferred)) /* fails if a reply is in progress */
             continue;
         releases = deferred_reply_unlink(a, m);
         m->reply_next = ended;
@@ -284,7 +284,7 @@ void deferred_reply_on_demonitor(struct runtime *rt, struct worker *w, struct ac
         deferred_schedule_check(w, a, w->now_ns + DEFERRED_CHECK_NS);
 }
 
-/* ---- Requests that wait for the replies. since_ns is the start of the wait, and deadline_ns its next retry ---- */
+/* ---- Releases and reloads that wait. Their since_ns is the start of the wait, and deadline_ns the next retry ---- */
 
 enum { DEFERRED_RETRY_CROWDED = 1 }; /* the ref of a MESSAGE_RETRY_RELEASE from deferred_reply_reopen */
 

@@ -48,7 +48,7 @@ ON_PATH int dispatch_make_request(struct runtime *rt, struct worker *w, const me
         return rc;
     }
     r->message = m;
-    if (!direct) /* otherwise call_batch.c does it later */
+    if (!direct) /* for a direct call, call_batch.c prefetches later */
         route_fetch(rt, r);
     return MESH_OK;
 }

@@ -22,7 +22,7 @@ struct dispatch {
     const mesh_request *request; /* NULL: call `server` */
     const struct call_server *server;
     uint32_t timeout_ms;
-    uint64_t permit; /* if not 0, the request is no call, and starts the process under this permit (struct route) */
+    uint64_t permit;        /* if not 0, this is not a call, but starts the process under this permit (struct route) */
     enum message_kind kind; /* with a permit: MESSAGE_START, MESSAGE_FORGET or MESSAGE_EDIT */
     uint64_t parent;        /* for MESSAGE_START: the process to link to; 0: none */
 };

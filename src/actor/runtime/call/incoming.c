@@ -36,7 +36,7 @@ static ON_PATH void incoming_reply_to_peer(struct runtime *rt, struct worker *w,
     message_unref(rt, w, m);
 }
 
-/* The value's `owner` names its block, so that it can be forwarded without a copy. */
+/* Sets the value's `owner` to the reply's block, so that the callback can forward the reply without a copy. */
 static OFF_PATH void incoming_reply_to_pid_call(struct runtime *rt, struct worker *w, struct message *m)
 {
     mesh_result result = {0};
@@ -49,7 +49,7 @@ static OFF_PATH void incoming_reply_to_pid_call(struct runtime *rt, struct worke
     atomic_fetch_sub_explicit(&rt->async, 1, memory_order_release);
 }
 
-/* Not inlined: the results would enlarge the frame of every reply. */
+/* Not inlined: its mesh_result would enlarge the stack frame of every reply. */
 __attribute__((noinline)) void incoming_on_reply(struct runtime *rt, struct worker *w, struct message *m)
 {
     if (m->waiter == WAITER_PID_CALL)
@@ -122,7 +122,7 @@ ON_PATH int incoming_send_inline(struct runtime *rt, struct worker *w, const str
         rc = s->via_routing ? route_to_cluster(rt, w, &r) : route_to_id(rt, w, &r);
     if (rc == MESH_OK)
         return MESH_OK;
-    if (rc != MESH_EMOVED && s->once != MESSAGE_ONCE_POST && s->signal != MESSAGE_DUE) /* Mesh retries those */
+    if (rc != MESH_EMOVED && s->once != MESSAGE_ONCE_POST && s->signal != MESSAGE_DUE) /* these are retried, not lost */
         stats_note_refused(rt, w, s->class, rc);
     message_put(&rt->messages, worker_messages(w), m);
     return rc;
@@ -189,7 +189,7 @@ void incoming_returned(mesh_from from, int error)
     struct worker *entered = worker_enter(), *w = entered != NULL && entered->runtime == rt ? entered : NULL;
     if (error != MESH_OK)
         ticket_fail(rt, w, m, error, (mesh_term){0});
-    /* Otherwise the reply is deferred without a process, and the replying thread drops this reference. */
+    /* If ticket_return succeeds, the reply is deferred, and the replying thread drops this reference. */
     if (error != MESH_OK || !ticket_return(m, from.ticket))
         message_unref(rt, w, m);
     worker_leave(entered);

@@ -30,9 +30,9 @@ struct incoming_request {
     uint32_t chain_count; /* at most MESSAGE_CHAIN_MAX */
     peer_done_fn done;    /* NULL: a cast */
     bool conflict;        /* a cast for state_ops.merge */
-    bool has_waited;      /* of a cast, as in struct message */
+    bool has_waited;      /* the cast has waited for its shard, as in struct message */
     uint8_t signal;       /* MESSAGE_WAKE or MESSAGE_DUE to send that instead of a cast; or 0 */
-    uint8_t once;         /* enum message_once, of a call */
+    uint8_t once;         /* a call's enum message_once */
     bool via_routing;     /* routing.take decides, even if the process runs here; permit is 0 */
     void *context;
     uint64_t tags[2];
@@ -42,7 +42,7 @@ struct incoming_request {
  * is called once, possibly before the return. The origin node enforces the deadline; done is called only when the
  * process replies or ends. MESH_EMOVED: the shard is not held. */
 int incoming_send_to_id(struct runtime *rt, struct worker *w, const struct incoming_request *s);
-int incoming_send_inline(struct runtime *rt, struct worker *w, const struct incoming_request *s); /* for the hot path */
+int incoming_send_inline(struct runtime *rt, struct worker *w, const struct incoming_request *s); /* the same, inline */
 
 /* Delivers a remote MESSAGE_CALL or MESSAGE_SYSTEM to a process by number, without a deadline. call->from and call->ref
  * are the caller's monitor (0: none), whose removal ends the call. The replying thread calls done once, with

@@ -13,7 +13,7 @@
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
 
-enum { OFFER_RETRY_MS = 1, OFFER_BATCHES = 4 /* in which the senders of a full mailbox are woken */ };
+enum { OFFER_RETRY_MS = 1, OFFER_BATCHES = 4 /* wake-ups per full mailbox */ };
 
 /* ---- The queue for links ---- */
 
@@ -35,7 +35,7 @@ static void offer_leave_queue(struct offer_queue *q, struct offer_waiter *waiter
     spin_unlock(&q->lock);
     waiter->peer = 0;
     if (sleeper.call != NULL)
-        (void)ticket_drop(sleeper); /* it may have woken by itself */
+        (void)ticket_drop(sleeper); /* fails if the sleeper has woken by itself */
 }
 
 /* Queues a sender for the link that has refused its last try. It keeps its place if that try names no obstacle. Returns
@@ -83,7 +83,7 @@ int offer_make(const struct offer_waiter *waiter, struct message *m)
     return init_arg.data != NULL && waiter->obstacle.pid != 0 ? payload_set_slow(&m->init_arg, init_arg) : MESH_OK;
 }
 
-/* Offers the cast to the process of the obstacle, or sleeps if it has none. */
+/* Offers the cast to the process whose mailbox was full, or only sleeps if the obstacle is not a process. */
 static int offer_send(struct runtime *rt, struct offer_waiter *waiter, uint32_t timeout_ms)
 {
     const uint64_t pid = waiter->obstacle.pid;
@@ -95,7 +95,7 @@ static int offer_send(struct runtime *rt, struct offer_waiter *waiter, uint32_t 
     return rc;
 }
 
-/* Waits once. MESH_OK: the cast is sent. MESH_EBUSY: try again. Any other result is the sender's. */
+/* Waits for room once. MESH_OK: the cast was sent. MESH_EBUSY: try again. Any other error is final. */
 static int offer_wait(struct runtime *rt, struct offer_waiter *waiter, uint32_t left_ms)
 {
     waiter->sleeps_long = offer_join_queue(&rt->offers, waiter);
@@ -115,7 +115,7 @@ static int offer_try(struct runtime *rt, struct offer_waiter *waiter)
     return call_cast(rt, waiter->request, &waiter->obstacle);
 }
 
-/* Only the last try is an ordinary cast, which counts a refusal. latest_ns: a bound for the deadline, or 0. */
+/* Casts, waiting for room until the deadline. Only the last attempt counts a refusal. latest_ns: a bound, or 0. */
 static int offer_cast_by(struct runtime *rt, const mesh_request *request, uint64_t latest_ns)
 {
     struct offer_waiter waiter = {.request = request};
@@ -149,7 +149,7 @@ int offer_cast_wait(struct runtime *rt, const mesh_request *request)
 
 /* ---- The mailbox ---- */
 
-/* Withdrawn offers stay until the process takes messages again, so they need a bound. */
+/* Withdrawn offers stay in the mailbox until the process takes messages again, so their number needs a limit. */
 int offer_admit(struct runtime *rt, struct actor *a, struct message *offer)
 {
     const uint32_t queued = actor_queued(a), max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
@@ -175,7 +175,7 @@ static void offer_move_cast(struct message *cast, struct message *offer)
     if (offer->body.block != NULL)
         cast->body = offer->body;
     else
-        (void)payload_set(&cast->body, cast->inline_body, payload_term(&offer->body)); /* it is short */
+        (void)payload_set(&cast->body, cast->inline_body, payload_term(&offer->body)); /* inline, so it cannot fail */
     offer->body = offer->init_arg = (struct payload){0};
     offer->charged_bytes = 0;
 }

@@ -1,12 +1,13 @@
 /* Waiting for room: the casts of mesh_cast_wait that a full mailbox or link has refused.
  *
  * The sender waits in a call whose message is a MESSAGE_OFFER, so stops, deadlines, limits and deadlock probes treat it
- * like any caller. It does not give up an offer, but fails its ticket. So it always learns whether the cast was sent.
+ * like any caller. On a timeout it fails the offer's ticket instead of just leaving, so it always learns whether the
+ * cast was sent.
  *
  * Mailboxes. The offer carries the cast, and joins the mailbox beyond max_mailbox. Each time the process has taken a
  * quarter of that many messages, it turns the offers that are now within the limit into casts, and answers them.
  *
- * Links, and other limits. Nothing reports room there, so the sender sleeps in an offer that goes nowhere, and tries
+ * Links, and other limits. Nothing reports room there, so the sender sleeps in an offer without a receiver, and tries
  * again. The senders for one link form a queue, of which only the first tries. It wakes the next one when it leaves. */
 #ifndef ACTOR_RUNTIME_CALL_OFFER_H
 #define ACTOR_RUNTIME_CALL_OFFER_H
@@ -29,12 +30,12 @@ struct offer_queue {
 /* A waiting sender; on its stack. */
 struct offer_waiter {
     const mesh_request *request;
-    struct route_obstacle obstacle; /* of the last try */
-    bool sleeps_long;               /* until the waiter before it leaves */
-    uint16_t peer;                  /* for whose link it is queued, or 0 */
+    struct route_obstacle obstacle; /* why the last attempt was refused */
+    bool sleeps_long;               /* it sleeps until the waiter ahead of it leaves, instead of polling */
+    uint16_t peer;                  /* the peer for whose link it is queued, or 0 */
     struct list link;
-    bool is_behind;  /* another waiter of that peer */
-    mesh_from sleep; /* its latest offer */
+    bool is_behind;  /* another waiter for the same peer is ahead of it */
+    mesh_from sleep; /* its latest offer; dropping that wakes it */
 };
 
 /* Implements mesh_cast_wait for validated arguments, in user code on any thread. */
@@ -42,13 +43,13 @@ int offer_cast_wait(struct runtime *rt, const mesh_request *request);
 
 /* ---- For dispatch.c and route.c ---- */
 
-/* Makes an offer of a new message that has the cast's term. MESH_ENOMEM. */
+/* Turns a new message, which already has the cast's term, into an offer. Fails with MESH_ENOMEM. */
 int offer_make(const struct offer_waiter *waiter, struct message *m);
 
-/* Consumes an offer that goes nowhere. MESH_EBUSY: the sender need not sleep, and keeps it. */
+/* Consumes an offer without a receiver, in which its sender sleeps. MESH_EBUSY: already woken; the offer is kept. */
 int offer_begin_sleep(struct runtime *rt, struct worker *w, struct offer_waiter *waiter, struct message *offer);
 
-/* route_admit for an offer. */
+/* Checks whether an offer may be pushed to a, as route_admit does for other messages. */
 int offer_admit(struct runtime *rt, struct actor *a, struct message *offer);
 
 /* ---- For the owner of a process ---- */

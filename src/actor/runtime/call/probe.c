@@ -22,7 +22,7 @@ static bool probe_younger(const struct probe_wait *a, const struct probe_wait *b
     return a->call != b->call ? a->call > b->call : a->pid > b->pid;
 }
 
-/* Must give the same result on every node. */
+/* The key is fixed, because every node must compute the same checksum. */
 static uint64_t probe_hash(const struct probe_wait *wait)
 {
     const uint64_t both[2] = {wait->pid, wait->call};

@@ -28,7 +28,7 @@ enum {
 /* A handler that is suspended in a call. */
 struct probe_wait {
     uint64_t pid;      /* number of the waiting process */
-    uint64_t call;     /* number of the call, combined with its node as in an envelope's chain */
+    uint64_t call;     /* the call's number, XORed with its node's hash as in an envelope's chain */
     uint64_t since_us; /* Unix time of the call, by the wall clock that its node read at start */
 };
 
@@ -37,11 +37,11 @@ enum probe_stage { PROBE_SEARCH, PROBE_COUNT, PROBE_CONFIRM };
 struct probe {
     enum probe_stage stage;
     uint32_t left;               /* remaining steps */
-    uint32_t steps;              /* since the tortoise; in CONFIRM: since the victim, 0 before it */
+    uint32_t steps;              /* steps since the tortoise; in CONFIRM, since the victim (0 until it is reached) */
     uint32_t span;               /* SEARCH: steps until the tortoise moves; CONFIRM: the length of the cycle */
-    struct probe_wait initiator; /* the wait that started the probe, … */
-    uint64_t node;               /* … its node, … */
-    uint64_t age_us;             /* … and its age then */
+    struct probe_wait initiator; /* the wait that started the probe */
+    uint64_t node;               /* the initiator's node */
+    uint64_t age_us;             /* the initiator's age when the probe began */
     struct probe_wait at;        /* the wait being followed: its callee is observed next */
     struct probe_wait tortoise;  /* where the round began */
     struct probe_wait victim;    /* from COUNT on: the youngest queued call; pid 0: none */
@@ -56,16 +56,16 @@ enum probe_call {
 };
 
 struct probe_observation {
-    bool waits;             /* the handler is suspended in a call: … */
-    struct probe_wait wait; /* … this wait, … */
-    uint64_t node;          /* … on this node, … */
-    uint64_t age_us;        /* … for this long */
-    enum probe_call call;   /* the state of probe->at; unused in SEARCH */
+    bool waits; /* the handler is suspended in a call, which the next three fields describe */
+    struct probe_wait wait;
+    uint64_t node;        /* identifies the handler's node */
+    uint64_t age_us;      /* how long the handler has waited */
+    enum probe_call call; /* the state of probe->at; unused in SEARCH */
 };
 
 enum probe_next {
     PROBE_END,         /* no cycle, or another probe will find it */
-    PROBE_FORWARD,     /* to the callee of probe->at */
+    PROBE_FORWARD,     /* forward the probe to the callee of probe->at */
     PROBE_BREAK_CYCLE, /* probe->at is in this mailbox, and closes a cycle of probe->span calls */
 };
 

@@ -26,7 +26,7 @@ struct mesh_queue {
     int fd;
     pthread_mutex_t lock; /* guards the fields below */
     struct message *oldest, **newest;
-    uint32_t refs;  /* the user, and calls in flight */
+    uint32_t refs;  /* one for the user, and one for each call in flight */
     size_t waiting; /* calls whose completion has not been taken */
     bool destroyed;
 };

@@ -13,7 +13,7 @@ struct runtime;
 /* The limit on queue_waiting. Tests lower it. */
 extern uint32_t queue_waiting_max;
 
-/* MESH_ESYSTEM: no descriptor. */
+/* Creates a queue. Fails with MESH_ESYSTEM if no descriptor is available. */
 int queue_create(struct runtime *rt, struct mesh_queue **queue);
 
 /* Closes the descriptor, and discards all present and future completions. */

@@ -140,7 +140,7 @@ void result_check_released(struct runtime *rt)
         hazard_report_named(rt, HAZARD_UNRELEASED_RESULT, "", place, (mesh_bytes){0});
 }
 
-/* Overwrites the memory of result_extend, so that a string which is read after the release says so. */
+/* Overwrites the memory from result_extend, so that a string used after the release reads "(released result)". */
 static void result_spoil_extension(const struct payload *reply)
 {
     static const char mark[] = "(released result)";
@@ -156,8 +156,8 @@ static void result_release_at_home(struct worker *w, struct deferred *p)
     message_unref(w->runtime, w, container_of(p, struct message, arm));
 }
 
-/* c: NULL outside a handler or task. w: NULL also if c has overrun and lost its worker. It may hold a lock, so it stays
- * on its thread, and passes a reply to the worker, which counts the references without atomic operations. */
+/* c is NULL outside a handler or task. w is also NULL if c has overrun and lost its worker. Such a handler may hold a
+ * lock, so it stays on its thread and passes the message to the worker, whose reference counts are not atomic. */
 static OFF_PATH void result_release_slow(struct worker *w, struct coroutine *c, struct message *m)
 {
     if (c != NULL && m->waiter == WAITER_COROUTINE && pointers_retire(c, payload_bytes(&m->reply)))
@@ -167,7 +167,7 @@ static OFF_PATH void result_release_slow(struct worker *w, struct coroutine *c, 
         atomic_fetch_sub_explicit((_Atomic uint64_t *)m->done_context, 1, memory_order_relaxed);
         result_spoil_extension(&m->reply);
     }
-    if (m->waiter == WAITER_COROUTINE && !is_own) /* another handler releases it when it returns */
+    if (m->waiter == WAITER_COROUTINE && !is_own) /* the handler that made the call releases it on return */
         return;
     if (m->waiter == WAITER_COROUTINE && w == NULL && !is_row) {
         m->arm.deliver = result_release_at_home;

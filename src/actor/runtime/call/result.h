@@ -25,7 +25,7 @@ void result_read(struct runtime *rt, struct message *m, mesh_result *result);
 /* Sets a result to nil, with no pid. */
 void result_clear(mesh_result *result);
 
-/* Returns aligned memory that lasts as long as the result of a call that was answered, or NULL. The value moves. */
+/* Returns size aligned bytes that last as long as an answered call's result, or NULL. result->value is moved. */
 uint8_t *result_extend(mesh_result *result, size_t size);
 
 /* Schedules m for release when the handler on c returns. On its worker, inside the runtime. */
@@ -34,8 +34,8 @@ void result_track(struct coroutine *c, struct message *m);
 /* Releases the remaining results of the handler on c, and its scratch. */
 void result_release_tracked(struct worker *w, struct coroutine *c);
 
-/* A plain thread takes the result in m, of a call to this class or NULL. A node that checks its handlers counts it
- * until its release, and the second function reports the remaining ones when that node has stopped. */
+/* result_hold passes the result in m to a plain thread; class, the callee's, may be NULL. A node that checks its
+ * handlers counts such results until their release, and result_check_released reports the leaks after a stop. */
 void result_hold(struct runtime *rt, struct message *m, const struct class *class);
 void result_check_released(struct runtime *rt);
 

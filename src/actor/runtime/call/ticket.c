@@ -84,7 +84,7 @@ static ON_PATH void ticket_write(struct runtime *rt, struct worker *w, struct me
         message_unref(rt, w, m);
 }
 
-/* The reply for another process does not wait for the durable step that sends it. */
+/* Notes a side effect if a durable step replies for another process, because that reply does not wait for the save. */
 static void ticket_note_deferred_reply(const struct message *m)
 {
     const struct coroutine *c = coroutine_here();
@@ -177,7 +177,7 @@ static void ticket_write_for_caller(struct runtime *rt, struct worker *w, struct
     if (term.len > MESSAGE_INLINE)
         rc = payload_set_slow(&value, term);
     stats_note(rt, w, m->class_index, COUNT_REPLIES);
-    /* MESH_ENOMEM would mean that the call was not handled. */
+    /* A failure is MESH_ENOREPLY, because MESH_ENOMEM would tell the caller that the call was not handled. */
     ticket_write(rt, w, m, rc == MESH_OK ? MESH_OK : MESH_ENOREPLY, &value, deferred);
 }
 
@@ -245,7 +245,7 @@ void ticket_end(struct runtime *rt, struct worker *w, struct message *m, int err
     }
     struct payload reply = {.data = value.data, .len = value.len};
     if (value.len > MESSAGE_INLINE && payload_set_slow(&reply, value) != MESH_OK && error == MESH_OK)
-        error = MESH_ENOREPLY; /* MESH_ENOMEM would mean that the call was not handled */
+        error = MESH_ENOREPLY; /* not MESH_ENOMEM, which would mean that the call was not handled */
     if (place != NULL) {
         result_set_node(m, place);
         m->kind = MESSAGE_ANSWERED;
@@ -266,7 +266,7 @@ ON_PATH bool ticket_end_fast(struct runtime *rt, struct worker *w, struct messag
     m->init_arg = (struct payload){.data = m->inline_body, .len = place->len};
     m->kind = MESSAGE_ANSWERED;
     m->pid = number;
-    m->local = true; /* the other reference is the caller's */
+    m->local = true; /* the only other reference is the caller's, on this worker */
     class_count(w, m->absent, -1);
     m->absent = NULL;
     ticket_write(rt, w, m, MESH_OK, &(struct payload){.data = value.data, .len = value.len}, deferred);

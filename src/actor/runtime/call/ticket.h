@@ -66,8 +66,8 @@ static inline bool ticket_return(struct message *m, uint64_t ticket)
                                                    memory_order_relaxed);
 }
 
-/* Reply with a copy of a term, or fail the call with MESH_ENOREPLY, in user code on any thread. MESH_EREPLIED: it was
- * already answered. MESH_ENOMEM: it is still open. */
+/* ticket_answer replies with a copy of a term, and ticket_drop fails the call with MESH_ENOREPLY. In user code on any
+ * thread. MESH_EREPLIED: the call was already answered. MESH_ENOMEM: it is still open. */
 int ticket_answer(mesh_from from, mesh_term term);
 
 /* Like ticket_answer, for a process's annotated refusal (base/json/annotation.h). A closed call is ignored. */
