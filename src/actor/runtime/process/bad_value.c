@@ -1,4 +1,4 @@
-/* The test for a handler that has failed over a client's value: see bad_value.h. */
+/* Detection of handlers that failed because of a client's value: see bad_value.h. */
 #include "actor/runtime/process/bad_value.h"
 
 #include "actor/runtime/call/ticket.h"
@@ -11,7 +11,7 @@
 #include "base/json/annotation.h"
 #include "base/term/local_buf.h"
 
-/* Whether nothing but an unfit value causes this error. */
+/* Whether this error can only be caused by an invalid value. */
 static bool bad_value_is_certain(int rc)
 {
     return rc == MESH_ETOOBIG || rc == MESH_EBADID || rc == MESH_EBADNAME || rc == MESH_EBADJSON;
@@ -32,7 +32,7 @@ static unsigned bad_value_status_of(struct actor *a, int rc)
     return is_listed && (bad_value_is_certain(rc) || actor_is_typed(a)) ? statuses[rc] : 0;
 }
 
-/* The client learns only a name, because the reason of another process may be private. */
+/* Builds the refusal for a client. It gives only a name, because the reason of another process may be private. */
 static bool bad_value_build_refusal(struct coroutine *c, int rc, mesh_buf *refusal)
 {
     const mesh_term reason = payload_term(&c->self.reason);
@@ -60,8 +60,8 @@ static bool bad_value_build_roll_back(const struct coroutine *c, const struct me
            (m->client || annotation_set(refusal) == MESH_OK);
 }
 
-/* Any message may pass a client's value on. But a process without joins relies on a crash to discard a half-changed
- * state, and to set its timers anew. A refused fetch counts too: a crash would cut the open streams. */
+/* Whether to blame a value that reached the handler indirectly, since any message may relay one. A process without
+ * clients usually crashes, to reset its state and timers. Fetch errors count too: a crash would cut open streams. */
 static bool bad_value_is_passed_on(const struct coroutine *c, const struct message *m, int rc)
 {
     struct actor *a = c->self.actor;
@@ -69,7 +69,7 @@ static bool bad_value_is_passed_on(const struct coroutine *c, const struct messa
     if ((m != NULL && m->conflict) || !actor_is_typed(a))
         return false;
     if (actor_has_clients(a))
-        return status != 0 && status < 429; /* not a limit, or the failure of another process */
+        return status != 0 && status < 429; /* excludes limits, and failures of other processes */
     const bool has_fetches = actor_has_transfers(a) || (c->step != NULL && c->step->undo != NULL);
     const bool is_of_fetch = has_fetches && (rc == MESH_EEXISTS || rc == MESH_EBADURL || rc == MESH_EBADHEADER);
     return (bad_value_is_certain(rc) || is_of_fetch) && m != NULL && message_has_trait(m, IS_REQUEST) &&
@@ -85,7 +85,7 @@ bool bad_value_explains(struct coroutine *c, const struct message *m, int rc, me
     if (c->self.requests.roll_back) {
         if (!a->class->durable || m == NULL || !bad_value_build_roll_back(c, m, refusal))
             return false;
-        if (m->kind == MESSAGE_CALL) /* its caller is told */
+        if (m->kind == MESSAGE_CALL) /* the caller gets the refusal, so nothing is logged */
             return true;
     } else if (is_of_client ? !bad_value_build_refusal(c, rc, refusal) : !bad_value_is_passed_on(c, m, rc)) {
         return false;
@@ -101,7 +101,7 @@ bool bad_value_fail_message(struct coroutine *c, struct message *m, int rc)
 {
     uint8_t space[MESSAGE_INLINE];
     LOCAL_BUF(refusal);
-    const bool ends_chain = m->kind == MESSAGE_INFO && m->expired && m->is_chained; /* only a new start renews it */
+    const bool ends_chain = m->kind == MESSAGE_INFO && m->expired && m->is_chained; /* the timer chain needs a start */
     if (ends_chain || !bad_value_explains(c, m, rc, &refusal))
         return false;
     /* The stop of a tentative process that has refused its last client is not the handler's request. */

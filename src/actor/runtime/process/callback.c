@@ -1,4 +1,4 @@
-/* The way into the callbacks of a module: see callback.h. */
+/* Invocation of a module's callbacks: see callback.h. */
 #include "actor/runtime/process/callback.h"
 
 #include "actor/runtime/call/ticket.h"
@@ -58,7 +58,7 @@ int callback_start(struct coroutine *c, enum callback callback, const mesh_term 
     return rc;
 }
 
-/* A module need not care about trapped exits, clients that leave, or the outcomes of fetches. */
+/* Reports a hazard, except for messages that a module may ignore: trapped exits, leaving clients and fetch results. */
 OFF_PATH int callback_drop_message(mesh_process *self, mesh_term message)
 {
     const struct message *m = self->coroutine->current;
@@ -78,7 +78,7 @@ OFF_PATH int callback_drop_call(const struct coroutine *c, mesh_from from)
     return MESH_OK;
 }
 
-/* A step that is split takes a snapshot in the middle of its handler, whose results must stay. */
+/* A split step takes a snapshot in mid-handler, so this must not release the handler's results (process_after_user). */
 int callback_snapshot(struct coroutine *c, mesh_buf *out)
 {
     const struct module *module = c->self.actor->class->module;

@@ -1,4 +1,4 @@
-/* The way into the callbacks of a module, and what each of them may do. self->callback tells which one is running. */
+/* Invocation of a module's callbacks, and the rules for what each may do. self->callback tells which one is running. */
 #ifndef ACTOR_RUNTIME_PROCESS_CALLBACK_H
 #define ACTOR_RUNTIME_PROCESS_CALLBACK_H
 
@@ -7,19 +7,19 @@
 
 /* ---- Running a callback: inside the runtime, on the process's coroutine ---- */
 
-/* Runs restore, or for a NULL snapshot init with the argument of c->current. After an error there is no state to
- * terminate, and one of restore has set the process's reason. */
+/* Runs restore or, if snapshot is NULL, init with the argument of c->current. After an error there is no state to
+ * terminate. A failed restore also sets the process's reason. */
 int callback_start(struct coroutine *c, enum callback callback, const mesh_term *snapshot);
 
-/* These skip a callback that keeps getting fatal signals. The snapshot then fails with MESH_ECRASHED. */
+/* Run snapshot and terminate, unless they keep getting fatal signals. A skipped snapshot fails with MESH_ECRASHED. */
 int callback_snapshot(struct coroutine *c, mesh_buf *out);
 void callback_terminate(struct coroutine *c, enum callback callback, mesh_term reason);
 
-/* Stand for a handler or a conflict that the module lacks. They run as user code. */
+/* Substitutes for a handler or a conflict callback that the module does not define. They run as user code. */
 int callback_drop_message(mesh_process *self, mesh_term message);
 int callback_drop_call(const struct coroutine *c, mesh_from from);
 
-/* Makes the running step, if there is one, save the state. `snapshot` does not, since an inspection runs it. */
+/* Makes the running step, if any, save the state. Not used for `snapshot`, which an inspection may run too. */
 static ON_PATH void callback_mark_step(struct coroutine *c)
 {
     if (c->step != NULL)
@@ -39,9 +39,9 @@ static inline void callback_withdraw_requests(struct coroutine *c)
     c->self.requests = (struct process_requests){.access = c->self.requests.access};
 }
 
-/* ---- For the functions that a callback calls ---- */
+/* ---- Checks for the public functions that a callback calls ---- */
 
-/* Groups of those functions: docs/reference/callbacks.md lists them. */
+/* Groups of public functions that are permitted or refused together; docs/reference/callbacks.md lists them. */
 enum operation {
     OPERATION_REQUEST,
     OPERATION_RELATE,

@@ -25,7 +25,7 @@ static bool discard_is_loss(enum discard_kind kind, enum discard_cause cause)
 
 void discards_init(struct discards *discards)
 {
-    discards->log_states = (struct log_limit)LOG_LIMIT(1000); /* the lines name the ids whose changes are lost */
+    discards->log_states = (struct log_limit)LOG_LIMIT(1000); /* generous, since each line names a lost id */
     for (enum discard_cause cause = 0; cause < DISCARD_CAUSES; cause++)
         discards->log_casts[cause] = (struct log_limit)LOG_LIMIT(1);
 }
@@ -42,7 +42,7 @@ enum discard_cause discard_cause_of(int error)
     case MESH_ENOMODULE:
     case MESH_EDENIED:
     case MESH_EBACKOFF:
-    case MESH_EINVAL: /* these are malformed requests of remote clients */
+    case MESH_EINVAL: /* this and the next three: malformed requests of remote clients */
     case MESH_ENOMATCH:
     case MESH_EBADID:
     case MESH_EBADNAME:

@@ -1,8 +1,8 @@
-/* The one way to discard a state or an accepted message, and the accounts of drains and stops.
+/* Accounting of discarded states and accepted messages, from which a drain or a stop learns whether it lost any.
  *
- * Every discard is counted by its kind and its cause. It is a *loss*, and fails a drain or a stop that it falls into,
- * unless it is an info or its cause is exempt below. All functions are thread-safe, and w is the running worker or
- * NULL. Those that log must be called without a lock. */
+ * Every discard is counted by its kind and its cause. It is a *loss*, which fails any drain or stop in progress, unless
+ * it is an info or its cause is exempt below. All functions are thread-safe, and w is the running worker or NULL. Those
+ * that log must be called without a lock. */
 #ifndef ACTOR_RUNTIME_PROCESS_DISCARD_H
 #define ACTOR_RUNTIME_PROCESS_DISCARD_H
 
@@ -23,7 +23,7 @@ enum discard_cause {
     DISCARD_CAUSES
 };
 
-/* The losses of a node before its latest drain, or its stop, began. */
+/* A baseline: the node's losses before its latest drain, or its stop, began. */
 struct discard_account {
     _Atomic uint64_t before[DISCARD_KINDS];
 };
@@ -34,7 +34,7 @@ enum { DISCARD_STRIPES = 8 }; /* so that workers which end many processes do not
 struct discards {
     _Alignas(64) _Atomic uint64_t count[DISCARD_STRIPES][DISCARD_KINDS][DISCARD_CAUSES];
     struct discard_account drain, stop;
-    atomic_bool has_stop; /* the account of the stop is open */
+    atomic_bool has_stop; /* a stop has begun, and `stop` is valid */
     struct log_limit log_casts[DISCARD_CAUSES], log_states;
 };
 
@@ -43,27 +43,27 @@ void discards_init(struct discards *discards);
 /* Returns the cause for an accepted message that fails with this error. */
 enum discard_cause discard_cause_of(int error);
 
-/* Likewise for one that has not waited on this node, and whose MESH_EBUSY is therefore that of a mailbox. */
+/* Like discard_cause_of, for a message that has not waited on this node: its MESH_EBUSY means a full mailbox. */
 static inline enum discard_cause discard_cause_of_refusal(int error)
 {
     return error == MESH_EBUSY ? DISCARD_FULL_MAILBOX : discard_cause_of(error);
 }
 
-/* Only counts. The caller logs a loss. */
+/* Counts a discard without logging it. The caller must log a loss. */
 void discard(struct runtime *rt, const struct worker *w, enum discard_kind kind, enum discard_cause cause);
 
-/* Counts a state, and logs it with its key. */
+/* Counts a discarded state, and logs it with its key. */
 void discard_state(struct runtime *rt, enum discard_cause cause, const mesh_store_key *key);
 
-/* Counts a cast or an info, also as `dropped` in the statistics of a class. */
+/* Counts a discarded cast or info, also as `dropped` in the statistics of its class. */
 void discard_message(struct runtime *rt, struct worker *w, uint32_t class_index, enum discard_kind kind,
                      enum discard_cause cause);
 
-/* Logs a cast to an id, which the caller counts. */
+/* Logs a discarded cast to an id, without counting it. */
 void discard_log_cast(struct runtime *rt, enum discard_cause cause, mesh_bytes capability, mesh_bytes module,
                       int error);
 
-/* Starts an account at the present counts, and returns the losses since then. */
+/* The first starts an account at the present counts, and the second returns the losses since then. */
 void discard_open_account(struct runtime *rt, struct discard_account *account);
 uint64_t discard_losses(const struct runtime *rt, const struct discard_account *account, enum discard_kind kind);
 

@@ -45,7 +45,7 @@ void ending_note_cast(const struct runtime *rt, const struct actor *a, struct me
         m->ref = CAST_TOO_LATE;
 }
 
-/* Handlers in C return these in order to crash. A mistake here is loud, because such a crash is a loss. */
+/* Whether rc is an error that C handlers return in order to crash. A wrong entry shows, since the crash is a loss. */
 static bool ending_blames_program(int rc)
 {
 #define ENDING_ERROR(name, text) MESH_##name,
@@ -68,12 +68,12 @@ bool ending_excuses(const struct coroutine *c, int rc)
                              c->self.is_terminated || (rc == MESH_ECRASHED && c->self.reason.data != NULL);
     if (wants_crash || rc == MESH_EREPLIED || ending_blames_program(rc))
         return false;
-    if (rc == MESH_ETIMEOUT) /* a move causes none, but a closing capability postpones the timers of its replies */
+    if (rc == MESH_ETIMEOUT) /* a move causes no timeout, but a closing capability delays the timers for replies */
         return capability_is_closing(a->class->capability);
     if (ending_is_near(rt, a) || (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0)
         return true;
     return (rc == MESH_ESTOPPING || rc == MESH_ENOCAPABILITY) && runtime_is_leaving(rt) &&
-           !a->class->capability->supervised; /* its callee is leaving */
+           !a->class->capability->supervised; /* the callee is ending with this node */
 }
 
 /* ---- Discards ---- */
@@ -112,7 +112,7 @@ void ending_account_state(struct coroutine *c, enum ending_cause cause)
 
 enum discard_cause ending_mailbox_cause(const struct coroutine *c, enum ending_cause cause, int error)
 {
-    if (cause == ENDING_FAILED_START && (c->self.requests.notes & NOTED_FAILURE) == 0) /* so the load has failed */
+    if (cause == ENDING_FAILED_START && (c->self.requests.notes & NOTED_FAILURE) == 0) /* the load failed, not init */
         return DISCARD_NOT_SAVED;
     if (cause == ENDING_FAILED_START)
         return ending_excuses(c, c->refused) ? DISCARD_INTERRUPTED : DISCARD_FAILED_START;

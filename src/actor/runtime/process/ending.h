@@ -17,25 +17,25 @@ struct runtime;
 
 enum ending_cause {
     ENDING_STOP, /* mesh_stop or mesh_forget */
-    ENDING_EXIT, /* an exit signal, unless it is from a link of a process that no supervisor has started */
+    ENDING_EXIT, /* an exit signal; one from a link counts only for a supervised process */
     ENDING_PASSIVATION,
     ENDING_MOVE,
     ENDING_SHUTDOWN,   /* the node stops, or a node outside a cluster removes the capability */
-    ENDING_LINK_ENDED, /* a linked process has ended in order */
+    ENDING_LINK_ENDED, /* a linked process has ended in an orderly way: process_exit_cause */
     ENDING_LINK_FAILED,
     ENDING_CRASH,
     ENDING_FAILED_START,
-    ENDING_REFUSED_START,  /* it may not start here now, or need not */
-    ENDING_FAILED_ATTEMPT, /* or a refused snapshot: the saved state is sound, so other callers are not affected */
-    ENDING_ROLL_BACK,      /* or a bad value, in a process that was running */
-    ENDING_DISCARDED_STEP, /* a void or stale step, or one that has failed over a client's value */
+    ENDING_REFUSED_START,  /* the process may not start here now, or no longer needs to */
+    ENDING_FAILED_ATTEMPT, /* a failed attempt or a refused snapshot: the saved state and other callers are fine */
+    ENDING_ROLL_BACK,      /* mesh_roll_back or a bad value, in a process that was already running */
+    ENDING_DISCARDED_STEP, /* a void or stale step, or one that failed because of a client's value */
     ENDING_INTERRUPTED_STEP,
     ENDING_CAUSES
 };
 
 enum ending_state {
-    ENDING_DROPS,     /* on purpose */
-    ENDING_HAS_SAVED, /* before the process decided to end */
+    ENDING_DROPS,     /* the state is discarded on purpose */
+    ENDING_HAS_SAVED, /* the state was saved before the process decided to end */
     ENDING_SAVES,
     ENDING_HANDS_OVER,
     ENDING_LOSES, /* the next activation starts from the last save */
@@ -49,21 +49,21 @@ struct ending_rule {
     enum counter counter;
     enum ending_state state;
     enum ending_restart restart;
-    const char *occasion; /* for hazards, if the id is expected to continue as it was; otherwise NULL */
+    const char *occasion; /* names the ending in hazards if the id should continue unchanged; otherwise NULL */
 };
 
 extern const struct ending_rule ending_rules[ENDING_CAUSES];
 
-/* Whether the shard of a process has left, or its node refuses calls. */
+/* Whether the process's shard has left this node, or the node is stopping. */
 bool ending_has_begun(const struct runtime *rt, const struct actor *a);
 
-/* Likewise, or its capability is closing, or a link has ended in order. It is then *marked*: its crash is a loss. */
+/* Whether a is *marked*, so a crash is a loss: its ending has begun, its capability closes, or a link shut down. */
 bool ending_is_near(const struct runtime *rt, struct actor *a);
 
 /* Marks m as CAST_TOO_LATE if it is a plain cast whose handler is about to run after the ending has begun. */
 void ending_note_cast(const struct runtime *rt, const struct actor *a, struct message *m);
 
-/* Whether a callback's result rc may only pass on an error that an ending has caused, and so is no crash. */
+/* Whether a callback's error rc may merely have been caused by an ending, and so does not count as a crash. */
 bool ending_excuses(const struct coroutine *c, int rc);
 
 /* Counts the state of the process as discarded. The caller has logged why it was not saved. */

@@ -1,4 +1,4 @@
-/* The ownership of an actor after a message has been handled. */
+/* Who owns an actor after a message has been handled. */
 #ifndef ACTOR_RUNTIME_PROCESS_FATE_H
 #define ACTOR_RUNTIME_PROCESS_FATE_H
 

@@ -54,7 +54,7 @@ static uint32_t guard_size_of(const struct actor *a)
     return a->class->reloadable ? GUARD_BYTES : a->class->guard_bytes;
 }
 
-/* No ASCII, 0 or 0xff, and different in adjacent bytes, so that text, small numbers and memset all change it. */
+/* The pattern avoids ASCII, 0 and 0xff, and varies by byte, so that text, small numbers and memset all change it. */
 static uint8_t guard_pattern(uint32_t at)
 {
     return (uint8_t)(0xa5 + at);
@@ -77,10 +77,10 @@ struct guard_run {
     struct actor *actor;
     const char *callback;
     char id[GUARD_ID_SHOWN];
-    struct step_digest before; /* a handler of a durable process */
+    struct step_digest before; /* the step before the handler ran; only for a durable process */
 };
 
-/* Returns the index of the first guard byte that has changed, or their number. */
+/* Returns the index of the first guard byte that has changed, or the guard's size if none has. */
 __attribute__((no_sanitize_address)) static uint32_t guard_find_damage(struct actor *a)
 {
     const volatile uint8_t *guard = guard_of(a);
@@ -124,7 +124,7 @@ void guard_report_overrun(struct actor *a, size_t offset)
     guard_abort(&run, offset, "during its");
 }
 
-/* Returns the module's own callbacks. */
+/* Checks the guard before a callback, and returns the module's unwrapped callbacks. */
 static const mesh_module *guard_begin(struct guard_run *run, const mesh_process *self, const char *callback)
 {
     struct actor *a = self->actor;
@@ -197,7 +197,7 @@ static int guard_end_handler(const struct guard_run *run, const mesh_process *se
 
 /* ---- The wrappers ---- */
 
-/* A node that a test has killed is stopped at the test's end, so that terminate frees its states. Nothing else runs. */
+/* Whether a test has killed the node. It is stopped at the test's end, and then runs only terminate, to free states. */
 static bool guard_is_killed(const mesh_process *self)
 {
     const struct simulation *test = self->runtime->simulation;

@@ -216,8 +216,7 @@ bool lru_evict(struct runtime *rt, struct worker *w)
         lru->evicting < max / 8 + LRU_EVICTING_MIN ? lru_choose(rt, (uint32_t)(now_ns >> TICK_SHIFT)) : NULL;
     if (a != NULL) {
         lru->evicting++;
-        /* Acquire-release: either this precedes the exchange in route_remove, or we read the new activation's number.
-         */
+        /* Acquire-release: either this precedes the exchange in route_remove, or it sees the new pid number. */
         atomic_fetch_or_explicit(&a->flags, ACTOR_EVICTING, memory_order_acq_rel);
         number = actor_number(a);
         signal.ref = atomic_load_explicit(&a->last_use, memory_order_relaxed);
@@ -225,7 +224,7 @@ bool lru_evict(struct runtime *rt, struct worker *w)
     }
     spin_unlock(&lru->lock);
     if (a != NULL)
-        signal_push(rt, w, number, &signal); /* fails harmlessly if it has ended */
+        signal_push(rt, w, number, &signal); /* fails harmlessly if the process has ended */
     return a != NULL;
 }
 

@@ -26,7 +26,7 @@ enum {
 
 struct lru_link {
     uint32_t next, prev; /* circular, with a head */
-    uint32_t tick;       /* of its list */
+    uint32_t tick;       /* the tick of the list that it is in */
 };
 
 struct lru {
@@ -41,7 +41,7 @@ struct lru {
     uint64_t evicting;             /* processes being evicted, which do not count against the limit */
 };
 
-/* With max_processes 0 nothing is allocated, and only lru_note_rest and lru_fini may be called. MESH_ENOMEM. */
+/* Fails with MESH_ENOMEM. With max_processes 0 it allocates nothing; only lru_note_rest and lru_fini are then valid. */
 int lru_init(struct lru *lru, uint64_t max_processes, uint64_t now_ns);
 void lru_fini(struct lru *lru);
 
@@ -64,7 +64,7 @@ static inline void lru_note_rest(struct lru *lru, uint32_t slot)
  * are being evicted. w: the running worker or NULL. The caller holds no lock. */
 bool lru_evict(struct runtime *rt, struct worker *w);
 
-/* Counts a process again that was used before it could be evicted. The caller has cleared its ACTOR_EVICTING. */
+/* Counts a process against the limit again, if it was used before its eviction. The caller cleared ACTOR_EVICTING. */
 void lru_cancel_eviction(struct runtime *rt);
 
 #endif

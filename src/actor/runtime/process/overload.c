@@ -12,17 +12,17 @@
 
 enum {
     OVERLOAD_SAMPLES = 8,
-    OVERLOAD_LOOK_AHEAD = 32,    /* messages at each end of a mailbox */
-    OVERLOAD_STEP_NS = 10000000, /* of the time between two misses, this much counts, or one handler's if more */
+    OVERLOAD_LOOK_AHEAD = 32,    /* messages examined at each end of a mailbox */
+    OVERLOAD_STEP_NS = 10000000, /* the most that counts of the time between two misses, unless a handler is longer */
 };
 
-/* Callers that retry at once can keep a margin alive after the overload has passed. */
+/* The margin is reset this often, because callers that retry at once could keep it high after the overload. */
 #define OVERLOAD_RESET_NS UINT64_C(30000000000)
 
 struct overload_process {
     struct overload overload;
-    uint64_t began_ns; /* of the running call; 0 if it is spared, or there is none */
-    uint64_t count;    /* of all samples */
+    uint64_t began_ns; /* when the running call began; 0 if it is spared, or there is none */
+    uint64_t count;    /* samples taken so far */
     uint64_t took_ns[OVERLOAD_SAMPLES];
 };
 
@@ -34,7 +34,7 @@ static uint64_t overload_timeout_ns(const struct message *m)
     return m->deadline_ns - min_u64(m->since_ns, m->deadline_ns);
 }
 
-/* The margin grows by a quarter of the time, up to half of the call's timeout. */
+/* Records a miss. The margin grows by a quarter of the time since the last one, up to half of the call's timeout. */
 static void overload_note_miss(struct overload *o, const struct message *m, uint64_t handler_ns, uint64_t now_ns)
 {
     if (now_ns >= min_u64(o->until_ns, o->reset_ns))
@@ -47,7 +47,7 @@ static void overload_note_miss(struct overload *o, const struct message *m, uint
     o->until_ns = max_u64(o->until_ns, now_ns + overload_timeout_ns(m) + OVERLOAD_SAMPLES * handler_ns);
 }
 
-/* Whether m is more patient than the calls that have expired. The timeouts of one caller vary on their way here. */
+/* Whether m has a clearly longer timeout than the expired calls. The 25 % allow for variation in transit. */
 static bool overload_spares(const struct overload *o, const struct message *m)
 {
     return m->deadline_ns == 0 || overload_timeout_ns(m) > o->timeout_ns + o->timeout_ns / 4;
@@ -61,7 +61,7 @@ static enum overload_chance overload_chance_of(const struct overload *o, const s
     return m->deadline_ns >= earliest_ns ? OVERLOAD_TIGHT : OVERLOAD_LATE;
 }
 
-/* Posts are saved messages, a retried call has run, and an endpoint's own calls have no tenant. */
+/* Never shed: posts, which are saved; retried calls, which have run; and an endpoint's own calls (no tenant). */
 static bool overload_may_refuse(const struct runtime *rt, const struct actor *a, const struct message *m)
 {
     return (m->once == MESSAGE_ONCE_NONE || m->once == MESSAGE_ONCE_KEY) &&
@@ -75,7 +75,7 @@ static struct overload_starts *overload_starts_of(struct worker *w, const struct
     return &worker_stats(w, class_index_of(a->class))->starts;
 }
 
-/* The rate of loads is measured anew, because the cause may be a stall that has ended. */
+/* A first miss restarts the measurement of the load rate, because its cause may be a stall that has ended. */
 static void overload_note_missed_start(struct overload_starts *s, const struct message *m, uint64_t now_ns)
 {
     if (now_ns >= s->overload.until_ns) {
@@ -85,7 +85,7 @@ static void overload_note_missed_start(struct overload_starts *s, const struct m
     overload_note_miss(&s->overload, m, 0, now_ns);
 }
 
-/* The loads of live clients take turns by subject, so they are left out here: they form no common queue. */
+/* Loads for live clients are not counted: they take turns by subject, and so do not wait in the common queue. */
 void overload_begin_load(struct worker *w, const struct actor *a, const struct message *m)
 {
     struct overload_starts *s = overload_starts_of(w, a);
@@ -110,8 +110,8 @@ void overload_end_load(struct worker *w, const struct actor *a, const struct mes
         overload_note_missed_start(s, m, w->now_ns);
 }
 
-/* While the store keeps up, loads end at the rate at which they begin, which says nothing about its capacity. So the
- * estimate is bounded by the time that a load has really taken. */
+/* Estimates how long a new load would wait. While the store keeps up, loads end as fast as they begin, which says
+ * nothing about its capacity. So the estimate is bounded by the time that a load has really taken. */
 static uint64_t overload_load_wait_ns(const struct overload_starts *s, uint64_t now_ns)
 {
     return s->loaded > 0 ? min_u64((now_ns - s->since_ns) / s->loaded * s->loading, 4 * s->took_ns) : 0;

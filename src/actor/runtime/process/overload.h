@@ -23,11 +23,11 @@ struct worker;
 
 /* A period in which calls *miss*: they expire, or are refused. */
 struct overload {
-    uint64_t until_ns;  /* its end, unless another call misses */
-    uint64_t missed_ns; /* when the last one did */
+    uint64_t until_ns;  /* when the period ends, unless another call misses */
+    uint64_t missed_ns; /* when the last call missed */
     uint64_t margin_ns;
-    uint64_t timeout_ns; /* the longest of a call that has expired */
-    uint64_t reset_ns;   /* when those two start again */
+    uint64_t timeout_ns; /* the longest timeout of an expired call */
+    uint64_t reset_ns;   /* when margin_ns and timeout_ns start from zero again */
 };
 
 /* The starts of one class on one worker. Zeroed at first. */
@@ -36,20 +36,20 @@ struct overload_starts {
     uint32_t loading; /* loads that have not ended */
     uint32_t loaded;  /* loads that have ended since since_ns, while some were always waiting */
     uint64_t since_ns;
-    uint64_t took_ns; /* from a call to the end of its load, for the latest one */
+    uint64_t took_ns; /* the time from the latest call to the end of its load */
 };
 
-/* The call m has expired in a's mailbox or handler. A process that has started then leaves the fast path, and gets
- * relations->overload. */
+/* Records that the call m has expired in a's mailbox or handler. A process that has started then leaves the fast path,
+ * and gets relations->overload. */
 void overload_note_expired(struct worker *w, struct actor *a, const struct message *m);
 
 /* Whether to refuse the call m, which a is about to handle. a has not started, or has relations->overload. */
 bool overload_refuses(struct worker *w, struct actor *a, const struct message *m);
 
-/* Follows each message of a process that has relations->overload, and may free that. */
+/* Call it after each message of a process that has relations->overload, which it frees once shedding has ended. */
 void overload_after_message(struct worker *w, struct actor *a);
 
-/* Enclose the load of a's state for the message m. */
+/* Call these before and after loading a's state for the message m. */
 void overload_begin_load(struct worker *w, const struct actor *a, const struct message *m);
 void overload_end_load(struct worker *w, const struct actor *a, const struct message *m);
 

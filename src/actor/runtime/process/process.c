@@ -49,7 +49,7 @@ static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, str
     c->current = NULL;
     const uint64_t now_ns = worker_clock(w), took_ns = now_ns - began_ns;
     w->turns += 1 + (uint32_t)min_u64(took_ns / TURNS_EACH_NS, TURNS_MAX - 1);
-    const size_t bucket = histogram_add(&stats->handler_ns, took_ns); /* c is back on its worker */
+    const size_t bucket = histogram_add(&stats->handler_ns, took_ns); /* safe: c is back on its worker */
     const bool is_long = __builtin_expect(bucket >= histogram_bucket((uint64_t)1 << TICK_SHIFT), 0);
     const uint64_t used_ns = is_long ? process_changed_ns(w->runtime, began_ns, now_ns) : now_ns;
     atomic_store_explicit(&a->last_use, (uint32_t)(used_ns >> TICK_SHIFT), memory_order_relaxed);
@@ -122,7 +122,7 @@ static OFF_PATH int process_note_failure(struct coroutine *c, const struct messa
         return rc;
     if (c->self.requests.stop && (c->self.requests.notes & NOTED_CRASH) == 0 &&
         process_reason_is_normal(payload_term(&c->self.reason)))
-        payload_drop(&c->self.reason); /* it is that of mesh_stop, and would hide the crash */
+        payload_drop(&c->self.reason); /* mesh_stop set this reason, which would hide the crash */
     if ((c->self.requests.notes & NOTED_FAILURE) == 0)
         diagnosis_note_failure(c, m->conflict ? "conflict" : handler, m->conflict ? (mesh_term){0} : *term, rc);
     return rc;
@@ -136,8 +136,8 @@ static ON_PATH int process_result_of(struct coroutine *c, const struct message *
     return __builtin_expect(rc == MESH_OK, 1) ? rc : process_note_failure(c, m, term, rc);
 }
 
-/* Whether a partition lasts, and the process has not run in its current interval: see state_ops.baseline. A lost node
- * may never return, so the intervals grow from a second to at most an eighth of the partition's age. */
+/* Whether a partition is in progress, and the process has not yet run in the current interval (state_ops.baseline). A
+ * lost node may never return, so the intervals grow from a second to at most an eighth of the partition's age. */
 static ON_PATH bool process_needs_baseline(const struct worker *w, struct actor *a)
 {
     enum { PROCESS_BASELINE_MIN_TICKS = 8, PROCESS_BASELINE_FRACTION = 8 };
@@ -168,12 +168,12 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
     return process_result_of(c, m, &term, process_run_one_way(w, c, a, m, term));
 }
 
-/* Whether a handler's error is no crash. MESH_EREPLIED only passes on that a caller gave up. An interrupted process
- * keeps its state for its imminent end, and fails only its message; but a durable one must discard its step. */
+/* Whether a handler's error does not crash the process. MESH_EREPLIED only means that a caller gave up. An interrupted
+ * process fails just its message, and keeps its state for its end; a durable one discards its step. */
 static OFF_PATH bool process_excuse(struct coroutine *c, struct actor *a, struct message *m, int rc)
 {
     const mesh_term term = payload_term(&m->body);
-    (void)process_note_failure(c, m, &term, rc); /* the fast path has not */
+    (void)process_note_failure(c, m, &term, rc); /* the fast path has not noted it yet */
     if (!a->class->durable && bad_value_fail_message(c, m, rc))
         return true;
     if (a->class->durable || !ending_excuses(c, rc))
@@ -207,7 +207,7 @@ __attribute__((noinline)) static enum fate process_checkpoint_or_stop(struct cor
     return process_end(c, &e);
 }
 
-/* Tests `stop` and `checkpoint` with one instruction. A request to forget comes with one to stop. */
+/* Tests `stop` and `checkpoint` with one instruction. `forget` needs no test, because it implies `stop`. */
 static ON_PATH bool process_has_requests(const struct coroutine *c)
 {
     static const struct process_requests none;
@@ -369,10 +369,10 @@ static OFF_PATH enum fate process_handle_unleased(struct worker *w, struct corou
     }
     if (!process_is_routable(m))
         return process_reject_stale_pid(rt, w, a, m);
-    /* The cluster routes m back here until a release has closed the mailbox, so none may wait for deferred replies. */
+    /* Until a release closes the mailbox, the cluster routes m back here. So no release may wait for replies. */
     if (actor_has_deferred(a))
         deferred_reply_retry_releases(rt, w, a, NULL);
-    if (actor_is_overdue(a) && actor_has_transfers(a)) /* a release that waits for them has reopened the mailbox */
+    if (actor_is_overdue(a) && actor_has_transfers(a)) /* a release that waits for fetches has reopened the mailbox */
         atomic_fetch_or_explicit(&a->flags, ACTOR_CLOSED, memory_order_relaxed);
     process_reroute(rt, w, a, m);
     return process_keep_or_remove(rt, w, a);
@@ -384,7 +384,7 @@ enum {
         ACTOR_PHASE | ACTOR_PAUSED | ACTOR_SLOW | ACTOR_COMPARES | ACTOR_SUPERSEDED | ACTOR_ENDING | ACTOR_CLOSED
 };
 
-/* A post is never too late. Behind slow handlers, its next copy would be just as late. */
+/* A post never expires: behind slow handlers, a resent copy would be just as late. */
 static ON_PATH bool process_call_has_expired(const struct worker *w, const struct message *call)
 {
     return w->now_ns > call->deadline_ns && call->deadline_ns != 0 && call->once != MESSAGE_ONCE_POST;
@@ -403,7 +403,7 @@ ON_PATH enum fate process_dispatch(struct coroutine *c, struct actor *a, struct 
     struct worker *w = c->worker;
     const uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
     if (__builtin_expect((flags & PROCESS_UNUSUAL) != 0, 0)) {
-        if (m->kind == MESSAGE_CALL && process_call_has_expired(w, m)) /* its step may have waited */
+        if (m->kind == MESSAGE_CALL && process_call_has_expired(w, m)) /* the call may have waited for its step */
             return process_reject_expired(rt, w, a, m);
         const int rc = (flags & ACTOR_FRESH) != 0 ? process_start(c, a, m, NULL) : MESH_OK;
         w = c->worker;
@@ -412,7 +412,7 @@ ON_PATH enum fate process_dispatch(struct coroutine *c, struct actor *a, struct 
         if (m->once == MESSAGE_ONCE_POST || m->once == MESSAGE_ONCE_KEY)
             return process_apply_requests(c, a, a->class->state_ops->handle(c, a, m));
     }
-    if (__builtin_expect(!message_has_trait(m, IS_ORDINARY), 0)) /* it may run `init` or `restore`, and no handler */
+    if (__builtin_expect(!message_has_trait(m, IS_ORDINARY), 0)) /* a signal: it may run init, but no handler */
         return process_apply_requests(c, a, process_handle_signal(rt, w, c, a, m));
     if (m->kind == MESSAGE_CALL)
         process_accept_call(w, a, m);
@@ -424,11 +424,11 @@ ON_PATH enum fate process_dispatch(struct coroutine *c, struct actor *a, struct 
     return process_after_handler(rt, c, a, m, rc);
 }
 
-/* A call that bypasses the mailbox comes without its init_arg. Off the fast path, it may yet start an activation. */
+/* Copies the caller's init_arg into a call that bypassed the mailbox, since it may still start an activation. */
 static int process_copy_init_arg(const struct worker *w, struct message *m)
 {
     if (m->home != w || m->coroutine == NULL || m->init_arg.data != NULL)
-        return MESH_OK; /* an earlier pass has copied it, if there is one */
+        return MESH_OK; /* any init_arg was copied in an earlier pass */
     const mesh_term init_arg = m->coroutine->on_route->init_arg;
     return init_arg.data != NULL ? payload_set_slow(&m->init_arg, init_arg) : MESH_OK;
 }
@@ -505,7 +505,7 @@ static ON_PATH bool process_is_plain(struct worker *w, struct actor *a, const st
            (__builtin_expect(!m->by_pid, 1) || (m->pid == actor_number(a) && !m->expired));
 }
 
-/* Handles a message in its trace. The coroutine goes on to other processes, so it keeps no request, reason or trace. */
+/* Handles one message, then clears the requests, reason and trace, because c goes on to run other processes. */
 static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
     enum fate fate;

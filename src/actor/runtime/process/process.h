@@ -15,8 +15,8 @@
  * actor, and has lost ownership on return. */
 void process_run(struct worker *w, struct coroutine *c, struct actor *a, struct message *first);
 
-/* Returns the cause with which the MESSAGE_EXIT m ends a. A linked process has ended in order if it has only moved,
- * been passivated or rolled back, or its node stops. That does not interrupt a. */
+/* Returns the cause with which the MESSAGE_EXIT m ends a. The end of a linked process is *orderly*, and does not
+ * interrupt a, if that process has only moved, been passivated or rolled back, or if its node stops. */
 enum ending_cause process_exit_cause(const struct actor *a, const struct message *m);
 
 /* Returns the first queued exit signal that will end the process, or NULL. Owner only. */
@@ -43,10 +43,10 @@ void process_put_back(struct coroutine *c, struct actor *a, struct message *m);
 /* Removes an actor that has not started and has no messages, after one was dropped. */
 enum fate process_keep_or_remove(struct runtime *rt, struct worker *w, struct actor *a);
 
-/* Runs the handler for m (a call, cast, info or conflict) with `term`, and returns its result. */
+/* Runs the handler for m (a call, cast, info or conflict), passing `term` as the message, and returns its result. */
 int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, struct message *m, mesh_term term);
 
-/* Runs handle_call with the term that client_hooks.run has made of m. */
+/* Runs handle_call for a live client's call m, with the term that client_hooks.run has built from it. */
 int process_run_client_call(struct coroutine *c, struct actor *a, struct message *m, mesh_term term);
 
 /* Acts on the handler's result rc and on its requests, and consumes m. */

@@ -65,7 +65,7 @@ static int process_may_start(struct runtime *rt, struct worker *w, struct actor 
 {
     if (quarantine_refusal(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m) != NULL)
         return MESH_EBACKOFF;
-    if (actor_phase_of(a) == PHASE_NEW && !m->by_pid) /* a request to end must not run init: it has no init_arg */
+    if (actor_phase_of(a) == PHASE_NEW && !m->by_pid) /* a signal by pid has no init_arg, so it is checked below */
         return MESH_OK;
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
@@ -109,7 +109,7 @@ __attribute__((noinline)) int process_start(struct coroutine *c, struct actor *a
     int rc = process_may_start(rt, c->worker, a, m);
     if (rc != MESH_OK)
         return rc;
-    const uint16_t closed_before = ACTOR_CLOSED | (uint16_t)PHASE_RESTARTING; /* by an earlier activation's release */
+    const uint16_t closed_before = ACTOR_CLOSED | (uint16_t)PHASE_RESTARTING; /* closed by an earlier release */
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_CLOSED | ACTOR_PHASE)) == closed_before)
         route_reopen(rt, a);
     c->refused = MESH_EINIT;
@@ -127,7 +127,7 @@ __attribute__((noinline)) int process_start(struct coroutine *c, struct actor *a
     if (rc == MESH_ENOPROCESS)
         rc = process_run_init(c, a, m);
     shard_note_start(a);
-    ending_note_cast(rt, a, m); /* the start may have waited */
+    ending_note_cast(rt, a, m); /* an ending may have begun during the start */
     c->current = NULL;
     c->refused = rc;
     return rc == MESH_OK && coroutine_void_error(c) == MESH_OK ? MESH_OK : MESH_EINIT;
@@ -199,10 +199,10 @@ static int process_error_behind(const struct message *m, int error)
     return m->once == MESSAGE_ONCE_POST && error == MESH_ECRASHED ? MESH_ELOST : error;
 }
 
-/* The fate of a message that its process leaves behind. */
+/* How to refuse or forward a message that an ending process leaves behind. */
 struct process_refusal {
     const struct class *class;
-    mesh_bytes id; /* a copy; data is NULL without a cluster */
+    mesh_bytes id; /* a copy of the process's id; data is NULL without a cluster */
     mesh_term reason;
     int error;
     enum discard_cause cause;
@@ -221,7 +221,7 @@ static OFF_PATH void process_refuse_or_pass_on(struct worker *w, struct message 
     }
     if (how.id.data != NULL && how.moves && wanted && !m->by_pid) {
         const struct route r = {.class = (struct class *)how.class, .id = how.id, .message = m, .permit = 1};
-        if (m->gated) /* by the step whose start was refused */
+        if (m->gated) /* drop the gate of the step whose start was refused */
             how.class->state_ops->release_gate(m->gate);
         m->gated = false;
         how.error = rt->routing.take(rt->routing.context, w, &r);
@@ -309,14 +309,14 @@ static OFF_PATH enum fate process_remove_and_refuse(struct coroutine *c, const s
                                   e->reason, error != MESH_OK ? error : MESH_ECRASHED,
                                   cause,     .moves = error == MESH_EMOVED};
     const bool is_overdue = actor_is_overdue(a);
-    /* A stop that sees the removal also sees this, and waits until the losses are counted. */
+    /* Count as a caller, so that a stop which sees the removal waits until the losses are counted. */
     atomic_fetch_add_explicit(&rt->callers, 1, memory_order_relaxed);
     if (rt->routing.take != NULL)
         how.id.data = must_copy(actor_id(a), a->id_len);
     const enum fate fate = route_remove(rt, c->worker, a) ? ACTOR_GONE : ACTOR_KEPT;
     if (e->failed != NULL)
         process_refuse_or_pass_on(c->worker, e->failed, how);
-    how.moves = how.moves || (error == MESH_ECRASHED && is_overdue); /* it would not have handled them here */
+    how.moves = how.moves || (error == MESH_ECRASHED && is_overdue); /* overdue: queued requests follow it */
     for (struct message *m; (m = refused) != NULL;) {
         refused = (struct message *)m->item.next;
         how.error = process_error_behind(m, error);
@@ -359,7 +359,7 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
     if (kind->on_dropped != NULL)
         kind->on_dropped(rt, a, e->failed, refused);
     if (rule->error != MESH_ECRASHED && actor_has_deferred(a))
-        process_notify_links(rt, w, a, e->reason); /* which marks a linked caller before it gets its error */
+        process_notify_links(rt, w, a, e->reason); /* first, so a linked caller is marked before its call fails */
     deferred_reply_fail_all(rt, w, a);
     process_notify_exit(rt, w, a, e->reason);
     if (!dormant)
@@ -443,11 +443,11 @@ void process_report_crash(struct coroutine *c, const struct process_ending *e)
     char printed[CRASH_REASON_SIZE];
     tracing_fail(c, e->started ? MESH_ECRASHED : MESH_EINIT, e->reason);
     crash_groups_note(rt->crash_groups, a->class, id, mesh_inspect_text(e->reason, printed, sizeof printed), now_ns);
-    if (e->cause == ENDING_FAILED_START && c->load_failed) { /* the store has logged it, at a bounded rate */
+    if (e->cause == ENDING_FAILED_START && c->load_failed) { /* the store has logged the failure, at a bounded rate */
         backoff_note_unloaded(&rt->backoff, class_index_of(a->class), id, now_ns);
         return;
     }
-    if (e->failed != NULL && e->failed->conflict) /* the node's own retries must not keep callers out for long */
+    if (e->failed != NULL && e->failed->conflict) /* a failed merge, which the node retries: back off briefly */
         backoff_note_unloaded(&rt->backoff, class_index_of(a->class), id, now_ns);
     else if (ending_rules[e->cause].error != MESH_OK)
         backoff_note(&rt->backoff, class_index_of(a->class), id, now_ns);
@@ -487,7 +487,7 @@ struct process_ending process_note_crash(struct coroutine *c, struct message *m,
     }
     if ((e.cause == ENDING_INTERRUPTED_STEP || e.cause == ENDING_LINK_ENDED) && message_has_trait(m, IS_ORDINARY))
         process_discard(c->worker, class, m, DISCARD_INTERRUPTED, MESH_ESTOPPING);
-    else if (m->conflict || (class->state_ops->put == NULL && m->kind == MESSAGE_CAST)) /* or the snapshot counts */
+    else if (m->conflict || (class->state_ops->put == NULL && m->kind == MESSAGE_CAST)) /* or the state's loss counts */
         process_discard(c->worker, class, m, ending_mailbox_cause(c, e.cause, MESH_ECRASHED), MESH_OK);
     message_finish(c->self.runtime, c->worker, m);
     return e;
@@ -524,7 +524,7 @@ struct process_ending process_note_failed_start(struct coroutine *c, struct mess
     }
     const bool was_interrupted =
         rc == MESH_EINIT && (c->self.requests.notes & NOTED_FAILURE) != 0 && ending_excuses(c, c->refused);
-    if (was_interrupted) /* it may have made links already */
+    if (was_interrupted) /* links that it has made must see an orderly end */
         e.reason = process_atom_term("shutdown", space);
     return e;
 }

@@ -23,7 +23,7 @@ struct runtime;
 struct wait_group;
 struct worker;
 
-/* Runs on the worker of an ending process that is suspended at or after at_ns. It must not block. */
+/* A callback for the worker of an ending process, if the process is suspended at or after at_ns. It must not block. */
 struct process_alarm {
     uint64_t at_ns; /* 0: it has fired, or is cancelled */
     void (*fire)(struct process_alarm *alarm);
@@ -33,11 +33,11 @@ struct process_alarm {
 struct process_ending {
     enum ending_cause cause;
     mesh_term reason; /* for terminate, monitors, links */
-    bool started;     /* terminate runs only then */
+    bool started;     /* init or restore has succeeded, so terminate must run */
     int refusal;      /* ENDING_REFUSED_START: the error for the queued messages, in place of the table's */
     /* Called after monitors and links are notified, and before the actor leaves the id table. May be NULL. */
     void (*before_removal)(const struct process_ending *e);
-    struct wait_group *group;    /* of a release, which has the process as a pending item; or NULL */
+    struct wait_group *group;    /* the wait group of a release, which counts the process as pending; or NULL */
     struct message *failed;      /* the message that failed, which is refused too; or NULL */
     struct process_alarm *alarm; /* or NULL */
 };
@@ -53,8 +53,8 @@ int process_run_init(struct coroutine *c, struct actor *a, const struct message 
 enum replacement { REPLACE_RELOAD, REPLACE_UNDO, REPLACE_MERGE };
 
 /* Terminates the state of a running process, and gives it one that restore makes from the snapshot. It keeps its pid,
- * relations, names and timers. v: the version to which a reload switches, else NULL. After an error, a reload has left
- * the old state in place, and in the other cases the activation must end. */
+ * relations, names and timers. v: the version to which a reload switches; otherwise NULL. After an error, a reload has
+ * left the old state in place, and in the other cases the activation must end. */
 int process_replace_state(struct coroutine *c, mesh_term snapshot, enum replacement why, struct module_version *v);
 
 /* Empties the mailbox into a list, oldest first. Owner only. */
@@ -75,7 +75,7 @@ enum fate process_crash(struct coroutine *c, struct message *m, int rc);
 /* process_end after a failed start. m and the queued messages fail with rc. */
 enum fate process_fail_start(struct coroutine *c, struct message *m, int rc);
 
-/* The first halves of those two, for a durable step: they report the failure, and return the ending, which takes m. */
+/* The first halves of process_crash and process_fail_start: they report the failure, and return an ending with m. */
 struct process_ending process_note_crash(struct coroutine *c, struct message *m, int rc, uint8_t space[MESSAGE_INLINE]);
 struct process_ending process_note_failed_start(struct coroutine *c, struct message *m, int rc,
                                                 uint8_t space[MESSAGE_INLINE]);
@@ -86,14 +86,14 @@ struct process_ending process_note_interruption(struct coroutine *c, int rc, uin
 /* Logs and traces a crash. If it fails the queued calls, it also counts towards the back-off. */
 void process_report_crash(struct coroutine *c, const struct process_ending *e);
 
-/* Makes a signal the next message of an ending process, so that it restarts. body is a constant. False: no memory. */
+/* Queues a signal first in an ending process's mailbox, so that it restarts. body must be static. False: no memory. */
 bool process_wake_next(struct coroutine *c, enum message_kind kind, mesh_term body);
 
 /* Consumes a message without handling it, and notifies its sender if possible. w: the running worker or NULL. */
 void process_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m, int error,
                     mesh_term reason);
 
-/* Likewise, if the error does not tell why a cast or an info is discarded. */
+/* Like process_refuse, with an explicit cause for when the error does not tell why a cast or an info is discarded. */
 void process_refuse_for(enum discard_cause cause, struct worker *w, const struct class *class, struct message *m,
                         int error, mesh_term reason);
 
@@ -112,7 +112,7 @@ mesh_term process_atom_term(const char *text, uint8_t space[MESSAGE_INLINE]);
 /* Returns the reason that the handler gave, or else the name of the error rc. */
 mesh_term process_reason_of(struct coroutine *c, int rc, uint8_t space[MESSAGE_INLINE]);
 
-/* Replaces the reason with a copy of this one. Errors: MESH_ENOMEM. */
+/* Replaces the process's exit reason with a copy of `reason`. Fails with MESH_ENOMEM. */
 int process_set_reason(mesh_process *self, mesh_term reason);
 
 /* Sets the reason for the failure of a stage such as "restore", unless the module has given one: {stage, error name},

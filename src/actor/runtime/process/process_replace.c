@@ -16,7 +16,7 @@ struct process_side {
     mesh_term *unknown_fields; /* typed_state.h */
 };
 
-/* Gives the process another side, and returns its previous one. */
+/* Swaps in another version and state, and returns the previous ones. */
 static struct process_side process_exchange(struct actor *a, struct process_side side)
 {
     struct process_side previous = {instance_version(a), instance_of(a)->state, NULL};
@@ -28,7 +28,7 @@ static struct process_side process_exchange(struct actor *a, struct process_side
     return previous;
 }
 
-/* The old state outlives the new restore, and stays if that fails. */
+/* Restores the new state beside the old one, which is terminated only on success, and otherwise stays. */
 static int process_replace_beside(struct coroutine *c, mesh_term snapshot, struct module_version *v, mesh_term reason)
 {
     struct actor *a = c->self.actor;
@@ -43,15 +43,15 @@ static int process_replace_beside(struct coroutine *c, mesh_term snapshot, struc
     return MESH_OK;
 }
 
-/* The old state ends first. A module cannot tell a merge from an end and a start, so its terminate may release what its
- * restore acquires again. */
+/* Terminates the old state, and then restores the new one. A module cannot tell a merge from an end and a start, so its
+ * terminate may release what its restore acquires again. */
 static int process_replace_in_place(struct coroutine *c, mesh_term snapshot, enum replacement why, mesh_term reason)
 {
     struct runtime *rt = c->self.runtime;
     struct actor *a = c->self.actor;
     callback_terminate(c, why == REPLACE_MERGE ? IN_TERMINATE : IN_REPLACED_TERMINATE, reason);
     c->self.is_terminated = true;
-    if (why == REPLACE_UNDO && state_pins_has(rt, actor_state(a))) /* a task of the undone step could write to it */
+    if (why == REPLACE_UNDO && state_pins_has(rt, actor_state(a))) /* a task of the undone step may still use it */
         return MESH_ESTUCK;
     if (a->class->reloadable)
         instance_drop_state(rt, a);

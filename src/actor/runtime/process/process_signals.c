@@ -106,15 +106,15 @@ static enum fate process_passivate(struct runtime *rt, struct worker *w, struct 
     return fate;
 }
 
-/* A process leaves after its deferred replies and its queued requests. Returns whether the release m comes again. */
+/* A process leaves only after its deferred replies and queued requests. True: the release m will be delivered again. */
 static bool process_postpones_release(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0)
-        return false; /* no handler will send them */
+        return false; /* no handler will run to send the replies */
     if (deferred_reply_delay_release(rt, w, a, m))
         return true;
-    /* Requests may be behind m if the mailbox was reopened after m had entered it. Then m goes to the end. Acquire:
-     * pairs with route_to_pid, so that a closed mailbox shows every request that it has admitted. */
+    /* If the mailbox was reopened after m entered it, requests may be behind m, so m is queued again. Acquire: pairs
+     * with route_to_pid, so that a closed mailbox shows every request that it has admitted. */
     const bool closed = (atomic_load_explicit(&a->flags, memory_order_acquire) & ACTOR_CLOSED) != 0;
     return rt->routing.reopened != NULL && (!closed || route_has_ordered_requests(a)) &&
            route_to_pid(rt, w, actor_number(a), m) == MESH_OK;
@@ -193,7 +193,7 @@ static enum fate process_exit_signal(struct runtime *rt, struct worker *w, struc
     bool traps = linked && (flags & ACTOR_TRAPS) != 0, obeys = traps && process_is_of_parent(a, m);
     bool is_info = traps && !obeys && m->ref != EXIT_KILL && m->ref != EXIT_PARENT;
     bool ends = linked && !is_info && (obeys || m->ref != EXIT_NORMAL);
-    if (m->interrupts && m->ref != EXIT_KILL) /* the process continues, or its terminate may make calls */
+    if (m->interrupts && m->ref != EXIT_KILL) /* allow calls again, in later handlers or in terminate */
         route_end_interruption(rt, a);
     if (is_info)
         return process_after_handler(rt, c, a, m, process_run_info(w, c, a, m));
@@ -254,7 +254,7 @@ static bool process_apply_queued(struct runtime *rt, struct worker *w, struct ac
 
 void process_take_relations(struct runtime *rt, struct worker *w, struct actor *a, bool fails_calls)
 {
-    if (!actor_has_fact(a, ACTOR_MAY_RELATE)) /* or a process that stops after each message would take quadratic time */
+    if (!actor_has_fact(a, ACTOR_MAY_RELATE)) /* avoids quadratic time if a process stops after each message */
         return;
     actor_set_fact(a, ACTOR_MAY_RELATE, false);
     struct message *arrived = actor_take(a);

@@ -28,16 +28,16 @@ struct registered {
     struct registered_watcher watcher; /* set before any process has ACTOR_MEMBER */
     pthread_mutex_t lock;              /* guards the fields below; taken before a stripe lock */
     struct hash_table table;
-    uint32_t purged_count;   /* of the table, after the last purge */
-    struct log_limit purges; /* of a full table, so that a refusal is cheap */
+    uint32_t purged_count;   /* the table's size after the last purge */
+    struct log_limit purges; /* limits the rate of purges of a full table, so that a refusal is cheap */
 };
 
 void registered_init(struct registered *names);
 void registered_fini(struct registered *names);
 
-/* MESH_EEXISTS, MESH_ENOPROCESS (no such process), MESH_ELIMIT. Any thread. */
+/* Registers a name. Fails with MESH_EEXISTS, MESH_ENOPROCESS (no such process) or MESH_ELIMIT. Any thread. */
 int registered_add(struct runtime *rt, mesh_bytes name, uint64_t number);
-/* MESH_ENOPROCESS. Any thread. */
+/* Unregisters a name. MESH_ENOPROCESS: no live process has it. Any thread. */
 int registered_remove(struct runtime *rt, mesh_bytes name);
 /* Returns the number of the process, or 0. Any thread; takes the table's lock and a stripe lock. */
 uint64_t registered_find(struct runtime *rt, mesh_bytes name);

@@ -26,7 +26,7 @@ enum { RELATIONS_MAX = 1 << 20 };
 
 struct relation {
     uint64_t pid; /* the other process; 0 if it does not exist */
-    uint64_t ref; /* of a monitor; 0 for a link */
+    uint64_t ref; /* identifies a monitor; 0 for a link */
 };
 
 struct relation_list {
@@ -35,8 +35,8 @@ struct relation_list {
 };
 
 struct relations {
-    struct relation_list watchers; /* monitors of this process */
-    struct relation_list watching; /* monitors by this process */
+    struct relation_list watchers; /* the monitors that watch this process */
+    struct relation_list watching; /* the monitors that this process has set */
     struct relation_list links;
     union {                        /* a supervised process has no live clients */
         struct block *parent;      /* the encoded pid of a remote supervisor (a reference), or NULL */
@@ -47,25 +47,25 @@ struct relations {
     bool check_pending;       /* a MESSAGE_EXPIRE_REPLIES is scheduled */
     bool replies_overlap;     /* a call was deferred since a release began to wait */
     uint8_t awake_start;      /* enum awake_beacon_start: actor/state/awake_beacon.c */
-    bool is_large;            /* it was logged that its snapshot is over half of max_state */
+    bool is_large;            /* its snapshot was logged as being over half of max_state */
     uint32_t unsaved_tick;    /* when its passivation last failed to save it, or 0 */
     union {
-        struct merge_baseline *baseline; /* without a gate: owned; NULL unless it has run in a partition */
-        uint64_t since_ms;               /* with a gate: the Unix time at which the process started */
+        struct merge_baseline *baseline; /* if not durable: owned; NULL unless it has run in a partition */
+        uint64_t since_ms;               /* if durable: the Unix time at which the process started */
     };
     struct gate *gate;         /* of a durable process, or NULL */
     mesh_term *unknown_fields; /* a map of the restored fields that its module does not know, or NULL: typed_state.h */
-    struct owned_transfers *transfers;  /* of its fetches, or NULL: fetch_hooks.h */
+    struct owned_transfers *transfers;  /* the HTTP attempts of its fetches, or NULL: fetch_hooks.h */
     struct overload_process *overload;  /* owned; NULL unless calls have expired lately: overload.h */
-    struct reload_timers *timers;       /* owned; those that have replaced earlier ones, or NULL: reload.h */
-    struct losses_timers *own_timers[]; /* one, owned, if class->is_checked: hazards/losses.h */
+    struct reload_timers *timers;       /* owned; timers that have replaced earlier ones, or NULL: reload.h */
+    struct losses_timers *own_timers[]; /* has one owned element if class->is_checked: hazards/losses.h */
 };
 
 /* Returns the actor's relations, and allocates them on first use. */
 struct relations *relations_of(struct actor *a);
 void relations_free(struct relations *relations);
 
-/* relations may be NULL. */
+/* Frees unknown_fields. relations may be NULL. */
 void relations_drop_unknown_fields(struct relations *relations);
 
 void relation_add(struct relation_list *list, uint64_t pid, uint64_t ref);

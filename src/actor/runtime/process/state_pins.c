@@ -20,17 +20,17 @@ struct state_pin {
     struct hash_node hashed; /* must be first */
     void *state;
     uint64_t refs;
-    uint64_t retired; /* of those, by the retired pins of earlier states at this address */
+    uint64_t retired; /* how many of `refs` are held by retired pins of earlier states at this address */
 
     /* The memory that the last reference frees. */
     const mesh_field *fields; /* or NULL */
-    void *copy;               /* of a state whose address has been reused: the pin is retired, and not in the table */
-    struct actor *actor;      /* or NULL */
+    void *copy;          /* the old state, if its address was reused: the pin is then retired, and not in the table */
+    struct actor *actor; /* or NULL */
     bool owns_state;
 };
 
 struct state_pins_stripe {
-    struct spin lock;     /* a leaf */
+    struct spin lock;     /* a leaf lock */
     _Atomic bool is_used; /* the table is not empty */
     struct hash_table table;
 };
@@ -39,7 +39,7 @@ struct state_pins {
     struct state_pins_stripe stripes[STATE_PINS_STRIPES];
 };
 
-/* For plain threads only, whose code never moves to another thread. */
+/* The coroutine whose blocking function this thread runs. Only plain threads set it, and their code never migrates. */
 static _Thread_local const struct coroutine *state_pins_blocked;
 
 struct state_pins *state_pins_create(void)
@@ -109,7 +109,7 @@ struct state_pin *state_pins_hold(struct runtime *rt)
     return pin;
 }
 
-/* Needs the lock, because the process may be about to free or reuse the state. */
+/* Frees the pinned fields. Needs the stripe's lock, because the process may be about to free or reuse the state. */
 static void state_pins_clear_fields(struct state_pin *pin)
 {
     if (pin->fields != NULL)
@@ -150,7 +150,7 @@ void state_pins_release(struct runtime *rt, struct state_pin *pin)
 
 /* ---- The process ---- */
 
-/* Leaves the given parts to the pin of a state. False: there is none, and only the caller could create one. */
+/* Leaves the given parts for the state's pin to free. False: there is no pin, and no other thread can create one. */
 static bool state_pins_defer(struct runtime *rt, const void *state, const mesh_field *fields, struct actor *actor,
                              bool owns_state)
 {
@@ -189,7 +189,7 @@ void state_pins_free_state(struct runtime *rt, void *state)
 
 bool state_pins_keep_actor(struct runtime *rt, struct actor *a)
 {
-    /* A stale hint cannot acquire the actor. */
+    /* INBOX_RUNNING keeps a stale hint from acquiring the actor. */
     assert(atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_RUNNING);
     return !a->class->reloadable && state_pins_defer(rt, actor_state(a), NULL, a, false);
 }

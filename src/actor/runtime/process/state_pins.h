@@ -25,7 +25,7 @@ void state_pins_destroy(struct state_pins *pins);
 /* Returns a reference to the pin of the state that the calling code works for, or NULL if rt has none. Any thread. */
 struct state_pin *state_pins_hold(struct runtime *rt);
 
-/* Ignores NULL. Any thread without a runtime lock. */
+/* Drops a reference; NULL is ignored. Any thread that holds no runtime lock. */
 void state_pins_release(struct runtime *rt, struct state_pin *pin);
 
 /* Sets the coroutine (may be NULL) whose blocking function the calling thread runs, and returns the previous one. */
@@ -34,19 +34,19 @@ const struct coroutine *state_pins_work_for(const struct coroutine *c);
 /* Returns the calling thread's coroutine, or else the one that it works for, or NULL. */
 const struct coroutine *state_pins_caller(void);
 
-/* The rest is for the owner of the state's process. */
+/* The remaining functions are only for the thread that owns the state's process. */
 
 /* Whether a task or an asynchronous call may still use the state. */
 bool state_pins_has(struct runtime *rt, const void *state);
 
-/* These free the strings and terms of a state, and a state from malloc (may be NULL): now, or with its pin. */
+/* Free the strings and terms of a state, or a state from malloc (may be NULL): now, or when its pin is released. */
 void state_pins_free_fields(struct runtime *rt, void *state, const mesh_field *fields);
 void state_pins_free_state(struct runtime *rt, void *state);
 
-/* Passes a removed actor to the pin of the state in it. False: there is none, and the caller frees the actor. */
+/* Leaves a removed actor for the pin of its state to free. False: there is no pin, and the caller frees the actor. */
 bool state_pins_keep_actor(struct runtime *rt, struct actor *a);
 
-/* Zeroes the state in an actor, for the next state of the same id. Its tasks keep its fields and its address. */
+/* Zeroes the state in an actor for the id's next activation. Tasks may still use its address and its old values. */
 void state_pins_reset(struct runtime *rt, struct actor *a);
 
 #endif

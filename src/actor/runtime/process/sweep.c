@@ -16,15 +16,15 @@
 #include "actor/runtime/scheduler/worker.h"
 
 enum {
-    SWEEP_SHARDS = 512, /* per turn of the cursor */
+    SWEEP_SHARDS = 512, /* shards that the cursor scans per turn */
     SWEEP_CHUNK = 8,    /* processes collected per hold of a shard's lock */
     SWEEP_STEPS = 64,   /* job steps per turn */
     SWEEP_AHEAD = 4,    /* queued work per worker above which the sweep pauses */
 };
 
-#define TURN_NS UINT64_C(10000000)        /* between two turns of one round */
-#define ROUND_NS UINT64_C(1000000000)     /* between two rounds */
-#define SWEEP_PAUSE_NS UINT64_C(50000)    /* while the run queues are full */
+#define TURN_NS UINT64_C(10000000)        /* the pause between two turns of one round */
+#define ROUND_NS UINT64_C(1000000000)     /* the pause between two rounds */
+#define SWEEP_PAUSE_NS UINT64_C(50000)    /* the pause while the run queues are full */
 #define SWEEP_FORCED_NS UINT64_C(1000000) /* how often a job advances while calls fill the queues */
 
 /* ---- Jobs ---- */
@@ -37,7 +37,7 @@ static bool sweep_has_room(struct runtime *rt)
     return waiting < SWEEP_AHEAD * rt->worker_count;
 }
 
-/* Whether all workers have begun what their queues had after the previous step. */
+/* Whether every worker has dequeued all the work that it had after the previous step. */
 static bool sweep_chunk_has_run(struct runtime *rt)
 {
     for (uint32_t i = 0; i < rt->worker_count; i++)
@@ -156,7 +156,7 @@ static uint64_t sweep_jobs(struct worker *w)
         steps++;
     if (!sweep_has_jobs(&w->sweep))
         return UINT64_MAX;
-    /* Also if this worker's own queue is full, because a pause in its loop would take a whole millisecond. */
+    /* Poll again at once even if the own queue is full, because a pause in the loop would take a millisecond. */
     if (steps > 0 || runq_count(&w->queue) > 0)
         sweep_wake(w);
     return w->now_ns + SWEEP_PAUSE_NS;
@@ -190,7 +190,7 @@ static uint32_t sweep_collect(struct capability *cap, uint32_t shard, uint32_t *
     return n;
 }
 
-/* False: the run queue is full, and the cursor stays in this shard. */
+/* Asks the idle processes of the cursor's shard to passivate. False: the run queue is full, and the cursor stays. */
 static bool sweep_shard(struct runtime *rt, struct worker *w, uint32_t now_tick)
 {
     struct sweep_candidate found[SWEEP_CHUNK];

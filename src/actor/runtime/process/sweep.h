@@ -17,8 +17,8 @@ struct worker;
 struct sweep_job {
     struct sweep_job *next;
     bool urgent;        /* runs before other jobs, because calls wait for it */
-    bool here;          /* its steps enqueue on w; other jobs start processes, which spread over all workers */
-    bool runs_handlers; /* they may be slow, so full queues get the next chunk only when the previous one has run */
+    bool here;          /* its steps enqueue on w; otherwise they start processes, which spread over all workers */
+    bool runs_handlers; /* handlers may be slow, so full queues get a chunk only after the previous one has run */
     /* Returns true after the last step, which frees the job. w: worker 0 on its own stack, or NULL in sweep_start. */
     bool (*step)(struct runtime *rt, struct worker *w, struct sweep_job *job);
 };
@@ -29,7 +29,7 @@ void sweep_init(struct sweep *s);
  * holds no runtime lock. */
 void sweep_start(struct runtime *rt, struct sweep_job *job);
 
-/* Thread-safe. */
+/* Whether any job is queued. Thread-safe. */
 bool sweep_has_jobs(struct sweep *s);
 
 /* Advances the jobs and the passivation scan, and returns the time of the next turn. Worker 0, between handlers. */

@@ -30,13 +30,13 @@ void wait_group_add(struct wait_group *g);
 /* Counts a scan that begins (1) or ends (-1). The scan is a pending item, too. */
 void wait_group_count_scan(struct wait_group *g, int change);
 
-/* A process has begun to end; wait_group_done follows. */
+/* Counts a process that has begun to end. wait_group_done must follow. */
 void wait_group_begin_end(struct wait_group *g);
 
 /* Undoes wait_group_begin_end for a process that stays after all. */
 void wait_group_cancel_end(struct wait_group *g);
 
-/* Removes a pending item. ended: it is a process that has ended. */
+/* Removes a pending item. ended: the item is a process, and it has ended rather than refused. */
 void wait_group_done(struct wait_group *g, bool ended);
 
 /* Waits until nothing is pending. False: no item has settled for timeout_ms. */
