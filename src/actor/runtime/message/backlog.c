@@ -25,7 +25,7 @@ static ON_PATH uint64_t backlog_bytes(struct runtime *rt)
            atomic_load_explicit(&rt->messages.taken, memory_order_relaxed) * sizeof(struct message);
 }
 
-/* Timers are messages too, but have their own limit. They are counted only when it matters. */
+/* Timers are messages too, but have their own limit. They are subtracted only if the bound seems exceeded. */
 static bool backlog_exceeds(struct runtime *rt, uint64_t max_bytes)
 {
     const uint64_t bytes = backlog_bytes(rt);
@@ -57,7 +57,7 @@ void backlog_charge_payload(struct runtime *rt, struct message *m)
     backlog_charge(rt, m->charged_bytes);
 }
 
-/* A timer's message and a state from another node are in memory already, and would only be lost. */
+/* A timer's message and a state from another node are in memory already, so refusing them would only lose them. */
 static bool backlog_is_exempt(const struct message *m)
 {
     return m->expired || (m->kind == MESSAGE_CAST && m->conflict);

@@ -31,7 +31,7 @@ struct backlog {
     _Atomic uint64_t peak_bytes; /* trim.c resets it */
 };
 
-/* The functions below are thread-safe, under any lock. */
+/* The functions below are thread-safe, and may be called under any lock. */
 
 void backlog_charge(struct runtime *rt, uint64_t bytes);
 void backlog_refund(struct runtime *rt, uint64_t bytes);
@@ -48,11 +48,11 @@ void backlog_charge_payload(struct runtime *rt, struct message *m);
 /* Whether backlog_admit is certain to accept a small message. */
 bool backlog_has_room(struct runtime *rt);
 
-/* Decides on a message to a mailbox that is not short. MESH_EBUSY: the node is full. */
+/* Admits or refuses a message to a mailbox of at least BACKLOG_SHORT messages. MESH_EBUSY: the node is full. */
 int backlog_admit(struct runtime *rt, const struct actor *a, struct message *m);
 
-/* Decides on any other message. Those that a sender can repeat without end are refused like infos, but only if both the
- * mailbox and the node are full: monitors, links, and exit signals that will be trapped. */
+/* Admits or refuses a signal. Only those that a sender can repeat without end are refused (monitors, links, and exits
+ * that will be trapped), and only if both the mailbox and the node are full. */
 int backlog_admit_signal(struct runtime *rt, const struct actor *a, const struct message *m);
 
 #endif

@@ -18,7 +18,7 @@ enum { FANOUT_CHUNK = 15, FANOUT_BATCH_MAX = 4 * FANOUT_CHUNK /* receivers betwe
 
 /* The reference counts are acquire-release, so that all reads happen before the free. */
 struct fanout_body {
-    _Atomic uint32_t refs; /* the sender and each chunk */
+    _Atomic uint32_t refs; /* one for the sender, and one for each chunk */
     struct block *block;   /* the term */
 };
 
@@ -99,7 +99,7 @@ struct message *fanout_expand(struct worker *w, struct message *entry)
 
 /* ---- Sending ---- */
 
-/* False: the caller keeps m. */
+/* Pushes m, and counts a drop if the mailbox is full. False: the caller still owns m. */
 static bool fanout_deliver(struct runtime *rt, struct worker *w, uint64_t to, struct message *m)
 {
     const int rc = route_to_pid(rt, w, to, m);
@@ -136,7 +136,7 @@ static int fanout_send_chunk(const struct fanout_sender *s, struct worker *w, co
         entry->kind = MESSAGE_SHORT;
         entry->chunk_place = (uint8_t)i;
         if (!fanout_deliver(s->rt, w, to[i], entry))
-            atomic_fetch_sub_explicit(&chunk->refs, 1, memory_order_relaxed); /* never the last */
+            atomic_fetch_sub_explicit(&chunk->refs, 1, memory_order_relaxed); /* never the last reference */
     }
     fanout_release_chunk(s->rt, chunk);
     return MESH_OK;

@@ -51,7 +51,7 @@ enum message_kind {
 
 /* The traits of a message's kind, for message_has_trait. kinds.def says why the lists differ. */
 enum message_trait {
-    IS_REQUEST = 1,        /* it can be addressed to an id, and then follows its process to another node */
+    IS_REQUEST = 1,        /* it can be sent to an id, and then follows its process to another node */
     IS_ORDINARY = 2,       /* it counts against the mailbox's limit. Every other message is a *signal* */
     HAS_TICKET = 4,        /* its sender waits for a reply: ticket.h */
     RUNS_HANDLER = 8,      /* a handler may get the message itself */
@@ -59,15 +59,15 @@ enum message_trait {
     NEEDS_MODULE = 32,     /* the module of a dormant process starts first */
     FOLLOWS_RELOAD = 64,   /* a process with outdated code is reloaded first */
     IS_HOUSEKEEPING = 128, /* it loads a durable process, and starts the module only if a handler must run */
-    MAY_BE_PASSED = 256,   /* the calls of live clients may change places around it: actor/live/turns.h */
-    FOR_HANDLER = RUNS_HANDLER | NEEDS_LEASE | FOLLOWS_RELOAD, /* only to shorten the rows */
+    MAY_BE_PASSED = 256,   /* live clients' calls (actor/live/turns.h) and offers may be reordered around it */
+    FOR_HANDLER = RUNS_HANDLER | NEEDS_LEASE | FOLLOWS_RELOAD, /* an abbreviation for kinds.def */
 };
 
 /* How a call is protected against being handled twice. */
 enum message_once {
     MESSAGE_ONCE_NONE,
-    MESSAGE_ONCE_POST,     /* posts.h */
-    MESSAGE_ONCE_KEY,      /* keys.h */
+    MESSAGE_ONCE_POST,     /* an exactly-once post: posts.h */
+    MESSAGE_ONCE_KEY,      /* a call with an idempotency key: keys.h */
     MESSAGE_ONCE_DEFERRED, /* a call with a key whose reply is deferred */
 
     MESSAGE_ONCE_RETRIED, /* an ordinary call that is handled a second time: actor/durable/retry.h */
@@ -82,7 +82,7 @@ static inline bool message_needs_durable(uint32_t once)
     return (once & ~(uint32_t)MESSAGE_FROM_CLIENT) != MESSAGE_ONCE_NONE;
 }
 
-/* Returns the error for such a call to a process that is not durable. */
+/* Returns the error for a post or a call with a key, if its process is not durable. */
 static inline int message_not_durable(enum message_once once)
 {
     return once == MESSAGE_ONCE_POST ? MESH_EINVAL : MESH_ENOTDURABLE;
@@ -114,11 +114,11 @@ enum {
     EXIT_NORMAL, /* the reason is :normal: ignored unless trapped */
 };
 
-/* The place of a MESSAGE_CAST in the ending of its process, stored in its ref. */
+/* How a MESSAGE_CAST relates to the ending of its process, stored in its ref. */
 enum {
     CAST_PLAIN,
     CAST_FOLLOW_UP, /* a handler has sent it to a closing capability, so it may be a part of endless work */
-    CAST_TOO_LATE,  /* a plain one that first runs after the ending has begun: it is lost if it fails */
+    CAST_TOO_LATE,  /* a plain cast that first runs after the ending has begun: it is lost if it fails */
 };
 
 /* A suspended call that led to this one. The chain of these detects a process that indirectly calls itself. */
@@ -136,15 +136,15 @@ struct payload {
 
 /* The contents of a MESSAGE_PACK: pack.h. */
 struct message_pack {
-    uint16_t filled, taken; /* bytes of its entries, and of those that have left the mailbox */
-    uint16_t count;         /* of the other entries */
-    uint8_t kind;           /* of all entries */
+    uint16_t filled, taken; /* bytes used by all entries, and by those that have been dequeued */
+    uint16_t count;         /* entries that are still queued */
+    uint8_t kind;           /* the message kind that all entries share */
 };
 
 struct message {
     /* A call touches only the first four cache lines, because its two sides are often on different cores. Line 1: */
     _Alignas(64) struct deferred item; /* must be first; `next` links mailboxes, inbound lists and caches */
-    struct runtime *runtime;           /* constant; a stale mesh_from uses message_runtime */
+    struct runtime *runtime;           /* constant; to read it from a stale mesh_from, use message_runtime */
 
     /* Written by the sender before the push, read by the receiver. */
     uint8_t kind;
@@ -156,7 +156,7 @@ struct message {
     };
     uint32_t class_index; /* for statistics */
 
-    /* Adjacent, so that one store clears them. */
+    /* These flags are adjacent, so that one store clears them. */
     bool by_link; /* MESSAGE_EXIT: caused by a link, and ignored if that was removed */
     bool by_pid;  /* dropped when the process ends; a message to an id goes to the next activation */
     bool local;   /* both sides run on one worker, so refs needs no atomic read-modify-write */
@@ -165,8 +165,8 @@ struct message {
         bool completing; /* WAITER_DONE: the callback is queued or has run: call_async.c */
         bool has_waited; /* MESSAGE_CAST: it was accepted while its shard had no holder */
     };
-    bool expired;  /* WAITER_DONE: it completes because the deadline has passed. Also of a timer that has fired */
-    bool answered; /* … and the reply came before the callback ran */
+    bool expired;  /* WAITER_DONE: the deadline has passed. A timer: it has fired */
+    bool answered; /* WAITER_DONE, if expired: the reply came before the callback ran */
     bool traced;   /* `trace` is valid */
 
     _Atomic uint64_t ticket; /* odd while the call is open; a mesh_from carries the odd value */
@@ -183,8 +183,8 @@ struct message {
     int16_t error;
     bool client; /* MESSAGE_CALL: it is from a live client: client_hooks.h */
     union {
-        bool watched; /* … and client_hooks.on_reply sees its outcome */
-        bool is_owed; /* of a cast or an info: see message_set_owed */
+        bool watched; /* if `client`: client_hooks.on_reply sees the outcome */
+        bool is_owed; /* a cast or an info: see message_set_owed */
     };
     bool conflict;        /* MESSAGE_CAST: a conflicting state, for state_ops.merge */
     bool allowed;         /* routing.take has seen it, so even a paused process handles it */
@@ -198,7 +198,7 @@ struct message {
 
     /* Fields that only one side or few messages use. */
     struct payload init_arg;
-    const struct class *absent; /* a reference to the class that it was addressed to, if that is absent */
+    const struct class *absent; /* holds a reference to the target's class if that is absent (absent.h), or NULL */
     struct worker *home;        /* the worker on which the caller waits, or NULL */
     union {
         struct coroutine *coroutine; /* WAITER_COROUTINE; NULL once it has given up. Home worker only */
@@ -208,13 +208,13 @@ struct message {
     union {
         mesh_done_fn done;      /* WAITER_DONE, WAITER_PID_CALL */
         peer_done_fn peer_done; /* WAITER_PEER, WAITER_OPEN */
-        uint64_t delay_ms;      /* a timer and its ticks: its delay or interval */
+        uint64_t delay_ms;      /* a timer or its tick: the delay or interval */
     };
     void *done_context;
     union {
         struct {
             uint64_t from; /* pid number of the sending process; 0: none */
-            uint64_t ref;  /* of a monitor */
+            uint64_t ref;  /* a monitor's reference; other kinds keep their own value here */
         };
         uint64_t tags[2]; /* WAITER_PEER, WAITER_OPEN */
     };
@@ -231,7 +231,7 @@ struct message {
     struct actor *replier; /* the process that lists it, or NULL */
     struct message *reply_prev, *reply_next;
 
-    uint32_t charged_bytes; /* of the body, against the bound of backlog.h */
+    uint32_t charged_bytes; /* the bytes of the body that count against the bound of backlog.h */
     union {
         bool finished;   /* if expired: the callback has run, and the reply is outstanding */
         bool interrupts; /* MESSAGE_EXIT: it has set ACTOR_ENDING */
@@ -244,7 +244,7 @@ struct message {
     uint64_t traced_ns; /* when it began to wait on this node */
 };
 
-/* With a constant trait, this compiles to one test against a constant mask. */
+/* Whether m's kind has a trait. With a constant trait, this compiles to one test against a constant mask. */
 static ON_PATH bool message_has_trait(const struct message *m, enum message_trait trait)
 {
     uint32_t kinds = 0;
@@ -253,7 +253,7 @@ static ON_PATH bool message_has_trait(const struct message *m, enum message_trai
     return (kinds >> m->kind & 1) != 0;
 }
 
-/* The kind comes first, because a short message has no field `once`. */
+/* Tests the kind first, because a short message (fanout.h) has no field `once`. */
 static inline bool message_is_post(const struct message *m)
 {
     return m->kind == MESSAGE_CALL && m->once == MESSAGE_ONCE_POST;
@@ -275,8 +275,8 @@ void message_put(struct message_pool *pool, struct message_cache *cache, struct 
 /* Drops a reference; the last one frees the message. w: the running worker or NULL. */
 void message_unref(struct runtime *rt, struct worker *w, struct message *m);
 
-/* Records that a cast or an info was accepted, or that it is handled, sent on or discarded. message_put asserts that.
- */
+/* Marks a cast or an info as accepted (true), or as handled, forwarded or discarded (false). In checked builds,
+ * message_put asserts that none is freed while it is owed. */
 static inline void message_set_owed(struct message *m, bool is_owed)
 {
     if (CHECKED_BUILD && (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO) && m->once != MESSAGE_ONCE_POST)
@@ -304,7 +304,7 @@ static ON_PATH int payload_set(struct payload *p, uint8_t *space, mesh_term term
     return MESH_OK;
 }
 
-/* The same for a term of 1 to MESSAGE_INLINE bytes, and a payload that has no block. */
+/* Like payload_set, for a term of 1 to MESSAGE_INLINE bytes and a payload that has no block. */
 static ON_PATH void payload_set_short(struct payload *p, uint8_t *space, mesh_bytes term)
 {
     p->data = space;

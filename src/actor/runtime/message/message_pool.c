@@ -18,7 +18,7 @@ struct message_region {
     struct message_region *next;
     _Alignas(64) struct message_region *next_open;
     bool is_open;
-    uint64_t first_ticket; /* for a slab that becomes resident: above those of all released slabs */
+    uint64_t first_ticket; /* the ticket for a slab that becomes resident: above those of all released slabs */
     uint64_t free[POOL_SLABS];
     bool resident[POOL_SLABS];
 };
@@ -213,7 +213,7 @@ static void message_pool_release(struct message_pool *pool, struct message_regio
         if (ticket >= first_ticket)
             first_ticket = ticket / TICKET_STEP * TICKET_STEP + TICKET_STEP;
     }
-    /* If this fails, the messages simply stay as they are, which is as good as zero. */
+    /* A failure is harmless: the messages stay as they are, with closed tickets. */
     (void)madvise(messages, (size_t)count * POOL_SLAB_BYTES, MADV_DONTNEED);
     spin_lock(&pool->lock);
     if (first_ticket > region->first_ticket)

@@ -31,11 +31,11 @@ struct message_pool {
     struct runtime *runtime; /* constant */
     struct spin lock;        /* guards the fields below, and the regions */
     struct message_region *regions;
-    struct message_region *open; /* those that may have free messages outside batches */
+    struct message_region *open; /* the regions that may have free messages outside batches */
     struct message *batches;     /* full batches, linked by list_next */
     struct message_cache loose;  /* for plain threads */
     _Atomic uint64_t taken;      /* messages in use or in a cache; also read without the lock */
-    uint64_t taken_peak;         /* since message_pool_read_usage */
+    uint64_t taken_peak;         /* the maximum of `taken` since the last message_pool_read_usage */
     uint64_t resident;           /* messages that occupy memory */
 };
 
@@ -46,7 +46,7 @@ void message_pool_fini(struct message_pool *pool);
 /* Fills an empty cache with up to MESSAGE_BATCH messages. False: no memory. The caller holds the lock. */
 bool message_pool_take_batch(struct message_pool *pool, struct message_cache *cache);
 
-/* Returns a list of exactly MESSAGE_BATCH messages. The caller holds the lock. */
+/* Gives the pool a list of exactly MESSAGE_BATCH messages. The caller holds the lock. */
 void message_pool_put_batch(struct message_pool *pool, struct message *batch);
 
 /* Returns all messages of a cache to the pool. */

@@ -21,7 +21,7 @@ static ON_PATH uint8_t *pack_bytes(const struct message *pack)
 
 /* ---- Appending; under the stripe lock ---- */
 
-/* Whether the fields of a pack and a term are all that m consists of. */
+/* Whether m can be an entry: it has only a short term, and the fields that a pack's entries share. */
 static ON_PATH bool pack_may_hold(const struct message *m)
 {
     return (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO) && !m->expired && !m->traced && !m->conflict &&
@@ -29,8 +29,7 @@ static ON_PATH bool pack_may_hold(const struct message *m)
            !message_has_references(m);
 }
 
-/* Returns the newest message if it is a pack with room for a term, or NULL. Relaxed: senders wrote it under this lock.
- */
+/* Returns the newest message if it is a pack with room for len bytes, or NULL. Relaxed: senders hold this lock. */
 static ON_PATH struct message *pack_with_room(struct actor *a, size_t len)
 {
     struct message *pack = atomic_load_explicit(&a->inbox, memory_order_relaxed);
@@ -100,7 +99,7 @@ static OFF_PATH void pack_close(struct runtime *rt, const struct actor *a)
     id_table_unlock(stripe);
 }
 
-/* The entries have overwritten fields that a free message must have empty. */
+/* Frees a drained pack. Its entries have overwritten fields that must be zero in a free message. */
 static OFF_PATH void pack_free(struct worker *w, struct message *pack)
 {
     assert(pack->pack.taken == pack->pack.filled);

@@ -5,7 +5,7 @@
  * holds their terms, each after a byte with its length. An entry becomes a whole message when it leaves the mailbox.
  *
  * Senders append to the newest message of an inbox, under the stripe lock, while ACTOR_HAS_OPEN_PACK says that it is a
- * pack. The owner passes through that lock once before it reads a pack. */
+ * pack. The owner takes and releases that lock once before it reads a pack, to wait for such a sender. */
 #ifndef ACTOR_RUNTIME_MESSAGE_PACK_H
 #define ACTOR_RUNTIME_MESSAGE_PACK_H
 
@@ -20,11 +20,11 @@ struct worker;
 
 enum { PACK_MIN_QUEUED = 4 }; /* in a shorter mailbox, whole messages are faster */
 
-/* actor_push for a message that may become an entry, and is then freed. w: the running worker or NULL. */
+/* Like actor_push, but may store m as an entry of a pack, and then frees it. w: the running worker or NULL. */
 bool pack_push(struct worker *w, struct actor *a, struct message *m);
 
-/* The parts of pack_push, for a plain cast to an id. The first returns false if the inbox has no such pack with room.
- * The second turns m into a pack whose only entry is m, and returns it. */
+/* The parts of pack_push, for a plain cast to an id. pack_append_cast returns false if the inbox has no suitable pack
+ * with room. pack_begin turns m into a pack whose only entry is m's term, and returns it. */
 bool pack_append_cast(struct actor *a, mesh_bytes term);
 struct message *pack_begin(struct message *m);
 
@@ -32,7 +32,7 @@ struct message *pack_begin(struct message *m);
  * last one. Without memory it counts a drop and returns NULL. Owner only, with no lock held. */
 struct message *pack_take(struct worker *w, struct actor *a);
 
-/* Returns the term of the entry at *offset, and advances that. Begin with pack->pack.taken. */
+/* Returns the term of the entry at *offset, and advances *offset. The first offset is pack->pack.taken. */
 mesh_term pack_read(const struct message *pack, uint16_t *offset);
 
 #endif

@@ -152,7 +152,7 @@ int signal_exit(struct runtime *rt, const mesh_pid *pid, mesh_term reason)
     return signal_send_to_pid(rt, pid, &signal);
 }
 
-/* Sends self the DOWN or EXIT for a process that does not exist. */
+/* Sends the calling process a DOWN or an EXIT for a process that does not exist. */
 static int signal_answer_self(struct mesh_process *self, const mesh_pid *pid, struct signal signal)
 {
     struct runtime *rt = self->runtime;

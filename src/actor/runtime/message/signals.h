@@ -16,13 +16,13 @@ struct worker;
 
 struct signal {
     enum message_kind kind;
-    uint64_t from; /* the process it is about, or 0 */
+    uint64_t from; /* the process that the signal is about, or 0 */
     uint64_t ref;
     bool by_link;
     struct block *who; /* DOWN, EXIT: the encoded pid, if `from` cannot identify it; or NULL. Borrowed */
     void *context;     /* a struct wait_group for requests to end; for a call, the argument of done */
     mesh_term term;
-    const mesh_trace *trace; /* of a call or a cast; or NULL */
+    const mesh_trace *trace; /* the trace context of a call or a cast, or NULL */
 };
 
 /* Send a copy of a signal: signal_push inside the runtime (w: the running worker or NULL), signal_send in user code.
@@ -30,16 +30,16 @@ struct signal {
 int signal_push(struct runtime *rt, struct worker *w, uint64_t to, const struct signal *signal);
 int signal_send(struct runtime *rt, uint64_t to, const struct signal *signal);
 
-/* Returns whether the link to a node has room for a message with so many bytes of payload. True for this node, and
- * without a link. Any thread. */
+/* Whether the link to a node has room for a message with this many bytes of payload. Always true for this node, and if
+ * there is no link. Any thread. */
 bool signal_link_admits(struct runtime *rt, mesh_bytes node, size_t bytes, enum send_rank rank);
 
 /* Like signal_link_admits, but returns MESH_EBUSY and counts the limit. In a handler, SEND_ONE_WAY stands for
  * SEND_OF_HANDLER. */
 int signal_admit(struct runtime *rt, mesh_bytes node, size_t bytes, enum send_rank rank);
 
-/* signal_push to a pid of any node, for signals that need no monitor or link. The caller admits an info. Also fails
- * like remote.send. */
+/* Like signal_push, to a pid of any node, for signals that need no monitor or link. For an info, call signal_admit
+ * first. Also fails like remote.send. */
 int signal_push_to_pid(struct runtime *rt, struct worker *w, const mesh_pid *pid, const struct signal *signal);
 
 /* signal_push for a signal that must arrive: without memory for the term, it sends nil instead. */

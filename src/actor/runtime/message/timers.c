@@ -31,7 +31,7 @@
 #include "base/util/threads/shortage.h"
 
 #define TIMERS_NEAR_NS UINT64_C(1000000000)
-#define TIMERS_CLOSING_NS UINT64_C(100000000) /* a delayed timer is kept, since a drain can be undone */
+#define TIMERS_CLOSING_NS UINT64_C(100000000) /* a closing process's timers wait this long; a drain can be undone */
 
 struct timers_signal {
     struct timers_signal *next;
@@ -79,7 +79,7 @@ bool timers_series_has_ended(const struct message *m)
     return series != NULL && atomic_load_explicit(&series->has_ended, memory_order_relaxed);
 }
 
-/* The ticket is odd while the timer is pending. These two run under timers_lock. */
+/* A timer's ticket is odd while it is pending. This function and the next run under timers_lock. */
 static uint64_t timers_ticket(const struct message *m)
 {
     return atomic_load_explicit(&m->ticket, memory_order_relaxed);
@@ -110,7 +110,7 @@ static struct message *timers_message_of(const struct timer *timer)
     return container_of(timer, struct message, deadline.timer);
 }
 
-/* Under timers_lock, like the next function. */
+/* Updates the count that timers_count reads. This function and the next run under timers_lock. */
 static void timers_publish_count(struct worker *w)
 {
     atomic_store_explicit(&w->timer_count, (uint32_t)(w->timers.count + w->far_timers.count), memory_order_relaxed);
@@ -129,7 +129,7 @@ uint64_t timers_next_ns(struct worker *w)
     return next_ns;
 }
 
-/* Under timers_lock. */
+/* Adds m to the fine or the coarse wheel, by how far off at_ns is. Under timers_lock. */
 static void timers_insert(struct worker *w, struct message *m, uint64_t at_ns, uint64_t now_ns)
 {
     m->is_far = at_ns > now_ns + TIMERS_NEAR_NS;
@@ -164,7 +164,7 @@ uint64_t timers_count(struct runtime *rt)
     return count;
 }
 
-/* Reads the counters of all workers only if the message pool is large enough to hold the maximum. */
+/* Checks the limits for a new timer. Sums the workers' counters only if enough messages are in use to exceed them. */
 static int timers_admit(struct runtime *rt, mesh_term term)
 {
     if (term.len >= BACKLOG_LARGE_BYTES && backlog_is_full(rt))
@@ -175,8 +175,8 @@ static int timers_admit(struct runtime *rt, mesh_term term)
     return shortage_strikes(SHORTAGE_TIMER) ? limit_refuse(rt->limits, LIMIT_TIMERS, MESH_ELIMIT) : MESH_OK;
 }
 
-/* Marks a single timer that a process sets for itself at its start, or for another timer. That one then has its
- * successor, unless a durable step takes it back. */
+/* Sets is_chained on a single timer that a process sets for itself while it starts, or while it handles another timer.
+ * That other timer then has a successor and loses the mark, unless a durable step may still be undone. */
 static void timers_note_chain(struct runtime *rt, uint64_t number, struct message *m)
 {
     const struct coroutine *c = callback_of(rt, number) != IN_RUNTIME ? coroutine_here() : NULL;
@@ -207,7 +207,7 @@ int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_
         rc = timers_create_series(m);
     if (rc == MESH_OK) {
         m->kind = MESSAGE_INFO;
-        m->ref = runtime_ref(rt); /* its serial: reload.h */
+        m->ref = runtime_ref(rt); /* the timer's serial number: reload.h */
         m->delay_ms = delay.ms;
         timers_note_chain(rt, number, m);
         backlog_charge_payload(rt, m);
@@ -312,7 +312,7 @@ static void timers_move_near(struct worker *w)
     }
 }
 
-/* Consumes m. Returns the error of route_to_pid. */
+/* Sends the message of a fired timer, and consumes it. Returns the error of route_to_pid. */
 static int timers_deliver(struct worker *w, struct message *m)
 {
     m->expired = true;
@@ -402,8 +402,8 @@ void timers_fire(struct worker *w, void (*advance)(struct wheel *wheel, uint64_t
     }
 }
 
-/* Closes the ticket of an orphan. It needs no stripe lock: a slot's serial is set before its pid is known, and then
- * only increases. */
+/* Whether a timer's process has ended; if so, closes its ticket. No stripe lock is needed: a slot's serial is set
+ * before its pid is known, and then only increases. */
 static bool timers_is_orphan(void *context, const struct timer *timer)
 {
     const struct runtime *rt = context;

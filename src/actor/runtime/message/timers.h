@@ -13,12 +13,12 @@
 struct runtime;
 struct worker;
 
-/* A node may have this many timers, and more for each live process. */
+/* A node may have TIMERS_MAX timers, plus TIMERS_PER_PROCESS for each live process. */
 enum { TIMERS_MAX = 1 << 20, TIMERS_PER_PROCESS = 4 };
 
 struct timers_delay {
     uint64_t ms;
-    bool repeats; /* ms is then also the interval, and not 0 */
+    bool repeats; /* if set, ms is also the interval, and must not be 0 */
 };
 
 /* Implement mesh_send_after, mesh_send_every (timer may be NULL) and mesh_cancel_timer, in user code on any thread.
@@ -31,18 +31,18 @@ int timers_cancel(struct runtime *rt, mesh_timer timer);
 MUST_CHECK int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_t number, mesh_term term,
                                      mesh_timer *timer);
 
-/* Read and change the time at which a timer fires next. 0 and false: it has fired, or is cancelled. Thread-safe. */
+/* Read and change when a timer fires next. They return 0 and false if it has fired or is cancelled. Thread-safe. */
 uint64_t timers_due_ns(struct runtime *rt, mesh_timer timer);
 bool timers_move(struct runtime *rt, mesh_timer timer, uint64_t due_ns);
 
 /* Returns the first time after now_ns that is a whole number of intervals after the timer's message m was due. */
 uint64_t timers_next_tick_ns(const struct message *m, uint64_t now_ns);
 
-/* Whether the message of a timer is from one that repeats. */
+/* Whether a timer's message m is a tick, that is, from a repeating timer. */
 bool timers_is_tick(const struct message *m);
 
-/* For the message of a timer; the first does nothing and the second is false unless that repeats. An ended timer sends
- * no more ticks, and is freed when it is due next. Thread-safe. */
+/* End the repeating timer that sent m, and test whether it has ended; for a single timer, no effect and false. An ended
+ * timer sends no more ticks, and is freed when it is due next. Thread-safe. */
 void timers_end_series(const struct message *m);
 bool timers_series_has_ended(const struct message *m);
 
