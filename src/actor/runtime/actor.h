@@ -36,17 +36,17 @@ struct shard_table;
 /* A registered module: a copy of the user's definition. */
 struct module {
     mesh_module ops;      /* owns its name */
-    mesh_module given;    /* ops without the wrappers that check guard bytes (guard.h) */
-    mesh_module declared; /* as it was registered: given without the wrappers for its fields (typed_state.h) */
-    struct build build;   /* of the object that has its handlers */
+    mesh_module given;    /* `ops` without the wrappers that check guard bytes (guard.h) */
+    mesh_module declared; /* as registered: `given` without the wrappers for typed fields (typed_state.h) */
+    struct build build;   /* identifies the binary that contains the module's handlers */
     uint32_t index;
     bool has_spare_state; /* it declares no state, and ops.state_size is LOSSES_SPARE_BYTES: hazards/losses.h */
-    uint8_t pointers;     /* those of its fields: base/term/fields/fields.h */
+    uint8_t pointers;     /* which kinds of pointers its state's fields contain: base/term/fields/fields.h */
     bool is_plain;        /* its state has no values to copy, and the node does not check its handlers */
-    /* Set by crash_limit_repeats. Relaxed: they publish no data, and a late reader only crashes once more. */
+    /* Set by crash_limit_repeats to skip a callback that keeps crashing. Relaxed: a late reader crashes once more. */
     atomic_bool skips_snapshot, skips_terminate;
-    atomic_bool has_checked_members;  /* hazards/unlisted.h. Relaxed likewise */
-    _Atomic uint64_t held_results;    /* of calls to it: result_hold. Relaxed: read when the node has stopped */
+    atomic_bool has_checked_members;  /* its state was checked for unlisted members (hazards/unlisted.h). Relaxed */
+    _Atomic uint64_t held_results;    /* unreleased results of calls to it (result_hold). Relaxed: read after a stop */
     struct module_versions *versions; /* on a reloadable node, where ops forwards to one of them: versions.h */
     struct schema_build *schemas;     /* NULL: it saves no data whose types are checked */
     struct module *next;
@@ -55,14 +55,14 @@ struct module {
 /* This node's state for one shard of a capability: the hold, and the list of its actors. */
 struct local_shard {
     struct spin lock;  /* guards all fields; nests inside a stripe lock */
-    _Atomic bool held; /* also read without the lock. This node holds the shard: processes may start, … */
-    bool guarded;      /* but each start needs a permit from routing.take: some may still run on the old holder */
+    _Atomic bool held; /* this node holds the shard, so processes may start. Also read without the lock */
+    bool guarded;      /* each start needs a permit from routing.take, since the old holder may still run the process */
     bool paused;       /* some processes have ACTOR_PAUSED */
     bool stalls;       /* some processes may have ACTOR_STALLED */
     uint32_t count;    /* live processes. Like `actors`, stored atomically for route_fetch */
     uint32_t capacity;
     struct actor **actors; /* unordered; actor->place is the index */
-    uint64_t epoch;        /* of the hold */
+    uint64_t epoch;        /* the epoch at which this node's hold began */
     uint64_t token;        /* the fencing token, if it was raised above the epoch: epochs.h */
 };
 
@@ -72,11 +72,11 @@ struct capability {
     char *name;
     uint32_t shards;
     bool supervised;                /* only supervisors start its processes: no passivation, snapshots or restarts */
-    _Atomic bool closing;           /* it finishes its work, and gets no more: closing.h */
-    _Atomic bool needs_search;      /* node/core/storage/durable_capabilities.h */
-    _Atomic uint32_t outdated_tick; /* of the last merge_outdate; relaxed, and ordered by the shard's lock */
-    _Atomic(struct shard_table *) table; /* NULL while it is retired: classes.h */
-    struct local_shard vacant;           /* stands for each shard then, and is never held */
+    _Atomic bool closing;           /* gets no new work, but finishes what it has: closing.h */
+    _Atomic bool needs_search;      /* a lookup in the store is pending: durable_capabilities.h */
+    _Atomic uint32_t outdated_tick; /* when merge_outdate last ran. Relaxed: the shard's lock orders it */
+    _Atomic(struct shard_table *) table; /* NULL while the capability is retired: classes.h */
+    struct local_shard vacant;           /* stands in for every shard while `table` is NULL; never held */
     struct class *classes;               /* under runtime->lock */
     _Atomic(struct capability *) next;
 };
@@ -94,47 +94,47 @@ struct class
     _Atomic uint32_t max_mailbox;     /* a reload may change this and the next field */
     _Atomic uint32_t idle_timeout_ms; /* or MESH_NEVER */
     bool reloadable;                  /* its actors point to their states: versions.h */
-    bool durable;                     /* calls to its processes wait for a store */
-    bool is_checked;                  /* the node checks its handlers */
+    bool durable;                     /* its processes are durable, so calls to them wait for a store */
+    bool is_checked;                  /* the node checks this class's handlers for hazards */
     bool absent;                      /* this node lacks the module or the capability: see absent.h */
     uint32_t known;                   /* runtime->known when it was found to be absent */
     const struct state_ops *state_ops;
     mesh_bytes module_name, capability_name; /* borrowed */
-    _Atomic(struct class *) next;            /* in its bucket */
+    _Atomic(struct class *) next;            /* in the same bucket of the runtime's table of classes */
     struct class *sibling;                   /* in capability->classes */
 };
 
-/* Selects a class's statistics, back-off and cached routes. Relaxed: it changes only while the class has no processes,
- * to or from CLASS_UNLISTED (classes.h). */
+/* Returns the index of a class's statistics, back-off and cached routes. Relaxed: it changes only while the class has
+ * no processes, to or from CLASS_UNLISTED (classes.h). */
 static inline uint32_t class_index_of(const struct class *class)
 {
     return atomic_load_explicit(&class->index, memory_order_relaxed);
 }
 
-/* How far an activation has started. It begins as NEW or RESTARTING, and only actor_set_phase changes that. */
+/* How far an activation has got in starting. It begins as NEW or RESTARTING; only actor_set_phase changes that. */
 enum actor_phase {
     PHASE_RUNNING,
-    PHASE_TENTATIVE,  /* a live client has started it without a saved state, and is not accepted yet: live/serve.c */
+    PHASE_TENTATIVE,  /* started by a live client that it has not accepted yet, without a saved state: live/serve.c */
     PHASE_DORMANT,    /* loaded for housekeeping; its module has not started: actor/durable/start.h */
     PHASE_NEW = 4,    /* neither loaded nor started */
-    PHASE_RESTARTING, /* likewise, after an earlier activation: the conditions for a start are checked again */
+    PHASE_RESTARTING, /* like NEW, but after an earlier activation: the conditions for a start are checked again */
 };
 
 enum actor_flags {
-    ACTOR_PHASE = 7,          /* the bits of the enum actor_phase, so that the fast path tests one word */
-    ACTOR_FRESH = PHASE_NEW,  /* the bit that only NEW and RESTARTING have */
-    ACTOR_ENDING = 8,         /* an untrapped exit signal is in the inbox: calls return MESH_ESTOPPING */
-    ACTOR_ENDED = 16,         /* monitors and links have been notified of its end */
-    ACTOR_PAUSED = 32,        /* requests go to routing.take first: shard_pause */
-    ACTOR_SLOW = 64,          /* no fast path: it is durable, reloadable, overloaded, or in a strict test */
-    ACTOR_SAVED = 128,        /* this activation has saved a snapshot */
-    ACTOR_EVICTING = 256,     /* chosen for eviction, and not counted against the limit: lru.h */
-    ACTOR_COMPARES = 512,     /* checks the store for a later state before its next message: state_ops.compare */
-    ACTOR_MEMBER = 1024,      /* a member of a group or topic (registered.h), so it is not passivated */
-    ACTOR_CLOSED = 2048,      /* a release is pending, so new requests wait outside: route_admit */
-    ACTOR_AWAITED = 4096,     /* a request waits outside: routing.reopened must be called */
-    ACTOR_STALLED = 8192,     /* waits for the lease, outside the run queues: lease.h */
-    ACTOR_SUPERSEDED = 16384, /* it runs no more handlers, and passes its requests on: lease.h, overdue.h */
+    ACTOR_PHASE = 7,         /* mask of the enum actor_phase, which is kept here so that the fast path tests one word */
+    ACTOR_FRESH = PHASE_NEW, /* the bit that only NEW and RESTARTING have */
+    ACTOR_ENDING = 8,        /* an untrapped exit signal is in the inbox: calls return MESH_ESTOPPING */
+    ACTOR_ENDED = 16,        /* monitors and links have been notified of its end */
+    ACTOR_PAUSED = 32,       /* requests go to routing.take first: shard_pause */
+    ACTOR_SLOW = 64,         /* no fast path: it is durable, reloadable, overloaded, or in a strict test */
+    ACTOR_SAVED = 128,       /* this activation has saved a snapshot */
+    ACTOR_EVICTING = 256,    /* chosen for eviction, and not counted against the limit: lru.h */
+    ACTOR_COMPARES = 512,    /* checks the store for a later state before its next message: state_ops.compare */
+    ACTOR_MEMBER = 1024,     /* a member of a group or topic (registered.h), so it is not passivated */
+    ACTOR_CLOSED = 2048,     /* a release is pending, so new requests wait outside: route_admit */
+    ACTOR_AWAITED = 4096,    /* a request waits outside: routing.reopened must be called */
+    ACTOR_STALLED = 8192,    /* waits for the lease, outside the run queues: lease.h */
+    ACTOR_SUPERSEDED = 16384, /* outdated: runs no more handlers, and forwards its requests: lease.h, overdue.h */
     ACTOR_TRAPS = 32768,      /* exit signals become infos */
     ACTOR_OVERDUE = ACTOR_ENDING | ACTOR_SUPERSEDED, /* a drain has interrupted it: overdue.h */
 };
@@ -142,7 +142,7 @@ enum actor_flags {
 enum actor_fact {
     ACTOR_HAS_CLIENTS = 1,    /* relations->audience exists */
     ACTOR_HAS_TRANSFERS = 2,  /* an attempt of a fetch is pending: fetch_hooks.h */
-    ACTOR_FAILED_POST = 4,    /* the attempt of a post has ended its last activation: posts_receive.c */
+    ACTOR_FAILED_POST = 4,    /* an attempt to handle a post ended the last activation: posts_receive.c */
     ACTOR_MAY_RELATE = 8,     /* a link, a monitor or a call by pid was queued; set by its sender: route_to_pid */
     ACTOR_HAS_STOPPED = 16,   /* its last activation has ended by mesh_stop or mesh_forget */
     ACTOR_HAS_DEFERRED = 32,  /* it has deferred replies; written under their lock: deferred_reply.h */
@@ -159,18 +159,18 @@ struct actor {
     struct class *class;
     /* Stale hints read `slot` and `inbox`, even in a free cell. */
     uint32_t slot;           /* index in the pid table; stored atomically */
-    _Atomic uint32_t serial; /* of this activation; the pid's number is serial << 32 | slot */
+    _Atomic uint32_t serial; /* numbers the activation; the pid's number is serial << 32 | slot */
     _Atomic(struct message *) inbox;
     struct message *pending;   /* taken from the inbox, oldest first; owner only */
     _Atomic uint32_t pushed;   /* counts the messages that enter the mailbox; written under the stripe lock */
-    _Atomic uint32_t taken;    /* … and those that leave it; written by the owner. See actor_queued */
+    _Atomic uint32_t taken;    /* counts the messages that leave the mailbox; written by the owner: actor_queued */
     uint32_t place;            /* index in the shard list; under the shard's lock */
     _Atomic uint32_t last_use; /* in ticks (TICK_SHIFT) */
     _Atomic uint32_t waiting;  /* where its handler is suspended (waiting_at in coroutine.h), or 0 */
     uint16_t id_len;
     _Atomic uint8_t facts;       /* enum actor_fact. Relaxed */
-    _Atomic uint8_t late_posts;  /* admitted to a long mailbox, less the posts that have left it: route.c. Relaxed */
-    struct relations *relations; /* usually NULL; owner only */
+    _Atomic uint8_t late_posts;  /* posts admitted to a long mailbox, minus posts dequeued: route.c. Relaxed */
+    struct relations *relations; /* links, monitors and the like; usually NULL. Owner only */
 };
 
 _Static_assert(sizeof(struct actor) == 72, "what an idle process takes: docs/reference/performance.md");
@@ -208,7 +208,7 @@ static ON_PATH bool actor_has_fact(const struct actor *a, enum actor_fact fact)
     return (atomic_load_explicit(&a->facts, memory_order_relaxed) & fact) != 0;
 }
 
-/* Owner only, unless the fact names another writer. */
+/* Sets or clears a fact. Owner only, unless the fact's comment names another writer. */
 static ON_PATH void actor_set_fact(struct actor *a, enum actor_fact fact, bool holds)
 {
     if (actor_has_fact(a, fact) == holds)
@@ -229,7 +229,7 @@ static inline bool actor_has_transfers(const struct actor *a)
     return actor_has_fact(a, ACTOR_HAS_TRANSFERS);
 }
 
-/* Sequentially consistent: pairs with deferred_reply_unlink, and see lru.h. */
+/* Whether the process owes deferred replies. Sequentially consistent: pairs with deferred_reply_unlink (see lru.h). */
 static inline bool actor_has_deferred(const struct actor *a)
 {
     return (atomic_load_explicit(&a->facts, memory_order_seq_cst) & ACTOR_HAS_DEFERRED) != 0;
@@ -246,7 +246,7 @@ static inline enum actor_phase actor_phase_of(const struct actor *a)
     return (enum actor_phase)(atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_PHASE);
 }
 
-/* Every other phase leads to RUNNING, and that to DORMANT or TENTATIVE. Owner only; others may change other flags. */
+/* RUNNING changes only to DORMANT or TENTATIVE, any other phase only to RUNNING. Owner only; other flags may race. */
 static inline void actor_set_phase(struct actor *a, enum actor_phase to)
 {
     const enum actor_phase from = actor_phase_of(a);
@@ -259,7 +259,7 @@ static inline bool actor_is_fresh(const struct actor *a)
     return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) != 0;
 }
 
-/* Whether its module has a state, or is making one. */
+/* Whether the module's state exists, or is being initialized. */
 static inline bool actor_has_started(const struct actor *a)
 {
     const enum actor_phase phase = actor_phase_of(a);
@@ -300,13 +300,13 @@ static ON_PATH uint32_t actor_queued(const struct actor *a)
     return atomic_load_explicit(&a->pushed, memory_order_relaxed) - taken;
 }
 
-/* Counts a message before the owner can see it. Under the stripe lock. */
+/* Counts a pushed message. Call it under the stripe lock, before the owner can see the message. */
 static ON_PATH void actor_count_pushed(struct actor *a)
 {
     atomic_store_explicit(&a->pushed, atomic_load_explicit(&a->pushed, memory_order_relaxed) + 1, memory_order_relaxed);
 }
 
-/* change: 1 for a message that leaves the mailbox, and -1 for one that the owner puts in. */
+/* Counts a message that leaves the mailbox (change is 1), or that the owner puts back into it (-1). */
 static ON_PATH void actor_count_taken(struct actor *a, int change)
 {
     const uint32_t taken = atomic_load_explicit(&a->taken, memory_order_relaxed);
@@ -321,7 +321,7 @@ static inline bool actor_acquire(struct actor *a)
                                                    memory_order_relaxed);
 }
 
-/* Spares a busy actor the compare-exchange. */
+/* Like actor_acquire, but reads first, to avoid the cost of a failing compare-exchange on a busy actor. */
 static ON_PATH bool actor_acquire_if_idle(struct actor *a)
 {
     return atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_IDLE && actor_acquire(a);
@@ -358,7 +358,7 @@ static inline struct message *actor_take(struct actor *a)
     return list;
 }
 
-/* Moves the inbox to the end of `pending`, which it walks. Owner only. */
+/* Moves the inbox to the end of `pending`, in time linear in the length of both. Owner only. */
 static inline void actor_take_all(struct actor *a)
 {
     struct message **end = &a->pending;
