@@ -35,8 +35,7 @@ static inline uint64_t capped_mix(uint64_t x)
     return x ^ x >> 31;
 }
 
-/* Returns the smallest r with r * r >= n, for n from 1 to 2^42. Integer arithmetic makes it identical on all
- * machines. */
+/* Returns the smallest r with r * r >= n, for n from 1 to 2^42. Integer arithmetic is the same on all machines. */
 static uint64_t capped_root_up(uint64_t n)
 {
     uint64_t below = 0;
@@ -59,8 +58,7 @@ uint64_t capped_score(uint64_t hash, uint32_t shard)
     return capped_mix(hash ^ capped_mix(shard));
 }
 
-/* Computes the logarithm bit by bit: squaring doubles it, so the next fractional bit is whether the square reaches
- * 2. */
+/* Computes the logarithm bit by bit. Squaring y doubles it, so the next bit is whether the square reaches 2. */
 uint64_t capped_length(uint64_t score)
 {
     const uint64_t two = (uint64_t)1 << 32;
@@ -123,7 +121,7 @@ static size_t capped_nearest(const struct capped_candidate *open, size_t count, 
     return best;
 }
 
-/* Fills open with all nodes, by descending weight and then by name, and returns their number. total: their weight. */
+/* Fills open with all nodes, by descending weight and then by name, and returns their number. total: sum of weights. */
 static size_t capped_open_all(const struct placement_input *p, uint32_t total, struct capped_candidate *open)
 {
     size_t count = 0;

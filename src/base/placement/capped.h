@@ -8,7 +8,7 @@
 
 #include <mesh/bytes.h>
 
-/* Returns h, the hash of a node's full name. Capabilities' names are hashed with it too. */
+/* Returns the hash of a node's full name, called h in the protocol. The names of capabilities are hashed alike. */
 uint64_t capped_hash(mesh_bytes name);
 
 /* Returns a node's score for a shard, uniform over 64 bits. */

@@ -17,7 +17,7 @@ struct ring {
     atomic_uint references;
     uint32_t shards;
     size_t count;
-    mesh_bytes *names; /* this and the following point into the ring's allocation */
+    mesh_bytes *names; /* this and the following pointers point into the ring's allocation */
     uint32_t *weights, *owned;
     uint16_t *owners;
     char *text;
