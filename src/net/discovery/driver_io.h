@@ -27,7 +27,7 @@ struct discovery {
     struct discovery_env env;
     struct source *source;
     uv_timer_t timer;
-    unsigned handles; /* not closed yet */
+    unsigned handles; /* the number of libuv handles that have not closed yet */
     bool stopping;
     void (*stopped)(void *context);
     void *stopped_context;
@@ -45,7 +45,7 @@ static inline void driver_hold(struct discovery *d)
     d->handles++;
 }
 
-/* May free d. */
+/* Counts a handle as closed. The last one frees d. */
 void driver_release(struct discovery *d);
 
 #endif

@@ -31,14 +31,14 @@ struct discovery_env {
 };
 
 struct discovery_status {
-    size_t source;        /* its index in the roster */
+    size_t source;        /* the source's index in the roster */
     const char *dns_name; /* NULL unless the strategy queries DNS */
     bool is_pending;      /* a query of the first round has not ended */
     bool is_doubtful;     /* the latest attempt of a query has proved nothing (verdict_is_doubtful) */
-    bool has_listed_own;  /* ever */
-    uint64_t empty_ms;    /* since when all queries have been answered without any name; 0: they have not */
+    bool has_listed_own;  /* the source has listed this node's own name at least once */
+    uint64_t empty_ms;    /* since when all queries have returned no name; 0: some query has not */
     uint64_t twin_ms;     /* when another machine last announced this node's name; 0: never */
-    char twin[16];        /* its IPv4 address */
+    char twin[16];        /* that machine's IPv4 address */
 };
 
 #endif

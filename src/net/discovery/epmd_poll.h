@@ -6,7 +6,7 @@
 #include "net/discovery/options.h"
 #include "net/discovery/source.h"
 
-/* Intervals for which a name stays listed while epmd does not answer. A reply without the name unlists it at once. */
+/* For how many intervals a name stays listed while epmd does not answer. A reply without the name unlists it. */
 #define EPMD_POLL_GRACE_INTERVALS 3u
 
 /* Creates a source for 1 to HOSTS_MAX valid hosts, which are copied and all due immediately. It lists NAME@HOST with

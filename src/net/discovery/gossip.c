@@ -15,7 +15,7 @@ struct gossip {
     struct source source;
     struct gossip_codec codec;
     uint64_t send_ms;                        /* when the next packet is due */
-    uint64_t bound_ms;                       /* of the delay after that one */
+    uint64_t bound_ms;                       /* the upper bound of the delay after that packet */
     uint8_t packet[GOSSIP_PACKET_MAX_BYTES]; /* the last one sent */
 };
 
@@ -69,7 +69,7 @@ bool gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms)
     return gossip_decode(&g->codec, packet, name) == GOSSIP_GOOD && source_list(s, mesh_str(name), listing, now_ms);
 }
 
-/* Peers do not dial a name that is linked, so a starting twin learns of the cluster from this node's prompt answer. */
+/* Answers promptly: peers do not dial a name that is linked, so only this tells a starting twin of the cluster. */
 void gossip_note_twin(struct source *s, const char *address, uint64_t now_ms)
 {
     struct gossip *g = (struct gossip *)s;

@@ -32,10 +32,10 @@ int gossip_create(struct roster *roster, const mesh_gossip_options *options, str
  * Returns whether it has this node's name, as its own packets do when they are looped back. */
 bool gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms);
 
-/* Such a packet has come from another machine, whose IPv4 address is given. */
+/* Records that a packet with this node's name has come from another machine, at this IPv4 address. */
 void gossip_note_twin(struct source *s, const char *address, uint64_t now_ms);
 
-/* The last packet could not be sent, so the next follows within ROSTER_RETRY_MS. */
+/* Records that the last packet could not be sent, so that the next follows within ROSTER_RETRY_MS. */
 void gossip_note_failure(struct source *s, uint64_t now_ms);
 
 #endif

@@ -23,7 +23,7 @@
 #include "net/discovery/driver_io.h"
 #include "net/discovery/gossip.h"
 
-enum { GOSSIP_IO_DRAIN_MAX = 256 }; /* about what the kernel buffers */
+enum { GOSSIP_IO_DRAIN_MAX = 256 }; /* about as many packets as the kernel buffers */
 
 struct gossip_io {
     struct discovery base;
@@ -181,7 +181,7 @@ static void gossip_io_perform(struct discovery *d, const struct source_action *a
     struct gossip_io *io = (struct gossip_io *)d;
     const struct sockaddr_in target = gossip_io_address_of(io->addresses.multicast_addr, io->addresses.port);
     const uv_buf_t buf = uv_buf_init((char *)(uintptr_t)action->packet.data, (unsigned)action->packet.len);
-    (void)gossip_io_renew_socket(io, NULL); /* if the network is away, the send fails too */
+    (void)gossip_io_renew_socket(io, NULL); /* if the network is down, the send fails too, and is logged */
     const int n = uv_udp_try_send(io->socket, &buf, 1, (const struct sockaddr *)&target);
     if (n < 0 && !io->failing && d->env.logger != NULL) /* log only the first failure in a row */
         log_write(d->env.logger, MESH_LOG_WARN, "cannot send gossip heartbeat",

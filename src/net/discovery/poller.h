@@ -11,8 +11,8 @@
 struct poller_query {
     uint64_t due_ms; /* ignored while in flight */
     bool in_flight;
-    bool has_ended;            /* at least once */
-    enum dial_verdict verdict; /* of the latest attempt; DIAL_NO_FAILURE: it was answered */
+    bool has_ended;            /* at least one attempt has ended */
+    enum dial_verdict verdict; /* how the latest attempt failed; DIAL_NO_FAILURE: it was answered */
     uint32_t misses;           /* consecutive attempts that have listed no name */
 };
 
@@ -24,8 +24,7 @@ struct poller {
     struct poller_query *queries; /* owned by the embedding source */
 };
 
-/* Like source_init, for `count` zeroed queries. It chooses the policy's delays. interval_ms may be 0, for the default.
- */
+/* Like source_init, for `count` zeroed queries. Sets the policy's retry delays. interval_ms: 0 for the default. */
 void poller_init(struct poller *p, const struct source_ops *ops, struct roster *roster, struct roster_policy policy,
                  uint32_t interval_ms, struct poller_query *queries, size_t count);
 

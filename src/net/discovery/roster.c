@@ -154,7 +154,7 @@ static void roster_forget_beyond(struct roster *r, bool is_parted, size_t max, u
         }
         if (count <= max)
             return;
-        if (!is_parted) /* parted nodes have nearly always stopped, so nothing is given up with them */
+        if (!is_parted) /* parted nodes have nearly always stopped, so forgetting one loses nothing */
             limit_reached(r->options.limits, LIMIT_DISCOVERED_NAMES);
         roster_remove(r, oldest);
     }
@@ -219,7 +219,7 @@ static void roster_dial(struct roster *r, struct roster_peer *peer, struct roste
     r->options.dial(r->options.context, peer->name, options);
 }
 
-/* Dials at most `max` of the trusted or the untrusted names that are due, and notes when the others are. */
+/* Dials at most `max` of the trusted or the untrusted names that are due, and lowers r->next_ms for the others. */
 static void roster_scan(struct roster *r, bool is_trusted, size_t max, uint64_t now_ms)
 {
     const size_t start = r->cursors[is_trusted];
@@ -230,7 +230,7 @@ static void roster_scan(struct roster *r, bool is_trusted, size_t max, uint64_t 
             continue;
         struct roster_source *s = peer->state == ROSTER_WAITING ? roster_choose_source(r, peer, now_ms) : NULL;
         if (peer->state == ROSTER_WAITING && (s == NULL || max == 0))
-            continue; /* input makes it due: a listing, or the end of another dial */
+            continue; /* no timer: a new listing or the end of another dial runs the scan again */
         if (s != NULL && max_u64(peer->due_ms, roster_allowed_ms(s, now_ms)) == now_ms) {
             roster_dial(r, peer, s, now_ms);
             r->cursors[is_trusted] = i + 1;
@@ -309,7 +309,7 @@ void roster_unlist(struct roster *r, size_t source, uint8_t group, uint64_t now_
 
 /* ---- input from the net and the cluster ---- */
 
-/* Remembers or parts one creation of a node, or does neither. */
+/* Records one creation of a node as remembered or as parted, or as neither, depending on how its link ended. */
 static void roster_set_memory(struct roster *r, struct roster_peer *peer, uint32_t creation, enum roster_end end,
                               uint64_t now_ms)
 {
@@ -362,7 +362,7 @@ static void roster_update_refusal(const struct roster *r, struct roster_peer *pe
 {
     struct roster_refusal *refusal = &peer->refusal;
     const enum dial_verdict verdict = peer->failure.verdict;
-    /* A node that has itself been refused must not keep a right one from starting. */
+    /* Ignore a refusal by a node that was itself refused: it must not keep a correct node from starting. */
     if (verdict == DIAL_REFUSED && (refusal->why != NULL || reason->standing != HANDSHAKE_OUTCAST)) {
         const bool overrules = refusal->overrules || (!peer->has_answered && reason->standing == HANDSHAKE_ESTABLISHED);
         *refusal = (struct roster_refusal){peer->failure.why, reason->standing,
@@ -375,8 +375,8 @@ static void roster_update_refusal(const struct roster *r, struct roster_peer *pe
     peer->has_answered |= verdict == DIAL_REFUSED || verdict == DIAL_DOWN || verdict == DIAL_NO_HOST;
 }
 
-/* A listed name is logged once a minute, and when it begins to refuse. A remembered one is logged once, unless the
- * node is down, which the end of its link has said already. */
+/* Whether to log a failure. A listed name is logged once a minute, and when it begins to refuse. A remembered one is
+ * logged once, unless the node is down, which the end of its link has reported already. */
 static bool roster_is_news(const struct roster *r, struct roster_peer *peer, enum dial_verdict verdict, uint64_t now_ms)
 {
     const bool is_listed = roster_listed_until(r, peer) > now_ms;

@@ -27,15 +27,15 @@
 #include "net/distribution/net.h"
 
 enum {
-    ROSTER_MAX = 4096,                   /* names; those of links and remembered nodes are added regardless */
-    ROSTER_SOURCES_MAX = 16,             /* of discovery */
+    ROSTER_MAX = 4096,                   /* the most names; linked and remembered ones are added regardless */
+    ROSTER_SOURCES_MAX = 16,             /* the most discovery sources */
     ROSTER_MEMORY = 0,                   /* the index under which remembered names are listed; sources follow it */
     ROSTER_REMEMBERED_MAX = 64,          /* names that are only remembered, and that no peer has; the newest stay */
     ROSTER_PARTED_MAX = 1024,            /* likewise, for parted nodes that no source lists */
     ROSTER_STRANGERS_MAX = 128,          /* concurrent dials of untrusted names */
     ROSTER_PER_SECOND = 32,              /* default of a source's dials per second */
     ROSTER_RETRY_MS = DEFAULT_REDIAL_MS, /* longest delay between the dials of a trusted name */
-    ROSTER_SLOW_RETRY_MS = 5000,         /* of an untrusted one, an alias of this node, and after ROSTER_RECENT_MS */
+    ROSTER_SLOW_RETRY_MS = 5000,         /* the same for an untrusted name, an alias of this node, or an old memory */
     ROSTER_RECENT_MS = 60000,
     ROSTER_REMEMBER_MS = 86400000,
     ROSTER_LOG_MS = 60000, /* interval at which the failures of a listed name are logged */
@@ -49,44 +49,44 @@ struct limits;
 struct roster_policy {
     bool is_configured;     /* all of its names are meant to be in this cluster, so they are trusted */
     uint32_t retry_ms;      /* longest delay between the dials of a trusted name; 0: ROSTER_RETRY_MS */
-    uint32_t per_second;    /* dials; 0: ROSTER_PER_SECOND */
+    uint32_t per_second;    /* the most dials per second; 0: ROSTER_PER_SECOND */
     uint32_t slow_retry_ms; /* like retry_ms, for an untrusted name; 0: ROSTER_SLOW_RETRY_MS */
 };
 
 struct roster_source {
     struct roster_policy policy;
     uint64_t window_ms; /* start of the current one-second rate window */
-    uint32_t dials;     /* in that window */
+    uint32_t dials;     /* dials started in that window */
 };
 
 enum roster_state { ROSTER_WAITING, ROSTER_DIALLING, ROSTER_LINKED };
 
 /* The dials that have failed since the node was last listed anew or linked. */
 struct roster_failure {
-    enum dial_verdict verdict; /* of the latest; DIAL_NO_FAILURE: there is none */
-    const char *why;           /* of the latest; a static text */
-    uint64_t since_ms;         /* when the first ended */
+    enum dial_verdict verdict; /* the latest failure; DIAL_NO_FAILURE: there is none */
+    const char *why;           /* its description, a static text */
+    uint64_t since_ms;         /* when the first of these dials ended */
 };
 
-/* It lasts until the node is linked, or has been down for roster_options.refusal_ms. */
+/* Another node's refusal of this one. It lasts until that node is linked, or is down for roster_options.refusal_ms. */
 struct roster_refusal {
     const char *why; /* a static text; NULL: the node does not refuse this one */
     enum handshake_standing standing;
-    bool is_twin;     /* the reason is that it is linked to another node of this one's name */
+    bool is_twin;     /* it refuses because it is linked to another node with this node's name */
     bool overrules;   /* its first answer was this refusal, as a member of an established cluster */
-    uint64_t down_ms; /* the first dial since then that found it down; 0: none */
+    uint64_t down_ms; /* when a dial first found it down after the refusal; 0: none has */
 };
 
-/* Others may read the fields. */
+/* One name in the roster. Code outside roster.c may read the fields. */
 struct roster_peer {
     char *name;
-    uint64_t until_ms[1 + ROSTER_SOURCES_MAX]; /* when each listing ends */
-    uint8_t group[1 + ROSTER_SOURCES_MAX];     /* of each listing, for roster_unlist */
+    uint64_t until_ms[1 + ROSTER_SOURCES_MAX]; /* by source: when its listing ends */
+    uint8_t group[1 + ROSTER_SOURCES_MAX];     /* by source: the listing's group, for roster_unlist */
     enum roster_state state;
     bool is_trusted, is_parted;
     bool has_answered;      /* a dial has shown whether the node is running */
-    uint8_t dials;          /* since the last link; saturates */
-    uint32_t creation;      /* that is remembered or parted */
+    uint8_t dials;          /* dials since the last link; saturates */
+    uint32_t creation;      /* the creation that is remembered or parted */
     uint64_t since_ms;      /* when it was last linked, remembered or parted */
     uint64_t introduced_ms; /* when a peer last had a link to it; 0: never */
     uint64_t dialled_ms, due_ms;
@@ -143,9 +143,9 @@ void roster_unlist(struct roster *r, size_t source, uint8_t group, uint64_t now_
 /* ---- input from the net and the cluster ---- */
 
 enum roster_end {
-    ROSTER_END_LOST,     /* of a link to a C node, by a failure */
-    ROSTER_END_INTENDED, /* by a stop, or on request */
-    ROSTER_END_OTHER,    /* of any other link: BEAM nodes and clients part on purpose, and do not say so */
+    ROSTER_END_LOST,     /* a link to a C node has failed */
+    ROSTER_END_INTENDED, /* the link was ended by a stop, or on request */
+    ROSTER_END_OTHER,    /* any other link has ended: BEAM nodes and clients part on purpose, and do not say so */
 };
 
 void roster_link_up(struct roster *r, const char *name, uint64_t now_ms);
@@ -155,7 +155,7 @@ void roster_link_down(struct roster *r, const char *name, uint32_t creation, enu
  * that lasts. */
 void roster_introduce(struct roster *r, const char *name, uint32_t creation, uint64_t now_ms);
 
-/* Records the failure of any dial. Returns whether it should be logged: it is not the roster's own dial, or is news. */
+/* Records the failure of any dial. Returns whether to log it: the dial is not the roster's, or the failure is new. */
 bool roster_dial_failed(struct roster *r, const char *name, const struct net_reason *reason, uint64_t now_ms);
 
 /* ---- output ---- */
@@ -168,8 +168,8 @@ static inline bool roster_is_listed_by(const struct roster_peer *peer, size_t so
     return peer->until_ms[source] > now_ms;
 }
 
-/* Whether a source of discovery lists the name, and it is neither linked nor an alias of this node. The second function
- * considers only the sources whose policy is_configured. */
+/* roster_is_absent: whether a discovery source lists the name, and it is neither linked nor an alias of this node.
+ * roster_is_expected: the same, but only for the sources whose policy is_configured. */
 bool roster_is_absent(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms);
 bool roster_is_expected(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms);
 

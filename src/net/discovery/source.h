@@ -10,7 +10,7 @@
 #include "net/discovery/env.h"
 #include "net/discovery/roster.h"
 
-/* The one kind of action that a source has. */
+/* An action for the I/O shell. Each source uses only one of the fields. */
 struct source_action {
     mesh_bytes packet; /* gossip: multicast or broadcast this; valid until the next call on the source */
     size_t host;       /* epmd_poll.h, dns.h: query the host or record type with this index, and pass the result back */
@@ -18,7 +18,7 @@ struct source_action {
 
 struct source;
 
-/* Each may be NULL. */
+/* The operations of a source. Each may be NULL. */
 struct source_ops {
     /* Returns the source's next due action, or false. */
     bool (*next)(struct source *s, uint64_t now_ms, struct source_action *out);
@@ -43,8 +43,7 @@ void source_init(struct source *s, const struct source_ops *ops, struct roster *
 /* Frees an initialized source, and does not touch the roster. Accepts NULL. */
 void source_destroy(struct source *s);
 
-/* Lists a valid node name, with the source's own index in place of listing.source. Returns whether it is this node's.
- */
+/* Lists a valid node name under this source; listing.source is ignored. Returns whether it is this node's name. */
 bool source_list(struct source *s, mesh_bytes name, struct roster_listing listing, uint64_t now_ms);
 
 /* Returns 64 random bits, for jitter and intervals (not for keys). */

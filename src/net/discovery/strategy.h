@@ -43,7 +43,7 @@ struct discovery_strategy {
  * Call exactly once per successful start. */
 void discovery_stop(struct discovery *d, void (*stopped)(void *context), void *context);
 
-/* Valid until discovery_stop. */
+/* Returns the strategy's status, which is valid until discovery_stop. */
 const struct discovery_status *discovery_status_of(const struct discovery *d);
 
 extern const struct discovery_strategy discovery_gossip, discovery_epmd, discovery_local_epmd, discovery_erlang_hosts,

@@ -28,7 +28,7 @@ static size_t dns_label(const char *text)
     return n;
 }
 
-/* Labels of 1 to 63 letters, digits, _ and -, with dots between them and perhaps one at the end. */
+/* Whether text is labels of 1 to 63 letters, digits, _ and -, with dots between them and perhaps one at the end. */
 static bool dns_is_domain(const char *text)
 {
     const char *at = text;

@@ -10,7 +10,7 @@
 /* Record types (RFC 1035, 3596, 2782). */
 enum dns_type { DNS_A = 1, DNS_AAAA = 28, DNS_SRV = 33 };
 
-#define DNS_TYPES_MAX 2u /* per source */
+#define DNS_TYPES_MAX 2u /* the most record types per source */
 #define DNS_NAME_MAX_BYTES 253u
 #define DNS_BASE_MAX_BYTES 63u /* for the part of a node name before the @ */
 

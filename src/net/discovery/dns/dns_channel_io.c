@@ -16,7 +16,7 @@ enum {
     DNS_CHANNEL_ABANDONED_MAX = 16,
 };
 
-static _Atomic unsigned dns_channel_abandoned; /* each has a thread; it orders no other data */
+static _Atomic unsigned dns_channel_abandoned; /* abandoned set-ups, each with a thread; orders no other data */
 
 struct dns_channel_setup {
     struct offload call;
@@ -80,7 +80,7 @@ static void dns_channel_discard(struct offload *call)
 {
     struct dns_channel_setup *s = container_of(call, struct dns_channel_setup, call);
     if (s->channel != NULL)
-        ares_destroy(s->channel); /* it has no socket, and so calls nothing back */
+        ares_destroy(s->channel); /* the channel has no socket, so this makes no callback */
     dns_channel_free(s);
     atomic_fetch_sub(&dns_channel_abandoned, 1);
 }

@@ -15,7 +15,7 @@ struct dns_channel_setup;
 struct dns_channel_setup *dns_channel_start(const struct dns_question *question, ares_sock_state_cb on_socket,
                                             void *context);
 
-/* Returns false if the set-up is still running. Otherwise frees it and sets *status, which is c-ares's. After
+/* Returns false if the set-up is still running. Otherwise frees it and sets *status, a c-ares status. After
  * ARES_SUCCESS it has also set *names, and *channel, which the caller destroys. Never waits. */
 bool dns_channel_take(struct dns_channel_setup *setup, int *status, ares_channel *channel,
                       struct dns_search_names *names);

@@ -31,7 +31,7 @@ struct dns_lookup {
     struct dns_query *query;
     bool finished; /* the following fields are set */
     bool truncated;
-    bool exists; /* the name, with records of any type */
+    bool exists; /* the name exists, with records of any type */
     const char *error;
     mesh_buf hosts;
 };
@@ -97,8 +97,8 @@ static void dns_query_close(struct dns_query *q)
     uv_close((uv_handle_t *)&q->timer, dns_query_on_timer_closed);
 }
 
-/* Whether the failure of a lookup is to be expected, after earlier names had no records: one of them exists, with the
- * other address family, or this one has no dot, which many resolvers refuse. */
+/* Whether a failed lookup is no error, given that earlier names had no records. That holds if one of them exists, with
+ * the other address family, or if the failed name has no dot, which many resolvers refuse. */
 static bool dns_query_is_excused(const struct dns_query *q, size_t failed)
 {
     for (size_t i = 0; i < failed; i++)

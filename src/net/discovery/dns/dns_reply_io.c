@@ -14,7 +14,7 @@ enum {
     FLAGS_AT = 2, /* offset in the header */
     FLAG_TRUNCATED = 2,
     FLAG_AUTHORITATIVE = 4,
-    FLAG_RECURSIVE = 0x80, /* in the next byte */
+    FLAG_RECURSIVE = 0x80, /* in the byte after FLAGS_AT */
     AUTHORITIES_AT = 8,
     HEADER_BYTES = 12,
 };
