@@ -204,7 +204,7 @@ uint64_t pending_count(const struct pending_calls *calls)
     return count;
 }
 
-/* Sums all parts only if this one exceeds its share. Requires t->lock. */
+/* Whether `max` calls are pending. Sums all parts only if t exceeds its share. Requires t->lock. */
 static ON_PATH bool pending_is_full(const struct pending_calls *calls, const struct pending_part *t, uint32_t max)
 {
     const uint64_t count = atomic_load_explicit(&t->count, memory_order_relaxed);
@@ -216,7 +216,7 @@ static OFF_PATH int pending_refuse(const struct pending_part *t)
     return limit_refuse(t->link->m->runtime->limits, LIMIT_PEER_CALLS, MESH_EBUSY);
 }
 
-/* Requires t->lock. */
+/* Returns the error with which a new call or cast is refused, or MESH_OK. May grow the table. Requires t->lock. */
 static ON_PATH int pending_check_room(const struct pending_calls *calls, struct pending_part *t, bool call,
                                       uint32_t max)
 {
@@ -276,7 +276,7 @@ ON_PATH void pending_release(const struct reservation *res)
     link_drop_share(res->link, (uint32_t)(res->part - res->calls->parts));
 }
 
-/* Relaxed: the value publishes no other data, and runner_wake_at notifies the runner. */
+/* Lowers calls->due_ns. Relaxed: the value publishes no other data, and runner_wake_at notifies the runner. */
 static void pending_lower_due(struct pending_calls *calls, uint64_t due_ns)
 {
     uint64_t before = atomic_load_explicit(&calls->due_ns, memory_order_relaxed);
@@ -285,7 +285,7 @@ static void pending_lower_due(struct pending_calls *calls, uint64_t due_ns)
         ;
 }
 
-/* *due_ns: as in pending_insert. Requires t->lock. */
+/* Lowers the part's bound to a new deadline, and then sets *due_ns as in pending_insert. Requires t->lock. */
 static ON_PATH void pending_track_deadline(struct pending_calls *calls, struct pending_part *t, uint64_t deadline_ns,
                                            uint64_t *due_ns)
 {
@@ -402,7 +402,7 @@ ON_PATH struct request *pending_take_replied(struct pending_calls *calls, uint64
 
 /* ---- all calls ---- */
 
-/* Requires t->lock. */
+/* Moves the expired calls of one part to `out`, and recomputes its bound. Requires t->lock. */
 static void pending_collect_part(struct pending_part *t, uint64_t now_ns, struct list *out)
 {
     uint64_t due_ns = UINT64_MAX;

@@ -37,7 +37,7 @@ enum {
     PENDING_INDEX_BITS = 16,
     PENDING_PART_BITS = 4,
     PENDING_SLOT_SHIFT = 54,
-    PENDING_CALLS_MAX = 1 << PENDING_INDEX_BITS, /* per part */
+    PENDING_CALLS_MAX = 1 << PENDING_INDEX_BITS, /* the most pending calls per part */
     PENDING_PARTS_MAX = 1 << PENDING_PART_BITS,
     PENDING_ID_MAX = 80,        /* longest id that fits into an entry */
     PENDING_SCAN_NS = 10000000, /* minimum interval between scans for expired calls */
@@ -63,7 +63,7 @@ struct pending_part {
     uint32_t free; /* head of the free list, or entry_count */
     uint64_t serial;
     uint64_t due_ns; /* lower bound of the deadlines, or UINT64_MAX */
-    uint64_t sent;   /* total requests */
+    uint64_t sent;   /* the total number of requests sent */
 };
 
 struct pending_calls {
@@ -72,7 +72,7 @@ struct pending_calls {
     _Atomic bool compact;              /* the latest link supports compact frames */
     _Atomic bool beam;                 /* the peer is a BEAM node, so casts get entries too */
     _Atomic uint64_t due_ns;           /* minimum over all parts */
-    _Atomic uint64_t received, served; /* totals of the peer's requests; written by the link's thread */
+    _Atomic uint64_t received, served; /* requests from the peer so far; written by the link's thread */
     struct pending_part parts[];
 };
 
@@ -104,7 +104,7 @@ static inline struct pending_calls *pending_tables_find(struct pending_tables *p
 struct pending_calls *pending_tables_next(struct pending_tables *pending, uint16_t *slot);
 
 struct pending_calls *pending_create(uint16_t slot, uint32_t workers);
-void pending_destroy(struct pending_calls *calls); /* must be closed; NULL is allowed */
+void pending_destroy(struct pending_calls *calls); /* the table must be closed; NULL is allowed */
 
 void pending_open(struct pending_calls *calls, struct node_link *link);
 

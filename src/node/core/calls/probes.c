@@ -39,7 +39,7 @@ static struct node_link *probes_find_link(struct membership *m, const struct cla
     return link;
 }
 
-/* Errors are ignored, since a lost probe is repeated. */
+/* Sends a probe to a peer. Errors are ignored, since a lost probe is repeated. */
 static void probes_transmit(struct node_link *to, const struct probe_message *message)
 {
     LOCAL_BUF(out);

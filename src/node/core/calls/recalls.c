@@ -36,7 +36,7 @@ struct recall_shard {
     struct recall_capability *capability;
     uint32_t shard;
     bool suspended; /* requests wait, for an open recall or a pause */
-    bool counted;   /* by request_count_waiting: suspended, or has overrides */
+    bool counted;   /* request_count_waiting counts it, since it is suspended or has overrides */
     uint8_t rounds; /* consecutive recalls that returned requests */
     uint32_t open_count;
     uint64_t open[CLUSTER_MEMBERS_MAX / 64]; /* a bit for each slot whose `recalled` is awaited */
@@ -48,7 +48,7 @@ struct recall_shard {
 
 struct recall_route {
     uint16_t peer;                /* last target of requests without an override; 0 if none is recallable */
-    struct recall_shard *changes; /* may be NULL */
+    struct recall_shard *changes; /* the shard's recalls and overrides, or NULL */
 };
 
 struct recall_capability {
@@ -56,7 +56,7 @@ struct recall_capability {
     struct recall_route *routes; /* by shard */
     uint32_t count;
     uint32_t changing; /* routes that have `changes` */
-    bool gone;         /* the last pruning found it in no node, and it has not been used since */
+    bool gone;         /* no node had it at the last pruning, and it has not been used since */
     mesh_bytes name;   /* owned copy */
 };
 
@@ -77,7 +77,7 @@ static struct recall_capability **recall_find_capability(struct membership *m, m
     return at;
 }
 
-/* Returns all zeros if no request was sent for the shard. */
+/* Returns a shard's route, which is all zeros if no request was sent for the shard. */
 static struct recall_route recall_route_of(struct membership *m, mesh_bytes capability, uint32_t shard)
 {
     struct recall_capability *cap = *recall_find_capability(m, capability);
@@ -297,7 +297,7 @@ static bool recall_is_supported(struct membership *m, uint16_t peer)
     return m->links[peer] != NULL && cluster_supports(m->cluster, peer, CLUSTER_RECALLS);
 }
 
-/* An override is valid while the process is on another node, and its peer still has the capability. */
+/* Routes by an override, or recalls it. It is valid while the process is remote and its peer has the capability. */
 static enum cluster_decision recall_route_override(struct membership *m, struct recall_shard *s, uint16_t to,
                                                    enum cluster_decision decision, uint16_t *peer)
 {
@@ -514,7 +514,7 @@ void recalls_collect(struct membership *m, struct link_event *recall)
         if (q->from != recall->link || !q->direct || !request_is_in(q, capability, recall->shard))
             continue;
         request_delist(m, q);
-        request_extend_cast(m, q, clock_now_ns()); /* its origin may not see the progress */
+        request_extend_cast(m, q, clock_now_ns()); /* the origin may not see the handover's progress */
         list_append(&recall->returned, &q->item.in);
         m->stats.moved += !q->cast;
     }

@@ -36,20 +36,20 @@ struct request;
 
 enum {
     RECALL_WAIT_MS = 3000,      /* timeout for `recalled`, after which the shard resumes; below CAST_WAIT_MS */
-    RECALL_BACKLOG_MS = 60000,  /* the longest wait behind large messages */
-    RECALL_LARGE_BYTES = 65536, /* a larger message goes in fragments */
+    RECALL_BACKLOG_MS = 60000,  /* the longest that a recall waits behind large messages */
+    RECALL_LARGE_BYTES = 65536, /* a larger message is sent in fragments */
     RECALL_IDLE_MS = 1000,
     RECALL_BUCKETS = 64,
 };
 
-/* Bounded by the cluster's shards, and by max_requests route overrides. */
+/* A node's recall state. Its size is bounded by the cluster's shards, and by max_requests route overrides. */
 struct recalls {
     struct recall_capability *capabilities[RECALL_BUCKETS]; /* hash table by name */
-    struct list shards;                                     /* of struct recall_shard */
-    uint32_t suspended;                                     /* number of shards */
+    struct list shards; /* the shards with a recent recall or override: struct recall_shard */
+    uint32_t suspended; /* the number of suspended shards */
     uint32_t overrides;
     uint64_t due_ns;   /* earliest work for recalls_run, or UINT64_MAX */
-    uint64_t prune_ns; /* when the entries of departed capabilities are looked for, or UINT64_MAX */
+    uint64_t prune_ns; /* when to free the entries of departed capabilities, or UINT64_MAX */
     bool leaving;      /* the node is stopping: only a changed route starts a recall */
     struct log_limit log_limit;
 };
@@ -60,13 +60,11 @@ void recalls_init(struct recalls *recalls);
 void recalls_close(struct membership *m);
 
 /* Adjusts the cluster's route (`decision` and *peer) for a local request: CLUSTER_WAIT while its shard is suspended, or
- * its override's peer. May start a recall. *cacheable is set if the result holds for all ids of the shard (routes.h).
- */
+ * its override's peer. May start a recall. *cacheable: the result holds for the whole shard (routes.h). */
 enum cluster_decision recalls_route(struct membership *m, const struct request *q, enum cluster_decision decision,
                                     uint16_t *peer, bool *cacheable);
 
-/* Recalls from the last peer of a shard that this node is about to hold, before local senders can reach its
- * processes. */
+/* Recalls from the last peer of a shard that this node is about to hold, before local senders can reach it. */
 void recalls_on_hold(struct membership *m, mesh_bytes capability, uint32_t shard);
 
 void recalls_on_redirect(struct node_link *link, const struct envelope *e);
@@ -79,11 +77,11 @@ bool recalls_take_back(struct node_link *link, struct request *q, mesh_bytes nod
 /* Ends the recalls and routes to a peer whose link is down. */
 void recalls_on_link_down(struct membership *m, uint16_t slot);
 
-/* Returns the end of a wait of wait_ms that counts from the last progress of large messages, or 0. A handover overtakes
- * the casts in a link's backlog, so its recall lasts until they have arrived and returned. */
+/* Returns when a wait of wait_ms ends if it counts from the last progress of large messages, or 0 if there were none. A
+ * handover overtakes the casts in a link's backlog, so its recall lasts until they have arrived and returned. */
 uint64_t recalls_backlog_deadline_ns(const struct membership *m, uint64_t since_ns, uint64_t wait_ms);
 
-/* Whether the requests of q's shard keep returning. Their own traffic must not keep them from expiring. */
+/* Whether recalls keep returning the requests of q's shard. That traffic must not extend their deadlines. */
 bool recalls_is_repeating(struct membership *m, const struct request *q);
 
 /* Expires recalls, pauses and overrides. Returns the number of recalls that timed out. */

@@ -35,7 +35,7 @@ static ON_PATH bool relay_is_stale(struct membership *m, uint64_t version)
     return __builtin_expect(routes_state(&m->routes) != version, 0);
 }
 
-/* A peer's features never change, so the membership's lock is taken only until one is confirmed. */
+/* Whether the peer has a feature. Features never change, so the membership's lock is taken only until it is seen. */
 static bool relay_supports(struct membership *m, struct node_link *link, enum cluster_feature feature)
 {
     if ((atomic_load_explicit(&link->features, memory_order_relaxed) & feature) != 0)
@@ -97,7 +97,7 @@ struct worker *relay_batch_worker(const struct message *message, struct worker *
     return message->waiter == WAITER_COROUTINE && message->home == w ? w : NULL;
 }
 
-/* MESH_OK takes ownership of q. After an error, nothing was sent. */
+/* Enters a call in the pending table, and sends it. MESH_OK takes ownership of q. After an error, nothing was sent. */
 static ON_PATH int relay_send_call(struct membership *m, struct request *q, const struct reservation *res,
                                    const struct encoded_message *encoded, struct worker *batch)
 {
@@ -162,7 +162,7 @@ static OFF_PATH int relay_send_as_term(struct membership *m, struct worker *w, c
         relay_cancel(&res);
         return is_stale ? MESH_EMOVED : MESH_ENOMEM;
     }
-    q->ordered = true; /* only such routes are cached */
+    q->ordered = true; /* only the routes of ordered requests are cached */
     rc = relay_forward(m, w, q, &res, false);
     if (rc != MESH_OK)
         request_free(q); /* the caller keeps the message */
@@ -239,7 +239,7 @@ ON_PATH int relay_send(struct membership *m, struct worker *w, const struct rout
     else if (!call)
         message_finish(m->runtime, w, r->message);
     if (!call && w != NULL)
-        w->turns++; /* the poll writes the casts; tasks would otherwise all run first, while the peer is idle */
+        w->turns++; /* hasten the poll, which writes the casts, or all tasks would run first while the peer idles */
     pending_release(&res);
     return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;
 }
@@ -251,7 +251,7 @@ static void relay_fill_envelope(struct membership *m, const struct request *q, s
     e->once = q->once;
     e->traceparent = q->traceparent;
     e->left_ms = relay_left_ms(q->deadline_ns, clock_now_ns());
-    if (q->cast && q->parked_ns != 0 && e->left_ms >= CAST_WAIT_MS) /* for request_waited_at_peer */
+    if (q->cast && q->parked_ns != 0 && e->left_ms >= CAST_WAIT_MS) /* so that request_waited_at_peer holds */
         e->left_ms = CAST_WAIT_MS - 1;
     e->hops = q->hops + 1U;
     e->capability = q->capability;
@@ -277,7 +277,7 @@ static int relay_write_request(struct membership *m, const struct request *q, co
     return envelope_write(&e, encoded);
 }
 
-/* The number of parked requests bounds these forced sends. */
+/* The send is forced past the backlog limit, which is safe because the number of parked requests is bounded. */
 int relay_return_cast(struct membership *m, const struct request *q, mesh_bytes node)
 {
     struct envelope e;
@@ -376,7 +376,7 @@ static ON_PATH void relay_end_local(struct membership *m, struct node_link *from
     ticket_end(m->runtime, w, message, relay_known_error(e->error), e->value, place != NULL ? e->pid.number : 0, place);
 }
 
-/* The peer did not handle the call, and names the node to try instead. */
+/* Handles `moved`: the peer did not handle the call, and names the node to try instead. */
 static OFF_PATH void relay_on_moved(struct node_link *from, struct worker *w, struct request *q,
                                     const struct envelope *e)
 {

@@ -32,7 +32,7 @@ struct worker;
 int relay_send(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
                struct pending_calls *calls, uint64_t version);
 
-/* A local cast that has waited here is forced: its sender has returned, and relay_check_room has admitted it. */
+/* Returns q's send rank. A local cast that has waited is forced: relay_check_room admitted it, and its sender left. */
 enum send_rank relay_rank(const struct request *q);
 
 /* Returns MESH_EBUSY if the link's backlog has no room for a request. Call it before queueing one that will be sent
@@ -73,7 +73,7 @@ static inline uint64_t relay_order(uint32_t hash)
     return UINT64_C(1) << 32 | hash;
 }
 
-/* Likewise for the messages of a shard's recall, so that large casts delay no other shard. */
+/* The send_options.order of a shard's recall messages, separate so that large casts delay no other shard. */
 static inline uint64_t relay_recall_order(uint32_t shard)
 {
     return UINT64_C(3) << 32 | shard;
@@ -82,8 +82,7 @@ static inline uint64_t relay_recall_order(uint32_t shard)
 /* The send_options.batch for a call sent by worker w: w if the caller is a handler on w, and otherwise NULL. */
 struct worker *relay_batch_worker(const struct message *message, struct worker *w);
 
-/* Completes and frees an unlisted call, whose caller is local or at a peer. The last four arguments are
- * ticket_end's. */
+/* Completes and frees an unlisted call, whose caller is local or at a peer. The last four arguments: ticket_end. */
 void relay_end(struct membership *m, struct worker *w, struct request *q, int error, mesh_term value, uint64_t number,
                struct block *place);
 

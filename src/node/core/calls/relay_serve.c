@@ -31,7 +31,7 @@ static void relay_send_with(struct membership *m, struct node_link *to, struct e
     if (atomic_load_explicit(&to->is_down, memory_order_relaxed)) /* `send` would fail too */
         return;
     if (envelope_write(e, &encoded) != MESH_OK) {
-        e->error = e->error != MESH_OK ? e->error : MESH_ENOREPLY; /* the call was handled */
+        e->error = e->error != MESH_OK ? e->error : MESH_ENOREPLY; /* not MESH_ENOMEM: the call was handled */
         e->value = (mesh_term){0};
         if (envelope_write(e, &encoded) != MESH_OK) {
             m->transport.ops->close(to->peer); /* so that the caller learns that the outcome is unknown */
@@ -97,7 +97,7 @@ void relay_send_sync(struct membership *m, struct node_link *to, uint64_t number
     relay_send_status(m, to, reply ? ENVELOPE_SYNCED : ENVELOPE_SYNC, number, MESH_OK);
 }
 
-/* Returns 0 if the capability is unknown. */
+/* Returns a capability's number of shards, or 0 if it is unknown. */
 static uint32_t relay_count_shards(struct membership *m, mesh_bytes capability)
 {
     struct cluster_view view;
@@ -107,7 +107,7 @@ static uint32_t relay_count_shards(struct membership *m, mesh_bytes capability)
     return known ? view.shards : 0;
 }
 
-/* A recall follows the requests of its shard, whose orders end in the hashes of their ids. */
+/* A recall is a fence behind its shard's requests, which the link finds by their orders (id hashes) and the modulus. */
 void relay_send_recall_op(struct node_link *to, enum envelope_op op, mesh_bytes capability, uint32_t shard,
                           uint64_t number)
 {
@@ -141,7 +141,7 @@ static OFF_PATH void relay_reply_as_term(struct node_link *to, uint64_t number, 
     relay_send_envelope(to->m, to, &e);
 }
 
-/* Returns false if the reply needs a term. */
+/* Sends a reply as a compact frame. Returns false if it needs a term instead. */
 static ON_PATH bool relay_reply_compact(struct node_link *to, uint64_t number, const mesh_result *result)
 {
     struct membership *m = to->m;
@@ -165,7 +165,7 @@ static PATH_ENTRY void relay_on_reply(void *context, const uint64_t tags[2], int
     link_drop(to);
 }
 
-/* Also frees the call's share of the peer's limit on durable calls. */
+/* Like relay_on_reply, and also frees the call's share of the peer's limit on durable calls. */
 static void relay_on_durable_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
     struct node_link *to = context;
@@ -176,10 +176,10 @@ static void relay_on_durable_reply(void *context, const uint64_t tags[2], int er
 /* A request's reply address. */
 struct relay_sender {
     struct node_link *from;
-    uint64_t number; /* number is 0 for a cast */
+    uint64_t number; /* the peer's call number; 0 for a cast */
 };
 
-/* Completes s with the reply callback, then delivers it. */
+/* Adds the reply callback to the request s, and delivers it. */
 static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, struct incoming_request *s,
                                        const struct relay_sender *sender)
 {

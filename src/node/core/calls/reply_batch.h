@@ -25,7 +25,7 @@ struct reply_batch {
     uint8_t *out;             /* the buffer being delivered */
     _Atomic bool delivering;  /* a thread is delivering, and owns `out`; set under the lock */
     bool posted;              /* the deferred callback is in flight */
-    uint32_t worker;          /* its index */
+    uint32_t worker;          /* the index of the worker that receives the batch */
     struct deferred deferred; /* makes the worker deliver the batch */
 };
 

@@ -19,7 +19,7 @@
 #include "node/core/node.h"
 #include "node/core/services/rights.h"
 
-/* A retry routes all parked requests of a shard again, so its pause grows by this much with each waiting request. */
+/* A retry reroutes all parked requests of a shard, so the pause before it grows by this much per waiting request. */
 #define REQUEST_RETRY_NS UINT64_C(2000)
 
 /* ---- deciding; with the lock ---- */
@@ -48,7 +48,7 @@ static struct cluster_request request_build_query(struct request *q, bool recall
     return r;
 }
 
-/* Also sets q->shard, q->ordered and the shard count *shards. */
+/* Asks the cluster where q belongs. Also sets q->shard, q->ordered and the shard count *shards. */
 static enum cluster_decision request_query_cluster(struct membership *m, struct request *q, uint32_t *shards,
                                                    uint16_t *peer, int *error)
 {
@@ -67,7 +67,7 @@ static enum cluster_decision request_query_cluster(struct membership *m, struct 
     return where;
 }
 
-/* Has a mailbox reopened, if possible, when the requests that wait for it approach a limit. */
+/* Asks a process to reopen its closed mailbox, if the requests that wait for it approach a limit. */
 static void request_relieve(struct membership *m, const struct request *q, uint32_t places)
 {
     struct action_names names;
@@ -280,8 +280,8 @@ static bool request_awaits_room(const struct request *q, int error)
     return q->cast && request_has_waited(q) && (error == MESH_EBUSY || (error == MESH_ELIMIT && !is_late));
 }
 
-/* Keeps a request that its process rejected ahead of later ones. It is parked until the shard changes or the mailbox
- * reopens; if that has just happened, it is routed next. No event reports room below a limit, so its timer retries. */
+/* Parks a request that its process refused, ahead of later ones, until the shard changes or the mailbox reopens. If
+ * that has just happened, it is routed next. retries: a limit refused it; no event reports room, so a timer retries. */
 static int request_keep_place(struct membership *m, struct request *q, const struct request_decision *d, bool retries)
 {
     int rc = MESH_OK;
@@ -294,7 +294,7 @@ static int request_keep_place(struct membership *m, struct request *q, const str
         if (retries) {
             wheel_add(&m->requests.deadlines, &q->timer,
                       clock_now_ns() + NS_PER_MS + m->requests.count * REQUEST_RETRY_NS);
-            runner_wake(m); /* which sets its tick */
+            runner_wake(m); /* so that it reschedules its timer */
         }
         if (d->reopenings != m->requests.reopenings)
             request_wake(m, q->capability, q->shard);

@@ -35,7 +35,7 @@ struct request_decision {
     enum decision_kind kind;
     int error;
     bool follow;         /* DECISION_SEND: the peer has released the shard, but still has the process */
-    bool by_runner;      /* later requests for the id may be in the queue */
+    bool by_runner;      /* the runner decided, so later requests for the id may be in its queue */
     uint64_t reopenings; /* DECISION_SERVE: requests->reopenings at the time of the decision */
     union {
         uint64_t permit; /* as in struct route */

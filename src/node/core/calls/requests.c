@@ -51,7 +51,7 @@ void request_free(struct request *q)
     free(q);
 }
 
-/* q must be zeroed, with space for the id. */
+/* Fills q from a local message. q must be zeroed, with space for the id. */
 static struct request *request_fill(struct request *q, const struct route *r, uint32_t hash)
 {
     struct message *message = r->message;
@@ -123,7 +123,7 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
     q->hops = (uint8_t)e->hops;
     q->followed = e->followed;
     q->direct = e->hops == 1 && e->way == ENVELOPE_DEFAULT;
-    q->woken = e->way == ENVELOPE_RETURNED; /* after an expired recall it may go on, even back to the peer */
+    q->woken = e->way == ENVELOPE_RETURNED; /* if its recall has expired, it may be routed on, even back to the peer */
     q->deadline_ns = request_deadline_ns(e, clock_now_ns());
     q->parked_ns = request_waited_at_peer(e) ? clock_now_ns() : 0;
     q->capability = request_in_copy(e->capability, bytes, copy);
@@ -231,7 +231,7 @@ void request_on_reopened(void *context, const struct class *class, uint32_t shar
 
 uint32_t request_find_shard(struct membership *m, struct request *q)
 {
-    struct cluster_view sight; /* not the ring, which a node without the custom strategy lacks */
+    struct cluster_view sight; /* not the ring, which a node lacks if it has no custom strategy */
     const bool known = cluster_get_view(m->cluster, q->capability, &sight);
     uint32_t shards = known ? sight.shards : 1;
     if (!known && q->message != NULL && q->class->capability->shards != 0)
@@ -394,7 +394,7 @@ void request_collect_expired(struct membership *m, uint64_t now_ns, struct list 
     wheel_advance(&m->requests.deadlines, now_ns);
     for (struct timer *t; (t = wheel_pop(&m->requests.deadlines)) != NULL;) {
         struct request *q = container_of(t, struct request, timer);
-        if (q->deadline_ns == 0) /* a retry; waking gives the cast a deadline */
+        if (q->deadline_ns == 0) /* a retry timer; waking gives the cast a deadline */
             request_wake(m, q->capability, q->shard);
         request_extend_cast(m, q, now_ns);
         const uint64_t since_ns = q->parked_ns != 0 ? q->parked_ns : now_ns;

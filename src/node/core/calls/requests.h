@@ -34,7 +34,7 @@ struct route;
 struct worker;
 
 enum {
-    REQUESTS_MAX = 65536, /* waiting here, and pending per peer; MESH_EBUSY beyond that */
+    REQUESTS_MAX = 65536, /* the most that wait here, and that are pending per peer; MESH_EBUSY beyond that */
     REQUEST_BUCKETS = 1024,
     REQUEST_CELLS = 4096,
     CAST_WAIT_MS = 5000, /* how long a cast waits for a node to accept it */
@@ -59,19 +59,19 @@ struct request {
     mesh_term payload, init_arg;
     const mesh_trace *traceparent; /* may be NULL */
     uint64_t deadline_ns;          /* 0 for none */
-    uint64_t parked_ns;            /* when first parked here, or when a cast came that had waited elsewhere; or 0 */
+    uint64_t parked_ns;            /* when it was first parked here, or arrived as a cast that had waited; or 0 */
     uint64_t number;               /* in the pending-call table */
     uint32_t hash;                 /* phash2 of the id */
     uint32_t shard;
     uint16_t hint; /* peer to try, named by another node or to be named to the origin; or 0 */
     uint8_t hops;
-    uint8_t tries; /* see request_requeue */
+    uint8_t tries; /* consecutive reroutes: see request_requeue */
     bool cast;
     uint8_t once;            /* enum message_once; calls only */
     bool followed;           /* as in struct cluster_request */
     bool woken;              /* was parked, so it gets one more hop */
     bool accepted;           /* has waited here, so a local cast's sender cannot get an error any more */
-    bool found_full_mailbox; /* without having waited for it */
+    bool found_full_mailbox; /* a full mailbox refused it, and it had not waited for room */
 
     /* Ordering (recalls.h). */
     bool direct;         /* came straight from its origin, which may recall it */
@@ -79,7 +79,7 @@ struct request {
     bool relayed;        /* local, and the next node is to forward it */
     bool ordered;        /* while it is parked, later requests for its id from the same node wait */
     bool behind_release; /* parked until a process with a closed mailbox ends or reopens it, or a limit has room */
-    bool counted;        /* by request_count_waiting */
+    bool counted;        /* request_count_waiting has counted it */
 
     /* For an actor on a BEAM node (beam_state.h). */
     uint8_t stage;            /* enum beam_stage */
@@ -104,13 +104,13 @@ struct requests {
     uint64_t reopenings; /* calls of request_on_reopened */
 
     /* Counts, by id hash or by shard, the requests that the lock-free paths must not overtake. A collision only sends a
-     * request down the slow path. elsewhere.waiting is the sum. */
+     * request down the slow path. runtime->routing.waiting is the sum. */
     _Atomic uint32_t waiting[REQUEST_CELLS];
 };
 
 void requests_init(struct requests *requests);
 
-/* Whether a request has waited, so that it may go on waiting for room. A peer's has not if it was only queued. */
+/* Whether a request has waited, and so may go on waiting for room. Being queued counts only for a local request. */
 static inline bool request_has_waited(const struct request *q)
 {
     return q->parked_ns != 0 || (q->accepted && q->from == NULL);
@@ -139,7 +139,7 @@ uint64_t request_deadline_ns(const struct envelope *e, uint64_t now_ns);
 /* Frees an owned request without notifying its caller. It must not be an accepted cast. */
 void request_free(struct request *q);
 
-/* Frees an owned cast that was sent on or discarded, with its message. */
+/* Frees an owned cast that was forwarded or discarded, with its message. */
 void request_finish_cast(struct membership *m, struct worker *w, struct request *q);
 
 /* Fails and frees an owned request. w is the entered worker, or NULL. */
@@ -161,12 +161,12 @@ bool request_has_remote_caller(const struct request *q);
 /* Like request_has_remote_caller, for a local message. */
 bool request_is_remote_call(const struct message *call);
 
-/* Increments or decrements the counter of a hash or shard in requests->waiting. The lock is optional. */
+/* Change and read the counter of a hash or shard in requests->waiting. The lock is optional. */
 void request_count_waiting(struct membership *m, uint32_t key, bool waits);
 
 uint32_t request_count_ahead(struct membership *m, uint32_t key);
 
-/* The `has_waiting` and `reopened` hooks of runtime->elsewhere. */
+/* The `has_waiting` and `reopened` hooks of runtime->routing. */
 bool request_has_waiting(void *context, const struct class *class, mesh_bytes id);
 void request_on_reopened(void *context, const struct class *class, uint32_t shard);
 
@@ -189,7 +189,7 @@ void request_make_local(struct request *q);
  * queue counts only once the node refuses new requests, since it may never be empty before. */
 uint64_t request_count_unsettled(struct membership *m);
 
-/* Queue or park an owned request, and take ownership back. */
+/* request_enlist queues or parks an owned request, and request_delist takes ownership back. */
 void request_enlist(struct membership *m, struct request *q, enum request_state state);
 void request_delist(struct membership *m, struct request *q);
 
@@ -204,7 +204,7 @@ void request_wake(struct membership *m, mesh_bytes capability, uint32_t shard);
  * behind states, which take any time on a slow link. */
 uint32_t request_extension_ms(const struct membership *m, uint32_t wait_ms);
 
-/* Applies that to the deadline of a cast whose timer is not running. Has no effect on a call. */
+/* Extends a cast's deadline by request_extension_ms. Its timer must not be running. Has no effect on a call. */
 void request_extend_cast(const struct membership *m, struct request *q, uint64_t now_ns);
 
 /* Moves all expired requests, wherever they wait, to `out`. */
