@@ -16,7 +16,7 @@ struct alarm {
 
 void alarm_init(struct alarm *alarm, void (*ring)(struct worker *w, struct alarm *alarm));
 
-/* Makes the alarm ring by at_ns, of clock_now_ns. UINT64_MAX does nothing. Takes no lock. */
+/* Makes the alarm ring no later than at_ns, a time of clock_now_ns. UINT64_MAX does nothing. Takes no lock. */
 void alarm_set(struct runtime *rt, struct alarm *alarm, uint64_t at_ns);
 
 #endif

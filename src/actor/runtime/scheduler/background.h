@@ -13,10 +13,10 @@ struct background;
 
 struct background_type {
     const char *name;
-    /* Serves all earlier requests. It may request the next run. */
+    /* Does the work of all earlier requests. It may request the next run. */
     int (*run)(struct background *job);
     struct retry_policy retry; /* after an error; zeroed: only the next request repeats the run */
-    bool serves_stop;          /* it still runs while the node's processes end */
+    bool serves_stop;          /* the job still runs while the node's processes end */
 };
 
 struct background {
@@ -26,17 +26,17 @@ struct background {
     struct alarm alarm;
     struct helper_job helper;
     /* Under the lock of struct backgrounds. The atomics may be read without it. */
-    bool is_running, is_stopped;         /* a run that waits for a thread counts */
-    uint32_t failures;                   /* in a row */
-    uint64_t wanted_ns;                  /* of the next run; UINT64_MAX: none */
-    uint64_t requested, begun, served;   /* requests for 0: all, before the last run, before the last good one */
-    _Atomic uint64_t began_ns, ended_ns; /* of the last run; 0: none */
-    _Atomic uint64_t behind_ns; /* the start of the first run since one succeeded; UINT64_MAX: there was none */
+    bool is_running, is_stopped;         /* is_running includes a run that waits for a thread */
+    uint32_t failures;                   /* consecutive failed runs */
+    uint64_t wanted_ns;                  /* when the next run is due; UINT64_MAX: none is */
+    uint64_t requested, begun, served;   /* immediate requests: all, and before the last run and success */
+    _Atomic uint64_t began_ns, ended_ns; /* the times of the last run; 0: none */
+    _Atomic uint64_t behind_ns;          /* when the first run since the last success began; UINT64_MAX: none has */
 };
 
 /* The jobs of a runtime. */
 struct backgrounds {
-    pthread_mutex_t lock; /* a leaf */
+    pthread_mutex_t lock; /* a leaf lock */
     pthread_cond_t changed;
     struct background *_Atomic first; /* grows at its head */
 };
@@ -44,7 +44,7 @@ struct backgrounds {
 /* Registers a job, which must stay valid until runtime_fini has returned. */
 void background_init(struct background *job, struct runtime *rt, const struct background_type *type);
 
-/* Requests a run at at_ns, of clock_now_ns; 0: now. Of several requests only the earliest counts. Does not block. */
+/* Requests a run at at_ns, a time of clock_now_ns; 0: now. Of several requests, the earliest counts. Never blocks. */
 void background_request(struct background *job, uint64_t at_ns);
 
 /* For a job that renews a cached result when a caller reads it. Requests a run and returns true, unless one is in
@@ -52,7 +52,7 @@ void background_request(struct background *job, uint64_t at_ns);
 enum { BACKGROUND_REST_MS = 2000, BACKGROUND_REST_FACTOR = 20 };
 bool background_refresh(struct background *job, uint32_t max_rest_ms);
 
-/* Waits until the earlier requests for 0 are served. False: until_ns has passed, or no further run is planned. */
+/* Waits until all earlier requests for an immediate run are served. False: until_ns passed, or no run is planned. */
 bool background_await(struct background *job, uint64_t until_ns);
 
 /* Refuses further runs, and waits for the current one. runtime_end_threads stops all jobs. */

@@ -108,7 +108,7 @@ ON_PATH struct coroutine *coroutine_get(struct worker *w)
     return c;
 }
 
-/* A supervised `init` may, because each refusal would count as a restart, and a few would end the tree. */
+/* Service tasks may. So may a supervised `init`: each refusal would count as a restart, and a few end the tree. */
 static bool coroutine_may_use_reserve(const struct coroutine *c)
 {
     return c->helper == HELPER_SERVICE ||
@@ -125,7 +125,7 @@ static OFF_PATH bool coroutine_reserve_new(struct worker *w)
     return true;
 }
 
-/* The live coroutines include cached ones, so the suspended ones are counted too. Any thread. */
+/* Whether an overrunning handler could wait. Live coroutines include cached ones, so this counts suspended ones. */
 static OFF_PATH bool coroutine_may_wait(const struct coroutine *c)
 {
     const struct runtime *rt = c->self.runtime;
@@ -203,7 +203,7 @@ ON_PATH struct coroutine *coroutine_take_ready(struct worker *w)
     w->ready = c->next;
     if (w->ready == NULL)
         w->ready_tail = &w->ready;
-    else if (c->queued) /* it was queued behind others, so the next one is cold too */
+    else if (c->queued) /* it waited behind others, so the next one is probably cold too */
         coroutine_prefetch(w->ready);
     return c;
 }
@@ -267,7 +267,7 @@ static void coroutine_main(void *arg, void *data)
 
 /* ---- Waiting ---- */
 
-/* There is one writer, so no atomic addition is needed. by: 1, or UINT32_MAX for -1. */
+/* Adds `by` (1, or UINT32_MAX for -1) to w->suspended. There is one writer, so no atomic addition is needed. */
 static void coroutine_count_suspended(struct worker *w, uint32_t by)
 {
     uint32_t now = atomic_load_explicit(&w->suspended, memory_order_relaxed);
@@ -503,7 +503,7 @@ static void coroutine_interrupt_delivered(struct worker *w, struct deferred *p)
     struct message *m = message_of_item(p);
     coroutine_arm_waits(w);
     struct coroutine *c = m->coroutine;
-    /* Another worker may have reused it. Relaxed: only w itself changes that field to or from w. */
+    /* Another worker may have reused the coroutine. Relaxed: only w itself changes c->worker to or from w. */
     struct actor *a = __atomic_load_n(&c->worker, __ATOMIC_RELAXED) == w && c->armed ? c->self.actor : NULL;
     /* Check again: the coroutine may be in another wait by now, or the process may trap exits. */
     if (a != NULL && actor_number(a) == m->pid &&

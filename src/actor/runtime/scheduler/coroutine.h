@@ -38,21 +38,21 @@ enum { COROUTINES_RESERVED = 1024 };
 /* The access to the state that the handlers of one message have declared. */
 enum state_access {
     ACCESS_NONE,       /* no handler has begun */
-    ACCESS_UNDECLARED, /* the latest has not called mesh_read_only, but all earlier ones have */
-    ACCESS_READS,      /* all have called it */
+    ACCESS_UNDECLARED, /* all handlers but the latest have called mesh_read_only */
+    ACCESS_READS,      /* all handlers have called mesh_read_only */
     ACCESS_WRITES,     /* the step needs a snapshot, whatever its handlers declare from now on */
 };
 
 /* The actions of the callbacks of one message, for diagnosis.h and the checks of hazards. */
 enum process_note {
-    NOTED_METHOD = 1,  /* the diagnosis has a method, … */
-    NOTED_CAUSE = 2,   /* the error of a function, … */
-    NOTED_FAILURE = 4, /* and a callback has failed with that error */
+    NOTED_METHOD = 1,  /* the diagnosis names a method */
+    NOTED_CAUSE = 2,   /* the diagnosis has the error of a library function */
+    NOTED_FAILURE = 4, /* a callback has failed with that error */
     NOTED_REFUSAL = 8, /* a handler has refused its message */
-    NOTED_CRASH = 16,  /* it has called mesh_crash */
-    NOTED_FETCH = 32,  /* it has started a fetch */
-    NOTED_TIMER = 64,  /* it has set a long timer, which no restore renews */
-    NOTED_CAST = 128,  /* it has cast to a durable process */
+    NOTED_CRASH = 16,  /* a handler has called mesh_crash */
+    NOTED_FETCH = 32,  /* a handler has started a fetch */
+    NOTED_TIMER = 64,  /* a handler has set a long timer, which no restore renews */
+    NOTED_CAST = 128,  /* a handler has cast to a durable process */
 };
 
 enum { DIAGNOSIS_METHOD_BYTES = 51 };
@@ -65,25 +65,25 @@ struct diagnosis {
     char method[DIAGNOSIS_METHOD_BYTES], why[192];
 };
 
-/* The requests of one message's callbacks. None outlasts that message. */
+/* What the callbacks of one message have requested. No request outlasts that message. */
 struct process_requests {
     bool stop, checkpoint, forget;
     uint8_t access;  /* enum state_access */
     uint8_t notes;   /* enum process_note */
-    bool roll_back;  /* the reason is {:refused, Reason} */
-    uint16_t status; /* of that refusal, or 0 */
+    bool roll_back;  /* mesh_roll_back was called; the reason is {:refused, Reason} */
+    uint16_t status; /* the HTTP status of that refusal, or 0 */
 };
 
 /* The callback that a process is running: callback.h. */
 enum callback {
-    IN_RUNTIME,           /* none */
-    IN_HANDLER,           /* also conflict */
+    IN_RUNTIME,           /* no callback is running */
+    IN_HANDLER,           /* a handler, or conflict */
     IN_START,             /* init, or restore at a start */
     IN_REPLACING_RESTORE, /* see process_replace_state */
     IN_SNAPSHOT,
     IN_TERMINATE,
-    IN_UNSAVED_TERMINATE,  /* of a durable state that may differ from the saved one */
-    IN_REPLACED_TERMINATE, /* of a reload or an undone step; the process belongs to the next state */
+    IN_UNSAVED_TERMINATE,  /* terminate of a durable state that may differ from the saved one */
+    IN_REPLACED_TERMINATE, /* terminate in a reload or an undo; the process belongs to the next state */
     CALLBACK_COUNT,
 };
 
@@ -116,16 +116,16 @@ struct coroutine {
     struct coroutine *next; /* in the worker's cache or ready list */
     struct worker *worker;
     struct message *current; /* the message being handled, or NULL */
-    uint64_t deadline_ns;    /* of current, and of the calls that its handler makes. 0: none */
-    struct message *results; /* that the handler has not released: result.h */
-    struct scratch *scratch; /* of the handler, or NULL: typed/scratch.h */
+    uint64_t deadline_ns;    /* the deadline of `current`, which its handler's calls inherit. 0: none */
+    struct message *results; /* results that the handler has not released: result.h */
+    struct scratch *scratch; /* the handler's scratch memory, or NULL: typed/scratch.h */
     struct step *step;       /* the running durable step, or NULL */
     uint32_t index;
-    int outcome; /* of the wait: MESH_OK, MESH_ETIMEOUT, MESH_ESTOPPING, or why the call was refused */
+    int outcome; /* how the wait ended: MESH_OK, MESH_ETIMEOUT, MESH_ESTOPPING, or why the call was refused */
 
     /* Valid while suspended. */
-    struct message *call;         /* WAIT_CALL: the call, … */
-    const struct route *on_route; /* … and its route, on the coroutine's stack */
+    struct message *call;         /* WAIT_CALL: the call's message */
+    const struct route *on_route; /* WAIT_CALL: its route, on the coroutine's stack */
     struct route *route;          /* on_route until the call is sent, then NULL */
     uint64_t since_ns;            /* for a call, this and the next field are valid only once armed */
     uint64_t wait_deadline_ns;    /* 0: none */
@@ -151,14 +151,14 @@ struct coroutine {
     struct mesh_task *on_task;               /* WAIT_TASK: the awaited task */
     struct stack *stack;
     const struct process_ending *ending;    /* while the process ends, else NULL */
-    struct reload_speculation *speculation; /* of a restore (reload.h) or an undoable durable step; else NULL */
-    struct state_pin *pin;                  /* of the running task or completion, or NULL */
+    struct reload_speculation *speculation; /* set in a restore (reload.h) or an undoable durable step; or NULL */
+    struct state_pin *pin;                  /* the pin of the running task or completion, or NULL */
     struct deadline deadline;
     struct deferred back;         /* returns an overrunning coroutine to its worker */
-    _Atomic uint64_t call_number; /* of its wait for a call or task, or 0. Read by any thread, to find cycles */
+    _Atomic uint64_t call_number; /* numbers its wait for a call or task, or 0. Any thread reads it, to find cycles */
 
     /* See tracing.h. */
-    struct span *span; /* being recorded, on the coroutine's stack; or NULL */
+    struct span *span; /* the span being recorded, on the coroutine's stack; or NULL */
     mesh_trace trace;
 
     struct diagnosis diagnosis;
@@ -176,7 +176,7 @@ static inline int coroutine_void_error(const struct coroutine *c)
     return __builtin_expect(c->step != NULL, 0) ? c->step->void_error : MESH_OK;
 }
 
-/* The code on c (may be NULL) has an effect that is visible at once, even if its durable step is never saved. */
+/* Notes that the code on c (may be NULL) has an effect that is visible even if its durable step is never saved. */
 static inline void coroutine_note_effect(const struct coroutine *c)
 {
     if (c != NULL && c->step != NULL)
@@ -187,8 +187,8 @@ static inline void coroutine_note_effect(const struct coroutine *c)
  * room to decode, copy and destroy a value of MESH_TERM_MAX_DEPTH levels. */
 size_t coroutine_stack_bytes(size_t wanted_bytes);
 
-/* The code on c (may be NULL) sends a message. Call it before looking for receivers, on which the end of a durable step
- * must not depend. */
+/* Notes that the code on c (may be NULL) sends a message. Call it before looking for receivers, because the outcome of
+ * a durable step must not depend on whether there are any. */
 static inline void coroutine_note_send(const struct coroutine *c)
 {
     if (c != NULL && c->step != NULL)
@@ -276,8 +276,8 @@ static inline uint64_t coroutine_next_number(struct worker *w)
  * Thread-safe, and may be called with locks held. */
 void coroutine_interrupt(struct runtime *rt, uint32_t waiting, uint64_t number);
 
-/* Whether c may still wait although its process or node must end. A store's callback, on which a state depends, may for
- * half of drain_ms from the first such question. That becomes the deadline of its calls. */
+/* Whether c may still wait although its process or node must end. Only a store's callback may, since a state depends on
+ * it: for half of drain_ms from the first time that this is asked. That becomes the deadline of its calls. */
 bool coroutine_grant_grace(struct coroutine *c);
 
 /* Interrupts a wait for a call or task, unless it gets grace. A wait for a blocking function cannot be interrupted. */

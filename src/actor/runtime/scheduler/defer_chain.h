@@ -7,7 +7,7 @@
 struct deferred;
 struct worker;
 
-enum { DEFER_CHAIN_MAX = 32 }; /* so that the worker begins while the thread collects more */
+enum { DEFER_CHAIN_MAX = 32 }; /* flush at this length, so that the worker can begin meanwhile */
 
 /* Starts zeroed, and belongs to one thread. It may be moved by assignment. */
 struct defer_chain {

@@ -57,7 +57,7 @@ static void helpers_serve(void *arg)
     spin_unlock(&share->lock);
 }
 
-/* False: the share is in use, or the system has no thread. */
+/* Starts another thread for a share. False: the share is at its maximum, or the system has no thread. */
 static bool helpers_add_thread(struct helper_share *share)
 {
     spin_lock(&share->lock);
@@ -141,7 +141,7 @@ void helpers_submit(struct runtime *rt, enum helper_kind kind, struct helper_job
     helpers_request_tick(rt);
 }
 
-/* A tenant may have as many stacks as remain free. */
+/* A tenant may hold at most as many stacks as remain free. */
 bool helpers_is_crowded_by(struct runtime *rt, enum helper_kind kind, uint64_t tenant)
 {
     struct helper_share *share = &rt->helpers.shares[kind];

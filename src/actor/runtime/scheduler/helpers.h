@@ -20,7 +20,7 @@ enum helper_kind {
     HELPER_USER,       /* mesh_blocking */
     HELPER_WAIT,       /* library functions that wait on behalf of user code, such as mesh_rpc */
     HELPER_STORE,      /* reads from the store, and mesh_blocking in the callbacks of a program's store */
-    HELPER_SERVICE,    /* whatever a service task blocks in: task.h */
+    HELPER_SERVICE,    /* the blocking functions of service tasks: task.h */
     HELPER_BACKGROUND, /* the node's background activities, which have no caller that could try again */
     HELPER_KINDS
 };
@@ -29,7 +29,7 @@ enum helper_kind {
  * of drain_ms. */
 enum {
     HELPERS_WAIT_MS = 30000,
-    HELPERS_WAIT_THREADLESS_MS = 1000, /* if its share has no thread that could become free */
+    HELPERS_WAIT_THREADLESS_MS = 1000, /* applies if the job's share has no thread that could become free */
 };
 
 /* Exactly one of the two functions is called. The job must stay valid until then. */
@@ -37,7 +37,7 @@ struct helper_job {
     void (*run)(void *arg);
     void (*refuse)(void *arg); /* the wait has ended without a thread; must not block */
     void *arg;
-    struct fair_item item; /* with the tenant of task_tenant, or 0 */
+    struct fair_item item; /* carries the tenant from task_tenant, or 0 */
     uint64_t since_ns;     /* private */
 };
 
@@ -50,20 +50,20 @@ struct helper_share {
 };
 
 struct helpers {
-    struct threads user_threads; /* apart from runtime->threads, whose idle threads user code must not take */
+    struct threads user_threads; /* separate from runtime->threads, whose idle threads user code must not take */
     struct helper_share shares[HELPER_KINDS];
     struct alarm tick; /* set while jobs wait */
 };
 
-/* These also cover runtime->threads. helpers_fini waits for the running jobs; the workers must have ended. */
+/* These also set up and end runtime->threads. helpers_fini waits for running jobs; the workers must have ended. */
 void helpers_init(struct runtime *rt);
 void helpers_fini(struct runtime *rt);
 
-/* Runs a job as soon as its share has a thread. Neither of its functions is called from within this one. */
+/* Runs a job as soon as its share has a thread. Neither `run` nor `refuse` is called from within this function. */
 void helpers_submit(struct runtime *rt, enum helper_kind kind, struct helper_job *job);
 
-/* Returns true if a client's tenant must not add a job. A job outlasts the timeout of its call, which frees the share
- * at the gateway, so the waiting jobs of one tenant could otherwise take all stacks. */
+/* Whether a client's tenant has so many waiting jobs that it must not add one. A job outlasts its call's timeout, which
+ * frees the tenant's share at the gateway, so the jobs of one tenant could otherwise take all stacks. */
 bool helpers_is_crowded_by(struct runtime *rt, enum helper_kind kind, uint64_t tenant);
 
 /* Returns how long the oldest job of a kind has been waiting; 0 if none waits. */

@@ -32,7 +32,7 @@ static inline struct spin_backoff spin_backoff_after_spin(struct spin_backoff b,
     return (struct spin_backoff){.debt = debt, .skips = debt >= SPIN_BACKOFF_LIMIT ? SPIN_BACKOFF_SKIPS : 0};
 }
 
-/* For a sleep in place of a spin. It is short up to 1.25 times spin_us, and fairly short up to 8 times. */
+/* Updates the state after a sleep in place of a spin. Short: up to 1.25 times spin_us; fairly short: up to 8 times. */
 static inline struct spin_backoff spin_backoff_after_skip(struct spin_backoff b, uint64_t slept_ns, uint32_t spin_us)
 {
     b.debt = spin_backoff_after_spin(b, slept_ns <= UINT64_C(1250) * spin_us).debt;

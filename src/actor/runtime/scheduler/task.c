@@ -31,7 +31,7 @@ struct mesh_task {
     void *arg;
     struct runtime *runtime;
     enum helper_kind helper;
-    bool is_counted;        /* in runtime->services */
+    bool is_counted;        /* counted in runtime->services */
     bool of_handler;        /* spawned by a handler, directly or indirectly, so a handler may await it */
     _Atomic uint32_t where; /* see waiting_at; 0: not started */
     int value;
@@ -41,7 +41,7 @@ struct mesh_task {
     struct coroutine *waiter;  /* the awaiting handler or task */
     struct deferred item;      /* resumes the waiter on its worker */
     bool delivered;            /* `item` has run; the waiter's worker only */
-    struct tracing_copy trace; /* of the spawner */
+    struct tracing_copy trace; /* the spawner's trace context */
     struct state_pin *pin;     /* a reference until the task ends, or NULL */
 };
 
@@ -68,7 +68,7 @@ static bool task_admit(struct runtime *rt, bool is_service)
 static int task_spawn_as(struct runtime *rt, bool is_service, mesh_task_fn fn, void *arg, struct mesh_task **task)
 {
     const struct coroutine *c = coroutine_here();
-    /* A store's callback awaits such a task, which thus shares its grace in a stop. */
+    /* A task that a store's callback awaits may start during a stop, and shares that callback's grace period. */
     const bool is_of_store = task != NULL && c != NULL && c->self.runtime == rt && c->helper == HELPER_STORE;
     if (atomic_load_explicit(&rt->stopping, memory_order_acquire) && !is_of_store)
         return MESH_ESTOPPING;
@@ -415,7 +415,7 @@ static void task_job_done(struct worker *w, struct deferred *p)
 
 void task_end(struct task_job *job)
 {
-    worker_defer(job->worker, &job->item); /* job is gone after this */
+    worker_defer(job->worker, &job->item); /* the job may be freed from here on */
 }
 
 static void task_job_run(void *arg)
@@ -538,6 +538,6 @@ enum helper_kind task_set_helper_kind(enum helper_kind kind)
     if (c != NULL)
         c->helper = (uint8_t)kind;
     if (c != NULL && c->current == NULL && kind == HELPER_STORE)
-        c->deadline_ns = 0; /* it is that of an earlier message or callback */
+        c->deadline_ns = 0; /* left over from an earlier message or callback */
     return before;
 }

@@ -18,28 +18,28 @@ struct mesh_task;
 struct runtime;
 struct worker;
 
-enum { TASK_SERVICES_MARGIN = 256 /* by which service tasks may exceed max_suspended */ };
+enum { TASK_SERVICES_MARGIN = 256 /* how far service tasks may exceed max_suspended */ };
 
 /* Implements mesh_spawn, in user code on any thread. task is NULL if not awaited. MESH_ESTOPPING, MESH_ESUSPENDED. */
 MUST_CHECK int task_spawn(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task);
 
-/* Implements mesh_spawn_service, likewise. */
+/* Implements mesh_spawn_service. Otherwise like task_spawn. */
 MUST_CHECK int task_spawn_service(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task);
 
-/* task_spawn for a task that only reads, so that the durable step that spawns it may still be retried. It is a service
- * task if the caller is one. */
+/* Like task_spawn, for a task that only reads, so that the durable step that spawns it may still be retried. It is a
+ * service task if the caller is one. */
 MUST_CHECK int task_spawn_without_effect(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task);
 
 /* Starts a detached service task from any thread. It never fails, even while the node stops or is at its limit. */
 void task_start(struct runtime *rt, mesh_task_fn fn, void *arg);
 
-/* task_start with the running worker, entered, or NULL. */
+/* Like task_start. w: the running worker, entered, or NULL. */
 void task_start_on(struct runtime *rt, struct worker *w, mesh_task_fn fn, void *arg);
 
-/* task_start_on with another share of threads: HELPER_USER for a task that runs user code. */
+/* Like task_start_on, with another share of threads: HELPER_USER for a task that runs user code. */
 void task_start_as(struct runtime *rt, struct worker *w, enum helper_kind helper, mesh_task_fn fn, void *arg);
 
-/* task_start_on, unless the node is stopping or a test injects a shortage. Returns whether the task was started. */
+/* Like task_start_on, unless the node is stopping or a test injects a shortage. Returns whether the task started. */
 MUST_CHECK bool task_start_unless_stopping(struct runtime *rt, struct worker *w, mesh_task_fn fn, void *arg);
 
 /* Runs a task on c, the running coroutine. */
@@ -48,7 +48,7 @@ void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task);
 /* Implements mesh_await, in user code on any thread. MESH_OK frees the task. value may be NULL. */
 MUST_CHECK int task_await(struct mesh_task *task, uint32_t timeout_ms, int *value);
 
-/* Suspends the calling task, from user code. A stop waits for it. MESH_ESUSPENDED. */
+/* Suspends the calling task, from user code. A stop waits for the sleep to end. Fails with MESH_ESUSPENDED. */
 MUST_CHECK int task_sleep(uint32_t ms);
 
 /* Take and drop a reference to an awaited task. */
@@ -81,10 +81,10 @@ struct task_job;
 MUST_CHECK int task_suspend(void (*begin)(void *arg, struct task_job *job), void *arg);
 void task_end(struct task_job *job);
 
-/* task_block in user code on any thread. A plain thread runs fn itself. */
+/* Like task_block, in user code on any thread. A plain thread runs fn itself. */
 MUST_CHECK int task_blocking_as(enum helper_kind kind, void (*fn)(void *arg), void *arg);
 
-/* task_blocking_as for a function of the library that waits on behalf of its caller. */
+/* Like task_blocking_as, for a library function that waits on behalf of its caller. */
 MUST_CHECK int task_blocking(struct runtime *rt, void (*fn)(void *arg), void *arg);
 
 /* Returns the share of threads that mesh_blocking uses in the calling code. */

@@ -35,7 +35,7 @@ bool thread_slot_enter_slow(struct thread_slot *thread)
         if (taken == SLOT_TAKEN)
             atomic_store_explicit(&thread->has_entered, true, memory_order_relaxed);
         if (taken != SLOT_CONTENDED)
-            return taken != SLOT_TAKEN; /* SLOT_SAMPLING is answered when the handler ends */
+            return taken != SLOT_TAKEN; /* a SLOT_SAMPLING request is answered when the handler ends */
         sched_yield();                  /* the watchdog decides shortly */
     }
 }
@@ -90,7 +90,7 @@ void thread_slot_release(struct thread_slot *thread)
     thread_slot_set_current(NULL);
     context_fini(&thread->base);
     atomic_store_explicit(&thread->tid, 0, memory_order_relaxed);
-    /* Otherwise the watchdog could report the next thread as stuck, before that has set up the slot. */
+    /* Reset `taken`, or the watchdog could report the next thread as stuck before it has set up the slot. */
     atomic_store_explicit(&thread->taken, SLOT_OWNED, memory_order_relaxed);
     atomic_store_explicit(&thread->occupied, false, memory_order_release);
 }

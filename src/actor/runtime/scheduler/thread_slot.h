@@ -52,7 +52,7 @@ struct thread_slot {
     _Atomic bool has_entered;    /* the thread has entered the runtime without its worker; the watchdog clears it */
 
     /* Watchdog only. */
-    uint32_t watched_turn; /* the turn that it saw last */
+    uint32_t watched_turn; /* the value of `turn` that the watchdog saw last */
     uint64_t watched_since_ns;
     bool watched_reported;
     uint64_t sampled_ns;     /* time to charge to the process that is reported next */

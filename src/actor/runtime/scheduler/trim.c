@@ -16,13 +16,13 @@
 enum { TRIM_BYTES_MIN = 2 << 20, TRIM_OBJECTS_MIN = 4096 };
 
 #define TRIM_TURN_NS UINT64_C(1000000000)
-#define TRIM_RETRY_NS UINT64_C(10000000000) /* while messages in use keep the pages of free ones */
-#define TRIM_NS_PER_TIMER UINT64_C(10000)   /* between two passes over the timers: they take under 1 % of a core */
+#define TRIM_RETRY_NS UINT64_C(10000000000) /* the retry interval while messages in use pin free pages */
+#define TRIM_NS_PER_TIMER UINT64_C(10000)   /* the pause between passes, per timer: under 1 % of a core */
 
 /* Makes one worker empty its caches. */
 struct trim_callback {
     struct poll_callback callback; /* must be first */
-    _Atomic bool pending;          /* release by the worker, acquire before it is sent again */
+    _Atomic bool pending;          /* the worker clears it with release; acquired before it is sent again */
 };
 
 struct trim {
@@ -34,9 +34,9 @@ struct trim {
     bool frees_memory, frees_timers; /* the tasks of the thread */
 
     uint64_t turn_ns;
-    uint64_t ended; /* processes, up to the last turn */
+    uint64_t ended; /* processes that had ended by the last turn */
     uint64_t peak_bytes, peak_processes;
-    uint64_t resident, retry_ns;                  /* of the message pool, before it was last trimmed */
+    uint64_t resident, retry_ns;                  /* the message pool's size before its last trim, and when to retry */
     uint64_t timers, timers_ended, timers_due_ns; /* at the last pass over the timers */
     struct trim_callback callbacks[];
 };
@@ -51,7 +51,7 @@ struct trim *trim_create(struct runtime *rt)
 {
     struct trim *trim = must_calloc(1, sizeof *trim + rt->worker_count * sizeof *trim->callbacks);
     trim->rt = rt;
-    (void)threads_init(&trim->thread, &(struct threads_options){.name = "mesh-trim", .max = 1}); /* they are valid */
+    (void)threads_init(&trim->thread, &(struct threads_options){.name = "mesh-trim", .max = 1}); /* cannot fail */
     for (uint32_t i = 0; i < rt->worker_count; i++)
         trim->callbacks[i].callback.run = trim_on_request;
     return trim;
@@ -125,7 +125,7 @@ static bool trim_has_fewer_bytes(struct trim *trim)
     return trim_has_fallen(&trim->peak_bytes, peak, TRIM_BYTES_MIN);
 }
 
-/* Counts all processes that have lived since the last turn. */
+/* Whether the number of processes has fallen. It counts all that have lived at any time since the last turn. */
 static bool trim_has_fewer_processes(struct trim *trim)
 {
     const uint64_t before = trim->ended;

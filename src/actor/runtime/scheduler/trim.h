@@ -13,19 +13,19 @@ struct runtime;
 struct trim;
 struct worker;
 
-/* Call it after the workers are initialized. */
+/* Creates the trimming state of a runtime. Call it after the workers are initialized. */
 struct trim *trim_create(struct runtime *rt);
 
 /* Waits for the thread. Call it when the workers have ended, and before worker_fini. NULL is allowed. */
 void trim_stop(struct trim *trim);
 
-/* Call it after worker_fini. NULL is allowed. */
+/* Frees the state. Call it after worker_fini. NULL is allowed. */
 void trim_destroy(struct trim *trim);
 
 /* Asks for a trim at the next turn. Thread-safe. */
 void trim_request(struct runtime *rt);
 
-/* Reports that many small objects were freed that no gauge covers, such as subscriptions. Thread-safe. */
+/* Reports freed small objects that no gauge covers, such as subscriptions. Many of them cause a trim. Thread-safe. */
 void trim_note_freed(struct runtime *rt, uint64_t objects);
 
 /* Starts a trim if one is due, and returns when to be called again. Worker 0 only. */

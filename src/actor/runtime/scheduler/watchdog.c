@@ -55,7 +55,7 @@ uint64_t watchdog_note_takeover(struct watchdog *dog, const struct worker *w)
     return min_u64(WATCHDOG_PACE_NS * dog->runtime->worker_count / dog->cpus, WATCHDOG_PACE_MAX_NS);
 }
 
-/* Counts the threads that this turn has seen so far. */
+/* Whether overrunning threads exceed the CPUs and starve a worker. Counts only those that this turn has seen so far. */
 static bool watchdog_has_surplus(const struct watchdog *dog)
 {
     return dog->overrunning > dog->cpus &&
@@ -133,8 +133,7 @@ static bool watchdog_is_takeover_due(const struct watchdog *dog, const struct th
            (atomic_load_explicit(&dog->has_surplus, memory_order_relaxed) && now_ns >= polled_ns + WATCHDOG_PACE_NS);
 }
 
-/* Checks one slot, and returns whether a handler runs there. Raises *blocked_ns to the time that it has kept its
- * worker. */
+/* Checks one slot, and returns whether a handler runs there. Raises *blocked_ns to how long it has kept its worker. */
 static bool watchdog_watch(struct runtime *rt, struct thread_slot *thread, uint64_t now_ns, uint64_t *blocked_ns)
 {
     if (!atomic_load_explicit(&thread->occupied, memory_order_acquire))

@@ -31,8 +31,8 @@ struct worker;
 #define WATCHDOG_TAKE_NS UINT64_C(5000000)
 #define WATCHDOG_PAUSED_NS UINT64_C(50000000) /* a longer gap between turns means that the program was paused */
 #define WATCHDOG_STARVED_NS UINT64_C(500000000)
-#define WATCHDOG_STARVED_FOR_NS UINT64_C(10000000000) /* how long such a takeover counts as recent */
-#define WATCHDOG_PACE_NS UINT64_C(200000000)          /* between two takeovers, for each CPU */
+#define WATCHDOG_STARVED_FOR_NS UINT64_C(10000000000) /* how long a starving takeover counts as recent */
+#define WATCHDOG_PACE_NS UINT64_C(200000000)          /* the time between two takeovers, for each CPU */
 #define WATCHDOG_PACE_MAX_NS UINT64_C(800000000)
 #define WATCHDOG_COMPUTED_NS UINT64_C(3000000) /* CPU time without a call of the runtime */
 #define WATCHDOG_IDLE_TURNS 5                  /* idle turns before it parks */
@@ -47,10 +47,10 @@ struct watchdog {
     bool stop;
     _Atomic bool parked;
     uint64_t turn_ns;                  /* the time of the last turn; watchdog only */
-    uint32_t cpus, overrunning;        /* usable ones; threads without their worker in this turn; watchdog only */
+    uint32_t cpus, overrunning;        /* usable CPUs; threads without their worker this turn; watchdog only */
     _Atomic bool has_surplus;          /* as of the last turn; relaxed */
     _Atomic uint64_t starved_until_ns; /* relaxed */
-    _Atomic uint64_t blocked_ns;       /* the longest that a running handler has kept its worker; relaxed */
+    _Atomic uint64_t blocked_ns;       /* the longest that a running handler has blocked its worker; relaxed */
     _Atomic uint32_t stuck;            /* handlers that were reported, and still ran at the last turn; relaxed */
 };
 
@@ -67,7 +67,7 @@ uint64_t watchdog_note_takeover(struct watchdog *dog, const struct worker *w);
 /* Wakes a parked watchdog. Thread-safe. */
 void watchdog_wake(struct watchdog *dog);
 
-/* The `wake` of limits_create and of the logger. arg is a struct watchdog, which need not be started. */
+/* The `wake` callback for limits_create and the logger. arg is a struct watchdog, which need not be started. */
 void watchdog_on_limit(void *arg);
 
 /* Called by a worker before it runs handlers. Sequentially consistent: pairs with watchdog_may_park. */

@@ -55,7 +55,7 @@ static bool worker_has_runnable(struct worker *w)
 
 /* ---- Cached coroutines: they count against the limit of the whole node ---- */
 
-/* The number that a worker may keep. All shares together fit into the limit's margin above max_suspended. */
+/* Returns how many coroutines a worker may cache. All shares together fit into the margin above max_suspended. */
 static uint32_t worker_cache_share(const struct runtime *rt)
 {
     const uint32_t share = 1 + rt->options.max_threads / rt->worker_count;
@@ -200,7 +200,7 @@ static void worker_spin_for_work(struct worker *w)
         worker_poll_streams(w);
     }
     w->polls = false;
-    w->spins = spin_backoff_after_spin(w->spins, has_work || w->expects_more); /* a message for another worker */
+    w->spins = spin_backoff_after_spin(w->spins, has_work || w->expects_more); /* it may have read for another worker */
     if (alone)
         atomic_store_explicit(&rt->polling, 0, memory_order_seq_cst);
 }
@@ -210,7 +210,7 @@ static bool worker_is_stackless(const struct worker *w)
     return atomic_load_explicit(&w->stackless_ns, memory_order_relaxed) != 0;
 }
 
-/* When to repeat the requests that a shortage has failed; UINT64_MAX if there is none. */
+/* Returns when to retry what has failed for lack of a coroutine or a message; UINT64_MAX if nothing has. */
 static uint64_t worker_retry_ns(const struct worker *w)
 {
     return worker_is_stackless(w) || w->unscheduled != NULL ? w->now_ns + WORKER_RETRY_NS : UINT64_MAX;
@@ -312,7 +312,7 @@ static void worker_hand_back(struct worker *w, struct deferred *p)
     w->ready_tail = &c->next;
 }
 
-/* The work waits until a coroutine is free. */
+/* Records that the worker's work has to wait until a coroutine is free, and naps. */
 static OFF_PATH void worker_await_stack(struct worker *w)
 {
     if (!worker_is_stackless(w)) {
@@ -348,8 +348,8 @@ static bool worker_run_coroutines(struct worker *w, struct thread_slot *thread)
     return false;
 }
 
-/* Resumed handlers go before the run queue. If they compute for long between short waits, that would advance by only
- * one entry for each wait. So after turns that have lasted for TURNS_NS, the run queue goes first for as long. */
+/* Resumed handlers go before the run queue. If they compute for long between short waits, the queue would advance by
+ * only one entry per wait. So after turns that have lasted for TURNS_NS, the queue goes first for as long. */
 static void worker_share_time(struct worker *w)
 {
     if (w->min_streak == 0 && w->now_ns >= w->poll_ns)
@@ -439,7 +439,7 @@ uint64_t worker_next_ns(struct worker *w)
 
 struct worker_opening {
     struct worker *worker;
-    int error; /* libuv's */
+    int error; /* a libuv error code */
 };
 
 static void worker_open_loop(void *arg)

@@ -39,18 +39,18 @@ struct coroutine;
 struct runtime;
 
 enum {
-    POLL_TURNS = 256,        /* the budget between two polls. A handler costs one turn, … */
-    TURNS_EACH_NS = 256,     /* … plus one for each such period that it runs, … */
-    TURNS_MAX = 4,           /* … up to this many. A poll writes to sockets, and costs as much as 50 short handlers */
+    POLL_TURNS = 256,        /* the budget of turns between two polls; a handler costs one */
+    TURNS_EACH_NS = 256,     /* a handler costs one more turn for each such period that it runs */
+    TURNS_MAX = 4,           /* the most that a handler costs. A poll writes to sockets: as much as 50 short handlers */
     TURNS_NS = 1000000,      /* the time after which that budget is spent, however few handlers have run */
     POLL_NS = 1000000,       /* how long a poll may take before others steal the worker's work */
-    STEAL_NS = 100000,       /* how long after a poll its work is protected */
+    STEAL_NS = 100000,       /* for how long after a poll a worker's work cannot be stolen */
     NAP_NS = 250000,         /* the sleep of a worker that found only work which it may not steal yet */
     ARM_NS = 20000000,       /* see coroutine_arm_waits */
     STREAMS_TRIED = 2,       /* the maximum number of connections that are read speculatively */
     STREAK_MAX = 32,         /* consecutive handovers between callers and callees while the run queue waits */
-    ACTOR_BATCH = 64,        /* a process yields after this many messages, … */
-    ACTOR_BATCH_NS = 100000, /* … if they have taken this long */
+    ACTOR_BATCH = 64,        /* a process yields after this many messages, if ACTOR_BATCH_NS have passed too */
+    ACTOR_BATCH_NS = 100000, /* the least time for which a process may keep handling messages */
     FOLLOW_MIN = 8,          /* queued messages at which a process moves to its callers' worker */
     HINT_SETS = 1024,        /* a power of two; see route_hints.h */
     HINT_WAYS = 4,
@@ -62,7 +62,7 @@ static inline uint32_t tick_now(void)
     return (uint32_t)(clock_now_ns() >> TICK_SHIFT);
 }
 
-/* Returns 0 if `then` is later: another thread may have set it after `now` was read, or by a clock that is ahead. */
+/* Returns now - then, or 0 if `then` is later: another thread may have set it after `now`, or by a faster clock. */
 static inline uint32_t ticks_between(uint32_t then, uint32_t now)
 {
     return now > then ? now - then : 0;
@@ -76,7 +76,7 @@ struct poll_callback {
     struct poll_callback *next;
 };
 
-/* The state of sweep.h, on worker 0. That also keeps the queue_position of each other worker. */
+/* The state of sweep.h. Only worker 0 uses it, except for queue_position, which it keeps for every worker. */
 struct sweep {
     struct spin lock; /* guards the job list and wake_pending */
     struct sweep_job *first, **last;
@@ -105,28 +105,28 @@ struct worker {
     _Alignas(64) struct runtime *runtime;
     _Atomic(struct thread_slot *) thread; /* also written by a thread that takes over the worker */
     uint32_t index;
-    _Atomic uint32_t suspended; /* coroutines; other threads read this and the next two fields */
-    _Atomic uint64_t started;   /* processes */
-    _Atomic uint64_t ended;     /* processes */
+    _Atomic uint32_t suspended; /* suspended coroutines; other threads read this and the next two fields */
+    _Atomic uint64_t started;   /* processes that it has started */
+    _Atomic uint64_t ended;     /* processes that it has ended */
     struct message_cache messages;
     struct slab_cache cells;
     struct pids_cache slots;
     struct coroutine *cache; /* idle coroutines */
     uint32_t cached;
-    struct coroutine *ready, **ready_tail;           /* that can resume */
-    struct message *completions, **completions_tail; /* of asynchronous calls: see call_async.c */
+    struct coroutine *ready, **ready_tail;           /* coroutines that can resume */
+    struct message *completions, **completions_tail; /* asynchronous calls whose callback is due: call_async.c */
     uint32_t streak;                                 /* see STREAK_MAX */
     uint32_t min_streak; /* STREAK_MAX until queue_first_ns, so that the run queue goes first; otherwise 0 */
     uint64_t queue_first_ns;
     uint32_t burst;   /* callers that resumed out of turn: coroutine_resume_next */
-    uint32_t turns;   /* since the last poll: POLL_TURNS */
+    uint32_t turns;   /* turns spent since the last poll: POLL_TURNS */
     uint64_t poll_ns; /* when the next poll is due: TURNS_NS */
     struct call_batch call_batch;
     const struct actor *fetched; /* the last prefetched actor: route_prepare */
     bool starts;                 /* the last lookup started a process, so the next may too */
     struct cycles clock;
     uint64_t now_ns;           /* the last clock reading */
-    struct wheel deadlines;    /* of suspended coroutines and asynchronous calls */
+    struct wheel deadlines;    /* the timeouts of suspended coroutines and asynchronous calls */
     struct coroutine *waiting; /* suspended and armed: coroutine_arm_waits */
     struct coroutine *noted;   /* suspended since waits were last armed */
     uint64_t arm_ns;           /* when waits are armed next */
@@ -134,7 +134,7 @@ struct worker {
     struct class_cache_entry classes[CLASS_CACHE];
     _Alignas(32) uint64_t hints[HINT_SETS][HINT_WAYS]; /* newest first: see route_hints.h */
     _Atomic(struct class_stats *) *stats;              /* CLASS_INDEXES, by class index; allocated on first use */
-    struct sweep sweep;                                /* worker 0 */
+    struct sweep sweep;                                /* used on worker 0 */
     uint64_t sweep_ns;                                 /* the time of the next sweep_turn */
     uint64_t trim_stacks_ns;                           /* see worker_trim_stacks; UINT64_MAX: none is due */
     struct reply_stream *streams;                      /* see worker_add_stream */
@@ -143,23 +143,23 @@ struct worker {
     bool expects_more;                                 /* see worker_expect_more */
     struct spin_backoff spins;
     struct poll_callback *poll_callbacks, **poll_callbacks_tail;
-    uint32_t batch; /* ACTOR_BATCH and ACTOR_BATCH_NS, but in a simulation one message */
+    uint32_t batch; /* messages before a process may yield: ACTOR_BATCH, or 1 in a simulation */
     uint64_t batch_ns;
     bool ready_to_fini; /* worker_init has opened the loop */
     struct handler_sampler sampler;
     struct timers_signal *unscheduled; /* signals that have no timer yet: timers_signal_at */
-    _Atomic uint64_t stackless_ns; /* since when its work has waited for a coroutine, or 0. Read by others; relaxed */
+    _Atomic uint64_t stackless_ns; /* since when its work has waited for a coroutine, or 0. Others read it; relaxed */
 
     /* Also written by other threads, so on separate cache lines from the hot fields above. */
     _Alignas(64) struct runq queue;
     _Atomic(struct deferred *) inbound; /* newest first */
     _Atomic uint32_t sleeping;
     _Atomic bool naps;        /* it sleeps for at most NAP_NS, so it need not be woken to steal */
-    _Atomic uint64_t busy_ns; /* from when others may steal its work */
+    _Atomic uint64_t busy_ns; /* the time from which others may steal its work */
 
     struct spin timers_lock;      /* guards the next two fields; a leaf lock */
-    struct wheel timers;          /* of mesh_send_after: timers.c */
-    struct wheel far_timers;      /* those that are not due within a second */
+    struct wheel timers;          /* the timers of mesh_send_after: timers.c */
+    struct wheel far_timers;      /* timers that are not due within a second */
     _Atomic uint32_t timer_count; /* written under the lock */
 
     /* Upper layers use the loop only in poll callbacks and in its own callbacks. The worker polls it, and sleeps in it,
@@ -241,10 +241,10 @@ uint32_t worker_inspect_queue(struct worker *w, uint32_t at, uint32_t step, stru
 /* Enqueues work, and wakes a worker if necessary. from: the calling worker or NULL. */
 void worker_queue(struct runtime *rt, struct worker *from, struct work work);
 
-/* The same for a process, on a hot path. */
+/* Like worker_queue, for a process, and inlined on hot paths. */
 void worker_queue_inline(struct runtime *rt, struct worker *from, struct actor *a);
 
-/* The same for a process that a cast of the calling worker has started: see runq.h. */
+/* Like worker_queue, for a process that a cast of the calling worker has started: see runq.h. */
 void worker_queue_child(struct worker *w, struct actor *child);
 
 /* Picks a worker for a plain thread's message: the spinning one, or else the first sleeping one, so that a single

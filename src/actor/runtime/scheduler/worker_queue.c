@@ -186,7 +186,7 @@ static ON_PATH void worker_queue_own(struct worker *w, struct work work)
         worker_wake_one(w->runtime, w); /* otherwise this worker runs it at once */
 }
 
-/* A poll runs no handler, and the test kit has promised the order of arrival. */
+/* Uses the ordinary queue in a poll, which runs no handler, and in the test kit, which promises arrival order. */
 void worker_queue_child(struct worker *w, struct actor *child)
 {
     if (w->polls || w->runtime->simulation != NULL) {
