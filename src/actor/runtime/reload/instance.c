@@ -13,7 +13,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 
-enum { INSTANCE_RESTORES_MAX = 8 }; /* versions that are offered one snapshot at a start */
+enum { INSTANCE_RESTORES_MAX = 8 }; /* the most versions that are offered one snapshot at a start */
 
 /* ---- The state ---- */
 

@@ -20,13 +20,13 @@ struct coroutine;
 
 /* Owner only, except that the sweep reads `version` under the shard's lock. */
 struct instance {
-    _Atomic(struct module_version *) version; /* whose callbacks run; NULL until the module starts */
+    _Atomic(struct module_version *) version; /* the version whose callbacks run; NULL until the module starts */
     void *state;
-    struct version_use use; /* as counted: it differs from `version` during a start or a switch */
+    struct version_use use; /* how it is counted; this differs from `version` during a start or a switch */
     bool is_parked;         /* a MESSAGE_RELOAD waits for its deferred replies */
 };
 
-/* a->class->reloadable is set. */
+/* Returns the instance of an actor whose class is reloadable. */
 static inline struct instance *instance_of(const struct actor *a)
 {
     return (struct instance *)(a + 1);
@@ -52,7 +52,7 @@ static inline void *actor_module_state(struct actor *a)
     return a->class->reloadable ? instance_of(a)->state : actor_state(a);
 }
 
-/* Makes these the version and the state for the following callbacks. */
+/* Sets the version and the state that the following callbacks use. */
 static inline void instance_set(struct actor *a, struct module_version *v, void *state)
 {
     atomic_store_explicit(&instance_of(a)->version, v, memory_order_relaxed);
@@ -63,11 +63,11 @@ static inline void instance_set(struct actor *a, struct module_version *v, void 
  * the version all the same, and a NULL state. */
 bool instance_create_state(struct coroutine *c, struct module_version *v);
 
-/* Counts the process under the version that it runs, with the version that it could not switch to, or NULL. Sends it a
- * MESSAGE_RELOAD if there is yet another. Runs as user code. */
+/* Counts the process under the version that it runs. refused: the version to which it could not switch, or NULL. Sends
+ * it a MESSAGE_RELOAD if there is an even newer version. Runs as user code. */
 void instance_settle(struct coroutine *c, struct module_version *refused);
 
-/* Both free the state, if there is one. The second is for the end of the activation. */
+/* Both free the state, if there is one. instance_end is for the end of the activation, and also updates the counts. */
 void instance_drop_state(struct runtime *rt, struct actor *a);
 void instance_end(struct runtime *rt, struct actor *a);
 

@@ -60,8 +60,8 @@ int reload_try_start(struct coroutine *c, enum callback callback, mesh_term snap
     return rc;
 }
 
-/* Tries the snapshot of a new version until it has succeeded once, and terminates the new state if it fails. Otherwise
- * it might first run at a drain, when every node has the new code. Relaxed: the flag orders no other data. */
+/* Tests a new version's snapshot until it has succeeded once, and terminates the new state if it fails. Otherwise it
+ * might first run in a drain, when every node has the new code. Relaxed: the flag orders no other data. */
 static int reload_try_snapshot(struct coroutine *c, struct module_version *v)
 {
     uint8_t space[MESSAGE_INLINE];
@@ -105,11 +105,11 @@ int reload_try_restore(struct coroutine *c, struct module_version *v, mesh_term 
 
 /* ---- The switch ---- */
 
-/* Leaves the process on the version v or on its old one, and counts the outcome. */
+/* Switches the process to the version v, or leaves it on its old one, and counts the outcome. */
 static void reload_try_version(struct coroutine *c, struct module_version *v)
 {
     LOCAL_BUF(snapshot);
-    callback_mark_step(c); /* also if only the old snapshot runs */
+    callback_mark_step(c); /* even if only the old version's snapshot runs */
     const bool is_taken = reload_take_snapshot(c, &snapshot) == MESH_OK;
     const bool has_switched =
         is_taken && process_replace_state(c, mesh_buf_term(&snapshot), REPLACE_RELOAD, v) == MESH_OK;
@@ -166,7 +166,7 @@ enum fate reload_switch(struct coroutine *c, struct actor *a, struct message *m)
 
 /* ---- Before a message ---- */
 
-/* A node that drains after a fatal signal makes no switches, since the new code may have caused it. */
+/* Whether a process should switch. A node that drains after a fatal signal makes none: the new code may be at fault. */
 static bool reload_is_due(struct runtime *rt, const struct actor *a)
 {
     const struct module *m = a->class->module;
@@ -183,8 +183,8 @@ static bool reload_owes_reply(const struct actor *a)
     return actor_has_deferred(a);
 }
 
-/* Disposes of a MESSAGE_RELOAD, unless the process can switch now. One at a time waits for the deferred replies, and
- * comes again after the last, like a request to release the process. */
+/* Drops or delays a MESSAGE_RELOAD, unless the process can switch now. One at a time waits for the deferred replies,
+ * and is sent again after the last, like a request to release the process. */
 static bool reload_postpones(struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = c->self.runtime;
@@ -198,7 +198,7 @@ static bool reload_postpones(struct coroutine *c, struct actor *a, struct messag
         message_unref(rt, c->worker, m);
         return true;
     }
-    m->ref = 1; /* marks the one that has waited */
+    m->ref = 1; /* marks the message that has waited */
     instance->is_parked = deferred_reply_delay_release(rt, c->worker, a, m);
     return instance->is_parked;
 }

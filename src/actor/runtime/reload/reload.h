@@ -25,7 +25,7 @@ struct reload_timers;
 struct reload_speculation {
     struct reload_speculation *outer; /* or NULL */
     uint64_t first_serial;            /* the timers that were set before it have lower serials */
-    struct reload_timers *timers;     /* that it has set for its own process, or NULL */
+    struct reload_timers *timers;     /* the timers that it has set for its own process, or NULL */
 };
 
 /* Runs first for each message m of a reloadable class's process, outside a step. Returns false if m is to be handled as
@@ -39,7 +39,7 @@ enum fate reload_switch(struct coroutine *c, struct actor *a, struct message *m)
  * Any thread. */
 bool reload_find_switch(struct runtime *rt, uint64_t began_ns, mesh_reason *process);
 
-/* callback_start as a speculation that leaves the changes of a durable step in place. */
+/* Runs callback_start as a speculation that leaves the changes of a durable step in place. */
 int reload_try_start(struct coroutine *c, enum callback callback, mesh_term snapshot);
 
 /* Runs the restore of the version v on a new state, as a speculation, within callback_start. After an error the process
@@ -56,13 +56,13 @@ void reload_start_sweep(struct runtime *rt);
  * one with the same delay, or frequent replacements would postpone it forever. Timers cannot be found by their process,
  * so most replaced ones are recognized when they arrive, by the serial number in their `ref`. */
 
-/* timers_send_after for user code. It records the timers that a speculation sets for its own process, and ignores
- * those of an old terminate. */
+/* Like timers_send_after, for user code. It records the timers that a speculation sets for its own process, and ignores
+ * those that the terminate of a replaced state sets. */
 MUST_CHECK int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint64_t number,
                                         mesh_term message, mesh_timer *timer);
 
-/* The first cancels the timers of a speculation, and returns whether all were still pending. The second makes them
- * replace the earlier ones, and takes over the speculation's list. Both run as user code. */
+/* reload_timers_cancel cancels a speculation's timers, and returns whether all were pending. reload_timers_replace
+ * makes them replace the earlier ones, and takes over the list. Both run as user code. */
 bool reload_timers_cancel(struct runtime *rt, struct reload_speculation *spec);
 void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_speculation *spec);
 

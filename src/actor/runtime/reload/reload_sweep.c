@@ -1,6 +1,6 @@
 /* The pass that makes idle processes switch after a reload: see reload.h.
  *
- * A node has one such job. Reloads during a pass cause one more pass. The message is no use of a process, so it does
+ * A node has one such job. Reloads during a pass cause one more pass. The message does not count as a use, so it does
  * not delay passivation, and only running processes get one. */
 #include "actor/runtime/reload/reload.h"
 

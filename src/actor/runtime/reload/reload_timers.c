@@ -13,8 +13,8 @@
 #include "base/util/array.h"
 
 struct reload_timer {
-    uint64_t hash;         /* of its message, with the node's secret key */
-    uint64_t first_serial; /* of its speculation */
+    uint64_t hash;         /* the hash of its message, under the node's secret key */
+    uint64_t first_serial; /* the first_serial of its speculation */
     struct timers_delay delay;
     mesh_timer timer;
     uint64_t first_ns; /* in a process's list: when its first message is due; 0 once an earlier timer has sent that */
@@ -134,7 +134,7 @@ static bool reload_timers_adopt(struct coroutine *c, struct reload_timer *later,
         return false;
     later->first_ns = 0;
     m->ref = later->first_serial;
-    payload_drop(&m->init_arg); /* it is no tick of the ended series any more */
+    payload_drop(&m->init_arg); /* m is no longer a tick of the ended series */
     if (later->delay.repeats)
         return timers_move(c->self.runtime, later->timer, timers_next_tick_ns(m, c->worker->now_ns));
     user_begin(c->worker);

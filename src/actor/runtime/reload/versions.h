@@ -31,16 +31,16 @@ struct module_version {
     uint64_t reload;                 /* the number of the reload that has added it; constant */
     _Atomic bool has_accepted, has_refused;
     _Atomic bool has_saved;          /* its snapshot has succeeded in a switch */
-    uint64_t processes;              /* that run it. Like the next two, under the lock of its module_versions */
+    uint64_t processes;              /* processes that run it. Like the next two, under module_versions.lock */
     uint64_t switched;               /* processes that have ever switched to it */
     uint64_t refusing;               /* processes whose last attempt to switch to it has failed */
-    struct version_refusal *refusal; /* the first, or NULL; under runtime->lock */
+    struct version_refusal *refusal; /* the first refusal, or NULL; under runtime->lock */
 };
 
 struct module_versions {
     _Atomic(struct module_version *) newest; /* written under runtime->lock and `lock` */
-    struct spin lock;                        /* a leaf */
-    uint64_t processes;                      /* of all versions */
+    struct spin lock;                        /* a leaf lock */
+    uint64_t processes;                      /* the processes of all versions */
 };
 
 /* The reloads of a node. */
@@ -48,13 +48,13 @@ struct reloads {
     uint64_t count;    /* under runtime->lock, like the next field */
     uint64_t refusals; /* numbers the first refusals of the versions */
     struct log_limit log_refusals;
-    struct spin lock;     /* a leaf; guards the next field */
-    struct list switches; /* that are running, oldest first: reload.c */
+    struct spin lock;     /* a leaf lock; guards the next field */
+    struct list switches; /* the switches that are running, oldest first: reload.c */
 
     /* The pass over all processes: reload_sweep.c. */
     struct sweep_job job;
-    _Atomic uint32_t requests; /* for a pass, since the job began; 0: it does not run */
-    uint32_t served;           /* of them, by the running pass. The job's own, like the cursor below */
+    _Atomic uint32_t requests; /* requests for a pass since the job began; 0: the job is not running */
+    uint32_t served;           /* the requests that the running pass serves. Job only, like the cursor below */
     struct capability *capability;
     uint32_t shard, place;
 };
@@ -65,10 +65,10 @@ struct reloads *reloads_create(void);
 /* Makes a definition the newest version of a module, or its first. The caller holds runtime->lock. */
 void versions_add(struct runtime *rt, struct module *m, const mesh_module *definition);
 
-/* Ignores NULL. */
+/* Frees a module's versions. NULL is ignored. */
 void versions_free(struct module_versions *versions);
 
-/* Acquire: pairs with the release in versions_add. */
+/* Returns the newest version of a module. Acquire: pairs with the release in versions_add. */
 static inline struct module_version *versions_newest(const struct module *m)
 {
     return atomic_load_explicit(&m->versions->newest, memory_order_acquire);
@@ -87,20 +87,20 @@ bool versions_can_switch(const struct module *m);
 /* Whether the newest version is rejected, or a running process has refused it. */
 bool versions_have_refusal(const struct module *m);
 
-/* A process in the counts. Both fields are NULL while it has not started. */
+/* How one process enters the counts. Both fields are NULL while it has not started. */
 struct version_use {
     struct module_version *runs;
     struct module_version *refused; /* the last version to which it could not switch, or NULL */
 };
 
-/* Changes *use to `to`, and the counts with it. Owner of the process only. Returns the newest version: a later one
- * finds the process in its sweep. */
+/* Changes *use to `to`, and the counts with it. Owner of the process only. Returns the newest version; if a later one
+ * is added, its sweep finds the process. */
 struct module_version *versions_count(const struct module *m, struct version_use *use, struct version_use to);
 
 /* Logs that a process stays on old code instead of the version v, and keeps the first such report. */
 void versions_note_refusal(struct runtime *rt, struct module_version *v, struct actor *a, mesh_term reason);
 
-/* Fills all fields but `size`. The caller must not hold runtime->lock. */
+/* Fills all fields of a reload report but `size`. The caller must not hold runtime->lock. */
 void versions_report(struct runtime *rt, mesh_reload_report *report);
 
 #endif
