@@ -28,7 +28,7 @@ static void diagnosis_read_name(mesh_term message, bool takes_string, mesh_bytes
         (void)mesh_read_binary(&r, name);
 }
 
-/* Reminders and fetches carry the program's message, and the calls of clients have a name. */
+/* Looks inside reminders and fetch results for the program's own message, and inside clients' calls for their name. */
 static void diagnosis_find_method(mesh_term message, bool takes_string, mesh_bytes *name)
 {
     diagnosis_read_name(message, takes_string, name);
@@ -81,7 +81,7 @@ OFF_PATH int diagnosis_explain(const char *function, int error, const char *form
     return error;
 }
 
-/* Reports the hazard of the recorded error, so that no other one follows. */
+/* Reports a hazard for the recorded error, and marks the error so that it causes no second report. */
 static void diagnosis_report(struct coroutine *c, enum hazard hazard, mesh_log_field place, const char *detail)
 {
     c->diagnosis.is_reported = true;
@@ -123,7 +123,7 @@ static bool diagnosis_is_input(const struct coroutine *c, const void *address)
            (c->scratch != NULL && arena_contains(c->scratch->memory, address));
 }
 
-/* An id that the handler has read from its message is the sender's mistake. */
+/* An empty id that the handler has read from its message is the sender's mistake, and is not reported. */
 OFF_PATH int diagnosis_check_request(const mesh_request *r, int rc)
 {
     struct coroutine *c = coroutine_here();
@@ -135,7 +135,7 @@ OFF_PATH int diagnosis_check_request(const mesh_request *r, int rc)
     return rc;
 }
 
-/* In a cluster, a capability also vanishes with its last node. */
+/* A missing capability is reported only without a cluster or faults, since it also vanishes with its last node. */
 OFF_PATH int diagnosis_check_receiver(const mesh_request *r, int rc)
 {
     struct coroutine *c = coroutine_here();
@@ -150,7 +150,7 @@ OFF_PATH int diagnosis_check_receiver(const mesh_request *r, int rc)
     return rc;
 }
 
-/* Only a pointer into a loaded file is known to be readable. */
+/* Reads the text only if it lies in a loaded file, because no other pointer is known to be readable. */
 void diagnosis_check_bytes(const struct coroutine *c, const char *member, mesh_bytes bytes)
 {
     if (bytes.len == 0 && bytes.data != NULL && c->self.actor->class->is_checked &&
@@ -171,7 +171,7 @@ void diagnosis_check_ignored(struct coroutine *c, bool has_changed)
                          d->why[0] != '\0' ? d->why : mesh_strerror(d->error));
 }
 
-/* The callback has handled a recorded error that is not its result. */
+/* A recorded error that differs from rc was handled by the callback, so it is not the cause. */
 OFF_PATH void diagnosis_note_failure(struct coroutine *c, const char *callback, mesh_term message, int rc)
 {
     if ((c->self.requests.notes & NOTED_CAUSE) == 0 || c->diagnosis.error != rc)

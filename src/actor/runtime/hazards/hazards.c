@@ -45,7 +45,7 @@ bool hazard_is_intended(const struct module *newest, mesh_bytes module, const ch
     return is_listed;
 }
 
-/* Returns the number of reports with this one, or 0 if it is known or the table is full. */
+/* Records a report, and returns how many there are now. Returns 0 if it is not new, or the table is full. */
 static uint32_t hazard_add(struct hazards *hazards, enum hazard hazard, const struct hazard_site *site)
 {
     const mesh_bytes module = mesh_str(site->module->name), place = site->place.bytes;
@@ -63,7 +63,7 @@ static uint32_t hazard_add(struct hazards *hazards, enum hazard hazard, const st
     return 0;
 }
 
-/* The id comes last, since a long line is cut. */
+/* The id comes last, because a long log line is truncated. */
 static void hazard_log(struct logger *log, enum hazard hazard, const struct hazard_site *site, const char *hint)
 {
     mesh_log_field fields[] = {site->place,

@@ -22,22 +22,22 @@ enum hazard {
 
 enum { HAZARDS_MAX = 256 };
 
-/* The hashes of a node's reports, and then zeros. Relaxed: they publish nothing. */
+/* The hashes of the hazards that a node has reported, followed by zeros. Relaxed: they publish nothing. */
 struct hazards {
     _Atomic uint64_t reported[HAZARDS_MAX];
-    _Atomic uint64_t held_results; /* as in struct module, of calls whose module is unknown or elsewhere */
+    _Atomic uint64_t held_results; /* as in struct module, for calls to an unknown or remote module */
 };
 
 struct hazard_site {
-    const mesh_module *module; /* only the name is needed of one that the node lacks */
+    const mesh_module *module; /* for a module that the node lacks, only the name is needed */
     mesh_log_field place;      /* a text, such as the name of a method, a type or a capability */
-    mesh_bytes detail, id;     /* of this occurrence; may be empty */
+    mesh_bytes detail, id;     /* these describe this occurrence; may be empty */
 };
 
 void hazard_report_at(struct runtime *rt, enum hazard hazard, const struct hazard_site *site);
 
-/* Whether the module of this name lists `name` in on_purpose. If the list that begins with `newest` lacks that module,
- * any other may. The second function reports the hazard of a module that the node may lack. */
+/* Whether a module lists `name` in on_purpose. If the list that begins with `newest` lacks the module, any module's
+ * listing counts. hazard_report_named reports a hazard by the name of a module, which the node may lack. */
 bool hazard_is_intended(const struct module *newest, mesh_bytes module, const char *name);
 void hazard_report_named(struct runtime *rt, enum hazard hazard, const char *module, mesh_log_field place,
                          mesh_bytes id);
@@ -49,7 +49,7 @@ void hazard_report(const struct coroutine *c, enum hazard hazard, const char *de
 /* Returns what to write instead, in the module's language. */
 const char *hazard_remedy(enum hazard hazard, const mesh_module *module);
 
-/* A class that was compiled before release 0.5 has no traits, but most have one of the other signs. */
+/* Whether a module is a C++ class. One compiled before release 0.5 has no traits, but most have another sign. */
 static inline bool hazard_is_of_class(const mesh_module *module)
 {
     return (module->traits & MESH_MODULE_CLASS_) != 0 || module->shape != NULL || module->ignores_init_arg;

@@ -29,7 +29,7 @@ static bool losses_has_state(const struct actor *a)
     return hazard_is_of_class(module) ? (module->traits & MESH_MODULE_HAS_STATE_) != 0 : module->state_size > 0;
 }
 
-/* Whether the process is restored, and none of the program's code runs then. */
+/* Whether the process can be restored, and no code of the program runs in that restore. */
 static bool losses_has_plain_restore(const struct actor *a)
 {
     const mesh_module *module = &actor_module(a)->declared;
@@ -51,11 +51,11 @@ void losses_note_setup(const struct coroutine *c, const char *subject)
         hazard_report_in(c, HAZARD_ONLY_IN_INIT, log_name("method", mesh_str("init")), subject);
 }
 
-/* ---- Timers. They cannot be found by their process, so it keeps a list, in which some have ended ---- */
+/* ---- Timers. They cannot be found by their process, so it keeps a list, which may include ended ones ---- */
 
 struct losses_timers {
     size_t count, capacity;
-    char method[DIAGNOSIS_METHOD_BYTES + 1]; /* that has set the latest */
+    char method[DIAGNOSIS_METHOD_BYTES + 1]; /* the method that set the latest timer */
     mesh_timer at[];
 };
 
@@ -71,7 +71,7 @@ static size_t losses_count_timers(const struct coroutine *c)
     return list != NULL ? list->count : 0;
 }
 
-/* A timer without a delay only continues the callback's work, and a short one usually collects events. */
+/* Short timers are not reported: one without a delay continues the callback's work, and others often collect events. */
 void losses_note_timer(struct coroutine *c, mesh_timer timer, uint64_t delay_ms)
 {
     enum { LOSSES_LONG_TIMER_MS = 1000 };
@@ -141,8 +141,8 @@ static bool losses_has_dependants(const struct coroutine *c)
            state_pins_has(c->self.runtime, actor_module_state(a));
 }
 
-/* C++ drops a call that nobody keeps. A mesh_from begins with the address of its call. A module with terminate may keep
- * it in memory that it has allocated. A repeat of a keyed call waits without having run a handler. */
+/* The call is not reported if the process may still have its mesh_from, which begins with the call's address: in its
+ * state, or in memory that terminate frees. C++ drops unkept calls itself, and a keyed repeat has run no handler. */
 void losses_check_expired(struct coroutine *c, const struct message *call)
 {
     struct actor *a = c->self.actor;

@@ -15,10 +15,10 @@ struct process_ending;
  * forgotten field table is reported, and usually does not overwrite the process's id. */
 enum { LOSSES_SPARE_BYTES = 32 };
 
-/* Reports a write to those bytes. Plain messages skip this, so it runs after the first one, and at the end. */
+/* Reports a write to the spare bytes. The fast path skips this, so it runs after the first message, and at the end. */
 void losses_check_spare_state(const struct coroutine *c);
 
-/* The running callback has set up `subject`, which lasts only as long as the activation. */
+/* Notes that the running callback has set up `subject`, such as a timer, which lasts only for this activation. */
 void losses_note_setup(const struct coroutine *c, const char *subject);
 
 /* Records a timer that the process has set for itself. */
@@ -30,8 +30,8 @@ void losses_check_expired(struct coroutine *c, const struct message *call);
 /* Reports the losses of an activation whose module has started, and which ends now. */
 void losses_check_end(struct coroutine *c, const struct process_ending *e);
 
-/* In a strict test: passivates the process before m if it is idle, and gives m to the next activation. False: it has
- * done nothing. */
+/* In a strict test, passivates an idle process before m, and gives m to the next activation. False: nothing was
+ * done. */
 bool losses_provoke(struct coroutine *c, struct message *m, enum fate *fate);
 
 #endif

@@ -56,7 +56,7 @@ static void unlisted_describe_gaps(const mesh_field *rows, bool all, mesh_reason
     } while (last.name != NULL);
 }
 
-/* is_incomplete: the compiler has counted more members than the rows have. */
+/* Reports the gaps in one struct. is_incomplete: the compiler has counted more members than the rows list. */
 static void unlisted_check_rows(const struct coroutine *c, const mesh_field *rows, bool is_incomplete)
 {
     mesh_reason gap = {""};

@@ -1,5 +1,5 @@
 /* The hazard of a member that a saved struct does not list. It shows as a gap between the listed members that is more
- * than padding. A struct that was compiled before release 0.5 lacks the alignments, and passes.
+ * than padding. A struct that was compiled before release 0.5 has no alignments, and is not reported.
  *
  * These functions check the nested structs too. They allocate, so they are for nodes that check their handlers. */
 #ifndef ACTOR_RUNTIME_HAZARDS_UNLISTED_H
