@@ -23,10 +23,10 @@
 #include "base/term/local_buf.h"
 
 enum {
-    METHODS_NONE = -1,         /* in the place of an error: the message names no method */
-    METHODS_FRAME_BYTES = 192, /* of a frame that stays on the stack, with its strings */
-    METHODS_UNSET = 0xa5,      /* each byte of a result that a checked method has not set yet */
-    METHODS_NEAR = 2048        /* so one random 32-bit result in a million is taken for unset */
+    METHODS_NONE = -1,         /* returned instead of an error: the message names no method */
+    METHODS_FRAME_BYTES = 192, /* the largest frame that stays on the stack, with its strings */
+    METHODS_UNSET = 0xa5,      /* fills a checked method's result, to detect that it was not set */
+    METHODS_NEAR = 2048        /* this near the mark counts as unset: one random int32 in a million */
 };
 
 /* One message for a method. */
@@ -75,15 +75,14 @@ static int methods_answer(const struct methods_call *call, int rc, mesh_term res
     return call->from != NULL ? mesh_reply(*call->from, result.len > 0 ? result : mesh_constant(":ok")) : MESH_OK;
 }
 
-/* Whether it can be told that a result was not set: a small integer may equal any mark, and a struct may be meant to
- * keep its defaults. */
+/* Whether an unset result can be detected: a small integer may equal any mark, and a struct may keep its defaults. */
 static bool methods_may_mark(const struct methods_call *call, const mesh_field *result)
 {
     return call->self->actor->class->is_checked && result->kind != MESH_FIELD_STRUCT_ &&
            (result->size >= sizeof(int32_t) || result->kind == MESH_FIELD_BOOL_);
 }
 
-/* An integer that was added to, but never set, is still near the mark. */
+/* Whether a result still has the mark. An integer that was only added to is still near it. */
 static bool methods_has_mark(const mesh_field *row, const uint8_t *result)
 {
     uint8_t mark[sizeof(mesh_term)];
@@ -134,7 +133,7 @@ static OFF_PATH int methods_run(const struct methods_call *call, const mesh_meth
     frame->result = &scalar;
     if (row->kind == MESH_FIELD_STRUCT_) /* off the stack, since its members may point to each other */
         frame->result = memset(arena_must_allocate(&scratch_of(c)->memory, row->size), 0, row->size);
-    (void)fields_set_value_default(row, frame->result); /* it owns no memory */
+    (void)fields_set_value_default(row, frame->result); /* a default owns no memory */
     if (methods_may_mark(call, row))
         memset(frame->result, METHODS_UNSET, row->size);
     if (only_reads)
@@ -165,8 +164,8 @@ static int methods_read(const struct methods_call *call, const mesh_field *first
     return rc;
 }
 
-/* The payload of a client is the one argument after it, or a list of several. It is ignored if there is none. If it
- * does not fit as it stands, it is converted as for a typed route. */
+/* Reads a client's payload: the one argument after the client, or a list of several. It is ignored if the method takes
+ * none. If it does not fit as it stands, it is converted as for a typed route. */
 static int methods_read_payload(const struct methods_call *call, const mesh_method *method, mesh_frame_ *frame,
                                 mesh_reason *why)
 {
@@ -174,11 +173,11 @@ static int methods_read_payload(const struct methods_call *call, const mesh_meth
     struct method_message given = {.arguments = mesh_reader_of(call->client->who), .count = 1};
     mesh_term payload = call->client->payload;
     (void)fields_read_value(who, (char *)frame + who->offset, &given.arguments, &(struct fields_input){0},
-                            &(struct fields_fault){0}); /* mesh_cpp_read_client_call has read it */
+                            &(struct fields_fault){0}); /* mesh_cpp_read_client_call has validated it */
     if (first->kind == MESH_FIELD_END_)
         return MESH_OK;
     if (first->kind != MESH_FIELD_VIEW_ && (first->kind != MESH_FIELD_STRUCT_ || fields_is_list(first->details)))
-        (void)convert_typed_unwrap(payload, &payload); /* this only saves time */
+        (void)convert_typed_unwrap(payload, &payload); /* only an optimization */
     given.arguments = mesh_reader_of(payload);
     given.is_list = first[1].kind != MESH_FIELD_END_;
     if ((!given.is_list || mesh_read_list(&given.arguments, &given.count) == MESH_OK) &&
@@ -228,7 +227,7 @@ static int methods_dispatch(const struct methods_call *call, bool takes_string)
     return method != NULL ? methods_invoke(call, method, &opened) : METHODS_NONE;
 }
 
-/* A client reaches only the methods that take it first, and `join` and `left` only by joining and leaving. */
+/* A client reaches only methods that take a client first, and `join` and `left` only by joining and leaving. */
 static int methods_dispatch_public(const struct methods_call *call)
 {
     const mesh_cpp_client_call *client = call->client;
@@ -265,8 +264,8 @@ static OFF_PATH int methods_handle_any_call(mesh_process *self, void *state, mes
 
 /* ---- The fast path: the usual encoding of a method that takes only integers, bytes and short strings ---- */
 
-/* Reads an argument, and returns its end, or NULL. A string is copied to *text, which then points behind it.
- * The checks for hazards look for it in the scratch instead: those of a checked node, and that for an empty id. */
+/* Reads an argument, and returns its end, or NULL. A string is copied to *text, which is advanced. Empty strings, and
+ * all on a checked node, take the slow path, because the hazard checks look for them in the scratch. */
 static ON_PATH const uint8_t *methods_read_usual(const mesh_process *self, const mesh_field *row, const uint8_t *term,
                                                  union methods_frame *frame, uint8_t **text)
 {
@@ -292,7 +291,7 @@ static ON_PATH const uint8_t *methods_read_usual(const mesh_process *self, const
 /* Returns the method and fills its frame, or returns NULL. */
 static ON_PATH const mesh_method *methods_open_usual(mesh_process *self, mesh_term message, union methods_frame *frame)
 {
-    const size_t skipped = message.data[0] == TAG_SMALL_TUPLE ? 0 : 2; /* of the prefix, by a name alone */
+    const size_t skipped = message.data[0] == TAG_SMALL_TUPLE ? 0 : 2; /* a bare name has no tuple header */
     for (const mesh_method *method = methods_module(self)->methods; method->name != NULL; method++) {
         const mesh_typed_method_ *type = method_type_of(method);
         const size_t len = sizeof type->prefix + type->prefix[3] - skipped;
@@ -322,7 +321,7 @@ static ON_PATH bool methods_begin_plain(mesh_process *self, const mesh_typed_met
     return true;
 }
 
-/* Ends such a method that has failed, refused or used its scratch. */
+/* Ends a method from methods_begin_plain that has failed, refused or used its scratch. */
 static OFF_PATH int methods_end_plain(mesh_process *self, const mesh_from *from, int rc, mesh_term result)
 {
     rc = methods_outcome(self, rc);
@@ -369,7 +368,7 @@ int methods_handle_cast(mesh_process *self, void *state, mesh_term message)
                                                        : mesh_cpp_reject(self, NULL, message, NULL);
 }
 
-/* A string in a message for the module's own handler is data, which a user may have written. */
+/* If the module has its own handle_info, a string never names a method: it is data, which a user may have written. */
 int methods_handle_info(mesh_process *self, void *state, mesh_term info)
 {
     const bool has_handler = methods_module(self)->handle_info != NULL;

@@ -14,14 +14,14 @@
 #include "base/term/pattern.h"
 #include "base/util/log/log.h"
 
-enum { POINTERS_VIEWS_MAX = 256 }; /* that one callback keeps. A mistake in a loop shows in its first rounds */
+enum { POINTERS_VIEWS_MAX = 256 }; /* the most that one callback tracks; a mistake in a loop shows early */
 
 /* ---- Rows and results ---- */
 
 struct pointers_view {
     struct pointers_view *next;
     mesh_bytes bytes;
-    uint64_t cursor; /* whose current row it is; 0: it has ended */
+    uint64_t cursor; /* 1 + the cursor whose current row this is; 0: it has ended */
 };
 
 static bool pointers_may_track(const struct coroutine *c)
@@ -109,7 +109,7 @@ static bool pointers_check_copied(struct fields_visitor *v, const mesh_field *ro
         pointers_check_unsaved(check, row, at);
         return false;
     }
-    const mesh_bytes *value = at; /* a list begins like that, too */
+    const mesh_bytes *value = at; /* a list has the same first two members */
     if (row->kind != MESH_FIELD_TEXT_ && value->len == 0)
         return false;
     const struct pointers_view *view = pointers_find(check->coroutine, *(const void **)at);

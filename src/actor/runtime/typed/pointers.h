@@ -9,10 +9,10 @@
 
 struct coroutine;
 
-/* Returns the part of the stack that the functions have used which were called from `frame`. */
+/* Returns the part of the stack beyond `frame`: the dead frames of the functions that were called from it. */
 mesh_bytes pointers_dead_stack(const struct coroutine *c, const void *frame);
 
-/* Crashes the process because of a member or a result that points there, and returns that error. */
+/* Crashes the process because the named member or result points into the dead stack, and returns that error. */
 int pointers_crash(struct coroutine *c, const char *name);
 
 /* Checks the result of a method. Returns MESH_OK, or the error of pointers_crash. */
@@ -22,14 +22,14 @@ int pointers_check_result(struct coroutine *c, const mesh_field *row, void *resu
 void pointers_check_state(struct coroutine *c, const mesh_field *fields, void *state, mesh_bytes dead);
 void pointers_check_owned(const struct coroutine *c, const mesh_field *fields, const void *state, bool checks_strings);
 
-/* Returns the bytes that a cursor is to give to the program for a row: these, or a copy. Any earlier row of the cursor
- * has ended. A cursor that ends passes none. */
+/* Returns the bytes that a cursor must give the program for a row: `row` itself, or a tracked copy. Marks the cursor's
+ * earlier row as ended. A cursor that ends passes an empty row. */
 mesh_bytes pointers_lend_row(struct coroutine *c, uint64_t cursor, mesh_bytes row);
 
-/* Whether an address is in such a copy. */
+/* Whether an address is in a copy from pointers_lend_row, or in a retired result. */
 bool pointers_is_lent(const struct coroutine *c, const void *address);
 
-/* The program has released a result with this value. Returns true if it must stay until the callback returns. */
+/* Notes that the program has released a result with this value. True: keep its memory until the callback returns. */
 bool pointers_retire(struct coroutine *c, mesh_bytes value);
 
 #endif

@@ -12,10 +12,10 @@ struct coroutine;
 struct pointers_view;
 
 struct scratch {
-    struct arena *memory;     /* which holds this struct too */
+    struct arena *memory;     /* the arena, which also holds this struct */
     mesh_term refusal;        /* the reason of mesh_refusef, or empty */
-    mesh_term callee_refusal; /* that of the latest mesh_invoke that was refused, or empty */
-    int status;               /* of `refusal` */
+    mesh_term callee_refusal; /* the reason of the latest mesh_invoke that was refused, or empty */
+    int status;               /* the HTTP status of `refusal` */
     int failure;              /* the error of the first effect that has failed */
 
     /* On a node that checks its handlers; see pointers.h. */
@@ -27,14 +27,14 @@ struct scratch {
 
 struct scratch *scratch_of(struct coroutine *c);
 
-/* Returns the arena for the new values of a struct or a list, or NULL if that must own them: outside a callback, and in
- * a state that is not copied. For the owner NULL, it returns that of the calling callback or task. Any thread. */
+/* Returns the arena for the new values of the struct or list `owner`, or NULL if it must own them itself: outside a
+ * callback, and in a state that is not copied. If owner is NULL, returns the calling code's arena. Any thread. */
 struct arena **scratch_memory_for(const void *owner);
 
-/* Returns a copy of a term. Aborts without memory. */
+/* Copies a term into the scratch. Aborts without memory. */
 mesh_term scratch_copy(struct coroutine *c, mesh_term term);
 
-/* Passes on the result of a post, reminder, table write or broadcast, and records an error. Any thread. */
+/* Returns rc, the result of a post, reminder, table write or broadcast, and records the first error. Any thread. */
 int scratch_note_effect(int rc);
 
 /* Frees the scratch of c, if it has one. */

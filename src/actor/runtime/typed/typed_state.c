@@ -158,7 +158,7 @@ static int typed_state_snapshot(mesh_process *self, const void *state, mesh_buf 
         pointers_check_owned(self->coroutine, typed_state_module(self)->fields, state,
                              typed_state_module(self)->terminate == NULL);
     mesh_buf_clear(out);
-    out->sound = ~out->len; /* stays unless a term is copied */
+    out->sound = ~out->len; /* marks the output sound, until a term is copied in */
     const int rc = fields_write(typed_state_module(self)->fields, state, unknown, out, &fault);
     out->sound = rc == MESH_OK && out->sound != 0 ? ~out->len : 0;
     if (rc != MESH_OK)

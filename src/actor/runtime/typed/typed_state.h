@@ -8,14 +8,14 @@
 
 #include <mesh/module.h>
 
-/* Validates the table and the typed methods of a whole (runtime_read_module) module, which need not have one.
- * MESH_EINVAL, with the reason in why, which may be NULL. */
+/* Validates the field table, if any, and the typed methods of a module from runtime_read_module. Fails with
+ * MESH_EINVAL, and the reason in why, which may be NULL. */
 int typed_state_check(const mesh_module *module, mesh_reason *why);
 
 /* Installs the wrappers and the size of the state, if the module has a table. */
 void typed_state_wrap(mesh_module *ops);
 
-/* Surround a callback that may change the state. The second copies the state's values (base/term/fields/memory.h), and
+/* Call these around a callback that may change the state. typed_state_end copies its values (fields/memory.h), and
  * returns the callback's result rc, or the error that crashes the process. dead: from pointers_dead_stack. */
 void typed_state_begin(mesh_process *self, void *state);
 int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc);
@@ -23,7 +23,7 @@ int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc);
 /* Takes the place of typed_state_end after a callback that only reads. */
 void typed_state_end_reading(mesh_process *self, void *state);
 
-/* Run the module's own handlers between those two. */
+/* Run the module's own handlers between typed_state_begin and typed_state_end. */
 int typed_state_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message);
 int typed_state_handle_cast(mesh_process *self, void *state, mesh_term message);
 int typed_state_handle_info(mesh_process *self, void *state, mesh_term message);
