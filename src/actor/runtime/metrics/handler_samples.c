@@ -23,9 +23,9 @@ static uint32_t handler_sampler_draw(struct handler_sampler *s, uint32_t bound)
     return (uint32_t)((s->random >> 32) * bound >> 32);
 }
 
-/* Distances are uniform from 1 to 2 * weight - 1. A new weight begins at a random point within such a distance, and
- * the lesser of these two draws has exactly the distribution of its remainder. So the next handlers too are each
- * recorded with probability 1 / weight. */
+/* Distances between samples are uniform from 1 to 2 * weight - 1. A new weight begins at a random point within such a
+ * distance, whose remainder is distributed exactly like the lesser of these two draws. So even the first handlers are
+ * each recorded with probability 1 / weight. */
 static void handler_sampler_set_weight(struct handler_sampler *s, size_t stratum, uint64_t wanted, uint32_t quota)
 {
     const uint32_t weight = wanted < HANDLER_WEIGHT_MAX ? (uint32_t)wanted : HANDLER_WEIGHT_MAX;
@@ -82,7 +82,7 @@ static bool handler_sample_is_recent(const struct handler_sample *sample, uint64
     return sample->ended_ns + HANDLER_SAMPLES_WINDOW_NS > now_ns;
 }
 
-/* Without memory the ring keeps its size, and covers a shorter time. */
+/* Doubles the ring. Without memory it keeps its size, and covers a shorter time. */
 static OFF_PATH void handler_sampler_grow(struct handler_sampler *s)
 {
     const uint32_t capacity = s->capacity > 0 ? 2 * s->capacity : HANDLER_SAMPLES_FIRST;

@@ -26,7 +26,7 @@ struct class;
 #define HANDLER_SAMPLES_WINDOW_NS UINT64_C(5000000000) /* older samples are not read */
 
 enum {
-    HANDLER_SAMPLES_BUDGET = 512, /* per period */
+    HANDLER_SAMPLES_BUDGET = 512, /* samples per period */
     HANDLER_SAMPLES_MAX = 4096,   /* kept per worker; a power of two */
     HANDLER_SAMPLE_ID_BYTES = 54,
     HANDLER_STRATUM_BUCKETS = 8, /* the histogram's buckets per power of two */
@@ -35,12 +35,12 @@ enum {
 
 struct handler_sample {
     const struct class *class;
-    uint64_t number;   /* of the process, which may have ended */
+    uint64_t number;   /* the number of the process, which may have ended */
     uint64_t ended_ns; /* when the handler returned */
     uint64_t took_ns;
     uint32_t weight;  /* the number of handlers that it stands for */
     uint32_t id_hash; /* tells apart ids that are longer than `id` */
-    uint16_t id_len;  /* of the whole id */
+    uint16_t id_len;  /* the length of the whole id */
     char id[HANDLER_SAMPLE_ID_BYTES];
 };
 
@@ -59,7 +59,7 @@ struct handler_sampler {
 
     struct spin lock;            /* a leaf lock. The worker writes the rest under it, and reads it without */
     uint32_t capacity;           /* a power of two, or 0; grows while the window needs more */
-    uint64_t oldest, written;    /* the ring has the samples with these numbers, the second excluded */
+    uint64_t oldest, written;    /* the ring has the samples numbered oldest to written - 1 */
     struct handler_sample *ring; /* sample n is at n % capacity */
 };
 

@@ -21,17 +21,17 @@ struct thread_slot;
 #define SAMPLES_MIN_NS UINT64_C(250000000)        /* the shortest meaningful period */
 #define SAMPLES_DURATION_NS UINT64_C(10000000000) /* how long sampling continues after a request */
 
-enum { SAMPLES_MAX = 8192 }; /* per window */
+enum { SAMPLES_MAX = 8192 }; /* samples per window */
 
 struct sample {
-    uint64_t number; /* of a process; 0: a task or a completion */
+    uint64_t number; /* the number of a process; 0: a task or a completion */
     uint64_t ns;
 };
 
 struct sample_window {
     uint64_t began_ns;
     uint32_t count;
-    struct sample *sample; /* SAMPLES_MAX, allocated at the first request */
+    struct sample *sample; /* SAMPLES_MAX entries, allocated at the first request */
 };
 
 struct samples {

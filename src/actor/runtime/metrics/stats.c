@@ -239,7 +239,7 @@ struct stats_histograms *stats_read_histograms(struct runtime *rt)
     return h;
 }
 
-/* stats_sum for a capability that only other nodes have. NULL: this node never called it. */
+/* Like stats_sum, for a capability that only other nodes have. NULL: this node never called it. */
 static struct stats_sums *stats_sum_absent(struct runtime *rt, const char *capability)
 {
     struct stats_sums *sums = must_calloc(1, sizeof *sums);
@@ -249,7 +249,7 @@ static struct stats_sums *stats_sum_absent(struct runtime *rt, const char *capab
     return NULL;
 }
 
-/* Exact, because the bounds are bucket boundaries. */
+/* The counts are exact, because the bounds of mesh_times are also boundaries of the histogram's buckets. */
 static void stats_write_times(const struct histogram_snapshot *s, mesh_times *out)
 {
     *out = (mesh_times){.count = s->count, .sum_ns = s->sum_ns};

@@ -26,7 +26,7 @@ struct class_stats {
     struct histogram handler_ns;
     struct histogram call_ns;
     _Atomic uint64_t errors[MESH_ERROR_SLOTS]; /* by code: stats_note_error */
-    struct overload_starts starts;             /* that worker's only */
+    struct overload_starts starts;             /* not read by other threads */
 };
 
 /* Increments a counter of the running worker, its only writer. */
@@ -56,7 +56,7 @@ int stats_note_refused(struct runtime *rt, struct worker *w, const struct class 
  * cluster calls this. class may be absent, or NULL for a server, which is not counted. */
 int stats_note_error(struct runtime *rt, struct worker *w, const struct class *class, int error);
 
-/* stats_note_error for the class of a message to an id. */
+/* Like stats_note_error, for the class of a message to an id. */
 void stats_note_error_of(struct runtime *rt, struct worker *w, const struct message *m, int error);
 
 /* Records the duration of a plain thread's call. */

@@ -8,7 +8,7 @@
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "base/util/clock.h"
 
-/* For plain threads only, whose code never moves to another thread. */
+/* The trace of a plain thread. A thread-local is safe there, because its code never moves to another thread. */
 static _Thread_local struct tracing_copy tracing_of_thread;
 
 const mesh_trace *tracing_here(void)
