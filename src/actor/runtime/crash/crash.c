@@ -36,7 +36,7 @@
 #include "base/util/threads/wait.h"
 
 enum { TRACE_IDLE, TRACE_WANTED, TRACE_WRITING, TRACE_DONE };
-enum { CRASH_SIGNALS = 5, HANDLER_FRAMES = 2 }; /* our handler and the kernel's trampoline */
+enum { CRASH_SIGNALS = 5, HANDLER_FRAMES = 2 }; /* frames to skip: our handler and the kernel's trampoline */
 enum { CRASH_WALKED = CRASH_FRAMES + 8 };       /* with room for the frames of the report itself */
 
 static const struct {
@@ -56,8 +56,8 @@ static struct {
     _Atomic bool ending;  /* that thread has passed the signal on. Both are relaxed: they order no other data */
 } crash_installed = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
-static _Thread_local struct coroutine *crash_blocked; /* whose blocking function this thread runs, or NULL */
-static _Thread_local sigjmp_buf *crash_escape;        /* from a fault while the stack is being read, or NULL */
+static _Thread_local struct coroutine *crash_blocked; /* the coroutine whose blocking function runs here, or NULL */
+static _Thread_local sigjmp_buf *crash_escape;        /* where a fault in crash_try jumps to, or NULL */
 
 /* ---- Writing without stdio ---- */
 
@@ -203,8 +203,8 @@ static void crash_write_frame(const struct crash_frame *frame)
     crash_write_line(&line);
 }
 
-/* Writes the command for all frames in the file of the first one, and clears their entries of `files`. Even a frame
- * with a name needs it, because the culprit may have been inlined. */
+/* Writes the addr2line command for all frames in the file of the first one, and clears their entries of `files`. Even a
+ * frame with a name needs it, because the culprit may have been inlined. */
 static void crash_write_command(const char **files, const uintptr_t *in_file, size_t count)
 {
     const char *file = files[0];
@@ -395,7 +395,7 @@ static size_t crash_frame_text(uintptr_t address, char *text, size_t size)
     return n > 0 ? (size_t)n : 0;
 }
 
-/* Naming the frames takes the loader's lock, which dlopen holds while it reads files and runs constructors. */
+/* A job that names frames, off the watchdog: that needs the loader's lock, which dlopen may hold for a long time. */
 struct crash_naming {
     struct offload call;
     void *frame[CRASH_FRAMES];
@@ -419,7 +419,7 @@ static void crash_name_frames(struct offload *call)
     }
 }
 
-static atomic_uint crash_namings_abandoned; /* they still wait for that lock */
+static atomic_uint crash_namings_abandoned; /* jobs that timed out, and still wait for the loader's lock */
 
 static void crash_discard_naming(struct offload *call)
 {

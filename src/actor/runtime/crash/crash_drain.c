@@ -23,7 +23,7 @@
 
 void crash_state_init(struct runtime *rt)
 {
-    /* For each signal: a worker, the crashed process, its log line and its report. The rest is for the steps. */
+    /* Four threads per signal: a worker, the crashed process, its log line and its report. The rest run steps. */
     const struct threads_options options = {.name = "mesh", .max = 4 * CRASH_MAX + 16};
     if (rt->options.crash_reports && threads_init(&rt->crash.threads, &options) == MESH_OK)
         rt->crash.crashes = must_calloc(CRASH_MAX, sizeof *rt->crash.crashes);
@@ -138,7 +138,7 @@ static void crash_replace_thread(struct runtime *rt, struct thread_slot *thread)
 static void crash_drain(void *arg)
 {
     struct runtime *rt = arg;
-    /* The report has the same deadline. The margin lets the caller have the signal's name before the next step. */
+    /* The blame has the same deadline. The 1 % more lets the caller get the signal's name before the next step. */
     (void)crash_await_flag(&rt->crash.crashes[0].settled, crash_deadline_ns(rt, CRASH_BLAMED + 1));
     rt->crash.drain(rt);
     crash_set_flag(&rt->crash.drained);

@@ -16,14 +16,14 @@ struct runtime;
 struct thread_slot;
 
 enum {
-    CRASH_DRAIN_MS = 5000, /* the drain takes at most this long, or drain_ms if that is less, … */
-    CRASH_GRACE_MS = 250,  /* … plus this, to notice the crash and finish */
+    CRASH_DRAIN_MS = 5000, /* the longest that the drain takes, unless drain_ms is less */
+    CRASH_GRACE_MS = 250,  /* extra time, to notice the crash and to finish */
     CRASH_MAX = 512,       /* signals that one drain handles; the worker of a later one is not replaced */
 };
 
 /* Points in time, in percent of the drain's duration. Each step may hang, so each has its own deadline. */
 enum crash_deadline {
-    CRASH_BLAMED = 10,      /* peers and store know the id */
+    CRASH_BLAMED = 10,      /* the peers and the store know which id has crashed */
     CRASH_HANDED_OVER = 62, /* after the 3 s in which a silent peer counts as down, so that another takes its place */
     CRASH_INTERRUPTED = 72, /* suspended handlers have been interrupted, and their processes handed over too */
     CRASH_CLOSED = 76,      /* pending calls have ended, and the cluster is left */
@@ -34,9 +34,9 @@ enum crash_deadline {
 
 /* One fatal signal. The crashed thread writes the first three fields, and then sets `filled`. */
 struct crash {
-    struct coroutine *coroutine; /* which never continues */
+    struct coroutine *coroutine; /* the crashed coroutine, which never continues */
     struct thread_slot *thread;  /* NULL: a helper thread has crashed, in the coroutine's blocking function */
-    const char *signal;          /* its name */
+    const char *signal;          /* the signal's name */
     _Atomic bool filled;
     _Atomic uint32_t settled; /* futex word: 1 when the id is blamed and the caller has its error */
 };
@@ -44,12 +44,12 @@ struct crash {
 /* One per node, used once. */
 struct crash_state {
     /* Constant after the node's start. */
-    struct crash *crashes;             /* CRASH_MAX; NULL without crash_reports */
+    struct crash *crashes;             /* CRASH_MAX entries; NULL without crash_reports */
     struct threads threads;            /* for the drain alone, because the node's own pool may be exhausted */
     void (*drain)(struct runtime *rt); /* runs the steps, on a plain thread */
 
     _Atomic uint64_t since_ns; /* the time of the first signal; 0: none */
-    _Atomic uint32_t count;    /* signals; may exceed CRASH_MAX */
+    _Atomic uint32_t count;    /* signals so far; may exceed CRASH_MAX */
     _Atomic uint32_t lost;     /* processes that have crashed and ended, but stay in the tables */
     _Atomic uint32_t drained;  /* futex word: 1 when the drain is done */
     uint32_t noticed;          /* the signals that have been acted on; watchdog only */
@@ -58,8 +58,8 @@ struct crash_state {
 void crash_state_init(struct runtime *rt);
 void crash_state_fini(struct runtime *rt);
 
-/* Called by a crashed thread, in its signal handler. The first reports the signal, with the fields of struct crash. The
- * second waits until the drain is done or its time is up. */
+/* Called by a crashed thread, in its signal handler. crash_request_drain reports the signal, with the fields of struct
+ * crash. crash_await_drain waits until the drain is done or its time is up. */
 void crash_request_drain(struct coroutine *c, struct thread_slot *thread, const char *signal);
 void crash_await_drain(struct runtime *rt);
 

@@ -34,7 +34,7 @@ static size_t crash_word_len(const char *text)
     return len;
 }
 
-/* An atom varies only if it has a separate number, as in :user_17. */
+/* Whether a word is likely to vary between crashes. An atom does only if it has a separate number, as in :user_17. */
 static bool crash_word_varies(const char *word, size_t len, bool is_atom)
 {
     for (size_t i = 0; i < len; i++)
@@ -70,7 +70,7 @@ static size_t crash_put_wildcard(char *pattern, size_t len)
 void crash_pattern_of(const char *reason, mesh_bytes id, char pattern[CRASH_REASON_SIZE])
 {
     size_t len = 0, string_end = 0;
-    assert(strlen(reason) < CRASH_REASON_SIZE); /* and no step writes more than it reads */
+    assert(strlen(reason) < CRASH_REASON_SIZE); /* the pattern is never longer than the reason */
     for (size_t at = 0, step; reason[at] != '\0'; at += step) {
         const char *text = reason + at;
         const bool in_string = at < string_end;
@@ -126,7 +126,7 @@ static struct crash_group *crash_groups_quietest(struct crash_groups *groups, co
     return quietest;
 }
 
-/* Returns NULL without memory. */
+/* Returns a new group, or the quietest one if the table is full. NULL: no memory. */
 static struct crash_group *crash_groups_take_place(struct crash_groups *groups)
 {
     uint32_t count;

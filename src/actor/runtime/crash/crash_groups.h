@@ -29,7 +29,7 @@ struct crash_group {
 };
 
 struct crash_groups *crash_groups_create(void);
-/* NULL is allowed. */
+/* Frees the table. NULL is allowed. */
 void crash_groups_destroy(struct crash_groups *groups);
 
 /* Counts a crash. class is not absent. reason is a printed term of 1 to CRASH_REASON_SIZE - 1 bytes. Without

@@ -21,7 +21,7 @@
 #include "base/util/threads/wait.h"
 
 enum {
-    CRASH_POLL_NS = 1000000, /* between two looks at the mailbox, or for a task's waiter */
+    CRASH_POLL_NS = 1000000, /* the interval for polling the mailbox, or for a task's waiter */
     CRASH_LOG_NS = 20000000, /* how long the log may delay the report */
     CRASH_REPEATS_MAX = 8,   /* see crash_limit_repeats */
 };
@@ -56,7 +56,7 @@ static void crash_blame(void *arg)
 }
 
 /* Removes a crashed task or completion from the counts that a stop waits for. Returns the coroutine that awaits the
- * task: it shares the fate, since the task did a part of its work. NULL: there is none. */
+ * task, or NULL. That coroutine counts as crashed too, since the task did a part of its work. */
 static struct coroutine *crash_end_task(struct crash_victim *v)
 {
     const struct coroutine *c = v->coroutine;
@@ -95,7 +95,7 @@ static void crash_finish_release(const struct crash_victim *v)
     }
 }
 
-/* A task, because waiting for the gate needs a coroutine. */
+/* Waits until the process's earlier steps are saved. Runs as a task, because waiting for the gate needs a coroutine. */
 static int crash_flush(mesh_node *node, void *arg)
 {
     struct crash_victim *v = arg;

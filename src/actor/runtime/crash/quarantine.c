@@ -26,9 +26,9 @@ struct quarantine {
     _Atomic uint64_t filter[QUARANTINE_FILTER_WORDS];
     _Atomic int64_t unclean_ms; /* the time of the latest unclean end; INT64_MIN: none */
 
-    pthread_mutex_t lock; /* a leaf; guards the fields below */
+    pthread_mutex_t lock; /* a leaf lock; guards the fields below */
     struct quarantine_table table;
-    uint64_t imposed;                                              /* quarantines, since the start */
+    uint64_t imposed;                                              /* quarantines imposed since the start */
     char signals[QUARANTINE_SIGNAL_NAMES][QUARANTINE_SIGNAL_SIZE]; /* append-only, for quarantine_status.signal */
 };
 
@@ -144,7 +144,7 @@ static void quarantine_update_filter(struct runtime *rt)
         limit_reached(rt->limits, LIMIT_QUARANTINE);
 }
 
-/* Requires the lock. */
+/* Frees the forgotten records, and updates the filter. Requires the lock. */
 static void quarantine_prune(struct runtime *rt, int64_t now_ms)
 {
     struct quarantine_table *table = &rt->quarantine->table;
@@ -154,7 +154,7 @@ static void quarantine_prune(struct runtime *rt, int64_t now_ms)
         quarantine_update_filter(rt);
 }
 
-/* Requires the lock. */
+/* Merges a record into the table, and updates the filter. Requires the lock. */
 static enum quarantine_change quarantine_merge(struct runtime *rt, const struct quarantine_record *r, int64_t now_ms)
 {
     struct quarantine *q = rt->quarantine;
@@ -182,7 +182,7 @@ static void quarantine_log(struct runtime *rt, const struct quarantine_record *r
                   log_name("from", mesh_str(from)));
 }
 
-/* Follows a merge, without the lock. The log comes last, because a thread that has crashed may hold its lock. */
+/* Passes on and logs a merge, without the lock. The log comes last, because a crashed thread may hold its lock. */
 static void quarantine_announce(struct runtime *rt, const struct quarantine_record *r, enum quarantine_change change,
                                 enum quarantine_source source, const char *from)
 {

@@ -23,7 +23,7 @@ struct runtime;
 
 struct quarantine_status {
     uint64_t remaining_ms; /* 0: the id may run user code */
-    uint32_t signals;      /* that the saved message was blamed for; kept after the quarantine, until it is lifted */
+    uint32_t signals;      /* signals that the saved message was blamed for; kept until the quarantine is lifted */
     const char *signal;    /* the name of the id's latest signal, valid as long as the runtime; NULL if there is none */
 };
 
@@ -47,15 +47,15 @@ const char *quarantine_refusal(struct runtime *rt, const struct class *class, me
 void quarantine_blame(struct runtime *rt, const struct class *class, mesh_bytes id, uint64_t saved_message,
                       const char *signal, uint32_t wait_ms);
 
-/* Returns the time since a node last found that another had ended without a word, or UINT64_MAX if none is known: it
- * opened a store that was not closed, or took over shards that were not handed over. This is current before the first
- * durable process of those shards runs. A clean start, join, drain or restart does not count. */
+/* Returns the time since a node last found that another had ended uncleanly, or UINT64_MAX if none is known: it opened
+ * a store that was not closed, or took over shards that were not handed over. This is current before the first durable
+ * process of those shards runs. A clean start, join, drain or restart does not count. */
 uint64_t quarantine_since_unclean_ms(struct runtime *rt);
 
-/* Restarts that time. May be called under any lock. */
+/* Records that this node has just found an unclean end. May be called under any lock. */
 void quarantine_note_unclean(struct runtime *rt);
 
-/* Lowers that time to age_ms, for an unclean end that another node has found. */
+/* Records an unclean end that another node found age_ms ago, unless a later one is known. */
 void quarantine_learn_unclean(struct runtime *rt, uint64_t age_ms);
 
 /* Fills the quarantine's fields of the statistics. */
@@ -65,17 +65,17 @@ void quarantine_read_stats(struct runtime *rt, mesh_stats *stats);
 
 enum quarantine_source { QUARANTINE_HERE, QUARANTINE_PEER, QUARANTINE_STORE };
 
-/* Called without a lock. */
+/* Callbacks into the node. They are called without a lock. */
 struct quarantine_hooks {
     void *context;
-    /* A merge of r has changed the table. Must not block. */
+    /* Called when a merge of r has changed the table. Must not block. */
     void (*changed)(void *context, const struct quarantine_record *r, enum quarantine_change change,
                     enum quarantine_source source);
     /* Waits until the peers and the store have all changes so far. False: until_ns has passed. */
     bool (*await)(void *context, uint64_t until_ns);
 };
 
-/* Call it before the runtime starts. */
+/* Installs the hooks. Call it before the runtime starts. */
 void quarantine_set_hooks(struct runtime *rt, struct quarantine_hooks hooks);
 
 /* Reads the clocks that a node's records use. */

@@ -109,7 +109,7 @@ static struct quarantine_record *quarantine_create_record(const struct quarantin
 
 /* ---- The table ---- */
 
-/* Returns t->count if there is no record of the key. */
+/* Returns the index of a key's record, or t->count if there is none. */
 static uint32_t quarantine_table_index(const struct quarantine_table *t, const struct quarantine_key *key)
 {
     uint32_t at = 0;
@@ -153,7 +153,7 @@ const struct quarantine_record *quarantine_table_find(const struct quarantine_ta
     return at < t->count && !quarantine_is_forgotten(t->records[at], now_ms) ? t->records[at] : NULL;
 }
 
-/* Makes room in a full table by evicting the record that ends first. False: that is the new one. */
+/* Makes room in a full table by evicting the record that ends first. False: the new record would end first. */
 static bool quarantine_table_evict(struct quarantine_table *t, const struct quarantine_record *record)
 {
     uint32_t first = 0;
@@ -193,7 +193,7 @@ enum quarantine_change quarantine_table_merge(struct quarantine_table *t, const 
 
 /* ---- Events ---- */
 
-/* The wall clock lets a new record win over one that this table never had, or has forgotten a moment before others. */
+/* Eras follow the wall clock, so that a new record also wins over one that this table never had or has forgotten. */
 static uint64_t quarantine_next_era(uint64_t era, uint64_t wall_ms)
 {
     return wall_ms > era ? wall_ms : era + 1;

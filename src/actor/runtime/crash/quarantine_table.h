@@ -20,14 +20,14 @@
 enum {
     QUARANTINE_RECORDS_MAX = 256,   /* beyond it, the record whose quarantine ends first is evicted */
     QUARANTINE_MESSAGES_MAX = 8,    /* per record; beyond it, the message that was blamed longest ago is forgotten */
-    QUARANTINE_SIGNAL_SIZE = 24,    /* of a signal's name with its NUL */
+    QUARANTINE_SIGNAL_SIZE = 24,    /* bytes for a signal's name, with its NUL */
     QUARANTINE_MAX_MS = 3600000,    /* the limit of doubling */
     QUARANTINE_QUIET_MS = 86400000, /* from the end of a quarantine until its record is forgotten */
 };
 
 struct quarantine_key {
     mesh_bytes capability, module, id;
-    uint64_t build; /* of the module: base/util/build_id.h */
+    uint64_t build; /* identifies the module's build: base/util/build_id.h */
 };
 
 /* The signals that one saved message was blamed for. */
@@ -41,8 +41,8 @@ struct quarantine_record {
     struct quarantine_key key;
     uint64_t era;
     int64_t since_ms;   /* the time of the latest signal, or of the lift; it may precede the clock's origin */
-    uint32_t length_ms; /* of the quarantine; if lifted, its remaining time */
-    uint32_t signals;   /* in this era; 0 if lifted */
+    uint32_t length_ms; /* the length of the quarantine; for a lift, the time that it had left */
+    uint32_t signals;   /* the number of signals in this era; 0 if lifted */
     char signal[QUARANTINE_SIGNAL_SIZE];
     uint32_t blame_count;
     struct quarantine_suspect blames[QUARANTINE_MESSAGES_MAX]; /* latest first */
@@ -63,7 +63,7 @@ struct quarantine_time {
 /* The effect of merging a record into the table. */
 enum quarantine_change {
     QUARANTINE_UNCHANGED,
-    QUARANTINE_UPDATED, /* something that does not begin or end a quarantine */
+    QUARANTINE_UPDATED, /* a change that does not begin or end a quarantine */
     QUARANTINE_IMPOSED, /* a new signal, whose quarantine has not ended yet */
     QUARANTINE_LIFTED,  /* a lift of a quarantine that had not ended */
 };
@@ -90,8 +90,7 @@ struct quarantine_record quarantine_after_signal(const struct quarantine_table *
                                                  const char *signal, uint64_t message, uint32_t first_ms,
                                                  struct quarantine_time time);
 
-/* Likewise for a lift, in one of the builds in which the id has signals; key->build is ignored. False: there is none.
- */
+/* Sets *lift to the record that lifts one build in which the id has signals, ignoring key->build. False: none has. */
 bool quarantine_after_lift(const struct quarantine_table *t, const struct quarantine_key *key,
                            struct quarantine_time time, struct quarantine_record *lift);
 
