@@ -79,7 +79,7 @@ static void class_list(struct runtime *rt, struct class *c)
     atomic_store_explicit(bucket, c, memory_order_release);
 }
 
-/* Undoes class_list. The class keeps its link, for a lookup that has reached it. */
+/* Undoes class_list. The class keeps its `next` pointer, for a concurrent lookup that has reached it. */
 static void class_unlist(struct runtime *rt, struct class *c)
 {
     _Atomic(struct class *) *at = &rt->buckets[c->salt % CLASS_BUCKETS];
@@ -107,7 +107,7 @@ static struct capability *class_create_capability(struct runtime *rt, const char
     return cap;
 }
 
-/* The caller holds runtime->lock. */
+/* Gives a retired capability a shard table, and lists it and its classes. The caller holds runtime->lock. */
 static int class_revive_capability(struct runtime *rt, struct capability *cap)
 {
     uint32_t classes = rt->classes_listed;
@@ -149,7 +149,7 @@ bool runtime_retire_capability(struct runtime *rt, struct capability *capability
         _Atomic(struct capability *) *at = &rt->capabilities;
         while (*at != capability)
             at = &atomic_load(at)->next;
-        *at = atomic_load(&capability->next); /* it keeps its link, for a walk that has reached it */
+        *at = atomic_load(&capability->next); /* its `next` stays valid, for a walk that has reached it */
         for (struct class *c = capability->classes; c != NULL; c = c->sibling)
             class_unlist(rt, c);
     }
@@ -326,7 +326,7 @@ static OFF_PATH int class_look_up(struct runtime *rt, struct worker *w, const ch
     return MESH_OK;
 }
 
-/* Acquire: pairs with the release in class_look_up. */
+/* Looks in the cache of the threads that run no worker. Acquire: pairs with the release in class_look_up. */
 static OFF_PATH struct class *class_find_recent(struct runtime *rt, const char *module, const char *capability)
 {
     struct class *c =

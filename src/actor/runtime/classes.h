@@ -23,17 +23,17 @@ struct runtime;
 struct worker;
 
 enum {
-    CLASSES_MAX = 4096,           /* per node */
+    CLASSES_MAX = 4096,           /* the most classes per node */
     CLASS_UNLISTED = CLASSES_MAX, /* the indexes from here on belong to absent classes */
     CLASS_INDEXES = 2 * CLASSES_MAX,
-    CLASS_BUCKETS = 256, /* of the hash table by names */
+    CLASS_BUCKETS = 256, /* buckets of the hash table that finds a class by its names */
     CLASS_CACHE = 64,    /* entries of a worker's cache, which is keyed by the addresses of the names */
 };
 
 struct class_cache_entry {
     const char *module;
     const char *capability;
-    struct class *class; /* see class_set_keeper */
+    struct class *class; /* if absent, the worker keeps its stock of references: class_set_keeper */
     bool literal;        /* both names are string literals, so their text need not be compared */
 };
 
@@ -57,14 +57,14 @@ int runtime_add_modules(struct runtime *rt, const mesh_module *const *modules, s
  * there are no indexes for its classes. */
 int runtime_add_capability(struct runtime *rt, const char *name, uint32_t shards, struct capability **capability);
 
-/* Retires a capability, unless a shard is held or has a process. Its statistics pass to CLASS_UNLISTED. No route to it
- * may be cached, so no other node may have it. */
+/* Retires a capability, unless a shard is held or has a process. Its statistics pass to CLASS_UNLISTED. No other node
+ * may have it, because no route to it may stay cached. */
 bool runtime_retire_capability(struct runtime *rt, struct capability *capability);
 
 /* The number of classes that count towards CLASSES_MAX. */
 uint32_t runtime_classes_listed(struct runtime *rt);
 
-/* Returns the class that has an index, or NULL. Also allowed under runtime->lock. */
+/* Returns the class with this index, or NULL. May also be called under runtime->lock. */
 const struct class *runtime_class_at(struct runtime *rt, uint32_t index);
 
 /* Finds or creates a class. It may be absent if the node is in a cluster; otherwise that is MESH_ENOMODULE or
@@ -82,7 +82,7 @@ int runtime_class_here(struct runtime *rt, const char *module, const char *capab
 /* Whether the class is durable on this node. */
 bool runtime_is_durable(struct runtime *rt, const char *module, const char *capability);
 
-/* Lookups by name; NULL if there is none. A capability may be retired. */
+/* Look up a capability or a module by name; NULL if there is none. The capability may be a retired one. */
 struct capability *runtime_capability(struct runtime *rt, const char *name);
 const struct module *runtime_module(struct runtime *rt, const char *name);
 

@@ -24,9 +24,9 @@ enum client_signal {
     CLIENTS_COMMANDS, /* to an endpoint: its queue of commands is not empty */
     CLIENTS_GAP,      /* to an endpoint: a message of the stream was dropped; 0: of any stream */
     CLIENTS_ACCEPTED, /* a watched call was accepted outside the process's handlers; the body is the reply's value */
-    CLIENTS_REFUSED,  /* … or refused */
+    CLIENTS_REFUSED,  /* like CLIENTS_ACCEPTED, but the call was refused */
     CLIENTS_EXPIRED,  /* a watched call has timed out */
-    CLIENTS_FAILED,   /* … or has ended without a reply in another way */
+    CLIENTS_FAILED,   /* a watched call has ended without a reply in another way */
     CLIENTS_DEPARTED, /* deliver the next {:left, Client} */
     CLIENTS_UNSENT,   /* a message of the stream could not be sent */
     CLIENTS_RESET,    /* all clients must join again */
@@ -37,7 +37,7 @@ struct client_hooks {
     bool (*may_queue)(const struct actor *a, const struct message *m);
     /* Returns the *tenant* of a client's call, which is a hash of its subject, or 0 if unknown. The caller owns a. */
     uint64_t (*tenant)(const struct actor *a, const struct message *m);
-    /* Sees a client's call before it starts the process or a durable step. False: m is answered and consumed. */
+    /* Checks a client's call before it starts the process or a durable step. False: m is answered and consumed. */
     bool (*admit)(struct coroutine *c, struct actor *a, struct message *m);
     /* Runs the handler for a client's call, whose payload is `term`, and returns its result. */
     int (*run)(struct coroutine *c, struct actor *a, struct message *m, mesh_term term);
@@ -48,13 +48,13 @@ struct client_hooks {
     enum fate (*handle)(struct coroutine *c, struct actor *a, struct message *m);
     /* Whether the MESSAGE_DOWN m is about an endpoint, and so is not for the handler. Does not consume m. */
     bool (*on_down)(struct coroutine *c, struct actor *a, const struct message *m);
-    /* Tells all clients to join again. They hear no later event. */
+    /* Tells all clients to join again. They receive no later event. */
     void (*reset)(struct coroutine *c);
     /* A reload has switched the process to another version of its module, or that version has refused its state. */
     void (*on_reload)(struct coroutine *c, bool has_switched);
     /* The running durable step is being undone, and its events with it. restores: the state will be replaced. */
     void (*on_undo)(struct coroutine *c, bool restores);
-    /* Whether the running handler has got {:left, Client}. */
+    /* Whether the running handler is handling {:left, Client}. */
     bool (*handles_leave)(struct actor *a);
     /* Whether this reply refuses a request. Any thread. */
     bool (*is_refusal)(mesh_term reply);

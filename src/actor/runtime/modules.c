@@ -63,7 +63,7 @@ static bool module_equals(const mesh_module *one, const mesh_module *other)
            bytes_equal(mesh_str(a.on_purpose), mesh_str(b.on_purpose));
 }
 
-/* Returns an address in the object that has a module's code, or 0. */
+/* Returns an address in the binary or shared object that has a module's code, or 0. */
 static uintptr_t module_code_of(const mesh_module *ops)
 {
     if (module_is_typed_c(ops))
@@ -165,8 +165,8 @@ void modules_fini(struct runtime *rt)
 
 /* ---- Replacement ---- */
 
-/* Returns the name of a setting in which a definition differs from the registered module, and which decides how its
- * states are kept; or NULL. The classes and the rows in the store depend on these. */
+/* Returns a setting that a reload must not change, if the definition changes one; otherwise NULL. These settings decide
+ * how states are kept, so the classes and the rows in the store depend on them. */
 static const char *module_fixed_change(const struct module *m, const mesh_module *definition)
 {
     const mesh_module *old = &m->given;
@@ -184,13 +184,13 @@ static const char *module_fixed_change(const struct module *m, const mesh_module
     return !has_snapshots && (ops.conflict != NULL) != (old->conflict != NULL) ? "has conflict" : NULL;
 }
 
-/* Whether a definition makes a version. One that was refused does, so that the processes try it again. */
+/* Whether a definition makes a new version. An unchanged one does if it was refused, so that processes try it again. */
 static bool module_is_replaced_by(const struct module *m, const mesh_module *definition)
 {
     return !module_equals(&versions_latest(m)->declared, definition) || versions_have_refusal(m);
 }
 
-/* Sets *replaces if modules[at] makes a version of a registered module. */
+/* Checks that modules[at] may be installed, and sets *replaces if it makes a new version of a registered module. */
 static int modules_check_replacement(struct runtime *rt, const mesh_module *const *modules, size_t at, bool *replaces,
                                      mesh_reason *why)
 {
@@ -206,7 +206,7 @@ static int modules_check_replacement(struct runtime *rt, const mesh_module *cons
     return MESH_OK;
 }
 
-/* may_replace: the reload is counted. A refusal may have come since it was checked. */
+/* Adds a module or a version. may_replace: the reload was counted; a refusal since the check must not add one. */
 static void modules_install(struct runtime *rt, const mesh_module *definition, bool may_replace)
 {
     struct module *m = modules_find(rt, definition->name);

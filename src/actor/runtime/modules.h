@@ -18,7 +18,7 @@ void module_fini(struct module *m);
 /* Returns the module of this name, or NULL. The caller holds runtime->lock. */
 struct module *modules_find(struct runtime *rt, const char *name);
 
-/* Returns the head of the list. It grows only there and lives as long as the node, so walking it needs no lock. */
+/* Returns the head of the list, which grows only at its head and is never freed, so walking it needs no lock. */
 const struct module *modules_newest(struct runtime *rt);
 
 /* Adds a module of the library itself, unless it exists. It has no versions, even on a reloadable node. */

@@ -179,7 +179,7 @@ static int runtime_init_coroutines(struct runtime *rt)
     rt->coroutine_max = rt->options.max_suspended + 2 * rt->options.workers + rt->options.max_threads;
     rt->coroutine_capacity =
         rt->coroutine_max + rt->options.max_threads + rt->options.max_suspended + COROUTINES_RESERVED;
-    /* waiting_at packs both. */
+    /* waiting_at packs a coroutine's index and a worker's index into one word. */
     assert(rt->coroutine_capacity < UINT32_C(1) << WAITING_BITS && rt->options.workers <= 256);
     rt->coroutines = must_calloc(rt->coroutine_capacity, sizeof *rt->coroutines);
     struct stack_options options = {.size_bytes = coroutine_stack_bytes(rt->options.stack_bytes),
@@ -215,7 +215,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     rt->log_overdue = (struct log_limit)LOG_LIMIT(10);
     rt->log_cycles = (struct log_limit)LOG_LIMIT(10);
     rt->log_crashes = (struct log_limit)LOG_LIMIT(20);
-    rt->log_errors = (struct log_limit)LOG_LIMIT(1000); /* they name the ids whose changes are lost */
+    rt->log_errors = (struct log_limit)LOG_LIMIT(1000); /* generous, since each line names a lost id */
     rt->log_refusals = (struct log_limit)LOG_LIMIT(20);
     rt->log_tasks = (struct log_limit)LOG_LIMIT(20);
     rt->log_conversions = (struct log_limit)LOG_LIMIT(10);

@@ -105,8 +105,8 @@ static inline bool routing_has_waiting(struct routing_hooks *e)
  * All hooks are called without a lock, on any thread, and do not suspend. */
 struct remote_hooks {
     void *context;
-    /* Returns whether the link to a node has room for a message with so many bytes of payload, or there is no link. The
-     * other hooks queue infos and casts regardless of that, so ask first. Takes only leaf locks. */
+    /* Returns whether the link to a node has room for a message with this many bytes of payload, or there is no link.
+     * The other hooks queue infos and casts regardless of that, so ask first. Takes only leaf locks. */
     bool (*admit)(void *context, mesh_bytes node, size_t bytes, enum send_rank rank);
     /* Sends an info, or an exit signal that is not from a link. signal->from: the sender, or 0. MESH_EBUSY: too many
      * messages wait for a connection; MESH_EINVAL: the pid is invalid; MESH_ENOMEM. */
@@ -139,8 +139,8 @@ struct runtime {
     mesh_node_options options; /* with all defaults filled in */
     char name[MESH_NAME_SIZE];
     size_t name_size;       /* with its NUL */
-    uint32_t creation;      /* of the pids */
-    struct siphash_key key; /* of the id table */
+    uint32_t creation;      /* the creation in this node's pids */
+    struct siphash_key key; /* the secret hash key of the id table */
     uint32_t max_relations; /* RELATIONS_MAX, except in tests */
     struct worker *workers;
     uint32_t worker_count;
@@ -159,22 +159,22 @@ struct runtime {
     struct logger log;
     bool uses_log_queue;                      /* base/util/log/log_queue.h */
     struct limits *limits;                    /* counts refusals: base/util/log/limits.h */
-    struct log_limit log_bad_values;          /* bad_value.h */
+    struct log_limit log_bad_values;          /* for handlers that fail on a bad value: bad_value.h */
     struct log_limit log_unanswered;          /* for timeouts of handlers' calls */
-    struct log_limit log_overdue;             /* overdue.h */
+    struct log_limit log_overdue;             /* for overdue processes: overdue.h */
     struct log_limit log_cycles;              /* for deadlocks */
     struct log_limit log_crashes, log_errors; /* for warnings and errors about one process */
     struct log_limit log_refusals, log_tasks; /* for refused messages and failed tasks in C++ */
     struct log_limit log_conversions;         /* for values that would change when read back */
-    struct id_table table;                    /* of processes, by class and id */
+    struct id_table table;                    /* all processes, by class and id */
     struct pids pids;
-    _Alignas(64) struct slab_pool cells;  /* of actors */
-    _Alignas(64) struct slab_pool arrays; /* of the id table and the shard lists */
+    _Alignas(64) struct slab_pool cells;  /* the memory of actors */
+    _Alignas(64) struct slab_pool arrays; /* the memory of the id table and the shard lists */
     _Alignas(64) struct message_pool messages;
     _Alignas(64) struct backlog backlog;
     struct trim *trim;
     struct stack_pool stacks;
-    struct threads worker_threads; /* with the spares that replace the thread of an overrunning handler */
+    struct threads worker_threads; /* includes the spares that replace the thread of an overrunning handler */
     struct threads threads;        /* for the node's own jobs. A direct caller must bound its own jobs */
     struct helpers helpers;
     struct backgrounds backgrounds;
@@ -186,7 +186,7 @@ struct runtime {
     struct lru lru;
     struct absent_table *absent;
     struct registered registered;
-    struct capability *_Atomic supervised; /* of processes that supervisors start; created on first use */
+    struct capability *_Atomic supervised; /* the capability of supervised processes; created on first use */
     pthread_mutex_t supervised_lock;       /* guards that creation and the next field */
     struct pending_spec *pending_specs;    /* for supervisors that are starting: supervisor_start.c */
     struct watchdog watchdog;
@@ -196,15 +196,15 @@ struct runtime {
     struct offer_queue offers;
     struct spin deferred_replies[DEFERRED_REPLY_LOCKS];
 
-    /* See classes.h. Written under the lock. Nothing is freed, so the atomic links are followed without it. */
+    /* The registry of classes.h. Written under `lock`. Nothing is freed, so the atomic links are read without it. */
     pthread_mutex_t lock;
     struct module *modules;
     _Atomic(struct capability *) capabilities; /* without the retired ones */
-    struct hash_table capabilities_by_name;    /* with them */
+    struct hash_table capabilities_by_name;    /* includes the retired ones */
     struct shard_table_pool shard_tables;
     uint32_t module_count;
-    uint32_t classes_listed;                 /* that have an index */
-    _Atomic uint32_t class_count;            /* of the indexes that were ever used */
+    uint32_t classes_listed;                 /* the number of classes that have an index */
+    _Atomic uint32_t class_count;            /* the number of indexes that were ever used */
     _Atomic(struct class *) *class_by_index; /* CLASSES_MAX entries: see runtime_class_at */
     _Atomic(struct class *) buckets[CLASS_BUCKETS];
     _Atomic(struct class *) recent_classes[CLASS_CACHE]; /* the cache of threads that run no worker; not locked */
@@ -219,13 +219,13 @@ struct runtime {
     _Atomic uint32_t quarantine_records; /* while 0, no id is quarantined */
     _Atomic bool passivates;             /* some class has an idle timeout */
     _Atomic uint64_t round_ns;           /* the period of the passivation scan */
-    _Atomic(struct class_stats *) *shared_stats; /* CLASS_INDEXES; see stats.h */
-    _Atomic(struct spans *) spans;               /* of handlers: tracing.h. Set once; NULL: none are recorded */
+    _Atomic(struct class_stats *) *shared_stats; /* CLASS_INDEXES entries, for plain threads: stats.h */
+    _Atomic(struct spans *) spans;               /* handlers' spans (tracing.h). Set once; NULL: none are recorded */
 
     _Alignas(64) struct spin coroutines_lock;
     struct coroutine **coroutines; /* by index; coroutine_count entries are filled */
     uint32_t coroutine_count;
-    uint32_t coroutine_max;           /* for the waits of user code */
+    uint32_t coroutine_max;           /* the limit for the waits of user code */
     uint32_t coroutine_capacity;      /* including the node's reserve: coroutine.h */
     _Atomic uint32_t coroutines_live; /* written under the lock; relaxed */
     struct coroutine *coroutines_free;
@@ -248,14 +248,14 @@ struct runtime {
     _Alignas(64) _Atomic uint32_t on_durable; /* coroutines that wait for a durable process to reply or start */
     _Alignas(64) _Atomic uint64_t limited;    /* live processes, if there is a limit (max_processes) */
     _Alignas(64) _Atomic uint64_t refs;       /* the last number of a reference or timer */
-    _Alignas(64) _Atomic uint64_t tasks;      /* that have not ended */
-    _Atomic uint32_t services;                /* those of mesh_spawn_service; relaxed */
+    _Alignas(64) _Atomic uint64_t tasks;      /* tasks that have not ended */
+    _Atomic uint32_t services;                /* tasks from mesh_spawn_service; relaxed */
     _Alignas(64) _Atomic uint64_t blocking;   /* functions that block a helper thread */
     _Atomic uint32_t probes;                  /* deadlock probes queued at workers */
     _Atomic uint64_t stuck;                   /* handlers that were reported as stuck */
-    _Alignas(64) _Atomic uint64_t epoch;      /* the latest that was returned or observed: epochs.h */
+    _Alignas(64) _Atomic uint64_t epoch;      /* the latest epoch that was returned or observed: epochs.h */
     _Atomic uint64_t ahead_us;                /* the sum of the epoch clock's jumps */
-    _Atomic uint64_t min_token;               /* of all shards */
+    _Atomic uint64_t min_token;               /* a lower bound for the fencing tokens of all shards */
 
     struct discards discards;
 };
@@ -282,10 +282,10 @@ MUST_CHECK int runtime_start(struct runtime *rt);
  * MESH_ESTUCK: no progress for drain_ms; it may be called again. */
 int runtime_stop(struct runtime *rt);
 
-/* Makes every worker run `deliver` with the item of a message, which it must free. Skips workers without memory. */
+/* Makes every worker run `deliver` with the item of a message, which it must free. May skip some without memory. */
 void runtime_defer_to_all(struct runtime *rt, void (*deliver)(struct worker *w, struct deferred *p));
 
-/* The parts of runtime_stop, for the emergency drain. */
+/* The next three functions are parts of runtime_stop, for the emergency drain. */
 
 /* Ends the hold on every shard, and asks all processes to end. That interrupts their suspended handlers. */
 void runtime_close_shards(struct runtime *rt);

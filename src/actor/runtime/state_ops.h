@@ -52,7 +52,7 @@ struct state_ops {
      * that would keep it running do not apply. False: the process still has the only copy of its state. */
     bool (*save)(struct coroutine *c, struct actor *a, bool is_last);
     /* For a strict test: passivates the idle process, restores it, and handles m. The snapshot is not saved, so a kill
-     * or a crash loses as much as it would have lost otherwise. NULL: a passivation saves nothing new. */
+     * or a crash loses as much as it would have lost otherwise. NULL if passivating saves nothing new. */
     enum fate (*rehearse)(struct coroutine *c, struct actor *a, struct message *m);
     /* Deletes the saved state. request: the MESSAGE_FORGET, which it may fail, or NULL for mesh_stop. */
     void (*forget)(struct coroutine *c, struct actor *a, struct message *request);
@@ -62,7 +62,7 @@ struct state_ops {
     /* Runs first when a process ends, and waits until its pending output is sent. False: it is durable, and its
      * state may differ from the saved one. */
     bool (*flush)(struct coroutine *c, struct actor *a);
-    /* An ending process is about to refuse `failed` (may be NULL) and the list `refused`. */
+    /* Called when an ending process is about to refuse `failed` (may be NULL) and the list `refused`. */
     void (*on_dropped)(struct runtime *rt, struct actor *a, const struct message *failed,
                        const struct message *refused);
 
@@ -70,7 +70,7 @@ struct state_ops {
 
     /* Ends the process for the MESSAGE_RELEASE m, and passes its state to the shard's release. */
     enum fate (*release)(struct coroutine *c, struct actor *a, struct message *m, const struct process_ending *e);
-    /* A MESSAGE_RELEASE or MESSAGE_ANSWER will not be handled. Does not consume m. w may be NULL. */
+    /* Called for a MESSAGE_RELEASE or MESSAGE_ANSWER that will not be handled. Does not consume m. w may be NULL. */
     void (*refuse)(struct runtime *rt, struct worker *w, const struct class *class, struct message *m);
     /* Runs before a process's first message in a partition, and then at intervals, to tell reads from changes. */
     void (*baseline)(struct coroutine *c, struct actor *a);
@@ -89,35 +89,34 @@ struct state_ops {
     enum fate (*handle)(struct coroutine *c, struct actor *a, struct message *m);
     /* Ends the step without its save, and consumes m, which may be NULL. */
     enum fate (*fail)(struct step *s, enum step_cause cause, struct message *m, int error);
-    /* Precedes a restore whose process survives a refusal: reload.h. The step is not saved before it ends. */
+    /* Called before a restore whose process survives a refusal (reload.h). The step is not saved until it ends. */
     struct savepoint_speculation *(*begin_speculation)(struct coroutine *c);
-    /* Follows that restore, and unless `accepted` undoes what it has done in the step. That may make it void. */
+    /* Called after that restore. Unless `accepted`, undoes what it did in the step, which may make the step void. */
     void (*end_speculation)(struct coroutine *c, struct savepoint_speculation *spec, bool accepted);
     /* Run as user code before and after a handler, on a node that checks its handlers: durable/step_digest.c. */
     struct step_digest (*digest)(struct step *s);
     bool (*has_changed)(struct step *s, const struct step_digest *before);
-    /* The handler is about to suspend. call: the call that it makes, which must not overtake its output; or NULL. */
+    /* Called before the handler suspends. call: the call that it makes, which must not overtake its output; or NULL. */
     void (*on_suspend)(struct worker *w, struct coroutine *c, const struct dispatch *call);
-    /* The handler has an effect that a refused save cannot undo. */
+    /* Called when the handler has an effect that a refused save cannot undo. */
     void (*on_effect)(const struct coroutine *c);
-    /* The user code sends a message, whether or not it has a receiver. */
+    /* Called when user code sends a message, whether or not it has a receiver. */
     void (*on_send)(const struct coroutine *c);
-    /* A full link refuses such a message. */
+    /* Called when a full link refuses a message that user code sends. */
     void (*on_full_link)(const struct coroutine *c);
     /* These queue the handler's output until its state is saved. */
     int (*cast)(struct runtime *rt, struct worker *w, struct coroutine *c, const mesh_request *request);
     int (*cast_to_server)(struct coroutine *c, const struct call_server *to);
     int (*signal)(struct coroutine *c, const mesh_pid *pid, const struct signal *signal);
     void (*reply)(struct runtime *rt, struct worker *w, struct message *m);
-    /* Drops the reference of a process that has ended. */
+    /* Drops an ended process's reference to its gate. */
     void (*release_gate)(struct gate *g);
 
-    /* ---- Access to snapshots, for src/actor/state. All but `prepare_merge` run as user code: a store may suspend ----
-     */
+    /* ---- Snapshots, for src/actor/state. All but `prepare_merge` run as user code, since a store may suspend ---- */
 
     /* Reads the snapshot and the time of its last change. MESH_ENOPROCESS: there is none. */
     int (*load)(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_t *changed);
-    /* The process has started from the loaded snapshot. */
+    /* Called when the process has started from the loaded snapshot. */
     void (*on_restored)(struct runtime *rt, struct actor *a);
     /* Writes and deletes the snapshot. MESH_EMOVED: the stored one is a later state of another activation. */
     int (*put)(struct runtime *rt, struct actor *a, struct saved_state *state);
@@ -130,7 +129,7 @@ struct state_ops {
     /* Completes the version of the process's own state. False: `incoming` is a copy of a state that it has had. */
     bool (*prepare_merge)(struct runtime *rt, struct actor *a, struct saved_state *own,
                           const struct saved_state *incoming);
-    /* The process has been merged with `incoming`. */
+    /* Called after the process's state has been merged with `incoming`. */
     void (*on_merged)(struct runtime *rt, struct actor *a, const struct saved_state *incoming, bool incoming_wins);
 };
 
@@ -146,8 +145,8 @@ struct state_kinds {
     void (*end_awake)(struct coroutine *c);
     /* Restarts the processes that have an awake beacon and are not running: durable/awake_restart.h. */
     void (*restart_awake)(struct runtime *rt, uint32_t delay_ms);
-    /* Both are NULL without a built-in store: durable/schemas/schemas.h. The first adds the checks of types to a new
-     * module, under runtime->lock. The second must succeed before a snapshot is written, and may block. */
+    /* `wrap` adds the type checks to a new module, under runtime->lock. `before_save` must succeed before a snapshot is
+     * written, and may block. Both are NULL without a built-in store: durable/schemas/schemas.h. */
     void (*wrap)(struct runtime *rt, struct module *m);
     int (*before_save)(struct runtime *rt, const char *module);
 };
