@@ -324,7 +324,7 @@ enum cluster_decision recalls_route(struct membership *m, const struct request *
         return decision;
     if (route.changes != NULL && override != NULL)
         return recall_route_override(m, route.changes, override->peer, decision, peer);
-    if (decision == CLUSTER_WAIT && route.peer != 0) /* now, or the reply would follow the next shard's states */
+    if (decision == CLUSTER_WAIT && route.peer != 0) /* recall now, or the reply trails the next shard's states */
         recall_begin(m, recall_get_shard(m, q->capability, q->shard), route.peer);
     /* Until the release has closed all mailboxes, the sender's next request could still enter one. */
     if (decision == CLUSTER_WAIT ||

@@ -225,7 +225,7 @@ static int request_check_room(struct membership *m, struct request *q)
         return limit_refuse(m->runtime->limits, LIMIT_MAILBOX, MESH_EBUSY);
     const struct node_link *link = where == CLUSTER_TO || where == CLUSTER_FOLLOW ? m->links[peer] : NULL;
     if (link == NULL)
-        return where == CLUSTER_REFUSED && m->runner.events == 0 ? error : MESH_OK; /* its sender can still be told */
+        return where == CLUSTER_REFUSED && m->runner.events == 0 ? error : MESH_OK; /* the sender can still be told */
     if (link->kind == CLUSTER_BEAM && pending_count(link_pending(link)) + m->requests.count >= m->max_requests)
         return limit_refuse(m->runtime->limits, LIMIT_PEER_CALLS, MESH_EBUSY);
     return relay_check_room(link, q);
