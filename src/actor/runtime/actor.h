@@ -92,7 +92,7 @@ struct class
     uint32_t guard_bytes;             /* between the state and the id: guard.h */
     _Atomic uint32_t index;           /* see class_index_of */
     _Atomic uint32_t max_mailbox;     /* a reload may change this and the next field */
-    _Atomic uint32_t idle_timeout_ms; /* or MESH_NEVER */
+    _Atomic uint32_t idle_timeout_ms; /* MESH_NEVER: its processes have no idle timeout */
     bool reloadable;                  /* its actors point to their states: versions.h */
     bool durable;                     /* its processes are durable, so calls to them wait for a store */
     bool is_checked;                  /* the node checks this class's handlers for hazards */

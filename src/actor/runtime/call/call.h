@@ -14,7 +14,7 @@ struct worker;
 
 /* The target of a call or cast to a server: a pid, or a name that is registered on another node. */
 struct call_server {
-    uint64_t number;     /* of a local process; 0: remote */
+    uint64_t number;     /* the pid number of a local process; 0: the server is remote */
     const mesh_pid *pid; /* NULL: by name */
     mesh_bytes name, node;
     mesh_term message;
@@ -32,7 +32,7 @@ static inline mesh_bytes call_server_node(const struct call_server *to)
  * other thread. Always sets the result. Fails like mesh_call, or with MESH_EMOVED if the shard is not held. */
 int call_run(struct runtime *rt, const mesh_request *request, mesh_result *result);
 
-/* call_run, for inlining into mesh_call only. */
+/* Like call_run, but inlined. Only mesh_call uses it. */
 int call_run_inline(struct runtime *rt, const mesh_request *request, mesh_result *result);
 
 /* Starts a process under a permit (struct route) without calling it, and links it to the local process `parent` (0:

@@ -16,7 +16,7 @@ enum { CALL_ASYNC_MAX = 1 << 22 };
 
 /* Implements mesh_call_async for validated arguments. After an error, done is not called. */
 int call_async(struct runtime *rt, const mesh_request *request, mesh_done_fn done, void *context);
-/* call_async from inside the runtime. w: the running worker, entered, or NULL. trace may be NULL. */
+/* Like call_async, from inside the runtime. w: the running worker, entered, or NULL. trace may be NULL. */
 int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace,
                   mesh_done_fn done, void *context);
 

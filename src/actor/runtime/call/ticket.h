@@ -79,7 +79,7 @@ int ticket_drop(mesh_from from);
  * MESH_EMOVED, without effect, if it does not apply. */
 int ticket_answer_fast(mesh_from from, const uint8_t *data, size_t len);
 
-/* ticket_answer from inside the runtime. The call may have ended. w: the running worker or NULL. */
+/* Like ticket_answer, from inside the runtime. The call may have ended. w: the running worker or NULL. */
 void ticket_answer_on(struct runtime *rt, struct worker *w, mesh_from from, mesh_term term);
 
 /* Fails a call unless it is answered. Crashes, failed starts and cycles keep the reason. w: the running worker or

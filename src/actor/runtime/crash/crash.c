@@ -53,7 +53,7 @@ static struct {
     struct sigaction before[CRASH_SIGNALS];
     bool traces;          /* our handler for CRASH_TRACE_SIGNAL is installed */
     _Atomic bool crashed; /* a thread has got a fatal signal, and will end the program */
-    _Atomic bool ending;  /* that thread has passed the signal on. Both are relaxed: they order no other data */
+    _Atomic bool ending;  /* the crashed thread has passed the signal on. Both flags are relaxed */
 } crash_installed = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static _Thread_local struct coroutine *crash_blocked; /* the coroutine whose blocking function runs here, or NULL */

@@ -23,7 +23,7 @@ int fanout_admit(struct runtime *rt, const uint64_t *to, uint32_t count);
  * running worker, entered, or NULL. After MESH_ENOMEM, some may have received it. */
 int fanout_push(struct runtime *rt, struct worker *w, const uint64_t *to, uint32_t count, mesh_term message);
 
-/* fanout_push for user code on any thread. A long fan-out does not hold up the worker. */
+/* Like fanout_push, for user code on any thread. A long fan-out does not hold up the worker. */
 int fanout_send(struct runtime *rt, const uint64_t *to, uint32_t count, mesh_term message);
 
 /* Consumes a short message, and returns the info that it stands for. Without memory it counts a drop and returns NULL.

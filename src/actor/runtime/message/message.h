@@ -158,7 +158,7 @@ struct message {
 
     /* These flags are adjacent, so that one store clears them. */
     bool by_link; /* MESSAGE_EXIT: caused by a link, and ignored if that was removed */
-    bool by_pid;  /* dropped when the process ends; a message to an id goes to the next activation */
+    bool by_pid;  /* sent to a pid: dropped when the process ends, and not kept for the next activation */
     bool local;   /* both sides run on one worker, so refs needs no atomic read-modify-write */
     bool handed;  /* WAITER_COROUTINE: the callee runs without a queue; home worker only */
     union {
@@ -224,7 +224,7 @@ struct message {
     struct deferred arm;       /* WAITER_DONE: makes the home worker set that deadline */
     struct message *list_next; /* links unreleased results, completions and free batches */
 
-    struct gate *gate;  /* if gated: see gate.h */
+    struct gate *gate;  /* if `gated`: where the reply waits for its save (gate.h) */
     uint64_t gate_step; /* the step that handled it */
 
     /* For a deferred reply; guarded by runtime->deferred_replies[reply_lock]. */
@@ -283,7 +283,7 @@ static inline void message_set_owed(struct message *m, bool is_owed)
         m->is_owed = is_owed && !m->conflict;
 }
 
-/* message_unref for a message that was sent on or discarded. */
+/* Like message_unref, for a message that was forwarded or discarded, and so is no longer owed. */
 static inline void message_finish(struct runtime *rt, struct worker *w, struct message *m)
 {
     message_set_owed(m, false);

@@ -42,7 +42,7 @@ int signal_admit(struct runtime *rt, mesh_bytes node, size_t bytes, enum send_ra
  * first. Also fails like remote.send. */
 int signal_push_to_pid(struct runtime *rt, struct worker *w, const mesh_pid *pid, const struct signal *signal);
 
-/* signal_push for a signal that must arrive: without memory for the term, it sends nil instead. */
+/* Like signal_push, for a signal that must arrive: without memory for the term, it sends nil instead. */
 int signal_push_reliably(struct runtime *rt, struct worker *w, uint64_t to, struct signal signal);
 
 /* Reports that a received signal has been handled or refused: see remote_hooks.settled. */

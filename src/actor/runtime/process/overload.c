@@ -102,7 +102,7 @@ void overload_end_load(struct worker *w, const struct actor *a, const struct mes
         return;
     s->loading--;
     s->took_ns = m->kind == MESSAGE_CALL ? w->now_ns - min_u64(m->since_ns, w->now_ns) : s->took_ns;
-    if (++s->loaded / OVERLOAD_SAMPLES > s->loading) { /* older loads count half */
+    if (++s->loaded / OVERLOAD_SAMPLES > s->loading) { /* halve the weight of older loads */
         s->since_ns += (w->now_ns - s->since_ns) / s->loaded * (s->loaded / 2);
         s->loaded -= s->loaded / 2;
     }

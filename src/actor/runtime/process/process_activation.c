@@ -487,7 +487,7 @@ struct process_ending process_note_crash(struct coroutine *c, struct message *m,
     }
     if ((e.cause == ENDING_INTERRUPTED_STEP || e.cause == ENDING_LINK_ENDED) && message_has_trait(m, IS_ORDINARY))
         process_discard(c->worker, class, m, DISCARD_INTERRUPTED, MESH_ESTOPPING);
-    else if (m->conflict || (class->state_ops->put == NULL && m->kind == MESSAGE_CAST)) /* or the state's loss counts */
+    else if (m->conflict || (class->state_ops->put == NULL && m->kind == MESSAGE_CAST)) /* else its state is counted */
         process_discard(c->worker, class, m, ending_mailbox_cause(c, e.cause, MESH_ECRASHED), MESH_OK);
     message_finish(c->self.runtime, c->worker, m);
     return e;

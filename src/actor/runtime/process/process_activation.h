@@ -39,7 +39,7 @@ struct process_ending {
     void (*before_removal)(const struct process_ending *e);
     struct wait_group *group;    /* the wait group of a release, which counts the process as pending; or NULL */
     struct message *failed;      /* the message that failed, which is refused too; or NULL */
-    struct process_alarm *alarm; /* or NULL */
+    struct process_alarm *alarm; /* fires if the ending is still suspended at its time; or NULL */
 };
 
 /* Runs init or restore for the activation's first message m, unless it is a MESSAGE_FORGET. MESH_EINIT: the module
@@ -63,16 +63,16 @@ struct message *process_take_mailbox(struct actor *a);
 /* Ends the activation. Callers are notified last, so that their next request finds the next activation. */
 enum fate process_end(struct coroutine *c, const struct process_ending *e);
 
-/* process_end for an idle process whose state is saved. */
+/* Calls process_end for an idle process whose state is saved. */
 enum fate process_end_passivated(struct coroutine *c);
 
-/* process_end for a MESSAGE_FORGET, which is consumed. Also deletes the saved state. */
+/* Deletes the saved state and calls process_end, for the MESSAGE_FORGET m, which is consumed. */
 enum fate process_end_forgotten(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
-/* process_end after the handler of m has returned the error rc. Consumes m, which may be NULL. */
+/* Calls process_end after the handler of m has returned the error rc. Consumes m, which may be NULL. */
 enum fate process_crash(struct coroutine *c, struct message *m, int rc);
 
-/* process_end after a failed start. m and the queued messages fail with rc. */
+/* Calls process_end after a failed start. m and the queued messages fail with rc. */
 enum fate process_fail_start(struct coroutine *c, struct message *m, int rc);
 
 /* The first halves of process_crash and process_fail_start: they report the failure, and return an ending with m. */

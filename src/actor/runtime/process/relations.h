@@ -53,7 +53,7 @@ struct relations {
         struct merge_baseline *baseline; /* if not durable: owned; NULL unless it has run in a partition */
         uint64_t since_ms;               /* if durable: the Unix time at which the process started */
     };
-    struct gate *gate;         /* of a durable process, or NULL */
+    struct gate *gate;         /* where a durable process's output waits for its save, or NULL */
     mesh_term *unknown_fields; /* a map of the restored fields that its module does not know, or NULL: typed_state.h */
     struct owned_transfers *transfers;  /* the HTTP attempts of its fetches, or NULL: fetch_hooks.h */
     struct overload_process *overload;  /* owned; NULL unless calls have expired lately: overload.h */

@@ -23,9 +23,9 @@ struct state_pin {
     uint64_t retired; /* how many of `refs` are held by retired pins of earlier states at this address */
 
     /* The memory that the last reference frees. */
-    const mesh_field *fields; /* or NULL */
+    const mesh_field *fields; /* describes the values to free, or NULL */
     void *copy;          /* the old state, if its address was reused: the pin is then retired, and not in the table */
-    struct actor *actor; /* or NULL */
+    struct actor *actor; /* the removed actor that contains the state, or NULL */
     bool owns_state;
 };
 

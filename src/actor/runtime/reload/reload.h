@@ -23,7 +23,7 @@ struct module_version;
 struct reload_timers;
 
 struct reload_speculation {
-    struct reload_speculation *outer; /* or NULL */
+    struct reload_speculation *outer; /* the enclosing speculation, or NULL */
     uint64_t first_serial;            /* the timers that were set before it have lower serials */
     struct reload_timers *timers;     /* the timers that it has set for its own process, or NULL */
 };

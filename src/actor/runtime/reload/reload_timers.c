@@ -14,7 +14,7 @@
 
 struct reload_timer {
     uint64_t hash;         /* the hash of its message, under the node's secret key */
-    uint64_t first_serial; /* the first_serial of its speculation */
+    uint64_t first_serial; /* timers with lower serials are older than its speculation */
     struct timers_delay delay;
     mesh_timer timer;
     uint64_t first_ns; /* in a process's list: when its first message is due; 0 once an earlier timer has sent that */

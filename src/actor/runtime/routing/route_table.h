@@ -87,7 +87,7 @@ static inline struct id_table_stripe *route_stripe_of(struct runtime *rt, const 
 }
 
 /* Returns the process in a slot of the pid table with its stripe locked, or NULL with nothing locked. It may not have
- * run yet. index may be any number. Acquire: a process of another stripe is seen with that stripe, or a later one. */
+ * run yet. index may be any number. Acquire: whoever sees a new process in the slot also sees its stripe. */
 static ON_PATH struct actor *route_lock_slot(struct runtime *rt, uint32_t index, struct id_table_stripe **stripe)
 {
     struct pid_slot *slot = pids_slot(&rt->pids, index);

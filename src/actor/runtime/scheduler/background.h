@@ -38,7 +38,7 @@ struct background {
 struct backgrounds {
     pthread_mutex_t lock; /* a leaf lock */
     pthread_cond_t changed;
-    struct background *_Atomic first; /* grows at its head */
+    struct background *_Atomic first; /* the list of all jobs; it grows only at its head */
 };
 
 /* Registers a job, which must stay valid until runtime_fini has returned. */

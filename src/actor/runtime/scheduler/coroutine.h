@@ -127,7 +127,7 @@ struct coroutine {
     struct message *call;         /* WAIT_CALL: the call's message */
     const struct route *on_route; /* WAIT_CALL: its route, on the coroutine's stack */
     struct route *route;          /* on_route until the call is sent, then NULL */
-    uint64_t since_ns;            /* for a call, this and the next field are valid only once armed */
+    uint64_t since_ns;            /* when the wait began. For a call, this and the next are valid only once armed */
     uint64_t wait_deadline_ns;    /* 0: none */
     uint8_t wait;                 /* enum wait_kind */
     bool ready;                   /* in the ready list */

@@ -38,7 +38,7 @@ struct helper_job {
     void (*refuse)(void *arg); /* the wait has ended without a thread; must not block */
     void *arg;
     struct fair_item item; /* carries the tenant from task_tenant, or 0 */
-    uint64_t since_ns;     /* private */
+    uint64_t since_ns;     /* when the job was submitted; set by helpers_submit */
 };
 
 struct helper_share {

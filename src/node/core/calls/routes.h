@@ -37,14 +37,14 @@ struct routes {
     _Atomic uint64_t shards[CLASS_INDEXES]; /* by class: generation, and shard count - 1 */
 };
 
-/* Relaxed: a request that still sees the cache open is ordered before the close. Requires the lock. */
+/* Closes the cache. Relaxed: a request that still sees it open is ordered before the close. Requires the lock. */
 static inline void routes_close(struct routes *routes)
 {
     atomic_store_explicit(&routes->state, 0, memory_order_relaxed);
 }
 
-/* invalidate: start a new generation. serves: this node may run processes (cluster_is_serving). Release: pairs with the
- * acquire in routes_state, and publishes the pending-call tables. Requires the lock. */
+/* Opens the cache. invalidate: start a new generation. serves: this node may run processes (cluster_is_serving).
+ * Release: pairs with the acquire in routes_state, and publishes the pending-call tables. Requires the lock. */
 static inline void routes_open(struct routes *routes, bool invalidate, bool serves)
 {
     routes->generation += invalidate || routes->generation == 0;
