@@ -14,7 +14,7 @@ struct buffer_pool {
     struct block *list[BUFFER_POOL_MAX];
     uint32_t count;
     size_t bytes;
-    bool requested; /* since the last buffer_pool_expire */
+    bool requested; /* a block was requested since the last buffer_pool_expire */
 };
 
 /* Returns a block of len to 1.5 * len bytes, with its len set to its capacity; NULL if none fits or s is NULL. */

@@ -22,10 +22,10 @@ struct fallback {
     bool rejected; /* the probe follows a rejected certificate */
 };
 
-/* A node's settings. */
+/* The node's settings that determine which transports and cookies it may try. */
 struct fallback_options {
     bool tls, allow_plain, old_cookie;
-    bool needs_standing; /* of a peer that refuses it */
+    bool needs_standing; /* the node needs the standing of a peer that refuses it */
 };
 
 /* How an attempt failed, after it had connected. */
@@ -39,7 +39,7 @@ struct fallback_failure {
 enum fallback_verdict {
     FALLBACK_RETRY,    /* dial again, with the changed plan */
     FALLBACK_MISMATCH, /* the peer is running, but has another cookie, disagrees on TLS, or rejects this name */
-    FALLBACK_FAILED,   /* for another or an unknown reason */
+    FALLBACK_FAILED,   /* the attempt failed for another reason, or an unknown one */
 };
 
 struct fallback fallback_first(struct fallback_options options);

@@ -73,17 +73,17 @@ struct net_reason {
     enum net_end_reason why;
     enum refusal refusal; /* details of NET_REFUSED and NET_HANDSHAKE; else REFUSAL_NONE */
 
-    /* For a failed dial, as its last attempt found. */
+    /* The next fields describe a failed dial, as its last attempt found it. */
     int error;       /* a negative errno, UV_EAI_* for NET_UNRESOLVED, or 0; -ETIMEDOUT for NET_TIMEOUT */
     bool registered; /* epmd has answered with the node's port */
     bool connected;  /* the node's port has accepted a connection */
     bool other_host; /* the node that answered has the dialled name before the @, and another host */
     bool is_self;    /* this node itself answered, under another name; other_host may be set too */
     bool mismatch;   /* the peer is running, but has another cookie, disagrees on TLS, or rejects this name */
-    enum handshake_standing standing; /* of such a peer */
+    enum handshake_standing standing; /* the peer's standing, if `mismatch` is set */
 
-    /* For an ended link. The end is intended if one of the two nodes has called net_disconnect, or is stopping. That of
-     * a BEAM peer never is, and that of a C node up to 0.5 is unless it may have found this node silent. */
+    /* The next fields describe an ended link. The end is intended if either node has called net_disconnect or is
+     * stopping. A BEAM peer never states that. For a C node up to 0.5 it is assumed, unless a timeout is likely. */
     bool intended;
     uint64_t untaken; /* the bytes of lost messages, without housekeeping */
 };
@@ -130,11 +130,11 @@ struct net_options {
     mesh_bytes cookie;     /* 1 byte or more */
     mesh_bytes old_cookie; /* also accepted, and tried when a peer refuses `cookie`; may be empty */
     bool hidden;           /* not listed by nodes() on BEAM nodes */
-    uint16_t port;         /* to listen on; 0: any */
+    uint16_t port;         /* the port to listen on; 0: any */
     const char *listen;    /* an address to listen on; NULL: all, IPv6 and IPv4 */
 
     bool no_epmd;             /* no registration and no lookups: peers are dialled at dial_port */
-    uint16_t dial_port;       /* 0: this node's port */
+    uint16_t dial_port;       /* the peers' port without epmd; 0: this node's port */
     bool unregistered;        /* no registration, but peers are looked up through epmd */
     bool no_epmd_server;      /* fail to start if no epmd runs, instead of embedding one */
     uint16_t epmd_port;       /* 0: ERL_EPMD_PORT, else 4369 */
@@ -149,8 +149,8 @@ struct net_options {
     uint32_t tls_reload_ms;      /* interval of checks of these files; 0: NET_RELOAD_MS */
     uint32_t tls_wait_ms;        /* how long a handshake waits for such a check; 0: NET_RELOAD_WAIT_MS */
     bool allow_plain;            /* with TLS: also link to peers that have none */
-    struct frame_limits receive; /* per peer */
-    struct outbox_limits send;   /* per peer */
+    struct frame_limits receive; /* limits on the input from each peer */
+    struct outbox_limits send;   /* limits on the output to each peer */
 };
 
 /* Starts listening, and waits a few seconds at most for the registration with epmd (epmd_register_io.h). The runtime
@@ -210,13 +210,13 @@ void net_abort(struct net_link *link);
 /* The peer's name, creation and flags, which never change. */
 const char *net_link_peer(const struct net_link *link);
 uint32_t net_link_creation(const struct net_link *link);
-uint64_t net_link_flags(const struct net_link *link); /* negotiated; for control_put */
+uint64_t net_link_flags(const struct net_link *link); /* the negotiated flags, for control_put */
 
 /* How a link was made, which never changes. */
 struct net_link_origin {
-    bool plain; /* without TLS; all its connections are alike in this */
+    bool plain; /* the link has no TLS, on any of its connections */
     bool old_cookie;
-    enum handshake_standing standing; /* the peer's, at that time */
+    enum handshake_standing standing; /* the peer's standing when the link was made */
 };
 
 struct net_link_origin net_link_origin_of(const struct net_link *link);
@@ -248,7 +248,7 @@ int net_send_packed(struct net_link *link, struct worker *w, const struct outbox
 /* Adds a compact frame to output that already awaits a flush. False: use net_send or, with w, net_send_packed. */
 bool net_append(struct net_link *link, const struct worker *w, mesh_bytes frame);
 
-/* As outbox_admit, but true if the link has ended. Thread-safe, so each thread may add a message beyond the limit. */
+/* Like outbox_admit, but true if the link has ended. Thread-safe, so each thread may add a message beyond the limit. */
 bool net_admit(struct net_link *link, size_t bytes, enum send_rank rank);
 
 /* Returns the bytes of marked messages that the peer has not taken, without housekeeping. With `mark`, it first marks
@@ -269,8 +269,8 @@ void net_note_reply_sent(struct net_link *link, mesh_term alias);
 /* A node that was refused because a linked node has its name. It has not proved the cookie. */
 struct net_twin {
     char name[NAME_MAX_BYTES + 1];
-    char address[SOCKET_TEXT_BYTES]; /* that it dialled from */
-    uint64_t refused_ms;             /* clock_now_ms; 0: there has been no twin */
+    char address[SOCKET_TEXT_BYTES]; /* the address that the twin dialled from */
+    uint64_t refused_ms;             /* when it was refused (clock_now_ms); 0: there has been no twin */
 };
 
 struct net_stats {
@@ -280,9 +280,9 @@ struct net_stats {
     uint64_t resumptions; /* connections that replaced a broken one */
     uint64_t bytes_in, bytes_out, messages_in;
     uint64_t refusals[REFUSAL_KINDS];  /* by kind, in handshakes and on links */
-    uint64_t expires_ms[EXPIRY_PARTS]; /* of the TLS certificates, since 1970; 0: there is none */
+    uint64_t expires_ms[EXPIRY_PARTS]; /* when the TLS certificates expire, since 1970; 0: there is none */
     bool tls_files_refused;
-    struct net_twin twin; /* the last one; a twin that waits dials again every few seconds */
+    struct net_twin twin; /* the last twin refused; a waiting twin dials again every few seconds */
 };
 
 /* Thread-safe. The counters are read one by one, not as a consistent snapshot. */

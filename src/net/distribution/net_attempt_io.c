@@ -72,7 +72,7 @@ static void attempt_detach(struct attempt *s)
     if (s->connector != NULL)
         connect_cancel(s->connector);
     if (s->polls) {
-        socket_keep_alive(s->channel.fd, false); /* a link has ticks */
+        socket_keep_alive(s->channel.fd, false); /* a link sends ticks instead */
         uv_close((uv_handle_t *)&s->poll, attempt_on_poll_closed);
     }
 }
@@ -117,7 +117,7 @@ static void attempt_save_offer(struct attempt *s)
     }
 }
 
-/* If `redials` is set, a dial request for the peer continues with another attempt. */
+/* Releases the attempt. If `redials` is set, a dial request for the peer continues with another one. */
 static void attempt_close(struct attempt *s, bool redials, struct net_reason reason)
 {
     struct net *net = s->net;
@@ -172,7 +172,7 @@ void attempt_end(struct attempt *s, enum net_end_reason why, enum refusal refusa
     struct net_reason reason = attempt_explain(s, why, refusal);
     if (s->stage == ATTEMPT_ENDED)
         return;
-    if (s->checks != 0) { /* a wrong address is no refusal by the peer */
+    if (s->checks != 0) { /* a check of a wrong address is not a refusal by the peer */
         attempt_close(s, true, reason);
         return;
     }
@@ -186,7 +186,7 @@ void attempt_end(struct attempt *s, enum net_end_reason why, enum refusal refusa
         else if (s->resumes == 0 || refusal == REFUSAL_NO_TLS || refusal == REFUSAL_NO_OWN_TLS)
             attempt_give_up_link(s);
     }
-    const bool vanished = s->dialling && reason.refusal == REFUSAL_TLS_ENDED; /* this node has rejected nothing */
+    const bool vanished = s->dialling && reason.refusal == REFUSAL_TLS_ENDED; /* the peer left; nothing was rejected */
     if (!falls_back && !vanished && reason.refusal != REFUSAL_NONE && reason.refusal != REFUSAL_SUPERSEDED &&
         reason.refusal != REFUSAL_PEER_NOK && !attempt_is_upgraded(s, refusal))
         attempt_log_refusal(s, reason.refusal);
@@ -299,7 +299,7 @@ static void attempt_become_link(struct attempt *s)
     attempt_release(s);
 }
 
-/* The peer resumes a link that is new to this node, and waits for an acknowledgement of 0 bytes. */
+/* Queues the acknowledgement of 0 bytes that a peer awaits when it resumes a link that is new to this node. */
 static void attempt_accept_resume(struct attempt *s)
 {
     uint8_t ack[FRAME_ACK_BYTES];
@@ -447,7 +447,7 @@ static enum handshake_event attempt_on_name(struct attempt *s)
         s->handshake.why = REFUSAL_CERTIFICATE_HOST;
         return event;
     }
-    if (attempt_meets_self(s)) /* the challenge shows that to the dial; without a name, no link can follow */
+    if (attempt_meets_self(s)) /* our own dial sees that in the challenge; with s->name unset, no link follows */
         return handshake_answer(&s->handshake, HANDSHAKE_OK);
     const enum peers_verdict verdict = twin_judge(s);
     if (verdict != PEERS_REPLACE)
@@ -491,7 +491,7 @@ static void attempt_process_input(struct attempt *s)
     do {
         event = handshake_feed(&s->handshake, &in, clock_now_ms());
         if (event == HANDSHAKE_NAMED && net->closing && peers_find(&net->peers, mesh_str(s->handshake.peer)) == NULL) {
-            attempt_end(s, NET_STOPPING, REFUSAL_NONE); /* any later, the peer would infer a wrong cookie */
+            attempt_end(s, NET_STOPPING, REFUSAL_NONE); /* a later close would look like a wrong cookie to the peer */
             return;
         }
         if (event == HANDSHAKE_NAMED)
@@ -504,7 +504,7 @@ static void attempt_process_input(struct attempt *s)
     s->in.len = in.len;
     if (event == HANDSHAKE_NAMED) {
         s->stage = ATTEMPT_AWAITS_NAME;
-        s->deadline_ms = clock_now_ms() + 1; /* the next run of the timer */
+        s->deadline_ms = clock_now_ms() + 1; /* ask again at the next run of the deadline timer */
         uv_poll_stop(&s->poll);
         return;
     }
@@ -653,7 +653,7 @@ void attempt_start_handshake(struct attempt *s, int fd)
         handshake_dial(&s->handshake, &s->config, mesh_str(s->name), s->challenge, clock_now_ms());
     s->handshake.old_cookie = s->plan.old_cookie;
     s->handshake.old_cookie_creation = s->resumes != 0 ? s->creation : 0;
-    /* For a client, because epmd does not store hosts. */
+    /* A client accepts whichever node answers: epmd stores no hosts, so the dialled name may have the wrong one. */
     s->handshake.any_name = net->options.unregistered && s->resumes == 0 && s->checks == 0;
     if (event == HANDSHAKE_FAILED) {
         attempt_end(s, NET_HANDSHAKE, s->handshake.why);
@@ -715,7 +715,7 @@ void attempt_check_deadlines(struct net *net, uint64_t now_ms)
             attempt_process_input(s);
             continue;
         }
-        if (stalled) /* TCP would wait ever longer, so a dial starts again, as after a reset */
+        if (stalled) /* TCP would back off further, so abort and dial again, as after a reset */
             socket_abort(s->channel.fd);
         attempt_fail(s, stalled ? -ECONNABORTED : -ETIMEDOUT, NET_TIMEOUT,
                      s->dialling ? REFUSAL_NONE : REFUSAL_TIMEOUT);

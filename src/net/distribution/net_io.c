@@ -124,7 +124,7 @@ static void net_report_start(void *context, int error)
     pthread_mutex_unlock(&net->lock);
 }
 
-/* The creation is the runtime's, not that of epmd, because pids that exist already contain it. */
+/* Opens the listener to peers. The creation is the runtime's, not epmd's, because existing pids contain it. */
 static void net_start_accepting(struct net *net)
 {
     uv_loop_t *loop = &net->runtime->workers[0].loop;
@@ -192,7 +192,7 @@ static void net_on_timer_closed(uv_handle_t *handle)
     net_note_closed(handle->data);
 }
 
-/* The port stays open as long as the links, because a peer that is refused gives up resuming. */
+/* Closes the port only after the last link, because a peer whose dial is refused gives up resuming. */
 static void net_close_handles(struct net *net)
 {
     uv_close((uv_handle_t *)&net->reload_timer, net_on_timer_closed);

@@ -31,11 +31,11 @@ enum {
     NET_BUFFER_BYTES = OUTBOX_SCRATCH_BYTES,
     NET_DEADLINE_CHECK_MS = 50,
     NET_RELOAD_MS = 5000,
-    NET_DIAL_MS = 15000, /* from the end of the lookup */
+    NET_DIAL_MS = 15000, /* a dial's timeout, from the end of its lookup */
     NET_RELOAD_WAIT_MS = 50,
-    NET_REDIALS_MAX = 4,       /* per dial request, after resets */
-    NET_RESUME_STEP_MS = 1000, /* per step of a resuming handshake; shorter than the link's timeout */
-    NET_PROBE_STEP_MS = 1000,  /* for the answer to a plain probe (fallback.h) */
+    NET_REDIALS_MAX = 4,       /* the most redials after resets, for one dial request */
+    NET_RESUME_STEP_MS = 1000, /* timeout per step of a resuming handshake; shorter than the link's */
+    NET_PROBE_STEP_MS = 1000,  /* timeout for the answer to a plain probe (fallback.h) */
     NET_DIALS_MAX = 512,
     NET_PARTED_MAX = 128
 };
@@ -58,15 +58,15 @@ struct net_worker {
 struct dial_request {
     struct dial_request *next;
     struct net *net;
-    struct lookup *lookup;             /* while it runs, the request starts no attempt */
-    struct lookup_addresses addresses; /* of the host, for all attempts; none before the lookup */
-    unsigned holds;                    /* the list, and lookups that have not closed */
+    struct lookup *lookup;             /* the running lookup, or NULL; no attempt starts meanwhile */
+    struct lookup_addresses addresses; /* the host's addresses, for all attempts; empty before the lookup */
+    unsigned holds;                    /* references: one for the list, and one for each open lookup */
     uint64_t deadline_ms;
     uint64_t redial_ms; /* set after losing to the peer's dial, which may fail; 0: none */
     uint32_t redials;
     struct net_dial_options options;
     bool registered, connected;     /* how far the latest attempt has come (net_reason) */
-    struct fallback plan;           /* for the next attempt */
+    struct fallback plan;           /* the transport and the cookie of the next attempt */
     struct net_reason before_probe; /* why the attempt before a probe failed */
     bool offered;                   /* an attempt ended after its link request, so the peer may have link `number` */
     uint32_t number;
@@ -94,24 +94,24 @@ struct attempt {
     char name[NAME_MAX_BYTES + 1]; /* the peer's; empty if not yet known */
     uint32_t challenge;
     struct fallback plan;             /* dialling: the transport and the cookie */
-    struct handshake_config config;   /* the net's, with this connection's transport */
+    struct handshake_config config;   /* a copy of net->config, with this connection's transport */
     uint64_t resumes;                 /* `conn` of the broken link to resume; 0 for a new link */
-    uint64_t resumed_first;           /* `resumes` when the handshake began; that becomes 0 if the peer has restarted */
-    uint32_t creation;                /* of that link's peer */
+    uint64_t resumed_first;           /* `resumes` at the handshake's start, kept if a restarted peer clears that */
+    uint32_t creation;                /* the creation of the peer of the link to resume */
     uint64_t checks;                  /* `conn` of the link whose peer's address this attempt checks, or 0 */
     bool probes;                      /* the check asks who answers at the known address, for a link that is in doubt */
-    bool checks_source;               /* the address is the one that the peer has dialled from */
-    char alias[NAME_MAX_BYTES + 1];   /* this node's name in such a check */
+    bool checks_source;               /* the check dials the address that the peer has connected from */
+    char alias[NAME_MAX_BYTES + 1];   /* the name under which this node dials in a check */
     struct link_request link_request; /* sent by the dialler */
     bool request_sent;
-    uint64_t claimed_ms;               /* when it began to wait for its name, or 0 */
-    bool probed;                       /* it has had the link with that name probed */
-    struct lookup_addresses addresses; /* of the dial request, which may expire before the attempt ends */
-    uint32_t only_creation;            /* likewise */
-    int error;                         /* that the attempt has failed with, or 0 */
+    uint64_t claimed_ms;               /* when the attempt began to wait for the peer's name to be free, or 0 */
+    bool probed;                       /* the attempt has started a probe of the link that has that name */
+    struct lookup_addresses addresses; /* copied from the dial request, which may expire before the attempt ends */
+    uint32_t only_creation;            /* also copied from it: the only creation to accept; 0: any */
+    int error;                         /* the negative errno that ended the attempt, or 0 */
     bool heard;                        /* handshake bytes have arrived */
     union socket_address address;      /* the remote address */
-    struct lookup *lookup;             /* of a check; a dial request has its own */
+    struct lookup *lookup;             /* the running lookup of a check; a dial request has its own */
     struct epmd_query *query;
     struct connector *connector;
     uv_poll_t poll;
@@ -135,8 +135,8 @@ struct net {
     struct net_worker *parts; /* one per worker */
     uint32_t part_count;
     uint16_t port;
-    struct handshake_config config; /* except for `standing`, which belongs to worker 0 */
-    bool needs_standing;            /* worker 0 */
+    struct handshake_config config; /* constant, except for `standing`, which belongs to worker 0 */
+    bool needs_standing;            /* set by net_ask_for_standing; worker 0 only */
     mesh_limits terms;
 
     pthread_mutex_t lock; /* a leaf lock; guards the next ten fields */
@@ -158,7 +158,7 @@ struct net {
     int listener; /* -1 once the acceptor owns it */
     struct acceptor acceptor;
     struct epmd_registration *registration;
-    uv_timer_t deadline_timer;       /* for attempts and dial requests */
+    uv_timer_t deadline_timer;       /* checks the deadlines of attempts and dial requests */
     struct credentials *credentials; /* NULL: without TLS */
     struct wait_budget reload_budget;
     uv_timer_t reload_timer; /* checks the credential files for changes */
@@ -173,7 +173,7 @@ struct net {
     struct net_logged_refusal {
         uint32_t key; /* a hash of the peer and the refusal */
         uint64_t until_ms;
-    } logged_refusals[NET_REFUSALS_LOGGED]; /* worker 0: a cache of those that are not logged again yet */
+    } logged_refusals[NET_REFUSALS_LOGGED]; /* worker 0: recently logged refusals, which are not logged again yet */
     struct log_limit log_refused, log_skipped, log_accept, log_epmd;
 
     /* Independent counters: any thread, relaxed. */
@@ -185,7 +185,7 @@ struct net {
 /* Messages that one worker has sent on another worker's link, and not yet moved into the outbox. */
 struct net_pack {
     _Alignas(64) struct outbox_pack pack;
-    struct poll_callback deferred; /* moves them */
+    struct poll_callback deferred; /* moves the pack into the outbox */
     struct net_link *link;
     bool queued;
 };
@@ -205,14 +205,14 @@ struct net_link {
     char peer[NAME_MAX_BYTES + 1];
     struct net_link *next;    /* in net->links, under its lock */
     struct net_pack *packs;   /* one per worker, used only by that worker */
-    _Atomic bool takes_packs; /* written under the lock; senders read it without */
+    _Atomic bool takes_packs; /* a pack may be enqueued; written under the lock, read without it */
 
     /* Worker 0 only, for a link to a C node. */
     union socket_address peer_address; /* the peer's listening address */
     bool address_confirmed;            /* the peer has answered there; otherwise guessed from its connection */
     bool reached;                      /* the peer's port has accepted a dial from here */
     bool direct; /* the broken connection had no relay, so a refusal by a reached port means that the peer is down */
-    bool broken; /* has no connection, and is being redialled */
+    bool broken; /* the link has no connection, and is being redialled */
     enum net_end_reason break_reason;
     uint64_t noticed_ms; /* when worker 0 learned of the break */
     uint64_t broken_at;  /* bytes received before the break */
@@ -227,7 +227,7 @@ struct net_link {
     struct outbox outbox;
     bool closed;
     bool flush_queued; /* the `flush` callback is queued */
-    bool measure_due;  /* that callback must call link_measure_taken */
+    bool measure_due;  /* the `flush` callback must call link_measure_taken */
 
     pthread_mutex_t room_lock;     /* taken before `lock` */
     pthread_cond_t room;           /* signalled when the outbox may have room, or the link ends */
@@ -237,7 +237,7 @@ struct net_link {
 
     _Atomic bool up;                /* between `up` and `down`; release by the link's worker, acquire in net_find */
     _Atomic bool end_requested;     /* the thread that sets it queues the `end` callback */
-    enum net_end_reason end_reason; /* argument of that callback */
+    enum net_end_reason end_reason; /* why the end was requested; read by the `end` callback */
 
     /* The link's worker only. */
     void *user;
@@ -246,10 +246,10 @@ struct net_link {
     struct reply_stream stream;
     struct channel channel;
     struct channel stalled; /* a connection that is being replaced: open, but not read (link_retire) */
-    X509 *certificate;      /* the peer's, from the first connection; NULL without TLS */
+    X509 *certificate;      /* the peer's certificate, from the first connection; NULL without TLS */
     int polled;             /* the events being polled */
-    bool paused;            /* not read until part->pause fires */
-    bool closing;           /* the node stops: net_close_io.c */
+    bool paused;            /* the link is not read until part->pause fires */
+    bool closing;           /* the node is stopping, so the link closes in order (net_close_io.c) */
     bool output_ended;      /* nothing follows the batch on this connection */
     bool ended;
     enum frame_cause peer_cause; /* from the peer's end packet */
@@ -265,15 +265,15 @@ struct net_link {
     uint64_t connection;     /* number of the current or last connection */
     uint64_t broken_ms;      /* when that connection broke */
     uint64_t acked;          /* bytes acknowledged to the peer */
-    uint16_t dialler_port;   /* of the connection's dialling end, as this node sees it; 0: unknown */
-    bool relayed;            /* the peer sees another one */
+    uint16_t dialler_port;   /* the port of the connection's dialling end, as seen here; 0: unknown */
+    bool relayed;            /* the peer sees another dialler_port, so a relay joins the two ends */
     bool ack_due;
     bool awaits_ack;                    /* output waits for the peer's first ack on a new connection */
     uint8_t first_ack[FRAME_ACK_BYTES]; /* sent first on an accepted resuming connection */
     mesh_buf early;                     /* packets received with the end of the handshake */
     mesh_buf expected;                  /* see net_link_expect */
     bool is_reset;        /* during link_fail: a write has taken the error, so the reads end as after a close */
-    bool early_delivered; /* for the current connection */
+    bool early_delivered; /* the input that came with this connection's handshake is delivered */
     struct read_pace pace;
 
     struct poll_callback start, flush, close, end, unlist;
@@ -323,12 +323,12 @@ void link_end(struct net_link *link, enum net_end_reason why, enum refusal refus
 void link_break(struct net_link *link, enum net_end_reason why);
 void link_fail(struct net_link *link, int error);
 
-/* On the link's worker. link_retire has the link resume, unless it has had input since heard_ms. link_close_stalled
- * closes the connection that it has set aside, if there is one. */
+/* On the link's worker. link_retire sets a stalled connection aside to resume the link, unless input has arrived since
+ * heard_ms. link_close_stalled closes the connection that it has set aside, if there is one. */
 void link_retire(struct net_link *link, uint64_t heard_ms);
 void link_close_stalled(struct net_link *link);
 
-/* Sets the events of libuv that a connected link waits for. On the link's worker. */
+/* Sets the libuv events that a connected link waits for. Call on the link's worker. */
 void link_set_polled(struct net_link *link, int events);
 
 /* ---- net_read_io.c and net_write_io.c, on the link's worker ---- */
@@ -388,7 +388,7 @@ uint32_t net_worker_silence_ms(const struct net_link *link);
 /* Whether this process has been paused within the link's silence limit. Call on the link's worker. */
 bool net_worker_was_paused(const struct net_link *link);
 
-/* Call on the link's worker. */
+/* These three manage a worker's tick timer and its list of links. Call them on that worker. */
 void net_worker_arm_timer(struct net_worker *part);
 void net_worker_add_link(struct net_link *link);
 void net_worker_remove_link(struct net_link *link);
@@ -421,7 +421,7 @@ void attempt_end_all(struct net *net);
 /* Called when the link `conn` has ended and its `down` callback has returned. */
 void attempt_on_link_ended(struct net *net, const char *name, uint64_t conn);
 
-/* Returns NULL if there is no such link, or if it is ending. */
+/* Finds a link by its `conn`. Returns NULL if there is no such link, or if it is ending. */
 struct net_link *attempt_find_link(struct net *net, uint64_t conn);
 
 /* Ends the attempts to resume a link. */
@@ -429,8 +429,8 @@ void attempt_end_resuming(struct net *net, uint64_t conn);
 
 /* ---- net_twin_io.c, on worker 0 ---- */
 
-/* Judges an accepted attempt whose peer has sent its name, and reports a twin. PEERS_REPLACE also if the name is free.
- */
+/* Decides whether an accepted attempt may take the name that it has sent, and reports a twin. A free name also gives
+ * PEERS_REPLACE. */
 enum peers_verdict twin_judge(struct attempt *s);
 
 /* Whether an attempt to resume a link has found another creation at an address that is only a guess. */
@@ -489,7 +489,7 @@ bool dial_accepts_creation(const struct attempt *s);
 /* Removes the request for a name whose link is up. */
 void dial_complete(struct net *net, const char *name);
 
-/* Returns NULL if there is no request for the name. */
+/* Returns the dial request for a name, or NULL. */
 struct dial_request *dial_find(struct net *net, const char *name);
 
 /* Judges a dial's attempt that has connected and failed. Returns whether its request has another transport or cookie to
@@ -508,7 +508,7 @@ void dial_stop(struct net *net);
 /* Reloads the credentials if their files have changed, and announces their expiry. */
 void net_reload_credentials(struct net *net);
 
-/* Idempotent. The timer stops itself when nothing has a deadline. */
+/* Starts the deadline timer unless it is running. The timer stops itself when nothing has a deadline. */
 void net_start_deadline_timer(struct net *net);
 
 /* Decrements open_count, and continues stopping when it reaches zero. */

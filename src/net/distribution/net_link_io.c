@@ -17,7 +17,7 @@
 
 static void net_link_start(struct worker *w, struct poll_callback *e);
 
-/* Returns 0 if the connection has been reset. */
+/* Returns the port of the connection's dialling end, or 0 if the connection has been reset. */
 static uint16_t net_link_dialler_port_of(int fd, bool dialled)
 {
     union socket_address peer;
@@ -51,7 +51,7 @@ struct net_link *link_create(struct net *net, struct channel channel, const stru
     link->channel = channel;
     link->stalled = CHANNEL_NONE;
     link->dialler_port = net_link_dialler_port_of(channel.fd, h->dialling);
-    link->ack_due = link->resumable && unsent.len == 0; /* tells the peer that port; it would overtake `unsent` */
+    link->ack_due = link->resumable && unsent.len == 0; /* an ack reports the port, but must not overtake `unsent` */
     link->certificate = channel.tls != NULL ? tls_certificate(channel.tls) : NULL;
     frame_reader_init(&link->reader, &net->options.receive);
     link->reader.pool = link->outbox.pool = &link->part->pool;
@@ -220,8 +220,8 @@ static void net_link_send_end(struct net_link *link, const struct net_reason *re
         (void)channel_write(&link->channel, &end, 1);
 }
 
-/* An older C node states no cause, and ends a link in the same way after a timeout. That is likely if it answers a
- * resume, if this node has been paused, or if this node's packets do not reach it. */
+/* Whether the end was intended. An older C node states no cause, and ends a link in the same way after a timeout. A
+ * timeout is likely if it answers a resume, if this node was paused, or if this node's packets do not reach it. */
 static bool net_link_is_end_intended(const struct net_link *link, enum net_end_reason why)
 {
     if (why == NET_DISCONNECTED || link->closing)
@@ -319,7 +319,7 @@ void link_schedule_end(struct net_link *link, enum net_end_reason why)
     worker_defer_to_poll(link->part->worker, &link->end);
 }
 
-/* A sender aborts if a reply cannot be sent. That must not cut the last output of a link that is closing. */
+/* Whether the link still accepts messages. A sender's abort must not cut the last output of a closing link. */
 static bool net_link_is_open(struct net_link *link)
 {
     spin_lock(&link->lock);
@@ -427,7 +427,7 @@ static void net_link_switch_channel(struct net_link *link, const struct net_link
     net_count(&net->resumptions, 1);
     log_write(&net->runtime->log, MESH_LOG_INFO, "link resumed on a new connection",
               log_name("peer", mesh_str(link->peer)), log_number("ms", (int64_t)since_ms));
-    link->acked = link->reader.received; /* acknowledged by the link request, or below */
+    link->acked = link->reader.received; /* the link request or first_ack acknowledges these bytes */
     if (!c->dialled) {
         frame_put_ack(link->first_ack, link->acked, link->dialler_port);
         outbox_begin(&link->batch, (mesh_bytes){link->first_ack, sizeof link->first_ack});

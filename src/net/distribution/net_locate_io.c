@@ -25,7 +25,7 @@ bool locate_is_named(const struct net_link *link)
     return strcmp(text, locate_host_of(link->peer)) == 0;
 }
 
-/* Returns the link of a check, or NULL if it has ended or its address is known. */
+/* Returns the link that a check is for, or NULL if the link has ended or its peer's address is confirmed. */
 static struct net_link *locate_find_link(const struct attempt *s)
 {
     struct net_link *link = attempt_find_link(s->net, s->checks);
@@ -46,7 +46,7 @@ static void locate_on_connected(void *context, int fd, const union socket_addres
     attempt_start_handshake(s, fd);
 }
 
-/* Returns NULL if no attempt may start now. */
+/* Starts a check of one address. Returns NULL if no attempt may start now. */
 static struct attempt *locate_check(const struct net_link *link, const union socket_address *address, bool is_source)
 {
     static const struct connect_fns fns = {.connected = locate_on_connected, .closed = attempt_release};
@@ -81,7 +81,7 @@ void locate_on_challenge(struct attempt *s)
     if (s->probes) {
         resume_on_probe_answered(s);
     } else if (link != NULL && link->creation == s->handshake.peer_creation) {
-        attempt_end_resuming(s->net, link->conn); /* they dial the guess, whose refusal proves nothing */
+        attempt_end_resuming(s->net, link->conn); /* they dial the guessed address, whose refusal proves nothing */
         link->peer_address = s->address;
         link->reached = link->address_confirmed = true;
         socket_text(&s->address, text);

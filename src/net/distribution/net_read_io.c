@@ -15,7 +15,7 @@
 enum {
     READS_PER_POLL = 4,          /* reads of NET_READ_BYTES before yielding to the worker's other work */
     ACK_EVERY_BYTES = 64 * 1024, /* bytes received between acknowledgements */
-    ACK_LARGE_FACTOR = 4         /* multiplies that during a large message, whose end is always acknowledged */
+    ACK_LARGE_FACTOR = 4         /* multiplies ACK_EVERY_BYTES within a large message; its end is always acked */
 };
 
 static void net_link_refuse(struct net_link *link, enum refusal refusal)
@@ -49,7 +49,7 @@ static void net_link_skip_message(struct net_link *link, mesh_bytes prefix, size
     if (net->ops->skipped != NULL && truncated_repair(prefix, "toobig", &repaired) == MESH_OK &&
         control_read(mesh_buf_bytes(&repaired), mesh_str(link->peer), &net->terms, &control) == REFUSAL_NONE)
         net->ops->skipped(net->context, link, &control, is_oversized);
-    else /* its kind is unknown, and a cast counts as a loss */
+    else /* the message's kind is unknown, so count it as a lost cast */
         discard_message(net->runtime, NULL, CLASS_UNLISTED, DISCARD_CAST, DISCARD_LIMIT);
 }
 
@@ -230,7 +230,7 @@ void link_read_stream(struct reply_stream *s)
 {
     struct net_link *link = container_of(s, struct net_link, stream);
     if (link_read_some(link))
-        worker_deliver(link->part->worker); /* the callbacks that the messages have deferred until now */
+        worker_deliver(link->part->worker); /* runs the callbacks that the messages have deferred */
     if (link->poll != NULL && channel_has_output(&link->channel)) /* TLS has generated or buffered output */
         link_set_polled(link, link->polled | UV_WRITABLE);
     if (link->poll != NULL && read_delay_should_pause(&link->read_delay, uv_now(&link->part->worker->loop)))

@@ -38,7 +38,7 @@ void resume_on_other_node(struct attempt *s)
         link_schedule_end(link, link->break_reason);
 }
 
-/* A link resumes the way it was made. */
+/* Returns the transport and the cookie for resuming a link: the same as when it was made. */
 static struct fallback resume_plan_of(const struct net_link *link)
 {
     const enum handshake_transport plain = link->net->credentials != NULL ? HANDSHAKE_PLAIN_OR_TLS : HANDSHAKE_PLAIN;
@@ -235,7 +235,7 @@ void resume_notify_stalled(struct net_link *link)
                 (struct resume_notice){.link = link, .connection = link->connection, .heard_ms = link_heard_ms(link)});
 }
 
-/* Runs on the link's worker. */
+/* Runs on the link's worker after the peer has answered a probe, and replaces the stalled connection. */
 static void resume_on_reachable(struct worker *w, struct poll_callback *e)
 {
     struct resume_notice *notice = (struct resume_notice *)e;

@@ -98,7 +98,7 @@ void link_run_pack(struct worker *w, struct poll_callback *e)
 int net_send_packed(struct net_link *link, struct worker *w, const struct outbox_message *m)
 {
     struct net_pack *p = &link->packs[w->index];
-    if (!atomic_load_explicit(&link->takes_packs, memory_order_relaxed)) { /* also after the link has ended */
+    if (!atomic_load_explicit(&link->takes_packs, memory_order_relaxed)) { /* or the link has ended */
         net_link_put_pack(link, &p->pack);
         return net_link_put(link, m);
     }
@@ -131,7 +131,7 @@ bool net_admit(struct net_link *link, size_t bytes, enum send_rank rank)
     return is_admitted;
 }
 
-/* Runs on a thread that may block. */
+/* Waits until the outbox has room or the time is up. Runs on a thread that may block. */
 static void net_link_await_room(void *arg)
 {
     struct net_link_waiter *a = arg;

@@ -12,7 +12,7 @@
 
 enum {
     NET_CLOSE_CHECK_MS = 10,
-    NET_STALL_TWELFTHS = 5, /* of the silence limit: 1.25 s of 3 s */
+    NET_STALL_TWELFTHS = 5, /* twelfths of the silence limit after which a link is stalled: 1.25 s of 3 s */
 };
 
 /* C nodes have the shorter limit, because a failed node's shards are unavailable until the failure is detected. */
@@ -81,7 +81,7 @@ bool net_worker_was_paused(const struct net_link *link)
            (part->woken_ms != 0 && now_ms - part->woken_ms < net_worker_silence_ms(link));
 }
 
-/* The time of a pause does not count as silence. */
+/* Keeps the time for which this process was paused from counting as silence of the peers. */
 static void net_worker_discount_pause(struct net_worker *part, uint64_t now_ms)
 {
     const uint64_t late_ms = now_ms - part->checked_ms;

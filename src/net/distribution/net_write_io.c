@@ -19,7 +19,7 @@ static void net_link_put_ack(struct net_link *link)
     outbox_put_raw(&link->outbox, (mesh_bytes){packet, sizeof packet});
 }
 
-/* Returns whether there is a last batch: the end packet, without which the peer would resume the link. */
+/* Queues the end packet, without which the peer would resume the link. Returns false if the link needs none. */
 static bool net_link_end_output(struct net_link *link)
 {
     link->output_ended = true;

@@ -82,7 +82,7 @@ static struct outbox_item *outbox_find_large(const struct outbox_list *list, uin
     return item;
 }
 
-/* Returns the list that follows the sender's large message that is not urgent, or NULL if it has none. */
+/* Returns the list of items that wait behind the sender's non-urgent large message, or NULL if it has none. */
 static struct outbox_list *outbox_following(const struct outbox *o, uint64_t sender)
 {
     struct outbox_item *item = outbox_find_large(&o->active, sender);
@@ -319,7 +319,7 @@ ON_PATH int outbox_put(struct outbox *o, const struct outbox_message *m)
 
 /* ---- packs ------------------------------------------------------------------------------------------------------- */
 
-/* Returns false if there is no chunk, or it has no room. */
+/* Appends a packet to a chunk. Returns false if there is no chunk, or it has no room. */
 static ON_PATH bool outbox_chunk_add(struct outbox_item *chunk, mesh_bytes control, mesh_bytes message)
 {
     const size_t len = FRAME_WHOLE_BYTES + control.len + message.len;

@@ -39,15 +39,15 @@
 #define OUTBOX_ACCEPTED_FACTOR 8u         /* at 100 Mbit/s, a call behind that many bytes is still in time */
 #define OUTBOX_ENVELOPE_BYTES 4096u       /* the most that a control tuple and tags add to a payload */
 #define OUTBOX_ACTIVE_MAX 8u              /* large messages in flight: half of FRAME_UNFINISHED_MESSAGES */
-#define OUTBOX_URGENT_TURNS 8u            /* so that a huge state does not stop all calls */
-#define OUTBOX_SEGMENTS 32u               /* per batch */
+#define OUTBOX_URGENT_TURNS 8u            /* other messages get one batch in this many, so a huge state stops no call */
+#define OUTBOX_SEGMENTS 32u               /* the most segments in one batch */
 #define OUTBOX_IN_FLIGHT_BYTES (1u << 20) /* unacknowledged bytes above this count as queued */
-#define OUTBOX_BATCH_BYTES 262144u        /* of small messages per batch; exceeded by one chunk at most */
+#define OUTBOX_BATCH_BYTES 262144u        /* the limit on small messages per batch; one chunk may exceed it */
 
 struct outbox_limits {
-    size_t bytes;       /* of queued small messages; 0: OUTBOX_BYTES */
-    size_t large_bytes; /* of queued large messages; 0: OUTBOX_LARGE_BYTES */
-    size_t max_message; /* control plus message, unless SEND_FORCED; 0: FRAME_MAX_MESSAGE */
+    size_t bytes;       /* the limit on queued small messages; 0: OUTBOX_BYTES */
+    size_t large_bytes; /* the limit on queued large messages; 0: OUTBOX_LARGE_BYTES */
+    size_t max_message; /* the limit on control plus message, unless SEND_FORCED; 0: FRAME_MAX_MESSAGE */
 };
 
 struct outbox_item; /* a chunk of packets, or a large message: outbox_item.h */
@@ -57,12 +57,12 @@ struct outbox_list {
     struct outbox_item **tail;
 };
 
-/* At most `bytes` owed bytes in the connection, all before the offset `end`. */
+/* Owed bytes that have been written to the connection: at most `bytes` of them, all before the offset `end`. */
 struct outbox_span {
     uint64_t bytes, end;
 };
 
-/* The owed bytes that have left the queues (outbox_owed.c). */
+/* Bytes that have left the queues, but are still *owed*: the peer has not taken them (outbox_owed.c). */
 struct outbox_owed {
     size_t batch;
     bool batch_marked;
@@ -71,19 +71,19 @@ struct outbox_owed {
 
 struct outbox {
     struct outbox_limits limits;
-    struct outbox_list ready;        /* chunks */
+    struct outbox_list ready;        /* chunks of small messages that may be written now */
     struct outbox_list active;       /* large messages in flight, in round-robin order */
     struct outbox_list queued;       /* large messages that wait to become active */
     struct outbox_list fences;       /* fences that wait for earlier large messages */
-    struct outbox_list urgent;       /* chunks and large messages */
+    struct outbox_list urgent;       /* urgent chunks and large messages, which overtake all others */
     struct outbox_item *last_urgent; /* the last large message in `urgent`, or NULL */
-    size_t urgent_bytes;             /* of the large messages in `urgent` */
+    size_t urgent_bytes;             /* the total size of the large messages in `urgent` */
     uint32_t urgent_turn;
     uint32_t active_count, large_count;
     uint64_t enqueued, dequeued;  /* total bytes that have entered and left `ready` */
     uint64_t accepted_end;        /* `dequeued` reaches this when the last one-way message beyond the limit has left */
-    size_t bytes, large_bytes;    /* counted toward the limits, including the current batch */
-    uint64_t sequence;            /* of the last message */
+    size_t bytes, large_bytes;    /* small and large bytes that count toward the limits, with the current batch */
+    uint64_t sequence;            /* the sequence number of the last message enqueued */
     struct outbox_item *finished; /* large messages whose last fragment is in the batch */
     struct buffer_pool *pool;     /* receives released blocks; or NULL */
     struct outbox_owed owed;
@@ -92,7 +92,7 @@ struct outbox {
     bool retains;              /* written data is retained until acknowledged */
     struct outbox_list sent;   /* retained chunks and fragments, in wire order */
     struct outbox_list resend; /* retained items after those, to be written again */
-    size_t sent_bytes;         /* of the chunks in both lists */
+    size_t sent_bytes;         /* the total size of the chunks in `sent` and `resend` */
     uint64_t sent_from;        /* stream offset of the first retained item */
     uint64_t acked;            /* stream offset acknowledged by the peer */
 };
@@ -105,7 +105,7 @@ struct outbox_message {
     uint8_t rank;        /* enum send_rank */
     bool fence;          /* overtakes no message of any sender; must be small */
     bool urgent;         /* all urgent messages must have the same sender */
-    bool housekeeping;   /* not owed: the end of the link makes it obsolete */
+    bool housekeeping;   /* the end of the link makes the message obsolete, so it is never owed */
     uint32_t modulus;    /* unless 0, a fence need only follow the senders whose low 32 bits are congruent to its own */
 };
 
@@ -113,7 +113,7 @@ struct outbox_message {
 struct outbox_batch {
     mesh_bytes segments[OUTBOX_SEGMENTS];
     uint32_t at, count;
-    struct outbox_list chunks; /* back the first segments, one each; if o->retains, also the fragment's record */
+    struct outbox_list chunks; /* the memory of the first segments, one each; if o->retains, also a fragment record */
     size_t chunk_bytes;
     struct frame_packet packet; /* the fragment, in the last segments */
     struct outbox_item *large;  /* the fragment's message, or NULL */
@@ -123,7 +123,7 @@ struct outbox_batch {
 
 #define OUTBOX_SCRATCH_BYTES (FRAME_PIECE_BYTES + 16u)
 
-/* limits may be NULL. */
+/* limits may be NULL for the defaults. */
 void outbox_init(struct outbox *o, const struct outbox_limits *limits);
 
 /* Frees all items. Call outbox_finish on any batch first. */

@@ -11,11 +11,11 @@ struct outbox_item {
     struct outbox_item *next;
     bool large;
     bool raw;    /* not to be encoded with cached atoms; for a large message, from now on */
-    bool marked; /* by outbox_count_owed */
+    bool marked; /* marked by outbox_count_owed, which counts only such items */
     size_t owed; /* bytes that are not housekeeping, without the fragments already written */
     size_t len;  /* used part of `bytes`; for a large message, control plus message */
     size_t cap;
-    uint64_t sequence; /* of a large message or a fence */
+    uint64_t sequence; /* the sequence number of a large message or a fence */
 
     /* Large messages only. */
     uint64_t sender;

@@ -8,8 +8,8 @@
 #include "base/util/bytes.h"
 
 enum {
-    PEERS_CLAIM_MS = 1500, /* two ticks of a C node, and half of a starting node's wait for its peers */
-    PEERS_RESUME_MS = 250, /* for a running peer to resume a broken link */
+    PEERS_CLAIM_MS = 1500, /* a dial's wait for its name: two ticks, and half of a starting node's wait for peers */
+    PEERS_RESUME_MS = 250, /* the time that a running peer gets to resume a broken link */
 };
 
 static const struct peers_attempt peers_no_attempt = {0, 0};
@@ -129,11 +129,10 @@ enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_
 
 enum peers_verdict peers_judge_claim(const struct peers_claim *claim)
 {
-    /* The twin has taken the name while the original was away, or was quicker when this node started. */
+    /* The linked node is itself the twin: it took the name while the original was away, or dialled first. */
     if (claim->holder == HANDSHAKE_OUTCAST && claim->standing == HANDSHAKE_ESTABLISHED)
         return PEERS_REPLACE;
-    /* The end of a killed peer does not show in a refused dial if its address has gone with it, or cannot be dialled.
-     */
+    /* Do not wait for a refused dial: a killed peer causes none if its address is gone or cannot be dialled. */
     if (claim->broken)
         return !claim->behind_relay && claim->broken_ms >= PEERS_RESUME_MS ? PEERS_REPLACE : PEERS_WAIT;
     const uint32_t half_ms = claim->silence_limit_ms / 2, wait_ms = half_ms < PEERS_CLAIM_MS ? half_ms : PEERS_CLAIM_MS;

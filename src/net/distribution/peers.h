@@ -92,14 +92,14 @@ enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_
 
 /* Another creation of a linked C node has dialled: that node has restarted, or a *twin* runs under its name. */
 struct peers_claim {
-    uint64_t waited_ms;               /* since the dial's name arrived */
-    enum handshake_standing standing; /* of the dialler */
-    /* The link: */
+    uint64_t waited_ms;               /* how long the dial has waited since its name arrived */
+    enum handshake_standing standing; /* the standing that the dialling node has stated */
+    /* The next fields describe the existing link with that name. */
     enum handshake_standing holder; /* the standing with which its peer connected */
     uint32_t silence_limit_ms;
     uint64_t silent_ms;
-    bool broken;        /* it has no connection */
-    uint64_t broken_ms; /* for how long; 0 while a handshake may resume it */
+    bool broken;        /* the link has no connection */
+    uint64_t broken_ms; /* how long the link has been broken; 0 while a handshake may resume it */
     bool behind_relay;  /* this node dials its peer through a relay */
 };
 
@@ -109,8 +109,8 @@ enum peers_verdict {
     PEERS_TWIN,    /* answer HANDSHAKE_NAME_IN_USE */
 };
 
-/* A name belongs to the link that answers. Call before peers_accept: a dial that waits is not in the table, and so
- * cannot supersede the attempts that resume the link. */
+/* Decides whether a dial may replace the link with its name, which it may not while that link's peer answers. Call
+ * before peers_accept: a waiting dial stays out of the table, so it cannot supersede attempts to resume the link. */
 enum peers_verdict peers_judge_claim(const struct peers_claim *claim);
 
 /* Whether conn is still this node's outgoing attempt (HANDSHAKE_MUST_CONFIRM). */

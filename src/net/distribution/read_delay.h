@@ -25,7 +25,7 @@ enum {
 
 struct read_delay {
     _Atomic uint32_t slow_replies; /* slow replies since the last check; any thread increments it */
-    uint32_t messages;             /* messages since the last check; this and the next two are the reader's */
+    uint32_t messages;             /* messages since the last check; only the reader uses this and the next two */
     uint64_t checked_ms;
     bool pause;
 

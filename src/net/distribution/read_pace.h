@@ -14,10 +14,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* A zeroed struct does not limit the first read. The link's worker only. */
+/* The state of a link's pacing, used only by its worker. A zeroed struct does not limit the first read. */
 struct read_pace {
     uint64_t read_ns;     /* when the last input had been delivered */
-    size_t message_bytes; /* the mean in that input; 0 if no message ended in it */
+    size_t message_bytes; /* the mean size of the messages in that input; 0 if none ended in it */
 };
 
 /* Returns the bytes that this poll may read, at least 1, or SIZE_MAX for no limit. queued: the run queue's length. */

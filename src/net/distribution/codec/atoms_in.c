@@ -10,7 +10,7 @@
 
 struct atoms_in_entry {
     uint32_t refs;
-    uint32_t len; /* of tag, length and text; at least TOKEN_SLACK_BYTES are readable */
+    uint32_t len; /* the size of tag, length and text; at least TOKEN_SLACK_BYTES are readable */
     uint8_t bytes[];
 };
 
@@ -127,7 +127,7 @@ enum refusal atoms_read(struct atoms_in *in, struct cursor *c, uint8_t count, st
 
 /* An encoded fun contains its own size, which must be updated when its atoms are expanded. */
 struct atoms_in_fun {
-    const uint8_t *end; /* in the input */
+    const uint8_t *end; /* where the fun ends in the input */
     size_t size_at;     /* offset of the size field in the output */
 };
 
@@ -137,7 +137,7 @@ struct atoms_in_expansion {
     const uint8_t *from; /* the input from here to `at` is not yet copied */
     size_t max;
     struct block *block;
-    size_t len;                /* of the output */
+    size_t len;                /* the bytes of output so far */
     struct atoms_in_fun *funs; /* the funs that enclose `at`, innermost last */
     size_t fun_count, fun_cap;
 };
@@ -210,7 +210,7 @@ static enum refusal atoms_in_scan_node(struct atoms_in_expansion *x, size_t tail
     return REFUSAL_NONE;
 }
 
-/* x->at points to a fun's tag, and at least TOKEN_FUN_BYTES are available. */
+/* Records the fun whose tag is at x->at, to update its size later. At least TOKEN_FUN_BYTES must be available. */
 static enum refusal atoms_in_begin_fun(struct atoms_in_expansion *x)
 {
     const uint8_t *limit = x->fun_count > 0 ? x->funs[x->fun_count - 1].end : x->end;

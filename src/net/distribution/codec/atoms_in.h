@@ -26,7 +26,7 @@
 #define ATOMS_SLOTS 2048u
 #define ATOMS_REFERENCES 255u                           /* maximum per packet */
 #define ATOMS_TEXT_BYTES 1020u                          /* 255 characters */
-#define ATOMS_HEADER_BYTES (128u + 255u * (3u + 1020u)) /* maximum, excluding N */
+#define ATOMS_HEADER_BYTES (128u + 255u * (3u + 1020u)) /* a header's maximum size, excluding N */
 
 struct atoms_in; /* a connection's cache of received atoms */
 

@@ -57,7 +57,7 @@ void atoms_fragmenter_destroy(struct atoms_fragmenter *fragmenter)
     free(fragmenter);
 }
 
-/* Collisions only cost time, so the hash needs no secret key. */
+/* Hashes an atom to its cache slot. Collisions only cost time, so the hash needs no secret key. */
 static uint32_t atoms_out_slot_of(const uint8_t *atom)
 {
     const uint64_t odd = UINT64_C(0x9E3779B97F4A7C15);

@@ -274,7 +274,7 @@ static enum refusal control_read_elements(struct control_parser *in, const uint8
     return REFUSAL_NONE;
 }
 
-/* 37: {Flags, From, To} or {Flags, From, To, Token}. */
+/* Reads operation 37: {Flags, From, To} or {Flags, From, To, Token}. */
 static enum refusal control_read_altact(struct control_parser *in, uint32_t arity, struct control *c)
 {
     uint32_t flags = 0;

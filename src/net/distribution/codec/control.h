@@ -27,7 +27,7 @@
 #include "net/distribution/codec/refusal.h"
 
 enum control_kind {
-    CONTROL_SEND,         /* to, message; from if known */
+    CONTROL_SEND,         /* sets the fields to and message, and from if known; likewise below */
     CONTROL_SEND_NAME,    /* from, to (an atom), message */
     CONTROL_SEND_ALIAS,   /* from, to (a reference), message */
     CONTROL_LINK,         /* from, to */
@@ -60,7 +60,7 @@ struct control {
     mesh_term ref;     /* a reference */
     mesh_term message; /* any term; `owner` is the block that contains it, or NULL */
     mesh_bytes head;   /* when sending: a prefix of the message, separate to avoid a copy */
-    uint64_t id;       /* not 0 */
+    uint64_t id;       /* matches an unlink with its ack; not 0 */
 
     const mesh_trace *trace; /* only for a send with `from`, to a pid or a name; or NULL */
 

@@ -23,7 +23,7 @@ static int control_put_terms(mesh_buf *out, uint32_t op, const mesh_term *terms,
 /* The empty atom, for the unused element of operations 2, 6 and 16. */
 static const mesh_term control_put_unused = {(const uint8_t[]){TAG_SMALL_ATOM_UTF8, 0}, 2, NULL};
 
-/* 16 or 23, with the trace as the token. */
+/* Encodes a send as operation 16 or 23, with the trace as its token. */
 static int control_put_send_traced(mesh_buf *out, const struct control *c)
 {
     const bool named = c->kind == CONTROL_SEND_NAME;

@@ -54,10 +54,10 @@
 #define DIST_COMPACT (UINT64_C(1) << 60)
 #define DIST_COMPACT_END 4u
 
-/* Not negotiated: the sender has a certificate, and dials without TLS only in case the peer has none. */
+/* The sender has a certificate, and dials without TLS only in case the peer has none. This flag is not negotiated. */
 #define DIST_HAS_TLS (UINT64_C(1) << 59)
 
-/* Not negotiated: two bits hold the sender's enum handshake_standing. */
+/* The position of two bits that are not negotiated, and hold the sender's enum handshake_standing. */
 #define DIST_STANDING_SHIFT 57
 
 /* The flags that OTP 25 requires of its peers, and those that OTP 26 adds. */
@@ -68,7 +68,7 @@
 
 #define DIST_REQUIRED (DIST_MANDATORY_25 | DIST_MANDATORY_26)
 
-/* Offered by a visible node, in addition to DIST_HDR_ATOM_CACHE and the Mesh extensions. A hidden node, such as a
+/* The flags that a visible node offers, besides DIST_HDR_ATOM_CACHE and the Mesh extensions. A hidden node, such as a
  * `mesh` command, omits DIST_PUBLISHED. */
 #define DIST_OFFERED                                                                                                   \
     (DIST_REQUIRED | DIST_FRAGMENTS | DIST_PUBLISHED | DIST_MONITOR | DIST_MONITOR_NAME | DIST_UNICODE_IO |            \
@@ -76,7 +76,7 @@
      DIST_MANDATORY_25_DIGEST | DIST_SPAWN | DIST_ALIAS)
 static_assert(DIST_OFFERED == UINT64_C(0xD07DF5FBD), "accepted by OTP 25 and later as a visible node");
 
-/* Also offered, for OTP 28 and later; older nodes ignore these. */
+/* Further flags that are offered for OTP 28 and later; older nodes ignore them. */
 #define DIST_NEWER (DIST_ALTACT_SIG | DIST_NATIVE_RECORDS)
 
 /* Adds the flags that DIST_MANDATORY_25_DIGEST implies. */

@@ -105,7 +105,7 @@ struct frame_reader {
     uint64_t untracked;       /* unfinished messages beyond limits.unfinished, which were skipped at once */
     struct atoms_in *atoms;   /* NULL: the cache is not negotiated */
     struct buffer_pool *pool; /* for large blocks; set by the owner, or NULL */
-    enum refusal refused;     /* sticky */
+    enum refusal refused;     /* why the input was refused; sticky */
     enum refusal skipped;     /* why the last message was skipped */
     bool plain;               /* the peer lacks fragments; set by the owner before the first read */
     bool resumable;           /* the link is resumable; set by the owner before the first read */

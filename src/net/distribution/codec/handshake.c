@@ -114,7 +114,7 @@ static uint64_t handshake_offer(const struct handshake *h)
     return h->assigns_name ? (flags & ~DIST_PUBLISHED) | DIST_NAME_ME : flags;
 }
 
-/* 'N': flags, the challenge when accepting, creation, name. */
+/* Sends the 'N' message: flags, the challenge when accepting, creation and name. */
 static void handshake_put_name(struct handshake *h)
 {
     char space[NAME_MAX_BYTES];
@@ -571,7 +571,7 @@ static enum handshake_event handshake_refuse_tls(struct handshake *h)
     return handshake_fail(h, REFUSAL_NO_OWN_TLS);
 }
 
-/* A C node may add a reason and its standing after the status not_allowed. */
+/* Reads the reason and the standing that a C node may add after the status not_allowed. */
 static void handshake_read_reason(struct handshake *h, mesh_bytes rest)
 {
     struct cursor c = cursor_of(rest);

@@ -74,7 +74,7 @@ struct handshake_config {
     mesh_bytes cookie;
     mesh_bytes old_cookie; /* also accepted; empty if there is none */
     uint64_t flags;        /* offered to peers */
-    uint32_t creation;     /* of this incarnation, never 0 */
+    uint32_t creation;     /* identifies this incarnation of the node; never 0 */
 
     /* Whether any handshake of this node, possibly this one, has issued this challenge and awaits its answer. Answering
      * such a challenge would allow a reflection attack. */
@@ -105,14 +105,14 @@ enum handshake_event {
 
 enum handshake_state {
     HANDSHAKE_AWAITS_NAME,
-    HANDSHAKE_AWAITS_ANSWER, /* from the caller */
+    HANDSHAKE_AWAITS_ANSWER, /* waits for the caller's handshake_answer */
     HANDSHAKE_AWAITS_CONFIRMATION,
     HANDSHAKE_AWAITS_REPLY,
     HANDSHAKE_AWAITS_STATUS,
-    HANDSHAKE_AWAITS_DECISION, /* from the caller */
+    HANDSHAKE_AWAITS_DECISION, /* waits for the caller's handshake_confirm */
     HANDSHAKE_AWAITS_CHALLENGE,
     HANDSHAKE_AWAITS_ACK,
-    HANDSHAKE_AWAITS_FINISH, /* from the caller */
+    HANDSHAKE_AWAITS_FINISH, /* waits for the caller's handshake_finish */
     HANDSHAKE_ENDED,
     HANDSHAKE_BROKEN,
 };
@@ -120,22 +120,22 @@ enum handshake_state {
 struct handshake {
     const struct handshake_config *config;
     enum handshake_state state;
-    enum refusal why; /* after HANDSHAKE_FAILED */
+    enum refusal why; /* the reason for HANDSHAKE_FAILED */
     bool dialling;
     bool assigns_name;            /* accepting: this node assigns the peer's name */
     bool any_name;                /* dialling: accept a peer with any name; set after handshake_dial */
     bool old_cookie;              /* the digests use the old cookie; when dialling, set it after handshake_dial */
     uint32_t old_cookie_creation; /* dialling: if not 0, old_cookie applies only to a peer with this creation */
-    uint32_t challenge;           /* issued by this side */
+    uint32_t challenge;           /* the challenge that this side has issued */
     uint64_t deadline_ms;
 
     /* The peer's name is valid after dialling or HANDSHAKE_NAMED; the other fields after HANDSHAKE_AUTHENTICATED.
      * After REFUSAL_OTHER_NAME, the name and the creation are those of the node that answered. */
     char peer[NAME_MAX_BYTES + 1]; /* a C string */
-    uint64_t peer_flags;           /* as received */
-    uint64_t flags;                /* negotiated */
+    uint64_t peer_flags;           /* the flags as the peer sent them */
+    uint64_t flags;                /* the negotiated flags */
     uint32_t peer_creation;
-    enum handshake_standing peer_standing; /* also after a refusal, if the peer has stated it */
+    enum handshake_standing peer_standing; /* also set after a refusal, if the peer has stated it */
 
     uint8_t ack[HANDSHAKE_DIGEST_BYTES]; /* accepting: the answer to the peer's challenge */
     size_t in_len;
@@ -167,7 +167,7 @@ enum handshake_event handshake_finish(struct handshake *h);
 /* Returns HANDSHAKE_FAILED (REFUSAL_TIMEOUT) if an unfinished handshake is past its deadline, else HANDSHAKE_MORE. */
 enum handshake_event handshake_tick(struct handshake *h, uint64_t now_ms);
 
-/* Returns the standing at the end of a rejection, which may be any bytes. */
+/* Returns the standing that ends a peer's rejection, or HANDSHAKE_UNSTATED. The rejection may be any bytes. */
 enum handshake_standing handshake_read_standing(mesh_bytes rejection);
 
 /* Takes the pending output. The view is valid until the next call on this handshake. */

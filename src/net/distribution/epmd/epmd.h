@@ -23,7 +23,7 @@
 #define EPMD_PORT 4369
 #define EPMD_EXTRA_MAX_BYTES 255
 #define EPMD_REQUEST_MAX_BYTES (13 + 255 + EPMD_EXTRA_MAX_BYTES) /* excluding the length field */
-#define EPMD_NAMES_MAX_BYTES (1u << 20)                          /* limit on a names reply */
+#define EPMD_NAMES_MAX_BYTES (1u << 20)                          /* the maximum size of a reply to a names request */
 
 enum epmd_type { EPMD_VISIBLE = 77, EPMD_HIDDEN = 72 };
 
@@ -57,10 +57,10 @@ enum epmd_read {
     EPMD_REFUSED,  /* invalid reply; *why is set */
 };
 
-/* reply is all bytes received so far. The registration lasts as long as the connection. */
+/* Parses the reply to a registration, given all bytes so far. The registration lasts as long as the connection. */
 enum epmd_read epmd_read_register(mesh_bytes reply, uint32_t *creation, enum refusal *why);
 
-/* *node points into reply. A reply for a different name gives REFUSAL_OTHER_NAME. */
+/* Parses the reply to a lookup; *node points into it. A reply for a different name gives REFUSAL_OTHER_NAME. */
 enum epmd_read epmd_read_lookup(mesh_bytes reply, mesh_bytes name, struct epmd_node *node, enum refusal *why);
 
 /* Sets *text to the lines of a complete reply (read until EOF), for epmd_next_name. Never returns EPMD_MORE. Rejects a
@@ -84,7 +84,7 @@ struct epmd_request {
 /* Parses a request without its length field. */
 enum refusal epmd_read_request(mesh_bytes body, struct epmd_request *out);
 
-/* Each appends a reply. Errors of mesh_buf_reserve. */
+/* Each function appends a reply to out, and can fail like mesh_buf_reserve. */
 int epmd_put_registered(mesh_buf *out, bool in_use, uint32_t creation, uint16_t highest);
 int epmd_put_found(mesh_buf *out, const struct epmd_node *node); /* NULL: no such node */
 int epmd_put_name_line(mesh_buf *out, const struct epmd_node *node);

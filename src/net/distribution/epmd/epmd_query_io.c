@@ -70,7 +70,7 @@ static void epmd_query_on_timer(uv_timer_t *timer)
     epmd_query_finish(timer->data, -ETIMEDOUT);
 }
 
-/* The reply ends at EOF. */
+/* Reads the reply, which ends at EOF. */
 static void epmd_query_on_readable(uv_poll_t *poll, int status, int events)
 {
     struct epmd_query *q = poll->data;
@@ -96,7 +96,7 @@ static void epmd_query_on_readable(uv_poll_t *poll, int status, int events)
     }
 }
 
-/* The short request always fits into a new socket's send buffer. */
+/* Sends the request, which is short and always fits into a new socket's send buffer. */
 static void epmd_query_on_connected(void *context, int fd, const union socket_address *address)
 {
     struct epmd_query *q = context;

@@ -36,11 +36,11 @@ struct epmd_registration {
     char *addresses;
     struct logger *logger;
     unsigned handles, tries;
-    uint32_t failures; /* since the last registration */
+    uint32_t failures; /* failed attempts since the last registration */
     uint16_t epmd_port;
     bool may_serve;
-    bool was_registered; /* at least once */
-    bool registered;     /* currently */
+    bool was_registered; /* the node has been registered at least once */
+    bool registered;     /* the node is registered now */
     bool stopped;        /* stopped, or failed permanently */
 };
 

@@ -37,7 +37,7 @@ static struct epmd_entry *epmd_server_find(const struct epmd_server *server, mes
     return e;
 }
 
-/* Skips 0, which means any creation, and 1 to 3, which old nodes use. */
+/* Returns a new creation. Skips 0, which means any creation, and 1 to 3, which old nodes use. */
 static uint32_t epmd_server_next_creation(struct epmd_server *server)
 {
     if (server->creation < 4)
@@ -147,7 +147,7 @@ static enum epmd_action epmd_server_do_names(const struct epmd_server *server, s
     return epmd_server_finish(conn, error, EPMD_CLOSE, why);
 }
 
-/* Like OTP's epmd, stops only while no node is registered. */
+/* Answers a kill request. Like OTP's epmd, the server stops only while no node is registered. */
 static enum epmd_action epmd_server_do_kill(const struct epmd_server *server, struct epmd_conn *conn, mesh_buf *out,
                                             enum refusal *why)
 {

@@ -19,7 +19,7 @@ struct epmd_server {
     struct epmd_entry *entries; /* newest first */
     uint32_t count;
     uint32_t waiting;  /* connections without a registration */
-    uint32_t creation; /* for the next registration */
+    uint32_t creation; /* the creation that the next registration gets */
     uint16_t port;
 };
 

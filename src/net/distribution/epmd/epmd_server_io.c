@@ -30,7 +30,7 @@ struct epmd_io_client {
     struct epmd_io *io;
     int fd;
     mesh_buf out;
-    size_t written; /* bytes of out */
+    size_t written; /* the bytes of `out` that have been written */
     bool last;      /* close after writing out */
     struct epmd_conn conn;
 };

@@ -17,7 +17,7 @@ struct epmd_io_options {
     /* Listening addresses in the format of ERL_EPMD_ADDRESS, such as "10.0.0.1,fd00::1". The loopback address is always
      * added, because local nodes register there. NULL or empty: all addresses. */
     const char *addresses;
-    uint16_t port;         /* 0: any free port */
+    uint16_t port;         /* the port to listen on; 0: any free port */
     struct logger *logger; /* outlives the server */
 
     /* Called on a local `epmd -kill`. The server runs until epmd_io_stop, which the callback may call. May be NULL. */

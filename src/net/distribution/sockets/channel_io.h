@@ -10,7 +10,7 @@ struct channel {
     int fd;          /* -1: none */
     struct tls *tls; /* NULL without TLS */
     uint64_t sent;   /* without TLS: the bytes written */
-    bool shut;       /* by channel_end_output */
+    bool shut;       /* channel_end_output has shut down writing */
 };
 
 #define CHANNEL_NONE ((struct channel){.fd = -1})
@@ -34,7 +34,7 @@ static inline size_t channel_read_min_bytes(const struct channel *channel)
     return channel->tls != NULL ? TLS_READ_MIN_BYTES : 1;
 }
 
-/* size is at least channel_read_min_bytes. */
+/* Reads like socket_read. size must be at least channel_read_min_bytes. */
 static inline ssize_t channel_read(const struct channel *channel, void *into, size_t size)
 {
     return channel->tls != NULL ? tls_read(channel->tls, channel->fd, into, size)
@@ -95,7 +95,7 @@ static inline enum refusal channel_refusal(const struct channel *channel)
     return channel->tls != NULL ? tls_refusal(channel->tls) : REFUSAL_NONE;
 }
 
-/* Idempotent. */
+/* Closes the channel, unless it is closed already. */
 static inline void channel_close(struct channel *channel)
 {
     if (channel->tls != NULL)

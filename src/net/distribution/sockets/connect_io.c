@@ -35,7 +35,7 @@ struct connector {
     uv_timer_t timer;
     struct connect_target targets[LOOKUP_ADDRESSES_MAX];
     unsigned count, tried, pending, handles;
-    int error; /* of the last attempt that failed */
+    int error; /* the error of the last attempt that failed */
     bool done;
 };
 
@@ -102,7 +102,7 @@ static void connect_on_timer(uv_timer_t *timer)
     connect_try_next(timer->data);
 }
 
-/* A refusal shows that the host answers, which outweighs another address that this machine has no route to. */
+/* Records an error, but keeps ECONNREFUSED: that the host answers says more than another address without a route. */
 static void connect_note_error(struct connector *c, int error)
 {
     if (c->error != -ECONNREFUSED || descriptors_exhausted(error))
@@ -126,7 +126,7 @@ static void connect_on_writable(uv_poll_t *poll, int status, int events)
     connect_try_next(c);
 }
 
-/* Returns NULL after setting c->error. */
+/* Starts connecting a new socket to the target. On failure, records the error and returns NULL. */
 static struct connect_socket *connect_open(struct connector *c, struct connect_target *target)
 {
     struct connect_socket *s = must_calloc(1, sizeof *s);

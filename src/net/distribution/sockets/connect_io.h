@@ -30,7 +30,7 @@ struct connector *connect_start(uv_loop_t *loop, const struct lookup_addresses *
 struct connector *connect_start_to(uv_loop_t *loop, const union socket_address *address, const struct connect_fns *fns,
                                    void *context);
 
-/* Must not be called after `connected`. */
+/* Abandons the attempt; `closed` still follows. Must not be called after `connected`. */
 void connect_cancel(struct connector *c);
 
 #endif

@@ -41,10 +41,10 @@ struct credentials_check {
     struct offload call;
     char *paths[CREDENTIALS_FILES];
     char host[NAME_MAX_BYTES + 1];
-    struct credentials_stamp stamps[CREDENTIALS_FILES]; /* at the last check */
+    struct credentials_stamp stamps[CREDENTIALS_FILES]; /* the files' metadata at the last check */
     int64_t now_s;
     bool must_load, has_changed; /* the files are loaded if either is set */
-    SSL_CTX *loaded;             /* or NULL, and then `error` says why a load has failed */
+    SSL_CTX *loaded;             /* the new context; NULL if none, and then `error` says why a load failed */
     mesh_reason error;
 };
 
@@ -55,7 +55,7 @@ struct credentials {
     int64_t tried_s; /* time of the last load */
     SSL_CTX *context;
     struct expiry expiry[EXPIRY_PARTS];
-    mesh_reason refusal; /* as last logged, at refusal_logged_s */
+    mesh_reason refusal; /* the last refusal that was logged, at refusal_logged_s */
     int64_t refusal_logged_s;
 
     /* For credentials_read_status; relaxed, since they order nothing. */
@@ -82,7 +82,7 @@ bool credentials_match_host(X509 *certificate, mesh_bytes host)
     if (host.len == 0 || host.len > NAME_MAX_BYTES)
         return false;
     bytes_to_text(text, host);
-    /* Returns -2 if the text is not an IP address. */
+    /* X509_check_ip_asc returns -2 if the text is not an IP address. */
     const int by_address = X509_check_ip_asc(certificate, text, 0);
     return by_address == 1 || (by_address == -2 && X509_check_host(certificate, text, host.len,
                                                                    X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1);
@@ -265,7 +265,7 @@ static bool credentials_old_ca_trusts(const struct credentials *c, SSL_CTX *cont
     return (t.faults & TLS_SELFTEST_UNTRUSTED) == 0;
 }
 
-/* Access rules match the DNS names of a certificate, and so do BEAM nodes. Dropping one may be intended. */
+/* Warns of DNS names that the new certificate lacks: access rules and BEAM nodes may rely on them. */
 static void credentials_warn_of_lost_names(const struct credentials *c, SSL_CTX *context)
 {
     GENERAL_NAMES *names = X509_get_ext_d2i(credentials_certificate(c), NID_subject_alt_name, NULL, NULL);

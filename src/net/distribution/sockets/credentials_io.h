@@ -22,8 +22,8 @@
 struct credentials;
 
 struct credentials_files {
-    const char *cert; /* followed by any intermediate certificates */
-    const char *key;  /* not encrypted */
+    const char *cert; /* the node's certificate, followed by any intermediate certificates */
+    const char *key;  /* the private key, which must not be encrypted */
     const char *ca;
 };
 
@@ -45,7 +45,7 @@ SSL_CTX *credentials_context(const struct credentials *c);
 X509 *credentials_certificate(const struct credentials *c);
 
 struct credentials_status {
-    int64_t expires_s[EXPIRY_PARTS]; /* of the credentials in use; 0: there is no such certificate */
+    int64_t expires_s[EXPIRY_PARTS]; /* when the certificates in use expire; 0: there is no such certificate */
     bool refused;                    /* the files differ from the credentials in use, and cannot replace them */
 };
 

@@ -20,8 +20,8 @@
 
 enum {
     LOOKUP_CHECK_MS = 50,
-    LOOKUP_PATIENCE_MS = 500,    /* before the last known addresses are used */
-    LOOKUP_REPEAT_MS = 2000,     /* before an unanswered job gets another beside it: the resolver repeats after 5 s */
+    LOOKUP_PATIENCE_MS = 500,    /* the wait for the resolver before the last known addresses are used */
+    LOOKUP_REPEAT_MS = 2000,     /* the wait before an unanswered job is repeated; the resolver itself takes 5 s */
     LOOKUP_LONG_GONE_MS = 10000, /* a host that has been unknown for so long is asked for only every LOOKUP_REPEAT_MS */
     LOOKUP_JOBS_MAX = 512,
     LOOKUP_REPEAT_JOBS_MAX = 64, /* no job is repeated while so many run */
@@ -33,12 +33,12 @@ struct lookup_host {
     struct lookup_host *next;
     struct lookup *waiting;
     unsigned jobs;
-    const struct lookup_job *newest; /* NULL once it has ended */
-    uint64_t started_ms;             /* of the newest job */
-    uint64_t trusted_ms;             /* of the last trusted lookup, or 0 */
+    const struct lookup_job *newest; /* the job started last; NULL once it has ended */
+    uint64_t started_ms;             /* when the newest job started */
+    uint64_t trusted_ms;             /* when the last trusted lookup started, or 0 */
     uint64_t settled_ms;             /* when the job began whose answer is recorded: addresses, or no such host */
     uint64_t unknown_ms;             /* since when every job has found no such host, or 0 */
-    int error;                       /* of the last job */
+    int error;                       /* the result of the last job */
     struct lookup_addresses known;
     char name[];
 };
@@ -117,7 +117,7 @@ static struct lookup_job *lookup_add_job(const struct lookup *l, uint64_t now_ms
     return job;
 }
 
-/* A failure of the resolver says nothing about the host, and keeps its addresses. */
+/* Records a job's result and wakes the lookups. After a failure of the resolver, the host keeps its addresses. */
 static void lookup_record(const struct lookup_job *job, int error, const struct lookup_addresses *addresses)
 {
     struct lookup_host *host = job->host;
@@ -186,7 +186,7 @@ static void *lookup_run_job(void *arg)
     errno = 0;
     const int result = getaddrinfo(job->host->name, NULL, &hints, &found);
     const int error = result != 0 ? lookup_translate_error(result) : UV_EAI_NODATA;
-    lookup_add_family(&addresses, found, AF_INET, LOOKUP_ADDRESSES_MAX / 2); /* first: BEAM nodes listen on IPv4 */
+    lookup_add_family(&addresses, found, AF_INET, LOOKUP_ADDRESSES_MAX / 2); /* IPv4 first: BEAM nodes listen there */
     lookup_add_family(&addresses, found, AF_INET6, LOOKUP_ADDRESSES_MAX - 1);
     uv_freeaddrinfo(found);
     lookup_end_job(job, addresses.count > 0 ? 0 : error, &addresses);
@@ -283,7 +283,7 @@ struct lookup *lookup_start(uv_loop_t *loop, const char *host, bool untrusted, c
         .fns = fns, .context = context, .handles = 2, .started_ms = os_now_ms(), .untrusted = untrusted};
     l->timer.data = l->wake.data = l;
     const int error = uv_async_init(loop, &l->wake, lookup_on_wake);
-    assert(error == 0); /* it needs only a descriptor that uv_loop_init has opened */
+    assert(error == 0); /* uv_async_init needs only a descriptor that uv_loop_init has opened */
     (void)error;
     uv_timer_init(loop, &l->timer);
     uv_timer_start(&l->timer, lookup_on_timer, 0, LOOKUP_CHECK_MS);

@@ -13,7 +13,7 @@ enum { LOOKUP_TIMEOUT_MS = 30000, LOOKUP_ADDRESSES_MAX = 8 };
 
 struct lookup;
 
-/* In the order in which to try them. Their ports are 0. */
+/* A host's addresses, in the order in which to try them. Their ports are 0. */
 struct lookup_addresses {
     union socket_address list[LOOKUP_ADDRESSES_MAX];
     unsigned count;
@@ -37,7 +37,7 @@ bool lookup_parse(const char *host, struct lookup_addresses *out);
 struct lookup *lookup_start(uv_loop_t *loop, const char *host, bool untrusted, const struct lookup_fns *fns,
                             void *context);
 
-/* Does not wait for the resolver. Must not be called after `found`. */
+/* Abandons the lookup without waiting for the resolver. Must not be called after `found`. */
 void lookup_cancel(struct lookup *l);
 
 #endif

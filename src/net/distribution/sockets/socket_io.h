@@ -24,7 +24,7 @@ bool socket_parse(const char *text, uint16_t port, union socket_address *out);
 uint16_t socket_port_of(const union socket_address *address);
 void socket_set_port(union socket_address *address, uint16_t port);
 
-/* Port 0 selects any free port. */
+/* Returns a listening socket. Port 0 selects any free port. */
 MUST_CHECK int socket_listen(const union socket_address *address);
 
 /* Listens on all addresses: dual-stack if IPv6 is available, else IPv4 only. */
@@ -52,10 +52,10 @@ bool socket_is_local(int fd);
  * because nothing can overtake data there. Data unacknowledged for timeout_ms breaks the connection. */
 void socket_tune(int fd, uint32_t timeout_ms);
 
-/* The written bytes that the peer's host has not acknowledged, also after a reset. A FIN counts as one. */
+/* Counts the written bytes that the peer's host has not acknowledged, even after a reset. A FIN counts as one. */
 size_t socket_unacknowledged(int fd);
 
-/* Whether the oldest of those bytes has had to be sent again, also after a reset. */
+/* Whether the kernel has had to resend the oldest unacknowledged byte. Also works after a reset. */
 bool socket_is_retransmitting(int fd);
 
 /* Whether the kernel has resent data three times without an acknowledgement. That takes about 1.5 s, and longer on a
@@ -72,7 +72,7 @@ void socket_abort(int fd);
  * peer connected and the port in use. */
 void socket_close(int fd);
 
-/* Never block or raise SIGPIPE. Return the byte count or a negative errno; a read returns 0 at EOF. */
+/* These never block or raise SIGPIPE. They return the byte count or a negative errno; a read returns 0 at EOF. */
 ssize_t socket_write(int fd, const mesh_bytes *segments, uint32_t count);
 ssize_t socket_read(int fd, void *into, size_t size);
 

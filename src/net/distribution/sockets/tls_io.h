@@ -37,7 +37,7 @@ int tls_flush(struct tls *t, int fd);
 
 bool tls_has_output(const struct tls *t);
 
-/* The encrypted bytes so far: all, and those that the socket has accepted. */
+/* Return how many encrypted bytes have been produced so far, and how many of them the socket has accepted. */
 uint64_t tls_produced(const struct tls *t);
 uint64_t tls_sent(const struct tls *t);
 
@@ -50,7 +50,7 @@ ssize_t tls_read(struct tls *t, int fd, void *into, size_t size);
 /* Whether the socket may have more input after the last tls_read. */
 bool tls_has_more(const struct tls *t);
 
-/* Whether that read has also found the end of the stream or an error, which the next one returns. */
+/* Whether the last tls_read also found the end of the stream or an error, which the next one returns. */
 bool tls_has_ended(const struct tls *t);
 
 /* Why TLS failed, or REFUSAL_TLS_ENDED if the connection closed before any application data; else REFUSAL_NONE. */

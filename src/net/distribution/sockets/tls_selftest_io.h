@@ -26,8 +26,8 @@ struct tls_selftest {
     X509_STORE *trusted; /* the peer's CAs; NULL: those of the context */
     unsigned tolerated;  /* faults that `why` describes only if there is no other */
 
-    unsigned faults; /* all that were found */
-    char why[320];   /* describes one of them */
+    unsigned faults; /* the result: all faults that were found */
+    char why[320];   /* describes one of the faults */
     struct expiry expiry[EXPIRY_PARTS];
 };
 
