@@ -13,7 +13,7 @@
 
 /* ---- helpers ----------------------------------------------------------------------------------------------------- */
 
-/* splitmix64. */
+/* Returns a pseudo-random number less than `below`, from splitmix64. */
 uint64_t global_random(struct global *g, uint64_t below)
 {
     uint64_t z = g->random += UINT64_C(0x9E3779B97F4A7C15);
@@ -209,7 +209,7 @@ void global_peer_down(struct global *g, mesh_bytes peer, uint64_t now_ms)
     name_node_down(g, peer);
     if (!p)
         return;
-    const bool lost = p->up && !p->removing; /* after a failed dial, is_mesh is unknown */
+    const bool lost = p->up && !p->removing; /* not a failed dial, after which is_mesh is unknown */
     p->up = false;
     session_node_down(g, peer);
     request_node_down(g, peer);

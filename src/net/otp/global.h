@@ -29,7 +29,7 @@
 #define GLOBAL_CLASH_MS 5000 /* timeout for a remote clash resolution */
 #define GLOBAL_NAMES_MAX 16384
 #define GLOBAL_LOCKS_MAX 4096
-#define GLOBAL_ACQUIRERS_MAX 64 /* per lock */
+#define GLOBAL_ACQUIRERS_MAX 64 /* the most processes that hold one lock */
 #define GLOBAL_PEERS_MAX 4096
 #define GLOBAL_REQUESTS_MAX 256 /* concurrent local requests */
 #define GLOBAL_WHEREIS_MAX 256  /* whereis queries deferred while the names are locked */
@@ -105,7 +105,7 @@ bool global_whereis(const struct global *g, mesh_term name, mesh_term *pid);
  * Supports the methods of OTP's global; with any other method both lose the name. */
 int global_resolve(struct global *g, mesh_term method, mesh_term name, mesh_term a, mesh_term b, mesh_buf *winner);
 
-/* Returns whether a node is connected and visible. A hidden one may take locks, but has no part in the names. */
+/* Returns whether a node is connected and visible. A hidden node may take locks, but shares no names. */
 bool global_is_member(const struct global *g, mesh_bytes peer);
 
 /* Returns whether there are peers, each has reported its known nodes, and all of those are connected. */

@@ -101,7 +101,7 @@ bool locker_reaches_all(const struct global *g)
     return true;
 }
 
-/* Proceeds only if all known nodes are reachable: an omitted node would never learn of the new peer. */
+/* Starts locking for a session with p. Fails if a known node is unreachable, since it would never learn of p. */
 static void locker_begin(struct global *g, struct peer_state *p, bool active)
 {
     g->locking = p;

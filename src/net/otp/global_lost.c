@@ -14,7 +14,7 @@
 /* A received notice that node A lost its connection to node B. */
 struct lost {
     struct lost *next;
-    int64_t incarnation, op; /* of A */
+    int64_t incarnation, op; /* A's incarnation, and its sequence number of the notice */
     uint64_t until_ms;
     char a[NAME_MAX_BYTES + 1], b[NAME_MAX_BYTES + 1];
 };

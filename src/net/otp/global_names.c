@@ -57,7 +57,7 @@ static void global_names_remove(struct global *g, size_t at, bool demonitor)
     memmove(&g->names[at], &g->names[at + 1], (g->name_count - at) * sizeof *g->names);
 }
 
-/* Returns NULL if out of memory. */
+/* Allocates an entry with copies of the terms. Returns NULL if out of memory. */
 static struct global_name *global_name_make(mesh_term name, mesh_term pid, mesh_term method)
 {
     struct global_name *n = must_calloc(1, sizeof *n);

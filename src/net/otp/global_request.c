@@ -215,7 +215,7 @@ void request_tick(struct global *g)
     struct global_request *r = global_request_running(g);
     if (r && g->now_ms >= r->multilock.since_ms + GLOBAL_STEP_MS) {
         limit_reached(g->service->limits, LIMIT_GLOBAL);
-        if (r->multilock.step == MULTILOCK_BROADCAST) { /* applied on all responsive nodes */
+        if (r->multilock.step == MULTILOCK_BROADCAST) { /* all responsive nodes have applied the change */
             global_request_end_change(g, r, true);
         } else {
             multilock_release(g, &r->multilock);

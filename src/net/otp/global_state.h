@@ -27,10 +27,10 @@ struct peer_state {
     struct hash_node by_name;
     bool up;
     uint64_t up_ms;
-    bool is_mesh;                        /* a C node: stays connected when a third node loses it */
+    bool is_mesh;                        /* the peer is a C node, and stays connected when a third node loses it */
     bool known;                          /* this node has the peer's names */
     bool synced;                         /* the peer has confirmed the synchronization */
-    bool removing;                       /* being disconnected: its nodedown is not announced */
+    bool removing;                       /* the peer is being disconnected, so its nodedown is not announced */
     bool sync_pending;                   /* send in_sync when connected */
     struct global_queued_signal *queued; /* signals to send when connected, newest first */
     uint32_t version;
@@ -38,11 +38,11 @@ struct peer_state {
     /* Session state. The tags are 0 if there is no session. */
     int64_t my_tag, peer_tag;
     bool pending;                  /* both sides have sent init_connect */
-    mesh_term peer_locker;         /* owned */
+    mesh_term peer_locker;         /* the pid of the peer's locker; owned */
     enum peer_lock lock_set;       /* unprocessed lock_set from the peer's locker */
     bool locked;                   /* both lockers hold the lock */
     mesh_term names;               /* the peer's names; owned */
-    struct item_cursor uncompared; /* the rest of them, while comparing */
+    struct item_cursor uncompared; /* the peer's names that are not compared yet */
     bool comparing;
     uint64_t clash_ref; /* reference of a pending remote resolution, or 0 */
     uint64_t clash_ms;
@@ -50,7 +50,7 @@ struct peer_state {
     struct item_list ops; /* operations to apply locally */
     struct item_list res; /* operations for the peer */
     bool ops_ready;
-    mesh_term peer_ops, peer_known; /* owned */
+    mesh_term peer_ops, peer_known; /* the operations and the known nodes from the peer's `resolved`; owned */
 
     char name[NAME_MAX_BYTES + 1];
 };
@@ -108,7 +108,7 @@ struct global {
     struct global_config config;
     const struct service *service;
     struct peer_state *peers;
-    struct hash_table by_name; /* the same peers */
+    struct hash_table by_name; /* the same peers, hashed by name */
     uint64_t now_ms;
     uint64_t random;
     uint64_t last_ref;
@@ -116,7 +116,7 @@ struct global {
     int64_t last_op; /* sequence number for lost_connection */
     int64_t incarnation;
     bool closing;
-    bool idle; /* no timeouts or sessions are pending, so ticks are skipped */
+    bool idle; /* no timeouts or sessions are pending, so global_tick does nothing */
 
     struct global_lock *locks;
     uint32_t lock_count;
@@ -124,7 +124,7 @@ struct global {
     struct lock_whereis_query *whereis;
     uint32_t whereis_count;
 
-    struct global_name **names; /* sorted */
+    struct global_name **names; /* the name table, sorted by name */
     size_t name_count, name_cap;
 
     struct peer_state *locking; /* the peer of the locker's session; NULL when idle */
@@ -134,8 +134,8 @@ struct global {
     uint64_t locker_since_ms;
     uint64_t locker_due_ms; /* when the locker next picks a peer */
 
-    struct global_request *requests; /* oldest first */
-    struct lost *lost;               /* newest first */
+    struct global_request *requests; /* the local requests, oldest first */
+    struct lost *lost;               /* the notices of lost connections, newest first */
 
     uint32_t request_count; /* pending local requests */
 };

@@ -11,9 +11,9 @@
 #include "base/util/log/limits.h"
 
 enum {
-    PG_BATCH_BYTES = 256 << 10, /* of the names and pids in one message, unless max_message is less */
-    PG_BATCH_MIN = 32,          /* pids beside a long name; they fit into a link's allowance beyond max_message */
-    PG_PID_BYTES = 16           /* at most, of an encoded pid without its node's name */
+    PG_BATCH_BYTES = 256 << 10, /* the limit on the names and pids in one message, unless max_message is less */
+    PG_BATCH_MIN = 32,          /* the fewest pids per message; a link's allowance over max_message fits them */
+    PG_PID_BYTES = 16           /* the most bytes of an encoded pid, without its node's name */
 };
 
 /* ---- lifecycle --------------------------------------------------------------------------------------------------- */
@@ -307,7 +307,7 @@ static void pg_change(struct pg *pg, struct pg_peer *p, mesh_term group, mesh_te
         pg->config.service->actions->disconnect(pg->config.service->context, mesh_str(p->name));
 }
 
-/* pids is a pid or a list of pids. */
+/* Applies a join or a leave of `pids`, which is a pid or a list of pids. */
 static void pg_change_all(struct pg *pg, struct pg_peer *p, mesh_term group, mesh_term pids, bool joins)
 {
     struct item_cursor at = items_of(pids);

@@ -21,13 +21,13 @@
 #include "base/util/siphash.h"
 #include "net/otp/service.h"
 
-enum { PG_MEMBERS_MAX = 1 << 24 }; /* remote members per scope; more are rejected and counted */
+enum { PG_MEMBERS_MAX = 1 << 24 }; /* the most remote members of a scope; more are rejected and counted */
 
-enum { PG_NAME_BYTES_MAX = 1 << 30 }; /* of all groups of a node; a further group is rejected and counted */
+enum { PG_NAME_BYTES_MAX = 1 << 30 }; /* the limit on all group names of a node; more groups are rejected */
 
 /* The state that all scopes of a node share. A zeroed struct is the initial one. */
 struct pg_shared {
-    uint64_t last_ref; /* a BEAM finds a monitor on a name by its reference alone */
+    uint64_t last_ref; /* shared, since a BEAM finds a monitor on a name by its reference alone */
     uint64_t name_bytes;
 };
 
@@ -37,9 +37,9 @@ struct pg_config {
     uint64_t number;               /* reserved pid number of the scope process */
     uint32_t ref_word;             /* reserved third word of the scope's references */
     struct pg_shared *shared;      /* must outlive the scope */
-    uint32_t max_own_groups;       /* of one local process; 0: no limit */
-    uint32_t max_message;          /* bytes; longer lists are sent in several messages. 0: no limit */
-    struct siphash_key key;        /* random */
+    uint32_t max_own_groups;       /* the most groups that one local process may join; 0: no limit */
+    uint32_t max_message;          /* in bytes; longer lists are sent in several messages. 0: no limit */
+    struct siphash_key key;        /* a random key for the hash tables */
 };
 
 struct pg;
@@ -63,19 +63,19 @@ void pg_message(struct pg *pg, mesh_bytes peer, mesh_term message);
 /* Handles a CONTROL_DOWN addressed to the scope. */
 void pg_down(struct pg *pg, mesh_bytes peer, const struct control *down);
 
-/* Handles a CONTROL_MONITOR addressed to the scope. Only that of the peer's scope process is recorded. */
+/* Handles a CONTROL_MONITOR addressed to the scope. Only a monitor by the peer's scope is recorded. */
 void pg_monitored(struct pg *pg, mesh_bytes peer, const struct control *monitor);
 
 /* ---- Local processes, by pid number ---- */
 
-/* Idempotent. Errors: MESH_ENOMEM, MESH_ELIMIT. */
+/* Add a local process to a group, or remove it. Both are idempotent. Errors: MESH_ENOMEM, MESH_ELIMIT. */
 int pg_join(struct pg *pg, mesh_term group, uint64_t number);
 void pg_leave(struct pg *pg, mesh_term group, uint64_t number);
 
 /* Removes an exited process from all groups. */
 void pg_process_exited(struct pg *pg, uint64_t number);
 
-/* Returns whether the process is in any group, and in how many. */
+/* Return whether the process is in any group, and in how many. */
 bool pg_is_member(const struct pg *pg, uint64_t number);
 uint32_t pg_count_groups_of(const struct pg *pg, uint64_t number);
 

@@ -13,8 +13,8 @@ struct pg_peer {
     struct list in;          /* in pg->peers */
     struct list sets;
     bool is_mesh;
-    bool settled;          /* has sent its members, or lacks the scope */
-    bool sync_sent;        /* has been sent the local members */
+    bool settled;          /* the peer has sent its members, or lacks the scope */
+    bool sync_sent;        /* the peer has been sent the local members */
     uint64_t name_monitor; /* monitor on the scope's name; fires if the name is unregistered, and is then 0 */
     uint64_t pid_monitor;  /* monitor on the scope's pid, or 0 */
     mesh_buf watcher;      /* the reference of the scope process's monitor on this scope; empty if it has none */
@@ -29,7 +29,7 @@ struct pg_member_set {
     struct pg_group *group;
     struct pg_peer *peer;
     struct index_set numbers;
-    bool late; /* sent after the sync message; see pg_send_sync */
+    bool late; /* the set does not fit into the sync message, and is sent after it */
 };
 
 struct pg_group {
@@ -49,7 +49,7 @@ struct pg_own {
 struct pg {
     struct pg_config config;
     struct hash_table groups, own, by_name;
-    struct list peers; /* without `self` */
+    struct list peers; /* the remote peers; `self` is not in the list */
     struct pg_peer self;
     uint64_t remote_members;
 };
@@ -63,7 +63,7 @@ static inline mesh_term pg_group_term(const struct pg_group *g)
 
 struct pg_group *pg_group_find(const struct pg *pg, mesh_term name);
 
-/* Adds a process of that node to a group. MESH_ENOMEM. MESH_ELIMIT: its name exceeds PG_NAME_BYTES_MAX. */
+/* Adds a process of `peer` to a group. Errors: MESH_ENOMEM, or MESH_ELIMIT if a new name exceeds PG_NAME_BYTES_MAX. */
 int pg_add(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t number);
 
 /* Removes one membership, if present. */

@@ -185,7 +185,7 @@ static bool spawn_read_options(mesh_term options, uint32_t *flags)
     return items_ended(at);
 }
 
-/* result is the new pid or an error atom. */
+/* Sends the reply to a spawn request. result is the new pid or an error atom. */
 static void spawn_reply(const struct spawn *spawn, mesh_bytes peer, const struct control *request, uint32_t flags,
                         int built, const mesh_buf *result)
 {

@@ -44,7 +44,7 @@ struct spawn_requester {
     /* Sets a deadline at which the call exits with {timeout, {M, F, Arity}}; a later outcome is discarded. Only the
      * called function may use this, before it returns. NULL if the caller handles timeouts. */
     void (*limit)(struct spawn_requester *requester, uint64_t token, uint64_t due_ns);
-    /* Whether the call is a cast, or its caller may still wait. Waits for no lock but a leaf. NULL: not known. */
+    /* Whether the call is a cast, or its caller may still wait. Takes only leaf locks. NULL if unknown. */
     bool (*is_awaited)(struct spawn_requester *requester, uint64_t token);
     uint32_t max_calls;       /* maximum number of pending calls */
     _Atomic uint32_t durable; /* pending calls to durable processes, which have a separate quota */
@@ -55,7 +55,7 @@ struct worker;
 /* A call as passed to its function. The views are valid until the function returns. */
 struct spawn_call {
     mesh_bytes peer;
-    mesh_bytes module; /* names of atoms */
+    mesh_bytes module; /* the text of an atom, like `function` */
     mesh_bytes function;
     mesh_term args; /* a proper list, possibly encoded as STRING_EXT */
     uint32_t arity;

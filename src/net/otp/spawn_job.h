@@ -19,16 +19,16 @@ struct spawn_job {
     uint64_t token;
     enum form form;
     uint32_t flags; /* CONTROL_SPAWN_LINKED, _MONITORED */
-    uint64_t pid;   /* of the process, or of rex */
+    uint64_t pid;   /* the pid number of the spawned process, or of rex */
     uint32_t arity;
     mesh_bytes peer;
     mesh_bytes module;
     mesh_bytes function;
-    mesh_term args; /* not saved */
+    mesh_term args; /* the arguments; a saved job drops them */
     mesh_term from; /* the caller */
     mesh_term tag;  /* the ReqId of a spawn, or the tag of a gen_call */
     mesh_term res;  /* FORM_ERPC: the caller's Res */
-    void *names;    /* saved jobs only: storage for module and function */
+    void *names;    /* saved jobs only: the memory of `module` and `function` */
 };
 
 /* Returns a token for the next call: an unused index and a generation number. */

@@ -16,7 +16,7 @@ struct spawn_entry {
     struct spawn_function function;
 };
 
-/* FNV-1a, continuing from hash. */
+/* Adds bytes to an FNV-1a hash. */
 static uint32_t spawn_table_hash_bytes(uint32_t hash, mesh_bytes bytes)
 {
     const uint8_t *data = bytes.data;

@@ -78,7 +78,7 @@ static void system_to_net_kernel(struct system *sys, mesh_bytes peer, mesh_term 
     service_reply(&sys->service, peer, system_number_of(sys, SYSTEM_NET_KERNEL), &call, built, &yes);
 }
 
-/* rpc:sbcast, whose caller waits for every node without a timeout. Returns false for any other message. */
+/* Answers rpc:sbcast, whose caller waits for every node without a timeout. Returns false for any other message. */
 static bool system_on_sbcast(struct system *sys, mesh_bytes peer, mesh_term message)
 {
     const mesh_bytes self = service_self(&sys->service);
@@ -112,7 +112,7 @@ static void system_to_rex(struct system *sys, mesh_bytes peer, mesh_term message
     }
 }
 
-/* Erlang's I/O protocol. The writer blocks until it receives a reply. */
+/* Answers a request of Erlang's I/O protocol and discards its output. The writer blocks until it receives a reply. */
 static void system_to_leader(struct system *sys, mesh_bytes peer, mesh_term message)
 {
     mesh_term from, as, request;
@@ -163,7 +163,7 @@ static unsigned system_find_service(const struct system *sys, mesh_term to)
     return SYSTEM_PIDS;
 }
 
-/* Acknowledges immediately, so that the peer can link again. */
+/* Handles an unlink and acknowledges it immediately, so that the peer can link again. */
 static void system_on_unlink(struct system *sys, mesh_bytes peer, const struct control *c, unsigned which)
 {
     const struct control ack = {.kind = CONTROL_UNLINK_ACK, .id = c->id, .from = c->to, .to = c->from};

@@ -23,7 +23,7 @@ struct system_config {
     uint32_t creation;
     uint64_t first_pid; /* the first of SYSTEM_PIDS numbers reserved for the services */
     uint32_t ref_word;  /* reserved third word of the services' references */
-    uint64_t seed;      /* random */
+    uint64_t seed;      /* a random seed, for `global` */
     bool overlapping;   /* prevent_overlapping_partitions is false; the same on all nodes */
 
     const struct service_actions *actions;
@@ -50,7 +50,7 @@ struct system_config {
     /* Called when a request to global completes; see global.h. */
     void (*done)(void *context, uint64_t token, bool yes);
     void *context;         /* passed to the callbacks and the actions */
-    struct limits *limits; /* as in struct service */
+    struct limits *limits; /* counts refusals; may be NULL */
 };
 
 struct system {
@@ -66,7 +66,7 @@ void system_init(struct system *sys, const struct system_config *config);
 void system_fini(struct system *sys);
 
 enum system_peer {
-    SYSTEM_HIDDEN, /* does not share global names */
+    SYSTEM_HIDDEN, /* a hidden node, which does not share global names */
     SYSTEM_BEAM,
     SYSTEM_MESH, /* a C node */
 };
@@ -79,7 +79,7 @@ void system_peer_down(struct system *sys, mesh_bytes peer, uint64_t now_ms);
 /* Handles a control message, as parsed by control_read, from a connected peer. */
 void system_message(struct system *sys, mesh_bytes peer, const struct control *c, uint64_t now_ms);
 
-/* Call about every 100 ms. */
+/* Runs the services' timeouts and retries. Call about every 100 ms. */
 void system_tick(struct system *sys, uint64_t now_ms);
 
 #endif
