@@ -34,7 +34,7 @@ static bool named_set_trace(struct named_request *parsed, mesh_term value)
     return true;
 }
 
-/* Presence shows the subject to browsers, as JSON. */
+/* The subject must be UTF-8, because presence shows it to browsers as JSON. */
 static bool named_set_subject(struct named_request *parsed, mesh_term value)
 {
     mesh_bytes *subject = &parsed->who.subject;
@@ -93,7 +93,7 @@ static bool named_open_pairs(mesh_term term, struct named_pairs *p)
     return p->is_map || mesh_read_list(&p->r, &p->left) == MESH_OK;
 }
 
-/* False: there are no more pairs, or the next element is none. */
+/* Reads the next pair. Returns false at the end, or if the next element is not a pair. */
 static bool named_next_pair(struct named_pairs *p, mesh_term *name, mesh_term *value)
 {
     uint32_t arity;
@@ -124,7 +124,7 @@ static int named_read_options(struct named_request *parsed, mesh_reader *r)
     return named_close_pairs(&pairs) ? MESH_OK : MESH_ENOMATCH;
 }
 
-/* Among other names only `key` is suspect, because a real argument often has a `timeout`. */
+/* Detects options in the InitArg. Beside unknown names only `key` counts: real arguments often have a `timeout`. */
 static void named_find_misplaced(struct named_request *parsed)
 {
     struct named_pairs pairs;
@@ -186,7 +186,7 @@ static int named_read_op(struct named_request *parsed, mesh_reader *r, uint32_t 
 {
     static const struct {
         const char *name;
-        uint32_t least, most; /* elements */
+        uint32_t least, most; /* the range of the tuple's arity */
     } forms[NAMED_OPS] = {{"call", 5, 7}, {"cast", 5, 7}, {"join", 6, 7}, {"push", 4, 5}, {"leave", 2, 2}};
     uint32_t arity;
     mesh_bytes name;

@@ -26,16 +26,16 @@ enum named_op { NAMED_CALL, NAMED_CAST, NAMED_JOIN, NAMED_PUSH, NAMED_LEAVE, NAM
 struct named_request {
     enum named_op op;
     char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
-    mesh_request request;    /* of a push, only the payload and the timeout */
+    mesh_request request;    /* a push sets only its payload and its timeout */
     mesh_term ref;           /* identifies a join */
-    mesh_bytes name;         /* of a push */
-    mesh_identity who;       /* each part's data is NULL without its option */
-    mesh_bytes key;          /* data is NULL without one */
-    const mesh_trace *trace; /* NULL, or trace_space */
+    mesh_bytes name;         /* the event name of a push */
+    mesh_identity who;       /* the options `as` and `claims`; an absent one has NULL data */
+    mesh_bytes key;          /* the idempotency key; its data is NULL if there is none */
+    const mesh_trace *trace; /* points to trace_space, or is NULL without a trace */
     mesh_trace trace_space;
     mesh_term bad_option; /* after MESH_EINVAL: the name of the unknown or invalid option */
 
-    /* An InitArg without Options may be options that lack the nil before them. */
+    /* A request without Options may have put them in the place of InitArg by mistake. */
     mesh_bytes misplaced;  /* the name of such an option, or empty */
     bool is_misplaced_key; /* the InitArg of a call has a valid key, and nothing but options */
 };
@@ -49,8 +49,8 @@ static inline bool named_request_has_client(const struct named_request *parsed)
     return parsed->who.subject.data != NULL || parsed->who.claims.data != NULL;
 }
 
-/* Splits the payload of such a call, Name or {Name, Argument…}, and appends what a client would send: an empty map, the
- * one argument, or a list of several. Errors: MESH_ENOMATCH, MESH_EBADNAME, MESH_ENOMEM. */
+/* Splits the payload of a client's call, Name or {Name, Argument…}, and appends what a client would send: an empty map,
+ * the one argument, or a list of several. Errors: MESH_ENOMATCH, MESH_EBADNAME, MESH_ENOMEM. */
 int named_request_split_method(mesh_term payload, mesh_bytes *name, mesh_buf *argument);
 
 #endif

@@ -147,7 +147,7 @@ static bool remote_on_monitor_or_link(struct remote *f, struct worker *w, mesh_b
     uint64_t local = remote_local_number(f, c->to);
     if (local == PIDS_MESH || local == PIDS_REQUESTS || local == PIDS_CLIENT ||
         (c->kind == CONTROL_MONITOR && remote_is_mesh(c->to)))
-        return true; /* these live as long as the node, and the peer sees its link end */
+        return true; /* these pids live as long as the node, whose end the peer sees anyway */
     mesh_term name = {NULL, 0, NULL};
     if (local == 0 && c->kind == CONTROL_MONITOR) {
         local = remote_named_number(f, c->to);
@@ -310,7 +310,7 @@ static bool remote_on_exit_signal(struct remote *f, struct worker *w, const stru
 
 /* ---- dispatch ---- */
 
-/* Returns false unless the signal ends a monitor or a link. */
+/* Handles a signal that ends a monitor or a link. Returns false for any other signal. */
 static bool remote_on_signal(struct remote *f, struct worker *w, mesh_bytes peer, const struct control *c)
 {
     bool is_known = true;
@@ -351,7 +351,7 @@ static bool remote_is_denied(struct remote *f, mesh_bytes peer, const struct con
     if (number == 0 || !route_inspect(f->runtime, number, &info, NULL))
         return false;
     if (clients_is_endpoint(info.class) && (c->kind == CONTROL_SEND || c->kind == CONTROL_MONITOR))
-        return false; /* the answers of the processes that it has joined */
+        return false; /* an endpoint must get the answers of the processes that it has joined */
     return !f->ops.may_call(f->context, peer, mesh_str(info.class->capability->name));
 }
 

@@ -29,10 +29,10 @@
  * or take a lock that their owner holds while calling this module. */
 struct remote_ops {
     /* Sends a message, ordered after earlier ones from the same sender (0: none) to the peer. Its terms are valid only
-     * during the call. It ignores the limits of the link, and one that runs out of memory ends. Returns MESH_ENOPROCESS
-     * if there is no link, or if remote_peer_down for the previous link has not returned yet. */
+     * during the call. Ignores the link's limits; lack of memory ends the link. Returns MESH_ENOPROCESS if there is no
+     * link, or if remote_peer_down for the previous link has not returned yet. */
     int (*send)(void *context, mesh_bytes peer, const struct control *message, uint64_t sender);
-    /* As remote_hooks.admit. NULL admits everything. */
+    /* Whether the link to a peer has room for a message, like remote_hooks.admit. A NULL callback admits everything. */
     bool (*admit)(void *context, mesh_bytes peer, size_t bytes, enum send_rank rank);
     /* Requests a connection. remote_peer_up follows, or remote_peer_down on failure. */
     void (*connect)(void *context, mesh_bytes peer);
@@ -43,19 +43,19 @@ struct remote_ops {
     /* Starts a query by tag (node/core/storage/find.h), and after MESH_OK calls `done` once with its page. Unless it
      * `forwards`, a node that cannot answer it reports MESH_EMOVED. May be NULL. */
     int (*find)(struct runtime *rt, mesh_term query, bool forwards, mesh_done_fn done, void *context);
-    /* Bracket a call or a push to the name `mesh`, until its reply is sent, so that a stop can wait for it. False: the
-     * node is stopping. Both may be NULL. */
+    /* Called around a call or a push to the name `mesh`, until its reply is sent, so that a stop can wait for it.
+     * enter_call returns false if the node is stopping. Both may be NULL. */
     bool (*enter_call)(void *context);
     void (*leave_call)(void *context);
 };
 
-/* Zero selects the default. */
+/* Limits on the state kept for other nodes. Zero selects the default, which each field's comment gives. */
 struct remote_limits {
     uint32_t relations;   /* monitors, links and remote_watch entries: 1,048,576; proxies: twice as many */
     uint32_t calls;       /* calls in flight, in each direction: 65,536 */
     uint32_t waiting;     /* messages queued for connections: 16,384 */
     size_t waiting_bytes; /* their total size: 64 MiB */
-    uint32_t joins;       /* of live clients on other nodes: 262,144 */
+    uint32_t joins;       /* joins of live clients on other nodes: 262,144 */
 };
 
 struct remote;

@@ -33,7 +33,7 @@ struct outgoing_call {
 
 enum { OUTGOING_INDEX_BITS = 24 }; /* low bits of a tag's number; the serial is above them */
 
-/* A handle reserves 32 bits for its index but uses few. Compress it to fit a tagged reference. */
+/* Packs a handle into the bits of a tagged reference. A handle reserves 32 bits for its index, but uses few. */
 static uint64_t remote_handle_to_tag(uint64_t number)
 {
     return (number >> 32) << OUTGOING_INDEX_BITS | (number & ((1U << OUTGOING_INDEX_BITS) - 1));

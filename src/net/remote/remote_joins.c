@@ -29,19 +29,19 @@
 #include "net/remote/named_request.h"
 #include "net/remote/remote_state.h"
 
-/* Freed by the endpoint's `ended`, which follows a leave later. */
+/* One join of a remote process. The endpoint's `ended` callback frees it, some time after a leave. */
 struct remote_join {
-    struct hash_node by_ref, by_monitor; /* the hash of the second is the key */
+    struct hash_node by_ref, by_monitor; /* by_monitor.hash is the monitor's number itself */
     struct list in_room;
     mesh_endpoint *endpoint;
-    mesh_join *handle;          /* NULL once it has left, and is in no table */
-    struct incoming_call *call; /* until the join is answered */
+    mesh_join *handle;          /* NULL once the client has left; the join is then in no table */
+    struct incoming_call *call; /* the call that asked to join, until it is answered */
     mesh_term pid, ref;         /* point into `bytes` */
     uint8_t bytes[];
 };
 
 struct remote_join_request {
-    struct endpoint_command command; /* first */
+    struct endpoint_command command; /* must be first */
     struct remote *remote;
     struct incoming_call *call; /* NULL for a cast */
     mesh_term term;             /* owned; `parsed` points into it */
@@ -58,7 +58,7 @@ static uint64_t remote_joins_hash(const struct remote *f, mesh_term term, mesh_r
     return siphash13(f->runtime->key, ref->words, ref->count * sizeof ref->words[0]);
 }
 
-/* A node finds only its own joins, for which it had the right. */
+/* Finds the join that a request names. A node finds only its own joins, so its rights need no second check. */
 static struct remote_join *remote_joins_find(const struct remote_join_request *q)
 {
     mesh_ref wanted, ref;
@@ -73,7 +73,7 @@ static struct remote_join *remote_joins_find(const struct remote_join_request *q
     return NULL;
 }
 
-/* Any thread. */
+/* Replies to a join or a push with its outcome. Runs on any thread. */
 static void remote_joins_answer(struct incoming_call *call, mesh_outcome outcome)
 {
     char name[SERVICE_ERROR_SIZE];
@@ -97,7 +97,7 @@ static void remote_joins_demonitor(mesh_endpoint *e, uint64_t number)
     (void)signal_demonitor(e->self, &monitor);
 }
 
-/* Sends the client nothing more. A join that is not answered yet fails with `outcome`. */
+/* Ends a join without a notice to the client. A join that is not answered yet fails with `outcome`. */
 static void remote_joins_leave(struct remote *f, struct remote_join *j, mesh_outcome outcome)
 {
     if (j->call != NULL)
@@ -111,7 +111,7 @@ static void remote_joins_leave(struct remote *f, struct remote_join *j, mesh_out
     j->handle = NULL;
 }
 
-/* Tells an accepted client that its join is lost, or with MESH_OK that it is ejected. A full link takes this notice. */
+/* Tells an accepted client that its join is lost, or with MESH_OK that it is ejected, even if the link is full. */
 static void remote_joins_end(struct remote *f, struct remote_join *j, int error)
 {
     char name[SERVICE_ERROR_SIZE];
@@ -196,7 +196,7 @@ static void remote_joins_on_emptied(void *context, void *room)
     free(room);
 }
 
-/* The client has exited, or its link has ended. */
+/* Ends the join of a client that has exited, or whose link has ended. */
 static void remote_joins_on_down(void *context, uint64_t monitor)
 {
     struct remote *f = context;
@@ -246,14 +246,14 @@ static int remote_joins_add(mesh_endpoint *e, const struct remote_join_request *
     return MESH_OK;
 }
 
-/* Any worker. */
+/* Replies to a push with the process's result. Runs on any worker. */
 static void remote_joins_on_pushed(void *context, int error, const mesh_result *result)
 {
     remote_joins_answer(context, error == MESH_OK ? clients_read_outcome(result->value)
                                                   : (mesh_outcome){.error = remote_late_error(error)});
 }
 
-/* Any thread. Frees a request. Unless rc is an error, a join or a push has passed its call on. */
+/* Frees a request, on any thread. Answers its call, unless a join or a push has taken that over (rc is MESH_OK). */
 static void remote_joins_finish(struct remote_join_request *q, int rc)
 {
     LOCAL_BUF(ok);
@@ -336,7 +336,7 @@ static bool remote_joins_submit(struct remote *f, struct worker *w, struct endpo
     return is_submitted || waits;
 }
 
-/* Joins and pushes are calls, and limited as such. The rest of the queue is enough for every client to leave. */
+/* The queue has room for all calls, which include joins and pushes, and for every client to leave. */
 int remote_joins_request(struct remote *f, struct worker *w, mesh_bytes peer, mesh_term request,
                          struct incoming_call *call)
 {

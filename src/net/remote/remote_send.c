@@ -40,7 +40,7 @@ static mesh_term remote_copy_term(struct queued_control *w, mesh_term term)
     return (mesh_term){at, term.len, NULL};
 }
 
-/* force: ignore the limits. Used for follow-ups, whose number is bounded by the signals that they follow. */
+/* Queues a copy of c. `force` ignores the limits, for follow-ups: the signals that they follow bound their number. */
 static int remote_enqueue(struct remote *f, struct remote_peer *peer, const struct control *c, uint64_t sender,
                           bool force)
 {
@@ -302,7 +302,7 @@ static void remote_send_on_demonitor(struct remote *f, struct proxy *s, const st
     remote_relation_remove(f, rel);
 }
 
-/* A local process that the remote process monitors has exited. */
+/* Sends DOWN to a remote process, after the exit of a local process that it monitors. */
 static void remote_send_on_down(struct remote *f, struct proxy *s, const struct signal *signal)
 {
     struct remote_relation *rel = remote_relation_by_ref(f, signal->ref);
@@ -314,7 +314,7 @@ static void remote_send_on_down(struct remote *f, struct proxy *s, const struct 
     remote_relation_remove(f, rel);
 }
 
-/* A local process that is linked to the remote process has unlinked, or exited. */
+/* Sends UNLINK or EXIT to a remote process, after a local process linked to it has unlinked or exited. */
 static void remote_send_on_link_end(struct remote *f, struct proxy *s, const struct signal *signal)
 {
     struct remote_relation *rel =

@@ -40,10 +40,10 @@ enum { REMOTE_LOGS_PER_SECOND = 5, REMOTE_LEASE_MS = 1000 };
 /* An incoming call in flight. */
 struct incoming_call {
     struct remote *remote;
-    uint64_t number;  /* the process that replies */
+    uint64_t number;  /* the pid number of the process that replies */
     bool plain_state; /* reply with the bare state, for sys before OTP 26.1 */
     bool durable;     /* the process is durable */
-    bool delays_stop; /* ops.enter_call has admitted it */
+    bool delays_stop; /* ops.enter_call has admitted the call, so a stop waits for it */
     size_t from_len, tag_len;
     uint8_t bytes[]; /* from and tag */
 };
@@ -90,7 +90,7 @@ static void remote_uncount_incoming(struct remote *f, bool durable)
         half_quota_release(&f->durable);
 }
 
-/* Returns NULL if out of memory, or if too many calls are in flight. */
+/* Records an incoming call. Returns NULL if out of memory, or if too many calls are in flight. */
 static struct incoming_call *remote_create_incoming(struct remote *f, uint64_t number, bool durable,
                                                     const struct service_call *call)
 {
@@ -159,7 +159,7 @@ static void remote_fail_call(struct remote *f, struct worker *w, const struct se
         remote_reject_call(f, w, call, mesh_buf_term(&reason));
 }
 
-/* Runs inside the runtime, on the thread that replies. */
+/* Sends a process's reply or failure to the remote caller. Runs inside the runtime, on the thread that replies. */
 static void remote_on_process_reply(void *context, int error, const mesh_result *result)
 {
     struct incoming_call *a = context;
@@ -259,7 +259,7 @@ static void remote_on_found(void *context, int error, const mesh_result *result)
     remote_answer(context, built, &value);
 }
 
-/* Returns MESH_ENOMATCH unless the request is a query by tag. The decoder of queries rejects a second capability. */
+/* Starts a query by tag; any other request gives MESH_ENOMATCH. The decoder of queries rejects a second capability. */
 static int remote_find(struct remote *f, mesh_bytes peer, const struct service_call *call)
 {
     mesh_term query;
@@ -324,8 +324,8 @@ static bool remote_refuses_key(struct remote *f, const struct named_request *par
     return declared != NULL && declared->durable && (declared->init == NULL || declared->ignores_init_arg);
 }
 
-/* Warns of an init_arg that looks like options. MESH_EINVAL: it cannot be a real one, and a retry would be saved
- * twice. */
+/* Warns of an init_arg that looks like options. Returns MESH_EINVAL if it has an idempotency key and the module takes
+ * no init_arg, because a retry would then be saved twice. */
 static int remote_check_init_arg(struct remote *f, mesh_bytes peer, const struct named_request *parsed)
 {
     if (parsed->misplaced.len == 0)
@@ -336,7 +336,7 @@ static int remote_check_init_arg(struct remote *f, mesh_bytes peer, const struct
     return remote_refuses_key(f, parsed) ? MESH_EINVAL : MESH_OK;
 }
 
-/* Checks a parsed request. A push and a leave have the right of their join. */
+/* Checks the peer's right to a request, and its init_arg. A push or a leave relies on the check of its join. */
 static int remote_admit(struct remote *f, mesh_bytes peer, const struct named_request *parsed)
 {
     if (parsed->op == NAMED_PUSH || parsed->op == NAMED_LEAVE)
@@ -354,7 +354,7 @@ static int remote_begin_request(struct remote *f, struct worker *w, mesh_bytes p
     if (rc != MESH_OK)
         return rc;
     const bool durable =
-        parsed->op == NAMED_PUSH || /* only the endpoint knows its process */
+        parsed->op == NAMED_PUSH || /* assumed, since only the endpoint knows the target */
         (parsed->op != NAMED_LEAVE && runtime_is_durable(f->runtime, parsed->module, parsed->capability));
     struct incoming_call *a = remote_create_incoming(f, PIDS_MESH, durable, call);
     if (a == NULL)
@@ -372,8 +372,8 @@ static int remote_begin_request(struct remote *f, struct worker *w, mesh_bytes p
     return rc;
 }
 
-/* A client cannot tell whether a request that crossed the end of its link was handled. One that sends only under a
- * lease has turned to another node by then. */
+/* Promises a client that this node accepts requests for REMOTE_LEASE_MS. A client that sends only under a lease turns
+ * to another node before a stop ends the link, and so never has to guess whether a request was handled. */
 static int remote_grant_lease(struct remote *f, const struct service_call *call)
 {
     pthread_mutex_lock(&f->lock);

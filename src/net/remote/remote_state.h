@@ -75,31 +75,31 @@ struct outgoing_calls {
 
 /* The live clients on other nodes: remote_joins.c. */
 struct remote_joins {
-    pthread_mutex_t lock;    /* guards the next four fields. No handler takes it */
+    pthread_mutex_t lock;    /* guards the next four fields; no handler takes it */
     mesh_endpoint *endpoint; /* NULL until the first request. While is_opening, only that task uses it */
     bool is_opening;
-    struct endpoint_command *waiting, **last; /* requests, while is_opening */
+    struct endpoint_command *waiting, **last; /* the requests that arrived while is_opening */
 
     _Atomic uint32_t queued;              /* requests that have not run; relaxed */
-    struct hash_table by_ref, by_monitor; /* the endpoint's process only */
+    struct hash_table by_ref, by_monitor; /* the joins; only the endpoint's process uses these tables */
 };
 
 struct remote {
     /* Immutable. */
     struct runtime *runtime;
     struct remote_ops ops;
-    void *context; /* for ops */
+    void *context; /* passed to the callbacks in ops */
     struct remote_limits limits;
     struct service service; /* for service_reply */
 
     pthread_mutex_t lock;
-    struct id_table proxies; /* by pid */
+    struct id_table proxies; /* all proxies, hashed by pid */
     struct id_table relations;
     struct handle_table proxy_handles;
-    struct handle_table relation_handles; /* RELATION_MONITOR_IN and RELATION_WATCH */
+    struct handle_table relation_handles; /* finds a RELATION_MONITOR_IN or RELATION_WATCH by its `ref` */
     struct remote_peer *peers[PEER_BUCKETS];
     uint32_t relation_count, proxy_count;
-    uint32_t relation_peak; /* since freed relations were last reported to trim.h */
+    uint32_t relation_peak; /* the highest count since freed relations were reported to trim.h */
     uint64_t unlink_id;
     size_t waiting_bytes;
     uint64_t leased_until_ns; /* the end of the latest lease of a client */
@@ -109,7 +109,7 @@ struct remote {
     struct remote_joins joins;
     struct log_limit log_dropped, log_misplaced; /* thread-safe */
 
-    _Atomic uint32_t waiting; /* written under the lock; senders read it without, and skip the lock if it is 0 */
+    _Atomic uint32_t waiting; /* the number of queued messages, written under the lock; senders skip it if 0 */
     _Atomic uint32_t calls;
     _Atomic uint32_t durable; /* incoming calls to durable processes, limited to half of all (base/util/half_quota.h) */
 };
@@ -199,7 +199,7 @@ void remote_serve_mesh(struct remote *f, struct worker *w, mesh_bytes peer, mesh
 /* A call from another node that is in flight. */
 struct incoming_call;
 
-/* The terms point into the call. */
+/* Returns the reply address of a call. The terms point into the call. */
 struct service_call remote_service_call_of(const struct incoming_call *a);
 
 /* Replies to a call to the name `mesh`, and frees it. `built` is the result of building the value. */
