@@ -50,7 +50,7 @@ static void stop(struct cluster *c, int i)
     c->up[i] = false;
 }
 
-/* Connects one to another, from either side. */
+/* Connects node i to node `to`. */
 static void meet(struct cluster *c, int i, int to)
 {
     char text[128];
@@ -62,7 +62,7 @@ static void meet(struct cluster *c, int i, int to)
     }
 }
 
-/* Those that are up, as lists:sort gives them, but i (NOBODY: all of them). */
+/* Prints the running nodes except i (NOBODY: all), in the order of lists:sort. Returns their count. */
 static int others_of(const struct cluster *c, int i, char *text, size_t size)
 {
     static const int order[ALL] = {2, 0, 3, 1, 4};
@@ -94,8 +94,8 @@ static void all_see_all(struct cluster *c)
     }
 }
 
-/* What global knows follows what nodes() says, later: the sessions that make nodes known to each other begin when they
- * are connected, and a lost connection is told to global when it is out of the list. A BEAM node asks all. */
+/* Waits until global knows all running nodes, on every node. It lags behind nodes(), because its sessions start after a
+ * connection is made, and it is notified after one is lost. A BEAM node runs the query. */
 static void all_know_all(struct cluster *c)
 {
     char all[256], text[512];
@@ -107,7 +107,7 @@ static void all_know_all(struct cluster *c)
     expect(c, c->up[0] ? 0 : 1, text, "known");
 }
 
-/* Calls a function of another node, behind all that this node's services have said to it. */
+/* Makes an rpc to another node, which arrives after all earlier messages of this node's services. */
 static void call_other(struct cluster *c, int i, int other)
 {
     static const uint8_t none[] = {106};
@@ -119,9 +119,8 @@ static void call_other(struct cluster *c, int i, int other)
     mesh_buf_fini(&value);
 }
 
-/* What global of each node has said to the others has been heard, and what they have passed on: a BEAM node calls
- * global itself, first its own; what a C node says lies in the mailbox of the other's global when a call behind it is
- * answered, and is heard in the next turn. */
+/* Waits until every global has handled the others' messages, including forwarded ones. A BEAM node calls each global,
+ * its own first. A C node's rpc proves only that its messages are in global's mailbox; the next round handles them. */
 static void all_is_heard(struct cluster *c)
 {
     for (int turn = 0; turn < 3; turn++)
@@ -137,13 +136,13 @@ static void all_is_heard(struct cluster *c)
         }
 }
 
-/* Nobody leaves or comes back before the talk about the change before is over; it is the same among BEAM nodes
- * (prevent_overlapping_partitions):
- * - Each node that notices a loss tells the others, who pass it on. lost_connection names the lost node without its
- *   creation, so whoever hears of it late parts with a node of that name that has returned; and global does not
- *   connect the two again.
- * - A node that leaves while it becomes known to others is known to them from new_nodes when its connection is lost
- *   already. They try to reach it, and when that fails they tell its loss a second time. */
+/* Waits until the last change has propagated, which a cluster of BEAM nodes needs too before a node leaves or rejoins
+ * (prevent_overlapping_partitions).
+ *
+ * Each node that notices a loss broadcasts lost_connection, and the others forward it. The message lacks the creation,
+ * so a late copy disconnects a restarted node of that name, and global does not reconnect it. Also, if a node leaves
+ * while it is being introduced, others may get it in new_nodes after its connection is lost. They fail to reach it, and
+ * broadcast the loss again. */
 static void settle(struct cluster *c)
 {
     all_see_all(c);
@@ -151,7 +150,7 @@ static void settle(struct cluster *c)
     all_is_heard(c);
 }
 
-/* On every BEAM node: names and locks of all, and calls of functions of a C node. */
+/* Checks global names, locks and rpcs to a C node from every BEAM node. */
 static void all_works(struct cluster *c, int round)
 {
     char text[512];
@@ -183,7 +182,7 @@ static void all_works(struct cluster *c, int round)
 
 static void leave_and_come_back(struct cluster *c)
 {
-    int i = (int)draw(c, 8); /* C nodes more often: they start in no time */
+    int i = (int)draw(c, 8); /* favours C nodes, which start quickly */
     i = i < ALL ? i : BEAMS + i % (ALL - BEAMS);
     stop(c, i);
     settle(c);
@@ -229,8 +228,8 @@ static void nodes_join_and_leave_in_any_order(void **state)
     beam_kill_program(c.epmd);
 }
 
-/* Where partitions may overlap, on all nodes, the loss of one connection is no reason to end another: the BEAM node
- * parts with a, which would else tell m, and m would part with it, too. */
+/* If all nodes allow overlapping partitions, a lost connection closes no other. The BEAM node disconnects from a; by
+ * default a would notify m, which would disconnect too. */
 static void overlapping_partitions_keep_other_connections(void **state)
 {
     static const char *const a = "a@127.0.0.1", *const m = "m@127.0.0.1";
@@ -251,7 +250,7 @@ static void overlapping_partitions_keep_other_connections(void **state)
     all_see_all(&c);
     all_know_all(&c);
     expect(&c, 0, "net_kernel:monitor_nodes(true), erlang:disconnect_node('a@127.0.0.1')", "true");
-    nodes_await(c.node[2], 1); /* it has told m, if it does */
+    nodes_await(c.node[2], 1); /* any notification to m has been sent */
     call_other(&c, 2, 3);
     expect(&c, 0, "net_adm:ping('m@127.0.0.1'), gen_server:call(global_name_server, get_known), nodes()",
            "['m@127.0.0.1']");

@@ -108,9 +108,9 @@ static void start_mesh(struct four *f, size_t i)
     beam_expect(&f->beam[i], "Mesh.Supervisor.start()", ":ok");
 }
 
-/* ---- what all of them see ---------------------------------------------------------------------------------------- */
+/* ---- Capability views ---- */
 
-/* Who has each of 10,000 ids, one letter each: as a C node sees it. */
+/* Writes the first letter of the owner of each of 10,000 ids, as a C node sees it. */
 static void owners_in_c(mesh_node *node, const char *capability, char *text)
 {
     char id[16], owner[MESH_NAME_SIZE];
@@ -138,7 +138,7 @@ static void owners_in_elixir(const struct beam *beam, const char *capability, ch
     text[IDS] = '\0';
 }
 
-/* The shards of the ids, of which a number is made: the same in C and in Elixir. */
+/* Asserts that C and Elixir compute the same checksum of the ids' shards. */
 static void shards_agree(struct four *f)
 {
     char id[16], wanted[24];
@@ -165,7 +165,7 @@ static void all_agree(struct four *f, const char *capability)
     }
 }
 
-/* Registered before and after connecting, on either side; and Mesh starts on y when all else has happened. */
+/* Capabilities are registered before and after connecting, on either side. Mesh starts on y last. */
 static void capability_views_agree_on_all_nodes(void **state)
 {
     struct four *f = *state;
@@ -181,7 +181,7 @@ static void capability_views_agree_on_all_nodes(void **state)
     start_mesh(f, Y);
     beam_await(&f->beam[Y], "Mesh.nodes_for(:late)", "[:\"a@127.0.0.1\", :\"b@127.0.0.1\"]");
     beam_expect(&f->beam[Y], "Mesh.register_capabilities([:beams, :late])", ":ok");
-    /* What x has, y never hears: a fault of 0.1.4, whose nodes tell only those that come up or when they register. */
+    /* x must register again for y's sake: 0.1.4 announces capabilities only on nodeup and on registration. */
     beam_expect(&f->beam[X], "Mesh.register_capabilities([:beams, :early])", ":ok");
     await_everywhere(f, "beams", "xy");
     await_everywhere(f, "early", "ax");
@@ -198,7 +198,7 @@ static void capability_views_agree_on_all_nodes(void **state)
 #define CAPABILITIES "Mesh.Cluster.Capabilities"
 #define REBALANCING "Mesh.Cluster.Rebalancing"
 
-/* A capability that only C nodes have keeps its strategy, and they agree about it, asked from anywhere. */
+/* A capability that only C nodes have keeps its own strategy, and all C nodes agree on the owners. */
 static void a_native_capability_keeps_its_strategy(void **state)
 {
     struct four *f = *state;
@@ -223,7 +223,6 @@ static void a_native_capability_keeps_its_strategy(void **state)
     beam_expect(&f->beam[Y], CALL_B(CAPABILITIES, "nodes_for", "[:beams]"), "[:\"x@127.0.0.1\", :\"y@127.0.0.1\"]");
 }
 
-/* What comes as on a BEAM, and what is refused. */
 static void remote_function_arguments_are_validated(void **state)
 {
     struct four *f = *state;
@@ -261,7 +260,7 @@ static void remote_function_arguments_are_validated(void **state)
                 CALL_B(REBALANCING, "stop_actors_for_shards_local", "[for(s <- 0..4095, do: {s, :none}), 1]"), ":ok");
 }
 
-/* A third node's old news: a C node does not take it from another, and a BEAM node, which does, is told again. */
+/* A third node sends an outdated update. A C node ignores it; a BEAM node accepts it, and is then corrected. */
 static void stale_capability_updates_are_corrected(void **state)
 {
     struct four *f = *state;
@@ -290,7 +289,7 @@ static void give_up(mesh_node *node, const char *capability)
     assert_int_equal(mesh_unregister_capabilities(node, &capability, 1), MESH_OK);
 }
 
-/* What is given up is told; so is the last. */
+/* This includes a node's last capability. */
 static void unregistered_capabilities_are_announced(void **state)
 {
     struct four *f = *state;
@@ -305,7 +304,7 @@ static void unregistered_capabilities_are_announced(void **state)
     all_agree(f, "late");
 }
 
-/* Either goes: killed, or drained and stopped. */
+/* A BEAM node is killed, and a C node is drained and stopped. */
 static void departed_nodes_are_removed_from_views(void **state)
 {
     struct four *f = *state;
@@ -321,7 +320,7 @@ static void departed_nodes_are_removed_from_views(void **state)
     await_nodes(f->node[0], "late", "");
 }
 
-/* ---- actors on the move ------------------------------------------------------------------------------------------ */
+/* ---- Moving actors ---- */
 
 enum { ACTORS = 300 };
 
@@ -346,8 +345,7 @@ static int count_owned(mesh_node *node, const char *owner)
     return count;
 }
 
-/* x registers what a has: those that are x's now have been stopped when its registration returns, the others live on.
- */
+/* x registers a's capability. When that returns, a has stopped exactly the actors that now belong to x. */
 static void a_beam_takes_shards_of_a_c_node(void **state)
 {
     struct four *f = *state;
@@ -369,7 +367,7 @@ static void a_beam_takes_shards_of_a_c_node(void **state)
 
 #define COUNT_ACTORS "DynamicSupervisor.count_children(Mesh.Actors.ActorSupervisor).active"
 
-/* The other way round: x has actors of all ids; a registers, and those that are a's now end there. */
+/* x runs actors for all ids. When a registers, x stops those that now belong to a. */
 static void a_c_node_takes_shards_of_a_beam(void **state)
 {
     struct four *f = *state;
@@ -427,7 +425,7 @@ static void *run_slow(void *node)
     return call_slow(node, act_hold) == MESH_OK ? node : NULL;
 }
 
-/* A stop is answered when the last handler has ended, and the call of that handler with it. */
+/* A request to stop actors is answered only after the last handler has returned and replied. */
 static void a_stop_waits_for_handlers(void **state)
 {
     struct four *f = *state;
@@ -452,7 +450,7 @@ static void a_stop_waits_for_handlers(void **state)
     assert_ptr_equal(answered, f->node[0]);
 }
 
-/* Who asked for the shards never says that it has them: a call waits, and then it is served here. */
+/* The node that requested the shards never confirms that it has them. */
 static void call_waits_for_an_unconfirmed_takeover_then_runs_locally(void **state)
 {
     struct four *f = *state;
@@ -462,7 +460,7 @@ static void call_waits_for_an_unconfirmed_takeover_then_runs_locally(void **stat
     assert_in_range(beam_now_ms() - began_ms, 2900, PATIENCE_MS);
 }
 
-/* With BEAM nodes alone it does not wait for boot_ms, which here would outlast the call. */
+/* With only BEAM peers, a node does not wait for boot_ms, which here would outlast the call. */
 static void a_node_among_beams_serves_at_once(void **state)
 {
     struct four *f = *state;

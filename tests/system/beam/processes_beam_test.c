@@ -14,7 +14,7 @@
 struct thing {
     int64_t n;
     mesh_from owed;
-    mesh_pid reports; /* who is told of the end of another */
+    mesh_pid reports; /* receives the exit reason of a monitored process */
 };
 
 static int answer(mesh_from from, int64_t n)
@@ -99,7 +99,7 @@ static const mesh_module thing_module = {.size = sizeof thing_module,
                                          .handle_cast = handle_cast,
                                          .handle_info = handle_info};
 
-/* ---- The same, durable ---- */
+/* ---- Its durable variant ---- */
 
 static int save_thing(mesh_process *self, const void *state, mesh_buf *out)
 {
@@ -154,7 +154,7 @@ static int stop(void **state)
     return failed;
 }
 
-/* A process of that id, in an expression. */
+/* An Erlang expression for the pid of the process with this id. */
 #define THING(id) "(element(2, gen_server:call({mesh, '" C_NODE "'}, {call, test, 'Thing', <<\"" id "\">>, inc})))"
 
 static void beam_calls_a_process_by_id_and_by_pid(void **state)
@@ -173,7 +173,7 @@ static void beam_calls_a_process_by_id_and_by_pid(void **state)
     expect(p, "{'EXIT', {Why, _}} = (catch gen_server:call(" THING("b") ", what)), Why", "strange");
 }
 
-/* A process that has a registered name is called, cast to, written to and watched by it. */
+/* The name works for calls, casts, plain messages and monitors. */
 static void process_is_reachable_by_registered_name(void **state)
 {
     struct pair *p = *state;
@@ -198,7 +198,7 @@ static void process_is_reachable_by_registered_name(void **state)
     expect(p, "{'EXIT', {Gone, _}} = (catch gen_server:call({thing, '" C_NODE "'}, inc)), Gone", "noproc");
 }
 
-/* The caller gives up; the answer that comes then finds nobody, since it goes to an alias. */
+/* The late reply is addressed to an alias, which the timeout has deactivated. */
 static void reply_after_a_timeout_is_dropped(void **state)
 {
     struct pair *p = *state;
@@ -231,7 +231,7 @@ static void monitors_and_links_report_exits(void **state)
         "none");
     expect(p, "D = " THING("k") ", MD = monitor(process, D), exit(D, kill), receive {'DOWN', MD, _, _, W5} -> W5 end",
            "killed");
-    /* The other way round: a process in C watches, and is linked to, one of the BEAM's. */
+    /* In the other direction, a C process monitors and links to a BEAM process. */
     expect(p,
            "S = self(), E = " THING(
                "w") ", Q = spawn(fun() -> receive go -> exit(bang) end end), "
@@ -249,8 +249,8 @@ static void monitors_and_links_report_exits(void **state)
            "boom");
 }
 
-/* It answers and stops: the answer waits for the store, and the news of the end for the answer. The next life goes on
- * from there. */
+/* The process replies and stops. The reply waits for the store, and the exit signal for the reply. The next activation
+ * continues from the saved state. */
 static void durable_reply_precedes_the_exit_signal(void **state)
 {
     struct pair *p = *state;
@@ -266,7 +266,7 @@ static void durable_reply_precedes_the_exit_signal(void **state)
            "[42,normal]");
 }
 
-/* Who watched goes on, and so does who was watched; who was linked ends, here as there. */
+/* Monitoring and monitored processes survive. Both ends of a link get an exit signal, which ends the C process. */
 static void disconnect_fires_monitors_and_links(void **state)
 {
     struct pair *p = *state;

@@ -11,7 +11,7 @@
 
 /* ---- the functions ---- */
 
-static mesh_from kept; /* by later; written in a handler, read by pay */
+static mesh_from kept; /* written by later(), read by pay() */
 static struct gate noted = GATE_INIT;
 
 static int answer(mesh_from from, mesh_buf *buf, int built)
@@ -45,7 +45,7 @@ static int sum(void *context, mesh_node *node, mesh_from from, mesh_term args)
     return answer(from, &buf, mesh_build(&buf, "~i", a + b));
 }
 
-/* Calls a process, which suspends it. */
+/* Calls a process, which suspends this function. */
 static int counted(void *context, mesh_node *node, mesh_from from, mesh_term args)
 {
     mesh_buf buf;
@@ -222,7 +222,7 @@ static void async_calls_and_multicall_are_served(void **state)
                 "Q = erpc:send_request('" C_NODE "', " PRICING ", sum, [3, 4]), {rpc:yield(K), "
                 "erpc:receive_response(Q)}",
                 "{3,7}");
-    /* A hidden node exports as well; a BEAM answers undef likewise. */
+    /* A hidden node exports functions too, and a BEAM reports undef in the same way. */
     beam_expect(&s->beam, "erpc:multicall(['" C_NODE "', '" D_NODE "', node()], erlang, length, [[1]])",
                 "[{error,{exception,undef,[{erlang,length,[[1]],[]}]}},{error,{exception,undef,[{erlang,length,[[1]],[]"
                 "}]}},{ok,1}]");
@@ -242,7 +242,7 @@ static void async_calls_and_multicall_are_served(void **state)
         "true");
 }
 
-/* The caller gives up: the answer that comes then is nobody's, and nothing is left. */
+/* The caller times out; the late reply is dropped and leaves nothing behind. */
 static void reply_after_a_timeout_is_dropped(void **state)
 {
     struct stage *s = *state;
@@ -255,7 +255,7 @@ static void reply_after_a_timeout_is_dropped(void **state)
     beam_expect(&s->beam, "put(k, rpc:async_call('" C_NODE "', " PRICING ", later, [])), ok", "ok");
     gate_await(&noted, before + 2);
     beam_expect(&s->beam, "'MESH_OK' = " RPC("pay", "[]") ", rpc:yield(get(k))", "paid");
-    /* By the older way. */
+    /* The same through the older protocol of rex. */
     beam_expect(&s->beam,
                 "put(k, gen_server:send_request({rex, '" C_NODE "'}, {call, " PRICING
                 ", later, [], group_leader()})), ok",
@@ -265,7 +265,7 @@ static void reply_after_a_timeout_is_dropped(void **state)
                 "{reply,paid}");
 }
 
-/* A function of the BEAM, called from C. */
+/* Calls a BEAM function from C, and checks the error and the result. */
 static void ask_beam(const struct stage *s, const char *module, const char *function, const char *args,
                      uint32_t timeout_ms, int error, const char *wanted)
 {
@@ -287,7 +287,7 @@ static void c_calls_a_beam(void **state)
     const struct stage *s = *state;
     ask_beam(s, "erlang", "node", "[]", PATIENCE_MS, MESH_OK, ":\"" BEAM "\"");
     ask_beam(s, "lists", "seq", "[1, 9, 4]", PATIENCE_MS, MESH_OK, "[1, 5, 9]");
-    ask_beam(s, "erlang", "throw", "[:ball]", PATIENCE_MS, MESH_OK, ":ball"); /* as rpc:call has it */
+    ask_beam(s, "erlang", "throw", "[:ball]", PATIENCE_MS, MESH_OK, ":ball"); /* as rpc:call returns it */
     ask_beam(s, "lists", "nothing", "[1]", PATIENCE_MS, MESH_ECRASHED,
              "{:EXIT, {:undef, [{:lists, :nothing, [1], []}]}}");
     ask_beam(s, "timer", "sleep", "[60000]", 50, MESH_ETIMEOUT, NULL);
@@ -305,7 +305,7 @@ static void a_called_function_has_a_local_group_leader(void **state)
     mesh_buf_fini(&value);
 }
 
-/* Who sends or asks for too much is told, and the connection stays. */
+/* An oversized request or reply fails with an error, in both directions. */
 static void oversized_message_is_rejected_without_disconnecting(void **state)
 {
     struct stage *s = *state;
@@ -331,7 +331,7 @@ static void unexported_function_is_undef(void **state)
 
 #define ASK(module, function, args) "rpc:call('" C_NODE "', " module ", " function ", " args ")"
 
-/* What monitoring asks of every node, in the words of Erlang and Elixir. */
+/* The functions that monitoring tools call on every node, by their Erlang and Elixir names. */
 static void standard_monitoring_calls_are_served(void **state)
 {
     struct stage *s = *state;
@@ -346,7 +346,7 @@ static void standard_monitoring_calls_are_served(void **state)
                 "[{message_queue_len,0},{registered_name,[]},{status,waiting},{links,[]}]");
     beam_expect(&s->beam, ASK("erlang", "process_info", "[get(p), registered_name]"), "[]");
     beam_expect(&s->beam, ASK("'Elixir.Process'", "info", "[get(p), registered_name]"), "{registered_name,[]}");
-    /* Those who are tied to it are seen from there, too. */
+    /* Remote links and monitors are listed too. */
     beam_expect(&s->beam,
                 "R = monitor(process, get(p)), link(get(p)), Me = self(), I = " ASK(
                     "erlang", "process_info",
@@ -373,7 +373,7 @@ static void standard_monitoring_calls_are_served(void **state)
         "[" ASK("code", "ensure_loaded", "[recon]") ", " ASK("code", "load_binary", "[recon, \"\", <<>>]") ", " ASK(
             "erlang", "function_exported", "[" PRICING ", quote, 2]") ", " ASK("ets", "all", "[]") "]",
         "[{error,nofile},{error,badfile},true,[]]");
-    /* A hidden node likewise; and what a program exports comes before what the node has by that name. */
+    /* A hidden node serves them too. A program's export overrides a built-in function of the same name. */
     beam_expect(&s->beam, "rpc:call('" D_NODE "', erlang, node, [])", "'" D_NODE "'");
     assert_int_equal(mesh_export(s->c, "ets", "all", 0, counted, NULL), MESH_OK);
     beam_expect(&s->beam,
@@ -389,7 +389,7 @@ static void standard_monitoring_calls_are_served(void **state)
 
 #define DASHBOARD "'Elixir.Phoenix.LiveDashboard.SystemInfo'"
 
-/* The calls of LiveDashboard 0.7 and 0.8, which brings a module and calls that. */
+/* LiveDashboard 0.7 and 0.8 load their own module on the node, and then call it. */
 static void live_dashboard_calls_are_served(void **state)
 {
     struct stage *s = *state;
@@ -421,7 +421,7 @@ static void live_dashboard_calls_are_served(void **state)
     beam_expect(&s->beam, ASK(DASHBOARD, "ets_callback", "[nil, memory, desc, 50]"), "{[],0}");
 }
 
-/* observer and etop have functions started there, which send them what they find. */
+/* observer and etop spawn functions on the node, which send their results back. */
 static void observer_and_etop_calls_are_served(void **state)
 {
     struct stage *s = *state;
@@ -454,7 +454,7 @@ static void observer_and_etop_calls_are_served(void **state)
     beam_expect(&s->beam, "process_flag(trap_exit, false), receive X -> X after 0 -> nothing end", "nothing");
 }
 
-/* A call that nobody answers ends when the node does, and so does one in a handler that waits. */
+/* Unanswered calls fail when the node stops. */
 static void pending_calls_end_when_the_node_stops(void **state)
 {
     struct stage *s = *state;
@@ -466,7 +466,7 @@ static void pending_calls_end_when_the_node_stops(void **state)
     gate_await(&noted, before + 1);
     agent_stop(e);
     beam_expect(&s->beam, "rpc:yield(get(k))", "{badrpc,{'EXIT',noreply}}");
-    /* Its node is gone: the answer is dropped. */
+    /* A reply to a disconnected node is dropped. */
     beam_expect(&s->beam, "spawn(fun() -> " RPC("later", "[]") " end), ok", "ok");
     gate_await(&noted, before + 2);
     beam_expect(&s->beam, "erlang:disconnect_node('" C_NODE "')", "true");

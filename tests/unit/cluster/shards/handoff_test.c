@@ -25,8 +25,8 @@ static enum cluster_decision route(struct pair *p, uint32_t i, const char *id, u
     return cluster_route(p->node[i].cluster, &r, peer, &error);
 }
 
-/* Two nodes of which the second is about to get its share: `a` has been asked to release, and has not answered. Returns
- * one of the shards. A third node, if there is one, only knows who holds what. */
+/* Starts moving shards to node 1: node 0 has been asked to release them, and has not answered. Returns one of these
+ * shards. A third node, if any, only tracks the holders. */
 static uint32_t moving_among(struct pair *p, uint32_t nodes)
 {
     pair_init(p, nodes);
@@ -60,7 +60,7 @@ static void snapshots_come_before_the_hold(void **state)
     uint16_t peer = 0;
     uint32_t shard = moving(&p);
     struct cluster_key key = key_of("c1", shard);
-    assert_int_equal(route(&p, 0, "c1", shard, 0, 0, &peer), CLUSTER_TO);   /* to the one that will hold it, */
+    assert_int_equal(route(&p, 0, "c1", shard, 0, 0, &peer), CLUSTER_TO);   /* to the next holder, */
     assert_int_equal(route(&p, 1, "c1", shard, 0, 0, &peer), CLUSTER_WAIT); /* where it waits */
     pair_leave(&p, 0, &key, 5, one());
     pair_wait(&p, 20);
@@ -93,13 +93,13 @@ static void requests_follow_a_busy_process(void **state)
     assert_int_equal(route(&p, 1, "busy", shard, 0, 0, &peer), CLUSTER_SERVE);
     assert_non_null(pair_saw(&p, 1, CLUSTER_ADOPT));
     assert_null(pair_saw(&p, 1, CLUSTER_CONFLICT));
-    /* a call that comes now is answered MOVED, unless it came from the one that holds it */
+    /* a new call is answered with MOVED, unless the shard's holder sent it */
     assert_int_equal(route(&p, 0, "busy", shard, 99, 1, &peer), CLUSTER_MOVED);
     assert_int_equal(route(&p, 0, "busy", shard, p.node[0].peer[1], 1, &peer), CLUSTER_WAIT);
     pair_fini(&p);
 }
 
-/* The new holder took the process for lost with the link. It is told that it goes on, and waits for it. */
+/* The new holder assumes that the process was lost with the link, then learns that it still runs, and waits for it. */
 static void a_busy_process_outlives_a_link(void **state)
 {
     (void)state;
@@ -115,8 +115,7 @@ static void a_busy_process_outlives_a_link(void **state)
     pair_link(&p, 0, 1);
     assert_int_equal(route(&p, 1, "busy", shard, 0, 0, &peer), CLUSTER_FOLLOW);
     assert_int_equal(peer, p.node[1].peer[0]);
-    assert_string_equal(pair_saw(&p, 1, CLUSTER_BUSY_ELSEWHERE)->id,
-                        "busy"); /* unless it was started again meanwhile */
+    assert_string_equal(pair_saw(&p, 1, CLUSTER_BUSY_ELSEWHERE)->id, "busy"); /* unless it has been restarted */
     pair_leave(&p, 0, &key, 6, one());
     pair_wait(&p, 20);
     assert_int_equal(route(&p, 1, "busy", shard, 0, 0, &peer), CLUSTER_SERVE);
@@ -124,8 +123,8 @@ static void a_busy_process_outlives_a_link(void **state)
     pair_fini(&p);
 }
 
-/* So does one that was started again: it would change what is about to be replaced. Then it meets what the other
- * leaves. */
+/* A second activation waits too, since it would change state that is about to be replaced. It then conflicts with the
+ * first one's snapshot. */
 static void a_second_process_of_an_id_waits_too(void **state)
 {
     (void)state;
@@ -148,7 +147,7 @@ static void a_second_process_of_an_id_waits_too(void **state)
     pair_fini(&p);
 }
 
-/* The giver takes back what was not acknowledged, and hands it to whoever claims next. */
+/* The old holder keeps unacknowledged snapshots, and hands them to the next claimer. */
 static void a_broken_link_loses_nothing(void **state)
 {
     (void)state;
@@ -156,7 +155,7 @@ static void a_broken_link_loses_nothing(void **state)
     uint32_t shard = moving(&p);
     struct cluster_key key = key_of("c1", shard);
     pair_leave(&p, 0, &key, 5, one());
-    cluster_run(p.node[0].cluster); /* on its way, and then the link breaks */
+    cluster_run(p.node[0].cluster); /* the link breaks while the snapshot is in transit */
     struct cluster_action a;
     while (cluster_next(p.node[0].cluster, &a))
         ;
@@ -192,7 +191,7 @@ static void a_late_snapshot_is_a_conflict(void **state)
     pair_fini(&p);
 }
 
-/* The time in which the claimer itself stood still is none in which the other was silent: its answer may have come. */
+/* The claimer's own pause does not count as the peer's silence: the answer may already have arrived. */
 static void a_paused_node_forces_no_claim(void **state)
 {
     (void)state;
@@ -327,7 +326,7 @@ static void no_message_exceeds_the_room_of_its_receiver(void **state)
     pair_fini(&p);
 }
 
-/* Gives the second node a `piece` of zeros from the first. */
+/* Delivers a `piece` of zeros from node 0 to node 1. */
 static int receive_piece(struct pair *p, size_t len)
 {
     static const uint8_t zeros[1 << 20];

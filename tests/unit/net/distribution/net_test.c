@@ -30,7 +30,7 @@ static bool says(struct party *p, enum net_end_reason why, enum refusal refusal)
     return reason.why == why && reason.refusal == refusal;
 }
 
-/* Ups, messages and downs in turns, and nothing else. */
+/* Asserts that up and down events alternate, and that messages arrive only while the link is up. */
 static void assert_ordered(const struct party *p)
 {
     char before = 'd';
@@ -61,7 +61,7 @@ static void two_nodes_connect_and_disconnect(void **state)
     assert_int_equal(party_send(&b, to_a, 1, 1, 0), MESH_OK);
     party_await_messages(&a, 1);
     party_await_messages(&b, 1);
-    assert_int_equal(net_dial(a.net, b.name), MESH_OK); /* is up already */
+    assert_int_equal(net_dial(a.net, b.name), MESH_OK); /* already connected */
     net_disconnect(to_b);
     party_await(&a, &a.downs, 1);
     party_await(&b, &b.downs, 1);
@@ -70,7 +70,7 @@ static void two_nodes_connect_and_disconnect(void **state)
     assert_int_equal(party_send(&a, to_b, 1, 2, 0), MESH_ESTOPPED);
     net_link_release(to_b);
     net_link_release(to_a);
-    assert_int_equal(net_dial(a.net, b.name), MESH_OK); /* the dial before may have come behind the end, and do it */
+    assert_int_equal(net_dial(a.net, b.name), MESH_OK); /* the earlier dial may already be reconnecting */
     party_await(&a, &a.ups, 2);
     party_await(&b, &b.ups, 2);
     party_stop(&a);
@@ -110,8 +110,7 @@ static void both_dial_at_once(void **state)
     assert_ordered(&b);
 }
 
-/* Three nodes, everybody dials everybody at the same moment, and all links end from some side or other. Threads stand
- * aside where they meet. */
+/* All three nodes dial each other at once, then each link is closed from either side. Scheduling is perturbed. */
 static void three_nodes_survive_a_reconnection_storm(void **state)
 {
     (void)state;
@@ -145,7 +144,7 @@ static void three_nodes_survive_a_reconnection_storm(void **state)
     perturb_seed(0);
 }
 
-/* Dials from the old link's end on, without waiting for it: up again, once. */
+/* Dials without waiting for the old link to close. The link must come up again exactly once. */
 static void a_dial_while_a_link_ends_is_not_lost(void **state)
 {
     (void)state;
@@ -179,7 +178,7 @@ static void a_wrong_cookie_is_refused(void **state)
     party_start(&b, "b@127.0.0.1", &o);
     assert_int_equal(net_dial(b.net, a.name), MESH_OK);
     party_await(&b, &b.failures, 1);
-    assert_true(says(&b, NET_HANDSHAKE, REFUSAL_NONE)); /* nobody says why */
+    assert_true(says(&b, NET_HANDSHAKE, REFUSAL_NONE)); /* the peer gives no reason */
     assert_int_equal(net_dial(a.net, b.name), MESH_OK);
     party_await(&a, &a.failures, 1);
     net_read_stats(a.net, &stats);
@@ -209,7 +208,8 @@ static void a_dial_of_an_unusable_name_fails(void **state)
     party_stop(&b);
 }
 
-/* epmd knows no hosts: who only asks takes whoever answers by the name before the @, and talks to it by its own. */
+/* epmd stores no hosts. An unregistered client accepts the node with the right name before the @, and uses its full
+ * name. */
 static void an_unregistered_client_adopts_the_actual_name(void **state)
 {
     (void)state;
@@ -219,7 +219,7 @@ static void an_unregistered_client_adopts_the_actual_name(void **state)
     party_start(&b, "b@127.0.0.1", &o);
     o.unregistered = o.hidden = true;
     party_start(&tool, "tool@127.0.0.1", &o);
-    for (int i = 1; i <= 2; i++) { /* the second time it is connected */
+    for (int i = 1; i <= 2; i++) { /* already connected the second time */
         assert_int_equal(net_dial(tool.net, "a@127.0.0.1"), MESH_OK);
         party_await(&tool, &tool.failures, i);
         assert_true(says(&tool, NET_HANDSHAKE, REFUSAL_OTHER_NAME));
@@ -228,7 +228,7 @@ static void an_unregistered_client_adopts_the_actual_name(void **state)
     assert_logged("WARN node name differs from the name dialled peer=a@127.0.0.1 name=a@nowhere.invalid");
     struct net_link *link = party_link(&tool, a.name);
     net_link_release(link);
-    assert_int_equal(net_dial(b.net, "a@127.0.0.1"), MESH_OK); /* to others a name is a name */
+    assert_int_equal(net_dial(b.net, "a@127.0.0.1"), MESH_OK); /* other nodes need the exact name */
     party_await(&b, &b.failures, 1);
     party_stop(&tool);
     party_await(&a, &a.downs, 1);
@@ -316,7 +316,7 @@ static void nodes_connect_without_epmd(void **state)
 {
     (void)state;
     struct party a, b;
-    struct net_options o = {.no_epmd = true}; /* listens everywhere: a is reached over IPv6 */
+    struct net_options o = {.no_epmd = true}; /* listens on all addresses: a is reached over IPv6 */
     party_start(&a, "a@::1", &o);
     o.dial_port = net_port(a.net);
     party_start(&b, "b@127.0.0.1", &o);
@@ -347,7 +347,7 @@ static void a_node_restarts_with_the_same_name(void **state)
     assert_string_equal(a.events, "ududududud");
 }
 
-/* An epmd beside the nodes dies, and another one starts: nodes register there. */
+/* An external epmd is killed and restarted, and the nodes register again. */
 static void nodes_survive_an_epmd_restart(void **state)
 {
     (void)state;
@@ -369,7 +369,7 @@ static void nodes_survive_an_epmd_restart(void **state)
     beam_kill_program(epmd);
 }
 
-/* The node that has the epmd goes: another one takes that over, and all find each other as who they were. */
+/* When the node that serves epmd stops, another takes over. The nodes register again and keep their creations. */
 static void epmd_is_taken_over(void **state)
 {
     (void)state;
@@ -447,7 +447,7 @@ static void a_dial_replaces_a_connection_whose_reset_was_lost(void **state)
     assert_dial_replaces_connection(false);
 }
 
-/* The peer accepts, and says nothing. */
+/* The peer accepts the connection, but stays silent. */
 static void pending_dials_fail_when_the_node_stops(void **state)
 {
     (void)state;
@@ -457,13 +457,13 @@ static void pending_dials_fail_when_the_node_stops(void **state)
     const struct net_options o = {.no_epmd = true, .dial_port = port, .listen = "127.0.0.1"};
     party_start(&b, "b@127.0.0.1", &o);
     for (int i = 0; i < 10; i++)
-        assert_int_equal(net_dial(b.net, "x@127.0.0.1"), MESH_OK); /* one attempt for those that came by now */
+        assert_int_equal(net_dial(b.net, "x@127.0.0.1"), MESH_OK); /* pending dials share one attempt */
     int fd = accept(listener, NULL, NULL);
     assert_true(fd >= 0);
     assert_int_equal(net_stop(b.net, 0), MESH_OK);
     assert_true(net_is_stopping(b.net));
     assert_int_equal(net_dial(b.net, "x@127.0.0.1"), MESH_ESTOPPED);
-    assert_in_range(party_count(&b, &b.failures), 1, 10); /* dials that come behind the stop are told each */
+    assert_in_range(party_count(&b, &b.failures), 1, 10); /* each dial handled after the stop fails separately */
     assert_true(says(&b, NET_STOPPING, REFUSAL_NONE));
     net_destroy(b.net);
     assert_int_equal(mesh_node_stop(b.node), MESH_OK);
@@ -481,31 +481,31 @@ static int warm_up(void **state)
     return 0;
 }
 
-/* A program that has forked another process stops its node: that one still has all descriptors. */
+/* The forked child still holds copies of all the node's descriptors. */
 static void a_node_stops_beside_a_forked_process(void **state)
 {
     (void)state;
     struct party a, b;
     struct net_options o = on_port(free_port());
-    o.ticktime_ms = o.probe_ms = 10 * PARTY_TIMEOUT_MS; /* silence tells nothing here */
+    o.ticktime_ms = o.probe_ms = 10 * PARTY_TIMEOUT_MS; /* no timeout may detect the stop */
     party_start(&a, "a@127.0.0.1", &o);
     o.port = free_port();
     party_start(&b, "b@127.0.0.1", &o);
     party_connect(&a, &b);
     const pid_t child = fork();
     if (child == 0) {
-        prctl(PR_SET_PDEATHSIG, SIGKILL); /* should the test fail */
+        prctl(PR_SET_PDEATHSIG, SIGKILL); /* in case the test fails */
         pause();
         _exit(0);
     }
     party_stop(&b);
     party_await(&a, &a.downs, 1);
-    party_start(&b, "b@127.0.0.1", &o); /* the name is free, and the port */
+    party_start(&b, "b@127.0.0.1", &o); /* the name and the port are free */
     party_connect(&a, &b);
     party_stop(&a);
     party_await(&b, &b.downs, 1);
     party_stop(&b);
-    party_start(&a, "a@127.0.0.1", &o); /* and that of epmd */
+    party_start(&a, "a@127.0.0.1", &o); /* so is epmd's port */
     party_stop(&a);
     beam_kill_program(child);
 }

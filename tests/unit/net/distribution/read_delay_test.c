@@ -7,7 +7,7 @@
 
 enum { MANY = 4 * READ_DELAY_MIN_MESSAGES };
 
-/* A link that brings so many messages in a millisecond, for so many who had waited long. */
+/* Simulates one millisecond with these numbers of messages and slow replies. Returns whether reads pause. */
 static bool look(struct read_delay *p, uint32_t messages, uint32_t waited)
 {
     p->messages += messages;
@@ -23,12 +23,12 @@ static void pauses_only_if_most_replies_are_slow(void **state)
     assert_true(look(&p, MANY, MANY));
     assert_true(look(&p, MANY, MANY * 3 / 4));
     assert_false(look(&p, MANY, MANY * 3 / 4 - 1));
-    assert_false(look(&p, READ_DELAY_MIN_MESSAGES - 1, READ_DELAY_MIN_MESSAGES - 1)); /* it is not worth it */
+    assert_false(look(&p, READ_DELAY_MIN_MESSAGES - 1, READ_DELAY_MIN_MESSAGES - 1)); /* too few messages */
     assert_true(look(&p, READ_DELAY_MIN_MESSAGES, READ_DELAY_MIN_MESSAGES));
     assert_false(look(&p, 0, 0));
 }
 
-/* Within a millisecond the answer stays, and what comes counts for the next one. */
+/* Messages that arrive within that millisecond count towards the next decision. */
 static void the_decision_lasts_one_millisecond(void **state)
 {
     struct read_delay p = {.messages = 0};
@@ -40,7 +40,7 @@ static void the_decision_lasts_one_millisecond(void **state)
     assert_false(read_delay_should_pause(&p, p.checked_ms));
 }
 
-/* ---- answers that are followed ---- */
+/* ---- Sampled replies ---- */
 
 static mesh_term alias(mesh_buf *buf, uint32_t number)
 {
@@ -50,7 +50,7 @@ static mesh_term alias(mesh_buf *buf, uint32_t number)
     return mesh_buf_term(buf);
 }
 
-/* An answer of which its caller hears after so long, and the next look. */
+/* Simulates a reply that reaches its caller after ns, and returns the next decision. */
 static bool answer(struct read_delay *p, uint32_t number, uint64_t ns)
 {
     mesh_buf buf;
@@ -74,7 +74,7 @@ static void pauses_if_remote_callers_are_slow(void **state)
     assert_false(answer(&p, 3, 0));
 }
 
-/* One at a time, until its own caller has heard; a caller that never says so is forgotten. */
+/* A sample ends with its caller's demonitor, or expires if none arrives. */
 static void one_reply_is_sampled_at_a_time(void **state)
 {
     struct read_delay p = {.messages = 0};

@@ -15,7 +15,7 @@ enum { NODES = 3, SCOPE = 32, QUEUE = 1 << 14, MAX_MESSAGE = 8192 };
 
 struct node {
     struct service service;
-    struct pg *pg; /* NULL: it has no such scope */
+    struct pg *pg; /* NULL: the scope is not running */
     uint64_t lives;
     struct pg_shared shared;
 };
@@ -24,7 +24,7 @@ struct letter {
     struct node *to;
     char from[16];
     enum control_kind kind;
-    mesh_term message; /* kept; or the reference of a monitor */
+    mesh_term message; /* a copy of the message, or a monitor's reference */
 };
 
 static struct node nodes[NODES];
@@ -74,7 +74,7 @@ static void start(struct node *n)
             pg_peer_up(n->pg, mesh_str(nodes[i].service.self), false);
 }
 
-/* Nobody has this name there, or had it: the reference comes back. */
+/* Answers a monitor with DOWN if the target node has no scope. */
 static void answer_monitor(const struct letter *l)
 {
     struct node *asked = node_of(mesh_str(l->from));
@@ -118,7 +118,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* ---- What they know ---- */
+/* ---- Membership ---- */
 
 static mesh_term term(const char *text)
 {
@@ -128,7 +128,7 @@ static mesh_term term(const char *text)
     return mesh_buf_term(&buf);
 }
 
-/* As "a 1 2, b 3", sorted by nodes; the numbers as they come. */
+/* Formats a group's members as "a 1 2, b 3": sorted by node, with the numbers in the view's order. */
 static const char *members(const struct node *n, const char *group)
 {
     static char text[256];
@@ -160,9 +160,9 @@ static void connected_scopes_share_all_members(void **state)
     (void)state;
     start(&nodes[0]);
     join(&nodes[0], ":g", 1);
-    join(&nodes[0], ":g", 1); /* once is enough */
+    join(&nodes[0], ":g", 1); /* a second join has no effect */
     settle();
-    assert_true(pg_is_settled(nodes[0].pg)); /* the others have none, and have said so */
+    assert_true(pg_is_settled(nodes[0].pg)); /* the others have reported that they have no scope */
     start(&nodes[1]);
     assert_false(pg_is_settled(nodes[1].pg));
     join(&nodes[1], ":g", 2);
@@ -191,7 +191,7 @@ static void connected_scopes_share_all_members(void **state)
     assert_string_equal(members(&nodes[1], ":g"), "");
 }
 
-/* Too many for one message: they come in several, and nobody twice. */
+/* The members need several messages, and none is sent twice. */
 static void a_large_scope_sends_all_members(void **state)
 {
     enum { MANY = 10000 };
@@ -218,9 +218,9 @@ static void a_large_scope_sends_all_members(void **state)
     assert_int_equal(pg_count_remote_members(nodes[1].pg), 0);
 }
 
-/* ---- As a BEAM says it ---- */
+/* ---- Messages from a BEAM ---- */
 
-/* A message of the node b, which has no scope of ours. The first ~p is the pid of its scope, the others a process. */
+/* Delivers a message from node b, which runs no scope here. The first ~p is its scope's pid, the others a member's. */
 static void say(uint64_t scope, const char *pattern)
 {
     const mesh_pid pid = service_pid(&nodes[1].service, scope), one = service_pid(&nodes[1].service, 1);
@@ -236,7 +236,7 @@ static void say(uint64_t scope, const char *pattern)
     mesh_buf_fini(&message);
 }
 
-/* Small integers in a list come as a string. */
+/* A list of small integers arrives encoded as a string. */
 static void group_names_ignore_their_encoding(void **state)
 {
     static const uint8_t one_two[] = {107, 0, 2, 1, 2};
@@ -245,7 +245,7 @@ static void group_names_ignore_their_encoding(void **state)
     mesh_buf message;
     (void)state;
     start(&nodes[0]);
-    say(5, "{:discover, ~p, 1}"); /* with a version, as OTP 29 */
+    say(5, "{:discover, ~p, 1}"); /* with a version, as in OTP 29 */
     say(5, "{:\"$gen_cast\", {:sync, ~p, [{%{b: 1, a: 2}, [~p]}, {1, [~p]}]}}");
     mesh_buf_init(&message);
     assert_int_equal(mesh_build(&message, "{:join, ~p, ~t, [~p]}", &scope, string, &one), MESH_OK);
@@ -268,13 +268,13 @@ static void a_restarted_scope_is_empty(void **state)
     say(5, "{:join, ~p, :h, ~p}");
     assert_string_equal(members(&nodes[0], ":g"), "b 1");
     assert_string_equal(members(&nodes[0], ":h"), "b 1");
-    settle(); /* the monitor finds nothing: it has ended */
+    settle(); /* the monitor reports that the scope has exited */
     assert_string_equal(members(&nodes[0], ":g"), "");
-    say(5, "{:join, ~p, :g, ~p}"); /* of one that is gone */
+    say(5, "{:join, ~p, :g, ~p}"); /* from the dead scope */
     assert_string_equal(members(&nodes[0], ":g"), "");
     say(6, "{:\"$gen_cast\", {:sync, ~p, [{:g, [~p]}]}}");
     assert_string_equal(members(&nodes[0], ":g"), "b 1");
-    say(7, "{:discover, ~p}"); /* and a third one, before anybody has heard of the end */
+    say(7, "{:discover, ~p}"); /* a third scope, before the DOWN of the second */
     assert_string_equal(members(&nodes[0], ":g"), "");
 }
 
@@ -324,14 +324,14 @@ static void invalid_messages_are_dropped(void **state)
     start(&nodes[0]);
     settle();
     const size_t sent = last;
-    say(5, "{:join, ~p, :g, ~p}");    /* nobody knows it */
+    say(5, "{:join, ~p, :g, ~p}");    /* an unknown scope */
     say(5, "{:leave, ~p, [~p], :g}"); /* likewise */
     say(5, "{:what, ~p}");
     mesh_pid c = service_pid(&nodes[2].service, 5);
     mesh_buf message;
     mesh_buf_init(&message);
     assert_int_equal(mesh_build(&message, "{:discover, ~p}", &c), MESH_OK);
-    pg_message(nodes[0].pg, mesh_str("b@test"), mesh_buf_term(&message)); /* in the name of another */
+    pg_message(nodes[0].pg, mesh_str("b@test"), mesh_buf_term(&message)); /* the pid is not on the sending node */
     mesh_buf_fini(&message);
     assert_int_equal(last, sent);
     assert_int_equal(pg_count_remote_members(nodes[0].pg), 0);

@@ -99,12 +99,12 @@ static void test_errors_come_back(void **state)
     mesh_result_release(&result);
     r = (mesh_request){.module = "Agent", .id = mesh_str("x"), .capability = "nowhere", .timeout_ms = PATIENCE_MS};
     assert_int_equal(mesh_call(b, &r, &result), MESH_ENOCAPABILITY);
-    int rc = mesh_cast(b, &r); /* it is told if it is known at once */
+    int rc = mesh_cast(b, &r); /* fails only if the error is known at once */
     assert_true(rc == MESH_ENOCAPABILITY || rc == MESH_OK);
 
-    /* The caller's own time, and the process that still has the call. */
+    /* The caller times out while the process still holds the call. */
     act_abandon(b, "x", &parked);
-    (void)mesh_from_drop(parked.from[0]); /* it may be over there, too */
+    (void)mesh_from_drop(parked.from[0]); /* it may have expired there too */
     assert_int_equal(add(b, "x"), 1);
     stop(b);
     stop(a);
@@ -141,7 +141,7 @@ static int cast_add(mesh_node *node, const char *id)
     return rc;
 }
 
-/* Whether requests have to wait for the runner, as while the cluster changes. */
+/* Holds or releases the runner. While it is held, requests are queued, as during a cluster change. */
 static void hold_runner(mesh_node *node, bool held)
 {
     struct membership *m = node->membership;
@@ -156,7 +156,7 @@ static void hold_runner(mesh_node *node, bool held)
     pthread_mutex_unlock(&m->lock);
 }
 
-/* A cast for which there is no room is refused when it is made, and never after MESH_OK. */
+/* A cast that exceeds a limit is refused at once, and never dropped after MESH_OK. */
 static void test_accepted_casts_are_sent(void **state)
 {
     (void)state;
@@ -178,7 +178,7 @@ static void test_accepted_casts_are_sent(void **state)
     assert_int_equal(times_reached(b, "waiting_requests"), 1);
     b->membership->max_requests = usual;
     hold_runner(b, false);
-    hold_runner(b, true); /* it has sent them */
+    hold_runner(b, true); /* the runner has sent them */
     hold_runner(b, false);
     memnet_limit(net, SIZE_MAX);
     assert_int_equal(add(b, "x"), 5);
@@ -189,7 +189,7 @@ static void test_accepted_casts_are_sent(void **state)
     memnet_destroy(net);
 }
 
-/* Adds to the bytes that the events of a node's links take, and returns the sum. */
+/* Adds to the event bytes of each of the node's links, and returns their sum. */
 static uint64_t add_event_bytes(mesh_node *node, int64_t more)
 {
     struct membership *m = node->membership;
@@ -237,7 +237,7 @@ static void test_queued_events_are_limited(void **state)
     memnet_destroy(net);
 }
 
-/* A link that breaks ends the calls that wait for it. */
+/* Makes a call whose reply is deferred, and returns its error. */
 static void *call_parked(void *arg)
 {
     mesh_result result;
@@ -286,7 +286,7 @@ static bool has_no_requests(const struct membership_stats *stats, uint64_t n)
     return stats->requests == 0;
 }
 
-/* What nobody waits for any more is forgotten, whether or not it is answered. */
+/* A call that has timed out is removed, whether or not it is answered. */
 static void test_expired_calls_are_removed(void **state)
 {
     (void)state;
@@ -340,7 +340,7 @@ static void test_link_loss_fails_calls(void **state)
     memnet_destroy(net);
 }
 
-/* ---- Two that have it ---- */
+/* ---- Two nodes with the capability ---- */
 
 static void name_id(char id[16], int i)
 {
@@ -352,7 +352,7 @@ static void two(struct memnet *net, mesh_node *nodes[2])
     nodes[0] = memnet_node(net, 0, "test", SHARDS);
     nodes[1] = memnet_node(net, 1, NULL, 0);
     memnet_link(net, nodes[0], nodes[1]);
-    memnet_await_linked(nodes[1], 1); /* else it would take all shards, since nobody has them */
+    memnet_await_linked(nodes[1], 1); /* otherwise it would claim all shards */
     memnet_register(nodes[1], "test", SHARDS);
 }
 
@@ -362,7 +362,7 @@ static bool splits(const struct membership_stats *s, uint64_t n)
            s->cluster.held < SHARDS && s->cluster.handoffs_queued == 0;
 }
 
-/* Both know of each other, and hold what the ring says. */
+/* Waits until both nodes know each other and hold their shares of the ring. */
 static void await_split(mesh_node *nodes[2])
 {
     memnet_await(nodes[0], splits, 1);
@@ -407,7 +407,7 @@ static void test_ids_are_spread(void **state)
     memnet_destroy(net);
 }
 
-/* A large message to one process holds up what goes to that process, and no other: net/distribution/outbox.h. */
+/* A large message delays only later messages to the same process (net/distribution/outbox.h). */
 static void test_order_is_per_process(void **state)
 {
     (void)state;
@@ -427,7 +427,6 @@ static void test_order_is_per_process(void **state)
     memnet_destroy(net);
 }
 
-/* What a node has called elsewhere it can have itself later. */
 static void test_a_caller_becomes_a_holder(void **state)
 {
     (void)state;
@@ -458,8 +457,7 @@ static void test_a_caller_becomes_a_holder(void **state)
 
 /* ---- Moving ---- */
 
-/* Calls counters without end, from several threads; every id belongs to one of them, and its answers count up by one.
- */
+/* Threads that call counters until stopped. Each id belongs to one thread, so its replies increase by one. */
 struct load {
     mesh_node *node;
     int first, step;
@@ -587,7 +585,6 @@ static void test_a_drain_under_load(void **state)
     memnet_destroy(net);
 }
 
-/* What was passivated moves as well. */
 static void test_passivated_processes_move(void **state)
 {
     (void)state;
@@ -618,8 +615,8 @@ static void test_passivated_processes_move(void **state)
     memnet_destroy(net);
 }
 
-/* A process that is inside a handler stays where it is; what is sent to it meanwhile reaches it there, or where it goes
- * on, with its state. */
+/* Blocks inside its handler, then adds. The process stays on its node until then; messages sent in the meantime reach
+ * it there, or on the new node with its state. */
 static int add_after_parking(struct scene *s)
 {
     mesh_buf message;
@@ -713,7 +710,7 @@ static bool awaits(const struct membership_stats *s, uint64_t n)
     return s->cluster.awaited == n;
 }
 
-/* The new holder loses the node where they run, and hears of them again when the link is back. */
+/* The new holder loses its link to their node, and learns of them again when it reconnects. */
 static void test_busy_processes_outlive_a_link(void **state)
 {
     (void)state;
@@ -734,7 +731,7 @@ static void test_busy_processes_outlive_a_link(void **state)
         start_call(nodes[0], ids[i], add_after_parking, parked, &first[i]);
     }
     gate_await(&parked->gate, BUSY);
-    for (int i = 0; i < 3; i++) /* the third remembers who holds what */
+    for (int i = 0; i < 3; i++) /* the third node remembers the holders */
         memnet_link(net, nodes[i], nodes[(i + 1) % 3]);
     memnet_await_linked(nodes[1], 2);
     memnet_register(nodes[1], "test", SHARDS);
@@ -746,7 +743,7 @@ static void test_busy_processes_outlive_a_link(void **state)
     memnet_await(nodes[1], awaits, 0);
     memnet_link(net, nodes[0], nodes[1]);
     memnet_await(nodes[1], awaits, awaited);
-    assert_int_equal(membership_await(nodes[1]->membership, 2, PATIENCE_MS), MESH_OK); /* it has seen to them */
+    assert_int_equal(membership_await(nodes[1]->membership, 2, PATIENCE_MS), MESH_OK); /* they are processed */
     for (int i = 0; i < BUSY; i++)
         start_call(nodes[1], ids[i], act_add, NULL, &second[i]);
     for (int i = 0; i < BUSY; i++)
@@ -763,7 +760,7 @@ static void test_busy_processes_outlive_a_link(void **state)
     free(parked);
 }
 
-/* A process that owes an answer goes when it has given it: a move fails no call. */
+/* A process with a deferred reply moves only after replying, so a move fails no call. */
 static void test_deferred_reply_delays_move(void **state)
 {
     (void)state;
@@ -791,7 +788,7 @@ static void test_deferred_reply_delays_move(void **state)
     for (int i = 0; i < DEBTORS; i++) {
         char id[16];
         name_id(id, i);
-        assert_int_equal(add(nodes[1], id), 2); /* still there */
+        assert_int_equal(add(nodes[1], id), 2); /* not moved yet */
     }
     for (int i = 0; i < DEBTORS; i++)
         assert_int_equal(reply_number(parked->from[i], 0), MESH_OK);
@@ -821,7 +818,7 @@ static bool has_all(const struct membership_stats *s, uint64_t held)
     return s->cluster.held == held && s->cluster.awaited == 0 && s->cluster.claiming == 0;
 }
 
-/* A caller at another node that has given up is owed nothing, and holds no move up. */
+/* A deferred reply does not delay a move once its remote caller has timed out. */
 static void test_expired_deferred_reply_allows_move(void **state)
 {
     (void)state;
@@ -836,7 +833,7 @@ static void test_expired_deferred_reply_allows_move(void **state)
     memnet_register(nodes[1], "test", SHARDS);
     const char *name = "test";
     assert_int_equal(mesh_unregister_capabilities(nodes[0], &name, 1), MESH_OK);
-    memnet_await(nodes[1], has_all, SHARDS); /* x, too */
+    memnet_await(nodes[1], has_all, SHARDS); /* including that of x */
     assert_int_equal(add(nodes[0], "x"), 2);
     assert_int_equal(reply_number(parked.from[0], 0), MESH_EREPLIED);
     stop(nodes[1]);
@@ -866,7 +863,7 @@ static void test_unregister_moves_all(void **state)
         assert_int_equal(add(nodes[0], id), 2);
     }
     assert_int_equal(mesh_unregister_capabilities(nodes[1], &name, 1), MESH_OK);
-    memnet_await_snapshots(nodes[1], IDS); /* for the next that has it */
+    memnet_await_snapshots(nodes[1], IDS); /* kept for the next holder */
     mesh_stats stats = {.size = sizeof stats};
     assert_int_equal(mesh_stats_read(nodes[1], NULL, NULL, &stats), MESH_OK);
     assert_int_equal(stats.processes, 0);
@@ -888,14 +885,14 @@ static void test_partition_heals(void **state)
     two(net, nodes);
     await_split(nodes);
     memnet_cut(net, nodes[0], nodes[1]);
-    memnet_await_held(nodes[0], SHARDS); /* each goes on alone */
+    memnet_await_held(nodes[0], SHARDS); /* each side takes all shards */
     memnet_await_held(nodes[1], SHARDS);
     assert_int_equal(add(nodes[0], "x"), 1);
     assert_int_equal(add(nodes[1], "y"), 1);
     memnet_link(net, nodes[0], nodes[1]);
     await_split(nodes);
     const char *ids[] = {"x", "y"};
-    for (int i = 0; i < 2; i++) { /* whoever keeps its shard */
+    for (int i = 0; i < 2; i++) { /* on whichever node keeps the shard */
         assert_int_equal(add(nodes[0], ids[i]), 2);
         assert_int_equal(add(nodes[1], ids[i]), 3);
     }
@@ -904,7 +901,7 @@ static void test_partition_heals(void **state)
     memnet_destroy(net);
 }
 
-/* Both sides of a cut have counted; where the module wants to know, nothing of that is lost. */
+/* Both sides of a partition increment the counter. A module that merges states loses no increment. */
 static void test_partitioned_state_is_merged(void **state)
 {
     (void)state;
@@ -925,7 +922,7 @@ static void test_partitioned_state_is_merged(void **state)
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
     int64_t n = 0;
     static int none = 0;
-    while (n != 6 && now_ms() < until_ms) /* nobody is told when it has come */
+    while (n != 6 && now_ms() < until_ms) /* no event signals the merge */
         n = act_number(nodes[0], "x", act_add, &none);
     assert_int_equal(n, 6);
     assert_int_equal(add(nodes[0], "x"), 7);
@@ -943,8 +940,8 @@ static int64_t add_to(mesh_node *node, int i)
     return add(node, id);
 }
 
-/* Two nodes were never linked, and both have processes of some ids. Those of the one that was there first stay, whether
- * they live or sleep, though the others were changed last. */
+/* Two nodes that were never linked have processes with the same ids. The older node's states win, whether active or
+ * passivated, although the others were changed last. */
 static void test_new_node_replaces_no_state(void **state)
 {
     (void)state;
@@ -953,7 +950,7 @@ static void test_new_node_replaces_no_state(void **state)
     const uint64_t later_ms = now_ms() + UINT64_C(3) * MEMNET_QUIET_MS;
     for (int i = 0; i < IDS; i++)
         assert_int_equal(add_to(nodes[0], i) + add_to(nodes[0], i), 3);
-    while (now_ms() < later_ms) /* else they began together */
+    while (now_ms() < later_ms) /* otherwise the nodes count as equally old */
         (void)add(nodes[0], "other");
     nodes[1] = memnet_node(net, 1, "test", SHARDS);
     for (int i = 0; i < IDS; i++)
@@ -973,11 +970,11 @@ static void test_new_node_replaces_no_state(void **state)
 /* ---- Chains and order ---- */
 
 struct chain {
-    const char *capability[3]; /* who is called next */
+    const char *capability[3]; /* the capability of each process */
     int error;
 };
 
-/* Calls on, round in a circle. */
+/* Calls the next process of a cycle of three. */
 static int act_around(struct scene *s)
 {
     struct chain *chain = s->arg;
@@ -1079,13 +1076,13 @@ static void test_stop_with_calls_in_flight(void **state)
     start_call(b, "x", act_park, &parked, &outcome[0]);
     start_call(b, "y", act_park, &parked, &outcome[1]);
     gate_await(&parked.gate, 2);
-    stop(b); /* the caller goes */
+    stop(b); /* the caller's node */
     gate_await(&outcome[0].gate, 1);
     gate_await(&outcome[1].gate, 1);
     assert_int_equal(outcome[0].error, MESH_ESTOPPING);
     assert_int_equal(outcome[1].error, MESH_ESTOPPING);
     for (int i = 0; i < 2; i++)
-        assert_int_equal(reply_number(parked.from[i], 0), MESH_OK); /* to nobody */
+        assert_int_equal(reply_number(parked.from[i], 0), MESH_OK); /* the reply is dropped */
     stop(a);
     memnet_destroy(net);
 }
@@ -1094,7 +1091,7 @@ static void test_stop_of_the_server(void **state)
 {
     (void)state;
     struct memnet *net = memnet_create();
-    memnet_drain_ms = 100; /* nobody pays the debt */
+    memnet_drain_ms = 100; /* the deferred reply is never sent */
     mesh_node *a = memnet_node(net, 0, "test", SHARDS), *b = memnet_node(net, 1, NULL, 0);
     memnet_drain_ms = PATIENCE_MS;
     static struct parked parked = PARKED_INIT;
@@ -1111,7 +1108,7 @@ static void test_stop_of_the_server(void **state)
     memnet_destroy(net);
 }
 
-/* Something that a node has to wait for. */
+/* A task that delays the node's stop. */
 struct chore {
     struct gate begun, over;
 };
@@ -1146,7 +1143,7 @@ static struct pending_calls *pending_to(struct membership *m, const char *peer)
 
 static struct pending_calls *old_calls;
 
-/* In place of request_route_message: a thread that has found the route long ago, and goes on only now. */
+/* Replaces request_route_message, to act as a thread that resumes with an outdated route. */
 static int take_late(void *context, struct worker *w, const struct route *r)
 {
     struct membership *m = context;
@@ -1169,7 +1166,7 @@ static void test_call_after_drain_is_rerouted(void **state)
     memnet_await_linked(client, 2);
     old_calls = pending_to(client->membership, "n1@test");
     assert_non_null(old_calls);
-    assert_int_equal(mesh_spawn(nodes[1], run_work, &chore, NULL), MESH_OK); /* its links stay as long */
+    assert_int_equal(mesh_spawn(nodes[1], run_work, &chore, NULL), MESH_OK); /* keeps its links open */
     gate_await(&chore.begun, 1);
     assert_int_equal(pthread_create(&stopper, NULL, run_stop, nodes[1]), 0);
     assert_int_equal(membership_await(nodes[1]->membership, MEMNET_NODES, PATIENCE_MS), MESH_ESTOPPING);
@@ -1187,7 +1184,7 @@ static void test_call_after_drain_is_rerouted(void **state)
     memnet_destroy(net);
 }
 
-/* ---- A peer that says nothing ---- */
+/* ---- A silent peer ---- */
 
 static int mute_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
 {
@@ -1210,10 +1207,10 @@ static uint64_t mute_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_
 
 static void quiet(void *context, const mesh_log_event *event)
 {
-    (void)context, (void)event; /* that there is nobody to hand over to */
+    (void)context, (void)event; /* hides the warning that no node can take over */
 }
 
-/* The program has seen the link: what it registers is asked of the peer, however little time has gone by. */
+/* Once the program has seen the link, a new capability's shards are claimed from the peer, however soon. */
 static void test_link_up_precedes_later_events(void **state)
 {
     (void)state;

@@ -13,7 +13,7 @@
 
 enum { IDS = 200 };
 
-/* Adds 1 to each agent through a node; gives how many were answered by that node itself. */
+/* Increments each agent through a node. Returns how many of them run on that node. */
 static int count_all(mesh_node *node, int64_t expected)
 {
     mesh_buf message;
@@ -69,11 +69,11 @@ static void two_nodes_share_shards(void **state)
     assert_true(stats.bytes_in > 0 && stats.bytes_out > 0);
     assert_int_equal(stats.certificate_expires_ms, 0);
     stats = (mesh_cluster_stats){.size = offsetof(mesh_cluster_stats, certificate_expires_ms), .ca_expires_ms = 7};
-    assert_int_equal(mesh_cluster_stats_read(nodes[0], &stats), MESH_OK); /* a released size */
+    assert_int_equal(mesh_cluster_stats_read(nodes[0], &stats), MESH_OK); /* the size in an older release */
     assert_int_equal(stats.nodes, 1);
     assert_int_equal(stats.ca_expires_ms, 7);
 
-    /* One goes: what its processes knew is at the other. */
+    /* When one node stops, the states of its processes move to the other. */
     agent_stop(nodes[1]);
     assert_int_equal(count_all(nodes[0], 3), IDS);
     agent_stop(nodes[0]);
@@ -134,7 +134,7 @@ static int act_answer_large(struct scene *s)
     return rc;
 }
 
-/* What is too large for one of two nodes is refused there, and told to whoever waits; the link stays. */
+/* A message over either node's limit is refused, its caller gets an error, and the link stays up. */
 static void an_oversized_message_fails_only_its_call(void **state)
 {
     enum { LARGE = 2 << 20 };
@@ -201,7 +201,7 @@ static void start_limited_pair(mesh_node **a, uint32_t limit_of_a, mesh_node **b
     nodes_connect(*a, *b);
 }
 
-/* Calls sys:get_state on b, which must fail for a size and leave the link up. */
+/* Calls sys:get_state on b, which must fail with :toobig and leave the link up. */
 static void expect_toobig(mesh_node *a, const mesh_buf *args)
 {
     mesh_buf value;
@@ -332,7 +332,7 @@ static void a_failed_join_leaves_the_node_unchanged(void **state)
     mesh_node *b = nodes_start(
         "b@127.0.0.1", &(mesh_cluster_options){.size = sizeof late, .discovery = &nonsense, .discovery_count = 1}, &rc);
     assert_int_equal(rc, MESH_EINVAL);
-    const mesh_gossip_options elsewhere = {.multicast_if = "192.0.2.1"}; /* no address of this machine */
+    const mesh_gossip_options elsewhere = {.multicast_if = "192.0.2.1"}; /* not a local address */
     const mesh_discovery gossip = {"gossip", &elsewhere};
     const mesh_cluster_options fails = {.size = sizeof fails,
                                         .cookie = COOKIE,
@@ -370,7 +370,7 @@ static bool answers_at(const char *address, uint16_t port)
     return open;
 }
 
-/* A name with a loopback address can be dialled on this machine alone: nothing listens for others. */
+/* A name with a loopback address can be dialled only locally, so by default the node listens only there. */
 static void a_node_on_loopback_listens_there(void **state)
 {
     static const char *const listen[] = {NULL, "0.0.0.0"};
@@ -388,7 +388,7 @@ static void a_node_on_loopback_listens_there(void **state)
     }
 }
 
-/* The one too many is refused where it is registered, with all that come with it, and nothing else happens. */
+/* A registration that exceeds the limit is refused as a whole, and changes nothing. */
 static void capabilities_per_node_are_bounded(void **state)
 {
     enum { MOST = MESH_CLUSTER_CAPABILITIES_MAX };
@@ -411,7 +411,7 @@ static void capabilities_per_node_are_bounded(void **state)
         assert_int_equal(mesh_register_capability(a, names[i], &small), MESH_OK);
     assert_int_equal(mesh_register_capability(a, names[MOST], &small), MESH_ELIMIT);
     assert_int_equal(times_reached(a, "capabilities"), 2);
-    assert_int_equal(mesh_register_capability(a, names[0], &small), MESH_OK); /* it has that */
+    assert_int_equal(mesh_register_capability(a, names[0], &small), MESH_OK); /* already registered */
     assert_int_equal(mesh_unregister_capabilities(a, names, 1), MESH_OK);
     assert_int_equal(mesh_register_capability(a, names[MOST], &small), MESH_OK);
     record_recovery("capabilities");
@@ -433,7 +433,7 @@ static int twice(void *context, mesh_node *node, mesh_from from, mesh_term args)
     return rc;
 }
 
-/* A node has what others can call of it: functions of its program, its own ones, and no other. */
+/* A node can call the same functions on itself as its peers can: exported and built-in ones. */
 static void a_node_calls_itself(void **state)
 {
     static const char self[] = "a@127.0.0.1";
@@ -460,7 +460,7 @@ static void a_node_calls_itself(void **state)
     agent_stop(a);
 }
 
-/* An exported function that answers nobody. */
+/* An exported function that never replies. */
 static int keep_silent(void *context, mesh_node *node, mesh_from from, mesh_term args)
 {
     (void)node;
@@ -482,7 +482,7 @@ static int ask_in_vain(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* A stop does not wait for answers of other nodes, and tells who does. */
+/* A stop does not wait for other nodes' replies: their callers get MESH_ESTOPPING. */
 static void stopping_fails_pending_rpcs(void **state)
 {
     struct gate asked = GATE_INIT;
@@ -497,7 +497,7 @@ static void stopping_fails_pending_rpcs(void **state)
     assert_int_equal(rc, MESH_ESTOPPING);
     uint64_t lost = 1;
     assert_int_equal(mesh_node_finish_stop(b, &lost), MESH_OK);
-    assert_int_equal(lost, 0); /* the caller of its open call has gone */
+    assert_int_equal(lost, 0); /* the pending call's caller has disconnected */
     script_reset();
 }
 
