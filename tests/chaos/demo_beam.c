@@ -30,17 +30,17 @@
 #include "support/net/join.h"
 
 enum {
-    CALLERS = 8, /* threads, and as many processes of each Elixir node */
+    CALLERS = 8, /* threads here, and processes on each Elixir node */
     IDS = 500,
     PAUSE_NS = 10000000,
     READY_MS = 100000,
     LINE_SIZE = 512,
     PATH_SIZE = 512,
     TURNS_MAX = 10,
-    ANSWERS_LEAST = 50, /* in a turn and a direction */
+    ANSWERS_LEAST = 50, /* per turn and direction */
 };
 
-/* ---- what is counted --------------------------------------------------------------------------------------------- */
+/* ---- counters ---------------------------------------------------------------------------------------------------- */
 
 enum { ELIXIR_1, ELIXIR_2, C_1, C_2, SERVERS };
 static const char *const servers[SERVERS] = {"elixir_1", "elixir_2", "c_1", "c_2"};
@@ -54,7 +54,7 @@ struct tally {
     uint64_t failed;
 };
 
-/* By who asks and who is asked. */
+/* Indexed by the caller's kind, then the callee's. */
 struct tallies {
     struct tally of[KINDS][KINDS];
 };
@@ -67,7 +67,7 @@ static int find(const char *const *names, int count, const char *name, size_t le
     return i;
 }
 
-/* Those of this program's threads. */
+/* This program's calling threads and their counters. */
 struct callers {
     mesh_node *node;
     pthread_t threads[CALLERS];
@@ -83,7 +83,7 @@ struct beam {
     int in, out; /* its standard input and output */
     char line[LINE_SIZE];
     size_t len;
-    struct tally tallies[KINDS]; /* what it has said last */
+    struct tally tallies[KINDS]; /* from its latest report */
 };
 
 struct demo {
@@ -157,7 +157,7 @@ static void beam_kill(struct beam *b)
     close(b->out);
 }
 
-/* "CAPABILITY NODE CALLS": of a node, or "-". Other lines are none of ours. */
+/* Parses "CAPABILITY NODE CALLS", where NODE is "-" for failed calls. Ignores other lines. */
 static void take_line(struct beam *b)
 {
     char kind[16], node[FLEET_NAME_SIZE];
@@ -171,7 +171,7 @@ static void take_line(struct beam *b)
         b->tallies[k].failed = calls;
 }
 
-/* Reads what it has said, for timeout_ms at most, or until it says the word, which is true. */
+/* Reads the node's output for at most timeout_ms. Returns true as soon as it prints the word. */
 static bool beam_read_result(struct beam *b, const char *word, int timeout_ms)
 {
     const uint64_t until_ns = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
@@ -235,7 +235,7 @@ static void ignore_log(void *context, const mesh_log_event *event)
     (void)event;
 }
 
-/* The node of this program, which is also where all others find an epmd. */
+/* Starts this program's node, which also serves epmd for the others. */
 static bool join(struct demo *d)
 {
     const mesh_node_options node = {
@@ -269,7 +269,7 @@ static void callers_end(struct callers *c)
     c->count = 0;
 }
 
-/* ---- playing ----------------------------------------------------------------------------------------------------- */
+/* ---- phases ------------------------------------------------------------------------------------------------------ */
 
 enum { TOGETHER, ELIXIR_KILLED, C_KILLED, PHASES };
 static const char *const titles[PHASES] = {"two nodes of each kind", "elixir_2 is killed (-9)", "c_2 is killed (-9)"},
@@ -280,7 +280,7 @@ struct phase {
     struct tallies from, middle, until;
 };
 
-/* Waits until both have said the word. */
+/* Waits until both Elixir nodes have printed the word. */
 static bool beams_hear(struct demo *d, const char *word)
 {
     for (size_t i = 0; i < 2; i++) {
@@ -363,7 +363,7 @@ static void show(struct demo *d, int phase)
                   shorts[phase], calls, failed);
 }
 
-/* Whether there have been answers in all directions since then. */
+/* Whether each direction has had ANSWERS_LEAST replies since `then`. */
 static bool all_are_answered(const struct tallies *then, const struct tallies *now)
 {
     bool all = true;
@@ -373,7 +373,7 @@ static bool all_are_answered(const struct tallies *then, const struct tallies *n
     return all;
 }
 
-/* Goes on for so long, and on a machine that is busy for longer; then reads the counts. */
+/* Runs for ms, or longer on a busy machine, then reads the counters. */
 static void pass(struct demo *d, int phase, uint32_t ms, struct tallies *out)
 {
     const uint64_t until_ns = clock_now_ns() + (uint64_t)ms * 1000000,
@@ -395,7 +395,7 @@ static uint64_t failures(const struct tallies *t)
            t->of[NATIVE][NATIVE].failed;
 }
 
-/* The middle of a phase is when nothing has failed for a while: the others have noticed. */
+/* A phase reaches its middle when no call has failed for a while, which shows that the kill has been detected. */
 static void play(struct demo *d, struct phase phases[PHASES])
 {
     const uint32_t turn_ms = d->brief ? 800 : 2000;
@@ -419,7 +419,7 @@ static void play(struct demo *d, struct phase phases[PHASES])
     callers_end(&d->callers);
 }
 
-/* ---- telling ----------------------------------------------------------------------------------------------------- */
+/* ---- the report -------------------------------------------------------------------------------------------------- */
 
 static struct tally since(const struct tally *from, const struct tally *until)
 {
@@ -481,7 +481,7 @@ static bool expect(bool good, const char *phase, int from, int to, const char *w
     return good;
 }
 
-/* After the middle of each phase everything is as if nothing had happened. */
+/* After the middle of each phase, calls must succeed in all directions, and only on running nodes. */
 static bool judge(const struct phase phases[PHASES])
 {
     bool good = true;

@@ -11,20 +11,20 @@ enum { ACTORS = 24, THREADS = 3, TASKS = 4, SENDERS = THREADS + TASKS, ANSWERERS
 
 enum job_kind { ADD, NEST, ASK, DROP, LATE, BLOCK, SPIN, CRASH, STOP, TIMER };
 
-/* What a message says, besides the act. It lives in an array of its sender's, which outlives the node's messages. */
+/* The argument of a message's act. It is stored in the sender's array, which outlives the node's messages. */
 struct job {
     struct world *world;
     int sender, actor;
-    uint32_t number; /* counted from 1 for each sender and actor; 0: of no sender's order */
+    uint32_t number; /* counts from 1 for each sender and actor; 0: unordered */
     enum job_kind what;
-    int other;           /* whom NEST and ASK call */
-    bool awaits;         /* an outcome is to come: by a completion */
-    atomic_int outcomes; /* … that came */
+    int other;           /* the actor that NEST and ASK call */
+    bool awaits;         /* a completion is expected */
+    atomic_int outcomes; /* completions received */
 };
 
-/* Answers that agents leave to other threads. */
+/* Replies that agents defer to other threads. */
 struct deferred_replies {
-    pthread_mutex_t lock; /* everything below */
+    pthread_mutex_t lock; /* guards the fields below */
     pthread_cond_t changed;
     mesh_from from[DEFERRED_REPLIES_MAX];
     int count;
@@ -37,9 +37,9 @@ struct sender {
     uint64_t seed;
     pthread_t thread;
     mesh_task *task;
-    mesh_queue *queue;      /* of a thread */
-    uint32_t next[ACTORS];  /* the number of the next message to each */
-    mesh_pid known[ACTORS]; /* who answered last */
+    mesh_queue *queue;      /* only if the sender is a thread */
+    uint32_t next[ACTORS];  /* the next message number for each actor */
+    mesh_pid known[ACTORS]; /* the pid in each actor's last reply */
     long sent, acknowledged, calls, outcomes, queued, taken;
 };
 
@@ -54,8 +54,8 @@ struct world {
     _Atomic uint32_t seen[SENDERS][ACTORS]; /* the highest number that arrived */
     atomic_long handled, disorder, unexpected;
     atomic_long asked, told;            /* asynchronous calls that handlers made, and their outcomes */
-    atomic_long late, blocked, spun;    /* so that each is known to have happened */
-    atomic_long watches, watched, gone; /* monitors and links made, and the ends that they told; at most one each */
+    atomic_long late, blocked, spun;    /* prove that each case has occurred */
+    atomic_long watches, watched, gone; /* monitors and links created, and their signals: at most one each */
     atomic_long exits;
     atomic_bool flipping;
 };
@@ -63,22 +63,21 @@ struct world {
 extern const uint8_t mix_boom[6]; /* the atom :boom */
 
 void mix_name(int actor, char id[16]);
-/* Whether a call may end so; else it is counted as unexpected. */
+/* Counts a call's result as unexpected unless it is an allowed one. */
 void mix_expect(struct world *w, int rc);
-/* The act of every errand. */
+/* The act that performs every job. */
 int mix_perform(struct scene *s);
 
 void mix_start_answerers(struct world *w);
-/* Answers what is left. */
+/* Sends the remaining replies first. */
 void mix_stop_answerers(struct world *w);
-/* After the node has stopped: until then its processes may look for somebody to answer. */
+/* Call after the node has stopped, since its processes may defer replies until then. */
 void mix_free_answerers(struct world *w);
 
-/* Starts the watcher of a world. */
 void mix_start_watcher(struct world *w);
-/* Has it watch a process, by a monitor or a link. Any thread or task. */
+/* Makes the watcher monitor or link to a process. Any thread or task may call it. */
 void mix_watch(struct world *w, const mesh_pid *pid, bool link);
-/* Nobody lives any more whom it watches: waits until it was told of each. */
+/* Call once all watched processes have exited. Waits until the watcher has received every signal. */
 void mix_await_exits(struct world *w);
 void mix_free_watcher(struct world *w);
 

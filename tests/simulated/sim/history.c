@@ -13,9 +13,9 @@
 #include "simulated/sim/sim.h"
 
 enum {
-    SORTED_MS = 10,    /* two that have met have told each other by then what they hold */
-    WAY_MS = 30,       /* a message, with those that it waits for */
-    TOGETHER_MS = 220, /* clusters that were founded so close to each other have no older one */
+    SORTED_MS = 10,    /* time for two newly linked nodes to exchange their holds */
+    WAY_MS = 30,       /* a message's latency, including those that it waits for */
+    TOGETHER_MS = 220, /* clusters founded within this time count as equally old */
 };
 
 bool history_is_apart(struct sim *sim, const struct node *n)
@@ -32,8 +32,8 @@ bool history_is_apart(struct sim *sim, const struct node *n)
     return sim->now_ms <= n->told_ms;
 }
 
-/* What is left of processes is on its way to a node that does not answer. Others cannot know of it before its link is
- * down, and may begin anew. */
+/* Whether snapshots are queued for a node that does not answer. Other nodes cannot know of them before its link is
+ * down, and may restart those processes without state. */
 static bool history_is_under_way(const struct sim *sim)
 {
     for (uint16_t i = 0; i < sim->node_count; i++) {
@@ -46,7 +46,7 @@ static bool history_is_under_way(const struct sim *sim)
     return false;
 }
 
-/* Whether the second version came of the first. */
+/* Whether the second version is the first, or descends from it. */
 static bool history_is_before(const struct sim *sim, uint32_t first, uint32_t second)
 {
     while (sim->versions[second].updates > sim->versions[first].updates)
@@ -88,13 +88,13 @@ static bool history_any_joins(const struct sim *sim)
     return any;
 }
 
-/* Others hear of what cluster a node is when it is of it, and not while it is coming into an older one. */
+/* Whether peers can know the age of a node's cluster. They cannot while it is joining an older one. */
 static bool history_has_told(const struct sim *sim, const struct node *n)
 {
     return !history_joins(n) && sim->now_ms >= n->joined_ms + WAY_MS;
 }
 
-/* The cluster of a node is as old as the oldest that it is linked to. */
+/* The earliest founding time among the clusters of a node and its peers. */
 static uint64_t history_founded_ms(struct sim *sim, const struct node *n)
 {
     uint64_t ms = n->founded_ms;
@@ -144,13 +144,13 @@ void history_forgive_all(struct sim *sim, const struct node *n)
 {
     for (uint32_t i = 0; i < SIM_CAPS_MAX * SIM_IDS_MAX; i++) {
         history_forgive(sim, n->known[i]);
-        history_forgive(sim, n->store[i].version); /* it may have come while the process was alive */
+        history_forgive(sim, n->store[i].version); /* it may have arrived while the process was running */
     }
     for (uint32_t i = 0; i < n->given_count; i++)
         history_forgive(sim, n->given[i]);
 }
 
-/* The last version that both have in common; in *first_a and *first_b what came next on each side, or 0. */
+/* Returns the latest common ancestor. *first_a and *first_b get its successor on each side, or 0. */
 static uint32_t history_common(const struct sim *sim, uint32_t a, uint32_t b, uint32_t *first_a, uint32_t *first_b)
 {
     *first_a = *first_b = 0;
@@ -162,8 +162,8 @@ static uint32_t history_common(const struct sim *sim, uint32_t a, uint32_t b, ui
     return a;
 }
 
-/* The first change on the way to a state that nobody had to take for lost: what is before it was in the memory of a
- * node that died, and another may have begun anew since, though a copy was left somewhere. */
+/* The earliest change towards `state` that is not allowed to be lost. Its ancestors were in the memory of a crashed
+ * node, so the process may have restarted without state since, although a copy survived somewhere. */
 static uint32_t history_first_known(const struct sim *sim, uint32_t state, uint32_t common, uint32_t first)
 {
     if (sim->versions[state].forgiven)
@@ -173,7 +173,7 @@ static uint32_t history_first_known(const struct sim *sim, uint32_t state, uint3
     return state;
 }
 
-/* The process began anew at a node that had heard of nobody, and has just met the cluster that had it before. */
+/* Whether the process started without state on an isolated node that has just joined the older version's cluster. */
 static bool history_is_newcomer(const struct sim *sim, const struct version *v, const struct version *older)
 {
     return v->founded_ms > older->began_ms && v->founded_ms > older->founded_ms + TOGETHER_MS &&
@@ -191,9 +191,9 @@ static bool history_met_since(struct sim *sim, const struct node *n, uint64_t ms
     return false;
 }
 
-/* How much older a state may be than a node can know. That is the way of the quickest message of a link, which on a new
- * one may be a slow one. And it is the time that messages have lain at a node that stood still: so shortly, or when
- * they are the first of a link. Then only the clocks of both nodes tell, which differ. */
+/* The largest error in a node's estimate of a state's age. It includes the latency of the link's fastest message, which
+ * may be high on a new link. It also includes a pause of the node, if that was short or the messages were the first of
+ * their link: then only the two nodes' clocks, which differ, show the delay. */
 static uint64_t history_unknown_ms(struct sim *sim, const struct node *n)
 {
     const uint64_t way_ms = sim->options.faults & SIM_RUSH ? WAY_MS + SIM_SLOW_MS : WAY_MS;
@@ -201,29 +201,29 @@ static uint64_t history_unknown_ms(struct sim *sim, const struct node *n)
     return way_ms + (sim->now_ms < n->resumed_ms + WAY_MS && unknown ? n->stood_ms : 0);
 }
 
-/* Both versions began from nothing. The runtime tells a read from a change only during a partition, so a node that
- * takes a shard without its states must know of one. The former holder cannot know before its link ends. */
+/* Both versions started without state. The runtime separates reads from changes only during a partition, so a node
+ * that takes a shard without its states must know of one. The old holder cannot know before its link is down. */
 static void history_check_restart(struct sim *sim, const struct version *a, const struct version *b)
 {
     const struct version *first = a->ms < b->ms ? a : b, *second = first == a ? b : a;
     if (second->before != 0 || first->before != 0 || !second->blind || second->epoch <= first->epoch)
         return;
     if (sim->options.faults & SIM_DRAIN || (sim->options.faults & SIM_CRASH && !(sim->options.faults & SIM_RENAME)))
-        sim->result.blind++; /* its only peer may have left before it had told of the others */
+        sim->result.blind++; /* its only peer may have left before announcing the others */
     else
         check_broken(sim, &sim->result.blind, "a read of %u/%u at %s would have erased its state", a->cap, a->id,
                      sim->nodes[second->began_at].name);
 }
 
-/* Two states of a process have met at a node, and one of them is given up. outdated: by rule 10, which also holds for
- * a node that met the older cluster before, and lost it again before it had come into it. */
+/* Checks a conflict in which a node discards one of two states. outdated: it lost by rule 10, which also applies to a
+ * node that reached the older cluster before, but was cut off again before it had joined. */
 void history_meet(struct sim *sim, const struct node *at, uint32_t stays, uint32_t lost, bool outdated)
 {
     uint32_t first_stays, first_lost, common = history_common(sim, stays, lost, &first_stays, &first_lost);
     const struct version *v = sim->versions, *gone = &v[lost];
     if (sim->options.elixir)
-        return; /* what has run in Elixir meanwhile has left nothing */
-    /* A copy of a busy process's state that a drained node declines may come after the process has gone on. */
+        return; /* processes that ran in Elixir leave no state */
+    /* If a drained node declines a copy of a busy process's state, it may arrive after the process has resumed. */
     const bool copies = sim->options.faults & SIM_RUSH && sim->options.faults & SIM_DRAIN;
     if (common == lost && stays != lost && !sim->forgetful && !copies)
         check_broken(sim, &sim->result.echoes, "%s treats an ancestor of %u/%u as a conflict", at->name, gone->cap,
@@ -252,7 +252,7 @@ void history_meet(struct sim *sim, const struct node *at, uint32_t stays, uint32
         sim->versions[lost].forgiven = true;
 }
 
-/* The state with which a process would answer, or does. */
+/* The current version of a process, whether it is running or stored. */
 static uint32_t history_now(struct sim *sim, uint32_t cap, uint32_t id)
 {
     uint32_t version = 0;
@@ -278,7 +278,7 @@ static bool history_is_held(const struct sim *sim, uint32_t cap, uint32_t id)
     return false;
 }
 
-/* All is settled: looks for answered updates that are gone. */
+/* Looks for lost acknowledged updates, once the cluster has settled. */
 void history_end(struct sim *sim)
 {
     bool held[SIM_CAPS_MAX][SIM_IDS_MAX];

@@ -108,7 +108,7 @@ static void start_mesh(struct four *f, size_t i)
     beam_expect(&f->beam[i], "Mesh.Supervisor.start()", ":ok");
 }
 
-/* ---- Capability views ---- */
+/* ---- Capability views -------------------------------------------------------------------------------------------- */
 
 /* Writes the first letter of the owner of each of 10,000 ids, as a C node sees it. */
 static void owners_in_c(mesh_node *node, const char *capability, char *text)
@@ -320,7 +320,7 @@ static void departed_nodes_are_removed_from_views(void **state)
     await_nodes(f->node[0], "late", "");
 }
 
-/* ---- Moving actors ---- */
+/* ---- Moving actors ----------------------------------------------------------------------------------------------- */
 
 enum { ACTORS = 300 };
 

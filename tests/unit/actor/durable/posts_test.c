@@ -1,4 +1,4 @@
-/* Posts on the test kit's clock: each is handled exactly once despite crashes, passivation, limits and mesh_forget. */
+/* Tests that each post is handled exactly once despite crashes, passivation, limits and mesh_forget. */
 #include "support/check.h"
 
 #include <stdio.h>
@@ -13,11 +13,11 @@
 #include "node/core/node.h"
 #include "support/store/fake.h"
 
-/* ---- Accounts: a number each; casts add to it ---- */
+/* ---- Accounts: each has a balance, to which casts add ---- */
 
-static int returned; /* infos {:returned, …}, and the reason of the last */
+static int returned; /* counts {:returned, …} infos; `reason` is that of the last */
 static char reason[32];
-static int crashes; /* that are still to come, of whoever is told to crash */
+static int crashes; /* remaining crashes, shared by all accounts */
 
 static int account_post_nested(mesh_process *self, mesh_request r, int64_t levels)
 {
@@ -237,7 +237,7 @@ static void a_post_that_always_crashes_is_returned(void **state)
     (void)state;
     bank_open(&b);
     crashes = 8;
-    say(&b, "a", "{:send, \"b\", 5, 3}"); /* the two behind it arrive */
+    say(&b, "a", "{:send, \"b\", 5, 3}"); /* the two later posts arrive */
     mesh_test_advance(120000);
     assert_int_equal(crashes, 0);
     assert_int_equal(returned, 1);
@@ -294,7 +294,7 @@ static void unsent_posts_resume_after_a_kill(void **state)
     bank_close(&b);
 }
 
-/* It loads two marks, and asks for the others when their senders post again. */
+/* The receiver loads two marks at its start, and the others when their senders post again. */
 static void marks_of_many_senders_are_reloaded(void **state)
 {
     enum { SENDERS = 12, ROUNDS = 4 };
@@ -309,12 +309,12 @@ static void marks_of_many_senders_are_reloaded(void **state)
             fake_set(&b.fake, &b.fake.lose, (uint32_t)i % 3);
             say(&b, id, "{:send, \"b\", 1, 1}");
         }
-        mesh_test_crash(b.node); /* what was under way comes again */
+        mesh_test_crash(b.node); /* unacknowledged posts are sent again */
         bank_start(&b);
         mesh_test_advance(10000);
         assert_string_equal(say(&b, "b", ":forget"), ":ok");
     }
-    assert_string_equal(say(&b, "b", "0"), "0"); /* no post of before has come once more */
+    assert_string_equal(say(&b, "b", "0"), "0"); /* no earlier post was handled twice */
     for (int i = 0; i < SENDERS; i++) {
         snprintf(id, sizeof id, "from%d", i);
         snprintf(expected, sizeof expected, "%d", -ROUNDS);
@@ -324,7 +324,7 @@ static void marks_of_many_senders_are_reloaded(void **state)
     bank_close(&b);
 }
 
-/* Marks that are saved leave its memory when there are too many. */
+/* Saved marks are evicted when the receiver's cache is full. */
 static void evicted_marks_are_not_lost(void **state)
 {
     enum { SENDERS = 60, ROUNDS = 3 };
@@ -346,7 +346,7 @@ static void evicted_marks_are_not_lost(void **state)
     posts_marks_cached = usual;
 }
 
-/* Its sender stops right after, and nobody calls it again. */
+/* The sender stops right after posting, and is never called again. */
 static void a_stopped_sender_is_woken_to_send_its_posts(void **state)
 {
     struct bank b;

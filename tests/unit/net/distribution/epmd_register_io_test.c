@@ -21,11 +21,11 @@ struct node {
 };
 
 static uv_loop_t loop;
-static uv_timer_t tick; /* so that a turn of the loop ends */
+static uv_timer_t tick; /* bounds each iteration of the loop */
 static struct logger logger;
 static uint16_t at_port; /* of epmd */
-static int servers;      /* that have begun */
-static bool kill_next;   /* asks the next one to end before anybody else comes to it */
+static int servers;      /* embedded servers started so far */
+static bool kill_next;   /* sends a kill request to the next server, as its first client */
 
 static void on_tick(uv_timer_t *timer)
 {
@@ -78,7 +78,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* Turns the loop until *count is at least n. */
+/* Runs the loop until *count is at least n. */
 static void await(const int *count, int n)
 {
     const uint64_t deadline = beam_now_ms() + PATIENCE_MS;
@@ -138,7 +138,7 @@ static void stop(struct node *n)
     await(&n->closed, 1);
 }
 
-/* ---- questions ---- */
+/* ---- lookups ---- */
 
 struct question {
     const char *alive;
@@ -170,7 +170,7 @@ static uint16_t look_up(const char *alive)
     return q.port;
 }
 
-/* Asks until epmd knows a node. */
+/* Polls until epmd lists the node. */
 static void await_known(const struct node *n)
 {
     const uint64_t deadline = beam_now_ms() + PATIENCE_MS;
@@ -203,7 +203,7 @@ static void another_node_takes_over_when_the_server_stops(void **state)
     assert_int_equal(look_up("a"), 0);
     assert_int_equal(look_up("b"), 5002);
     assert_int_equal(look_up("c"), 5003);
-    start(&a, "a", 5004); /* a new incarnation: it must not be taken for the old one */
+    start(&a, "a", 5004); /* a new incarnation needs a new creation */
     await(&a.registered, 1);
     assert_int_not_equal(a.creation, before);
     assert_int_equal(look_up("a"), 5004);
@@ -213,7 +213,7 @@ static void another_node_takes_over_when_the_server_stops(void **state)
     stop(&c);
 }
 
-/* Alone on its machine it takes its epmd with it; who knew it before must not take it for the one that was. */
+/* The only node on a host takes its epmd down with it. Its peers must still recognise a new incarnation. */
 static void an_immediate_restart_gets_a_new_creation(void **state)
 {
     (void)state;
@@ -231,7 +231,7 @@ static void an_immediate_restart_gets_a_new_creation(void **state)
     assert_int_equal(servers, TIMES);
 }
 
-/* Each of them goes, one after the other, whoever serves: those that are left are known. */
+/* The nodes stop one by one, including the one that serves epmd. The remaining nodes stay registered. */
 static void epmd_is_available_while_any_node_runs(void **state)
 {
     (void)state;
@@ -239,7 +239,7 @@ static void epmd_is_available_while_any_node_runs(void **state)
     static const char *const names[NODES] = {"a", "b", "c", "d", "e"};
     struct node nodes[NODES];
     for (int i = 0; i < NODES; i++)
-        start(&nodes[i], names[i], (uint16_t)(5001 + i)); /* all at once: one is the quickest */
+        start(&nodes[i], names[i], (uint16_t)(5001 + i)); /* they race to serve epmd */
     for (int i = 0; i < NODES; i++)
         await(&nodes[i].registered, 1);
     for (int gone = 0; gone < NODES; gone++) {
@@ -252,7 +252,7 @@ static void epmd_is_available_while_any_node_runs(void **state)
     assert_in_range(servers, 1, NODES);
 }
 
-/* A program asks a node's epmd to end, in the moment before the node itself is registered there. */
+/* A kill request reaches the embedded epmd just before its own node registers. */
 static void a_killed_epmd_restarts(void **state)
 {
     (void)state;
@@ -270,7 +270,7 @@ static void a_killed_epmd_restarts(void **state)
     stop(&a);
 }
 
-/* Two nodes of one name: the second is told, and leaves the first as it is. */
+/* The second registration fails, and does not affect the first. */
 static void a_duplicate_name_fails(void **state)
 {
     (void)state;

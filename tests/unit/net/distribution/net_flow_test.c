@@ -21,7 +21,7 @@
 #include "support/net/link.h"
 #include "support/net/party.h"
 
-#ifdef MESH_PERTURB /* with a sanitizer a byte takes longer */
+#ifdef MESH_PERTURB /* sanitizers slow down the transfer */
 enum { LARGE_BYTES = 20 << 20, NUMBERS = 5000 };
 #else
 enum { LARGE_BYTES = 100 << 20, NUMBERS = 20000 };
@@ -50,7 +50,7 @@ static void stop_both(void)
     options = (struct net_options){.name = NULL};
 }
 
-/* ---- a peer that is no node ---- */
+/* ---- a raw socket as the peer ---- */
 
 static bool none_outstanding(void *context, uint32_t challenge)
 {
@@ -61,7 +61,7 @@ static bool none_outstanding(void *context, uint32_t challenge)
 
 static struct handshake_config raw_config;
 
-/* Logs in at a node as raw@127.0.0.1. */
+/* Completes a handshake with a node as raw@127.0.0.1. */
 static struct net_link *log_in(struct link *raw, struct party *at)
 {
     const int ups = party_count(at, &at->ups) + 1;
@@ -128,13 +128,13 @@ static void send_both_ways(bool waited_for)
 static void senders_keep_their_order(void **state)
 {
     (void)state;
-    options.send.bytes = 65536; /* so that they have to wait */
+    options.send.bytes = 65536; /* so that senders must wait */
     send_both_ways(false);
     stop_both();
     assert_int_equal(a.disorder + b.disorder, 0);
 }
 
-/* Where nobody is in a hurry links are read once in a while: then, too, all comes, in its order, and the end, too. */
+/* With delayed reads, all messages still arrive in order, and the disconnect is noticed. */
 static void a_link_with_read_delay_delivers_everything(void **state)
 {
     (void)state;
@@ -147,12 +147,12 @@ static void a_link_with_read_delay_delivers_everything(void **state)
     assert_int_equal(a.disorder + b.disorder, 0);
 }
 
-/* A worker of a, which sends numbers between its other work. */
+/* A worker of node a that sends numbers between its other work. */
 struct packer {
     struct poll_callback deferred;
     struct net_link *link;
     int64_t sender, sent;
-    _Atomic int *left; /* of those that have not sent all */
+    _Atomic int *left; /* counts the workers that have not finished */
 };
 
 static void pack_numbers(struct worker *w, struct poll_callback *e)
@@ -177,7 +177,7 @@ static void workers_batch_their_messages(void **state)
     (void)state;
     static struct packer packers[PARTY_SENDERS];
     static _Atomic int left;
-    options.send.bytes = 65536; /* so that there is no room at times */
+    options.send.bytes = 65536; /* so that the queue sometimes fills */
     start_both();
     struct runtime *rt = &a.node->runtime;
     const uint32_t count = rt->worker_count < PARTY_SENDERS ? rt->worker_count : PARTY_SENDERS;
@@ -205,12 +205,12 @@ static size_t large_of(struct party *p)
     return large;
 }
 
-/* While a large one goes from a to b, small ones of another sender go there and are answered. */
+/* While a large message travels from a to b, another sender's small messages make round trips. */
 static void small_messages_pass_a_large_one(void **state)
 {
     (void)state;
     options.send.max_message = options.receive.max_message = 2 * (size_t)LARGE_BYTES;
-    struct block *large = party_binary(LARGE_BYTES); /* takes a while, in which nobody is to be connected */
+    struct block *large = party_binary(LARGE_BYTES); /* slow, so done before connecting */
     start_both();
     struct net_link *to_b = party_link(&a, b.name), *to_a = party_link(&b, a.name);
     assert_int_equal(party_send_bytes(&a, to_b, 1, large, 0), MESH_OK);
@@ -227,7 +227,7 @@ static void small_messages_pass_a_large_one(void **state)
     }
     print_message("%u round trips beside it, the longest took %u us\n", (unsigned)sent, (unsigned)(longest_ns / 1000));
     assert_int_equal(large_of(&b), LARGE_BYTES);
-    /* One sender's own next message comes behind its large one. */
+    /* A sender's next message does not overtake its own large one. */
     large = party_binary(1 << 20);
     const uint64_t before = sent + 1;
     party_await_messages(&b, before);
@@ -245,9 +245,8 @@ static void small_messages_pass_a_large_one(void **state)
     stop_both();
 }
 
-/* For a peer that does not read, a small message is behind a large one of another sender. When the peer reads, it comes
- * behind what the kernel had already, and some fragments: so it waits no longer than for AHEAD bytes, which are 16 ms
- * of a link of 1 Gbit/s. */
+/* A small message is queued behind another sender's large one while the peer does not read. Only the kernel's buffer
+ * and a few fragments may precede it: at most AHEAD bytes, or 16 ms at 1 Gbit/s. */
 static void few_bytes_are_ahead_of_a_small_message(void **state)
 {
     (void)state;
@@ -274,7 +273,7 @@ static void few_bytes_are_ahead_of_a_small_message(void **state)
 
 /* ---- a full queue ---- */
 
-/* Sends until there is no room, in the kernel neither, but for what a worker has not got round to write; how many. */
+/* Sends until the queue stays full for 50 ms. The worker may still move some to the kernel. Returns the count. */
 static uint64_t fill(struct net_link *link)
 {
     struct block *block = party_binary(1000);
@@ -306,7 +305,7 @@ static void *send_until_the_end(void *link)
     return (void *)(intptr_t)error;
 }
 
-/* Waits for room for 20 ms, in vain in the end; how many found some before. */
+/* Sends with a timeout of 20 ms until one send times out. Returns the number that succeeded. */
 static uint64_t wait_in_vain(struct net_link *link)
 {
     uint64_t sent = 0, before = party_now_ms();
@@ -334,7 +333,7 @@ static void a_peer_that_does_not_read_fills_its_queue_only(void **state)
     assert_true(sent >= 1000);
     sent += wait_in_vain(link);
     assert_true(times_reached(a.node, "send_queue") >= 2);
-    assert_int_equal(party_send(&a, to_b, 1, 1, 0), MESH_OK); /* others are not concerned */
+    assert_int_equal(party_send(&a, to_b, 1, 1, 0), MESH_OK); /* other links are unaffected */
     party_await_messages(&b, 1);
     assert_int_equal(mesh_spawn(a.node, wait_for_room, link, &task), MESH_OK);
     assert_int_equal(pthread_create(&thread, NULL, wait_in_thread, link), 0);
@@ -345,7 +344,7 @@ static void a_peer_that_does_not_read_fills_its_queue_only(void **state)
     pthread_join(thread, &result);
     assert_int_equal((intptr_t)result, MESH_OK);
     record_recovery("send_queue");
-    /* The same, but the link ends. */
+    /* A waiting sender fails when the link closes. */
     fill(link);
     assert_int_equal(pthread_create(&thread, NULL, send_until_the_end, link), 0);
     link_close(&raw);
@@ -384,7 +383,7 @@ static void a_dial_without_room_for_its_handshake_is_counted(void **state)
     party_start(&a, "a@127.0.0.1", &(struct net_options){.no_epmd = true, .listen = "127.0.0.1", .half_open_max = 1});
     link_connect(&first, net_port(a.net));
     link_connect(&second, net_port(a.net));
-    assert_int_equal(recv(second.fd, &byte, 1, 0), 0); /* the first has the only place */
+    assert_int_equal(recv(second.fd, &byte, 1, 0), 0); /* the first has the only slot */
     assert_int_equal(net_dial(a.net, "b@127.0.0.1"), MESH_OK);
     party_await(&a, &a.failures, 1);
     assert_int_equal(party_reason(&a).why, NET_FULL);
@@ -394,7 +393,7 @@ static void a_dial_without_room_for_its_handshake_is_counted(void **state)
     party_stop(&a);
 }
 
-/* ---- peers that are silent, or not to be understood ---- */
+/* ---- silent peers and malformed input ---- */
 
 static void a_peer_silent_for_ticktime_is_down(void **state)
 {
@@ -407,18 +406,18 @@ static void a_peer_silent_for_ticktime_is_down(void **state)
     party_await(&a, &a.downs, 1);
     assert_true(party_now_ms() - before >= 900);
     assert_int_equal(party_reason(&a).why, NET_SILENT);
-    assert_int_equal(party_count(&b, &b.downs), 0); /* a and b have ticked */
+    assert_int_equal(party_count(&b, &b.downs), 0); /* a and b have exchanged ticks */
     struct net_stats stats;
     net_read_stats(b.net, &stats);
     assert_int_equal(stats.messages_in, 0);
     uint8_t ticks[4];
-    assert_int_equal(recv(raw.fd, ticks, sizeof ticks, 0), 4); /* it was told that a lives */
+    assert_int_equal(recv(raw.fd, ticks, sizeof ticks, 0), 4); /* a has sent ticks */
     assert_memory_equal(ticks, "\0\0\0\0", 4);
     ssize_t more;
     do {
         more = recv(raw.fd, ticks, sizeof ticks, 0);
     } while (more > 0);
-    assert_int_equal(more, -1); /* and is told of the end at once */
+    assert_int_equal(more, -1); /* and then resets the connection */
     assert_int_equal(errno, ECONNRESET);
     net_link_release(link);
     link_close(&raw);
@@ -452,7 +451,7 @@ static int count_ticks_among_messages(int downs)
     return ticks;
 }
 
-/* A program built on ei only answers ticks. On a busy machine it may take several peers until one has had them all. */
+/* A program built on ei only answers ticks. Under load, it may take several peers until one gets all ticks. */
 static void a_busy_link_ticks_at_every_interval(void **state)
 {
     (void)state;
@@ -466,7 +465,7 @@ static void a_busy_link_ticks_at_every_interval(void **state)
     stop_both();
 }
 
-/* The ticks that a peer is sent which says nothing itself, until it is given up. */
+/* Counts the ticks that a silent peer receives before it is disconnected. */
 static int count_ticks(int downs)
 {
     static struct link raw;
@@ -481,8 +480,8 @@ static int count_ticks(int downs)
     return (int)all / 4;
 }
 
-/* Four looks in the time of silence, and a tick at each but the last. On a busy machine some come late: so it may take
- * several peers until one has had them all. */
+/* The link is checked four times per ticktime, and each check but the last sends a tick. On a busy machine checks run
+ * late, so it may take several peers until one gets all ticks. */
 static void an_idle_link_ticks_at_every_interval(void **state)
 {
     (void)state;
@@ -494,7 +493,7 @@ static void an_idle_link_ticks_at_every_interval(void **state)
     stop_both();
 }
 
-/* A number to the name x, as party_send sends it. */
+/* Sends a number to the name x, in the format of party_send. */
 static void send_number(struct link *raw, int64_t number)
 {
     mesh_buf from, to, message;
@@ -532,8 +531,7 @@ static void await_all_acknowledged(int fd)
     assert_int_equal(unacknowledged, 0);
 }
 
-/* A node that stands still has nobody's word meanwhile, perhaps because all of its machine does: a peer has the time of
- * silence anew. */
+/* A paused node receives nothing, and its whole machine may be paused. So each peer gets a new ticktime. */
 static void a_local_pause_does_not_count_as_peer_silence(void **state)
 {
     enum { STILL_MS = 1500 };
@@ -542,14 +540,14 @@ static void a_local_pause_does_not_count_as_peer_silence(void **state)
     const struct net_options alone = {.no_epmd = true, .listen = "127.0.0.1", .ticktime_ms = 1000};
     party_start(&a, "a@127.0.0.1", &alone);
     struct net_link *link = log_in(&raw, &a);
-    hold_messages(&a, true); /* the link's worker, in the message */
+    hold_messages(&a, true); /* blocks the link's worker in the callback */
     send_number(&raw, 1);
     party_await_messages(&a, 1);
     const uint64_t still_until_ms = party_now_ms() + STILL_MS;
     while (party_now_ms() < still_until_ms)
         sched_yield();
     hold_messages(&a, false);
-    party_await(&a, &a.downs, 1); /* it is silent indeed */
+    party_await(&a, &a.downs, 1); /* the peer really is silent */
     assert_true(party_now_ms() - still_until_ms >= 500);
     assert_int_equal(party_reason(&a).why, NET_SILENT);
     net_link_release(link);
@@ -584,7 +582,7 @@ static void a_failed_write_discards_no_input(void **state)
     party_stop(&a);
 }
 
-/* A peer that has lost its connection without our notice, and connects anew. */
+/* The peer reconnects before this node has noticed that the first connection is lost. */
 static void a_second_connection_replaces_the_first(void **state)
 {
     (void)state;
@@ -644,8 +642,8 @@ static void send_packet(struct link *raw, const char *packet, size_t len)
     assert_int_equal(send(raw->fd, packet, len, MSG_NOSIGNAL), (ssize_t)len);
 }
 
-/* What is expected is not read as a control message, nor what stands behind it as a term; but it has to be all there,
- * with something behind it. */
+/* A packet with the expected prefix is parsed neither as a control message nor as a term. The prefix must be complete,
+ * and be followed by more bytes. */
 static void expected_messages_are_delivered_unparsed(void **state)
 {
     (void)state;
@@ -680,7 +678,7 @@ static void expected_messages_are_delivered_unparsed(void **state)
     party_expects = NULL;
 }
 
-/* ---- strangers ---- */
+/* ---- unauthenticated connections ---- */
 
 static int call(uint16_t port)
 {
@@ -694,7 +692,7 @@ static int call(uint16_t port)
     return fd;
 }
 
-/* A message there and one back. */
+/* Sends one message in each direction. */
 static void echo(struct net_link *to_b, struct net_link *to_a, int64_t number)
 {
     assert_int_equal(party_send(&a, to_b, 1, number, 0), MESH_OK);
@@ -715,7 +713,7 @@ static rlim_t raise_descriptors(rlim_t wanted)
 
 enum { STRANGERS = 3000 };
 
-/* Connects all of them, with messages between a and b meanwhile; the number of the last message. */
+/* Opens STRANGERS connections while a and b exchange messages. Returns the number of the last message. */
 static int64_t call_strangers(int *fds, struct net_link *to_b, struct net_link *to_a)
 {
     uint64_t longest_ms = 0;
@@ -754,15 +752,15 @@ static void idle_unauthenticated_connections_are_harmless(void **state)
         assert_true(party_now_ms() - begin < PARTY_TIMEOUT_MS);
         echo(to_b, to_a, ++number);
     }
-    /* All but those that are in are turned away; each timeout of a handshake has made room for as many again. The
-     * last one is counted as accepted a moment before it is counted as turned away. */
+    /* Connections beyond the half-open limit are rejected, and each handshake timeout frees all slots. The last
+     * connection is counted as accepted just before it is counted as rejected. */
     const uint64_t in = PEERS_HALF_OPEN_MAX * (1 + (party_now_ms() - begin) / HANDSHAKE_TIMEOUT_MS);
     while (stats_of(&a).rejected + in < STRANGERS) {
         assert_true(party_now_ms() - begin < PARTY_TIMEOUT_MS);
         echo(to_b, to_a, ++number);
     }
     assert_true(stats_of(&a).rejected + PEERS_HALF_OPEN_MAX <= STRANGERS);
-    /* The first that came is in, for as long as a handshake may take. */
+    /* The first connection stays open until the handshake timeout. */
     assert_int_equal(recv(fds[0], &byte, 1, 0), 0);
     assert_true(party_now_ms() - begin >= HANDSHAKE_TIMEOUT_MS - 1);
     assert_true(stats_of(&a).refusals[REFUSAL_TIMEOUT] > 0);
@@ -794,7 +792,7 @@ static void accepting_resumes_after_descriptor_exhaustion(void **state)
     limit.rlim_cur = (rlim_t)party_descriptors() + 20;
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
     while (count < CALLS && (fds[count] = call(net_port(a.net))) >= 0)
-        count++; /* each takes one here and one there */
+        count++; /* each uses two descriptors, one per end */
     party_await(&a, &a.paused, 1);
     for (int64_t i = 1; i <= 100; i++)
         echo(to_b, to_a, i);

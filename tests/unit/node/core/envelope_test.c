@@ -76,7 +76,7 @@ static void test_a_call(void **state)
     mesh_buf_fini(&two);
 }
 
-/* It is a call to those who know it, and nothing to others. */
+/* Each kind is read as a call, but has its own operation name, so older nodes do not run it. */
 static void test_exactly_once_calls(void **state)
 {
     static const enum message_once kinds[] = {MESSAGE_ONCE_NONE, MESSAGE_ONCE_POST, MESSAGE_ONCE_KEY};
@@ -196,7 +196,7 @@ static bool same_term(mesh_term a, mesh_term b)
     return a.len == b.len && a.data == b.data;
 }
 
-/* What was read from bytes is what the reader of any form makes of them. */
+/* Asserts that the generic reader, envelope_read_any, gives the same result. */
 static void must_read_alike(mesh_bytes bytes, int rc, const struct envelope *e)
 {
     struct envelope any;
@@ -237,7 +237,7 @@ static void test_trace_number_is_ignored(void **state)
     encoded_fini(&encoded);
 }
 
-/* A byte of what is usual is changed. */
+/* Corrupts each byte of a typical envelope in turn. Both readers must agree. */
 static void change_each(const struct envelope *e)
 {
     struct encoded_message encoded;
@@ -276,7 +276,7 @@ static void test_both_readers_agree(void **state)
     mesh_buf_fini(&two);
 }
 
-/* What is long goes into a block, and is read as well. */
+/* A long envelope is written to a block, and reads back unchanged. */
 static void test_long_message(void **state)
 {
     (void)state;
@@ -293,7 +293,7 @@ static void test_long_message(void **state)
     mesh_buf_fini(&buf);
 }
 
-/* Every truncation and every changed byte is refused or read as something: never past the end. */
+/* Truncated or corrupted input may be rejected or accepted, but is never read past its end. */
 static void test_broken_bytes(void **state)
 {
     (void)state;

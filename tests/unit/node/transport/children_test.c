@@ -25,7 +25,7 @@ static int stop(void **state)
     return 0;
 }
 
-/* An agent there with the name x, whose arguments are given. */
+/* Starts a supervisor on `here` whose child is an agent on `there`, with these arguments. */
 static int start_agent(const char *args, mesh_pid *supervisor)
 {
     mesh_buf list;
@@ -42,10 +42,10 @@ static int start_agent(const char *args, mesh_pid *supervisor)
     return rc;
 }
 
-/* Waits for the process there that has the name x and is not the one given; number 0: for none at all. */
+/* Waits until the name x on `there` refers to a process other than *last, or to none if last->number is 0. */
 static mesh_pid next_of(const mesh_pid *last)
 {
-    const struct timespec moment = {0, 2000000}; /* between two looks: nobody tells when a name is given */
+    const struct timespec moment = {0, 2000000}; /* polls, since no event signals a registration */
     mesh_pid pid = {.number = 0};
     for (const uint64_t until_ms = now_ms() + PATIENCE_MS;; nanosleep(&moment, NULL)) {
         int rc = mesh_whereis(there, "x", &pid);
@@ -71,7 +71,7 @@ static void a_child_is_restarted_and_stopped(void **state)
     const mesh_pid none = {.number = 0};
     mesh_pid supervisor = none, first, second;
     assert_int_equal(start_agent("[\"Agent\", nil, [name: :x]]", &supervisor), MESH_OK);
-    assert_int_equal(mesh_whereis(there, "x", &first), MESH_OK); /* it has it before the supervisor hears of it */
+    assert_int_equal(mesh_whereis(there, "x", &first), MESH_OK); /* registered before the supervisor's start returns */
     end_with(there, &first, "boom");
     second = next_of(&first);
     assert_int_equal(mesh_supervisor_stop(here, &supervisor, PATIENCE_MS), MESH_OK);
@@ -93,7 +93,7 @@ static void a_child_ends_with_its_supervisor(void **state)
     (void)state;
     const mesh_pid none = {.number = 0};
     mesh_pid supervisor = none;
-    script.on_init = act_trap; /* it does not see the signal as an info */
+    script.on_init = act_trap; /* the parent's exit signal is not delivered as an info */
     assert_int_equal(start_agent("[\"Agent\", nil, [name: :x]]", &supervisor), MESH_OK);
     end_with(here, &supervisor, "kill");
     next_of(&none);
@@ -117,12 +117,12 @@ static void invalid_starts_are_rejected(void **state)
 static void a_lost_node_counts_as_an_exit(void **state)
 {
     (void)state;
-    const struct timespec moment = {0, 2000000}; /* between two looks, as above */
+    const struct timespec moment = {0, 2000000}; /* the polling interval */
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
     mesh_pid supervisor;
     int rc;
     assert_int_equal(start_agent("[\"Agent\", nil, [name: :x]]", &supervisor), MESH_OK);
-    agent_stop(there); /* nobody starts it again: the supervisor gives up */
+    agent_stop(there); /* every restart fails, so the supervisor gives up */
     there = NULL;
     for (; (rc = mesh_send(here, &supervisor, (mesh_term){0})) == MESH_OK; nanosleep(&moment, NULL))
         assert_true(now_ms() < until_ms);

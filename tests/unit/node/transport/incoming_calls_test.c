@@ -31,7 +31,7 @@ static bool not_outstanding(void *context, uint32_t challenge)
     return false;
 }
 
-/* ---- the functions ---- */
+/* ---- exported functions ---- */
 
 struct shelf {
     struct gate gate;
@@ -159,7 +159,7 @@ static void next(struct stage *s, struct control *c)
         fail_msg("the node has closed the connection");
 }
 
-/* The SPAWN_REPLY of a call comes next. */
+/* Expects a call's SPAWN_REPLY as the next message, and returns its pid. */
 static mesh_pid begun(struct stage *s, uint32_t ref)
 {
     struct control c;
@@ -169,7 +169,7 @@ static mesh_pid begun(struct stage *s, uint32_t ref)
     return pid_of(c.result);
 }
 
-/* Its DOWN comes next. */
+/* Expects a call's DOWN as the next message. */
 static void ended(struct stage *s, uint32_t ref, const mesh_pid *pid, const char *reason)
 {
     struct control c;
@@ -198,7 +198,7 @@ static void give_up(struct stage *s, uint32_t ref, const mesh_pid *pid)
     mesh_buf_fini(&from);
 }
 
-/* What Mesh.call of Mesh 0.1.4 asks the owner of a process for. */
+/* Sends the request that Mesh.call of Mesh 0.1.4 makes to the owner of a process. */
 static uint32_t call_process(struct stage *s, const char *module, act_fn fn, const void *arg)
 {
     mesh_buf act, message;
@@ -213,7 +213,7 @@ static uint32_t call_process(struct stage *s, const char *module, act_fn fn, con
     return ref;
 }
 
-/* All that was sent before has been handled, and nothing more was said of it. */
+/* Asserts that all earlier requests have been handled, and that no further reply is pending. */
 static void silence(struct stage *s)
 {
     const uint32_t ref = spawn(s, false, "[:s, :m, :echo, [:silence]]");
@@ -232,7 +232,7 @@ static void a_call_begins_and_ends(void **state)
     mesh_pid pid = begun(&s, ref);
     ended(&s, ref, &pid, "{{1, :res}, :return, [:a]}");
     ref = spawn(&s, false, "[:r, :m, :keep, [1]]");
-    pid = begun(&s, ref); /* before it is answered */
+    pid = begun(&s, ref); /* before the function replies */
     gate_await(&shelf.gate, 1);
     assert_int_equal(reply_number(shelf.from[0], 5), MESH_OK);
     ended(&s, ref, &pid, "{:r, :return, 5}");
@@ -252,7 +252,7 @@ static void a_call_begins_and_ends(void **state)
     finish(&s);
 }
 
-/* A call is told before its end, however many there are, and each has a pid of its own. */
+/* Each call gets its own pid, and its SPAWN_REPLY precedes its DOWN. */
 static void concurrent_calls_are_distinguished(void **state)
 {
     enum { CALLS = 1000 };
@@ -301,14 +301,14 @@ static void an_abandoned_call_gets_no_reply(void **state)
     const uint32_t two = spawn(&s, false, "[:r, :m, :keep, [2]]");
     const mesh_pid second = begun(&s, two);
     gate_await(&shelf.gate, 2);
-    give_up(&s, two, &first); /* nobody's: the reference is of another call */
+    give_up(&s, two, &first); /* ignored: the reference belongs to another call */
     give_up(&s, one, &first);
     give_up(&s, one, &first);
     silence(&s);
     assert_int_equal(reply_number(shelf.from[0], 1), MESH_OK);
     assert_int_equal(reply_number(shelf.from[1], 2), MESH_OK);
     struct control c;
-    next(&s, &c); /* one of the two was of the first, whichever the shelf has got it from */
+    next(&s, &c); /* only the second call's reply is sent, whichever shelf slot it had */
     assert_int_equal(c.kind, CONTROL_DOWN);
     assert_int_equal(number_of(c.ref), two);
     const mesh_pid from = pid_of(c.from);
@@ -349,7 +349,7 @@ static void answered(struct stage *s, const char *module, const char *outcome)
         fail_msg("%s has not %s", text, outcome);
 }
 
-/* Half of what a peer may ask for at a time may wait for a disk that stands still. */
+/* Calls that wait for a stalled disk may take only half of a peer's limit. */
 static void durable_calls_leave_room_for_other_calls(void **state)
 {
     enum { MOST = 8 };
@@ -394,15 +394,15 @@ static void a_closed_link_frees_its_calls(void **state)
         begun(&s, spawn(&s, false, "[:r, :m, :keep, [1]]"));
     gate_await(&shelf.gate, CALLS);
     link_close(&s.link);
-    for (int i = 0; i < CALLS / 2; i++) /* the rest is the node's to end */
+    for (int i = 0; i < CALLS / 2; i++) /* the stop ends the others */
         assert_int_equal(reply_number(shelf.from[i], 1), MESH_OK);
     uint64_t lost = 1;
     assert_int_equal(mesh_node_finish_stop(s.node, &lost), MESH_OK);
-    assert_int_equal(lost, 0); /* nobody waits for those replies */
+    assert_int_equal(lost, 0); /* the callers have disconnected */
     script_reset();
 }
 
-/* The reply to a cast goes nowhere, but tells that its work is done. */
+/* The reply to a cast is not sent, but marks its work as finished. */
 static void a_stop_waits_for_deferred_casts(void **state)
 {
     enum { CASTS = 100 };

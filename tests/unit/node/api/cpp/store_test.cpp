@@ -42,7 +42,7 @@ std::int64_t add(const std::string &path, int n)
     return node.call<std::int64_t>({"sums", "Sum", "a"}, n);
 }
 
-// Gives what it is told to another one, by a post; and to itself, by a reminder.
+// Sends each amount to another process as a post, and to itself as a reminder.
 struct giver {
     std::int64_t all = 0;
 
@@ -55,14 +55,14 @@ struct giver {
             self.remind("never", std::chrono::system_clock::now(), std::chrono::milliseconds(0), n);
             self.cancel_reminder("never");
         }
-        self.read_only(); // posts and reminders are saved all the same
+        self.read_only(); // posts and reminders are still saved
         return all;
     }
     void handle_cast(mesh::process &, mesh::term message)
     {
         all += message.as<std::int64_t>();
     }
-    // Throws in the first attempt, asks for a retry in the second, and then takes the message.
+    // Throws in the first attempt, asks for a retry in the second, and then handles the message.
     void handle_info(mesh::process &self, mesh::term message)
     {
         static std::string first_key;
@@ -89,7 +89,7 @@ struct giver {
     }
 };
 
-// Whether the process has n before long.
+// Whether the process's total reaches n within a minute.
 bool comes_to(mesh::node &node, const char *id, std::int64_t n)
 {
     const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(60);
@@ -115,7 +115,7 @@ void post_and_remind(const std::string &path)
     CHECK(comes_to(node, "a", 5));
 }
 
-// What is called again under its key has its answer again.
+// A call that is repeated with the same key gets the first reply.
 void call_once(const std::string &path)
 {
     mesh::store store(path.c_str());
