@@ -36,7 +36,7 @@ static int call(mesh_node *node, const char *id, act_fn fn, mesh_result *result)
     return rc;
 }
 
-/* Has another one add before it does so itself; its own answer is that of both. */
+/* Increments another counter before its own. One reply covers both. */
 static int act_add_both(struct scene *s)
 {
     char other[20];
@@ -69,7 +69,7 @@ static void *run_load(void *arg)
             mesh_result_release(&result);
             atomic_fetch_add(&l->calls, 1);
             if (rc == MESH_ENOCAPABILITY || n == -MESH_ENOCAPABILITY) {
-                sched_yield(); /* nobody has it: nothing was added */
+                sched_yield(); /* no node has it, so nothing was added */
                 continue;
             }
             l->expected[i]++;
@@ -118,7 +118,7 @@ static int count_having(const struct world *w)
     return n;
 }
 
-/* All see who has the capability: a node that stopped before would not know whom to give its shards to. */
+/* Waits until all nodes see the current providers. Otherwise a stopping node would not know where to send shards. */
 static void await_view(const struct world *w)
 {
     for (int i = 0; i < SERVERS; i++)
@@ -127,7 +127,7 @@ static void await_view(const struct world *w)
     memnet_await_nodes(w->client, "test", (size_t)count_having(w));
 }
 
-/* A node joins: it knows all others before it says what it has. */
+/* Starts a node, which links to all others before it registers the capability. */
 static void join(struct world *w, int number)
 {
     mesh_node *node = memnet_node(w->net, number, NULL, 0);
@@ -206,7 +206,7 @@ static void run_seed(uint64_t seed)
             assert_int_equal(memnet_read_stats(w.servers[i]).malformed, 0);
             leave(&w, i);
         }
-    memnet_await(w.client, has_no_requests, 0); /* the last answer has come, but may still be counted */
+    memnet_await(w.client, has_no_requests, 0); /* the last request may still be counted after its reply */
     assert_int_equal(mesh_node_stop(w.client), MESH_OK);
     memnet_destroy(w.net);
 }
@@ -234,7 +234,7 @@ static void note_paid(void *gate, int error, const mesh_result *result)
     gate_add(gate);
 }
 
-/* x owes an answer while its shard goes, and comes back. It ends when it has paid, and goes on with the next call. */
+/* x defers a reply while its shard is released and reclaimed. It stops after replying; the next call restarts it. */
 static int leave_a_held_shard(mesh_node *node)
 {
     static struct load loads[CALLERS];

@@ -37,7 +37,7 @@ static void refuses(struct stage *s, const struct discovery_strategy *strategy, 
     assert_null(d);
 }
 
-/* What the kernel's buffers may take of an endless answer, beside the 64 KiB that are read. */
+/* How much of an endless reply the kernel may buffer, in addition to the 64 KiB that are read. */
 #define MOST_SENT_BYTES (UINT64_C(16) << 20)
 
 static void note_message(void *context, const mesh_log_event *event)
@@ -48,7 +48,7 @@ static void note_message(void *context, const mesh_log_event *event)
 
 enum outcome { VALID, INVALID, FAILED };
 
-/* Asks an epmd of this mode at least three times. `names` is the number of nodes that it makes known. */
+/* Polls an epmd in this mode at least three times. `names` is the number of nodes that must be discovered. */
 static void expect_outcome(enum fake_epmd_mode mode, const char *answer, enum outcome outcome, size_t names)
 {
     struct stage s;
@@ -92,7 +92,7 @@ static void epmd_replies_are_validated(void **state)
     expect_outcome(FAKE_ENDLESS, "name a at port 1\nname b at port 1\nname c at port 1\n", FAILED, 0);
 }
 
-/* What was said is said once, however often it is asked. */
+/* The failure is logged once, however many polls fail. */
 static void absent_epmd_is_retried(void **state)
 {
     (void)state;
@@ -126,12 +126,12 @@ static void query_to_a_silent_epmd_times_out_and_can_be_cancelled(void **state)
     struct discovery *second = start(&s, &discovery_local_epmd, &options);
     while (epmd.requests < 2)
         stage_step(&s);
-    discovery_stop(second, stage_on_stopped, &s); /* in the middle of its question */
+    discovery_stop(second, stage_on_stopped, &s); /* during its query */
     while (s.stopped == 0)
         stage_step(&s);
     const uint64_t before = epmd.requests;
     stage_await_rounds(&s, first, 1);
-    assert_in_range(epmd.requests, before, before + 2); /* one at a time: that which timed out, and the next */
+    assert_in_range(epmd.requests, before, before + 2); /* one at a time: the timed-out query, and the next */
     discovery_stop(first, NULL, NULL);
     fake_epmd_close(&epmd);
     stage_close(&s);
@@ -150,7 +150,7 @@ struct folder {
     char *old_home;
 };
 
-/* An empty working directory and an empty home. */
+/* Switches to an empty working directory and an empty home directory. */
 static void enter(struct folder *f)
 {
     const char *home = getenv("HOME");
@@ -178,7 +178,7 @@ static void leave(struct folder *f)
     free(f->old_home);
 }
 
-/* Starts ErlangHosts with the file wherever it is found, and waits for the node. */
+/* Starts ErlangHosts with the default search for its file, and waits for the node. */
 static void expect_node(const char *node)
 {
     struct stage s;
@@ -207,7 +207,7 @@ static void hosts_file_is_read_from_the_working_directory_then_home(void **state
     snprintf(expected, sizeof expected, "erlang_hosts: %s: No such file or directory", home_file);
     refuses(&s, &discovery_erlang_hosts, &(mesh_erlang_hosts_options){0}, MESH_ESYSTEM, expected);
     write_file(home_file, "localhost.\n");
-    expect_node("peer@localhost"); /* its name is looked up */
+    expect_node("peer@localhost"); /* the host name is resolved */
     write_file(".hosts.erlang", "'127.0.0.1'.\n");
     expect_node("peer@127.0.0.1");
     write_file(".hosts.erlang", "'a'.\nb\n");
@@ -236,7 +236,7 @@ static void epmd_port_defaults_to_the_environment(void **state)
         refuses(&s, &discovery_local_epmd, &(mesh_local_epmd_options){0}, MESH_EINVAL, text);
     }
     mesh_local_epmd_options given = {.timeout_ms = 10, .epmd_port = epmd.port}, zero = {.timeout_ms = 10};
-    struct discovery *d = start(&s, &discovery_local_epmd, &given); /* ERL_EPMD_PORT is not looked at */
+    struct discovery *d = start(&s, &discovery_local_epmd, &given); /* ERL_EPMD_PORT is ignored */
     stage_await_valid_answer(&s, d);
     discovery_stop(d, NULL, NULL);
     snprintf(text, sizeof text, "%u", (unsigned)epmd.port);

@@ -45,7 +45,7 @@ static int room_call(mesh_process *self, void *state, mesh_from from, mesh_term 
 static int room_cast(mesh_process *self, void *state, mesh_term message)
 {
     (void)state;
-    return mesh_crash(self, message); /* nobody casts: a start is no message */
+    return mesh_crash(self, message); /* never reached: a start delivers no message */
 }
 
 static int room_info(mesh_process *self, void *state, mesh_term message)
@@ -105,7 +105,7 @@ static int shelf_save(void *context, const mesh_store_key *key, uint64_t epoch, 
     int n;
     (void)context;
     (void)epoch;
-    assert_int_equal(mesh_match(snapshot, "~i", &n), MESH_OK); /* and nothing that only says "awake" */
+    assert_int_equal(mesh_match(snapshot, "~i", &n), MESH_OK); /* a beacon must never reach the store */
     mesh_buf_clear(&shelf[i].term);
     shelf[i].full = true;
     return mesh_buf_append(&shelf[i].term, snapshot.data, snapshot.len);
@@ -132,7 +132,7 @@ static mesh_node *start(const char *name, const mesh_module *module, const mesh_
     return node;
 }
 
-/* How many rooms tick as they should in the next periods. */
+/* Counts the rooms that tick at the expected rate over the next PERIODS. */
 static int count_ticking(void)
 {
     int all = 0;
@@ -153,7 +153,7 @@ static void open_rooms(mesh_node *node)
     }
 }
 
-/* A node joins, and the first one is drained: all rooms go on, each once. */
+/* A second node joins, and the first is drained. Each room must keep running, on exactly one node. */
 static void play(const mesh_module *module, const mesh_store *store)
 {
     mesh_stats stats = {.size = sizeof stats};
@@ -206,7 +206,7 @@ static void awake_processes_restart_from_a_store(void **state)
     }
 }
 
-/* What went to sleep by itself stays asleep; and so do those whose module does not ask. */
+/* A move wakes neither a process that passivated itself, nor one whose module lacks .awake. */
 static void other_processes_stay_passivated(void **state)
 {
     (void)state;

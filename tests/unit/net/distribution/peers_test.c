@@ -68,7 +68,7 @@ static void simultaneous_attempts_are_decided_by_name(void **state)
     peers_fini(&p);
 }
 
-/* A link whose connection has broken is up, and dialled all the same. */
+/* A link whose connection has broken still counts as up, but can be redialled. */
 static void a_peer_that_is_up_is_dialled_again(void **state)
 {
     (void)state;
@@ -90,7 +90,7 @@ static void a_peer_that_is_up_is_dialled_again(void **state)
     assert_false(peers_closed(&p, name("z@h"), 2));
     assert_int_equal(peers_redial(&p, name("z@h"), 5, 55), PEERS_IS_PENDING);
     assert_true(peers_authenticated(&p, name("z@h"), 4, &old));
-    assert_false(peers_closed(&p, name("z@h"), 4)); /* the link has its connection */
+    assert_false(peers_closed(&p, name("z@h"), 4)); /* the link has taken over the connection */
     assert_int_equal(p.half_open, 0);
     assert_int_equal(peers_find(&p, name("z@h"))->up, 1);
     peers_fini(&p);
@@ -129,7 +129,7 @@ static void an_old_connection_ends_before_a_new_one_is_up(void **state)
     assert_true(peers_admit(&p));
     assert_int_equal(peers_accept(&p, name("a@h"), 2, 0, false, &abort), HANDSHAKE_ALIVE);
     assert_int_equal(abort, 0);
-    assert_int_equal(peers_find(&p, name("a@h"))->up, 1); /* no stranger ends it */
+    assert_int_equal(peers_find(&p, name("a@h"))->up, 1); /* a dial without authentication cannot end it */
     assert_true(peers_admit(&p));
     assert_int_equal(peers_accept(&p, name("a@h"), 3, 0, false, &abort), HANDSHAKE_ALIVE);
     assert_int_equal(abort, 2);
@@ -171,7 +171,7 @@ static void a_name_belongs_to_the_link_that_answers(void **state)
     } cases[] = {
         {{.waited_ms = 1499}, PEERS_WAIT},
         {{.waited_ms = 1500, .silent_ms = 1499}, PEERS_TWIN},
-        {{.waited_ms = 1500, .silent_ms = 1500}, PEERS_WAIT}, /* nothing has come since the dial */
+        {{.waited_ms = 1500, .silent_ms = 1500}, PEERS_WAIT}, /* nothing received since the dial */
         {{.waited_ms = 2900, .silent_ms = 2950}, PEERS_WAIT},
         {{.waited_ms = 2000, .broken = true, .broken_ms = 249}, PEERS_WAIT},
         {{.broken = true, .broken_ms = 250}, PEERS_REPLACE},
@@ -200,9 +200,9 @@ static void half_open_connections_are_counted(void **state)
     assert_false(peers_admit(&p));
     assert_int_equal(peers_dial(&p, name("b@h"), 2, 0), PEERS_FULL);
     assert_null(peers_find(&p, name("b@h")));
-    assert_false(peers_closed(&p, (mesh_bytes){NULL, 0}, 3)); /* never said its name */
+    assert_false(peers_closed(&p, (mesh_bytes){NULL, 0}, 3)); /* never sent its name */
     assert_int_equal(peers_accept(&p, name("c@h"), 4, 0, false, &abort), HANDSHAKE_OK);
-    peers_set_up(&p, name("c@h"), 4); /* what is up counts no more */
+    peers_set_up(&p, name("c@h"), 4); /* an established link is not half open */
     assert_true(peers_admit(&p));
     assert_true(peers_admit(&p));
     assert_false(peers_admit(&p));
@@ -211,12 +211,12 @@ static void half_open_connections_are_counted(void **state)
 
 /* ---- two nodes, all orders --------------------------------------------------------------------------------------- */
 
-/* A world of two nodes: their tables, their connections with what is under way on each, and nothing else. */
+/* A model of two nodes: only their peer tables, their connections, and the bytes in transit. */
 enum { CONNS_MAX = 24, QUEUE = 512 };
 
 struct end {
     struct handshake handshake;
-    uint8_t coming[QUEUE]; /* bytes on their way to this end */
+    uint8_t coming[QUEUE]; /* bytes in transit to this end */
     size_t coming_len;
     bool open;
     bool up;
@@ -270,7 +270,7 @@ static uint64_t id_of(const struct world *w, const struct conn *c)
     return (uint64_t)(c - w->conns) + 1;
 }
 
-/* Node n closes its end; what is under way to the other still arrives. */
+/* Closes node n's end. Bytes in transit to the other end still arrive. */
 static void close_end(struct world *w, struct conn *c, int n)
 {
     struct end *e = &c->ends[n];
@@ -280,7 +280,7 @@ static void close_end(struct world *w, struct conn *c, int n)
     e->up = false;
 }
 
-/* Moves the output of node n's end to the other, if that still listens. */
+/* Moves the output of node n's end to the other end, if that is open. */
 static void flush(struct conn *c, int n)
 {
     mesh_bytes out = handshake_output(&c->ends[n].handshake);
@@ -331,7 +331,7 @@ static enum handshake_event prove(struct world *w, struct conn *c, int n)
     return handshake_finish(&e->handshake);
 }
 
-/* One event of a handshake at node n, handled as a driver of the real thing does. */
+/* Handles one handshake event at node n, as the real connection code does. */
 static void handle(struct world *w, struct conn *c, int n, enum handshake_event event)
 {
     struct handshake *h = &c->ends[n].handshake;
@@ -352,7 +352,7 @@ static void handle(struct world *w, struct conn *c, int n, enum handshake_event 
         close_end(w, c, n);
 }
 
-/* Whether something can arrive at node n's end: bytes, or the end of them. */
+/* Whether bytes or an end of file can arrive at node n's end. */
 static bool can_arrive(const struct conn *c, int n)
 {
     return c->ends[n].open && (c->ends[n].coming_len > 0 || !c->ends[1 - n].open);
@@ -373,7 +373,7 @@ static void arrive(struct world *w, struct conn *c, int n)
     handle(w, c, n, event);
 }
 
-/* The steps that are possible now, numbered: dials first, then arrivals. Takes the one that is asked for. */
+/* Counts the possible steps, dials first and then arrivals. With `take`, performs step number `wanted` instead. */
 static unsigned step(struct world *w, unsigned wanted, bool take)
 {
     unsigned i = 0;
@@ -391,7 +391,7 @@ static unsigned step(struct world *w, unsigned wanted, bool take)
     return i;
 }
 
-/* The connection that is up at both nodes; fails unless there is exactly one, and nothing half open. */
+/* Asserts that exactly one connection is up at both nodes, and that none is half open. */
 static void assert_one_is_up(const struct world *w)
 {
     unsigned up = 0;
@@ -412,8 +412,7 @@ static void assert_one_is_up(const struct world *w)
     }
 }
 
-/* Both dial `dials` times; all orders of what can happen, by counting through the choices. Returns how many there were.
- */
+/* Both nodes dial `dials` times. Enumerates all interleavings, and returns their number. */
 static unsigned try_all_orders(unsigned dials)
 {
     enum { STEPS_MAX = 64 };
@@ -455,7 +454,7 @@ static uint64_t random_next(uint64_t *state)
     return z ^ z >> 31;
 }
 
-/* Node n starts anew under its name: all it had is gone. */
+/* Restarts node n under the same name, which closes all its connections. */
 static void restart(struct world *w, int n)
 {
     for (size_t k = 0; k < w->count; k++)
@@ -496,7 +495,7 @@ static void broken_connections_are_reestablished(void **state)
         torn_down += w.torn_down;
         world_fini(&w);
     }
-    assert_true(torn_down > 0); /* `alive` has been seen, too */
+    assert_true(torn_down > 0); /* the status `alive` has occurred too */
 }
 
 /* A dial arrives at DIAL_MS and is judged every 50 ms. The linked peer sends a tick every 750 ms. It has either lost

@@ -53,7 +53,7 @@ static const char *incumbent(struct fabric *f, size_t node, const char *text)
     return out;
 }
 
-/* All who are alive know each other, agree on how many names there are, and hold no lock. */
+/* Asserts that all running nodes know each other, agree on the number of names, and hold no lock. */
 static void assert_whole(struct fabric *f, uint32_t alive, uint32_t named)
 {
     for (size_t i = 0; i < f->count; i++) {
@@ -77,7 +77,7 @@ static void two_nodes_synchronize(void **state)
     const size_t a = fabric_start(&f, names[0], false), b = fabric_start(&f, names[1], false);
     give_name(&f, a, ":one");
     give_name(&f, b, "{:two, 2}");
-    assert_int_equal(f.nodes[a].done_yes, 1); /* alone: at once */
+    assert_int_equal(f.nodes[a].done_yes, 1); /* immediate without peers */
     fabric_link(&f, a, b);
     fabric_pass(&f, 1000);
     assert_whole(&f, 2, 2);
@@ -85,7 +85,7 @@ static void two_nodes_synchronize(void **state)
     assert_string_equal(incumbent(&f, b, ":one"), "a@h");
     assert_int_equal(global_of(&f, a)->last_tag, 1); /* one session was enough */
 
-    give_name(&f, b, ":one"); /* taken */
+    give_name(&f, b, ":one"); /* already registered */
     fabric_pass(&f, 3000);
     assert_int_equal(f.nodes[b].done, 2);
     assert_int_equal(f.nodes[b].done_yes, 1);
@@ -110,7 +110,7 @@ static void a_join_makes_a_full_mesh(void **state)
         for (size_t i = 1; i < 5; i++) {
             fabric_link(&f, i, (size_t)(seed >> i) % i);
             if (seed % 2)
-                fabric_pass(&f, 200 * i); /* else all at the same time */
+                fabric_pass(&f, 200 * i); /* otherwise all join at once */
         }
         fabric_pass(&f, 60000);
         assert_whole(&f, 5, 0);
@@ -118,7 +118,7 @@ static void a_join_makes_a_full_mesh(void **state)
     }
 }
 
-/* All want one name as soon as they are linked: one gets it, and nobody is ended for it later. */
+/* All nodes register the same name as soon as they are linked. One succeeds, and no process is killed later. */
 static void a_name_is_registered_once(void **state)
 {
     (void)state;
@@ -146,7 +146,7 @@ static void a_name_is_registered_once(void **state)
     }
 }
 
-/* Nodes come, leave and crash, and give names meanwhile; in the end all is as it should be. */
+/* Nodes join, leave and crash while names are registered. */
 static void churn_leaves_no_lock(void **state)
 {
     (void)state;
@@ -201,7 +201,7 @@ static void a_name_clash_has_one_winner(void **state)
         fabric_link(&f, 0, 3);
         fabric_link(&f, 1, 2);
         fabric_pass(&f, 3000);
-        give_name(&f, 3, ":x"); /* in the part of a and d; a is to resolve, and has to ask d */
+        give_name(&f, 3, ":x"); /* in the partition of a and d; a resolves the conflict, and must ask d */
         give_name(&f, 2, ":x");
         fabric_pass(&f, 3000);
         fabric_link(&f, seed % 2 ? 0 : 3, seed % 3 ? 1 : 2);
@@ -215,7 +215,7 @@ static void a_name_clash_has_one_winner(void **state)
     }
 }
 
-/* A connection that is lost parts the cluster, so that no two parts overlap. */
+/* A lost connection splits the cluster into partitions that do not overlap. */
 static void a_lost_node_is_disconnected_everywhere(void **state)
 {
     struct fabric f;
@@ -235,7 +235,7 @@ static void a_lost_node_is_disconnected_everywhere(void **state)
     fabric_fini(&f);
 }
 
-/* Unless partitions may overlap: then a lost connection concerns its two ends alone. */
+/* If partitions may overlap, a lost connection affects only its two ends. */
 static void partitions_may_overlap(void **state)
 {
     struct fabric f;
@@ -256,8 +256,8 @@ static void partitions_may_overlap(void **state)
     fabric_fini(&f);
 }
 
-/* Two C nodes that lose each other keep their links to everybody else, and so does a C node that a BEAM node loses;
- * the BEAM node that it loses is parted with. */
+/* Two C nodes that lose each other keep all other links, and so does a C node that a BEAM node loses. A BEAM node that
+ * a C node loses is disconnected. */
 static void c_nodes_stay_connected(void **state)
 {
     struct fabric f;
@@ -342,7 +342,7 @@ static void locks_are_exclusive(void **state)
     assert_true(lock_set(g, mine, me));
     fabric_pass(&f, 3000);
     assert_false(lock_set(g, yours, you));
-    fabric_stop(&f, 0, true); /* and its lock with it */
+    fabric_stop(&f, 0, true); /* which releases its lock */
     fabric_pass(&f, 10000);
     assert_true(lock_set(g, yours, you));
     lock_del(g, mine, me);
@@ -363,7 +363,7 @@ static void requests_are_bounded(void **state)
     struct global *g = global_of(&f, fabric_start(&f, names[0], false));
     const mesh_term name = mesh_constant(":x"), lock = mesh_constant("{:global, :me}");
     const mesh_term me = fabric_pid(&f.nodes[0], FABRIC_USER_PID, &buf);
-    assert_true(lock_set(g, lock, me)); /* every change of a name waits for it */
+    assert_true(lock_set(g, lock, me)); /* blocks every change of a name */
     for (int i = 0; i < GLOBAL_REQUESTS_MAX; i++)
         assert_int_equal(global_unregister(g, name, 1, f.now_ms), MESH_OK);
     assert_int_equal(counts(&f, 0).requests, GLOBAL_REQUESTS_MAX);
@@ -378,14 +378,14 @@ static void requests_are_bounded(void **state)
     fabric_fini(&f);
 }
 
-/* ---- beside a script --------------------------------------------------------------------------------------------- */
+/* ---- with a scripted peer ---------------------------------------------------------------------------------------- */
 
 struct pair {
     struct fabric f;
     size_t us, script;
     struct fabric_node *peer;
     mesh_buf locker;
-    int64_t tag; /* ours, as it was told */
+    int64_t tag; /* our session tag, as sent to the peer */
 };
 
 static void cast(struct pair *p, int built, mesh_buf *inner)
@@ -457,7 +457,7 @@ static void say_lock_set(struct pair *p, bool set)
     cast(p, mesh_build(&m, "{:lock_set, ~t, ~o, [], ~i}", mesh_buf_term(&p->locker), set, p->tag), &m);
 }
 
-/* A call from the process 3 of the script. */
+/* Sends a call from the scripted peer's process 3. */
 static void call(struct pair *p, int built, mesh_buf *request)
 {
     mesh_buf message, pid, ref;
@@ -488,7 +488,7 @@ static void ask(struct pair *p, const char *text, const char *value)
     answered(p, value);
 }
 
-/* The peer begins, exchanges names, and is known. */
+/* The peer starts the session, and is known after the exchange of names. */
 static void passive_locker_completes_a_session(void **state)
 {
     struct pair p;
@@ -521,7 +521,7 @@ static void passive_locker_completes_a_session(void **state)
     pair_stop(&p);
 }
 
-/* What this node says of the lock. */
+/* Expects a lock_set message from this node that contains `set`. */
 static void heard_lock_set(struct pair *p, const char *set)
 {
     const char *said = fabric_heard(p->peer);
@@ -530,7 +530,7 @@ static void heard_lock_set(struct pair *p, const char *set)
     fabric_forget(p->peer);
 }
 
-/* Whoever is known has to be told who is new. As long as there is no link to it, nobody new is taken in. */
+/* Every known node must be notified of a new one. So no new node is admitted while a known one has no link. */
 static void locker_waits_for_all_known_nodes(void **state)
 {
     struct pair p;
@@ -564,14 +564,14 @@ static void active_locker_completes_a_session(void **state)
     heard(&p, "send_name {:\"$gen_call\", {#PID<");
     assert_int_equal(counts(&p.f, p.us).locks, 1); /* it waits for the answer */
     fabric_pass(&p.f, GLOBAL_STEP_MS);
-    heard(&p, "send_name {:\"$gen_call\", {#PID<"); /* and gives it up: del_lock */
+    heard(&p, "send_name {:\"$gen_call\", {#PID<"); /* times out, and sends del_lock */
     assert_int_equal(counts(&p.f, p.us).locks, 0);
     assert_int_equal(p.f.nodes[p.us].timed_out, 1);
     assert_true(p.f.nodes[p.us].linked[p.script]);
     pair_stop(&p);
 }
 
-/* Whoever is silent after the lock has been set loses its connection. */
+/* A peer that stays silent after the lock is set is disconnected. */
 static void stalled_steps_time_out(void **state)
 {
     struct pair p;
@@ -598,18 +598,18 @@ static void mismatched_sessions_restart(void **state)
     pair_start(&p);
     say_init_connect(&p, 77);
     heard(&p, "send_name {:init_connect_ack, :b@h, 77, 1}");
-    say_init_connect(&p, 78); /* again: both go, a new one comes */
+    say_init_connect(&p, 78); /* a repeat cancels the session and starts a new one */
     heard(&p, "send_name {:cancel_connect, :b@h, 78}");
     heard(&p, "send_name {:\"$gen_cast\", {:init_connect, {8, 2}");
     heard(&p, "send_name {:init_connect_ack, :b@h, 78, 2}");
     mesh_buf_init(&m);
-    info(&p, mesh_build(&m, "{:cancel_connect, :\"a@h\", 1}"), &m); /* an old one */
+    info(&p, mesh_build(&m, "{:cancel_connect, :\"a@h\", 1}"), &m); /* an outdated tag */
     assert_string_equal(fabric_heard(p.peer), "");
     mesh_buf_init(&m);
     info(&p, mesh_build(&m, "{:cancel_connect, :\"a@h\", 2}"), &m);
     heard(&p, "send_name {:\"$gen_cast\", {:init_connect, {8, 3}");
     mesh_buf_init(&m);
-    info(&p, mesh_build(&m, "{:init_connect_ack, :\"a@h\", 3, 5}"), &m); /* it means another tag of its own */
+    info(&p, mesh_build(&m, "{:init_connect_ack, :\"a@h\", 3, 5}"), &m); /* the peer's tag does not match */
     heard(&p, "send_name {:cancel_connect, :b@h, 5}");
     heard(&p, "send_name {:\"$gen_cast\", {:init_connect, {8, 4}");
     p.tag = 4;
@@ -619,7 +619,7 @@ static void mismatched_sessions_restart(void **state)
     assert_int_equal(counts(&p.f, p.us).locks, 1);
     fabric_forget_all(p.peer);
     mesh_buf_init(&m);
-    info(&p, mesh_build(&m, "{:cancel_connect, :\"a@h\", 4}"), &m); /* the lock goes too */
+    info(&p, mesh_build(&m, "{:cancel_connect, :\"a@h\", 4}"), &m); /* also releases the lock */
     assert_int_equal(counts(&p.f, p.us).locks, 0);
     heard(&p, "send_name {:\"$gen_cast\", {:init_connect, {8, 5}");
     pair_stop(&p);
@@ -635,7 +635,7 @@ static void locks_end_with_their_process(void **state)
     call(&p, MESH_OK, &request);
     heard(&p, "monitor");
     answered(&p, "true");
-    ask(&p, "{:set_lock, {:r, :me}}", "true"); /* again */
+    ask(&p, "{:set_lock, {:r, :me}}", "true"); /* the holder may repeat it */
     ask(&p, "{:set_lock, {:r, :you}}", "false");
     ask(&p, "{:set_lock, :nonsense}", "false");
     ask(&p, "{:del_lock, {:r, :you}}", "true");
@@ -658,7 +658,7 @@ static void locks_end_with_their_process(void **state)
     pair_stop(&p);
 }
 
-/* A question for a name waits while names may change. */
+/* A lookup waits while names may change. */
 static void whereis_waits_for_the_lock(void **state)
 {
     struct pair p;
@@ -740,7 +740,7 @@ static void tables_are_bounded(void **state)
     pair_stop(&p);
 }
 
-/* A process of this node that has ended, or is of an earlier incarnation, gets no name. */
+/* A local process that has exited, or belongs to an earlier incarnation, gets no name. */
 static void dead_processes_lose_their_names(void **state)
 {
     struct pair p;
@@ -761,7 +761,7 @@ static void dead_processes_lose_their_names(void **state)
     pair_stop(&p);
 }
 
-/* What resolves a clash of the script's process 3 with the user's of this node, and who is told. */
+/* Resolves a conflict between the peer's process 3 and a local process. Checks the winner and the notifications. */
 static void otp_resolve_methods_are_supported(void **state)
 {
     static const struct {
@@ -835,20 +835,20 @@ static void invalid_messages_are_dropped(void **state)
     parsed(&m, ":unknown_call");
     call(&p, MESH_OK, &m);
     assert_string_equal(fabric_heard(p.peer), "");
-    parsed(&m, "{:async_del_name, :x, :y}"); /* of old nodes */
+    parsed(&m, "{:async_del_name, :x, :y}"); /* sent by old nodes */
     cast(&p, MESH_OK, &m);
     const struct global_summary after = counts(&p.f, p.us);
     assert_memory_equal(&after, &before, sizeof before);
     assert_string_equal(fabric_heard(p.peer), "");
     assert_true(p.f.nodes[p.us].linked[p.script]);
 
-    mesh_buf_init(&m); /* too old to be in step with */
+    mesh_buf_init(&m); /* an unsupported protocol version */
     cast(&p, mesh_build(&m, "{:init_connect, {5, 1}, :\"a@h\", {:locker, 1, %{}, ~t}}", mesh_buf_term(&p.locker)), &m);
     assert_false(p.f.nodes[p.us].linked[p.script]);
     pair_stop(&p);
 }
 
-/* Pids have to be in the order of Erlang, or two lockers would have different locks: serial, id, node, creation. */
+/* Both lockers must choose the same lock, so pids sort as in Erlang: by serial, id, node and creation. */
 static void pids_sort_in_erlang_order(void **state)
 {
     static const mesh_pid sorted[] = {
@@ -890,7 +890,7 @@ static void a_hidden_node_takes_locks(void **state)
     heard(&p, "monitor");
     answered(&p, "true");
     ask(&p, "{:set_lock, {:r, :you}}", "false");
-    parsed(&request, "{:unregister, :x}"); /* it does not share the names */
+    parsed(&request, "{:unregister, :x}"); /* a hidden node cannot change names */
     call(&p, MESH_OK, &request);
     assert_int_equal(counts(&p.f, p.us).names, 1);
     fabric_cut(&p.f, p.us, p.script);

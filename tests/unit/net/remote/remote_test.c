@@ -46,7 +46,7 @@ static void test_infos_arrive(void **state)
     }
     act_on("x", act_stop, NULL);
     script_await(&script.terminates, 1);
-    pid_of("x"); /* another life */
+    pid_of("x"); /* a new activation */
     assert_false(come_send(&x, ":hello"));
     assert_int_equal(script_count(&script.infos), 1);
 }
@@ -93,7 +93,7 @@ static void test_demonitors(void **state)
     come_down(&b, &x, &t.ref, ":late");
     act_on("x", act_ok, NULL);
     assert_int_equal(script_count(&script.infos), 0);
-    act_on("x", act_stop, NULL); /* who ends watches nobody */
+    act_on("x", act_stop, NULL); /* an exit removes the process's monitors */
     expect("beam@host demonitor x b own");
     expect_counts(0, 0);
 }
@@ -120,7 +120,7 @@ static void test_is_monitored(void **state)
     expect_nothing();
 }
 
-/* What is told to have ended is what was watched. */
+/* The DOWN carries the monitored name, not the pid. */
 static void test_is_monitored_by_name(void **state)
 {
     (void)state;
@@ -163,7 +163,7 @@ static void test_links(void **state)
     label(&b, "b");
     act_on("x", act_link, &t);
     expect("beam@host link x b");
-    act_on("x", act_link, &t); /* once is enough */
+    act_on("x", act_link, &t); /* a second link has no effect */
     assert_int_equal(t.rc, MESH_OK);
     expect_counts(1, 1);
     come_exit(&b, &x, ":boom");
@@ -215,7 +215,7 @@ static void test_unlinks(void **state)
     uint64_t id = last_id();
     assert_int_not_equal(id, 0);
     expect_counts(1, 1);
-    come_exit(&b, &x, ":late"); /* until the other side has acknowledged, nothing of the link means anything */
+    come_exit(&b, &x, ":late"); /* the link's signals are ignored until the unlink is acknowledged */
     come_link(&b, &x);
     come_unlink(&b, &x, 3);
     come_unlink_ack(&b, &x, id + 1);
@@ -228,7 +228,7 @@ static void test_unlinks(void **state)
     expect_nothing();
 }
 
-/* Linked again before the other side has acknowledged: the answer to the unlink means nothing any more. */
+/* If the process links again before its unlink is acknowledged, the acknowledgement is ignored. */
 static void test_links_again(void **state)
 {
     (void)state;
@@ -263,7 +263,7 @@ static void test_is_linked(void **state)
     come_exit(&c, &x, ":boom");
     act_on("x", act_ok, NULL);
     expect_counts(1, 1);
-    come_exit(&b, &x, ":normal"); /* no reason to end */
+    come_exit(&b, &x, ":normal"); /* does not stop the process */
     act_on("x", act_ok, NULL);
     expect_counts(0, 0);
     assert_true(come_link(&b, &x));
@@ -274,7 +274,7 @@ static void test_is_linked(void **state)
     expect_nothing();
 }
 
-/* ---- A process that has not heard yet ---- */
+/* ---- A process with unhandled signals ---- */
 
 struct held {
     struct gate inside, go;
@@ -282,7 +282,7 @@ struct held {
     bool link_too;
 };
 
-/* Waits for the test in the handler, and then takes the link back. */
+/* Blocks in the handler until the test releases it, then unlinks. */
 static int act_hold_and_unlink(struct scene *s)
 {
     struct held *h = s->arg;
@@ -308,7 +308,7 @@ static void test_unlinks_from_exited_process(void **state)
     assert_int_equal(act_cast(node, "x", act_hold_and_unlink, &h), MESH_OK);
     gate_await(&h.inside, 1);
     come_exit(&b, &x, ":boom");
-    expect_counts(0, 1); /* the process may still ask for it */
+    expect_counts(0, 1); /* the process may still refer to the proxy */
     gate_add(&h.go);
     act_on("x", act_ok, NULL);
     assert_int_equal(script_count(&script.terminates), 0);
@@ -316,7 +316,7 @@ static void test_unlinks_from_exited_process(void **state)
     expect_nothing();
 }
 
-/* Everything at once in the mailbox: linked, unlinked, linked and ended, while the process links and unlinks itself. */
+/* Link, unlink, link and exit all wait in the mailbox, while the handler itself links and unlinks. */
 static void test_signal_handled_late(void **state)
 {
     (void)state;
@@ -331,7 +331,7 @@ static void test_signal_handled_late(void **state)
     come_exit(&b, &x, ":boom");
     expect_counts(0, 1);
     gate_add(&h.go);
-    script_await(&script.terminates, 1); /* the second link had come before the exit */
+    script_await(&script.terminates, 1); /* the second link arrived before the exit */
     expect("beam@host link x b");
     expect("beam@host unlink x b");
     uint64_t id = last_id();

@@ -13,7 +13,7 @@ static mesh_busy_processes *ask(void)
     return busy;
 }
 
-/* What is said of an id; false: it is not listed. The views in *p are gone. "": tasks. */
+/* Copies the entry of an id ("" for tasks), or returns false. The views in *p are invalid afterwards. */
 static bool find(const char *id, mesh_busy_process *p)
 {
     mesh_busy_processes *busy = ask();
@@ -26,7 +26,7 @@ static bool find(const char *id, mesh_busy_process *p)
     return found;
 }
 
-/* Whether a condition on the process of an id comes true before the test's time is over. */
+/* Polls until the condition holds for the id's entry, and fails after PATIENCE_MS. */
 #define eventually(id, p, condition)                                                                                   \
     do {                                                                                                               \
         uint64_t until_ms = now_ms() + PATIENCE_MS;                                                                    \
@@ -36,7 +36,7 @@ static bool find(const char *id, mesh_busy_process *p)
 
 static atomic_bool over;
 
-/* Sends itself the next message, until the test says so. */
+/* Keeps sending itself a message until `over` is set. */
 static int go_on(struct scene *s)
 {
     mesh_pid self;
@@ -61,7 +61,7 @@ static void an_idle_node_lists_no_process(void **state)
     (void)state;
     assert_int_equal(act_number(node, "a", act_add, NULL), 1);
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
-    for (size_t count = 1; count > 0;) { /* what it did before may still count */
+    for (size_t count = 1; count > 0;) { /* its earlier work may still be listed */
         mesh_busy_processes *busy = ask();
         count = busy->count;
         mesh_busiest_free(busy);
@@ -153,7 +153,7 @@ static void stuck_processes_are_listed_first(void **state)
     assert_int_equal(p.mailbox, 1);
     mesh_busy_processes *busy = ask();
     assert_true(busy->count >= 2);
-    assert_memory_equal(busy->process[0].id.data, "blocks", 6); /* for longer */
+    assert_memory_equal(busy->process[0].id.data, "blocks", 6); /* stuck for longer */
     assert_memory_equal(busy->process[1].id.data, "computes", 8);
     mesh_busiest_free(busy);
     await_stuck_handlers(2);
@@ -206,7 +206,6 @@ static void *ask_again_and_again(void *arg)
     return NULL;
 }
 
-/* Processes that end while they are looked at. */
 static void processes_start_and_end_while_sampled(void **state)
 {
     pthread_t asker;
@@ -214,7 +213,7 @@ static void processes_start_and_end_while_sampled(void **state)
     (void)state;
     atomic_store(&over, false);
     assert_int_equal(pthread_create(&asker, NULL, ask_again_and_again, node), 0);
-    mesh_busiest_free(ask()); /* from here on they are looked at without a pause */
+    mesh_busiest_free(ask()); /* sampling is continuous from here on */
     for (int i = 0; i < 1000; i++) {
         snprintf(id, sizeof id, "%d", i % 50);
         assert_int_equal(act_cast(node, id, act_add, NULL), MESH_OK);
@@ -226,7 +225,7 @@ static void processes_start_and_end_while_sampled(void **state)
 
 /* ---- The run queue ---- */
 
-/* Looks at a run queue of `count` actors, of which the i-th has i + 1 messages, by parts. */
+/* Inspects, in chunks, a run queue of `count` actors of which the i-th has i + 1 messages. */
 static void check_queue(struct worker *w, uint32_t count, uint32_t step, uint32_t max)
 {
     struct queued_process found[8];

@@ -3,7 +3,7 @@
 #include "support/record.h"
 #include "unit/node/api/fixture.h"
 
-/* A request to an id of any bytes, with the payload 7: the agent answers with the payload. */
+/* Calls an id of arbitrary bytes with the payload 7, which the agent echoes. */
 static int call_id(const void *id, size_t len, mesh_result *result)
 {
     static const uint8_t seven[] = {97, 7};
@@ -45,7 +45,6 @@ static void test_id_lengths(void **state)
     assert_int_equal(script_count(&script.inits), 3);
 }
 
-/* A process is its capability, module and id together. */
 static void test_module_and_capability_are_part_of_the_name(void **state)
 {
     (void)state;
@@ -71,7 +70,7 @@ static void test_module_and_capability_are_part_of_the_name(void **state)
     mesh_buf_fini(&message);
 }
 
-/* Payloads around the size that fits into a message, and large ones, come back as they went. */
+/* Payloads around the inline size of a message, and large ones, are echoed unchanged. */
 static void test_payload_sizes(void **state)
 {
     (void)state;
@@ -121,7 +120,7 @@ static void test_no_reply_value_is_nil(void **state)
     assert_int_equal(act_call(node, "nil", reply_nothing, NULL, &result), MESH_OK);
     assert_true(is_nil(result.value));
     mesh_result_release(&result);
-    mesh_result_release(&result); /* a second does nothing */
+    mesh_result_release(&result); /* a second release does nothing */
     assert_true(is_nil(result.value));
     mesh_result_release(NULL);
 }
@@ -141,7 +140,7 @@ static void test_init_arg(void **state)
     assert_int_equal(mesh_build(&arg, "~i", 41), MESH_OK);
     mesh_request r = act_request("armed", &message);
     r.init_arg = mesh_buf_term(&arg);
-    for (int i = 0; i < 2; i++) { /* the second finds it running: init_arg is not used */
+    for (int i = 0; i < 2; i++) { /* the second call finds the process running, and ignores init_arg */
         mesh_result result;
         int64_t n = 0;
         assert_int_equal(mesh_call(node, &r, &result), MESH_OK);
@@ -169,12 +168,12 @@ static void test_result_names_the_process(void **state)
     mesh_result_release(&result);
 }
 
-/* ---- What is refused has no effect ---- */
+/* ---- Refused requests have no effect ---- */
 
 static void check_refused(const mesh_request *r, int expected)
 {
     mesh_result result;
-    memset(&result, 0xff, sizeof result); /* what it held before does not matter */
+    memset(&result, 0xff, sizeof result); /* the call must overwrite it */
     assert_int_equal(mesh_call(node, r, &result), expected);
     assert_true(is_nil(result.value));
     assert_int_equal(result.pid.number, 0);
@@ -284,7 +283,7 @@ static void test_crash_reports_its_reason(void **state)
     assert_int_equal(mesh_match(result.value, "{:broken, ~b}", &detail), MESH_OK);
     assert_int_equal(detail.len, 100);
     mesh_result_release(&result);
-    assert_int_equal(act_number(node, "x", act_add, NULL), 1); /* a fresh one */
+    assert_int_equal(act_number(node, "x", act_add, NULL), 1); /* restarted without state */
     assert_int_equal(script_count(&script.inits), 2);
 }
 
@@ -303,7 +302,7 @@ static void test_failing_init_reports_its_reason(void **state)
     assert_int_equal(act_call(node, "x", act_ok, NULL, &result), MESH_EINIT);
     assert_int_equal(mesh_match(result.value, "{:broken, ~b}", &detail), MESH_OK);
     mesh_result_release(&result);
-    assert_int_equal(script_count(&script.terminates), 0); /* what did not start does not end */
+    assert_int_equal(script_count(&script.terminates), 0); /* no terminate after a failed init */
     script.on_init = refuse_by_error;
     assert_int_equal(act_call(node, "x", act_ok, NULL, &result), MESH_EINIT);
     assert_int_equal(mesh_match(result.value, ":MESH_ENOMATCH"), MESH_OK);
@@ -323,7 +322,7 @@ static void test_dropped_call(void **state)
     mesh_result result;
     uint64_t before = now_ms();
     assert_error(act_call(node, "x", drop, NULL, &result), MESH_ENOREPLY);
-    assert_true(now_ms() - before < PATIENCE_MS); /* not when its time is over */
+    assert_true(now_ms() - before < PATIENCE_MS); /* without waiting for the timeout */
     assert_true(is_nil(result.value));
     mesh_result_release(&result);
 }
@@ -353,7 +352,7 @@ static void test_timeout(void **state)
     mesh_request r = act_request("x", &message);
     r.timeout_ms = 30;
     int64_t added = 0;
-    do { /* one that comes to the process too late is not handled; whatever is behind it knows */
+    do { /* a call that expires in the mailbox is not handled; the next call shows whether it was */
         uint64_t before = now_ms();
         assert_int_equal(mesh_call(node, &r, &result), MESH_ETIMEOUT);
         uint64_t took = now_ms() - before;
@@ -363,7 +362,7 @@ static void test_timeout(void **state)
         mesh_result_release(&result);
         assert_int_equal(act_number(node, "x", act_add, NULL), ++added);
     } while (gate_count(&parked.gate) == 0);
-    /* The late answer goes nowhere, and does not disturb the calls that may use the same memory. */
+    /* The late reply is dropped, and does not affect later calls that may reuse the memory. */
     reply_late(parked.from[0]);
     assert_int_equal(reply_number(parked.from[0], 99), MESH_EREPLIED);
     for (int i = 2; i < 300; i++)
@@ -393,7 +392,7 @@ struct outcome {
     int error;
     int64_t value;
     uint64_t pid;
-    int nested; /* what mesh_call gave inside done */
+    int nested; /* the result of mesh_call inside done */
     int cast;   /* and mesh_cast */
 };
 
@@ -464,7 +463,7 @@ static void test_async_failures(void **state)
         assert_int_equal(o.error, MESH_ETIMEOUT);
         assert_int_equal(act_call(node, "x", act_ok, NULL, NULL), MESH_OK);
     }
-    reply_late(parked.from[0]); /* nobody is told again */
+    reply_late(parked.from[0]); /* done is not called again */
     assert_int_equal(start("x", act_add, NULL, PATIENCE_MS, &o), MESH_OK);
     gate_await(&o.gate, ++ends);
     assert_int_equal(o.gate.count, ends);

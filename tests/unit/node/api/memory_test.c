@@ -59,7 +59,7 @@ static int do_call_queued(void)
     return mesh_call_queued(node, &r, queue, NULL);
 }
 
-/* To a process that is there, whose handler is busy or not: no init_arg is needed. */
+/* Calls a running process, busy or idle, so no init_arg is needed. */
 static int do_call_again(void)
 {
     mesh_request r = large_request("x");
@@ -84,12 +84,12 @@ static int do_exit(void)
     return mesh_exit(node, &x, large_term);
 }
 
-/* What each does once, and what must have come of it when it has succeeded. */
+/* Each operation, and the effects of its one successful run. */
 static const struct operation {
     int (*run)(void);
     int inits, infos, ends, dones, completions;
-    int least;  /* allocations */
-    bool alone; /* on a node without any process or message before */
+    int least;  /* its minimum number of allocations */
+    bool alone; /* runs on a node that has had no process or message */
 } operations[] = {
     {.run = do_call, .inits = 1, .least = 7, .alone = true},
     {.run = do_call, .inits = 1, .least = 5},
@@ -120,7 +120,7 @@ static void take_completion(void)
     mesh_result_release(&completion.result);
 }
 
-/* The operation has succeeded once, whatever was refused before. */
+/* Checks that the operation took effect exactly once, despite the earlier failure. */
 static void check_effects(const struct operation *o)
 {
     script_await(&script.inits, o->inits + !o->alone);
@@ -133,11 +133,11 @@ static void check_effects(const struct operation *o)
     assert_false(mesh_queue_take(queue, &none));
     assert_int_equal(script_count(&script.inits), o->inits + !o->alone);
     if (o->ends == 0)
-        assert_int_equal(act_number(node, "x", act_add, NULL), 1); /* a neighbour that lost nothing */
+        assert_int_equal(act_number(node, "x", act_add, NULL), 1); /* another process is unaffected */
     assert_int_equal(gate_count(&done_gate), o->dones);
 }
 
-/* On a fresh node, since what has grown once is there. True: nothing is left to be refused. */
+/* Fails the n-th allocation on a fresh node, since tables and pools grow only once. True: no allocation failed. */
 static bool refuse_nth(const struct operation *o, int n)
 {
     node = agent_node(NULL);
@@ -154,7 +154,7 @@ static bool refuse_nth(const struct operation *o, int n)
         assert_int_equal(processes(), before);
         assert_int_equal(script_count(&script.inits), !o->alone);
         assert_int_equal(script_count(&script.infos) + script_count(&script.terminates), 0);
-        rc = o->run(); /* the next one */
+        rc = o->run(); /* the retry */
     }
     assert_int_equal(rc, MESH_OK);
     check_effects(o);
@@ -176,7 +176,7 @@ static void test_from_threads(void **state)
 
 /* ---- From handlers ---- */
 
-/* A reply that is refused leaves the call open. */
+/* A reply that fails with MESH_ENOMEM leaves the call open. */
 static int reply_large(struct scene *s)
 {
     refuse_after(0);
@@ -185,7 +185,7 @@ static int reply_large(struct scene *s)
     return reply_number(s->from, rc == MESH_ENOMEM && !all);
 }
 
-/* So does a reason leave the process: it goes on, and may stop with another. */
+/* A stop that fails with MESH_ENOMEM leaves the process running. It may stop with another reason. */
 static int stop_large(struct scene *s)
 {
     refuse_after(0);
@@ -244,7 +244,7 @@ static void test_call_in_a_handler(void **state)
     act_message(&t.message, calm_echo, NULL);
     for (t.n = 0, t.all = false; t.n < STEPS_MAX && !t.all; t.n++) {
         node = agent_node(&o);
-        /* The stack for the callee is there: to have none is MESH_ESUSPENDED. */
+        /* Allocates a stack for the callee in advance; without one the call gives MESH_ESUSPENDED. */
         assert_int_equal(act_call(node, "y", act_add, NULL, NULL), MESH_OK);
         int64_t n = act_number(node, "x", call_out, &t);
         assert_int_equal(t.rc, t.all ? MESH_OK : t.rc == MESH_ESUSPENDED ? MESH_ESUSPENDED : MESH_ENOMEM);
@@ -256,7 +256,7 @@ static void test_call_in_a_handler(void **state)
     mesh_buf_fini(&t.message);
 }
 
-/* ---- Ends ---- */
+/* ---- Exits ---- */
 
 struct crash {
     int n;
@@ -290,7 +290,7 @@ static bool is_reason(mesh_term term)
            mesh_match(term, "nil") == MESH_OK;
 }
 
-/* A crash is told to the caller and to who watches, in any case; only its reason may be lost. */
+/* The caller and the monitors always learn of a crash; only its reason may be lost. */
 static void check_crash(int n)
 {
     static struct crash crash;

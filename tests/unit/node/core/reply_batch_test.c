@@ -14,7 +14,7 @@ enum { WORKERS = 3, MOST = 1000 };
 
 static int sent;
 
-/* What ends is passed on, so that it can be counted. */
+/* Completed calls forward their replies here, where they are counted. */
 static int count_sent(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
 {
     (void)peer, (void)message, (void)block, (void)opts;
@@ -71,7 +71,7 @@ static void end(struct fixture *f)
     free(f->m);
 }
 
-/* A call that waits, made by a worker, or by nobody: its number. */
+/* Adds a pending call of worker w (NULL: of no worker), and returns its number. */
 static uint64_t call(struct fixture *f, const struct worker *w)
 {
     struct reservation res;
@@ -110,7 +110,7 @@ static void test_replies_go_to_calling_worker(void **state)
     assert_true(leave(&f, &w[1], own, ENVELOPE_REPLY));
     assert_int_equal(sent, 0);
     worker_deliver(&w[2]);
-    assert_int_equal(sent, 0); /* it is not disturbed while the reader reads on */
+    assert_int_equal(sent, 0); /* the batch is held while the reader is still reading */
     worker_deliver(&w[0]);
     assert_int_equal(sent, 0);
     worker_deliver(&w[2]);
@@ -123,7 +123,7 @@ static void test_replies_go_to_calling_worker(void **state)
     end(&f);
 }
 
-/* What a link has brought counts, however late its worker looks. */
+/* Replies received before a link goes down are delivered, however late the caller's worker runs. */
 static void test_a_link_that_ends(void **state)
 {
     (void)state;
@@ -134,7 +134,7 @@ static void test_a_link_that_ends(void **state)
     assert_true(leave(&f, &w[0], call(&f, &w[2]), ENVELOPE_REPLY));
     reply_batches_flush(&f.m->replies, &w[0]);
     assert_int_equal(sent, 3);
-    /* The post is still on its way, and brings what has come since. */
+    /* The batch's wake-up is still pending, and also delivers the replies added since. */
     assert_true(leave(&f, &w[0], call(&f, &w[1]), ENVELOPE_REPLY));
     worker_deliver(&w[0]);
     worker_deliver(&w[1]);
@@ -144,7 +144,7 @@ static void test_a_link_that_ends(void **state)
     end(&f);
 }
 
-/* What has no room is not left. */
+/* A full batch refuses further replies. */
 static void test_full_batch(void **state)
 {
     (void)state;
