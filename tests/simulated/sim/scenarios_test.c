@@ -8,7 +8,7 @@
 
 enum { SHARDS = 256, CONVERGED_MS = 2500, SETTLE_MS = 5000 };
 
-/* A cluster of `up` nodes that has settled, in a run of `nodes`. No fault comes by chance. */
+/* Starts `up` of the run's `nodes`, and lets them converge. Random faults are off. */
 static struct sim *scene(uint16_t nodes, uint16_t up, uint32_t rules_off, uint32_t majority_of)
 {
     struct sim_options options = {.seed = 42, .nodes = nodes, .seconds = 60, .shards = SHARDS};
@@ -57,8 +57,8 @@ static void heal(struct sim *sim, uint16_t a, uint16_t b)
     net_heal(sim, b, a);
 }
 
-/* Two nodes that join a cluster of three are linked to it before they are linked to each other. The first has its
- * shards when the second comes, and by the ring of five some of them are the second's. */
+/* Two nodes join a cluster of three, and link to it before they link to each other. The first already holds its shards
+ * when the second joins, and the ring of five assigns some of them to the second. */
 static uint64_t join_twice(uint32_t rules_off, struct sim **out)
 {
     struct sim *sim = scene(5, 3, rules_off, 0);
@@ -87,7 +87,7 @@ static void a_capability_that_is_announced_late(void **state)
     node_start(sim, 3, 0);
     wait_ms(sim, 700);
     set_capability(sim, 2, 1, true);
-    wait_ms(sim, 3); /* before all have heard of it */
+    wait_ms(sim, 3); /* before all nodes know of it */
     set_capability(sim, 3, 0, true);
     set_capability(sim, 3, 1, true);
     end_well(sim);
@@ -108,7 +108,7 @@ static void a_link_flaps_during_a_claim(void **state)
     }
 }
 
-/* Its peers go on sending requests to it for a while; each is sent on a bounded number of times. */
+/* Peers keep sending requests to the node for a while. Each is forwarded a bounded number of times. */
 static void a_capability_is_unregistered_while_views_lag(void **state)
 {
     (void)state;
@@ -149,7 +149,7 @@ static void a_restart_under_the_same_name(void **state)
     end_well(sim);
 }
 
-/* Both are linked to a third, which promises each shard once. */
+/* Both are linked to a third node, which grants each shard only once. */
 static void two_nodes_cut_off_that_share_a_third(void **state)
 {
     (void)state;
@@ -164,8 +164,8 @@ static void two_nodes_cut_off_that_share_a_third(void **state)
     end_well(sim);
 }
 
-/* Node 0 is linked to a majority at all times, but first loses node 4 and then node 2. Node 1, which never hears it,
- * collects the grants of these two one after the other. */
+/* Node 0 is linked to a majority at all times, but first loses node 4 and then node 2. Node 1, which is cut off from
+ * it, collects the grants of these two one after the other. */
 static struct sim *change_cuts(uint32_t rules_off)
 {
     struct sim *sim = scene(5, 5, rules_off, 5);
@@ -192,8 +192,8 @@ static void grants_collected_across_changing_cuts(void **state)
     end_well(sim);
 }
 
-/* Two nodes were cut off from each other, and one has met a third meanwhile. So their views differ, each gives way, and
- * what both have of a process crosses. The one that dies then had the other's state in its memory, and its own. */
+/* Two nodes were cut off from each other, and one has since linked to a third. Their views differ, so each yields, and
+ * their snapshots of a process cross. The node that then crashes has both states in its memory. */
 static void a_crash_while_two_snapshots_cross(void **state)
 {
     (void)state;
@@ -212,8 +212,8 @@ static void a_crash_while_two_snapshots_cross(void **state)
     }
 }
 
-/* A node starts cut off from a cluster. It serves alone in the end, and begins anew what others have; then it meets
- * them. Returns of how many processes the newer beginning stays. */
+/* A node starts cut off from a cluster, eventually serves alone, and restarts processes that the cluster also has. Then
+ * the partition heals. Returns the number of processes whose newer state wins. */
 static uint64_t start_cut_off(uint16_t newcomer, uint32_t rules_off, struct sim **out)
 {
     struct sim *sim = *out = scene(3, 3, rules_off, 0);
@@ -243,7 +243,7 @@ static void a_node_that_has_served_alone_replaces_nothing(void **state)
     }
 }
 
-/* Policy `available`: a node that does not answer is waited for claim_ms, and no longer. */
+/* Policy `available`: a claim waits at most claim_ms for a silent node. */
 static void a_silent_node_is_not_waited_for(void **state)
 {
     (void)state;
@@ -251,18 +251,18 @@ static void a_silent_node_is_not_waited_for(void **state)
     faults_pause(sim, 1, 950);
     node_start(sim, 3, 3);
     wait_ms(sim, 5000);
-    assert_true(sim->result.forced == 0); /* rule 3: it is not linked to the silent one, and so waits */
+    assert_true(sim->result.forced == 0); /* rule 3: it waits, having no link to the silent node */
     sim_destroy(sim);
 
     sim = scene(3, 3, 0, 0);
-    set_capability(sim, 0, 0, false); /* its shards go to others, which ask the silent one as well */
+    set_capability(sim, 0, 0, false); /* the new claimers also ask the silent node */
     faults_pause(sim, 1, 950);
     wait_ms(sim, 900);
     assert_true(sim->result.forced > 0);
     end_well(sim);
 }
 
-/* Both peers have taken shards of a node that was paused. It meets one of them well before the other. */
+/* Both peers have taken shards of a node that was paused. It reconnects to one well before the other. */
 static void a_resumed_node_waits_for_all_peers(void **state)
 {
     (void)state;
@@ -280,7 +280,7 @@ static void a_resumed_node_waits_for_all_peers(void **state)
     end_well(sim);
 }
 
-/* Policy `majority`: the node that is alone refuses, the others go on, and what they did stays. */
+/* Policy `majority`: the isolated node refuses requests, while the others keep serving and their updates survive. */
 static void a_minority_refuses(void **state)
 {
     (void)state;
@@ -299,7 +299,7 @@ static void a_minority_refuses(void **state)
     end_well(sim);
 }
 
-/* A node that starts and dies again and again is given its shards back later each time. */
+/* A node that crashes and restarts repeatedly waits longer for its shards each time. */
 static void a_flapping_node_is_damped(void **state)
 {
     (void)state;
@@ -314,19 +314,19 @@ static void a_flapping_node_is_damped(void **state)
             cluster_read_stats(sim->nodes[i].cluster, &stats);
             held += stats.held;
         }
-        assert_int_equal(held, 2 * SHARDS); /* no shard is without a holder 400 ms after it died */
+        assert_int_equal(held, 2 * SHARDS); /* every shard has a holder 400 ms after the crash */
         node_start(sim, 3, 3);
         uint64_t before = sim->result.holds;
         wait_ms(sim, 1000);
         holds[round] = sim->result.holds - before;
     }
-    assert_true(holds[0] > 0); /* once it is forgiven */
+    assert_true(holds[0] > 0); /* the first crash has no penalty */
     assert_int_equal(holds[4], 0);
     assert_int_equal(holds[5], 0);
     sim_destroy(sim);
 }
 
-/* ---- runs that once broke a promise ---- */
+/* ---- seeds that once violated an invariant ---- */
 
 static void run_seed(uint64_t seed, uint32_t more_faults)
 {
@@ -337,82 +337,82 @@ static void run_seed(uint64_t seed, uint32_t more_faults)
         fail_msg("seed %llu: %s", (unsigned long long)seed, r.first);
 }
 
-/* Three nodes hold the shard of a process that is inside a handler at a fourth: each of them waits for it. */
+/* Three nodes hold the shard of a process that is busy on a fourth. Each must wait for it. */
 static void several_nodes_await_a_busy_process(void **state)
 {
     (void)state;
     run_seed(133493, 0);
 }
 
-/* Two nodes that held the same shard are cut off again before one could say what is busy there. */
+/* Two nodes that held the same shard are cut off again before one has reported its busy processes. */
 static void a_cut_during_a_heal(void **state)
 {
     (void)state;
     run_seed(212017, SIM_BUSY);
 }
 
-/* A shard moves on while a process of it is inside a handler: where that is, and the nodes in between, all send what it
- * leaves. */
+/* A shard keeps moving while one of its processes is busy. Its node and the intermediate nodes all send its
+ * snapshot. */
 static void a_duplicate_snapshot_is_dropped(void **state)
 {
     (void)state;
-    run_seed(9271, 0);  /* the second comes while the process runs */
-    run_seed(773, 0);   /* while it is on its way to a third */
-    run_seed(25934, 0); /* to a node that has passed it on at once, and sends it to nobody again */
+    run_seed(9271, 0);  /* the duplicate arrives while the process runs */
+    run_seed(773, 0);   /* while the snapshot is in transit to a third node */
+    run_seed(25934, 0); /* at a node that forwarded the first at once, and sends no second */
 }
 
-/* A process went on from a state of a later epoch, and that state came to a third node as well. */
+/* A process resumed from a state of a later epoch, and a copy of that state also reached a third node. */
 static void a_resumed_process_beats_copies_of_its_snapshot(void **state)
 {
     (void)state;
     run_seed(60908, 0);
 }
 
-/* Nodes meet while a process is inside a handler at one of them, and the other has one of the same id. */
+/* Two nodes connect while a process is busy on one of them, and the other runs a process with the same id. */
 static void a_second_activation_waits_for_the_first(void **state)
 {
     (void)state;
     run_seed(69361, 0);
-    run_seed(2558, 0); /* and is inside a handler itself when the shard goes on to a third node */
+    run_seed(2558, 0); /* and is busy too when the shard moves to a third node */
 }
 
-/* A link ended while shards moved, and a node that never held them has what their processes left. */
+/* A link broke while shards moved, and a node that never held them has their snapshots. */
 static void a_holder_waits_for_orphaned_snapshots(void **state)
 {
     (void)state;
-    run_seed(5075, 0);  /* the node claims them */
-    run_seed(6011, 0);  /* so does another, and both are linked to the holder later */
-    run_seed(10999, 0); /* it sends them to a third */
-    run_seed(7212, 0);  /* it got them when it had granted the shard */
+    run_seed(5075, 0);  /* that node claims the shards */
+    run_seed(6011, 0);  /* so does another, and both link to the holder later */
+    run_seed(10999, 0); /* it sends the snapshots to a third node */
+    run_seed(7212, 0);  /* it received them after granting the shard */
 }
 
-/* A node stood still while the first messages of a link lay there: what they tell is older than it looks. */
+/* The first messages of a link waited at a paused node, so the changes in them are older than they appear. */
 static void a_paused_node_orders_changes_correctly(void **state)
 {
     (void)state;
     run_seed(12194, 0);
-    run_seed(250, 0); /* but not what comes later, by a clock that is behind */
+    run_seed(250, 0); /* but later messages are not, even if a clock is behind */
 }
 
-/* What a process leaves is on its way to a node that cannot hear, and is waited for no longer: its giver, which takes
- * the shard back, begins with that. */
+/* A snapshot is in transit to an unreachable node. After the timeout its sender reclaims the shard, and restarts the
+ * process from that snapshot. */
 static void snapshots_for_a_silent_node_are_taken_back(void **state)
 {
     (void)state;
     run_seed(23565, 0);
 }
 
-/* What comes to a node that has drained, and is about to end, stays with its giver. */
+/* Snapshots sent to a drained node that is about to stop remain with their sender. */
 static void late_snapshots_reach_a_drained_node(void **state)
 {
     (void)state;
     run_seed(11847, 0);
     run_seed(19890, 0);
-    run_seed(15158, 0); /* it had states of a capability that nobody had, until now */
+    run_seed(15158, 0); /* it had states of a capability that no node had until now */
 }
 
-/* Three clusters meet, each older than the last. What a node of the youngest has given to one of the second goes to the
- * oldest as well; there it must not look later than what becomes of it in the second. */
+/* Three clusters of different ages merge. A snapshot sent from the youngest to the second also reaches the oldest,
+ * where it must not appear newer than its descendants in the second. */
 static void snapshots_in_flight_keep_their_origin(void **state)
 {
     (void)state;
@@ -426,27 +426,27 @@ static void run_rushed(uint64_t seed)
         fail_msg("seed %llu: %llu conflicts; %s", (unsigned long long)seed, (unsigned long long)r.conflicts, r.first);
 }
 
-/* A shard is claimed by the next node while its states are still on their way to the one before. */
+/* The next node claims a shard while its snapshots are still in transit to the previous claimer. */
 static void a_claimer_finds_snapshots_in_flight(void **state)
 {
     (void)state;
-    run_rushed(163); /* that one had asked twice */
-    run_rushed(21);  /* each of two has asked the other */
-    run_rushed(330); /* nobody had the capability for a moment */
-    run_rushed(378); /* they were left at a node that believes in an earlier holder */
+    run_rushed(163); /* the previous claimer had claimed twice */
+    run_rushed(21);  /* two nodes have claimed from each other */
+    run_rushed(330); /* for a moment no node had the capability */
+    run_rushed(378); /* the snapshots are at a node with an outdated view of the holder */
 }
 
-/* A process stays inside a handler while its shard goes round several nodes. */
+/* A process stays busy while its shard passes through several nodes. */
 static void a_busy_process_follows_its_shard_in_a_circle(void **state)
 {
     (void)state;
-    run_rushed(372);  /* the shard is given up for nobody, and then claimed */
-    run_rushed(456);  /* a copy that was announced does not come */
-    run_rushed(924);  /* it is named again when its state has come */
+    run_rushed(372);  /* the shard is released without a successor, and then claimed */
+    run_rushed(456);  /* an announced copy never arrives */
+    run_rushed(924);  /* it is announced again after its state has arrived */
     run_rushed(5362); /* its state comes from a node that waits for it */
 }
 
-/* Two nodes give way to each other, since their views differ, and a third claims the shard. */
+/* Two nodes with different views yield to each other, and a third claims the shard. */
 static void a_claimer_finds_unsolicited_snapshots(void **state)
 {
     (void)state;

@@ -16,21 +16,21 @@
 
 enum {
     SEEDS = 50,
-    SEEDS_WITHOUT = 20000, /* at most, until one shows what a rule is for */
+    SEEDS_WITHOUT = 20000, /* the most seeds tried with a rule disabled */
     PROCESSES_MAX = 12,
-    CALLS_MAX = 8192, /* in one world; each has a place of its own */
+    CALLS_MAX = 8192, /* per run; slots are never reused */
     QUESTIONS_MAX = 64,
-    WILD_TURNS = 4000,   /* in which new handlers begin, and callers give up */
-    CALM_TURNS = 400000, /* after that all must have ended by so many */
-    ASK_AFTER = 20,      /* turns that a handler waits before it asks */
+    WILD_TURNS = 4000,   /* turns in which handlers start, time out and are killed */
+    CALM_TURNS = 400000, /* further turns in which all handlers must finish */
+    ASK_AFTER = 20,      /* turns that a handler waits before its first probe */
     NOBODY = 0,
 };
 
 enum rule {
     RULES_ALL,
-    RULE_CALL_IS_THERE, /* left out: nobody looks whether the call is still with the process that was called */
-    RULE_CONFIRM,       /* left out: one round is enough */
-    RULE_NUMBERS,       /* left out: a wait is known by its process alone */
+    RULE_CALL_IS_THERE, /* if disabled, nothing checks that the call is still at its callee */
+    RULE_CONFIRM,       /* if disabled, one round is enough */
+    RULE_NUMBERS,       /* if disabled, a wait is identified by its process alone */
 };
 
 enum call_state { CALL_FLIES, CALL_QUEUED, CALL_BEGUN, CALL_OWED, CALL_ENDED };
@@ -39,15 +39,15 @@ struct call {
     enum call_state state;
     int from, to;
     int64_t since;
-    bool ringed;  /* it has been in a ring */
-    bool excused; /* … that was opened by somebody who gave up or was killed */
+    bool ringed;  /* it has been in a cycle */
+    bool excused; /* … that a timeout, a kill or a cancellation has broken */
 };
 
 struct process {
-    bool runs;   /* a handler has begun */
-    int handles; /* its call; NOBODY: a cast */
-    int waits;   /* the call that it has made; NOBODY: none */
-    int asked;   /* how often it has asked about that */
+    bool runs;   /* a handler is running */
+    int handles; /* the call being handled; NOBODY: a cast */
+    int waits;   /* the call that it waits for; NOBODY: none */
+    int asked;   /* probes started for that call */
     int queue[CALLS_MAX], first, end;
 };
 
@@ -68,9 +68,9 @@ static bool one_in(struct world *w, size_t n)
     return random_below(&w->random, n) == 0;
 }
 
-/* ---- What is true ---- */
+/* ---- Ground truth ---- */
 
-/* Whom the process of p waits for: -1 for nobody, or while the call is on its way. */
+/* The process that p waits for, or -1 if there is none or the call is in transit. */
 static int whom(const struct world *w, int p)
 {
     const struct call *c = &w->call[w->process[p].waits];
@@ -97,7 +97,7 @@ static void note_rings(struct world *w)
             w->call[w->process[p].waits].ringed = true;
 }
 
-/* Somebody of the ring of p is about to give up. */
+/* Marks the calls of p's cycle, which is about to be broken. */
 static void excuse_ring(struct world *w, int p)
 {
     if (!in_ring(w, p))
@@ -106,9 +106,9 @@ static void excuse_ring(struct world *w, int p)
         w->call[w->process[at].waits].excused = true;
 }
 
-/* ---- What happens ---- */
+/* ---- Actions ---- */
 
-/* The caller learns the outcome, and goes on. */
+/* Delivers the outcome, and resumes the caller. */
 static void end_call(struct world *w, int call)
 {
     struct call *c = &w->call[call];
@@ -124,7 +124,7 @@ static void begin_next(struct world *w, int p)
     struct process *a = &w->process[p];
     while (!a->runs && a->first != a->end) {
         int call = a->queue[a->first++];
-        if (w->call[call].state != CALL_QUEUED) /* taken back, or given up */
+        if (w->call[call].state != CALL_QUEUED) /* cancelled or timed out */
             continue;
         a->runs = true;
         a->handles = call;
@@ -153,8 +153,7 @@ static void handler_calls(struct world *w, int p)
     w->process[p].asked = 0;
 }
 
-/* The handler is told an error in place of the answer that it waits for. The message stays where it is, and is handled
- * even so if it has begun. */
+/* The handler's call times out. The callee still finishes handling it if it has begun, and otherwise skips it. */
 static void handler_gives_up(struct world *w, int p)
 {
     const int call = w->process[p].waits;
@@ -164,7 +163,7 @@ static void handler_gives_up(struct world *w, int p)
         w->call[call].state = CALL_ENDED;
 }
 
-/* The process ends with everything that waits for it. */
+/* Kills the process, and fails all calls that wait for it. */
 static void process_is_killed(struct world *w, int p)
 {
     struct process *a = &w->process[p];
@@ -205,7 +204,7 @@ static void turn_of_call(struct world *w)
     int call = w->call_count - (int)random_below(&w->random, lately);
     struct call *c = &w->call[call];
     if (c->state == CALL_OWED) {
-        end_call(w, call); /* some thread answers */
+        end_call(w, call); /* the deferred reply is sent */
     } else if (c->state == CALL_FLIES) {
         struct process *to = &w->process[c->to];
         c->state = CALL_QUEUED;
@@ -214,7 +213,7 @@ static void turn_of_call(struct world *w)
     }
 }
 
-/* ---- Questions ---- */
+/* ---- Probes ---- */
 
 static struct probe_wait wait_of(const struct world *w, int p)
 {
@@ -266,13 +265,13 @@ static void take_back(struct world *w, const struct probe_wait *victim)
     const bool now = w->process[from].waits == call && in_ring(w, from);
     w->taken_back++;
     w->false_ones += !c->ringed || (!now && !c->excused);
-    if (c->excused) /* it was chosen for a ring that is open, and may open another one now */
+    if (c->excused) /* its cycle is already broken, but cancelling it may break another */
         excuse_ring(w, from);
     if (c->state == CALL_QUEUED)
         end_call(w, call);
 }
 
-/* The question comes to the process that was called by q->at. */
+/* Advances a random probe to the callee of q->at. */
 static void turn_of_question(struct world *w)
 {
     if (w->question_count == 0)
@@ -298,7 +297,7 @@ static void turn_of_question(struct world *w)
         *q = w->question[--w->question_count];
 }
 
-/* ---- Worlds ---- */
+/* ---- Runs ---- */
 
 static bool all_rest(const struct world *w)
 {
@@ -365,7 +364,7 @@ static void only_calls_in_a_cycle_are_cancelled(void **state)
 static void each_probe_rule_is_needed(void **state)
 {
     (void)state;
-#ifdef MESH_PERTURB /* under the sanitizers this says nothing more */
+#ifdef MESH_PERTURB /* sanitizers add nothing to this case */
     skip();
 #endif
     for (enum rule without = RULE_CALL_IS_THERE; without <= RULE_NUMBERS; without++) {

@@ -20,7 +20,7 @@ static void expect(const char *expressions, const char *wanted)
     beam_expect(&them, expressions, wanted);
 }
 
-/* It lists us, or nobody: each side notices by itself that a link is up or has ended. */
+/* Waits until nodes() on the BEAM has this value. Each side notices a change of the link independently. */
 static void await_nodes(const char *wanted)
 {
     beam_await(&them, "nodes()", wanted);
@@ -33,7 +33,7 @@ static uint64_t bytes_in(void)
     return stats.bytes_in;
 }
 
-/* Waits for more ticks than fit into the time after which silence ends a link. */
+/* Waits for more ticks than fit into one ticktime. */
 static void hear_ticks(void)
 {
     const uint64_t enough = bytes_in() + (uint64_t)TICKS * TICK_BYTES, until = party_now_ms() + BEAM_DEADLINE_MS;
@@ -51,16 +51,16 @@ static void beam_connects_and_disconnects(void **state)
     beam_start(&them, "-name", THEM, "mesh", o.epmd_port);
     expect("net_kernel:set_net_ticktime(4, 0)", "change_initiated");
 
-    /* We dial. It greets those who come with a message to rex. */
+    /* We dial. The BEAM greets each new node with a message to rex. */
     assert_int_equal(net_dial(us.net, THEM), MESH_OK);
     party_await(&us, &us.ups, 1);
     party_await_messages(&us, 1);
     await_nodes("['" US "']");
     hear_ticks();
     assert_int_equal(party_count(&us, &us.downs), 0);
-    expect("nodes()", "['" US "']"); /* it has heard ours */
+    expect("nodes()", "['" US "']"); /* it has received our ticks */
 
-    /* It ends the link, and dials. */
+    /* The BEAM disconnects, and dials. */
     expect("erlang:disconnect_node('" US "')", "true");
     party_await(&us, &us.downs, 1);
     assert_int_equal(party_reason(&us).why, NET_CLOSED);
@@ -71,7 +71,7 @@ static void beam_connects_and_disconnects(void **state)
     expect("[{x, '" US "'} ! {0, I} || I <- lists:seq(1, 1000)], ok", "ok");
     party_await_messages(&us, 1002);
 
-    /* We end it, and both dial. */
+    /* We disconnect, and both sides dial. */
     for (int i = 3; i < 13; i++) {
         struct net_link *link = party_link(&us, THEM);
         net_disconnect(link);
@@ -80,14 +80,14 @@ static void beam_connects_and_disconnects(void **state)
         beam_send_input(&them, "net_kernel:connect_node('" US "')");
         assert_int_equal(net_dial(us.net, THEM), MESH_OK);
         party_await(&us, &us.ups, i);
-        beam_expect_result(&them, "connect_node", "true"); /* also when it had not noticed yet that the old one ended */
+        beam_expect_result(&them, "connect_node", "true"); /* even before it notices the disconnect */
         await_nodes("['" US "']");
     }
     assert_int_equal(party_count(&us, &us.ups), 12);
 
     beam_stop(&them); /* kill -9 */
     party_await(&us, &us.downs, 12);
-    assert_int_not_equal(party_reason(&us).why, NET_SILENT); /* it is seen by the connection */
+    assert_int_not_equal(party_reason(&us).why, NET_SILENT); /* detected by the socket, not by a timeout */
     assert_int_equal(net_dial(us.net, THEM), MESH_OK);
     party_await(&us, &us.failures, 1);
     assert_int_equal(party_reason(&us).why, NET_UNKNOWN);
@@ -113,7 +113,7 @@ static void beam_with_another_cookie_is_rejected(void **state)
     party_stop(&us);
 }
 
-/* Registered at Erlang's own epmd, which dies and comes back. */
+/* Uses Erlang's own epmd, which is killed and restarted. */
 static void node_registers_again_after_epmd_restarts(void **state)
 {
     (void)state;

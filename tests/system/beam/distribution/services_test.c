@@ -199,7 +199,6 @@ static void all_see_all(struct cluster *c)
     AWAIT(c, global_count(c->us.system.global).known == 2 && global_count(c->us.system.global).synced == 2);
 }
 
-/* One join makes a full mesh, whoever is joined. */
 static void one_join_forms_a_full_mesh_with_two_beams(void **state)
 {
     (void)state;
@@ -215,8 +214,8 @@ static void one_join_forms_a_full_mesh_with_two_beams(void **state)
 
 static void leave_and_come_back(struct cluster *c, int round)
 {
-    /* Who hears of the loss when we are back would part with us again, so each asks the global of both. One that is
-     * still listed and does not answer is not gone yet. */
+    /* A node that learns of the loss after we rejoin would disconnect us again. So each BEAM queries global on both; a
+     * node that is still listed but does not answer does not count as gone. */
     static const char gone[] = "(fun F() -> case [N || N <- [node() | nodes()], (catch lists:member('" US "', [N | "
                                "gen_server:call({global_name_server, N}, get_known, infinity)])) =/= false] of "
                                "[] -> ok; _ -> timer:sleep(10), F() end end)()";
@@ -249,7 +248,7 @@ static void global_names_survive_repeated_joins_and_leaves(void **state)
     stop(c, true);
 }
 
-/* The same name on both sides of a join: one process stays, here or there. */
+/* Both sides of a join have registered the name. Covers a win of either side. */
 static void global_name_conflict_keeps_one_process(void **state)
 {
     mesh_buf name, pid;
@@ -262,12 +261,12 @@ static void global_name_conflict_keeps_one_process(void **state)
         global_register(c->us.system.global, parsed(&name, ":both"), mesh_buf_term(&pid), 1, beam_now_ms()), MESH_OK);
     AWAIT(c, c->us.done_token == 1);
     member_expect(NULL, 0, &c->greater, "global:register_name(both, spawn(fun() -> receive x -> x end end))", "yes");
-    member_dial(&c->us, GREATER); /* the process of the lower node stays: ours */
+    member_dial(&c->us, GREATER); /* the lower node's process wins: ours */
     expect(c, &c->greater, "global:sync(), node(global:whereis_name(both))", "'" US "'");
     assert_int_equal(c->us.killed, 0);
 
     member_expect(NULL, 0, &c->lower, "global:register_name(both, spawn(fun() -> receive x -> x end end))", "yes");
-    member_dial(&c->us, LOWER); /* now it is theirs */
+    member_dial(&c->us, LOWER); /* now theirs wins */
     expect(c, &c->lower, "global:sync(), node(global:whereis_name(both))", "'" LOWER "'");
     AWAIT(c, c->us.killed == 1);
     AWAIT(c, global_whereis(c->us.system.global, mesh_buf_term(&name), &found) && service_node(found).len == 12 &&

@@ -14,7 +14,7 @@
 
 enum { IDS = 20, KEPT_MAX = 64 };
 
-/* What a release told. */
+/* The callbacks that a release has made. */
 struct told {
     struct gate finished;
     pthread_mutex_t lock;
@@ -79,7 +79,7 @@ static mesh_node *start(void)
     return node;
 }
 
-/* Adds one. */
+/* Increments a Keeper, and stores its new value in *n unless n is NULL. */
 static int keeper_add(mesh_node *node, const char *id, int64_t *n)
 {
     mesh_buf message;
@@ -170,7 +170,7 @@ static void note(void *context, int error, const mesh_result *result)
     gate_add(&((struct gate *)context)[error != MESH_OK]);
 }
 
-/* A handler that is suspended is not disturbed: release returns at once, and the snapshot comes when it has ended. */
+/* The release returns at once without disturbing the handler. The snapshot follows when the handler returns. */
 static void release_reports_a_suspended_handler_as_busy(void **state)
 {
     (void)state;
@@ -202,7 +202,7 @@ static void release_reports_a_suspended_handler_as_busy(void **state)
     agent_stop(node);
 }
 
-/* What was passivated before is told of as well, and a checkpoint gives way to what the process leaves. */
+/* A release also reports passivated processes. A process's final snapshot replaces its checkpoint. */
 static int checkpoint(struct scene *s)
 {
     s->agent->n = 1;
@@ -249,7 +249,7 @@ static void release_includes_passivated_processes(void **state)
     agent_stop(node);
 }
 
-/* Every end is told: of one without a snapshot, and of one that was busy and crashed. */
+/* A release also reports a process without a snapshot, and a busy one that crashes. */
 static int crash_after_waiting(struct scene *s)
 {
     (void)act_call(s->node, "parking", act_park, s->arg, NULL);
@@ -286,7 +286,7 @@ static void release_reports_every_ended_process(void **state)
     agent_stop(node);
 }
 
-/* A process that owes an answer is busy until it has given it. */
+/* A process counts as busy until it has sent its deferred reply. */
 static void release_waits_for_a_deferred_reply(void **state)
 {
     (void)state;
@@ -304,7 +304,7 @@ static void release_waits_for_a_deferred_reply(void **state)
     assert_int_equal(keeper_add(node, "debtor", NULL), MESH_OK); /* the handler has returned by now */
     release(node, &t);
     assert_int_equal(t.busy, 1);
-    assert_int_equal(keeper_add(node, "debtor", NULL), MESH_OK); /* it goes on meanwhile */
+    assert_int_equal(keeper_add(node, "debtor", NULL), MESH_OK); /* it still handles calls */
     assert_int_equal(gate_count(&t.finished), 0);
     assert_int_equal(reply_number(parked.from[0], 0), MESH_OK);
     gate_await(&outcomes[0], 1);
@@ -425,7 +425,7 @@ static void expect_alive(void *rt, const struct shard_member *p)
     assert_true(route_is_alive(rt, p->number));
 }
 
-/* No process ends before the release, so each listed one must be reachable. Afterwards each has left, with its state.
+/* No process exits before the release, so each listed one must be reachable. The release must hand off all states.
  */
 static void release_finds_the_processes_that_threads_are_starting(void **state)
 {

@@ -39,7 +39,7 @@ static int save_term(const mesh_store_key *key, uint64_t epoch, mesh_term term)
     return snapshots_save(&store, key, &(struct saved_state){{.epoch = epoch, .changed = 2}, .snapshot = term}, NULL);
 }
 
-/* The snapshot of a number. */
+/* Saves a number as the snapshot. */
 static int save(const mesh_store_key *key, uint64_t epoch, int n)
 {
     mesh_buf buf;
@@ -50,7 +50,7 @@ static int save(const mesh_store_key *key, uint64_t epoch, int n)
     return rc;
 }
 
-/* The number that is kept, or -1: nothing is. */
+/* Returns the saved number, or -1 if there is none. */
 static int load(const mesh_store_key *key)
 {
     mesh_buf buf;
@@ -88,7 +88,7 @@ static void a_snapshot_is_kept_until_it_is_forgotten(void **state)
     assert_false(snapshots_empty(&store));
     assert_int_equal(load(&key), 7);
     snapshots_restored(&store, &key);
-    assert_int_equal(load(&key), 7); /* for the next process, if this one crashes */
+    assert_int_equal(load(&key), 7); /* kept for a restart after a crash */
     forget(&key);
     assert_int_equal(load(&key), -1);
     assert_true(snapshots_empty(&store));
@@ -101,13 +101,13 @@ static void a_newer_epoch_wins(void **state)
     assert_int_equal(save(&key, 5, 50), MESH_OK);
     assert_int_equal(save(&key, 4, 40), MESH_EMOVED);
     assert_int_equal(load(&key), 50);
-    assert_int_equal(save(&key, 5, 51), MESH_OK); /* a later one of the same hold */
+    assert_int_equal(save(&key, 5, 51), MESH_OK); /* a later save in the same epoch */
     assert_int_equal(load(&key), 51);
     assert_int_equal(save(&key, UINT64_MAX, 60), MESH_OK);
     assert_int_equal(load(&key), 60);
     assert_int_equal(atomic_load(&store.count), 1);
     forget(&key);
-    assert_int_equal(save(&key, 1, 10), MESH_OK); /* nothing is remembered of it */
+    assert_int_equal(save(&key, 1, 10), MESH_OK); /* the old epoch is forgotten too */
 }
 
 static void capability_module_and_id_are_the_key(void **state)
@@ -125,7 +125,7 @@ static void capability_module_and_id_are_the_key(void **state)
         assert_int_equal(load(&keys[i]), i == 2 ? -1 : i);
 }
 
-/* Ids are bytes: NUL is one of them, also at the end. */
+/* This includes NUL, even as the last byte. */
 static void ids_are_any_bytes(void **state)
 {
     (void)state;
@@ -156,7 +156,7 @@ static void the_longest_names_fit(void **state)
     assert_int_equal(load(&key), 1);
 }
 
-/* What the buffer held before is not part of the snapshot, and large ones come back whole. */
+/* The buffer's previous content is discarded, and a large snapshot is loaded whole. */
 static void a_load_overwrites_the_buffer(void **state)
 {
     (void)state;
@@ -226,7 +226,7 @@ static void any_thread_may_save_and_load(void **state)
     for (int i = 0; i < 3; i++)
         assert_int_equal(pthread_join(threads[i], NULL), 0);
     mesh_store_key shared = key_of("c", "m", "shared");
-    assert_int_equal(load(&shared), 999); /* the highest epoch, whoever saved it */
+    assert_int_equal(load(&shared), 999); /* the highest epoch wins, from any thread */
     assert_int_equal(atomic_load(&store.count), 1);
 }
 
@@ -250,7 +250,7 @@ static void a_snapshot_can_be_taken_out(void **state)
     snapshots_free(&store, taken);
 }
 
-/* Takes what is in a shard; or leaves it; or saves it again at once, as a node does whose capability nobody has. */
+/* Takes a shard's snapshots, leaves them, or saves them again at once, as when no node has the capability. */
 struct taking {
     uint32_t shard, shards;
     bool leaves, saves;
@@ -286,7 +286,7 @@ static void take_all(struct taking *t)
         snapshots_take_shard(&store, "c", t->shard, t->shards, &taker);
 }
 
-/* Whatever the number of shards: each snapshot is in one of them. */
+/* Each snapshot belongs to exactly one shard, for any number of shards. */
 static void the_snapshots_of_a_shard_are_found(void **state)
 {
     (void)state;
@@ -307,7 +307,7 @@ static void the_snapshots_of_a_shard_are_found(void **state)
         take_all(&saved);
         assert_int_equal(saved.taken, IDS);
         assert_int_equal(saved.sum, IDS * (IDS - 1) / 2);
-        assert_int_equal(atomic_load(&store.count), 2 * IDS); /* what was saved again is there */
+        assert_int_equal(atomic_load(&store.count), 2 * IDS); /* including those saved again */
     }
     struct taking all = {.shards = 4096};
     take_all(&all);
@@ -334,7 +334,7 @@ static void memory_is_freed(void **state)
         assert_int_equal(snapshots_forget(&store, &key, 1), MESH_OK);
     }
     assert_int_equal(atomic_load(&store.bytes), 0);
-    assert_int_equal(store.cells.empty, 16); /* chunks that are kept for the next; the others gave their pages back */
+    assert_int_equal(store.cells.empty, 16); /* chunks kept for reuse; the others have returned their pages */
 }
 
 static void the_oldest_snapshot_is_evicted_first(void **state)
@@ -345,12 +345,12 @@ static void the_oldest_snapshot_is_evicted_first(void **state)
     snapshots_limit(&store, UINT64_MAX, NULL);
     mesh_store_key first = key_of("c", "m", "0000");
     assert_int_equal(save(&first, 1, 0), MESH_OK);
-    store.max_bytes = ROOM * atomic_load(&store.bytes); /* of entries that are as large */
+    store.max_bytes = ROOM * atomic_load(&store.bytes); /* all entries have the same size */
     for (int i = 1; i < MANY; i++) {
         snprintf(id, sizeof id, "%04d", i);
         mesh_store_key key = key_of("c", "m", id);
         assert_int_equal(save(&key, 1, 0), MESH_OK);
-        assert_int_equal(save(&first, 1, 0), MESH_OK); /* again and again: it stays */
+        assert_int_equal(save(&first, 1, 0), MESH_OK); /* refreshed, so never evicted */
     }
     assert_int_equal(atomic_load(&store.count), ROOM);
     assert_int_equal(atomic_load(&store.dropped), MANY - ROOM);
@@ -384,7 +384,7 @@ static void an_eviction_is_not_logged_before_a_later_message(void **state)
     assert_int_equal(messages, 0);
 }
 
-/* A process that lives will save another one. */
+/* Its process is running, and will save a new snapshot. */
 static void a_restored_snapshot_is_evicted_before_the_oldest(void **state)
 {
     (void)state;
@@ -403,7 +403,7 @@ static void a_restored_snapshot_is_evicted_before_the_oldest(void **state)
     assert_int_equal(atomic_load(&store.count), 5);
 }
 
-/* One that is larger than all may be would drive out everything else, and not fit. */
+/* It would evict all others, and still not fit. */
 static void a_snapshot_over_the_limit_is_refused(void **state)
 {
     (void)state;

@@ -46,9 +46,9 @@ struct run {
 struct subject {
     const char *name;
     struct source *(*make)(struct run *r, struct roster *roster);
-    void (*show)(struct run *r);                /* the living nodes send something; NULL: they do not */
-    void (*answer)(struct run *r, size_t host); /* what is asked for is told; NULL: nothing is */
-    bool fixed;                                 /* the names are configured, so they are never gone */
+    void (*show)(struct run *r);                /* makes the live nodes send packets; NULL: they send none */
+    void (*answer)(struct run *r, size_t host); /* answers a query; NULL: the source makes none */
+    bool fixed;                                 /* the names are configured, so they never expire */
 };
 
 static struct source *make_gossip(struct run *r, struct roster *roster)
@@ -117,7 +117,7 @@ static void show_secret(struct run *r)
     send_heartbeats(r, "s3cret");
 }
 
-/* epmd's answer: the living nodes on this host. */
+/* Answers as epmd, with the live nodes on this host. */
 static void epmd_answers(struct run *r, size_t host)
 {
     static char reply[MANY * 64]; /* starts with four bytes for the port, which nobody reads */
@@ -132,7 +132,7 @@ static void epmd_answers(struct run *r, size_t host)
     epmd_poll_answer(r->source, host, (mesh_bytes){reply, len}, r->now_ms);
 }
 
-/* The answer of DNS: the living nodes, of which the first type of records of two has none. */
+/* Answers as DNS, with the live nodes. If there are two record types, the first has no records. */
 static void dns_answers(struct run *r, size_t question)
 {
     static char hosts[MANY * 64];
@@ -215,7 +215,7 @@ static uint64_t next_ms_of(const struct run *r)
     return min_u64(source_next_ms(r->source), r->world.roster.next_ms);
 }
 
-/* Lets so much time pass. */
+/* Advances the logical clock by ms. */
 static void pass(struct run *r, uint64_t ms)
 {
     uint64_t end_ms = r->now_ms + ms;
@@ -268,7 +268,7 @@ static void is_silent_while_connected_and_reports_again_after_a_loss(const struc
     end(&r);
 }
 
-/* A node dies, stays away for ten minutes, and comes back under its name. */
+/* A node dies, and restarts under the same name ten minutes later. */
 static void a_node_that_went_away_is_found_when_it_is_back(const struct subject *subject)
 {
     struct run r;
@@ -289,7 +289,7 @@ static void a_node_that_went_away_is_found_when_it_is_back(const struct subject 
     end(&r);
 }
 
-/* While it is connected a node is not gone, even if the source forgets it; afterwards it is. */
+/* A node that the source no longer lists is reported as gone only after it disconnects. */
 static void a_connected_node_that_the_source_forgets_is_gone_after_its_loss(const struct subject *subject)
 {
     struct run r;
@@ -343,8 +343,7 @@ static void a_long_interval_does_not_delay_a_known_node(const struct subject *su
     end(&r);
 }
 
-/* ---- what only some of them do -------------------------------------------------------------------------------------
- */
+/* ---- strategy-specific tests ------------------------------------------------------------------------------------- */
 
 static void gossip_sends_at_start_and_then_every_2_5_seconds_on_average(void **state)
 {
@@ -365,7 +364,7 @@ static void gossip_sends_at_start_and_then_every_2_5_seconds_on_average(void **s
     end(&r);
 }
 
-/* A name per packet, never the same: neither memory nor reports follow, and a node that was there is found again. */
+/* Each packet has a new name. Memory and reports stay bounded, and a real node is found again. */
 static void a_flood_of_forged_names_is_bounded_and_blocks_no_real_node(void **state)
 {
     (void)state;
@@ -402,7 +401,7 @@ static void a_flood_of_forged_names_is_bounded_and_blocks_no_real_node(void **st
     end(&r);
 }
 
-/* The same packet a hundred thousand times: replay costs no more than one name that does not answer. */
+/* A packet is replayed for 100 seconds. That costs no more than one name that does not answer. */
 static void a_replayed_packet_is_one_name_that_backs_off(void **state)
 {
     (void)state;
@@ -426,7 +425,7 @@ static void invalid_epmd_replies_are_ignored(void **state)
     struct source_action action;
     begin(&r, &subjects[3], NULL, 0);
     assert_true(source_next(r.source, r.now_ms, &action));
-    assert_false(source_next(r.source, r.now_ms, &action)); /* not again before it is answered */
+    assert_false(source_next(r.source, r.now_ms, &action)); /* no second query while one is pending */
     assert_true(source_next_ms(r.source) == ROSTER_FOREVER);
     assert_true(r.source->status.is_pending);
     static const char reply[] = "\0\0\x11\x11name good at port 1\nname b d at port 1\nnonsense\n";
@@ -443,7 +442,7 @@ static void invalid_epmd_replies_are_ignored(void **state)
     end(&r);
 }
 
-/* An answer without a name ends its listing at once: it is gone within two intervals, not three. */
+/* A reply that omits a name removes it at once, so it is gone within two intervals, not three. */
 static void a_name_that_epmd_no_longer_lists_is_gone_soon(void **state)
 {
     (void)state;
@@ -456,7 +455,7 @@ static void a_name_that_epmd_no_longer_lists_is_gone_soon(void **state)
     end(&r);
 }
 
-/* An epmd that does not answer any more says nothing about its nodes; after three intervals they are gone. */
+/* A failed query says nothing about epmd's nodes, so they expire only after three intervals. */
 static void names_outlive_three_intervals_without_their_epmd(void **state)
 {
     (void)state;
@@ -475,7 +474,7 @@ static void names_outlive_three_intervals_without_their_epmd(void **state)
     end(&r);
 }
 
-/* An hour of failures says nothing about any node; nor does an answer that has not all. */
+/* Neither an hour of failures nor an incomplete answer removes a node. */
 static void names_outlive_all_failures_of_dns(void **state)
 {
     (void)state;
@@ -499,13 +498,13 @@ static void names_outlive_all_failures_of_dns(void **state)
     assert_true(r.world.seen[0] > 60 * MINUTE_MS / SECOND_MS);
     assert_in_range(queries[0], 100, 1000);
     assert_in_range(queries[1], 100, 1000);
-    pass(&r, DEFAULT_DISCOVERY_MS + SECOND_MS); /* a whole answer, that has PEER, and not the other */
+    pass(&r, DEFAULT_DISCOVERY_MS + SECOND_MS); /* a complete answer that lists only PEER */
     assert_int_equal(r.world.gone[0], 0);
     assert_int_equal(r.world.all_gone, 1);
     end(&r);
 }
 
-/* Whatever the interval. The node is in doubt only if the failure has proved nothing. */
+/* This holds for any interval. The node is in doubt only if the failure is inconclusive. */
 static void a_failed_poll_is_repeated_within_a_second(void **state)
 {
     static const enum dial_verdict verdicts[] = {DIAL_NO_HOST, DIAL_DOWN, DIAL_SILENT, DIAL_UNASKED};
@@ -529,7 +528,7 @@ static void a_failed_poll_is_repeated_within_a_second(void **state)
     }
 }
 
-/* DNS may list the pods a moment after the first one has asked, which must find them before it serves. */
+/* DNS may list the pods just after the first pod's query, and that pod must find them before it serves. */
 static void an_empty_answer_is_checked_again_soon(void **state)
 {
     (void)state;
@@ -561,7 +560,7 @@ static void gossip_is_eager_at_the_start_after_a_failure_and_towards_a_twin(void
         assert_true(source_next_ms(r.source) <= r.now_ms + SECOND_MS);
         pass(&r, SECOND_MS);
     }
-    gossip_note_twin(r.source, "10.0.0.3", r.now_ms); /* many machines have a node of a loopback name */
+    gossip_note_twin(r.source, "10.0.0.3", r.now_ms); /* a loopback name may be in use on many machines */
     assert_int_equal(r.source->status.twin_ms, 0);
     r.world.roster.options.own = "game@10.0.0.1";
     gossip_note_twin(r.source, "10.0.0.3", r.now_ms);
@@ -576,7 +575,7 @@ static void gossip_is_eager_at_the_start_after_a_failure_and_towards_a_twin(void
     end(&r);
 }
 
-/* Addresses of one family go; those of the other stay. */
+/* The addresses of one family are removed, and those of the other stay. */
 static void an_answer_affects_only_its_record_type(void **state)
 {
     (void)state;
@@ -597,7 +596,7 @@ static void an_answer_affects_only_its_record_type(void **state)
     end(&r);
 }
 
-/* A target of a dot, and one that is too long. */
+/* One target is a dot, and the other is too long. */
 static void invalid_dns_records_are_ignored(void **state)
 {
     (void)state;

@@ -108,7 +108,7 @@ static void test_cannot_connect(void **state)
     expect_nothing();
 }
 
-/* Without anything that knows of other nodes. */
+/* A node without a remote layer. */
 static void test_standalone_node(void **state)
 {
     (void)state;
@@ -184,7 +184,7 @@ static void test_bounds(void **state)
     record_recovery("connect_queue");
 }
 
-/* Links that are taken back at once, by more and more processes, while the one here does not listen. */
+/* Ever more remote processes link and unlink at once, while the local process is blocked in a handler. */
 static void test_proxies_are_bounded(void **state)
 {
     (void)state;
@@ -211,7 +211,7 @@ static void test_proxies_are_bounded(void **state)
     expect_nothing();
 }
 
-/* ---- The ends of processes, for global names ---- */
+/* ---- Exit notifications for global names ---- */
 
 static void test_watch_reports_exit(void **state)
 {
@@ -235,7 +235,7 @@ static void test_watch_reports_exit(void **state)
     expect_counts(0, 0);
 }
 
-/* ---- All of it at once ---- */
+/* ---- All operations concurrently ---- */
 
 enum { MIX_IDS = 8, MIX_THREADS = 2 };
 
@@ -250,7 +250,7 @@ static uint64_t next_random(uint64_t *seed)
     return *seed >> 33;
 }
 
-/* One step of the other node, whose processes know what they have done as little as a test. */
+/* Sends one random signal from the other node, whose processes keep no track of their monitors and links. */
 static void mix_step(const mesh_pid *x, uint64_t r)
 {
     mesh_pid b = beam(1 + r / 16 % 3);
@@ -310,7 +310,7 @@ static void *mix_run(void *arg)
     return NULL;
 }
 
-/* When the other node is gone, nothing is left of it, whatever has been under way. */
+/* No state of the other node remains after it goes down, whatever was in progress. */
 static void test_mix(void **state)
 {
     (void)state;

@@ -145,7 +145,6 @@ static void test_several_nodes(void **state)
         agent_stop(nodes[i]);
 }
 
-/* A pid of one node is no process on another. */
 static void test_pids_of_another_node(void **state)
 {
     (void)state;
@@ -158,7 +157,7 @@ static void test_pids_of_another_node(void **state)
     agent_stop(b);
 }
 
-/* ---- What is left ---- */
+/* ---- Leaks ---- */
 
 static int count_entries(const char *folder)
 {
@@ -174,7 +173,7 @@ static int count_entries(const char *folder)
 static void test_stop_leaks_nothing(void **state)
 {
     (void)state;
-    assert_int_equal(start(NULL), MESH_OK); /* what is made once in a program */
+    assert_int_equal(start(NULL), MESH_OK); /* performs the one-time initialisation */
     int threads = count_entries("/proc/self/task"), descriptors = count_entries("/proc/self/fd");
     mesh_node *node = agent_node(NULL);
     assert_true(count_entries("/proc/self/task") > threads);
@@ -187,14 +186,14 @@ static void test_stop_leaks_nothing(void **state)
     assert_int_equal(script.terminates, 1000);
     assert_string_equal(script.reason, ":shutdown");
     assert_int_equal(count_entries("/proc/self/fd"), descriptors);
-    /* A joined thread may stay in /proc for a moment: also one of the test before, when they were counted. */
+    /* A joined thread may stay in /proc briefly, so the first count may include one of the previous test. */
     for (uint64_t until = now_ms() + PATIENCE_MS; count_entries("/proc/self/task") > threads && now_ms() < until;)
         sched_yield();
     assert_true(count_entries("/proc/self/task") <= threads);
 }
 
-/* A start that the system refuses undoes what it had done. Descriptors are not counted: libuv 1.44 forgets one in a
- * uv_loop_init that fails. */
+/* A start that fails for lack of descriptors is rolled back. Descriptors are not counted afterwards, because libuv 1.44
+ * leaks one when uv_loop_init fails. */
 static void test_no_descriptors(void **state)
 {
     (void)state;
@@ -231,7 +230,7 @@ static void test_stop_in_a_handler(void **state)
     agent_stop(node);
 }
 
-/* A handler that keeps its thread until it is told. */
+/* A handler that blocks its thread until `leave` is set. */
 struct stuck {
     struct gate in;
     atomic_bool leave;
@@ -271,7 +270,7 @@ static void test_stuck_handler(void **state)
     mesh_buf_fini(&message);
 }
 
-/* A thread whose call nobody but the stop answers. */
+/* A thread whose call is ended only by the node's stop. */
 struct caller {
     pthread_t thread;
     mesh_node *node;
@@ -288,7 +287,7 @@ static void *wait_for_ever(void *arg)
     mesh_request r = act_request("x", &message);
     r.timeout_ms = MESH_NEVER;
     c->rc = mesh_call(c->node, &r, &result);
-    mesh_result_release(&result); /* also after the node has gone */
+    mesh_result_release(&result); /* valid after the node has stopped */
     mesh_buf_fini(&message);
     return NULL;
 }
@@ -312,7 +311,7 @@ static void test_stop_answers_waiting_threads(void **state)
     }
 }
 
-/* What was in a mailbox before the stop is handled; what comes after it is refused. */
+/* Messages queued before the stop are handled; later ones are refused. */
 static void note_success(void *context, int error, const mesh_result *result)
 {
     (void)result;
@@ -342,7 +341,7 @@ static void test_stop_finishes_mailboxes(void **state)
     mesh_buf_fini(&message);
 }
 
-/* Terminate of one process calls another: refused, and the stop ends. */
+/* A terminate callback that calls another process. The call is refused, and the stop completes. */
 static int call_another(struct scene *s)
 {
     s->agent->n = act_call(s->node, "other", act_add, NULL, NULL);
@@ -367,7 +366,7 @@ static int do_nothing(mesh_node *node, void *arg)
     return 0;
 }
 
-/* As long as no new node has its address. */
+/* A stopped node's handle is recognised as long as no new node reuses its address. */
 static void test_a_stopped_node(void **state)
 {
     (void)state;
@@ -397,7 +396,7 @@ static void test_a_stopped_node(void **state)
     assert_int_equal(mesh_connect(node, "a@b", 0), MESH_ESTOPPED);
 }
 
-/* A child has none of the node's threads: nothing there may wait for them. */
+/* A forked child has none of the node's threads, so no function may wait for them. */
 static void test_a_forked_child_has_no_node(void **state)
 {
     (void)state;

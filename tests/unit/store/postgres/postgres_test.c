@@ -47,7 +47,7 @@ static int empty(void **state)
     return 0;
 }
 
-/* An address of the same server for somebody else, or another database. */
+/* The same server's address, with another user or database. */
 static const char *address_of(const char *user, const char *database)
 {
     static char address[512];
@@ -65,7 +65,7 @@ static void assert_refused(const char *where, int error, const char *words)
         fail_msg("\"%s\" lacks \"%s\"", why.text, words);
 }
 
-/* So nodes tell whether they share it. */
+/* Nodes use the identity to detect that they share a database. */
 static void all_nodes_see_the_same_identity(void **state)
 {
     (void)state;
@@ -76,9 +76,9 @@ static void all_nodes_see_the_same_identity(void **state)
     store_close(other, LONG_MS);
 }
 
-/* ---- A database of the first version ---- */
+/* ---- A database of format 1 ---- */
 
-/* What version 1 has made, with one process. */
+/* The schema of format 1, with one process. */
 static const char postgres_format_1[] =
     "CREATE TABLE mesh_store(format int8 NOT NULL, id int8 NOT NULL);"
     "CREATE TABLE mesh_states(key bytea PRIMARY KEY, capability bytea NOT NULL, module bytea NOT NULL,"
@@ -110,7 +110,7 @@ static void a_database_of_format_1_is_upgraded(void **state)
     common_due_rows_are_listed(NULL);
 }
 
-/* Who may use the tables, and does not own them, can go on with those of today only. */
+/* A role that may use the tables but does not own them cannot migrate them. It needs the current format. */
 static void tables_of_another_role_are_left_alone(void **state)
 {
     (void)state;
@@ -222,7 +222,7 @@ static void keep_number(void *context, const struct store_row *row)
     *(int *)context = atoi(text);
 }
 
-/* Adds one to each of all processes, as a node does that believes to have them: from what it has loaded. */
+/* Increments every process from its loaded version, as a node that believes it holds them would. */
 static void *add_to_all(void *arg)
 {
     struct node *node = arg;
@@ -268,7 +268,7 @@ static void of_two_nodes_each_change_counts_once(void **state)
                      nodes[0].saved + nodes[1].saved);
 }
 
-/* The server has sent the rows of its answer when the first commit fails, and then ends the second. */
+/* The first commit fails after the server has sent its result rows, and the second loses its connection. */
 static void a_commit_that_fails_after_its_rows_is_retried(void **state)
 {
     (void)state;
@@ -461,8 +461,8 @@ static void a_save_above_the_size_of_a_message_fails(void **state)
     assert_int_equal(commit_alone(DATABASE_DIRECT, &row, 1), MESH_ESYSTEM);
 }
 
-/* The trigger cancels the statement unless the timeout is lifted for its transaction. The large save takes the other
- * way of sending. */
+/* The trigger cancels the statement unless the timeout is lifted for its transaction. The large save uses the other
+ * send path. */
 static void a_save_may_exceed_the_statement_timeout_of_a_pooler(void **state)
 {
     static const char lifted[] = "IF (SELECT source FROM pg_settings WHERE name='statement_timeout')<>'session'"
@@ -500,7 +500,7 @@ struct loader {
     int first;
 };
 
-/* Loads that meet are one question, and each gets its own: one in three ids has a state. */
+/* Concurrent loads share one query, and each must get its own result. One id in three has a state. */
 static void *load_many(void *arg)
 {
     struct loader *loader = arg;
@@ -535,11 +535,11 @@ static void concurrent_loads_get_their_own_rows(void **state)
     store_close(store, LONG_MS);
 }
 
-/* ---- Bad days ---- */
+/* ---- Server faults ---- */
 
 enum { SAVES = 80 };
 
-/* Saves one after the other, while something happens to the server now and then. Whoever is alone is never refused. */
+/* Saves repeatedly while `happens` disturbs the server. A single writer's saves must never be refused. */
 static void save_while(struct store *store, void (*happens)(int n))
 {
     for (int n = 0; n < SAVES; n++) {
@@ -601,7 +601,7 @@ static struct store *open_by_transaction(void)
     return open_by(DATABASE_TRANSACTION_POOL);
 }
 
-/* One that gives a connection for as long as a client has one, and one that gives it for a transaction. */
+/* Covers both session pooling and transaction pooling. */
 static void the_store_works_through_a_pooler(void **state)
 {
     void (*const common[])(void **state) = {common_deleting_a_process, common_many_in_one_commit,
@@ -620,7 +620,7 @@ static void the_store_works_through_a_pooler(void **state)
     common_open = open_server;
 }
 
-/* What is kept are bytes, whatever the database takes texts for. */
+/* Ids and states are stored as bytes, whatever the database's text encoding. */
 static void a_database_may_have_any_encoding(void **state)
 {
     (void)state;
@@ -634,8 +634,8 @@ static void a_database_may_have_any_encoding(void **state)
     store_close(store, LONG_MS);
 }
 
-/* A batch lands and its answer is lost; before it is given again, another node has changed one of its processes. What
- * was saved stays saved, and what was refused refused: whoever repeated a change that was saved would do it twice. */
+/* A batch commits but its response is lost, and another node changes one of its processes before the retry. Each save
+ * must keep its first outcome, or a caller would apply a saved change twice. */
 static void a_lost_response_is_recovered(void **state)
 {
     (void)state;
@@ -651,7 +651,7 @@ static void a_lost_response_is_recovered(void **state)
     struct store *other = open_server();
     assert_int_equal(step_do(other, "a", 1, "theirs"), MESH_OK);
     struct postgres_writer *w = &p->writers[0];
-    postgres_disconnect(p->conn); /* as if nothing had come back */
+    postgres_disconnect(p->conn); /* as if the response were lost */
     p->conn = NULL;
     w->fence = 0;
     w->batch--;
@@ -663,7 +663,7 @@ static void a_lost_response_is_recovered(void **state)
     assert_int_equal(refused.outcome, MESH_ENOTSAVED);
     step_assert(other, "a", 2, "theirs");
 
-    /* An attempt under an older fence that comes late changes nothing. */
+    /* A late attempt with an older fence changes nothing. */
     server_ask("UPDATE mesh_writers SET session=session+1");
     struct store_save late = {.of = step_id("late"), .version = {1, 1}, .rows = &row, .row_count = 1};
     const uint64_t fence = w->fence;
@@ -673,7 +673,7 @@ static void a_lost_response_is_recovered(void **state)
     postgres_engine.close(p);
 }
 
-/* ---- The moves of a writer's row ---- */
+/* ---- Moving a writer's row ---- */
 
 static struct postgres *open_engine(void)
 {
@@ -766,7 +766,7 @@ static void a_move_needs_no_known_outcome(void **state)
     postgres_engine.close(p);
 }
 
-/* ---- Where it cannot be opened ---- */
+/* ---- Failures to open ---- */
 
 static void the_store_recovers_from_a_shortage_of_threads(void **state)
 {
@@ -822,7 +822,7 @@ static void errors_name_their_cause(void **state)
     assert_refused(server_address(DATABASE_DIRECT), MESH_ESYSTEM, "the tables are from a newer version of Mesh");
 }
 
-/* Who may not make tables, and who may not use those that are there. */
+/* A role that may not create the tables, and one that may not use the existing tables. */
 static void missing_privileges_are_reported(void **state)
 {
     (void)state;
@@ -834,7 +834,7 @@ static void missing_privileges_are_reported(void **state)
     assert_refused(address_of("guest", "postgres"), MESH_ESYSTEM, "all privileges on the mesh_* tables");
 }
 
-/* However wrong an address is, its password is in no message. Nothing is asked for these. */
+/* Malformed addresses must not leak the password either. No connection is made. */
 static void errors_never_contain_the_password(void **state)
 {
     (void)state;
@@ -856,9 +856,9 @@ static void errors_never_contain_the_password(void **state)
     }
 }
 
-/* ---- What goes wrong later ---- */
+/* ---- Failures after opening ---- */
 
-/* Waits until a store says why it does not save. */
+/* Waits until the store's health gives a reason that contains `words`. */
 static void await_why(struct store *store, const char *words)
 {
     struct store_health health;
@@ -867,7 +867,7 @@ static void await_why(struct store *store, const char *words)
     while (strstr(health.why.text, words) == NULL);
 }
 
-/* A server that is no longer the one that takes saves keeps its connections. */
+/* A demoted primary keeps its connections open. */
 static void a_read_only_server_is_abandoned(void **state)
 {
     (void)state;
@@ -887,7 +887,7 @@ static void a_read_only_server_is_abandoned(void **state)
     store_close(store, LONG_MS);
 }
 
-/* ---- What may get lost ---- */
+/* ---- Durability warnings ---- */
 
 static void keep_line(void *context, const mesh_log_event *event)
 {
@@ -897,7 +897,7 @@ static void keep_line(void *context, const mesh_log_event *event)
                  (const char *)event->fields[i].bytes.data);
 }
 
-/* What a node logs that begins to use the store. */
+/* Returns the warnings that a node logs when it attaches to the store. */
 static const char *hear_warning(void)
 {
     static char text[600];
@@ -914,7 +914,7 @@ static const char *hear_warning(void)
 static void unsafe_server_settings_cause_a_warning(void **state)
 {
     (void)state;
-    assert_non_null(strstr(hear_warning(), "fsync is off")); /* so are those of tests */
+    assert_non_null(strstr(hear_warning(), "fsync is off")); /* test servers run without fsync */
     assert_null(strstr(hear_warning(), "standbys"));
     server_follow();
     assert_non_null(strstr(hear_warning(), "saves do not wait for standbys (1 connected)"));
