@@ -140,7 +140,7 @@ static bool backing_release_unbacked(struct cluster *c, struct cluster_cap *cap)
     return incomplete;
 }
 
-/* A peer ignores a `hold` that is older than its promise to a claimer, and that claim may never complete. */
+/* Repeats `hold` to peers that do not back it. They may have ignored it for a later claim that never completed. */
 static void backing_repeat_holds(struct cluster *c, struct cluster_cap *cap)
 {
     struct shards set = {NULL, 0, 0};

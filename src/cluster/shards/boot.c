@@ -13,7 +13,7 @@
 #include "cluster/shards/state.h"
 
 enum {
-    BOOT_SETTLE_MS = 100,  /* the first links have settled when none is new for this time */
+    BOOT_SETTLE_MS = 100,  /* the first links have settled when no new one has come for this time */
     BOOT_REDIAL_MS = 1200, /* a running node dials the nodes that it lists at least once a second */
     BOOT_BAR_MS = 200,     /* requests wait this long after a refusal, because another peer may accept this node */
 };

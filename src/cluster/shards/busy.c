@@ -133,7 +133,7 @@ static void busy_cancel(struct cluster *c, struct cluster_cap *cap, struct busy 
 {
     const struct cluster_key key = busy_key_of(cap, b);
     if (bit_get(b->receivers, slot))
-        handoff_add_busy(c, cap, &key, &busy_cancelled, slot); /* ahead, or the snapshot could overtake it */
+        handoff_add_busy(c, cap, &key, &busy_cancelled, slot); /* queued ahead, or the snapshot could overtake it */
     bit_clear(b->receivers, slot);
 }
 
@@ -144,7 +144,7 @@ static void busy_cancel_all(struct cluster *c, struct cluster_cap *cap, struct b
         busy_cancel(c, cap, b, slot);
 }
 
-/* The shard is granted to a peer, which becomes the receiver of its busy processes that have none. */
+/* Makes the peer to which a shard is granted the receiver of the shard's busy processes that have none. */
 void busy_redirect(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to)
 {
     if (cap->busy_local + cap->busy_remote == 0)
@@ -154,7 +154,7 @@ void busy_redirect(struct cluster *c, struct cluster_cap *cap, uint32_t shard, u
             bit_set(b->receivers, to);
 }
 
-/* This node holds the shard, so the snapshots of its busy processes stay here. */
+/* Keeps the snapshots of a shard's busy processes here, because this node now holds the shard. */
 void busy_held(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
     if (cap->busy_local + cap->busy_remote == 0)
@@ -311,7 +311,7 @@ static bool busy_is_held_or_claimed(const struct cluster_cap *cap, uint32_t shar
     return cap->records[shard].state == SHARD_HELD || cap->records[shard].state == SHARD_CLAIMING;
 }
 
-/* A peer reports an id that is already tracked: the same process, or a second one that must be awaited too. */
+/* Handles a peer's report of an id that is already tracked: the same process, or a second one to await too. */
 static void busy_update_known(struct cluster *c, struct cluster_cap *cap, struct busy *known, uint16_t slot,
                               uint16_t at)
 {

@@ -4,15 +4,15 @@
 
 #include "cluster/shards/state.h"
 
-enum { BUSY_MAX = 65536 /* per capability and direction */ };
+enum { BUSY_MAX = 65536 /* the most busy processes per capability, local and remote each */ };
 
 /* A busy process, on this node or reported by a peer. */
 struct busy {
     struct busy *next;
     uint32_t shard;
     uint16_t source;                     /* the peer to which its requests go, or SELF */
-    uint16_t node;                       /* where it runs */
-    uint16_t second_source, second_node; /* of a second busy process with this id, from a partition */
+    uint16_t node;                       /* the member on which it runs */
+    uint16_t second_source, second_node; /* the same for a second busy process with this id, after a partition */
     bool local;
     bool has_twin;                     /* a partition left a process with this id here, which waits to merge */
     uint64_t receivers[CLUSTER_WORDS]; /* peers that await its snapshot; several during a partial partition */
@@ -33,7 +33,7 @@ void busy_add(struct cluster_cap *cap, const struct cluster_key *key, uint16_t s
 /* Forwards the snapshot to the process's receivers. Returns whether it had any. */
 bool busy_forward(struct cluster *c, struct cluster_cap *cap, struct busy *b, const struct cluster_state *state);
 
-/* The local twin of an awaited process has become busy too: the entry now tracks both. */
+/* Makes the entry track two processes: the awaited remote one, and its local twin, which has become busy too. */
 void busy_make_local(struct cluster_cap *cap, struct busy *b);
 
 /* Ends the wait for a snapshot. Returns true if the entry was removed, false if it now tracks the second process. */

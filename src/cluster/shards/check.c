@@ -170,7 +170,7 @@ static const char *check_busy(const struct cluster *c, const struct cluster_cap 
     return NULL;
 }
 
-/* The shards that a heal awaits from a peer, or else those whose snapshots are copied to a peer. */
+/* Checks the sets of shards that a heal awaits from peers or, unless `heal`, whose snapshots are copied to peers. */
 static const char *check_peer_sets(const struct cluster *c, const struct cluster_cap *cap, bool heal)
 {
     for (const struct peer_set *set = heal ? cap->heals : cap->copies; set != NULL; set = set->next) {

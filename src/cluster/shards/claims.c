@@ -19,8 +19,8 @@
 #include "cluster/shards/state.h"
 
 enum {
-    AGAIN_MS = 5,          /* minimum between two transmissions to a peer */
-    CLAIMS_RETRY_MS = 500, /* blocked shards are retried even without `again` */
+    AGAIN_MS = 5,          /* the least time between two transmissions to a peer */
+    CLAIMS_RETRY_MS = 500, /* blocked shards are retried after this time, even without `again` */
 };
 
 static void claims_free_request(struct claim_request *request)
@@ -209,7 +209,7 @@ static struct claim *claims_find(struct cluster_cap *cap, uint64_t seq)
     return claim;
 }
 
-/* `by` has renounced shard i, so peers that promised it to `by` may grant it now. */
+/* Repeats the request to the peers that promised shard i to `by`, which has renounced it. */
 static void claims_retry_promisers(struct claim *claim, const struct claim_request *by, uint32_t i)
 {
     for (uint32_t j = 0; j < claim->count && by->named; j++)
@@ -217,7 +217,7 @@ static void claims_retry_promisers(struct claim *claim, const struct claim_reque
             claims_send_again(claim, &claim->requests[j]);
 }
 
-/* A peer that grants a shard also renounces this node's earlier promise of it. */
+/* Records a peer's grant of shard i, with which the peer also renounces this node's earlier promise of it. */
 static void claims_grant(struct cluster_cap *cap, struct claim *claim, struct claim_request *request, uint32_t i)
 {
     if (request->answers[i] == ANSWER_GRANTED || claim->status[i] == CLAIM_ENDED)
@@ -312,7 +312,7 @@ static int claims_read_answer(struct cluster_cap *cap, struct claim *claim, stru
     return error;
 }
 
-/* Rule 9: states of a queued shard have come from a second holder, so the first must not keep changing its own. */
+/* Sends `hurry` for queued shards of which a second holder's states have come, so that both stop changing (rule 9). */
 static void claims_hurry(struct cluster *c, const struct cluster_cap *cap, struct claim *claim)
 {
     struct shards set = {NULL, 0, 0};
@@ -443,7 +443,7 @@ static bool claims_still_open(const struct claim *claim, uint32_t i)
     return false;
 }
 
-/* Grants from before the links changed may block the node that the peers' views name now. The plan claims again. */
+/* Grants from before a change of links may block the node that the views now name. The plan claims the shards again. */
 void claims_drop_blocked(struct cluster *c, struct cluster_cap *cap, uint64_t since_ms)
 {
     for (struct claim *claim = cap->claims; claim != NULL; claim = claim->next)
@@ -465,7 +465,7 @@ static void claims_withdraw_grant(struct cluster *c, struct claim *claim, struct
     c->dirty = true;
 }
 
-/* The peer has received snapshots of a shard since it granted it. A repeated request makes it send them. */
+/* Repeats the request to a peer that has received snapshots of a shard since it granted it, so that it sends them. */
 void claims_request_again(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot)
 {
     for (struct claim *claim = cap->claims; claim != NULL; claim = claim->next) {
@@ -532,7 +532,7 @@ static void claims_verify_grants(struct cluster *c, const struct cluster_cap *ca
 static void claims_finish(struct cluster *c, struct cluster_cap *cap, struct claim *claim)
 {
     struct shards held = {NULL, 0, 0}, dropped = {NULL, 0, 0};
-    uint64_t *leaving = handoff_queued_shards(c, cap); /* their receiver sends `left` before its `ack` */
+    uint64_t *leaving = handoff_queued_shards(c, cap); /* these wait for the `ack`, which any `left` precedes */
     claim->changed = false;
     for (uint32_t i = 0; i < claim->set.count; i++) {
         const bool ready = c->synced && !c->suspect && !bit_get(leaving, claim->set.at[i]);
@@ -557,7 +557,7 @@ static void claims_finish(struct cluster *c, struct cluster_cap *cap, struct cla
     shards_fini(&dropped);
 }
 
-/* The peer has not answered for claim_ms. The policy `available` counts that as a grant; `majority` keeps waiting. */
+/* Handles a peer's silence for claim_ms. The policy `available` counts it as a grant; `majority` keeps waiting. */
 static void claims_time_out(struct cluster *c, struct cluster_cap *cap, struct claim *claim,
                             struct claim_request *request)
 {
@@ -641,7 +641,7 @@ void claims_run(struct cluster *c, struct cluster_cap *cap)
     }
 }
 
-/* A peer has become ready, so its requests can be sent. */
+/* Makes all claims due, because a peer has become ready and can be sent its requests. */
 void claims_peer_ready(struct cluster *c)
 {
     for (uint32_t i = 0; i < c->capability_count; i++)
@@ -659,7 +659,7 @@ void claims_extend_timeouts(struct cluster *c, uint64_t gap_ms)
                 claim->requests[j].waited_ms += gap_ms;
 }
 
-/* Prefers the holder, then a bridge that has promised the shard, then a bridge whose ring names another node. */
+/* Picks a relay: the holder, else a bridge that has promised the shard, else a bridge that has refused it. */
 static uint16_t claims_best_relay(const struct cluster *c, const struct claim *claim, uint32_t i, uint16_t holder)
 {
     uint16_t promiser = NO_MEMBER, refuser = NO_MEMBER;

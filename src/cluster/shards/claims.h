@@ -24,9 +24,9 @@ enum claim_status {
 struct claim_request {
     uint16_t peer;
     bool sent, again;
-    bool named;           /* other peers have promised shards to this peer */
-    bool stuck;           /* policy `majority`: it has timed out, and has not answered since */
-    uint64_t sent_ms;     /* the last transmission */
+    bool named;           /* other peers have said that they promised shards to this peer */
+    bool stuck;           /* policy `majority`: the peer has timed out, and has not answered since */
+    uint64_t sent_ms;     /* when the request was last sent */
     uint64_t waited_ms;   /* start of the timeout: the last request or answer */
     uint8_t *answers;     /* enum claim_answer */
     uint32_t *last_claim; /* the peer's last claim when it answered, which it has thereby renounced */
@@ -37,10 +37,10 @@ struct claim {
     uint32_t seq;
     uint64_t opened_ms;
     struct shards set;
-    uint16_t *missing;  /* per shard: peers that have not granted */
+    uint16_t *missing;  /* per shard: the number of peers that have not granted it */
     uint8_t *status;    /* per shard: enum claim_status */
     uint32_t remaining; /* shards that have not ended */
-    bool changed;       /* some shard may be complete */
+    bool changed;       /* some shard may be complete, so claims_finish must look */
     uint64_t due_ms;    /* the next transmission or timeout */
     struct claim_request *requests;
     uint32_t count, capacity;

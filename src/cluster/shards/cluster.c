@@ -129,7 +129,7 @@ uint64_t cluster_wake_ms(const struct cluster *c)
     return c->dirty ? c->now_ms : min_u64(c->wake_ms, c->idle_ms);
 }
 
-/* While links differ, time alone can make a peer a bridge. */
+/* Differing links are never steady, because time alone can then make a peer a bridge. */
 bool cluster_is_steady(const struct cluster *c)
 {
     return !c->dirty && c->now_ms < c->wake_ms && c->differing == 0 && c->unlinked_count == 0;

@@ -29,8 +29,8 @@
 #include "cluster/shards/rings.h"
 
 #define CLUSTER_MEMBERS_MAX RING_NODES_MAX /* this node and its peers */
-#define CLUSTER_CAPABILITIES_MAX 16384u    /* known at a time */
-#define CLUSTER_ENTRIES_MAX 256u           /* capabilities of one node */
+#define CLUSTER_CAPABILITIES_MAX 16384u    /* the most capabilities known at a time */
+#define CLUSTER_ENTRIES_MAX 256u           /* the most capabilities of one node */
 
 /* Defaults for the fields of cluster_config that are 0. */
 #define CLUSTER_JOIN_MS 3000
@@ -50,12 +50,12 @@ struct cluster_config {
     bool needs_discovered;  /* until it may claim, the node counts as starting even without a capability */
     uint32_t join_ms;       /* a node that peers reach and this node does not counts as down after this time */
     uint32_t claim_ms;      /* timeout of a claim, after which the policy decides */
-    uint32_t boot_ms;       /* see discovery */
+    uint32_t boot_ms;       /* the time limit of the wait that `discovery` describes */
     uint32_t suspect_ms;    /* a longer gap between calls of cluster_begin is a pause: probe before serving */
     uint32_t quiet_ms;      /* shards are rebalanced once the view has been stable for this time */
-    uint32_t majority_of;   /* 0: policy `available`; n: `majority`, of n nodes */
-    uint32_t window_bytes;  /* maximum of unacknowledged snapshots per peer */
-    uint32_t message_bytes; /* the largest message that its links carry; at least 16 KiB */
+    uint32_t majority_of;   /* 0: policy `available`; n: policy `majority`, in a cluster of n nodes */
+    uint32_t window_bytes;  /* the most bytes of unacknowledged snapshots per peer */
+    uint32_t message_bytes; /* the largest message that this node's links carry; at least 16 KiB */
     struct rings *rings;    /* a ring cache shared with other clusters, or NULL */
     uint32_t rules_off;     /* tests only: bit n disables rule n */
     struct limits *limits;  /* counts refusals; may be NULL */
@@ -66,7 +66,7 @@ void cluster_destroy(struct cluster *c); /* NULL is allowed */
 
 /* ---- events ----------------------------------------------------------------------------------------------------- */
 
-/* now_ms is monotonic and includes suspend; wall_ms is Unix time, and may step. */
+/* Sets the time for the events that follow. now_ms is monotonic and includes suspend; wall_ms may step. */
 void cluster_begin(struct cluster *c, uint64_t now_ms, uint64_t wall_ms);
 void cluster_run(struct cluster *c);
 
@@ -79,18 +79,18 @@ uint64_t cluster_wake_ms(const struct cluster *c);
 /* Whether no event or deadline awaits a run. A run then changes no route, unless it has an action. */
 bool cluster_is_steady(const struct cluster *c);
 
-/* Discovery has delivered its first result, and each of those nodes has been dialled once. */
+/* Reports that discovery has delivered its first result, and that each of those nodes has been dialled once. */
 void cluster_discovered(struct cluster *c);
 
-/* A peer has said in its handshake that it is CLUSTER_ESTABLISHED, so this is no cluster of starting nodes (rule 8). */
+/* Reports a peer that is CLUSTER_ESTABLISHED by its handshake, so that not all nodes are just starting (rule 8). */
 void cluster_met_established(struct cluster *c);
 
-/* Whether a node that has not been reached may well be running. This node and its starting peers then make their
- * first claim only after a peer holds or claims a shard (rule 8). The caller must end a doubt in bounded time. */
+/* Sets whether an unreached node may well be running. If so, this node and its starting peers then make their first
+ * claim only after a peer holds or claims a shard (rule 8). The caller must end a doubt in bounded time. */
 void cluster_set_doubt(struct cluster *c, bool is_in_doubt);
 
-/* After cluster_discovered: this node is linked to all nodes that its peers know. If none is a C node, claims may start
- * at once (rule 8). */
+/* Reports, after cluster_discovered, that this node is linked to all nodes that its peers know. If none is a C node,
+ * claims may start at once (rule 8). */
 void cluster_all_linked(struct cluster *c);
 
 /* Whether unknown capabilities may be about to appear: the first discovery is under way, or a new peer has yet to send
@@ -107,9 +107,9 @@ enum cluster_refusal {
 
 enum cluster_admission {
     CLUSTER_BOOTING,
-    CLUSTER_BARRED,      /* it is booting, a refusal holds it up, and requests fail */
-    CLUSTER_FOUNDER,     /* it has booted, and has never been linked to a C node */
-    CLUSTER_ESTABLISHED, /* it has booted and has been linked; this is final */
+    CLUSTER_BARRED,      /* the node is booting, a refusal holds it up, and requests fail */
+    CLUSTER_FOUNDER,     /* the node has booted, and has never been linked to a C node */
+    CLUSTER_ESTABLISHED, /* the node has booted and has been linked; this is final */
 };
 
 void cluster_set_refusal(struct cluster *c, enum cluster_refusal refusal);
@@ -125,8 +125,8 @@ enum cluster_kind {
     CLUSTER_HIDDEN, /* takes no part in the cluster */
 };
 
-/* A link is up. *peer receives its number, valid until cluster_link_down. Returns MESH_EEXISTS if this name is still
- * linked, MESH_EBADNAME, or MESH_ELIMIT beyond CLUSTER_MEMBERS_MAX. */
+/* Reports a new link. *peer receives its number, valid until cluster_link_down. Returns MESH_EEXISTS if this name is
+ * still linked, MESH_EBADNAME, or MESH_ELIMIT beyond CLUSTER_MEMBERS_MAX. */
 int cluster_link_up(struct cluster *c, mesh_bytes name, uint32_t creation, enum cluster_kind kind, uint16_t *peer);
 void cluster_link_down(struct cluster *c, uint16_t peer);
 
@@ -135,7 +135,7 @@ void cluster_link_down(struct cluster *c, uint16_t peer);
  * arrived may have any. */
 bool cluster_may_share_capability(const struct cluster *c, uint16_t peer);
 
-/* Returns whether a C peer has any capability, which it has not after a drain. */
+/* Returns whether a C peer has any capability. A drained peer has none. */
 bool cluster_peer_serves(const struct cluster *c, uint16_t peer);
 
 /* Handles a message to the registered name `mesh`: a term without its version byte. Unknown operations are ignored.
@@ -149,9 +149,9 @@ struct cluster_capability {
     uint32_t weight; /* 1 to RING_WEIGHT_MAX */
     mesh_place_fn place;
     void *context;
-    uint64_t store; /* identity of the store of its saved states; 0: none */
-    bool in_memory; /* it has snapshots and no store, so it must leave the capability to any node with one */
-    bool durable;   /* it is known to have durable processes, which BEAM nodes cannot serve */
+    uint64_t store; /* identifies the store of the capability's saved states; 0: none */
+    bool in_memory; /* its snapshots have no store, so this node leaves it to any node with one */
+    bool durable;   /* the capability is known to have durable processes, which BEAM nodes cannot serve */
 };
 
 /* Sets the store's path or server (without a password; "" for none), which peers with a different store show in their
@@ -160,9 +160,9 @@ void cluster_set_store_name(struct cluster *c, mesh_bytes name);
 
 /* The relation of a new session's database to that of the previous session. */
 enum cluster_database {
-    CLUSTER_CONTINUED, /* it is the same one, or its standby */
-    CLUSTER_REPLACED,  /* it may be any copy */
-    CLUSTER_WENT_BACK, /* it lacks an earlier commit of this node */
+    CLUSTER_CONTINUED, /* the database is the same one, or its standby */
+    CLUSTER_REPLACED,  /* the database may be any copy of the previous one */
+    CLUSTER_WENT_BACK, /* the database lacks an earlier commit of this node */
 };
 
 /* Reports the connection to the database, before the first registration with a store and whenever it changes. A session
@@ -170,7 +170,7 @@ enum cluster_database {
  * same store. */
 void cluster_store_connected(struct cluster *c, uint64_t session, enum cluster_database database);
 
-/* Commits fail or are slow, so the node should find out whether it can still write. */
+/* Reports that commits fail or are slow, so that the node finds out whether it can still write. */
 void cluster_store_troubled(struct cluster *c);
 
 /* The last stamp that a node has written to the database. */
@@ -187,10 +187,10 @@ void cluster_stamps_failed(struct cluster *c);
  * if it is registered with other options, or MESH_ESTOPPING during a drain. */
 int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_capability *capability);
 
-/* A capability has turned out to have durable processes. Returns whether that is news. */
+/* Records that a capability has turned out to have durable processes. Returns whether that is news. */
 bool cluster_mark_durable(struct cluster *c, mesh_bytes name);
 
-/* The capability is announced as leaving until its last process has moved or stopped. May return MESH_ENOCAPABILITY. */
+/* Starts to remove a capability, which is `leaving` until its last process is gone. May return MESH_ENOCAPABILITY. */
 int cluster_unregister(struct cluster *c, mesh_bytes name);
 
 /* Replaces the capabilities of a BEAM node. It places `shards` shards (at most RING_SHARDS_MAX) by modulo; 0 means a
@@ -233,16 +233,16 @@ struct cluster_key {
     uint32_t shard;
 };
 
-/* After CLUSTER_RELEASE: this process is busy (inside a handler), and stays here until it ends. */
+/* Reports, after CLUSTER_RELEASE, that a process is busy (inside a handler). It stays here until it ends. */
 void cluster_busy(struct cluster *c, const struct cluster_key *key);
 
 /* The saved state of a process. */
 struct cluster_state {
-    uint64_t epoch;      /* under which the process last ran */
-    uint64_t age_ms;     /* since the last change; CLUSTER_UNCHANGED: none since `init` */
+    uint64_t epoch;      /* the epoch under which the process last ran */
+    uint64_t age_ms;     /* the time since the last change; CLUSTER_UNCHANGED: none since `init` */
     mesh_bytes snapshot; /* a validated term; empty if there is no state */
-    bool awake;          /* start it at the next holder; implies a snapshot */
-    bool stateless;      /* it has no state, and only carries `awake`; implies an unused snapshot */
+    bool awake;          /* the next holder must start the process; implies a snapshot */
+    bool stateless;      /* the entry only carries `awake`; implies a snapshot, which is unused */
     bool exact;          /* a store must save it under exactly this epoch */
     bool deleted;        /* a store must delete the state; implies `exact` and an unused snapshot */
 };
@@ -268,7 +268,7 @@ bool cluster_queue_conflict(struct cluster *c, const struct cluster_key *key, co
 /* Like cluster_queue_conflict, for a process that cannot start now. This node delivers the state a second later. */
 bool cluster_delay_conflict(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);
 
-/* Returns whether any such state is queued. */
+/* Returns whether any conflicting state is queued. */
 bool cluster_has_conflicts(const struct cluster *c);
 
 /* Queues a conflicting state again whose process ended before merging it. If that fails, it comes as CLUSTER_ADOPT. */
@@ -321,18 +321,18 @@ enum cluster_note {
 /* The bytes in an action are valid until the next call of cluster_next. */
 struct cluster_action {
     enum cluster_action_kind kind;
-    uint16_t peer;         /* SEND, CLOSE, LOG, ADOPT, CONFLICT (0: none) */
+    uint16_t peer;         /* set for SEND, CLOSE, LOG, ADOPT, CONFLICT (0: none) */
     mesh_bytes message;    /* SEND: a term without its version byte */
     struct block *block;   /* SEND, ADOPT, CONFLICT: owns the bytes; take a reference to keep them */
-    mesh_bytes capability; /* HOLD, RENEW, RELEASE, WAKE, LOG */
-    uint32_t shard;        /* HOLD, PAUSE, RELEASE, WAKE */
-    uint64_t epoch;        /* HOLD, RENEW */
+    mesh_bytes capability; /* set for HOLD, RENEW, RELEASE, WAKE, LOG */
+    uint32_t shard;        /* set for HOLD, PAUSE, RELEASE, WAKE */
+    uint64_t epoch;        /* set for HOLD, RENEW */
     bool abandoned;        /* HOLD: the first since a peer was lost with shards, or before this node served.
                             * RENEW: the first since a lost peer has returned or been replaced */
-    bool acknowledges;     /* SEND: it must wait until the earlier states are saved, and others may overtake it */
+    bool acknowledges;     /* SEND: the message must wait until earlier states are saved; others may overtake it */
     bool stranded;         /* ADOPT: the state is too large for peer, which starts the process without it */
     struct cluster_key key;
-    struct cluster_state state; /* ADOPT, CONFLICT */
+    struct cluster_state state; /* set for ADOPT, CONFLICT */
     enum cluster_note note;
     uint64_t number; /* STAMP, DIAL, LOG; RELEASE: the shard count, which may not be this node's own */
     mesh_bytes text; /* DIAL; LOG: an explanation, or empty */
@@ -349,13 +349,13 @@ struct cluster_request {
     uint16_t hint;      /* for a local request, the peer that a MOVED answer named, or 0 */
     uint8_t hops;       /* transmissions; after parking, 0 at the origin and at most CLUSTER_HOPS_MAX - 1 elsewhere */
     bool moved;         /* the sender understands MOVED: a call from a C node */
-    bool followed;      /* sent here by CLUSTER_FOLLOW */
-    bool is_cast;       /* its sender would get no error after a wait */
-    uint64_t waited_ms; /* since the first CLUSTER_WAIT for a call at this node; 0 for a cast */
+    bool followed;      /* a peer has sent the request here by CLUSTER_FOLLOW */
+    bool is_cast;       /* the request is a cast, whose sender would get no error after a wait */
+    uint64_t waited_ms; /* the time since a call's first CLUSTER_WAIT at this node; 0 for a cast */
 };
 
 enum cluster_decision {
-    CLUSTER_SERVE,   /* here */
+    CLUSTER_SERVE,   /* serve the request on this node */
     CLUSTER_TO,      /* forward to *peer, with one more hop */
     CLUSTER_FOLLOW,  /* forward as `followed`: *peer has released the shard but still runs the process */
     CLUSTER_MOVED,   /* redirect the origin to *peer */
@@ -365,7 +365,7 @@ enum cluster_decision {
 
 enum {
     CLUSTER_HOPS_MAX = 2,
-    CLUSTER_RELAY_HOPS_MAX = 4, /* for a request whose sender has other links than this node */
+    CLUSTER_RELAY_HOPS_MAX = 4, /* the limit if the request's sender has other links than this node */
 };
 
 enum cluster_decision cluster_route(struct cluster *c, const struct cluster_request *request, uint16_t *peer,
@@ -390,8 +390,8 @@ uint64_t cluster_lost_ms(const struct cluster *c);
 /* Whether the outcomes of saves in the current session may be used for a capability. */
 enum cluster_trust {
     CLUSTER_TRUSTED,
-    CLUSTER_PENDING, /* not before the store is proven to be that of the other nodes */
-    CLUSTER_REFUTED, /* never: it is another one */
+    CLUSTER_PENDING, /* not until the store is proven to be that of the other nodes */
+    CLUSTER_REFUTED, /* never, because the other nodes use another store */
 };
 
 enum cluster_trust cluster_trust_of(struct cluster *c, mesh_bytes capability);
@@ -467,10 +467,10 @@ mesh_bytes cluster_capability_name(const struct cluster *c, uint32_t index, bool
 /* This node's view of a capability. */
 struct cluster_view {
     enum mesh_strategy strategy;
-    mesh_place_fn place; /* of MESH_CUSTOM; NULL: this node lacks it */
+    mesh_place_fn place; /* the function of MESH_CUSTOM; NULL: this node lacks it */
     void *context;
     uint32_t shards;
-    uint32_t nodes;  /* active ones, which are not leaving */
+    uint32_t nodes;  /* the number of active nodes, which are not leaving */
     uint32_t held;   /* shards that this node holds */
     bool disagree;   /* some nodes have other options, and are excluded */
     uint64_t digest; /* equal on nodes with the same active nodes and placement */
@@ -489,15 +489,15 @@ struct cluster_move {
 uint32_t cluster_moves(const struct cluster *c, struct cluster_move *moves, uint32_t max);
 
 struct cluster_stats {
-    bool joins;         /* it has found an older cluster, and has not joined it yet */
+    bool joins;         /* this node has found an older cluster, and has not joined it yet */
     uint32_t linked;    /* C peers whose hello has arrived */
     uint32_t vacancies; /* lost peers in whose place no node has begun to serve */
-    uint32_t earlier;   /* those without CLUSTER_CLIENTS */
+    uint32_t earlier;   /* linked C peers of an earlier release, which lack CLUSTER_CLIENTS */
     uint32_t capabilities;
-    uint32_t held, claiming, releasing; /* shards */
-    bool synced;                        /* rule 3 */
-    bool boots;                         /* rule 8 delays the claims of its capabilities, or it is barred */
-    uint64_t claims, claims_forced;     /* shards, since the start */
+    uint32_t held, claiming, releasing; /* numbers of shards in these states */
+    bool synced;                        /* this node is linked to all of its peers' peers (rule 3) */
+    bool boots;                         /* rule 8 delays this node's claims, or the node is barred */
+    uint64_t claims, claims_forced;     /* shards claimed since the start, and those taken by timeout */
     uint64_t conflicts;                 /* shards that had two holders and were released here */
     uint64_t handoffs_queued;           /* entries of the hand-off queues */
     uint32_t awaited;                   /* processes that are still busy at an earlier holder */
@@ -509,9 +509,9 @@ void cluster_read_stats(const struct cluster *c, struct cluster_stats *stats);
 struct cluster_health {
     bool boots; /* as in cluster_stats */
     bool quorum;
-    uint32_t nodes, majority_of; /* those that count towards a majority; the setting */
-    mesh_bytes excluded;         /* a capability that it may not serve, valid until the next event; or empty */
-    bool for_store;              /* the reason is its store, and not its placement options */
+    uint32_t nodes, majority_of; /* the nodes that count towards a majority; the configured total */
+    mesh_bytes excluded;         /* a capability that this node may not serve, valid until the next event; or empty */
+    bool for_store;              /* the exclusion is due to the store, and not to the placement options */
 };
 
 void cluster_read_health(const struct cluster *c, struct cluster_health *health);

@@ -10,7 +10,7 @@
 #include "cluster/shards/migration.h"
 #include "cluster/shards/state.h"
 
-enum { CONFLICTS_MAX_BYTES = 64 << 20 }; /* per capability */
+enum { CONFLICTS_MAX_BYTES = 64 << 20 }; /* the limit for each capability */
 enum { CONFLICTS_RETRY_MS = 1000 };
 
 bool cluster_queue_conflict(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state)

@@ -106,7 +106,7 @@ void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
     c->dirty = true;
 }
 
-/* leaving: the shard has snapshots in a hand-off queue. */
+/* Decides on one claimed shard. leaving: the shard has snapshots in a hand-off queue. */
 static enum grants_verdict grants_decide(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot,
                                          uint32_t seq, const struct grants_released_list *r, bool leaving)
 {
@@ -114,7 +114,7 @@ static enum grants_verdict grants_decide(struct cluster *c, struct cluster_cap *
     if (!grants_view_names(c, cap, shard, slot) || record->flags & SHARD_PAUSED)
         return VERDICT_REFUSED;
     if (record->state == SHARD_HELD) {
-        if (!leaving && cap->pacing.shards < cap->record_count) /* which bounds the queue */
+        if (!leaving && cap->pacing.shards < cap->record_count) /* the second test bounds the queue */
             return VERDICT_QUEUED;
         grants_release(c, cap, shard, slot, seq);
         return VERDICT_MOVING;
@@ -132,7 +132,7 @@ static enum grants_verdict grants_decide(struct cluster *c, struct cluster_cap *
         return VERDICT_PROMISED;
     if (record->state == SHARD_CLAIMING) /* two claimers that promised it to each other would both wait */
         return VERDICT_REFUSED;
-    if (leaving && record->seq != 0) /* until the last claimer has acknowledged them, or they are taken back */
+    if (leaving && record->seq != 0) /* refused until the last claimer acknowledges the snapshots, or they return */
         return VERDICT_REFUSED;
     assert(record->state == SHARD_FREE && !(record->flags & (SHARD_DEFERRED | SHARD_PAUSED)));
     record_promise(cap, record, slot);
@@ -229,7 +229,7 @@ static void grants_put_promised(struct cluster *c, const struct cluster_cap *cap
     shards_fini(&group);
 }
 
-/* cap is NULL if this node does not know the capability with `total` shards. */
+/* Sends the answer to a claim. cap is NULL if this node does not know the capability with `total` shards. */
 static void grants_answer(struct cluster *c, struct cluster_cap *cap, uint16_t slot, mesh_bytes name, uint32_t total,
                           uint32_t seq, const struct shards *verdicts)
 {
@@ -237,7 +237,7 @@ static void grants_answer(struct cluster *c, struct cluster_cap *cap, uint16_t s
     if (cap != NULL)
         busy_offer(c, cap, &verdicts[VERDICT_GRANTED], slot);
     if (verdicts[VERDICT_GRANTED].count + verdicts[VERDICT_MOVING].count > 0)
-        backing_report(c, cap, slot); /* ahead of the grant, which counts only with it */
+        backing_report(c, cap, slot); /* the grant counts only with this report, so it goes first */
     writer_begin(&w, MESSAGE_VERSION, OP_GRANT);
     writer_number(&w, F_CLOCK, cluster_clock(c));
     writer_number(&w, F_DIGEST, c->digest);

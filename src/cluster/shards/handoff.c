@@ -27,10 +27,10 @@
 #include "cluster/shards/state.h"
 
 enum {
-    HANDOFF_CHUNK_BYTES = 64 << 10, /* per message, so that progress shows on a slow link too */
+    HANDOFF_CHUNK_BYTES = 64 << 10, /* the limit per message, so that progress shows on a slow link too */
     CHUNK_ITEMS = 1024,
-    HANDOFF_FIELDS_BYTES = 2048, /* of a message, besides its snapshots and their keys */
-    HANDOFF_ROOM_MIN = 8192,     /* holds any key, and a part of its snapshot */
+    HANDOFF_FIELDS_BYTES = 2048, /* the size of a message without its snapshots and their keys */
+    HANDOFF_ROOM_MIN = 8192,     /* enough for any key and a part of its snapshot */
 };
 
 static uint32_t handoff_own_room(const struct cluster *c)
@@ -50,7 +50,7 @@ static size_t handoff_room(const struct cluster *c, uint16_t to)
     return theirs == 0 ? handoff_own_room(c) : min_u64(max_u64(theirs, HANDOFF_ROOM_MIN), handoff_announced_room(c));
 }
 
-/* Creates the entry for a peer's queue. If the peer would close the link on the snapshot, it has none. */
+/* Creates an entry for a peer's queue. A snapshot on which the peer would close the link is left out and saved here. */
 static struct migration *handoff_create(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                                         const struct cluster_state *state, uint16_t to)
 {
@@ -151,7 +151,7 @@ static size_t handoff_send_pieces(struct cluster *c, uint16_t to, const struct m
     return sent;
 }
 
-/* sent: the bytes of its snapshot that have gone in pieces. */
+/* Encodes one item of a `parcel`. sent: the bytes of its snapshot that have gone ahead in pieces. */
 static void handoff_put_item(const struct cluster *c, uint16_t to, struct writer *w, const struct migration *p,
                              size_t sent)
 {
@@ -309,7 +309,7 @@ void handoff_run(struct cluster *c, uint16_t slot)
 int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct handoff *out = &c->members[slot].out;
-    if (out->in_flight_bytes > 0) { /* otherwise it only answers a report */
+    if (out->in_flight_bytes > 0) { /* otherwise the ack only answers a progress report */
         progress_note(c, slot);
         out->first->cap->reports = 0;
     }
@@ -414,7 +414,7 @@ void handoff_outdate(struct cluster *c)
 
 /* ---- events from the runtime ---- */
 
-/* The runtime numbers shards by this node's own count, which may not be the cluster's. */
+/* Converts a key to the cluster's shard count. The runtime uses this node's own, which may differ. */
 static struct cluster_key handoff_renumber(const struct cluster_cap *cap, struct cluster_key key)
 {
     if (cap->record_count != 0 && cap->own.shards != 0 && cap->record_count != cap->own.shards)
@@ -460,7 +460,7 @@ static bool handoff_pass_on(struct cluster *c, struct cluster_cap *cap, const st
     if (!passed)
         handoff_store(c, cap, SELF, key, state);
     if (was_busy)
-        action_shard(c, CLUSTER_WAKE, cap, key->shard, 0); /* after the snapshot that it restarts from */
+        action_shard(c, CLUSTER_WAKE, cap, key->shard, 0); /* after the snapshot from which the process restarts */
     c->dirty = true;
     return was_busy;
 }
@@ -493,7 +493,7 @@ void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard)
     cap->reports = 0;
     bool wanted = is_ready(c, record->promise);
     if (wanted && record->flags & SHARD_ORPHANS)
-        grants_release(c, cap, shard, record->promise, record->seq); /* orphans from before the claim */
+        grants_release(c, cap, shard, record->promise, record->seq); /* again, for orphans from before the claim */
     else if (wanted)
         handoff_marker(c, cap, shard, record->promise, record->seq);
     if (record->state == SHARD_FREE)
@@ -532,7 +532,7 @@ void handoff_accept(struct cluster *c, struct cluster_cap *cap, uint16_t slot, c
         duplicates_add(c, cap, key, state, NO_MEMBER);
 }
 
-/* Epoch 0 is a cancellation; a holder or claimer then fetches the snapshot from the node that runs the process. */
+/* Handles one snapshot. Epoch 0 is a cancellation: a holder or claimer then fetches from the process's node. */
 static void handoff_receive_item(struct cluster *c, struct cluster_cap *cap, uint16_t slot,
                                  const struct cluster_key *key, const struct cluster_state *state)
 {
@@ -605,7 +605,7 @@ int handoff_receive_piece(struct cluster *c, uint16_t slot, const struct cluster
     return handoff_append_piece(from->pieces, message_bytes(m, F_DATA));
 }
 
-/* pieces: the beginning of its snapshot, which then points into them; or NULL. */
+/* Decodes an item's state. pieces, unless NULL, has the start of its snapshot, and the result then points into it. */
 static int handoff_read_state(const struct cluster *c, uint64_t late_ms, struct items *it, uint32_t arity,
                               mesh_buf *pieces, struct cluster_state *state)
 {
@@ -647,7 +647,7 @@ static void handoff_detect_beacon(const struct cluster *c, uint16_t from, struct
         state->snapshot = state->awake ? nil : (mesh_bytes){0};
 }
 
-/* This node has drained and may exit at any moment, so the sender must keep these snapshots. */
+/* Answers a `parcel` with `yield`: this node has drained and may exit, so the sender must keep these snapshots. */
 static void handoff_decline(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m)
 {
     struct items it = message_items(m, F_ITEMS);
@@ -709,7 +709,7 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
         }
         handoff_drop_pieces(&c->members[slot]);
     }
-    handoff_drop_pieces(&c->members[slot]); /* of a snapshot that was skipped */
+    handoff_drop_pieces(&c->members[slot]); /* any that are left belong to a skipped snapshot */
     if (error)
         return error;
     progress_note(c, slot);
@@ -718,7 +718,7 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
         return MESH_OK;
     }
     if (known)
-        handoff_announce_orphans(c, cap); /* before the `ack`, after which a claiming sender holds them */
+        handoff_announce_orphans(c, cap); /* before the `ack`, after which a claiming sender holds the shards */
     handoff_send_ack(c, slot, message_number(m, F_SEQ));
     return MESH_OK;
 }
@@ -769,7 +769,7 @@ void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
     shards_fini(&orphans);
 }
 
-/* Elixir Mesh nodes take no snapshots. */
+/* Whether the shard's owner takes snapshots, which an Elixir Mesh node does not. */
 static bool handoff_takes_snapshots(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
     const uint16_t owner = cap->beam ? views_owner(c, cap, shard) : NO_MEMBER;

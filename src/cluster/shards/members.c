@@ -23,15 +23,15 @@
 
 enum {
     ANNOUNCE_MS = 20,     /* minimum batching delay for link changes */
-    ANNOUNCE_PEER_MS = 8, /* under churn it grows up to this per peer */
+    ANNOUNCE_PEER_MS = 8, /* under churn, the delay grows up to this much per peer */
     ANNOUNCE_MAX_MS = 640,
-    CHECK_MS = 50,         /* between checks of rule 3 while digests differ */
+    CHECK_MS = 50,         /* the time between checks of rule 3 while digests differ */
     LIST_DELAY_MS = 100,   /* digests may differ this long before a list is requested */
-    LIST_RETRY_MS = 500,   /* between two requests for a peer's list */
+    LIST_RETRY_MS = 500,   /* the least time between two requests for a peer's list */
     LIST_REQUESTS_MAX = 8, /* consecutive peers asked for the same list in one check */
     DIAL_DELAY_MS = 500,   /* `global` normally makes the link within this time, but tries only once */
     DIAL_EVERY_MS = 1000,
-    FLAP_MS = 60000, /* older link failures are forgotten */
+    FLAP_MS = 60000, /* link failures older than this are forgotten */
     DAMPING_MAX_MS = 30000,
     INDEX_SIZE = 4096,
 };
@@ -174,7 +174,7 @@ static uint64_t members_churn_ms(const struct cluster *c)
     return c->now_ms < c->announced_ms + 2 * members_longest_batch_ms(c) ? c->batch_ms : 0;
 }
 
-/* When N nodes start at once, each has N changes to announce to N peers. So the delay quadruples under churn. */
+/* Returns the next batching delay. It quadruples under churn, since N starting nodes each tell N peers N changes. */
 static uint32_t members_batch_ms(const struct cluster *c)
 {
     return (uint32_t)max_u64(ANNOUNCE_MS, min_u64(4 * members_churn_ms(c), members_longest_batch_ms(c)));
@@ -289,7 +289,7 @@ static bool members_identity_linked(const struct cluster *c, uint64_t identity)
     return false;
 }
 
-/* Uses the index, because scanning the slots for each entry of a list would be quadratic. */
+/* Like members_identity_linked, but by the index: scanning the slots for each entry of a list would be quadratic. */
 static bool members_hash_linked(const struct cluster *c, uint64_t hash, uint64_t identity)
 {
     for (uint32_t i = (uint32_t)hash % INDEX_SIZE; c->index[i] != NO_MEMBER; i = (i + 1) % INDEX_SIZE) {
@@ -508,7 +508,7 @@ static uint64_t members_damped_until(const struct cluster *c, uint64_t downs)
     return downs < 2 ? 0 : c->now_ms + min_u64(retry_delay_ms(&damping, min_u64(downs, 8), 0), DAMPING_MAX_MS);
 }
 
-/* A client has neither a capability nor the policy. A node from before CLUSTER_BACKING does not announce its policy. */
+/* A client does not vote: it has neither a capability nor the policy. Older nodes announce no policy, and all vote. */
 bool members_is_voter(const struct cluster *c, uint16_t slot)
 {
     const struct member *m = &c->members[slot];
@@ -633,7 +633,7 @@ void cluster_link_down(struct cluster *c, uint16_t peer)
     c->dirty = true;
 }
 
-/* The peer's hello has arrived. */
+/* Marks a peer as ready, because its hello has arrived. */
 void members_set_ready(struct cluster *c, uint16_t slot, uint32_t version, uint64_t digest, uint64_t downs)
 {
     struct member *m = &c->members[slot];

@@ -13,9 +13,9 @@
 
 #include "cluster/shards/shards.h"
 
-#define MESSAGE_VERSION 1        /* the highest supported */
-#define MESSAGE_HELLO_VERSION 1  /* never changes */
-#define MESSAGE_ITEMS_MAX 65536u /* elements of a list in a message */
+#define MESSAGE_VERSION 1        /* the highest supported protocol version */
+#define MESSAGE_HELLO_VERSION 1  /* the version of `hello`, which never changes */
+#define MESSAGE_ITEMS_MAX 65536u /* the most elements of a list in a message */
 
 #define MESSAGE_OPS(X)                                                                                                 \
     X(HELLO, "hello")   /* on link-up: versions, table, links, holds */                                                \
@@ -43,22 +43,22 @@
 #define MESSAGE_FIELDS(X)                                                                                              \
     X(CLOCK, "clock", NUMBER)     /* the sender's hybrid clock */                                                      \
     X(VERSIONS, "versions", LIST) /* [Version] */                                                                      \
-    X(COUNTER, "counter", NUMBER) /* of the capability table */                                                        \
+    X(COUNTER, "counter", NUMBER) /* the table's version */                                                            \
     X(ENTRIES, "entries", LIST)   /* [{Capability, Strategy, Shards, Weight, State}] */                                \
     X(STORE, "store", BYTES)      /* the name of the sender's durable store */                                         \
-    X(DIGEST, "digest", NUMBER)   /* of the nodes that the sender is linked to */                                      \
+    X(DIGEST, "digest", NUMBER)   /* digests the sender's links */                                                     \
     X(NODES, "nodes", LIST)       /* [{Name, Creation}] */                                                             \
     X(HOLDS, "holds", LIST)       /* [{Capability, Shards, Set}] */                                                    \
     X(LEFT, "left", LIST)         /* like holds, for orphaned snapshots */                                             \
     X(DOWNS, "downs", NUMBER)     /* recent failures of this link */                                                   \
     X(LOST, "lost", NUMBER)       /* peers that the sender has lost */                                                 \
     X(SPLIT, "split", NUMBER)     /* 1: the sender is in a partition */                                                \
-    X(FOUNDER, "founder", NUMBER) /* of the sender's cluster: the identity of its first node */                        \
-    X(AGE, "age", NUMBER)         /* of that cluster, in ms */                                                         \
+    X(FOUNDER, "founder", NUMBER) /* the identity of the first node of the sender's cluster */                         \
+    X(AGE, "age", NUMBER)         /* that cluster's age in ms */                                                       \
     X(DOUBT, "doubt", NUMBER)     /* 1: the sender is starting, and a node that it lists may be running */             \
     X(CAP, "capability", BYTES)                                                                                        \
     X(SHARDS, "shards", NUMBER) /* the shard count that sets are counted in */                                         \
-    X(SEQ, "seq", NUMBER)       /* of a claim, or of a `parcel` */                                                     \
+    X(SEQ, "seq", NUMBER)       /* numbers a claim or a `parcel` */                                                    \
     X(SET, "set", BYTES)                                                                                               \
     X(RELEASES, "releases", LIST) /* [{Node, Seq, Set}]: shards that Node has renounced */                             \
     X(REFUSED, "refused", BYTES)  /* a set: the granter's view names another node */                                   \

@@ -11,11 +11,11 @@ struct migration {
     struct migration *next;
     struct cluster_cap *cap;
     uint64_t epoch;
-    int64_t changed_ms; /* by this node's clock, or MIGRATION_UNCHANGED */
+    int64_t changed_ms; /* when the state last changed, by this node's clock; or MIGRATION_UNCHANGED */
     uint64_t due_ms;    /* a conflicting state is not delivered earlier */
     uint32_t shard;
     uint32_t seq, last_claim; /* marker: the claim that it grants, and this node's last claim at the time */
-    uint32_t run;             /* its `parcel` message; marker: cap->orphan_releases at the time */
+    uint32_t run;             /* the number of its `parcel`; marker: cap->orphan_releases at the time */
     uint32_t module_len, id_len, snapshot_len; /* snapshot_len 0: only reports that the process has ended */
     bool marker;
     bool awake, stateless, exact, deleted; /* as in struct cluster_state */
@@ -26,14 +26,14 @@ struct migration {
 struct migration *migration_create(const struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                                    const struct cluster_state *state);
 
-/* The results point into p. The age is as of now. */
+/* Unpack a migration. The results point into p, and the state's age is as of now. */
 struct cluster_key migration_key(const struct migration *p);
 struct cluster_state migration_state(const struct cluster *c, const struct migration *p);
 
-/* Returns the bytes that it counts towards limits. */
+/* Returns the bytes that a migration counts towards limits. */
 size_t migration_cost(const struct migration *p);
 
-/* Marks it as older than any other change, unless its shard has SHARD_MIXED (rule 10). */
+/* Marks the state as older than any other change, unless its shard has SHARD_MIXED (rule 10). */
 void migration_outdate(const struct cluster *c, struct migration *p);
 
 #endif

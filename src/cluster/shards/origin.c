@@ -22,7 +22,7 @@ void origin_put(const struct cluster *c, struct writer *w, const struct origin *
     writer_number(w, F_AGE, (uint64_t)((int64_t)c->now_ms - f->ms));
 }
 
-/* Origins this close count as equally old, and the lower founder is chosen. */
+/* Whether two origins are so close that they count as equally old. The lower founder is then chosen. */
 static bool origin_is_same_age(const struct cluster *c, const struct origin *a, const struct origin *b)
 {
     const int64_t close_ms = c->config.quiet_ms;
@@ -70,7 +70,7 @@ static void origin_begin(struct cluster *c)
             c->capabilities[i]->records[s].flags &= (uint8_t)~SHARD_MIXED;
 }
 
-/* Returns false if the message has no valid origin. */
+/* Reads the origin in a message, converted to this node's clock. Returns false if it has no valid one. */
 static bool origin_read(const struct cluster *c, uint16_t slot, const struct cluster_message *m, struct origin *theirs)
 {
     const uint64_t late_ms = message_has(m, F_NOW) ? c->members[slot].late_ms : 0;
@@ -95,7 +95,7 @@ static void origin_backdate(struct cluster *c, struct origin *ours, struct origi
         theirs->ms = ours->ms;
 }
 
-/* Notifies the peers, which may have adopted this node's previous origin. */
+/* Adopts the oldest origin, and notifies the peers, which may have adopted this node's previous one. */
 static void origin_join(struct cluster *c)
 {
     c->origin = c->oldest;
@@ -114,7 +114,7 @@ static void origin_outdate(struct cluster *c)
         conflicts_outdate(c, cap);
     }
     handoff_outdate(c);
-    partition_assume(c); /* or a read would make a state current again */
+    partition_assume(c); /* outside a partition, a read would make an outdated state current again */
 }
 
 void origin_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m)
@@ -163,7 +163,7 @@ static bool origin_is_mixed(const struct cluster *c)
     return false;
 }
 
-/* If the older cluster has disappeared without sending any snapshot, this node keeps its origin. */
+/* Joins the older cluster once its links are stable. If it has gone without sending a snapshot, nothing changes. */
 void origin_run(struct cluster *c)
 {
     const uint64_t due_ms = c->oldest_seen_ms + c->config.quiet_ms;

@@ -23,7 +23,7 @@ void orphans_collect(const struct cluster *c, const struct cluster_cap *cap, str
     free(bits);
 }
 
-/* The peer has orphans of these shards. Held shards and claimed shards both wait for them. */
+/* Handles a peer's report that it has orphans of these shards. Both held and claimed shards wait for them. */
 void orphans_await(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot)
 {
     struct shards requested = {NULL, 0, 0};
@@ -56,7 +56,7 @@ void orphans_send(struct cluster *c, struct cluster_cap *cap, uint32_t shard, ui
     struct shard_record *record = &cap->records[shard];
     const bool moves = record->state == SHARD_RELEASING || record->flags & SHARD_DEFERRED;
     if (moves && record->promise == slot)
-        return; /* the running release sends it everything */
+        return; /* the running release already sends this peer everything */
     if (moves) {
         peer_set_add(&cap->copies, slot, shard, cap->record_count);
         heal_forget(c, cap, shard, slot);

@@ -16,7 +16,7 @@
 enum {
     PACING_PARTS = 64,        /* a batch is at most this part of all shards, since any of them may be large */
     PACING_SPREAD_MS = 500,   /* how long processes that end slowly may delay the batches of all shards, in total */
-    PACING_CREDIT_MS = 300,   /* the most that they may delay one batch beyond its share of that */
+    PACING_CREDIT_MS = 300,   /* the most that such processes may delay one batch beyond its share */
     PACING_LARGE_WINDOWS = 8, /* a batch of this size does not share the node's bandwidth with the next one */
 };
 

@@ -9,8 +9,8 @@
 #include "cluster/shards/state.h"
 
 enum {
-    PARTIAL_BRIDGE_PART = 3, /* of join_ms: peers notice a failed node within this time of each other */
-    PARTIAL_WAKE_MS = 250,   /* between two attempts to route the waiting requests */
+    PARTIAL_BRIDGE_PART = 3, /* divides join_ms: peers notice a failed node within that time of each other */
+    PARTIAL_WAKE_MS = 250,   /* the time between two attempts to route the waiting requests */
 };
 
 bool partial_differs(const struct cluster *c, uint16_t slot)
@@ -57,7 +57,7 @@ bool partial_may_block(const struct cluster *c, const struct cluster_request *r)
     const struct cluster_cap *cap = capability_find(c, r->key.capability);
     if (!c->partitioned || cap == NULL || c->now_ms < c->progress_ms + c->config.claim_ms / 2)
         return false;
-    if (c->unlinked_count > 0 && (cap->registered || r->from != SELF)) /* a mere caller leaves it to the servers */
+    if (c->unlinked_count > 0 && (cap->registered || r->from != SELF)) /* a pure caller lets the servers decide */
         return true;
     return !partial_servers_agree(c, cap) && c->now_ms >= c->topology_ms + c->config.join_ms / PARTIAL_BRIDGE_PART;
 }

@@ -79,7 +79,7 @@ void partition_link_down(struct cluster *c, uint16_t slot)
     partition_set_cause(c, &m->overdue, false);
     partition_set_cause(c, &m->has_lost, false);
     if (m->link == LINK_OPEN || (partial_differs(c, slot) && m->missing_count > 0))
-        partition_assume(c); /* it may have served, or was the way to nodes that do */
+        partition_assume(c); /* the peer may have served, or was the way to nodes that do */
     if (!cluster_peer_serves(c, slot))
         return;
     c->lost += !m->lost;

@@ -25,13 +25,13 @@ uint64_t cluster_progress_ms(const struct cluster *c)
     return c->progress_ms;
 }
 
-/* The request or its answer may be behind snapshots of any capability, or among this node's unhandled messages. */
+/* Progress and backlog extend the wait: the answer may be behind any snapshots, or among the unhandled messages. */
 uint64_t progress_deadline_ms(const struct cluster *c, uint16_t slot, uint64_t since_ms)
 {
     return max_u64(since_ms, c->members[slot].progress_ms) + c->config.claim_ms + c->backlog_ms;
 }
 
-/* With the policy `majority`, a claim that times out takes nothing, and lets the claimer refuse requests. */
+/* Whether reports should keep a wait alive. Under `majority` a claim's timeout is harmless, and lets requests fail. */
 static bool progress_protects(const struct cluster *c, uint32_t seq)
 {
     return c->config.majority_of == 0 || seq == 0;
@@ -53,7 +53,7 @@ static void progress_collect_receivers(const struct cluster *c, const struct clu
 static void progress_collect_releases(const struct cluster *c, const struct cluster_cap *cap, uint64_t *peers)
 {
     for (const struct queued_claim *claim = cap->pacing.claims; claim != NULL; claim = claim->next)
-        bit_set(peers, claim->peer); /* with either policy, since its shards are served */
+        bit_set(peers, claim->peer); /* with either policy, since the claim's shards are still served */
     for (uint32_t s = 0; cap->releasing > 0 && s < cap->record_count; s++) {
         const struct shard_record *record = &cap->records[s];
         if (record->state == SHARD_RELEASING && !(record->flags & SHARD_PAUSED))
@@ -108,7 +108,7 @@ static void progress_report(struct cluster *c, const struct cluster_cap *cap, co
         action_send(c, slot, &w);
         c->progress_ms = c->now_ms;
         if (c->now_ms >= c->members[slot].heard_ms + c->config.claim_ms / 2 + c->backlog_ms)
-            partition_note_overdue(c, slot); /* it answers no report, so its wait is about to time out */
+            partition_note_overdue(c, slot); /* the peer answers no report, so its wait is about to time out */
     }
 }
 

@@ -26,7 +26,7 @@ bool cluster_all_support(const struct cluster *c, enum cluster_feature feature)
 
 bool cluster_supports_deadlock_probes(const struct cluster *c, uint16_t peer)
 {
-    return linked(c, peer) && c->members[peer].shift_ms != INT64_MAX; /* its hello had `now` */
+    return linked(c, peer) && c->members[peer].shift_ms != INT64_MAX; /* such peers send `now` in their hello */
 }
 
 bool cluster_needs_routing(const struct cluster *c, mesh_bytes capability, uint32_t shard)
@@ -114,7 +114,7 @@ uint32_t cluster_nodes(struct cluster *c, mesh_bytes capability, mesh_bytes *nam
     return cap->node_count;
 }
 
-/* Indexed by the other node's slot; the last element counts unknown nodes. */
+/* Counts of moving shards, indexed by the other node's slot; the last element counts unknown nodes. */
 struct cluster_query_sums {
     uint32_t in[CLUSTER_MEMBERS_MAX + 1], out[CLUSTER_MEMBERS_MAX + 1];
 };

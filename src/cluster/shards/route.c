@@ -31,7 +31,7 @@ static uint16_t cluster_route_target_of(struct cluster *c, struct cluster_cap *c
     return owner;
 }
 
-/* The ring names this node, which does not hold the shard. Returns a peer that may reach the holder, or SELF. */
+/* Returns a peer that may reach the holder, or SELF. For a shard that the ring assigns here but is not held here. */
 static uint16_t cluster_route_relay(const struct cluster *c, const struct cluster_cap *cap,
                                     const struct cluster_request *r)
 {
@@ -46,7 +46,7 @@ static enum cluster_decision cluster_route_forward(struct cluster *c, const stru
     const bool relays = partial_differs(c, r->from), redirects = r->from != SELF && r->moved && !relays;
     bool exhausted = !redirects && r->hops >= (relays ? CLUSTER_RELAY_HOPS_MAX : CLUSTER_HOPS_MAX);
     bool back = r->from != SELF && target == r->from;
-    if (exhausted && !r->followed && !c->reroutes) /* the last change may have happened while it was in flight */
+    if (exhausted && !r->followed && !c->reroutes) /* the last change may have come while the request was in flight */
         c->reroutes = c->dirty = true;
     if ((exhausted || back) && !r->followed)
         return CLUSTER_WAIT;
@@ -65,7 +65,7 @@ static enum cluster_decision cluster_route_follow_busy(struct cluster *c, const 
                                                        uint16_t source, uint16_t *peer)
 {
     if (source == SELF)
-        return CLUSTER_SERVE; /* until its handler ends */
+        return CLUSTER_SERVE; /* the process is served here until its handler ends */
     if (!is_ready(c, source) || r->hops > CLUSTER_HOPS_MAX || source == r->from)
         return CLUSTER_WAIT;
     *peer = source;

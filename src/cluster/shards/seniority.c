@@ -10,7 +10,7 @@
 #include "base/util/minmax.h"
 #include "cluster/shards/state.h"
 
-/* A node whose store is refused comes last: it serves nothing, and must not exclude a server that restarts. */
+/* Ranks a node by seniority. One with a refused store is last: it must not exclude a server that restarts. */
 static uint64_t seniority_rank(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
     const struct cluster_entry *e = views_visible(c, cap, slot);

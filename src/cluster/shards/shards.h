@@ -61,7 +61,7 @@ struct peer_set {
     struct peer_set *next;
     uint16_t peer;
     uint32_t count;       /* bits that are set */
-    uint64_t progress_ms; /* for the list's owner */
+    uint64_t progress_ms; /* a time that the list's owner maintains */
     uint64_t bits[];
 };
 

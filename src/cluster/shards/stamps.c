@@ -17,14 +17,14 @@
 #include "cluster/shards/state.h"
 
 enum {
-    STAMPS_MISSES = 2,       /* failed proofs that refute; a third node may have deleted the row of one */
-    STAMPS_REPEAT_MS = 1000, /* after a refutation; grows by this with each further one */
-    STAMPS_REPEAT_TIMES = 3, /* up to this multiple */
-    STAMPS_RETRY_MS = 100,   /* after a failed access; grows likewise */
+    STAMPS_MISSES = 2,       /* failed proofs needed to refute; a single one may be due to a deleted row */
+    STAMPS_REPEAT_MS = 1000, /* the delay after a refutation; it grows by this with each further one */
+    STAMPS_REPEAT_TIMES = 3, /* the most that this delay is multiplied by */
+    STAMPS_RETRY_MS = 100,   /* the delay after a failed access; it grows likewise */
     STAMPS_RETRY_TIMES = 10,
-    STAMPS_STALL_MS = 3000,     /* without an answer of the database */
-    STAMPS_OVERDUE_MS = 4000,   /* without an answer of a peer, which is too frozen to report a stall */
-    STAMPS_TROUBLED_MS = 10000, /* between two writes that only check the connection */
+    STAMPS_STALL_MS = 3000,     /* a node is stalled after this long without an answer from its database */
+    STAMPS_OVERDUE_MS = 4000,   /* the same for a peer's answer; a frozen peer cannot report its stall */
+    STAMPS_TROUBLED_MS = 10000, /* the least time between two writes that only check the connection */
 };
 
 static void stamps_touch(struct cluster *c)
@@ -33,7 +33,7 @@ static void stamps_touch(struct cluster *c)
     c->dirty = true;
 }
 
-/* A node counts its stamps up from a random number, so a later stamp is as fresh as the one that it has replaced. */
+/* Whether a stored stamp is the announced one or a later one. A node counts its stamps up from a random number. */
 static bool stamps_is_fresh(uint64_t stored, uint64_t announced)
 {
     return stored != 0 && stored - announced <= UINT32_MAX;

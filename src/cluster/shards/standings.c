@@ -21,10 +21,10 @@
 #include "cluster/shards/state.h"
 
 enum {
-    STANDINGS_STEP_MS = 500, /* after each, more witnesses are asked, and one more node stands for election */
-    STANDINGS_FANOUT = 4,    /* the factor of that growth */
-    STANDINGS_LOG_MS = 5000, /* a longer wait is logged */
-    STANDINGS_VOTE = CLUSTER_MEMBERS_MAX, /* outweighs all nodes that have gone back, which have one vote each */
+    STANDINGS_STEP_MS = 500,              /* after each such step, more witnesses are asked, and one more node stands */
+    STANDINGS_FANOUT = 4,                 /* the factor by which each step multiplies the witnesses asked */
+    STANDINGS_LOG_MS = 5000,              /* a wait for a proof is logged after this time */
+    STANDINGS_VOTE = CLUSTER_MEMBERS_MAX, /* a node's votes; they outweigh all that have gone back, with one each */
 };
 
 /* Returns the entry of a peer in the chosen group, or NULL. A refuted one has another store. */
@@ -132,7 +132,7 @@ static bool standings_may_skip(const struct cluster *c, const struct cluster_cap
            standings_peer(c, cap, slot)->standing.term <= cap->standing.term;
 }
 
-/* A node learns only by a write whether its database has gone back, so it cannot outvote a peer before that. */
+/* Runs an election. A node cannot outvote a peer before it has written, which shows if its database has gone back. */
 static void standings_elect(struct cluster *c, struct cluster_cap *cap)
 {
     const bool stands = c->now_ms >= cap->election_ms + (uint64_t)STANDINGS_STEP_MS * standings_rank(c, cap);
@@ -241,7 +241,7 @@ static void standings_decide(struct cluster *c, struct cluster_cap *cap)
         standings_elect(c, cap);
 }
 
-/* Returns whether this node's entry has changed. */
+/* Reviews this node's standing for a capability. Returns whether its table entry has changed. */
 static bool standings_review(struct cluster *c, struct cluster_cap *cap)
 {
     const struct standing before = cap->standing;
@@ -256,7 +256,7 @@ static bool standings_review(struct cluster *c, struct cluster_cap *cap)
            cap->standing.state != before.state;
 }
 
-/* A stalled peer is compared when it recovers. */
+/* Clears `met` after a review, except for stalled peers, which are compared when they recover. */
 static void standings_end_meetings(struct cluster *c)
 {
     for (uint16_t slot = 1; slot < c->member_count; slot++)

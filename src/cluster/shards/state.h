@@ -26,7 +26,7 @@ enum {
 
 enum member_link {
     LINK_DOWN,
-    LINK_OPEN, /* up; the hello has not arrived */
+    LINK_OPEN, /* the link is up, but the hello has not arrived */
     LINK_READY,
 };
 
@@ -55,10 +55,10 @@ struct cluster_entry {
     uint64_t seniority; /* the lowest decides the placement: seniority.c */
 };
 
-#define SENIORITY_UNKNOWN 0      /* of a BEAM node, or one of an earlier release */
+#define SENIORITY_UNKNOWN 0      /* the seniority of a BEAM node, or of one of an earlier release */
 #define SENIORITY_NONE INT64_MAX /* the node has another placement than the chosen one, or has not compared them */
 
-/* since_ms of a refused store. It stays refused until the node restarts: if it took over after the other nodes had
+/* The since_ms of a refused store. It stays refused until the node restarts: if it took over after the other nodes had
  * stopped, their saved state would appear lost. */
 #define STORE_REFUSED UINT64_MAX
 
@@ -80,8 +80,8 @@ struct handoff {
 };
 
 enum store_trouble {
-    TROUBLE_STALLED = 1,   /* the node has tried in vain to write its stamp */
-    TROUBLE_WENT_BACK = 2, /* its database lacks one of its earlier commits */
+    TROUBLE_STALLED = 1,   /* the node has failed to write its stamp */
+    TROUBLE_WENT_BACK = 2, /* the node's database lacks one of its earlier commits */
 };
 
 /* The steps of this node's request for a proof, and of its answer to the peer's. */
@@ -92,16 +92,16 @@ enum stamps_result { STAMPS_UNKNOWN, STAMPS_SAME, STAMPS_DIFFERENT };
 
 /* A member's database, and the proofs between it and this node: see stamps.c. Zeroed when its link ends. */
 struct member_proof {
-    uint64_t session; /* 0: none */
+    uint64_t session; /* identifies the member's connection to its database; 0: none */
     uint8_t trouble;  /* enum store_trouble */
-    bool met;         /* its link is new, and the standings have not been compared */
-    bool logged;      /* CLUSTER_NOTE_UNPROVEN */
+    bool met;         /* the link to the peer is new, and the standings have not been compared */
+    bool logged;      /* CLUSTER_NOTE_UNPROVEN has been logged for this peer */
 
     enum stamps_ask ask;
     uint64_t asked, answer; /* this node's stamp in `prove`, and the peer's in `proof` */
     bool answer_saw;
     uint64_t overdue_ms;       /* when the peer counts as stalled, unless it answers `prove`; 0: it has answered */
-    enum stamps_result result; /* for the current sessions of both nodes */
+    enum stamps_result result; /* the proof's result, valid for the current sessions of both nodes */
     uint8_t misses;            /* consecutive proofs that have failed */
     uint64_t retry_ms;         /* no new request before this time */
 
@@ -112,15 +112,15 @@ struct member_proof {
 
 /* This node's use of its database for proofs. */
 struct proofs {
-    uint64_t stamp;       /* the last one passed to CLUSTER_STAMP */
+    uint64_t stamp;       /* the last stamp passed to CLUSTER_STAMP */
     bool busy;            /* a CLUSTER_STAMP is unanswered */
-    bool writes;          /* it has a stamp to write */
-    bool outdated;        /* the session has changed since it began */
-    bool must_write;      /* even if no peer needs a stamp */
-    bool has_written;     /* on the current database connection */
+    bool writes;          /* that CLUSTER_STAMP writes a stamp */
+    bool outdated;        /* the session has changed since that CLUSTER_STAMP began */
+    bool must_write;      /* the next access must write, even if no peer needs a stamp */
+    bool has_written;     /* a stamp has been written on the current database connection */
     bool is_replaced;     /* CLUSTER_REPLACED was reported, and is not proven or refuted yet */
-    uint32_t failures;    /* consecutive */
-    uint64_t retry_ms;    /* after a failure */
+    uint32_t failures;    /* consecutive failed accesses */
+    uint64_t retry_ms;    /* when to try again after a failure */
     uint64_t stall_ms;    /* when the node counts as stalled unless the database has answered; 0: it has */
     uint64_t troubled_ms; /* reports of trouble are ignored before this time */
     bool stamps_changed;  /* stamps_run has work */
@@ -137,16 +137,16 @@ struct member {
     enum cluster_kind kind;
     uint32_t version;   /* the agreed protocol version */
     uint64_t name_hash; /* SipHash-2-4 of the name */
-    uint64_t identity;  /* of name and creation */
+    uint64_t identity;  /* a hash of the name and the creation */
 
-    uint64_t counter;              /* version of its table */
+    uint64_t counter;              /* the version of the member's capability table */
     struct cluster_entry *entries; /* sorted by their capability's place */
     uint32_t entry_count;
     char *store; /* its store's name for error messages, or NULL */
     struct member_proof proof;
 
-    uint64_t digest;    /* of its links, as last announced */
-    uint64_t digest_ms; /* when that last changed */
+    uint64_t digest;    /* the digest of the member's links, as last announced */
+    uint64_t digest_ms; /* when that digest last changed */
     bool relist;        /* a link was lost since its list arrived, so `missing` may be incomplete */
     uint64_t listed;    /* the digest that `missing` belongs to; 0: none */
     uint64_t *missing;  /* identities in its list of links that were not linked here */
@@ -156,18 +156,18 @@ struct member {
 
     uint32_t downs; /* recent link failures */
     uint64_t down_ms;
-    uint64_t damped_ms; /* flap damping: no rebalancing because of it until then */
+    uint64_t damped_ms; /* flap damping: the member causes no rebalancing until this time */
     bool probed;        /* our probe is unanswered */
-    bool in_doubt;      /* it has said so: see cluster_set_doubt */
+    bool in_doubt;      /* the member has announced a doubt: see cluster_set_doubt */
     uint64_t features;  /* enum cluster_feature */
     uint64_t room;      /* F_ROOM of its hello; 0: it does not support `piece` */
-    mesh_buf *pieces;   /* received since its last `parcel`, or NULL */
-    bool merges;        /* it supports `left` and `keep` */
+    mesh_buf *pieces;   /* the pieces of a snapshot received since its last `parcel`, or NULL */
+    bool merges;        /* the peer supports `left` and `keep` */
     bool lost;          /* its link is down, and it may still be serving */
     bool overdue;       /* a wait between it and this node has timed out, and it has sent nothing since */
-    bool has_lost;      /* it reports lost peers */
-    uint64_t heard_ms;  /* its last message */
-    bool older;         /* it has announced an older cluster than ours */
+    bool has_lost;      /* the peer reports that it has lost peers */
+    uint64_t heard_ms;  /* when its last message arrived */
+    bool older;         /* the peer has announced an older cluster than ours */
     int64_t shift_ms;   /* our clock minus its clock, by the fastest message on this link */
     bool shift_guessed; /* shift_ms comes from a message that waited during our pause */
     uint64_t late_ms;   /* delay of the last message beyond the fastest */
@@ -253,15 +253,15 @@ struct queued_claim {
 
 struct pacing {
     struct queued_claim *claims;
-    uint32_t shards;    /* in all of them */
-    uint64_t credit_ms; /* for waiting until processes have ended */
+    uint32_t shards;    /* the number of shards in all queued claims */
+    uint64_t credit_ms; /* the time that may still be spent waiting for processes to end */
 
-    /* The last batch. */
-    uint32_t batch;  /* its limit, in shards */
-    uint32_t ending; /* the releases and busy processes from before it */
+    /* The remaining fields describe the last batch. */
+    uint32_t batch;  /* the batch's limit, in shards */
+    uint32_t ending; /* the releases and busy processes that were under way before the batch */
     uint16_t peer;
-    uint64_t began_ms, ends_ms; /* of the wait for its processes */
-    uint64_t bytes;             /* of the snapshots that were queued since */
+    uint64_t began_ms, ends_ms; /* the start and the end of the wait for its processes */
+    uint64_t bytes;             /* the size of the snapshots queued since the batch began */
 };
 
 /* The treatment of BEAM nodes that have a capability with durable processes. */
@@ -275,14 +275,14 @@ struct cluster_cap {
     char *name;
     uint64_t name_hash;
     uint32_t len;
-    uint32_t place;   /* in the cluster's `capabilities` */
+    uint32_t place;   /* its index in the cluster's `capabilities` */
     uint32_t entries; /* references from all members' tables */
 
     bool registered, leaving;
     bool drained; /* leaving because of a drain, and restored by cluster_undrain */
     struct cluster_capability own;
     uint64_t store_since_ms; /* since_ms of this node's entry */
-    bool was_durable;        /* cluster_mark_durable */
+    bool was_durable;        /* set by cluster_mark_durable */
     struct standing standing;
     bool outside;             /* announced as `proving`, because the view has another group */
     enum cluster_trust trust; /* as of the last CLUSTER_TRUST */
@@ -291,28 +291,28 @@ struct cluster_cap {
     bool pending_logged;
     uint64_t seniority;
     bool reviews_seniority;  /* the view was refreshed since seniority_update */
-    uint64_t announced_view; /* as of the last `table` */
+    uint64_t announced_view; /* `view` at the time of the last `table` message */
 
     /* The view, set by views_refresh. */
-    bool stale;        /* an entry has changed since */
-    bool any;          /* some node has it, even as leaving */
+    bool stale;        /* an entry has changed since the last refresh */
+    bool any;          /* some node has the capability, even as leaving */
     bool disagree;     /* some nodes have other options, and are excluded */
     bool excluded;     /* this node is excluded */
     bool awaits_proof; /* some nodes are not active only because they are of another group */
-    bool beam;         /* a BEAM node has it too, and takes part */
+    bool beam;         /* a BEAM node has the capability too, and takes part */
     enum durable_beam durable_beam;
     enum mesh_strategy strategy;
     uint64_t store;  /* nodes with another store are excluded; 0: no node has one */
     uint64_t group;  /* nodes of another group are not active; 0: no node has one */
-    uint32_t shards; /* 0: no node has it */
+    uint32_t shards; /* the shard count; 0: no node has the capability */
     uint64_t view;   /* hash of the ring's inputs; 0: no ring */
     uint16_t *nodes; /* active members, sorted by name once the ring is built */
     uint32_t node_count;
     uint64_t active[CLUSTER_WORDS];    /* `nodes` as a bitmap */
-    uint64_t damped_ms;                /* the latest damped_ms among them */
-    uint64_t changed_ms, unsettled_ms; /* the last change; the first since the view was stable */
+    uint64_t damped_ms;                /* the latest damped_ms among the active members */
+    uint64_t changed_ms, unsettled_ms; /* the view's last change, and its first since it was stable */
     struct ring *ring;                 /* NULL: not built yet */
-    uint32_t my_index;                 /* in the ring; UINT32_MAX: not in it */
+    uint32_t my_index;                 /* this node's index in the ring; UINT32_MAX: it is not in it */
 
     struct shard_record *records; /* one for each shard, or NULL */
     uint32_t record_count;
@@ -322,21 +322,21 @@ struct cluster_cap {
     uint64_t yield_ms;               /* when yielded shards may be claimed again; 0: there are none */
     bool moves_pending;              /* more moves wait for those in progress */
     uint64_t blocked[CLUSTER_WORDS]; /* peers whose claims were refused or blocked */
-    bool notify;                     /* send them `again` */
-    bool promises_changed;           /* since backing_report */
-    struct backing *backing;         /* or NULL */
+    bool notify;                     /* the blocked peers must be sent `again` */
+    bool promises_changed;           /* a promise has changed since backing_report */
+    struct backing *backing;         /* NULL unless the policy `majority` has needed it */
     struct claim *claims;
     struct pacing pacing;
     struct peer_set *heals;
     struct peer_set *copies;       /* shards being released whose snapshots are copied to a peer */
     struct busy **busy;            /* BUSY_BUCKETS chains, or NULL */
-    struct duplicates *duplicates; /* or NULL */
-    struct conflicts *conflicts;   /* or NULL */
+    struct duplicates *duplicates; /* the filter of duplicate snapshots, or NULL */
+    struct conflicts *conflicts;   /* the queued conflicting snapshots, or NULL */
     uint32_t busy_remote, busy_local;
     uint32_t queued;          /* entries in the hand-off queues */
     uint32_t orphan_releases; /* releases of shards that were not held, to pass on orphans */
     uint64_t report_ms;       /* when the next progress report is due; 0: no hand-off is under way */
-    uint32_t reports;         /* since a release last ended, or a snapshot was acknowledged */
+    uint32_t reports;         /* progress reports sent since a release ended or a snapshot was acknowledged */
     bool unmapped_orphans;    /* orphans are here, but there are no records to flag */
     bool announce_orphans;    /* handoff_announce_orphans has work to do */
     bool abandoned;           /* the next CLUSTER_HOLD reports the loss of a peer */
@@ -346,7 +346,7 @@ struct cluster_cap {
 /* The origin of a cluster: its first node, and when that started. */
 struct origin {
     uint64_t founder; /* a member's identity */
-    int64_t ms;       /* by this node's clock; may be negative */
+    int64_t ms;       /* when it started, by this node's clock; may be negative */
 };
 
 struct action_queued; /* actions.c */
@@ -361,18 +361,18 @@ struct cluster {
     uint32_t vacancies;      /* lost peers in whose place no node has begun to serve */
     bool replaced;           /* a lost peer has returned or been replaced since the last renewal */
     uint64_t outnumbered_ms; /* when this side last outnumbered the lost peers, whose links had ended before */
-    uint32_t most_peers;     /* linked at once since then */
+    uint32_t most_peers;     /* the most peers linked at once since outnumbered_ms */
 
     struct member *members; /* CLUSTER_MEMBERS_MAX slots */
-    uint16_t member_count;  /* slots in use are below it */
+    uint16_t member_count;  /* all slots in use are below this number */
     uint16_t *index;        /* hash table of slots by name; NO_MEMBER: empty */
     uint32_t open, ready;   /* linked C peers before and after their hello */
     bool recount;           /* differing is out of date */
     uint32_t differing;     /* ready peers whose digest differs from ours */
     uint64_t digest, announced;
-    uint64_t announce_ms;  /* UINT64_MAX: nothing to announce */
-    uint64_t announced_ms; /* the last announcement */
-    uint32_t batch_ms;     /* its batching delay */
+    uint64_t announce_ms;  /* when to announce `digest`; UINT64_MAX: nothing to announce */
+    uint64_t announced_ms; /* when the digest was last announced */
+    uint32_t batch_ms;     /* the batching delay of the latest announcement */
     uint64_t check_ms;     /* the next check of rule 3; UINT64_MAX: none */
     bool synced;
     bool ever_linked;
@@ -387,33 +387,33 @@ struct cluster {
     bool peer_holds;    /* a peer held a shard when it was linked */
     bool peer_claims;   /* a peer has claimed or announced a shard */
     uint64_t barred_ms; /* when the refusal that delays the boot makes requests fail; 0: there is none */
-    bool barred;        /* that time has come */
+    bool barred;        /* barred_ms has come, and requests fail */
     bool boot_revoked;  /* the node has served, and waits to boot again; it holds nothing, as without a quorum */
 
     uint32_t lost;             /* members with `lost` set */
     uint32_t partition_causes; /* the members' `overdue` and `has_lost` that are set */
-    uint64_t lost_ms;          /* the latest loss */
+    uint64_t lost_ms;          /* when a peer was last lost */
     uint64_t partitioned_ms;   /* when the latest partition began */
-    uint64_t healed_ms;        /* until when it lasts without a cause */
+    uint64_t healed_ms;        /* until when the partition lasts after its last cause has ended */
 
     struct block *links;   /* cached `list` message, which many peers may request */
-    uint64_t links_digest; /* the digest that it belongs to */
+    uint64_t links_digest; /* the digest that `links` belongs to */
     struct unlinked_node *unlinked;
     uint32_t unlinked_count;
     uint64_t links_ms;    /* the last change of this node's links to C nodes */
-    uint64_t topology_ms; /* the last change of those, or of a peer's */
+    uint64_t topology_ms; /* the last change of this node's links, or of a peer's */
     bool partitioned;     /* a partial partition is in effect */
     bool reroutes;        /* a request is parked because it has used up its hops */
-    uint64_t reroute_ms;  /* in both cases, when parked requests are routed again */
+    uint64_t reroute_ms;  /* when parked requests are routed again, if either of those flags is set */
 
-    struct origin origin, oldest; /* of this node's cluster; of the oldest one found, which it is joining */
+    struct origin origin, oldest; /* the origins of this node's cluster, and of the oldest one found */
     uint64_t oldest_seen_ms;
 
     uint64_t progress_ms;          /* see cluster_progress_ms */
     uint64_t backlog_ms;           /* see cluster_set_backlog */
     uint64_t pause_ms, resumed_ms; /* length and end of this node's last pause */
     bool suspect;
-    uint32_t probes; /* unanswered */
+    uint32_t probes; /* the number of unanswered probes */
     uint64_t nonce;
     uint64_t alone_ms;       /* until then a suspect node waits for its lost links */
     uint32_t expected_peers; /* the C peers that a suspect node waits for, until alone_ms */
@@ -421,7 +421,7 @@ struct cluster {
 
     struct proofs proofs;
 
-    bool table_changed; /* and not announced yet */
+    bool table_changed; /* this node's table has changed, and is not announced yet */
     bool draining, drained, closed;
     bool keeps_unclaimed; /* see cluster_keep_unclaimed */
     struct cluster_cap **capabilities;
@@ -468,8 +468,8 @@ static inline void record_promise(struct cluster_cap *cap, struct shard_record *
     record->promise = slot;
 }
 
-/* Returns whether peers may take this node for the holder until it yields. A claim ends with `hold` or `yield` anyway,
- * and an earlier `yield` would end the promises that it has got. */
+/* Returns whether peers may take this node for the holder until it yields. A shard that is being claimed needs no
+ * `yield`: its claim ends with `hold` or `yield` anyway, and an earlier one would end the promises that it has got. */
 static inline bool record_needs_yield(const struct shard_record *record)
 {
     return record->flags & SHARD_GIVEN && record->state != SHARD_CLAIMING;
@@ -482,10 +482,10 @@ static inline void wake_by(struct cluster *c, uint64_t ms)
 }
 
 /* actions.c: each function enqueues an action, with a copy of its arguments */
-/* Ends and frees the writer. NO_MEMBER: to all linked C nodes, also before their hello. */
+/* Sends the writer's message and frees it. NO_MEMBER: to all linked C nodes, also before their hello. */
 void action_send(struct cluster *c, uint16_t peer, struct writer *w);
 void action_send_ack(struct cluster *c, uint16_t peer, struct writer *w); /* likewise; sets `acknowledges` */
-struct block *action_message(struct writer *w);                           /* ends and frees it; returns a reference */
+struct block *action_message(struct writer *w); /* frees the writer, and returns a reference */
 void action_send_block(struct cluster *c, uint16_t peer, struct block *block); /* consumes a reference */
 /* Sends a set of shards to a peer, or to all (NO_MEMBER). An empty set is sent only as `backs`, where it has a meaning.
  */
@@ -511,8 +511,8 @@ bool boot_is_done(const struct cluster *c);
 bool boot_delays_service(const struct cluster *c);
 
 /* members.c */
-uint16_t member_find(const struct cluster *c, mesh_bytes name);                                /* or NO_MEMBER */
-const struct unlinked_node *members_find_unlinked(const struct cluster *c, uint64_t identity); /* or NULL */
+uint16_t member_find(const struct cluster *c, mesh_bytes name);                                /* NO_MEMBER if none */
+const struct unlinked_node *members_find_unlinked(const struct cluster *c, uint64_t identity); /* NULL if none */
 bool members_is_voter(const struct cluster *c, uint16_t slot); /* the peer counts towards a majority */
 uint32_t members_count_voters(const struct cluster *c);        /* including this node */
 void members_run(struct cluster *c);
@@ -524,7 +524,7 @@ int members_receive_list(struct cluster *c, uint16_t slot, const struct cluster_
 int members_receive_probe(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void members_suspect(struct cluster *c, uint64_t gap_ms);
 void members_update_delay(struct cluster *c, uint16_t slot, uint64_t sent_ms, uint64_t clock);
-bool members_may_claim(const struct cluster *c); /* rules 3 and 8, quorum, not suspect, not draining */
+bool members_may_claim(const struct cluster *c); /* synced, booted, with a quorum, and neither suspect nor draining */
 void members_init(struct cluster *c, mesh_bytes name, uint32_t creation);
 void members_fini(struct cluster *c);
 
@@ -536,25 +536,25 @@ int capabilities_receive_table(struct cluster *c, uint16_t slot, const struct cl
 void capabilities_merge_holds(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot,
                               uint64_t clock);
 int capabilities_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-void capabilities_forget(struct cluster *c, uint16_t slot); /* when its link is down */
+void capabilities_forget(struct cluster *c, uint16_t slot); /* drops the table of a peer whose link is down */
 void capabilities_announce_own(struct cluster *c); /* rebuilds this node's entries, and schedules their announcement */
 void capabilities_run(struct cluster *c);
 void capabilities_free_all(struct cluster *c);
 
 /* views.c */
 void views_refresh(struct cluster *c, struct cluster_cap *cap);
-void views_free_departed(struct cluster *c); /* the records that locate nothing, of capabilities that no node has */
+void views_free_departed(struct cluster *c); /* frees the unneeded records of capabilities that no node has */
 struct ring *views_ring(struct cluster *c, struct cluster_cap *cap); /* builds it if needed; may return NULL */
 /* Returns the entry of this node or a ready peer, or NULL. */
 const struct cluster_entry *views_visible(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot);
-bool views_listed(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot); /* even as leaving */
+bool views_listed(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot); /* also if it is leaving */
 /* Returns whether an excluded node differs only in its store. */
 bool views_differs_only_in_store(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot);
-uint16_t views_owner(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* or NO_MEMBER */
+uint16_t views_owner(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* NO_MEMBER if there is no ring */
 struct shard_record *views_records(struct cluster_cap *cap);                      /* allocates them if needed */
 /* Returns whether the capability has durable processes, and all C nodes would exclude a BEAM node from it. */
 bool views_excludes_beam(const struct cluster *c, const struct cluster_cap *cap);
-void views_peers_changed(struct cluster *c); /* a C peer has become ready, or is down */
+void views_peers_changed(struct cluster *c); /* call when a C peer has become ready, or is down */
 void views_release_ring(struct cluster_cap *cap);
 
 /* Returns whether BEAM nodes use a custom strategy, which excludes all C nodes. */
@@ -564,7 +564,7 @@ static inline bool views_is_closed(const struct cluster_cap *cap)
 }
 
 /* seniority.c */
-/* Returns the entry whose placement counts. NULL if no C node has the capability, or one of an earlier release has. */
+/* Returns the entry whose placement counts. NULL if no C node has the capability, or if an earlier release has it. */
 const struct cluster_entry *seniority_choose(const struct cluster *c, const struct cluster_cap *cap);
 /* Updates this node's seniority for a registered capability. Returns whether its table must be announced. */
 bool seniority_update(struct cluster *c, struct cluster_cap *cap);
@@ -572,8 +572,8 @@ bool seniority_update(struct cluster *c, struct cluster_cap *cap);
 /* stamps.c */
 void stamps_request(struct cluster *c, uint16_t slot); /* starts a proof, unless one is running or was just refuted */
 enum stamps_result stamps_result_of(const struct cluster *c, uint16_t slot);
-bool stamps_is_stalled(const struct cluster *c, uint16_t slot);     /* it cannot write, or its answer is overdue */
-void stamps_put_session(const struct cluster *c, struct writer *w); /* in a table */
+bool stamps_is_stalled(const struct cluster *c, uint16_t slot);     /* the member cannot write, or is overdue */
+void stamps_put_session(const struct cluster *c, struct writer *w); /* adds the session to a table message */
 void stamps_receive_session(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int stamps_receive_prove(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int stamps_receive_proof(struct cluster *c, uint16_t slot, const struct cluster_message *m);
@@ -581,7 +581,7 @@ void stamps_run(struct cluster *c); /* after capabilities_run, so that a proof f
 
 /* standings.c */
 void standings_reconnected(struct cluster *c);
-void standings_run(struct cluster *c); /* before capabilities_run */
+void standings_run(struct cluster *c); /* call before capabilities_run */
 
 /* Schedules standings_run, after a change of a table or of a proof's result. */
 static inline void standings_touch(struct cluster *c)
@@ -595,18 +595,18 @@ void plan_run(struct cluster *c, struct cluster_cap *cap);
 bool plan_has_next_batch(const struct cluster_cap *cap); /* enough moves have finished to start more */
 
 /* pacing.c */
-/* takes ownership of set's contents */
+/* Queues the shards of a peer's claim for release in batches. Takes ownership of set's contents. */
 void pacing_add(struct cluster *c, struct cluster_cap *cap, uint16_t peer, uint32_t seq, struct shards *set);
 void pacing_drop(struct cluster_cap *cap, uint16_t peer);    /* forgets the peer's claims; NO_MEMBER: all */
-void pacing_run(struct cluster *c, struct cluster_cap *cap); /* after handoff_run, which may make room */
+void pacing_run(struct cluster *c, struct cluster_cap *cap); /* call after handoff_run, which may make room */
 
 /* yield.c */
-void yield_end(struct cluster_cap *cap);                    /* the view has changed */
-void yield_end_all(struct cluster *c);                      /* a BEAM node has announced its capabilities, or is lost */
-void yield_run(struct cluster *c, struct cluster_cap *cap); /* before the plan */
+void yield_end(struct cluster_cap *cap); /* call when the view has changed */
+void yield_end_all(struct cluster *c);   /* call when a BEAM node announces capabilities or is lost */
+void yield_run(struct cluster *c, struct cluster_cap *cap); /* call before planning claims */
 
 /* claims.c */
-/* takes ownership of set's contents */
+/* Opens a claim for free shards. Takes ownership of set's contents. */
 void claims_open(struct cluster *c, struct cluster_cap *cap, struct shards *set);
 void claims_drop(struct cluster *c, struct cluster_cap *cap, bool may);
 void claims_request_again(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot);
@@ -623,7 +623,7 @@ void claims_link_up(struct cluster *c, uint16_t slot);
 void claims_peer_ready(struct cluster *c);
 void claims_link_down(struct cluster *c, uint16_t slot);
 bool claims_is_stuck(const struct cluster_cap *cap, uint32_t shard);
-void claims_extend_timeouts(struct cluster *c, uint64_t gap_ms); /* after a pause of this node */
+void claims_extend_timeouts(struct cluster *c, uint64_t gap_ms); /* call after a pause of this node */
 void claims_fini(struct cluster_cap *cap);
 
 /* grants.c */
@@ -632,8 +632,8 @@ int grants_receive_unclaimed(struct cluster *c, struct cluster_cap *cap, uint16_
                              const struct cluster_message *m); /* a late grant, or one without a claim */
 int grants_receive_hold(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int grants_receive_yield(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-/* Releases up to `batch` shards of the claim, and the urgent ones (or NULL). Refuses those that it can no longer get,
- * and removes all of these from it. */
+/* Releases up to `batch` shards of a queued claim, plus the urgent ones (or NULL). Refuses the shards that the claimer
+ * can no longer get. Both kinds are removed from the claim. */
 void grants_answer_queued(struct cluster *c, struct cluster_cap *cap, struct queued_claim *claim, uint32_t batch,
                           const struct shards *urgent);
 int grants_receive_hurry(struct cluster *c, uint16_t slot, const struct cluster_message *m);
@@ -655,25 +655,25 @@ void backing_link_changed(struct cluster *c, uint16_t slot);
 /* Whether the peer backs this node's hold or claim. Always true without the policy `majority`. */
 bool backing_from(const struct cluster *c, const struct cluster_cap *cap, uint32_t shard, uint16_t slot);
 void backing_run(struct cluster *c, struct cluster_cap *cap);
-void backing_fini(struct cluster_cap *cap); /* before the records are freed */
+void backing_fini(struct cluster_cap *cap); /* call before the records are freed */
 
 /* fencing.c */
 void fencing_link_up(struct cluster *c);
-void fencing_peer_serves(struct cluster *c); /* a C peer has announced its first capability */
+void fencing_peer_serves(struct cluster *c); /* call when a C peer announces its first capability */
 void fencing_run(struct cluster *c);
 
 /* partition.c */
 void partition_note_overdue(struct cluster *c, uint16_t slot);
-void partition_assume(struct cluster *c);  /* begins or prolongs one that ends by itself */
-void partition_prolong(struct cluster *c); /* only prolongs */
-void partition_receive(struct cluster *c, uint16_t slot, const struct cluster_message *msg); /* every message */
-void partition_link_down(struct cluster *c, uint16_t slot); /* before the member changes */
+void partition_assume(struct cluster *c);  /* begins or prolongs a partition that ends by itself */
+void partition_prolong(struct cluster *c); /* prolongs such a partition, but begins none */
+void partition_receive(struct cluster *c, uint16_t slot, const struct cluster_message *msg); /* sees every message */
+void partition_link_down(struct cluster *c, uint16_t slot); /* call before the member changes */
 void partition_peer_ready(struct cluster *c, uint16_t slot);
 
 /* partial.c */
 bool partial_differs(const struct cluster *c, uint16_t slot);   /* the peer has other links than this node */
 bool partial_is_bridge(const struct cluster *c, uint16_t slot); /* the peer reaches a node that this one cannot */
-uint16_t partial_find_bridge(const struct cluster *c, uint16_t except); /* or NO_MEMBER */
+uint16_t partial_find_bridge(const struct cluster *c, uint16_t except); /* NO_MEMBER if there is none */
 /* Returns whether a partial partition may be why a request waits, rather than a hand-off or a busy process. */
 bool partial_may_block(const struct cluster *c, const struct cluster_request *r);
 void partial_run(struct cluster *c);
@@ -704,7 +704,7 @@ void handoff_copy(struct cluster *c, struct cluster_cap *cap, const struct shard
 /* Applies migration_outdate to all queued snapshots. */
 void handoff_outdate(struct cluster *c);
 void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
-uint32_t handoff_announced_room(const struct cluster *c); /* for F_ROOM */
+uint32_t handoff_announced_room(const struct cluster *c); /* the value of F_ROOM in this node's hello */
 int handoff_receive_piece(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
@@ -743,11 +743,11 @@ void origin_run(struct cluster *c);
 /* heal.c */
 /* Pauses a held shard until the peer's snapshots of it have arrived. Returns false if they are already awaited. */
 bool heal_await(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer);
-/* All of the peer's snapshots of these shards have arrived. */
+/* Ends the wait for a peer, all of whose snapshots of these shards have arrived. */
 void heal_granted(struct cluster *c, struct cluster_cap *cap, uint16_t peer, const struct shards *set);
 void heal_extend_timeouts(struct cluster *c, uint64_t gap_ms);
 void heal_link_down(struct cluster *c, uint16_t peer);
-bool heal_is_pending(const struct cluster_cap *cap); /* any shard is awaited */
+bool heal_is_pending(const struct cluster_cap *cap); /* whether the snapshots of any shard are awaited */
 bool heal_awaits(const struct cluster_cap *cap, uint32_t shard);
 /* Stops waiting for the peer, which itself waits for this shard's release. */
 void heal_forget(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer);
@@ -755,16 +755,16 @@ void heal_run(struct cluster *c, struct cluster_cap *cap);
 void heal_fini(struct cluster_cap *cap);
 
 /* conflicts.c */
-void conflicts_run(struct cluster *c, struct cluster_cap *cap); /* delivers those whose process can run */
-/* sends them after the shard's other snapshots */
+void conflicts_run(struct cluster *c, struct cluster_cap *cap); /* delivers the states whose process can run */
+/* Passes on a released shard's conflicting states, after its other snapshots. */
 void conflicts_released(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
 void conflicts_outdate(const struct cluster *c, struct cluster_cap *cap);
 void conflicts_flush(struct cluster *c,
-                     struct cluster_cap *cap); /* before the records are freed; the later change wins */
+                     struct cluster_cap *cap); /* emits all as CLUSTER_ADOPT; call before the records are freed */
 void conflicts_fini(struct cluster_cap *cap);
 
 /* progress.c */
-void progress_note(struct cluster *c, uint16_t slot); /* a hand-off to or from the peer continues */
+void progress_note(struct cluster *c, uint16_t slot); /* records progress of a hand-off to or from the peer */
 /* Returns when a wait for a peer's grants or snapshots times out, given when it began or last got an answer. */
 uint64_t progress_deadline_ms(const struct cluster *c, uint16_t slot, uint64_t since_ms);
 void progress_run(struct cluster *c, struct cluster_cap *cap);

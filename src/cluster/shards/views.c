@@ -270,7 +270,7 @@ static void views_describe_store(const struct cluster *c, const struct cluster_c
                  (const char *)whose.data);
 }
 
-/* outlier: one of the excluded nodes. */
+/* Logs the start or the end of a disagreement on options. outlier is one of the excluded nodes. */
 static void views_log_agreement(struct cluster *c, struct cluster_cap *cap, bool disagree, bool excluded,
                                 uint16_t outlier)
 {
@@ -310,7 +310,7 @@ static void views_log_agreement(struct cluster *c, struct cluster_cap *cap, bool
     cap->excluded = excluded;
 }
 
-/* Finds the excluded nodes, and logs a change. beam_changed: cap->durable_beam has. */
+/* Finds the excluded nodes, and logs a change. beam_changed: cap->durable_beam has just changed. */
 static void views_check_agreement(struct cluster *c, struct cluster_cap *cap, const struct views_group *best,
                                   bool beam_changed)
 {
@@ -324,7 +324,7 @@ static void views_check_agreement(struct cluster *c, struct cluster_cap *cap, co
         if (outlier == NO_MEMBER || bytes_compare(member_name(c, slot), member_name(c, outlier)) < 0)
             outlier = slot;
     }
-    if (!disagree && views_is_closed(cap) && best->nodes > 1) { /* it cannot even be called from here */
+    if (!disagree && views_is_closed(cap) && best->nodes > 1) { /* the capability cannot even be called from here */
         disagree = true;
         outlier = best->lowest;
     }
@@ -431,7 +431,7 @@ void views_free_departed(struct cluster *c)
     }
 }
 
-/* No node has the capability any more. A node that once registered it keeps its records, which locate its orphans. */
+/* Clears the view of a capability that no node has. A node that once had it keeps the records, to find its orphans. */
 static void views_clear(struct cluster *c, struct cluster_cap *cap)
 {
     if (!cap->any)
