@@ -17,9 +17,9 @@
 #include "base/util/container_of.h"
 #include "base/util/siphash.h"
 
-enum { ARRIVALS_STRANDS = 512 }; /* but at most a quarter of the handlers that may be suspended */
+enum { ARRIVALS_STRANDS = 512 }; /* but at most a quarter of max_suspended */
 
-/* It has a task exactly while it is not empty. */
+/* A queue of arrivals. It has a task exactly while it is not empty. */
 struct arrivals_strand {
     struct runtime *runtime;
     struct arrival *first, *last;
@@ -27,7 +27,7 @@ struct arrivals_strand {
 
 struct arrivals_capability {
     struct list link;
-    uint64_t count; /* of pending arrivals; never 0 */
+    uint64_t count; /* the number of pending arrivals; never 0 */
     char name[];
 };
 
@@ -111,7 +111,7 @@ static void arrivals_add(struct arrivals *s, struct arrival *a)
     atomic_fetch_add_explicit(&s->count, 1, memory_order_relaxed);
 }
 
-/* Its barriers go on to wait for the previous arrival, or move to `passed` if there is none. */
+/* Removes a saved arrival. Its barriers then wait for the previous arrival, or move to `passed` if there is none. */
 static void arrivals_remove(struct arrivals *s, struct arrival *a, struct list *passed)
 {
     struct list *previous = a->pending.prev;
@@ -128,7 +128,7 @@ static void arrivals_remove(struct arrivals *s, struct arrival *a, struct list *
 
 /* ---- Saving ---- */
 
-/* Oldest first, which is the reverse of the list. */
+/* Runs and frees barriers, oldest first, which is the reverse of the list. */
 static void arrivals_pass(struct list *barriers)
 {
     for (struct list *link = barriers->prev, *previous; link != barriers; link = previous) {
@@ -196,7 +196,7 @@ void arrivals_call_after(struct runtime *rt, const char *capability, void (*fn)(
         struct arrivals_barrier *barrier = must_calloc(1, sizeof *barrier);
         *barrier = (struct arrivals_barrier){.fn = fn, .arg = arg};
         struct list *barriers = &container_of(s->pending.prev, struct arrival, pending)->barriers;
-        list_append(barriers->next, &barrier->link); /* before the first */
+        list_append(barriers->next, &barrier->link); /* inserts it at the front */
     }
     pthread_mutex_unlock(&s->lock);
     if (!waits)
@@ -237,7 +237,7 @@ bool arrivals_defer_start(struct coroutine *c, struct actor *a, struct message *
     process_put_back(c, a, m);
     pthread_mutex_lock(&s->lock);
     struct arrival *latest = arrivals_find(rt, &key);
-    *fate = latest == NULL ? ACTOR_KEPT : ACTOR_GONE; /* it may have been saved meanwhile */
+    *fate = latest == NULL ? ACTOR_KEPT : ACTOR_GONE; /* the arrival may have been saved meanwhile */
     if (latest != NULL) {
         assert(latest->starting == NULL);
         latest->starting = a;

@@ -2,7 +2,8 @@
  *
  * Tasks save them, so the cluster's runner never waits for the store, and a handover shares commits. Whatever depends
  * on such a snapshot waits for it instead: the start of its process, the release of its shard, and the acknowledgement
- * to its sender. The last bounds their number, since a sender limits what is unacknowledged. Thread-safe. */
+ * to its sender. Delaying that bounds the number of arrivals, since a sender limits what is unacknowledged.
+ * Thread-safe. */
 #ifndef ACTOR_STATE_ARRIVALS_H
 #define ACTOR_STATE_ARRIVALS_H
 
@@ -27,17 +28,17 @@ struct arrival {
     void (*save)(struct arrival *arrival); /* runs in a task, unless the state is only a beacon */
     void (*done)(struct arrival *arrival); /* must not block */
 
-    /* Private. */
+    /* The remaining fields are private to arrivals.c. */
     struct list pending;                    /* in arrivals->pending */
-    struct list barriers;                   /* that wait for no later arrival */
-    struct arrivals_capability *capability; /* counts it */
-    struct actor *starting;                 /* its process, which it owns and schedules when it is done; or NULL */
-    struct arrival *next;                   /* in its strand */
+    struct list barriers;                   /* the barriers for which this is the last arrival to await */
+    struct arrivals_capability *capability; /* counts the pending arrivals of its capability */
+    struct actor *starting;                 /* the process that waits to start, owned until it is scheduled; or NULL */
+    struct arrival *next;                   /* the next arrival in its strand */
 };
 
 struct arrivals {
     _Atomic uint64_t count;          /* written under the lock; its release publishes the saves to a reader of 0 */
-    pthread_mutex_t lock;            /* a leaf; guards the fields below and the private ones of each arrival */
+    pthread_mutex_t lock;            /* a leaf lock; guards the fields below and the private ones of each arrival */
     struct arrivals_strand *strands; /* created by the first arrival */
     uint32_t strand_count;
     struct list pending; /* oldest first */
@@ -50,21 +51,21 @@ void arrivals_fini(struct arrivals *s);
 /* Like state_adopt on a node with a store, but never waits. `done` may run before it returns. */
 void arrivals_save(struct runtime *rt, struct arrival *arrival);
 
-/* Calls fn(arg), now or from a task, once all earlier arrivals are done. If none of them belongs to `capability`, it
- * calls it now; NULL stands for any. fn must not block. */
+/* Calls fn(arg) once all earlier arrivals are done, now or from a task. It calls fn at once if no pending arrival
+ * belongs to `capability`; NULL stands for any. fn must not block. */
 void arrivals_call_after(struct runtime *rt, const char *capability, void (*fn)(void *arg), void *arg);
 
-/* Whether any arrival is not done. */
+/* Whether any arrival is still waiting to be saved. */
 static inline bool arrivals_are_pending(const struct arrivals *s)
 {
     return atomic_load_explicit(&s->count, memory_order_acquire) > 0;
 }
 
-/* Whether an arrival of a process, or of any process of a module, is not done. */
+/* Whether an arrival of a process, or of any process of a module, is still waiting to be saved. */
 bool arrivals_has(struct runtime *rt, const mesh_store_key *key);
 bool arrivals_has_module(struct runtime *rt, const char *capability, const char *module);
 
-/* Like state_ops.defer_start, until the process has no arrivals. It waits without a stack, which their saves need. */
+/* Implements state_ops.defer_start: a process with arrivals waits without a stack, since their saves need stacks. */
 bool arrivals_defer_start(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate);
 
 #endif

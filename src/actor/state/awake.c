@@ -23,7 +23,7 @@
 enum { AWAKE_CHUNK = 8 };
 
 struct awake_job {
-    struct sweep_job job; /* first */
+    struct sweep_job job; /* must be first */
     mesh_buf keys;        /* from snapshots_list_awake */
     size_t at;
 };

@@ -51,7 +51,7 @@ struct awake_beacon awake_beacon_restarted(struct awake_beacon beacon, uint64_t 
 /* The effect of an activation's start on the beacon. */
 enum awake_beacon_start {
     AWAKE_BEACON_CREATED,
-    AWAKE_BEACON_INHERITED, /* an earlier activation has left it, or the store has failed */
+    AWAKE_BEACON_INHERITED, /* an earlier activation has left the beacon, or the store has failed */
     AWAKE_BEACON_COUNTED,   /* likewise, and the start counts as a restart */
 };
 
@@ -84,7 +84,7 @@ static bool awake_beacon_delete(mesh_bytes old, mesh_buf *value)
     return old.data != NULL;
 }
 
-/* Returns the result of store_adapter_edit_row, and has logged a failure. */
+/* Applies `edit` to the process's stored beacon, and logs a failure. Returns the result of store_adapter_edit_row. */
 static int awake_beacon_edit(struct coroutine *c, struct actor *a, store_adapter_edit_fn edit)
 {
     struct store *store = store_of(&c->self.runtime->state->store);
@@ -102,7 +102,7 @@ static bool awake_beacon_is_stored(const struct coroutine *c)
     return c->self.actor->class->state_ops == &state_store_ops && store_of(&c->self.runtime->state->store) != NULL;
 }
 
-/* The MESSAGE_WAKE for a beacon in memory has a body, and is no restart. */
+/* A MESSAGE_WAKE with a body comes from a beacon in memory, and does not count as a restart. */
 bool awake_beacon_on_start(struct coroutine *c, const struct message *m)
 {
     struct actor *a = c->self.actor;
@@ -121,7 +121,7 @@ bool awake_beacon_on_start(struct coroutine *c, const struct message *m)
     return true;
 }
 
-/* A process that has never run is not restarted after a failure. */
+/* Returns whether and when an ended process restarts. One that has never run is not restarted after a failure. */
 static enum ending_restart awake_beacon_restart_of(const struct process_ending *e, const struct actor *a)
 {
     const enum ending_restart restart = ending_rules[e->cause].restart;
@@ -140,7 +140,7 @@ void awake_beacon_on_end(struct coroutine *c)
     } else if (c->ending->cause == ENDING_LINK_ENDED) { /* if its shard is leaving too, the beacon goes along */
         const struct saved_state beacon = saved_beacon(state_hold_epoch(a));
         (void)snapshots_adopt(&rt->state->snapshots, &key, &beacon, &(bool){false});
-        if (shard_has_just_started(a)) /* each start may make a link that ends it */
+        if (shard_has_just_started(a)) /* wait, since each start may make a link that ends the process */
             rt->kinds.restart_awake(rt, AWAKE_AFTER_CRASH_MS);
         else
             (void)process_wake_next(c, MESSAGE_WAKE, term_nil());

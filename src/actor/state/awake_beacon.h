@@ -19,10 +19,10 @@ struct coroutine;
 struct message;
 
 enum {
-    AWAKE_FREE_RESTARTS = 8, /* then the interval is a second, and doubles */
+    AWAKE_FREE_RESTARTS = 8, /* restarts without a delay; then the interval is a second, and doubles */
     AWAKE_AFTER_CRASH_MS = 1000,
     AWAKE_DELAY_MAX_MS = 3600000,
-    AWAKE_STABLE_MS = 60000, /* a restart that comes this much later than it could starts a new count */
+    AWAKE_STABLE_MS = 60000, /* a restart that comes this long after it was allowed starts a new count */
 };
 
 /* An earlier release may save nil for a process that moves to it, under the version 2. The versions of a durable awake
@@ -33,7 +33,7 @@ struct awake_beacon {
     uint64_t restarts, at_ms;
 };
 
-/* An unreadable value counts as a new beacon. */
+/* Decodes a beacon's row. An unreadable value counts as a new beacon. */
 struct awake_beacon awake_beacon_read(mesh_bytes value);
 int awake_beacon_write(struct awake_beacon beacon, mesh_buf *value);
 
@@ -43,9 +43,9 @@ uint64_t awake_beacon_delay_ms(struct awake_beacon beacon, uint64_t now_ms);
 /* Returns the beacon with one more restart. */
 struct awake_beacon awake_beacon_restarted(struct awake_beacon beacon, uint64_t now_ms);
 
-/* Update both beacons of the process that c runs: this one, unless it is durable, and that in the node's memory
- * (awake.c). They wait for the store, and log a failure. False: m is a MESSAGE_WAKE whose beacon is gone, because the
- * process has stopped since it was sent. */
+/* Update both beacons of the process that c runs: the stored one, unless it is durable, and the one in the node's
+ * memory (awake.c). They wait for the store, and log a failure. The first returns false if m is a MESSAGE_WAKE whose
+ * beacon is gone, because the process has stopped since it was sent. */
 bool awake_beacon_on_start(struct coroutine *c, const struct message *m);
 void awake_beacon_on_end(struct coroutine *c);
 

@@ -18,7 +18,7 @@ static void memory_on_restored(struct runtime *rt, struct actor *a)
     snapshots_restored(&rt->state->snapshots, &key);
 }
 
-/* A snapshot that was adopted since the process started is not its ancestor, so it must still be merged. */
+/* Saves a snapshot. If it replaces one that was adopted since the process started, that one must still be merged. */
 static int memory_put(struct runtime *rt, struct actor *a, struct saved_state *state)
 {
     const mesh_store_key key = state_key_of(a);
@@ -73,7 +73,7 @@ static bool memory_prepare_merge(struct runtime *rt, struct actor *a, struct sav
     return true;
 }
 
-/* A winning state is saved as if the process had started from it, so that a duplicate is recognized. */
+/* Saves an incoming state that has won as if the process had started from it, so that a duplicate is recognized. */
 static void memory_on_merged(struct runtime *rt, struct actor *a, const struct saved_state *incoming, bool wins)
 {
     struct saved_state winner = *incoming;

@@ -34,7 +34,7 @@ enum {
 
 /* ---- The ancestor ---- */
 
-/* Lies unaligned before the actor's id. */
+/* The snapshot that a process loaded or saved last. The struct lies unaligned before the actor's id. */
 struct ancestor {
     uint64_t hash;  /* 0: there is no snapshot */
     uint64_t epoch; /* 0: unknown */
@@ -99,8 +99,8 @@ static uint64_t kind_stored_epoch(struct runtime *rt, const mesh_store_key *key)
     return epoch;
 }
 
-/* A kept snapshot is offered to the store first, which may have a later one from another node. After a kept deletion,
- * its epoch stays that of the ancestor, so that the next state replaces it. */
+/* Loads a process's snapshot. A kept one is offered to the store first, which may have a later one. After a kept
+ * deletion, the ancestor gets the deletion's epoch, so that the next state replaces it. */
 static int kind_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_t *changed)
 {
     const mesh_store_key key = state_key_of(a);
@@ -158,7 +158,7 @@ static int kind_write_through(struct runtime *rt, const mesh_store_key *key, con
     return forgets && rc == MESH_ENOPROCESS ? MESH_OK : rc;
 }
 
-/* The process may be saving its awake beacon meanwhile, so a retry has a group of its own. */
+/* Retries a write, in a store group of its own, because the process may be saving its awake beacon meanwhile. */
 static int kind_write_again(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write)
 {
     struct store *store = store_of(&rt->state->store);
@@ -174,7 +174,7 @@ static bool kind_is_stalled(struct runtime *rt)
     return store != NULL && store_is_stalled(store);
 }
 
-/* MESH_OK: the store has the write, or it is kept. */
+/* Writes to the store, or keeps the write for a retry if that fails. Both outcomes give MESH_OK. */
 static int kind_write_or_keep(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write)
 {
     int rc = unsaved_replace(rt, key, write);
@@ -248,7 +248,7 @@ static int kind_put(struct runtime *rt, struct actor *a, struct saved_state *sta
     const struct state_version *v = &state->version;
     kind_add_ancestor(rt, a, state);
     uint64_t epoch = state_version_store_epoch(rt, v);
-    if (v->equals_ancestor) { /* it is saved or kept already, so a failure loses nothing */
+    if (v->equals_ancestor) { /* the state is saved or kept already, so a failure loses nothing */
         if (!unsaved_has(rt, &key) && !kind_is_stalled(rt))
             (void)kind_write_through(rt, &key, &(struct unsaved_write){.epoch = epoch, .snapshot = state->snapshot});
         return MESH_OK;
@@ -280,7 +280,7 @@ static int kind_remove(struct runtime *rt, struct actor *a)
     struct saved_state nothing = {.version = {.epoch = state_hold_epoch(a), .changed = tick_now()}};
     if (rt->state->store.forget == NULL)
         return MESH_OK;
-    if (actor_is_fresh(a)) { /* it has no ancestor yet */
+    if (actor_is_fresh(a)) { /* a process that has not started has no ancestor yet */
         LOCAL_BUF(stored);
         (void)kind_load(rt, a, &stored, &(uint32_t){0}); /* an unreadable snapshot is deleted too */
     }
@@ -338,8 +338,8 @@ static void kind_prepare_move(struct runtime *rt, struct actor *a, struct saved_
     epochs_observe(rt, epoch);
 }
 
-/* For a sender that left the store epoch to the receiver, and may have loaded the stored snapshot without its epoch. No
- * conflicting state can have been changed in the future, so a snapshot ahead of both nodes' clocks is an ancestor. */
+/* Replaces a stored snapshot whose epoch is ahead of both nodes' clocks. No conflicting state was changed in the
+ * future, so it is an ancestor, which the sender may have loaded without learning its epoch. */
 static int kind_replace_future(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state,
                                uint64_t *epoch)
 {
@@ -392,7 +392,7 @@ static bool kind_prepare_merge(struct runtime *rt, struct actor *a, struct saved
     kind_add_ancestor(rt, a, own);
     if (own->version.changed != STATE_LONG_AGO || !own->version.equals_ancestor)
         return true;
-    own->version.changed = state_changed_of_epoch(rt, own->version.ancestor_epoch); /* it was only loaded */
+    own->version.changed = state_changed_of_epoch(rt, own->version.ancestor_epoch); /* the state was only loaded */
     return !saved_snapshots_equal(own, incoming);
 }
 
@@ -463,7 +463,7 @@ static int kind_merge_stored(struct coroutine *c, struct actor *a, struct messag
     return rc == MESH_OK && conflict == NULL ? MESH_ENOMEM : rc;
 }
 
-/* Consumes m and sets its timer again, if that fires only once. The process continues, so no start would renew it. */
+/* Consumes a one-shot timer's message and sets the timer again: the process continues, so no start would renew it. */
 static bool kind_postpone_timer(struct coroutine *c, const struct actor *a, struct message *m)
 {
     const struct timers_delay delay = {.ms = KIND_TIMER_RETRY_MS};
@@ -477,7 +477,7 @@ static bool kind_postpone_timer(struct coroutine *c, const struct actor *a, stru
     return rc == MESH_OK;
 }
 
-/* While the store cannot be read, requests are refused: they might run on the state that is going to lose. */
+/* Merges with the store before m. If it cannot be read, requests are refused: they might run on a losing state. */
 static enum fate kind_compare(struct coroutine *c, struct actor *a, struct message *m)
 {
     const mesh_module *module = &a->class->module->ops;

@@ -45,7 +45,7 @@ static bool load_slots_has_room(const struct runtime *rt, const struct store *st
     return rt->state->loads.count < rt->worker_count + max;
 }
 
-/* A burst of first calls also fills the queue, but a working store serves all of them. */
+/* Refuses only if loads are stalled. A burst of first calls also fills the queue, but a working store serves them. */
 bool load_slots_may_start(struct runtime *rt)
 {
     if (half_quota_has_room(&rt->on_durable, rt->options.max_suspended))

@@ -24,21 +24,21 @@ struct store_read;
 struct load_slots {
     struct spin lock;
     uint32_t count;    /* loads in progress */
-    uint32_t queued;   /* those of them that the store queues */
+    uint32_t queued;   /* the loads in progress that the store queues */
     uint32_t borrowed; /* slots beyond those for threads, at most `queued`; they count among the stacks that wait */
     uint32_t deferred; /* processes that wait without a stack */
-    uint64_t ended;    /* loads since the node's start */
+    uint64_t ended;    /* loads that have ended since the node's start */
     struct fair_queue waiters;
     uint64_t advanced_ns; /* when the first waiter came, or the last one got a slot */
-    struct load_slots_deferred *first_deferred, *last_deferred; /* only while there are waiters */
+    struct load_slots_deferred *first_deferred, *last_deferred; /* empty unless there are waiters */
 };
 
 /* Loads count as stalled when their queue has not advanced for this long. Tests change it. */
 extern uint32_t load_slots_stall_ms;
 
-/* Takes a slot for a load from `store`, if one is free. If not, load_slots_await takes one, in user code. It exceeds
- * the limit if the caller cannot suspend. is_queued: the store queues the read. Since that needs no thread, there are
- * more slots. */
+/* Take and release a slot for a load from `store`. If load_slots_try finds none free, load_slots_await waits for one in
+ * user code, or exceeds the limit if the caller cannot suspend. is_queued: the store queues the read, which then needs
+ * no thread, so there are more slots. */
 bool load_slots_try(struct runtime *rt, const struct store *store, bool is_queued);
 void load_slots_await(struct runtime *rt, const struct store *store, bool is_queued);
 void load_slots_release(struct runtime *rt, bool is_queued);
@@ -58,7 +58,7 @@ struct load_slots_reading {
 /* Queues a read that has a slot, and suspends until its end, in user code. If the caller cannot suspend, it blocks. */
 void load_slots_read(struct load_slots_reading *reading);
 
-/* store_read_now for a struct load_slots_reading, as a job for a helper thread. */
+/* Calls store_read_now for a struct load_slots_reading, as a job for a helper thread. */
 void load_slots_read_now(void *arg);
 
 /* Members of struct state_ops. A call may not start a process while loads are stalled and half of the stacks wait. */

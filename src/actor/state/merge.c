@@ -111,7 +111,7 @@ bool merge_is_required(struct runtime *rt, const mesh_store_key *key, const stru
            snapshots_has_other(&rt->state->snapshots, key, state);
 }
 
-/* The shard may be waiting for this very state, so the message is permitted to start the process. */
+/* Returns the permit for a conflict message to start its process, since the shard may be waiting for this state. */
 static uint64_t merge_permit(const struct class *class, mesh_bytes id)
 {
     struct local_shard *local = shard_lock(class->capability, phash2_range(id, class->capability->shards));
@@ -201,17 +201,17 @@ static void merge_postpone(struct coroutine *c, struct actor *a, const struct me
         discard(c->self.runtime, c->worker, DISCARD_STATE, DISCARD_CONFLICT);
     }
     struct saved_state loser = merge->own;
-    loser.version.epoch = STATE_LOWEST_EPOCH; /* merge_decide has copied the winner's, which a store would accept */
+    loser.version.epoch = STATE_LOWEST_EPOCH; /* merge_decide copied the winner's epoch, which a store would accept */
     merge_defer(c->self.runtime, a->class, key.id, &merge->incoming, &loser);
 }
 
-/* A failure has left no state, so it must be a crash, whatever restore has returned. */
+/* Restores the winning state. A failure leaves no state, so it counts as a crash, whatever restore has returned. */
 static int merge_replace_state(struct coroutine *c, struct actor *a, const struct merge *merge)
 {
     const uint32_t own = merge->own.version.changed, incoming = merge->incoming.version.changed;
     const int rc = process_replace_state(c, merge->incoming.snapshot, REPLACE_MERGE, NULL);
     shard_note_start(a);
-    /* Of a state in a store without epoch_of, it is only known that it was changed no earlier than the loser. */
+    /* A store without epoch_of gives no time. It is only known that its state changed no earlier than the loser. */
     const bool undated = merge->incoming.version.epoch == 0 && own > incoming;
     atomic_store_explicit(&a->last_use, undated ? own : incoming, memory_order_relaxed);
     if (rc != MESH_OK && merge->own.snapshot.data != NULL && !a->class->durable)
@@ -225,7 +225,7 @@ int merge_apply(struct coroutine *c, struct actor *a, struct message *m, const s
     const mesh_store_key key = state_key_of(a);
     assert(m->conflict && c->self.actor == a);
     assert(!merge->incoming_wins || a->class->module->ops.restore != NULL);
-    /* The clients have not heard the other side, so they must hear no event that follows from its state. */
+    /* The clients have missed the other side's events, so reset them before any event that follows from its state. */
     if (actor_has_clients(a) && (merge->incoming_wins || merge->is_conflict))
         c->self.runtime->clients.reset(c);
     const int rc = merge->incoming_wins ? merge_replace_state(c, a, merge) : MESH_OK;
@@ -265,7 +265,7 @@ enum fate merge_handle(struct coroutine *c, struct actor *a, struct message *m)
     LOCAL_BUF(own);
     int rc = merge_decode(m, &merge);
     const int snapshot_rc = merge_take_own(c, a, &own, &merge.own);
-    if (rc == MESH_OK && a->class->durable) /* its saved state is intact, and must not lose */
+    if (rc == MESH_OK && a->class->durable) /* a failed snapshot must not make the intact saved state lose */
         rc = snapshot_rc;
     if (rc == MESH_OK && merge_decide(rt, a, &merge))
         rc = merge_apply(c, a, m, &merge);

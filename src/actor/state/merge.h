@@ -27,7 +27,7 @@ bool merge_message_has(const struct message *m, const struct saved_state *state)
 /* Whether the module's `conflict` is to get this state if it loses. */
 bool merge_is_wanted(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state);
 
-/* Returns a state that replaces no change, for a snapshot that only `conflict` still needs. */
+/* Wraps a snapshot that only `conflict` still needs in a state that loses to every change. */
 struct saved_state merge_loser_of(mesh_term snapshot);
 
 /* Whether adopting this state would certainly drop a snapshot that the module's `conflict` is to get. */
@@ -51,7 +51,7 @@ struct merge {
 /* A keyed hash of a snapshot; 0 only if there is none. */
 uint64_t merge_hash(const struct runtime *rt, mesh_term snapshot);
 
-/* The running process's current snapshot with the time of its last change. Needs ownership of the process. */
+/* Pairs a running process's snapshot with the time of its last change. The caller must own the process. */
 struct saved_state merge_describe(const struct runtime *rt, const struct actor *a, mesh_term snapshot);
 
 /* Takes the process's snapshot into out, and describes it in *own. If `snapshot` fails, that is logged and its error

@@ -23,15 +23,15 @@
 
 #define RELEASE_SLOW_NS UINT64_C(500000000) /* how long the end of one idle process may delay its shard */
 
-/* Constant, and freed when `all` is empty. */
+/* The release of one shard. It is constant, and freed when `all` is empty. */
 struct release {
     const struct release_ops *ops;
     void *context;
     struct runtime *runtime;
     struct capability *capability;
     uint32_t shard;
-    uint64_t epoch;         /* of the hold that has ended */
-    struct wait_group *all; /* has the group of idle processes as one pending item */
+    uint64_t epoch;         /* the epoch of the hold that has ended */
+    struct wait_group *all; /* waits for all processes; the idle ones' group is one of its items */
 };
 
 static const struct release *release_of(const struct message *request)
@@ -129,7 +129,7 @@ enum fate release_process(struct coroutine *c, struct actor *a, struct message *
     end.ending.alarm = &end.alarm;
     c->ending = &end.ending;
     const bool taken = state_take_for_move(c, a, &snapshot, &end.state);
-    c->self.is_settled |= taken; /* release_before_removal sends it */
+    c->self.is_settled |= taken; /* release_before_removal sends the state */
     end.state.version.epoch = release_of(m)->epoch;
     if (taken && kind->prepare_move != NULL) {
         user_begin(c->worker);

@@ -13,14 +13,14 @@ struct capability;
 /* The callbacks of a release. They may run before release_shard returns, or on a worker that holds no lock. They must
  * not block. */
 struct release_ops {
-    /* The state of a process that has ended, or that was passivated in the node's memory. It is valid during the call.
-     * Its snapshot has data NULL if the process leaves none, which does not rule out `awake`. */
+    /* Receives the state of a process that has ended or was passivated in the node's memory. It is valid during the
+     * call. Its snapshot has data NULL if the process leaves none, which does not rule out `awake`. */
     void (*snapshot)(void *context, const mesh_store_key *key, const struct saved_state *state);
-    /* The process is in a handler, has messages, deferred replies or transfers, or ends slowly. Its state follows. */
+    /* Reports a process that is in a handler, has pending work or transfers, or ends slowly. Its state follows. */
     void (*busy)(void *context, const mesh_store_key *key);
-    /* All states except those of busy processes have been passed. May be NULL. */
+    /* Called when all states except those of busy processes have been passed on. May be NULL. */
     void (*idle)(void *context);
-    /* The shard has no processes left. This is the last call. */
+    /* Called last, when the shard has no processes left. */
     void (*finished)(void *context);
 };
 

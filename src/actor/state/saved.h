@@ -16,7 +16,7 @@ struct saved_state {
     bool adopted;       /* in the node's memory: it came from another node, and no process has started from it */
 };
 
-/* Whether it only says that the process was running. */
+/* Whether the state has no snapshot, and only says that the process was running. */
 static inline bool saved_is_beacon(const struct saved_state *state)
 {
     return state->awake && state->snapshot.data == NULL;

@@ -17,8 +17,8 @@ enum { SNAPSHOT_LOG_INTERVAL_S = 60 };
 enum { SNAPSHOT_STRIPES = 4096, SNAPSHOT_STRIPE_BITS = 12 };
 
 struct snapshot_entry {
-    struct id_table_entry entry; /* first */
-    uint32_t phash2;             /* of the id, all 32 bits */
+    struct id_table_entry entry; /* must be first */
+    uint32_t phash2;             /* the id's phash2, all 32 bits */
     uint64_t epoch;
     uint32_t changed; /* as in struct state_version */
     uint32_t len;     /* 0: the entry is only an awake beacon */
@@ -76,7 +76,7 @@ static size_t snapshots_cost(const struct snapshots *s, const struct snapshot_en
     return snapshots_bytes(s, snapshots_key_bytes(k), k->len) + 2 * sizeof(uint64_t);
 }
 
-/* The upper bits select the shard's stripe, and the rest is a keyed hash. */
+/* Hashes a key. The upper bits select the shard's stripe, and the rest is a keyed hash. */
 static uint64_t snapshots_hash(const struct snapshots *s, uint32_t phash2, const char *key, size_t len)
 {
     return (uint64_t)(phash2 % SNAPSHOT_STRIPES) << (64 - SNAPSHOT_STRIPE_BITS) |
@@ -193,7 +193,7 @@ static bool snapshots_key_matches(const struct id_table_entry *entry, const void
     return snapshots_key_bytes(k) == want->len && memcmp(k->bytes, want->bytes, want->len) == 0;
 }
 
-/* Stripe lock held. */
+/* Returns the key's entry, or NULL. The stripe's lock must be held. */
 static struct snapshot_entry *snapshots_find(const struct id_table_stripe *stripe, const struct flat_key *flat)
 {
     return (struct snapshot_entry *)id_table_find(stripe, flat->hash, snapshots_key_matches, flat);

@@ -30,12 +30,12 @@ struct snapshots {
     struct siphash_key key; /* this and the next four are constant after the first save */
     uint64_t max_bytes;     /* 0: no limit */
     struct logger *log;
-    void (*on_evicted)(void *context, const mesh_store_key *key, bool has_state); /* no lock is held; may be NULL */
+    void (*on_evicted)(void *context, const mesh_store_key *key, bool has_state); /* unlocked; may be NULL */
     void *context;
     _Atomic uint64_t count, bytes;
     _Atomic uint64_t awake;           /* entries with a beacon */
     _Atomic uint64_t dropped;         /* total number of evictions */
-    _Atomic uint64_t dropped_adopted; /* those of adopted snapshots. Relaxed: the adopting thread reads it */
+    _Atomic uint64_t dropped_adopted; /* evictions of adopted snapshots. Relaxed: the adopting thread reads it */
     _Atomic uint64_t logged_ns;       /* when evictions were last logged */
 
     struct slab_pool cells, arrays; /* memory for the entries and for the table */
@@ -53,7 +53,7 @@ void snapshots_fini(struct snapshots *s);
 /* Sets the memory limit (0: none) and the log for evictions. Call it before the first save. */
 void snapshots_limit(struct snapshots *s, uint64_t max_bytes, struct logger *log);
 
-/* A process has started from its snapshot, which is therefore the first to be evicted. */
+/* Makes a snapshot the first to be evicted, because a process has started from it. */
 void snapshots_restored(struct snapshots *s, const mesh_store_key *key);
 
 /* Deletes a snapshot. MESH_EMOVED: it has a higher epoch, and stays. */

@@ -10,7 +10,7 @@
 #include "actor/state/state.h"
 #include "base/util/bytes.h"
 
-enum { SPARES_TASKS = 1024 }; /* that save at a time, and so share the store's commits */
+enum { SPARES_TASKS = 1024 }; /* the most tasks that save at a time, and so share the store's commits */
 
 struct spare {
     struct spare *next;
@@ -33,7 +33,7 @@ static struct spare *spares_take(struct spares *all)
     return s;
 }
 
-/* The store refuses a copy if the next holder has saved a later state. Other failures are counted by state_adopt. */
+/* Saves copies. The store refuses one if the next holder has saved a later state; state_adopt counts failures. */
 static int spares_run(mesh_node *node, void *arg)
 {
     struct runtime *rt = arg;

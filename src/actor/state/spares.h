@@ -15,12 +15,11 @@ struct spare;
 struct spares {
     struct spin lock; /* a leaf lock; guards the fields below */
     struct spare *first;
-    uint32_t tasks; /* that save copies */
+    uint32_t tasks; /* the number of tasks that are saving copies */
     bool saving;
 };
 
-/* Keeps a copy of a released state if the node has crashed and has a store. After spares_save, saves it. Thread-safe.
- */
+/* Keeps a copy of a released state if the node has crashed and has a store; see spares_save. Thread-safe. */
 void spares_keep(struct runtime *rt, const struct class *class, mesh_bytes id, const struct saved_state *state);
 
 /* Starts saving the copies, in tasks. Thread-safe. */

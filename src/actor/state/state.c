@@ -56,7 +56,7 @@ static int state_probe_store(struct background *job)
 
 static const struct background_type state_stop_probe = {"stop probe", state_probe_store, .retry = {.first_ms = 100}};
 
-/* A running process saves its state again. */
+/* Counts an evicted state as lost, unless its process is running and will save it again. */
 static void state_on_evicted(void *context, const mesh_store_key *key, bool has_state)
 {
     struct runtime *rt = context;
@@ -291,7 +291,7 @@ mesh_term state_size_reason(size_t bytes, uint32_t limit, uint8_t space[MESSAGE_
     LOCAL_BUF(reason);
     const int rc = mesh_build(&reason, "{:max_state, ~u, ~u}", (uint64_t)bytes, limit);
     const size_t len = reason.len;
-    assert(rc == MESH_OK && len <= MESSAGE_INLINE); /* it needs no allocation */
+    assert(rc == MESH_OK && len <= MESSAGE_INLINE); /* the term fits the local buffer, so nothing can fail */
     memcpy(space, reason.data, len);
     return (mesh_term){.data = space, .len = len};
 }
@@ -363,7 +363,7 @@ bool state_save(struct coroutine *c, struct actor *a, bool is_last)
     return saved;
 }
 
-/* The actor stays, since m waits for it, and so does its record of the stored snapshot. */
+/* Passivates and restarts a process before m. The actor stays, and so does its record of the stored snapshot. */
 enum fate state_rehearse(struct coroutine *c, struct actor *a, struct message *m)
 {
     const uint16_t has_checkpoint = atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED;

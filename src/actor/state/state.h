@@ -25,14 +25,14 @@ struct store_health;
 
 /* The state layer of one node. */
 struct state {
-    mesh_store store;           /* the program's; all zero if it has none */
-    struct snapshots snapshots; /* with a store, only the beacons of awake.c */
+    mesh_store store;           /* the program's store; all zero if it has none */
+    struct snapshots snapshots; /* with a store, this has only the beacons of awake.c */
     struct spares spares;
     struct unsaved unsaved;
     struct arrivals arrivals;
     struct load_slots loads;
-    atomic_bool has_earlier_peer; /* one without CLUSTER_BEACONS. Relaxed: it is set before a release is requested */
-    uint16_t retry_group;         /* of the built-in store, for the retries of `unsaved`. Constant */
+    atomic_bool has_earlier_peer; /* a peer lacks CLUSTER_BEACONS. Relaxed: set before a release is requested */
+    uint16_t retry_group;         /* the built-in store's group for the retries of `unsaved`; constant */
     struct background stop_probe;
     _Atomic uint64_t stop_ns; /* the beginning of the node's stop, or 0. Relaxed: it orders nothing */
     struct log_limit log_conflicts, log_failures, log_large, log_awake;
@@ -44,7 +44,7 @@ struct state {
 /* Attaches the layer to an initialized runtime. store may be NULL. */
 void state_init(struct state *state, struct runtime *rt, const mesh_store *store);
 
-/* Detaches the store from the node's log, before runtime_fini, and frees the snapshots, after it. */
+/* state_close detaches the store from the node's log, before runtime_fini. state_fini frees the snapshots after it. */
 void state_close(struct runtime *rt);
 void state_fini(struct state *state);
 
@@ -81,15 +81,15 @@ int state_adopt(struct runtime *rt, const mesh_store_key *key, const struct save
 
 extern const struct state_ops state_memory_ops, state_store_ops;
 
-/* Views of the process's names and id. */
+/* Returns a process's store key, which consists of views of its names and id. */
 mesh_store_key state_key_of(struct actor *a);
 
 /* Like term_check_snapshot, for what callback_snapshot has written. Trusts a marked, typed snapshot, except with
  * check_read_only. */
 int state_check_snapshot(const struct runtime *rt, const mesh_buf *snapshot);
 
-/* Returns whether a snapshot of this size is within max_state, and counts it if not. Logs the first of an activation
- * that is over half of that. */
+/* Returns whether a snapshot of this size is within max_state, and counts it if not. Logs an activation's first
+ * snapshot that is over half of max_state. */
 bool state_check_size(struct runtime *rt, struct actor *a, size_t bytes);
 
 /* Encodes {:max_state, Bytes, Limit}, the reason for a snapshot that is too large, into space. */
@@ -108,7 +108,7 @@ bool state_save(struct coroutine *c, struct actor *a, bool is_last);
 enum fate state_rehearse(struct coroutine *c, struct actor *a, struct message *m);
 void state_forget(struct coroutine *c, struct actor *a, struct message *request);
 
-/* The member defer_start of every kind that loads from a store. */
+/* Implements state_ops.defer_start for every kind of state that loads from a store. */
 bool state_store_defer_start(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate);
 
 /* Calls the store's `load`. */

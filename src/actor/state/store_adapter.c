@@ -16,7 +16,7 @@
 #include "store/awaited_save.h"
 #include "store/edit.h"
 
-enum { ADAPTER_LARGE_BYTES = 1 << 20 }; /* of a snapshot whose stored predecessor is too costly to fetch */
+enum { ADAPTER_LARGE_BYTES = 1 << 20 }; /* above this, a save avoids fetching the stored snapshot */
 
 /* ---- Saving ---- */
 
@@ -242,7 +242,7 @@ struct adapter_row_edit {
     store_adapter_edit_fn edit;
 };
 
-/* A process without a snapshot gets the count of epoch 0, which any snapshot replaces. It goes with its row. */
+/* Saves an edited row. Without a snapshot, the version is that of epoch 0, and is deleted with the row. */
 static int adapter_change_row(void *context, const struct store_try *loaded)
 {
     const struct adapter_row_edit *e = context;

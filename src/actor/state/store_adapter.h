@@ -6,7 +6,7 @@
 
 #include "store/reads.h"
 
-/* The result borrows the store, and store_of returns it again. */
+/* Wraps a built-in store as a mesh_store. The result borrows the store, and store_of returns it again. */
 mesh_store store_adapter_of(struct store *store);
 
 /* Repeats a failed `save` of that mesh_store, or its `forget` if snapshot.data is NULL. group: see store_new_group.
@@ -29,7 +29,7 @@ typedef bool (*store_adapter_edit_fn)(mesh_bytes old, mesh_buf *value);
  * MESH_EEXISTS: `edit` has found nothing to change. */
 int store_adapter_edit_row(struct store *store, const mesh_store_key *key, uint8_t part, store_adapter_edit_fn edit);
 
-/* store_read_now for user code: a process or task is suspended, within the limit on concurrent loads. */
+/* Like store_read_now, for user code: suspends the process or task, within the limit on concurrent loads. */
 int store_adapter_read(struct store *store, struct store_read *read);
 
 /* Suspends the process until the save completes or, if it is watched, until the store stalls. A plain thread blocks,

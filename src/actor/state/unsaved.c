@@ -26,26 +26,26 @@
 #include "base/util/retry_policy.h"
 #include "store/store.h"
 
-#define UNSAVED_TICK_NS (100 * NS_PER_MS) /* of the alarm; also the delay of a retry in a stop */
+#define UNSAVED_TICK_NS (100 * NS_PER_MS) /* the alarm's interval; also the delay of a retry in a stop */
 #define UNSAVED_LOG_NS (60000 * NS_PER_MS)
 
 enum { UNSAVED_WRITERS = 64, UNSAVED_STRIPE_BITS = 12, UNSAVED_STRIPES = 1 << UNSAVED_STRIPE_BITS };
 
 static const struct retry_policy unsaved_retry = {.first_ms = 100, .max_ms = 800};
 
-/* As in snapshots.c, the stripes follow the shards. Their own locks are not used. */
+/* The table of entries. As in snapshots.c, the stripes follow the shards. Their own locks are not used. */
 struct unsaved_index {
     struct slab_pool arrays;
     struct id_table table;
 };
 
 struct unsaved_entry {
-    struct id_table_entry entry; /* first */
+    struct id_table_entry entry; /* must be first */
     struct list queued, aged;    /* in `queue`, unless it is being written; in `by_age` */
     uint64_t hash, since_ns;
     struct unsaved_write write; /* owns its snapshot */
     bool rewritten;             /* `write` was replaced while it was being written */
-    bool moved;                 /* it was removed while it was being written, and only keeps later writes in order */
+    bool moved;                 /* the entry was removed during its write, and only keeps later writes in order */
     bool sent;          /* a deletion that has moved to another node: it is retried, but not read or moved again */
     mesh_store_key key; /* constant views of `names` */
     uint8_t names[];
@@ -132,7 +132,7 @@ static void unsaved_unlink(struct unsaved *u, struct unsaved_entry *e)
     atomic_fetch_sub_explicit(&u->bytes, unsaved_entry_bytes(&e->key) + e->write.snapshot.len, memory_order_relaxed);
 }
 
-/* e may be NULL. */
+/* Frees an entry and its snapshot. e may be NULL. */
 static void unsaved_free_entry(struct unsaved_entry *e)
 {
     if (e != NULL)
@@ -168,7 +168,7 @@ static uint64_t unsaved_waiting_since_ns(const struct runtime *rt)
     return stop_ns == 0 || stop_ns > progress_ns ? stop_ns : progress_ns;
 }
 
-/* The lock must be held. */
+/* Records that the store has answered a retry, which resets the back-off. The lock must be held. */
 static void unsaved_record_progress(struct runtime *rt)
 {
     struct unsaved *u = &rt->state->unsaved;

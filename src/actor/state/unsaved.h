@@ -44,14 +44,14 @@ struct unsaved {
     struct list by_age;          /* all entries, oldest first */
     bool active;                 /* the alarm is set, and counts as a task so that a stop waits */
     uint32_t writers;            /* tasks that retry */
-    int error;                   /* of the last failed write */
+    int error;                   /* the error of the last failed write */
     uint64_t began_ns;           /* when the table became active */
     uint64_t progress_ns;        /* the last successful retry, or the beginning of the first failed write */
     bool failing;                /* a write has failed since the last successful retry */
     uint64_t failed_ns;          /* how long the stop has waited for earlier failures to end */
     uint64_t retry_ns, rounds;   /* the next retry, and the rounds of retries since the last success */
     uint64_t logged_ns;
-    uint64_t saved; /* by retries, since began_ns */
+    uint64_t saved; /* snapshots saved by retries since began_ns */
 };
 
 void unsaved_init(struct unsaved *u);
@@ -91,7 +91,7 @@ bool unsaved_take(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, 
 /* Removes the key's entry, because a later state of the process moves to another node. */
 void unsaved_discard(struct runtime *rt, const mesh_store_key *key);
 
-/* Like snapshots_take_shard. */
+/* Takes out a shard's entries, like snapshots_take_shard. */
 void unsaved_take_shard(struct runtime *rt, const char *capability, uint32_t shard, uint32_t shards,
                         const struct snapshots_visitor *taker);
 

@@ -11,21 +11,21 @@ enum { VERSION_UNCERTAIN_TICKS = 8 /* about a second */ };
 
 bool state_version_wins(const struct state_version *incoming, const struct state_version *present)
 {
-    /* 1. Descent, where store epochs show it. */
+    /* 1. A descendant wins, where store epochs show the descent. */
     if (incoming->exact && present->is_running) {
         if (incoming->epoch <= max_u64(present->ancestor_epoch, STATE_LOWEST_EPOCH) &&
             present->changed != STATE_UNCHANGED)
-            return false; /* it does not even beat the snapshot that `present` descends from */
+            return false; /* `incoming` does not even beat the snapshot that `present` descends from */
         if (present->equals_ancestor && present->ancestor_epoch != 0)
             return true;
     }
-    /* 2. The later epoch, if the times of the changes are too close to trust. */
+    /* 2. The later epoch wins, if the times of the changes are too close to trust. */
     const bool close = incoming->changed != STATE_UNCHANGED && present->changed != STATE_UNCHANGED &&
                        incoming->changed <= present->changed + VERSION_UNCERTAIN_TICKS &&
                        present->changed <= incoming->changed + VERSION_UNCERTAIN_TICKS;
     if (close && incoming->epoch != present->epoch)
         return incoming->epoch > present->epoch;
-    /* 3. The later change. */
+    /* 3. The later change wins. */
     return incoming->changed > present->changed;
 }
 

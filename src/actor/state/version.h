@@ -19,7 +19,7 @@ struct runtime;
 
 /* Special values of state_version.changed. */
 enum {
-    STATE_UNCHANGED = 0, /* as `init` left it */
+    STATE_UNCHANGED = 0, /* the state is as `init` left it */
     STATE_LONG_AGO = 1,  /* changed at an unknown time, or before every other change */
 };
 
@@ -31,11 +31,11 @@ enum { STATE_LOWEST_EPOCH = 1 };
 #define STATE_AGE_LONG_AGO ((uint64_t)INT64_MAX / 2)
 
 struct state_version {
-    uint64_t epoch;   /* of the shard's hold under which the process ran, unless `exact` */
+    uint64_t epoch;   /* the epoch of the hold under which the process ran, unless `exact` */
     uint32_t changed; /* time of the last change, in ticks (TICK_SHIFT) */
     bool exact;       /* `epoch` is the state's store epoch, which exceeds those of its ancestors */
 
-    /* Only the state of a running process has these. */
+    /* The remaining fields are set only for the state of a running process. */
     bool is_running;
     bool equals_ancestor;    /* the state is the snapshot that the process loaded or saved last */
     uint64_t ancestor_epoch; /* the store epoch of that snapshot; 0: unknown */
