@@ -63,10 +63,10 @@ enum store_part {
     STORE_KEY,            /* an idempotency key and its reply */
     STORE_ATTEMPT,        /* the failed attempts of a post or reminder: actor/durable/delivery/letter_rows.h */
     STORE_DEAD_LETTER,    /* a reminder or returned post that was given up */
-    STORE_QUARANTINE = 7, /* system rows: node/core/storage/quarantine_rows.h */
+    STORE_QUARANTINE = 7, /* system rows: node/storage/quarantine_rows.h */
     STORE_HOLDER = 8,
-    STORE_AWAKE = 9,  /* the process is running, and is to be restarted: actor/state/awake_beacon.h */
-    STORE_STAMP = 10, /* system rows: node/core/storage/store_proof.c */
+    STORE_AWAKE = 9,  /* the process is running, and is to be restarted: actor/state/stored/awake_beacon.h */
+    STORE_STAMP = 10, /* system rows: node/storage/store_proof.c */
     /* Changes to tables and tags, which store_load does not deliver: store/tables.h */
     STORE_TABLE_RANGE = 11,
     STORE_TABLE_ROW = 12,

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "support/check.h"

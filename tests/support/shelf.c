@@ -3,7 +3,7 @@
 
 #include "support/check.h"
 
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/util/threads/simulation.h"
 #include "support/logged.h"
 

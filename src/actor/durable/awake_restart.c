@@ -15,7 +15,7 @@
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
 #include "actor/state/awake.h"
-#include "actor/state/awake_beacon.h"
+#include "actor/state/stored/awake_beacon.h"
 #include "base/placement/phash2.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"

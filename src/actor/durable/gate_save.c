@@ -13,7 +13,7 @@
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
-#include "actor/state/awake_beacon.h"
+#include "actor/state/stored/awake_beacon.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"

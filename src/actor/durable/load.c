@@ -10,10 +10,10 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/worker.h"
-#include "actor/state/load_slots.h"
 #include "actor/state/state.h"
-#include "actor/state/store_adapter.h"
-#include "actor/state/stray_beacon.h"
+#include "actor/state/stored/load_slots.h"
+#include "actor/state/stored/store_adapter.h"
+#include "actor/state/stored/stray_beacon.h"
 #include "base/util/clock.h"
 #include "store/reads.h"
 

@@ -4,7 +4,7 @@
  *   kind      a process's state is saved                 table in
  *   none      nowhere                                    actor/state/state.c
  *   memory    in the node's memory, when it ends         actor/state/kind_memory.c
- *   store     in a mesh_store, when it ends              actor/state/kind_store.c
+ *   store     in a mesh_store, when it ends              actor/state/stored/kind_store.c
  *   durable   in the node's store, after each handler    actor/durable/durable.c
  *
  * Each class has one table. A member is NULL if the kind has nothing to do there. A function that takes a coroutine c
@@ -140,7 +140,7 @@ struct state_kinds {
     const struct state_ops *durable;
     /* Whether a stopping node waits for its store, which has a deadline of its own. */
     bool (*delays_stop)(struct runtime *rt);
-    /* Run before a process of an `.awake` module starts for m, and when it ends: state/awake_beacon.h. */
+    /* Run before a process of an `.awake` module starts for m, and when it ends: stored/awake_beacon.h. */
     bool (*begin_awake)(struct coroutine *c, const struct message *m);
     void (*end_awake)(struct coroutine *c);
     /* Restarts the processes that have an awake beacon and are not running: durable/awake_restart.h. */

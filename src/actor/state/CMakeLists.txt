@@ -1,16 +1,16 @@
 mesh_sources(
     arrivals.c
     awake.c
-    awake_beacon.c
     kind_memory.c
-    kind_store.c
-    load_slots.c
     merge.c
     release.c
     snapshots.c
     spares.c
     state.c
-    store_adapter.c
-    stray_beacon.c
-    unsaved.c
+    stored/awake_beacon.c
+    stored/kind_store.c
+    stored/load_slots.c
+    stored/store_adapter.c
+    stored/stray_beacon.c
+    stored/unsaved.c
     version.c)

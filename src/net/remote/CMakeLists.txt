@@ -1,9 +1,9 @@
 mesh_sources(
+    live/remote_joins.c
     named_request.c
     ref_tag.c
     remote.c
     remote_client.c
-    remote_joins.c
     remote_relations.c
     remote_send.c
     remote_server.c)

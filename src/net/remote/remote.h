@@ -40,7 +40,7 @@ struct remote_ops {
     void (*on_exit)(void *context, uint64_t number);
     /* Whether a peer may call a capability, or all capabilities if its data is NULL. A NULL callback allows all. */
     bool (*may_call)(void *context, mesh_bytes peer, mesh_bytes capability);
-    /* Starts a query by tag (node/core/storage/find.h), and after MESH_OK calls `done` once with its page. Unless it
+    /* Starts a query by tag (node/storage/find.h), and after MESH_OK calls `done` once with its page. Unless it
      * `forwards`, a node that cannot answer it reports MESH_EMOVED. May be NULL. */
     int (*find)(struct runtime *rt, mesh_term query, bool forwards, mesh_done_fn done, void *context);
     /* Called around a call or a push to the name `mesh`, until its reply is sent, so that a stop can wait for it.

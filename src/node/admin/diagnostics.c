@@ -8,9 +8,9 @@
 #include "base/util/clock.h"
 #include "base/util/log/log_tail.h"
 #include "node/admin/jobs.h"
-#include "node/core/health.h"
-#include "node/core/services/stats_history.h"
-#include "node/core/vitals.h"
+#include "node/assembly/health.h"
+#include "node/assembly/stats_history.h"
+#include "node/assembly/vitals.h"
 
 /* ---- health ---- */
 

@@ -31,10 +31,10 @@
  *    health()                   %{state, why, now_ms} as from mesh_health_read, and these fields of mesh_cluster_stats:
  *                                 certificate_expires_ms, chain_expires_ms, ca_expires_ms, tls_files_refused,
  *                                 plain_allowed, plain_links, old_cookie_links
- *    vitals()                   recent errors, lost peers, resources and reports: node/core/vitals.h
+ *    vitals()                   recent errors, lost peers, resources and reports: node/assembly/vitals.h
  *    ask(Node, Function, Args, TimeoutMs)
  *                               calls a function of a linked peer: {Error, Value} as from mesh_rpc, or :unlinked
- *    history(Seconds)           statistics of up to the last hour: node/core/services/stats_history.h
+ *    history(Seconds)           statistics of up to the last hour: node/assembly/stats_history.h
  *    log(Seconds)               [%{number, at_ms, level, message, fields}]: log_tail.h. 0: all retained lines
  *    crashing()                 [%{capability, module, id, crashes, ago_ms, backs_off}]: recently crashed ids
  *    crashes()                  [%{module, pattern, crashes, capability, id, reason, ago_ms}]: crashes since the start,

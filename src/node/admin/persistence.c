@@ -11,7 +11,7 @@
 #include "actor/durable/stored_edits.h"
 #include "actor/runtime/call/call.h"
 #include "actor/state/state.h"
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"

@@ -5,8 +5,8 @@
 #include "base/term/items.h"
 #include "node/admin/arguments.h"
 #include "node/admin/jobs.h"
-#include "node/core/storage/quarantine_rows.h"
-#include "node/core/storage/quarantine_spread.h"
+#include "node/storage/quarantine_rows.h"
+#include "node/storage/quarantine_spread.h"
 
 enum { QUARANTINED_STORE_MS = 5000 }; /* for a lift without a node */
 

@@ -9,7 +9,7 @@
 #include <mesh/table.h>
 
 #include "actor/durable/tables/table_census.h"
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/term/key_order.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"

@@ -15,8 +15,8 @@
 #include "node/admin/jobs.h"
 #include "node/admin/live_process.h"
 #include "node/admin/view.h"
-#include "node/core/storage/find.h"
-#include "node/core/wire/find_query.h"
+#include "node/storage/find.h"
+#include "node/storage/find_query.h"
 
 enum { TAGGED_RETRY_MS = 20, TAGGED_PASSIVATE_MS = 100 };
 

@@ -8,7 +8,7 @@
 #include <mesh/describe.h>
 
 #include "base/term/nil.h"
-#include "node/core/services/live.h"
+#include "node/services/live.h"
 
 struct runtime;
 

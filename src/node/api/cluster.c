@@ -13,8 +13,8 @@
 #include "node/api/epmd_daemon.h"
 #include "node/core/leaving.h"
 #include "node/core/membership_view.h"
-#include "node/core/services/exports.h"
-#include "node/core/services/name_list.h"
+#include "node/services/exports.h"
+#include "node/services/name_list.h"
 #include "node/transport/join.h"
 
 enum { API_CLUSTER_TICKTIME_MIN_MS = 1000 };

@@ -1,5 +1,5 @@
 /* The functions of mesh/find.h. They validate their arguments, and convert between structs and the terms of
- * node/core/storage/find.h. */
+ * node/storage/find.h. */
 #include <mesh/find.h>
 #include <mesh/table.h>
 
@@ -9,8 +9,8 @@
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "node/api/check.h"
-#include "node/core/storage/find.h"
-#include "node/core/wire/find_query.h"
+#include "node/storage/find.h"
+#include "node/storage/find_query.h"
 
 /* The `held` of a page. All bytes follow the matches in the same allocation. */
 struct api_find_page {

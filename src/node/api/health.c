@@ -1,8 +1,8 @@
-/* The functions of mesh/health.h. They validate their arguments and forward to node/core/health.c. */
+/* The functions of mesh/health.h. They validate their arguments and forward to node/assembly/health.c. */
 #include <mesh/health.h>
 
 #include "node/api/check.h"
-#include "node/core/health.h"
+#include "node/assembly/health.h"
 
 int mesh_health_read(mesh_node *node, mesh_health *health)
 {

@@ -6,8 +6,8 @@
 #include "node/admin/saved_tables.h"
 #include "node/api/check.h"
 #include "node/api/store_errors.h"
+#include "node/assembly/vitals.h"
 #include "node/core/node.h"
-#include "node/core/vitals.h"
 #include "store/store.h"
 
 int mesh_letter_stats_read(mesh_node *node, mesh_letter_stats *stats)

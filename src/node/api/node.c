@@ -20,7 +20,7 @@
 #include "node/core/leaving.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
-#include "node/core/services/name_list.h"
+#include "node/services/name_list.h"
 #include "node/testkit/world.h"
 
 enum { STATE_MAX = 16 << 20, API_NODE_SHARDS_MAX = 65536, API_NODE_WEIGHT_MAX = 100 };

@@ -7,8 +7,8 @@
 #include "actor/runtime/scheduler/task.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
-#include "node/core/storage/quarantine_rows.h"
-#include "node/core/storage/quarantine_spread.h"
+#include "node/storage/quarantine_rows.h"
+#include "node/storage/quarantine_spread.h"
 
 enum { API_QUARANTINE_STORE_MS = 5000 };
 

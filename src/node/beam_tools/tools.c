@@ -10,7 +10,7 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "node/beam_tools/tools_feed.h"
-#include "node/core/services/exports.h"
+#include "node/services/exports.h"
 
 struct tools_entry {
     struct tools *tools;

@@ -18,7 +18,7 @@
 #include "net/remote/remote.h"
 #include "node/admin/live_process.h"
 #include "node/beam_tools/tools_internal.h"
-#include "node/core/services/rights.h"
+#include "node/services/rights.h"
 
 /* ---- identity ---------------------------------------------------------------------------------------------------- */
 

@@ -1,30 +1,8 @@
 mesh_sources(
     actions.c
     adoption.c
-    beam/beam.c
-    beam/beam_receive.c
-    beam/beam_requests.c
-    beam/beam_window.c
-    beam/beam_write.c
-    capabilities.c
-    storage/durable_capabilities.c
-    emergency.c
-    events.c
-    storage/find.c
-    storage/find_merge.c
-    handover.c
-    health.c
-    leaving.c
-    links.c
-    membership.c
-    membership_view.c
-    missing_modules.c
-    node.c
     calls/pending_calls.c
     calls/probes.c
-    storage/quarantine_rows.c
-    storage/quarantine_spread.c
-    storage/quarantine_store.c
     calls/recalls.c
     calls/relay.c
     calls/relay_serve.c
@@ -32,19 +10,16 @@ mesh_sources(
     calls/request_routing.c
     calls/requests.c
     calls/routes.c
+    capabilities.c
+    events.c
+    handover.c
+    leaving.c
+    links.c
+    membership.c
+    membership_view.c
+    missing_modules.c
     runner.c
-    storage/store_proof.c
-    beam/yields.c
-    services/exports.c
-    services/live.c
-    services/name_list.c
-    services/rights.c
-    services/stats_history.c
-    vitals.c
-    wire/beam_outcome.c
     wire/compact.c
     wire/envelope.c
     wire/envelope_any.c
-    wire/find_query.c
-    wire/probe_message.c
-    wire/quarantine_message.c)
+    wire/probe_message.c)

@@ -21,12 +21,12 @@
 #include "base/util/array.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "node/assembly/vitals.h"
 #include "node/core/adoption.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
-#include "node/core/storage/quarantine_store.h"
-#include "node/core/vitals.h"
+#include "node/storage/quarantine_store.h"
 
 /* ---- releasing ---- */
 

@@ -17,9 +17,9 @@
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
-#include "node/core/services/name_list.h"
-#include "node/core/services/rights.h"
-#include "node/core/storage/quarantine_store.h"
+#include "node/services/name_list.h"
+#include "node/services/rights.h"
+#include "node/storage/quarantine_store.h"
 
 struct capability_entry {
     struct capability_entry *next;

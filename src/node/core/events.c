@@ -11,15 +11,15 @@
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
 #include "base/util/log/log.h"
+#include "node/assembly/vitals.h"
 #include "node/core/calls/pending_calls.h"
 #include "node/core/calls/recalls.h"
 #include "node/core/calls/relay.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
-#include "node/core/storage/quarantine_spread.h"
-#include "node/core/storage/quarantine_store.h"
-#include "node/core/vitals.h"
+#include "node/storage/quarantine_spread.h"
+#include "node/storage/quarantine_store.h"
 
 static size_t event_size(const struct link_event *event)
 {

@@ -16,7 +16,7 @@
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
-#include "node/core/services/exports.h"
+#include "node/services/exports.h"
 
 enum {
     LEAVING_POLL_MS = 10,

@@ -15,7 +15,7 @@
 #include "base/util/hot_path.h"
 #include "base/util/os/os_clock.h"
 #include "net/groups/groups.h"
-#include "node/core/beam/beam.h"
+#include "node/beam/beam.h"
 #include "node/core/calls/probes.h"
 #include "node/core/calls/recalls.h"
 #include "node/core/calls/relay.h"
@@ -24,10 +24,10 @@
 #include "node/core/events.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
-#include "node/core/services/rights.h"
-#include "node/core/storage/quarantine_spread.h"
 #include "node/core/wire/compact.h"
 #include "node/core/wire/envelope.h"
+#include "node/services/rights.h"
+#include "node/storage/quarantine_spread.h"
 
 struct node_link *link_hold(struct node_link *link)
 {

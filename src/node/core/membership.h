@@ -44,9 +44,9 @@
 #include "node/core/calls/routes.h"
 #include "node/core/handover.h"
 #include "node/core/runner.h"
-#include "node/core/storage/durable_capabilities.h"
-#include "node/core/storage/store_proof.h"
 #include "node/core/transport.h"
+#include "node/storage/durable_capabilities.h"
+#include "node/storage/store_proof.h"
 
 struct beams;
 struct node_link;

@@ -16,7 +16,7 @@
 #include "net/remote/remote.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
-#include "node/core/storage/find.h"
+#include "node/storage/find.h"
 
 #define SILENCE_NS (UINT64_C(1000000) * WIRES_SILENCE_MS)
 #define WIRES_FLUSH_POLL_NS UINT64_C(1000000)

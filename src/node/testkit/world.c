@@ -11,7 +11,7 @@
 #include "actor/runtime/crash/crash.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "actor/runtime/scheduler/worker.h"
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
 #include "base/util/list.h"

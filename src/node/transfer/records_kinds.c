@@ -150,7 +150,7 @@ const struct records_kind records_kinds[] = {
                  {"reason", RECORDS_BYTES, RECORDS_IN_TUPLE, .presence = RECORDS_DEFAULTED},
                  RECORDS_DUE("retry_ms", RECORDS_DEFAULTED, 0)}},
 
-    /* actor/state/awake_beacon.h */
+    /* actor/state/stored/awake_beacon.h */
     {"awake", STORE_AWAKE, .members = {RECORDS_COUNT("restarts", 0), RECORDS_COUNT("restarted_ms", 0)}},
 
     /* store/tables.h. A value of the greatest depth does not fit into a record, so it needs the raw kind. */

@@ -7,7 +7,7 @@
 #include "base/util/os/os_clock.h"
 #include "base/util/quote.h"
 #include "base/util/reason.h"
-#include "node/core/storage/quarantine_rows.h"
+#include "node/storage/quarantine_rows.h"
 #include "store/scan.h"
 
 enum { SERVING_PAUSE_MS = 200 };

@@ -1,7 +1,7 @@
 /* Finds out whether nodes serve the processes that an import is about to write, or any at all.
  *
  * The program that opens a file store locks it, so only a database needs this. A node keeps a holder row there for
- * each capability that it serves (node/core/storage/quarantine_store.h). But a killed node leaves its rows behind, and
+ * each capability that it serves (node/storage/quarantine_store.h). But a killed node leaves its rows behind, and
  * earlier releases write none, so the database's connections count too:
  *
  * - A capability with a holder is served, unless no client is connected. A pooler may hide clients.

@@ -1,17 +1,17 @@
 mesh_sources(
-    actor_owner.c
     admission.c
-    children.c
     discovery.c
-    elixir.c
     incoming_calls.c
     join.c
     links.c
-    names.c
     oversized.c
-    processes.c
     rotation.c
-    rpc.c
     separation.c
-    services.c
+    services/actor_owner.c
+    services/children.c
+    services/elixir.c
+    services/names.c
+    services/processes.c
+    services/rpc.c
+    services/services.c
     start_wait.c)

@@ -16,7 +16,7 @@
 #include "base/util/log/limits.h"
 #include "net/distribution/codec/frame.h"
 #include "net/otp/erpc.h"
-#include "node/core/services/exports.h"
+#include "node/services/exports.h"
 #include "node/transport/join.h"
 
 enum { INCOMING_CAP_MIN = 64, SLOT_BITS = 16 };

@@ -16,11 +16,11 @@
 #include "cluster/elixir/peers.h"
 #include "net/distribution/sockets/socket_io.h"
 #include "net/remote/remote.h"
+#include "node/assembly/stats_history.h"
+#include "node/assembly/vitals.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
-#include "node/core/services/rights.h"
-#include "node/core/services/stats_history.h"
-#include "node/core/vitals.h"
+#include "node/services/rights.h"
 
 enum {
     DIAL_LOGS_PER_SECOND = 2,

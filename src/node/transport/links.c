@@ -12,8 +12,8 @@
 #include "base/util/clock.h"
 #include "net/remote/remote.h"
 #include "node/core/links.h"
-#include "node/core/services/name_list.h"
-#include "node/core/services/rights.h"
+#include "node/services/name_list.h"
+#include "node/services/rights.h"
 #include "node/transport/join.h"
 
 /* ---- peers ------------------------------------------------------------------------------------------------------- */

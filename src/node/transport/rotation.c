@@ -4,7 +4,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
-#include "node/core/services/name_list.h"
+#include "node/services/name_list.h"
 #include "node/transport/join.h"
 
 enum { ROTATION_WARNING_MS = 60000 };

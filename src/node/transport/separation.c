@@ -2,9 +2,9 @@
 #include "node/transport/separation.h"
 
 #include "base/term/items.h"
+#include "node/assembly/vitals.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
-#include "node/core/vitals.h"
 #include "node/transport/join.h"
 
 enum {

@@ -1,5 +1,5 @@
 /* Reports what keeps this node apart from others, in the log and in the vitals that `mesh doctor` reads
- * (node/core/vitals.h). It only observes. Runs on worker 0. */
+ * (node/assembly/vitals.h). It only observes. Runs on worker 0. */
 #ifndef NODE_TRANSPORT_SEPARATION_H
 #define NODE_TRANSPORT_SEPARATION_H
 

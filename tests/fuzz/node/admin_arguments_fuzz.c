@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "node/admin/arguments.h"
-#include "node/core/wire/find_query.h"
+#include "node/storage/find_query.h"
 
 static void must(bool ok)
 {

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "net/remote/ref_tag.h"
-#include "node/core/wire/beam_outcome.h"
+#include "node/beam/beam_outcome.h"
 
 static void must(bool ok)
 {

@@ -7,7 +7,7 @@
 #include <mesh_test.h>
 
 #include "actor/runtime/crash/quarantine.h"
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "cluster/shards/state.h"

@@ -7,7 +7,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/threads/wait.h"

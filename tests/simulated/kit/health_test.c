@@ -7,7 +7,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "node/testkit/world.h"
 #include "support/record.h"
 #include "support/store/fake.h"

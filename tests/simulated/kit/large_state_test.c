@@ -7,7 +7,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "cluster/shards/state.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"

@@ -5,7 +5,7 @@
 #include <mesh_test.h>
 
 #include "actor/runtime/crash/quarantine.h"
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "node/core/node.h"
 #include "node/testkit/world.h"
 #include "store/system_rows.h"

@@ -6,7 +6,7 @@
 #include <mesh/endpoint.h>
 #include <mesh_test.h>
 
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
 #include "simulated/property/slow_store.h"

@@ -13,7 +13,7 @@
 #include "actor/runtime/call/call.h"
 #include "actor/runtime/call/incoming.h"
 #include "actor/runtime/crash/quarantine.h"
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/util/clock.h"
 #include "base/util/threads/wait.h"
 #include "node/core/node.h"

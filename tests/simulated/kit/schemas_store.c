@@ -4,7 +4,7 @@
 #include <mesh_test.h>
 
 #include "actor/durable/schemas/schema_rows.h"
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/term/local_buf.h"
 #include "store/memory/memory.h"
 #include "support/kit/fibers.h"

@@ -12,7 +12,7 @@
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/util/threads/simulation.h"
 #include "node/core/node.h"
 #include "support/limits.h"

@@ -1,5 +1,5 @@
 /* The C node's side of the exchange with simulated Elixir Mesh nodes: drives src/cluster/elixir/ as
- * node/transport/elixir.c and node/core/beam/yields.c do. */
+ * node/transport/services/elixir.c and node/beam/yields.c do. */
 #include <stdlib.h>
 #include <string.h>
 

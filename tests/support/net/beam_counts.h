@@ -2,7 +2,7 @@
 #ifndef TESTS_SUPPORT_NET_BEAM_COUNTS_H
 #define TESTS_SUPPORT_NET_BEAM_COUNTS_H
 
-#include "node/core/beam/beam_state.h"
+#include "node/beam/beam_state.h"
 #include "node/core/membership.h"
 #include "support/id_count.h"
 

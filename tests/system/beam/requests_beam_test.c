@@ -6,7 +6,7 @@
 #include <sys/wait.h>
 
 #include "cluster/elixir/state.h"
-#include "node/core/beam/beam.h"
+#include "node/beam/beam.h"
 #include "node/core/node.h"
 #include "node/transport/join.h"
 #include "support/net/beam_counts.h"

@@ -58,7 +58,7 @@ logged() { [ "$(grep -c "$2" "$dir/$1.err")" = "$3" ]; }
 health_has() { curl -sS "http://$http/health" | grep -q "$1"; }
 stamps() { sql "$original" 'SELECT chr(get_byte(name, 0)) FROM mesh_rows WHERE part=10 ORDER BY name' | xargs; }
 has_stamps() { [ "$(stamps)" = "$1" ]; }
-# date_stamp NODE SECONDS: sets the Unix time of the node's stamp (src/node/core/storage/store_proof.c).
+# date_stamp NODE SECONDS: sets the Unix time of the node's stamp (src/node/storage/store_proof.c).
 date_stamp() {
     sql "$original" "UPDATE mesh_rows SET value = overlay(value PLACING int8send($2::int8 * 1000) FROM 9)
         WHERE part=10 AND name='$1@127.0.0.1'"

@@ -11,11 +11,11 @@
 
 #include "actor/durable/delivery/due.h"
 #include "actor/runtime/classes.h"
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/term/nil.h"
 #include "base/util/clock.h"
 #include "node/core/node.h"
-#include "node/core/storage/quarantine_store.h"
+#include "node/storage/quarantine_store.h"
 #include "store/file/file.h"
 #include "store/front.h"
 #include "support/limits.h"

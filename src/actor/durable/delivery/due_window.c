@@ -3,7 +3,7 @@
 
 #include "actor/durable/durable.h"
 #include "actor/runtime/runtime.h"
-#include "actor/state/load_slots.h"
+#include "actor/state/stored/load_slots.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "base/util/log/limits.h"

@@ -12,7 +12,7 @@
 #include "actor/durable/durable.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/task.h"
-#include "actor/state/load_slots.h"
+#include "actor/state/stored/load_slots.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "actor/durable/delivery/letter_rows.h"
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/term/items.h"
 #include "base/util/alloc.h"
 #include "base/util/array.h"

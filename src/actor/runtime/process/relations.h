@@ -46,7 +46,7 @@ struct relations {
     struct message *releases; /* release requests that wait for those replies; same lock, linked by reply_next */
     bool check_pending;       /* a MESSAGE_EXPIRE_REPLIES is scheduled */
     bool replies_overlap;     /* a call was deferred since a release began to wait */
-    uint8_t awake_start;      /* enum awake_beacon_start: actor/state/awake_beacon.c */
+    uint8_t awake_start;      /* enum awake_beacon_start: actor/state/stored/awake_beacon.c */
     bool is_large;            /* its snapshot was logged as being over half of max_state */
     uint32_t unsaved_tick;    /* when its passivation last failed to save it, or 0 */
     union {

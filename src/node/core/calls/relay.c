@@ -12,7 +12,7 @@
 #include "base/util/clock.h"
 #include "base/util/hot_path.h"
 #include "base/util/log/limits.h"
-#include "node/core/beam/beam.h"
+#include "node/beam/beam.h"
 #include "node/core/calls/recalls.h"
 #include "node/core/calls/request_routing.h"
 #include "node/core/calls/requests.h"

@@ -17,7 +17,7 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
-#include "node/core/services/rights.h"
+#include "node/services/rights.h"
 
 /* A retry reroutes all parked requests of a shard, so the pause before it grows by this much per waiting request. */
 #define REQUEST_RETRY_NS UINT64_C(2000)

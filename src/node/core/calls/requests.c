@@ -17,7 +17,7 @@
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
 #include "base/util/minmax.h"
-#include "node/core/beam/beam.h"
+#include "node/beam/beam.h"
 #include "node/core/calls/pending_calls.h"
 #include "node/core/calls/recalls.h"
 #include "node/core/calls/relay.h"

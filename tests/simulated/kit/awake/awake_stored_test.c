@@ -7,7 +7,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
-#include "actor/state/awake_beacon.h"
+#include "actor/state/stored/awake_beacon.h"
 #include "support/store/folder.h"
 
 enum { LISTENERS = 20, SETTLE_MS = 8000 };

@@ -5,7 +5,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
-#include "actor/state/unsaved.h"
+#include "actor/state/stored/unsaved.h"
 #include "actor/state/version.h"
 #include "base/term/nil.h"
 #include "base/util/clock.h"

@@ -6,7 +6,7 @@
 #include "base/term/local_buf.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
-#include "node/core/services/rights.h"
+#include "node/services/rights.h"
 #include "support/logged.h"
 
 #define PEER "peer@test"

@@ -6,7 +6,7 @@
 
 #include "actor/durable/delivery/letters.h"
 #include "actor/durable/rows.h"
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "node/admin/functions.h"
 #include "node/core/node.h"
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/util/bytes.h"
 #include "base/web/web_url.h"
 #include "simulated/property/slow_store.h"

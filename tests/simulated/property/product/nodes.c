@@ -15,7 +15,7 @@
 #include "actor/durable/rows.h"
 #include "actor/fetch/transfer.h"
 #include "actor/runtime/call/deferred_reply.h"
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/util/defs/defaults.h"
 #include "base/util/log/limits.h"
 #include "net/remote/remote_state.h"

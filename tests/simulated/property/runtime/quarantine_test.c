@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "actor/runtime/crash/quarantine_table.h"
-#include "node/core/wire/quarantine_message.h"
+#include "node/storage/quarantine_message.h"
 #include "support/random.h"
 
 enum { REPLICAS = 3, IDS = 3, BUILDS = 2, KEYS = IDS * BUILDS, MESSAGES = 3, STEPS = 150, FIRST_MS = 30000 };

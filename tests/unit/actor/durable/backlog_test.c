@@ -10,7 +10,7 @@
 #include "actor/durable/delivery/due.h"
 #include "actor/durable/delivery/due_window.h"
 #include "actor/runtime/scheduler/worker.h"
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"

@@ -12,7 +12,7 @@
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/util/container_of.h"
 #include "base/util/durations.h"
 #include "base/util/threads/wait.h"

@@ -7,13 +7,13 @@
 #include <mesh_test.h>
 
 #include "actor/runtime/scheduler/background.h"
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "base/util/threads/wait.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
-#include "node/core/storage/durable_capabilities.h"
+#include "node/storage/durable_capabilities.h"
 #include "support/kit/fibers.h"
 #include "support/shortage.h"
 #include "support/store/fake.h"

@@ -11,7 +11,7 @@
 #include "actor/runtime/routing/epochs.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/state/state.h"
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/util/clock.h"
 #include "node/core/node.h"
 #include "simulated/property/slow_store.h"

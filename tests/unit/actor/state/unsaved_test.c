@@ -10,7 +10,7 @@
 #include <mesh_test.h>
 
 #include "actor/runtime/routing/epochs.h"
-#include "actor/state/store_adapter.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "base/util/threads/wait.h"

@@ -12,7 +12,7 @@
 #include "base/term/local_buf.h"
 #include "gateway/routes/admin_client.h"
 #include "gateway/routes/gather.h"
-#include "node/core/services/name_list.h"
+#include "node/services/name_list.h"
 
 static const char *const *replies;
 static int rpc_error;

@@ -10,7 +10,7 @@
 #include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/posts/posts_rows.h"
 #include "actor/durable/rows.h"
-#include "actor/state/awake_beacon.h"
+#include "actor/state/stored/awake_beacon.h"
 #include "base/util/bytes.h"
 #include "node/transfer/records.h"
 #include "support/random.h"

@@ -10,7 +10,7 @@
 
 #include "base/placement/phash2.h"
 #include "base/util/clock.h"
-#include "node/core/storage/quarantine_rows.h"
+#include "node/storage/quarantine_rows.h"
 #include "node/transfer/import.h"
 #include "store/scan.h"
 #include "store/tables.h"

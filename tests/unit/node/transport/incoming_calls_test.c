@@ -7,7 +7,7 @@
 #include "base/util/clock.h"
 #include "net/distribution/codec/flags.h"
 #include "node/core/node.h"
-#include "node/core/services/exports.h"
+#include "node/services/exports.h"
 #include "node/transport/join.h"
 #include "support/net/beam.h"
 #include "support/net/link.h"

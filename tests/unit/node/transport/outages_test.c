@@ -19,8 +19,8 @@
 #include "net/distribution/outbox.h"
 #include "net/distribution/peers.h"
 #include "net/distribution/sockets/socket_io.h"
+#include "node/assembly/vitals.h"
 #include "node/core/node.h"
-#include "node/core/vitals.h"
 #include "support/net/epmd_loop.h"
 #include "unit/node/transport/mock_peer.h"
 

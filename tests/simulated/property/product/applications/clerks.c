@@ -5,7 +5,7 @@
 
 #include "net/otp/spawn.h"
 #include "node/core/node.h"
-#include "node/core/services/exports.h"
+#include "node/services/exports.h"
 #include "simulated/property/product/plan.h"
 
 enum { CLERKS = 2, RESTART_MS = 300000, EXPORT_MAX_MS = 1000 };

@@ -1,0 +1,156 @@
+/* The stored beacon of a running `.awake` process: see awake_beacon.h. */
+#include "actor/state/stored/awake_beacon.h"
+
+#include "actor/runtime/process/process.h"
+#include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/process/relations.h"
+#include "actor/runtime/routing/shard.h"
+#include "actor/runtime/runtime.h"
+#include "actor/state/state.h"
+#include "actor/state/stored/store_adapter.h"
+#include "base/util/clock.h"
+#include "base/util/retry_policy.h"
+#include "store/store.h"
+
+/* ---- The value ---- */
+
+struct awake_beacon awake_beacon_read(mesh_bytes value)
+{
+    struct awake_beacon beacon;
+    const mesh_term term = {.data = value.data, .len = value.len};
+    const bool valid = value.data != NULL && mesh_match(term, "{~u, ~u}", &beacon.restarts, &beacon.at_ms) == MESH_OK;
+    return valid ? beacon : (struct awake_beacon){0};
+}
+
+int awake_beacon_write(struct awake_beacon beacon, mesh_buf *value)
+{
+    return mesh_build(value, "{~u, ~u}", beacon.restarts, beacon.at_ms);
+}
+
+static uint64_t awake_beacon_interval_ms(struct awake_beacon b)
+{
+    static const struct retry_policy retry = {.first_ms = 1000, .max_ms = AWAKE_DELAY_MAX_MS};
+    return b.restarts < AWAKE_FREE_RESTARTS ? 0 : retry_delay_ms(&retry, b.restarts - AWAKE_FREE_RESTARTS + 1, 0);
+}
+
+/* A time in the future comes from another clock. The difference then wraps around, which reads as long ago. */
+uint64_t awake_beacon_delay_ms(struct awake_beacon beacon, uint64_t now_ms)
+{
+    const uint64_t interval_ms = awake_beacon_interval_ms(beacon), passed_ms = now_ms - beacon.at_ms;
+    return passed_ms < interval_ms ? interval_ms - passed_ms : 0;
+}
+
+struct awake_beacon awake_beacon_restarted(struct awake_beacon beacon, uint64_t now_ms)
+{
+    const bool is_quick = now_ms - beacon.at_ms < awake_beacon_interval_ms(beacon) + AWAKE_STABLE_MS;
+    return (struct awake_beacon){is_quick ? beacon.restarts + 1 : 1, now_ms};
+}
+
+/* ---- Starts and ends ---- */
+
+/* The effect of an activation's start on the beacon. */
+enum awake_beacon_start {
+    AWAKE_BEACON_CREATED,
+    AWAKE_BEACON_INHERITED, /* an earlier activation has left the beacon, or the store has failed */
+    AWAKE_BEACON_COUNTED,   /* likewise, and the start counts as a restart */
+};
+
+static enum awake_beacon_start awake_beacon_start_of(const struct actor *a)
+{
+    return a->relations != NULL ? (enum awake_beacon_start)a->relations->awake_start : AWAKE_BEACON_CREATED;
+}
+
+/* The next four functions are of the type store_adapter_edit_fn. */
+
+static bool awake_beacon_set(mesh_bytes old, mesh_buf *value)
+{
+    return old.data == NULL && awake_beacon_write((struct awake_beacon){0}, value) == MESH_OK;
+}
+
+static bool awake_beacon_count_restart(mesh_bytes old, mesh_buf *value)
+{
+    return old.data != NULL &&
+           awake_beacon_write(awake_beacon_restarted(awake_beacon_read(old), clock_wall_ms()), value) == MESH_OK;
+}
+
+static bool awake_beacon_clear_count(mesh_bytes old, mesh_buf *value)
+{
+    return awake_beacon_read(old).restarts > 0 && awake_beacon_write((struct awake_beacon){0}, value) == MESH_OK;
+}
+
+static bool awake_beacon_delete(mesh_bytes old, mesh_buf *value)
+{
+    (void)value;
+    return old.data != NULL;
+}
+
+/* Applies `edit` to the process's stored beacon, and logs a failure. Returns the result of store_adapter_edit_row. */
+static int awake_beacon_edit(struct coroutine *c, struct actor *a, store_adapter_edit_fn edit)
+{
+    struct store *store = store_of(&c->self.runtime->state->store);
+    const mesh_store_key key = state_key_of(a);
+    user_begin(c->worker);
+    const int rc = store_adapter_edit_row(store, &key, STORE_AWAKE, edit);
+    process_after_user(c);
+    if (rc != MESH_OK && rc != MESH_EEXISTS)
+        state_report_failure(c, a, "cannot save whether process is awake", rc);
+    return rc;
+}
+
+static bool awake_beacon_is_stored(const struct coroutine *c)
+{
+    return c->self.actor->class->state_ops == &state_store_ops && store_of(&c->self.runtime->state->store) != NULL;
+}
+
+/* A MESSAGE_WAKE with a body comes from a beacon in memory, and does not count as a restart. */
+bool awake_beacon_on_start(struct coroutine *c, const struct message *m)
+{
+    struct actor *a = c->self.actor;
+    const mesh_store_key key = state_key_of(a);
+    const bool is_wake = m->kind == MESSAGE_WAKE, is_restart = is_wake && m->body.data == NULL;
+    if (message_has_trait(m, NEEDS_MODULE) && !snapshots_clear_awake(&c->self.runtime->state->snapshots, &key) &&
+        is_wake && !is_restart)
+        return false;
+    if (!awake_beacon_is_stored(c))
+        return true;
+    const int rc = awake_beacon_edit(c, a, is_restart ? awake_beacon_count_restart : awake_beacon_set);
+    if (is_restart && rc == MESH_EEXISTS)
+        return false;
+    if (is_restart || rc != MESH_OK)
+        relations_of(a)->awake_start = is_restart ? AWAKE_BEACON_COUNTED : AWAKE_BEACON_INHERITED;
+    return true;
+}
+
+/* Returns whether and when an ended process restarts. One that has never run is not restarted after a failure. */
+static enum ending_restart awake_beacon_restart_of(const struct process_ending *e, const struct actor *a)
+{
+    const enum ending_restart restart = ending_rules[e->cause].restart;
+    const bool has_run = !actor_is_tentative(a) && (e->started || awake_beacon_start_of(a) != AWAKE_BEACON_CREATED);
+    return restart == RESTART_AFTER_CRASH && !has_run ? RESTART_NEVER : restart;
+}
+
+void awake_beacon_on_end(struct coroutine *c)
+{
+    struct runtime *rt = c->self.runtime;
+    struct actor *a = c->self.actor;
+    const mesh_store_key key = state_key_of(a);
+    const enum ending_restart restart = awake_beacon_restart_of(c->ending, a);
+    if (restart == RESTART_NEVER) {
+        (void)snapshots_clear_awake(&rt->state->snapshots, &key);
+    } else if (c->ending->cause == ENDING_LINK_ENDED) { /* if its shard is leaving too, the beacon goes along */
+        const struct saved_state beacon = saved_beacon(state_hold_epoch(a));
+        (void)snapshots_adopt(&rt->state->snapshots, &key, &beacon, &(bool){false});
+        if (shard_has_just_started(a)) /* wait, since each start may make a link that ends the process */
+            rt->kinds.restart_awake(rt, AWAKE_AFTER_CRASH_MS);
+        else
+            (void)process_wake_next(c, MESSAGE_WAKE, term_nil());
+    }
+    if (!awake_beacon_is_stored(c))
+        return;
+    if (restart == RESTART_NEVER)
+        awake_beacon_edit(c, a, awake_beacon_delete);
+    else if (restart == RESTART_AFTER_CRASH)
+        rt->kinds.restart_awake(rt, AWAKE_AFTER_CRASH_MS);
+    else if (awake_beacon_start_of(a) == AWAKE_BEACON_COUNTED)
+        awake_beacon_edit(c, a, awake_beacon_clear_count);
+}

@@ -1,0 +1,52 @@
+/* The beacon by which a built-in store remembers that an `.awake` process is running. With it, the process is restarted
+ * after its node was killed, or was the last to stop (actor/durable/awake_restart.h).
+ *
+ * The beacon is a row of the part STORE_AWAKE with an empty name, and is never due. Its value is {Restarts, At}: the
+ * number of restarts in quick succession, and the Unix time in ms of the last. A restart is counted before the module
+ * runs, and too many delay the next. A clean stop or a move clears the count. So a process that kills its node without
+ * a crash report cannot keep it down.
+ *
+ * Older versions ignore the row. They may leave it behind, which costs one needless restart. */
+#ifndef ACTOR_STATE_STORED_AWAKE_BEACON_H
+#define ACTOR_STATE_STORED_AWAKE_BEACON_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <mesh/term.h>
+
+struct coroutine;
+struct message;
+
+enum {
+    AWAKE_FREE_RESTARTS = 8, /* restarts without a delay; then the interval is a second, and doubles */
+    AWAKE_AFTER_CRASH_MS = 1000,
+    AWAKE_DELAY_MAX_MS = 3600000,
+    AWAKE_STABLE_MS = 60000, /* a restart that comes this long after it was allowed starts a new count */
+};
+
+/* An earlier release may save nil for a process that moves to it, under the version 2. The versions of a durable awake
+ * process begin above that, so that the store refuses it. */
+enum { AWAKE_FIRST_VERSION = 3 };
+
+struct awake_beacon {
+    uint64_t restarts, at_ms;
+};
+
+/* Decodes a beacon's row. An unreadable value counts as a new beacon. */
+struct awake_beacon awake_beacon_read(mesh_bytes value);
+int awake_beacon_write(struct awake_beacon beacon, mesh_buf *value);
+
+/* Returns how long the next restart has to wait. */
+uint64_t awake_beacon_delay_ms(struct awake_beacon beacon, uint64_t now_ms);
+
+/* Returns the beacon with one more restart. */
+struct awake_beacon awake_beacon_restarted(struct awake_beacon beacon, uint64_t now_ms);
+
+/* Update both beacons of the process that c runs: the stored one, unless it is durable, and the one in the node's
+ * memory (awake.c). They wait for the store, and log a failure. The first returns false if m is a MESSAGE_WAKE whose
+ * beacon is gone, because the process has stopped since it was sent. */
+bool awake_beacon_on_start(struct coroutine *c, const struct message *m);
+void awake_beacon_on_end(struct coroutine *c);
+
+#endif

@@ -1,0 +1,126 @@
+/* The steps of the emergency drain: see emergency.h. The crashed process has been blamed before they begin.
+ *
+ * They are those of a normal stop (leaving.c), with two differences. Any step may hang on a lock that a crashed thread
+ * holds, so each runs on a thread of its own, and the next begins at a fixed time. And a handover that fails cannot be
+ * waited out: suspended handlers are interrupted, and at last the states go to this node's store
+ * (actor/state/spares.h). */
+#include "node/assembly/emergency.h"
+
+#include "actor/runtime/crash/crash_drain.h"
+#include "actor/runtime/runtime.h"
+#include "actor/state/spares.h"
+#include "base/util/clock.h"
+#include "net/remote/remote.h"
+#include "node/core/handover.h"
+#include "node/core/leaving.h"
+#include "node/core/links.h"
+#include "node/core/membership.h"
+#include "node/core/node.h"
+#include "node/services/exports.h"
+#include "node/storage/quarantine_store.h"
+
+static uint32_t emergency_ms_until(struct mesh_node *node, enum crash_deadline which)
+{
+    const uint64_t until_ns = crash_deadline_ns(&node->runtime, which), now_ns = clock_now_ns();
+    return until_ns > now_ns ? (uint32_t)((until_ns - now_ns) / 1000000) : 0;
+}
+
+/* Returns false if the step has not ended by its deadline. */
+static bool emergency_step(struct mesh_node *node, void (*step)(void *node), enum crash_deadline which)
+{
+    return crash_run_until(&node->runtime, step, node, crash_deadline_ns(&node->runtime, which));
+}
+
+/* ---- Leaving the cluster ---- */
+
+/* Returns before its deadline only if the handover succeeds, is pointless, or a normal stop has given it up. */
+static void emergency_hand_over(void *arg)
+{
+    struct mesh_node *node = arg;
+    links_announce_crash(node->membership);
+    /* The last node would only pass the states to its own store, which takes one commit for each. */
+    const bool is_pointless = !node->runtime.kinds.snapshots->in_memory && leaving_is_last(node);
+    if (!is_pointless && leaving_drain(node, CRASH_DRAIN_MS, true, NULL) != MESH_ETIMEOUT)
+        return;
+    spares_save(&node->runtime); /* a normal stop may be releasing shards */
+    runtime_end_processes(&node->runtime, 0);
+}
+
+static void emergency_interrupt(void *arg)
+{
+    struct mesh_node *node = arg;
+    runtime_close_shards(&node->runtime);
+    emergency_hand_over(node);
+}
+
+/* Lets the calls that this node's own clients have begun end on their new nodes. */
+static void emergency_finish_calls(void *arg)
+{
+    struct mesh_node *node = arg;
+    const uint64_t until_ns = crash_deadline_ns(&node->runtime, CRASH_CLOSED);
+    leaving_finish_replies(node, until_ns);
+    runtime_finish_calls(&node->runtime, until_ns);
+    (void)leaving_finish_casts(node, until_ns);
+    membership_close(node->membership);
+}
+
+static void emergency_give_up(void *arg)
+{
+    struct mesh_node *node = arg;
+    spares_save(&node->runtime);
+    membership_close(node->membership);
+    log_write(&node->runtime.log, MESH_LOG_WARN, "stopping before handover is complete",
+              log_number("drain_ms", node->runtime.options.drain_ms));
+}
+
+static void emergency_leave_cluster(struct mesh_node *node)
+{
+    const bool drained = emergency_step(node, emergency_hand_over, CRASH_HANDED_OVER) ||
+                         emergency_step(node, emergency_interrupt, CRASH_INTERRUPTED);
+    (void)emergency_step(node, drained ? emergency_finish_calls : emergency_give_up, CRASH_CLOSED);
+}
+
+/* ---- The rest ---- */
+
+static void emergency_save(void *arg)
+{
+    struct mesh_node *node = arg;
+    remote_close(node->remote);
+    runtime_end_processes(&node->runtime, emergency_ms_until(node, CRASH_SAVED));
+    /* A slow store may still lack the blame, without which the next start would crash again. */
+    (void)quarantine_store_await(node->quarantine_store, crash_deadline_ns(&node->runtime, CRASH_SAVED));
+}
+
+static void emergency_report(void *node)
+{
+    (void)handover_report(node);
+}
+
+static void emergency_flush_program(void *arg)
+{
+    const mesh_node_options *options = &((struct mesh_node *)arg)->runtime.options;
+    options->crash_flush(options->crash_context);
+}
+
+/* Peers learn of the end at once, also if the core dump keeps the sockets open for long. */
+static void emergency_flush_links(void *arg)
+{
+    struct mesh_node *node = arg;
+    const uint64_t until_ns = crash_deadline_ns(&node->runtime, (CRASH_REPORTED + CRASH_FLUSHED) / 2);
+    char peer[MESH_NAME_SIZE];
+    exports_close(node->exports);
+    (void)node->transport.ops->stop(node->transport.context, until_ns, peer);
+}
+
+void emergency_drain(struct runtime *rt)
+{
+    struct mesh_node *node = rt->owner;
+    if (node->membership != NULL)
+        emergency_leave_cluster(node);
+    (void)emergency_step(node, emergency_save, CRASH_SAVED);
+    (void)emergency_step(node, emergency_report, CRASH_REPORTED);
+    if (node->transport.ops != NULL)
+        (void)emergency_step(node, emergency_flush_links, (CRASH_REPORTED + CRASH_FLUSHED) / 2);
+    if (rt->options.crash_flush != NULL)
+        (void)emergency_step(node, emergency_flush_program, CRASH_FLUSHED);
+}

@@ -1,0 +1,5 @@
+mesh_sources(
+    exports.c
+    live.c
+    name_list.c
+    rights.c)

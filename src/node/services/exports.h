@@ -1,0 +1,45 @@
+/* Exported functions: C functions that other nodes may call by rpc (mesh_export in mesh/cluster.h).
+ *
+ * Each call runs in its own task, so the function may call and wait like a handler. It replies through a mesh_from,
+ * before or after it returns. An entry lasts until the node stops, so calls in flight never lose it; while its name is
+ * unexported, callers get undef. At EXPORTS_MAX, such an entry is reused for a new name. Thread-safe unless noted. */
+#ifndef NODE_SERVICES_EXPORTS_H
+#define NODE_SERVICES_EXPORTS_H
+
+#include <mesh/cluster.h>
+
+#include "net/otp/spawn_table.h"
+
+enum { EXPORTS_MAX = 4096, EXPORTS_OPEN_MAX = 65536 };
+
+struct exports;
+struct runtime;
+
+/* rt must belong to a mesh_node. */
+struct exports *exports_create(struct runtime *rt);
+
+/* Returns the table of callable functions, to which higher layers add their own. All are "free" as net/otp/spawn.h
+ * defines. */
+struct spawn_table *exports_table(struct exports *e);
+
+/* Implements mesh_export. Copies the names. */
+int exports_add(struct exports *e, const char *module, const char *function, uint32_t arity, mesh_export_fn fn,
+                void *context);
+
+/* Implements mesh_unexport. May block the thread. */
+int exports_remove(struct exports *e, const char *module, const char *function, uint32_t arity, uint32_t timeout_ms);
+
+/* Whether a function is exported now. An empty `function` matches any function of the module. */
+bool exports_has(struct exports *e, mesh_bytes module, mesh_bytes function, uint32_t arity);
+
+/* Refuses new calls, and returns the number of those without a reply that a stop must wait for. */
+uint32_t exports_finish(struct exports *e);
+
+/* Fails the calls without a reply, as losses. Call from a plain thread, after the runtime stops and before the
+ * transport does. */
+void exports_close(struct exports *e);
+
+/* Call after the transport has stopped. NULL is allowed. */
+void exports_destroy(struct exports *e);
+
+#endif

@@ -1,0 +1,10 @@
+mesh_sources(
+    durable_capabilities.c
+    find.c
+    find_merge.c
+    find_query.c
+    quarantine_message.c
+    quarantine_rows.c
+    quarantine_spread.c
+    quarantine_store.c
+    store_proof.c)

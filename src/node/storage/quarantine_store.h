@@ -1,0 +1,55 @@
+/* Keeps a node's quarantine records in its store, and finds out whether a node has ended without a word.
+ *
+ * A *synchronization* loads the stored rows, merges them with the node's records, and saves what the store lacks. It
+ * runs in the background after each change, and is repeated until it succeeds. While an id is in quarantine, it also
+ * runs every second on a shared store, so that a lift made directly in the store takes effect.
+ *
+ * A file store knows whether it was closed. A database does not, so a node leaves a *holder* row there for each
+ * capability that it serves, and deletes them when it stops. If a node gets its first shard of a capability and a
+ * holder of it is not its peer, that one has vanished. Its row is then deleted, as is that of any peer that vanishes
+ * later.
+ *
+ * The node that finds such an end saves its time, for the nodes that start after this evidence is gone. In a database,
+ * the commit that deletes the holder row does so. A file store needs it only when it is about to be closed.
+ *
+ * All functions are thread-safe. They do nothing about a store unless it is from mesh_store_open. */
+#ifndef NODE_STORAGE_QUARANTINE_STORE_H
+#define NODE_STORAGE_QUARANTINE_STORE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct capability;
+struct mesh_node;
+struct quarantine_store;
+
+struct quarantine_store *quarantine_store_create(struct mesh_node *node);
+void quarantine_store_destroy(struct quarantine_store *s);
+
+/* Loads the records, before the node runs user code. If the store cannot be read, that is repeated in the background.
+ */
+void quarantine_store_start(struct quarantine_store *s);
+
+/* Ends the background work, and deletes the node's holder rows. Call it when the node's processes have ended. */
+void quarantine_store_stop(struct quarantine_store *s);
+
+/* Requests a synchronization. Does not block. */
+void quarantine_store_request(struct quarantine_store *s);
+
+/* Waits for the synchronizations that have been requested. False: until_ns has passed, or the node has stopped. */
+bool quarantine_store_await(struct quarantine_store *s, uint64_t until_ns);
+
+/* The node is about to hold a shard of a capability. abandoned: a peer that served it has vanished. Does not
+ * block. */
+void quarantine_store_on_hold(struct quarantine_store *s, const struct capability *cap, bool abandoned);
+
+/* Saves the time of the unclean end that the node has noted for a lost peer. Does not block. */
+void quarantine_store_on_loss(struct quarantine_store *s);
+
+/* The node has retired a capability, whose holder row is then deleted. Does not block. */
+void quarantine_store_on_retire(struct quarantine_store *s, const struct capability *cap);
+
+/* A C node with this hash (membership_hash_node) has linked. Does not block. */
+void quarantine_store_on_peer(struct quarantine_store *s, uint64_t peer);
+
+#endif

@@ -1,0 +1,54 @@
+/* Connects the proof that nodes share a database (cluster/shards/standings.c) with the store and the durable layer.
+ *
+ * It reports reconnects to the cluster, and performs the cluster's accesses to the stamps in a job. A reconnect
+ * happens inside a commit, so that commit cannot be prevented. But every output of a durable process waits for a save
+ * or a version check, so the outcomes of those are *withheld* until the session is proven. If it is refuted or ends
+ * first, they become MESH_ELOST. There is at most one for each process.
+ *
+ * With a store that is not a database, all of this does nothing. */
+#ifndef NODE_STORAGE_STORE_PROOF_H
+#define NODE_STORAGE_STORE_PROOF_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "actor/runtime/scheduler/background.h"
+
+struct membership;
+struct store;
+struct store_health;
+struct store_save;
+
+/* Part of the membership, and guarded by its lock. */
+struct store_proof {
+    struct store *store; /* constant; NULL: the node has no database */
+    /* The session if all capabilities are trusted, otherwise 0. Read without the lock; it publishes no other data. */
+    _Atomic uint64_t trusted_session;
+    uint64_t session, setbacks, replacements; /* of the store, as last reported */
+    struct store_save *withheld;              /* saves of that session, linked by `next` */
+    struct store_save *lost;                  /* saves of earlier sessions */
+    _Atomic uint64_t since_ns; /* since when saves are withheld, or 0; also read without the lock, and orders nothing */
+    _Atomic uint64_t doubted_ns; /* like since_ns: since when some capability is not trusted */
+    uint64_t stamp;              /* for the running job; 0: it only reads */
+    struct background job;
+};
+
+/* Call while the membership is created, after its cluster. */
+void store_proof_init(struct membership *m);
+
+/* Bracket each run of the cluster. They require the lock. */
+void store_proof_before_run(struct membership *m);
+void store_proof_after_run(struct membership *m);
+
+/* Performs CLUSTER_STAMP. Call without the lock. */
+void store_proof_access(struct membership *m, uint64_t stamp);
+
+/* Completes the withheld saves whose fate is known, and all of them once the membership is closed. Call without the
+ * lock. */
+void store_proof_release(struct membership *m);
+
+/* Adds the withheld saves to the store's health. A long wait for a proof counts as a stall. Any thread. */
+void store_proof_add_health(struct membership *m, struct store_health *health);
+
+#endif

@@ -1,0 +1,268 @@
+/* Runs the OTP services (net/otp/system.h) under services_lock and connects their callbacks to the node. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "actor/runtime/scheduler/thread_slot.h"
+#include "base/util/alloc.h"
+#include "base/util/bytes.h"
+#include "base/util/random.h"
+#include "net/remote/remote.h"
+#include "node/admin/functions.h"
+#include "node/admin/jobs.h"
+#include "node/beam_tools/tools.h"
+#include "node/services/exports.h"
+#include "node/services/rights.h"
+#include "node/transport/join.h"
+
+/* ---- actions: called under the lock; must not reenter the services ----------------------------------------------- */
+
+/* The only messages to the local node are replies to its own calls (rpc.c). All but the replies to calls are
+ * housekeeping, which has its own order so that it overtakes large ones. */
+static void services_on_send(void *context, mesh_bytes peer, const struct control *message)
+{
+    struct join *j = context;
+    uint64_t number;
+    const bool housekeeping = service_is_own(&j->system.service, message->from, &number) &&
+                              (uint32_t)number != PIDS_CALLS && number != PIDS_SERVICES + SYSTEM_REX;
+    if (!bytes_equal(peer, mesh_str(j->node->runtime.name)))
+        (void)link_send_or_close(j, peer, message, housekeeping ? SENDER_HOUSEKEEPING : SENDER_SERVICES, housekeeping);
+    else if (service_is_own(&j->system.service, message->to, &number))
+        rpc_on_reply(j, peer, number, message->message);
+}
+
+static const struct service_actions services_actions = {services_on_send, link_dial, link_disconnect};
+
+/* ---- service callbacks ------------------------------------------------------------------------------------------- */
+
+static uint64_t services_on_next_pid(void *context)
+{
+    struct join *j = context;
+    return ++j->last_call_pid << 32 | PIDS_CALLS;
+}
+
+/* A message to a call's pid goes to the tool functions that run until they receive one. */
+static bool services_on_deliver(void *context, mesh_bytes peer, const struct control *message)
+{
+    struct join *j = context;
+    uint64_t number;
+    if ((message->kind == CONTROL_SEND || message->kind == CONTROL_EXIT || message->kind == CONTROL_EXIT2) &&
+        service_is_own(&j->system.service, message->to, &number) && (uint32_t)number == PIDS_CALLS)
+        tools_on_message(j->tools, peer, number,
+                         message->kind == CONTROL_SEND ? message->message : (mesh_term){NULL, 0, NULL});
+    return processes_deliver(j, peer, message);
+}
+
+/* Called when a process is given a name. Also arranges for services_on_exit when the process exits. */
+static bool services_on_alive(void *context, uint64_t number)
+{
+    const struct join *j = context;
+    const struct thread_slot *thread = thread_slot_current();
+    return remote_watch(j->node->remote, thread != NULL ? thread->worker : NULL, number);
+}
+
+void services_answer(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result)
+{
+    struct join *j = context;
+    pthread_mutex_lock(&j->services_lock);
+    (void)spawn_answer(&j->system.spawn, token, outcome, result); /* the caller may be gone */
+    pthread_mutex_unlock(&j->services_lock);
+}
+
+/* The caller holds a lock of a later level, and asks again soon. */
+static bool services_is_awaited(void *context, uint64_t token)
+{
+    struct join *j = context;
+    if (pthread_mutex_trylock(&j->services_lock) != 0)
+        return true;
+    const bool is_awaited = spawn_is_awaited(&j->system.spawn, token);
+    pthread_mutex_unlock(&j->services_lock);
+    return is_awaited;
+}
+
+/* A job cannot check the peer's rights, because its restrictions are forgotten when its link ends. */
+static enum spawn_outcome services_on_defer(void *context, const struct spawn_function *function,
+                                            const struct spawn_call *call, mesh_buf *result)
+{
+    struct join *j = context;
+    if (owner_denies(j->node, function, call))
+        return function->run(function->context, call, result);
+    return job_defer(j->functions, function, call, result);
+}
+
+/* ---- data sources for tools -------------------------------------------------------------------------------------- */
+
+static int services_on_nodes(void *context, bool hidden, mesh_names **names)
+{
+    return join_nodes(context, hidden, names);
+}
+
+static void services_on_traffic(void *context, uint64_t *in, uint64_t *out)
+{
+    const struct join *j = context;
+    struct net_stats n;
+    net_read_stats(j->net, &n);
+    *in = n.bytes_in;
+    *out = n.bytes_out;
+}
+
+/* The current call has the last pid from services_on_next_pid, because a call runs as soon as it has its pid. */
+static uint64_t services_on_self(void *context)
+{
+    const struct join *j = context;
+    return j->last_call_pid << 32 | PIDS_CALLS;
+}
+
+/* ---- events ------------------------------------------------------------------------------------------------------ */
+
+/* Access check for a function that can reach every capability. Only unrestricted peers may call it. */
+struct services_guard {
+    struct join *join;
+    struct spawn_function function;
+};
+
+static enum spawn_outcome services_run_guarded(void *context, const struct spawn_call *call, mesh_buf *result)
+{
+    const struct services_guard *g = context;
+    if (rights_may_call(g->join->node->rights, call->peer, (mesh_bytes){NULL, 0}))
+        return g->function.run(g->function.context, call, result);
+    const int rc = mesh_build(result, "{:error, %{error: :MESH_EDENIED, text: ~s, reason: nil}}",
+                              "this function needs a certificate with access to all capabilities");
+    return outcome_of(rc, result);
+}
+
+static void services_put_guards(struct join *j, struct spawn_function *functions, size_t count)
+{
+    j->guards = must_calloc(count, sizeof *j->guards);
+    for (size_t i = 0; i < count; i++) {
+        j->guards[i] = (struct services_guard){j, functions[i]};
+        functions[i].run = services_run_guarded;
+        functions[i].context = &j->guards[i];
+    }
+}
+
+/* Concatenates the tables of remotely callable functions. A hidden node has only the tool functions. */
+static struct spawn_function *services_merge_tables(struct join *j, size_t *count)
+{
+    struct spawn_function children[CHILDREN_FUNCTIONS];
+    size_t counts[4] = {0, 0, j->hidden ? 0 : CHILDREN_FUNCTIONS, 0};
+    const struct spawn_function *const tables[4] = {j->hidden ? NULL : functions_table(j->functions, &counts[0]),
+                                                    j->hidden ? NULL : elixir_functions(j, &counts[1]), children,
+                                                    tools_table(j->tools, &counts[3])};
+    struct spawn_function *all = must_calloc(counts[0] + counts[1] + counts[2] + counts[3], sizeof *all);
+    children_functions(j->functions, children);
+    *count = 0;
+    for (size_t i = 0; i < 4; i++) {
+        if (tables[i] != NULL)
+            memcpy(all + *count, tables[i], counts[i] * sizeof *all);
+        *count += counts[i];
+    }
+    if (j->node->rights != NULL && counts[0] > 0)
+        services_put_guards(j, all, counts[0]);
+    return all;
+}
+
+static void services_on_cluster_stats(void *context, mesh_cluster_stats *stats)
+{
+    join_stats(context, stats);
+}
+
+void services_begin(struct join *j, uint32_t creation)
+{
+    uint64_t seed = creation;
+    (void)random_bytes(&seed, sizeof seed); /* seeds back-off; the creation is an adequate fallback */
+    size_t count = 0;
+    const struct tools_sources sources = {j, services_on_nodes, services_on_traffic, services_on_self};
+    j->functions = functions_create(j->node, services_answer, j);
+    functions_set_cluster(j->functions, services_on_cluster_stats, services_is_awaited);
+    j->tools = tools_create(j->functions, &sources);
+    if (!j->hidden)
+        elixir_begin(j);
+    struct spawn_function *table = services_merge_tables(j, &count);
+    if (!j->hidden)
+        owner_begin(j->node);
+    const struct system_config config = {.self = mesh_str(j->node->runtime.name),
+                                         .creation = creation,
+                                         .limits = j->node->runtime.limits,
+                                         .first_pid = PIDS_SERVICES,
+                                         .ref_word = JOIN_REF_SERVICES,
+                                         .seed = seed,
+                                         .overlapping = j->overlapping,
+                                         .actions = &services_actions,
+                                         .functions = table,
+                                         .function_count = count,
+                                         .unlocked_table = exports_table(j->node->exports),
+                                         .defer = services_on_defer,
+                                         .next_pid = services_on_next_pid,
+                                         .deliver = services_on_deliver,
+                                         .alive = services_on_alive,
+                                         .done = names_done,
+                                         .context = j};
+    system_init(&j->system, &config);
+    free(table);
+}
+
+void services_end(struct join *j)
+{
+    system_fini(&j->system);
+    elixir_end(j);
+    tools_destroy(j->tools);
+    functions_destroy(j->functions);
+    free(j->guards);
+}
+
+void services_shutdown(struct join *j)
+{
+    pthread_mutex_lock(&j->services_lock);
+    global_shutdown(j->system.global);
+    pthread_mutex_unlock(&j->services_lock);
+}
+
+static enum system_peer services_kind_of(const struct join_peer *p)
+{
+    if (!p->visible)
+        return SYSTEM_HIDDEN;
+    return p->kind == CLUSTER_C ? SYSTEM_MESH : SYSTEM_BEAM;
+}
+
+void services_up(struct join_peer *p)
+{
+    struct join *j = p->join;
+    pthread_mutex_lock(&j->services_lock);
+    system_peer_up(&j->system, mesh_str(net_link_peer(p->link)), services_kind_of(p), clock_now_ms());
+    if (p->kind == CLUSTER_BEAM)
+        elixir_up(p);
+    pthread_mutex_unlock(&j->services_lock);
+}
+
+void services_down(struct join *j, const char *name)
+{
+    pthread_mutex_lock(&j->services_lock);
+    system_peer_down(&j->system, mesh_str(name), clock_now_ms());
+    tools_peer_down(j->tools, mesh_str(name));
+    elixir_down(j, name);
+    pthread_mutex_unlock(&j->services_lock);
+}
+
+void services_message(struct join *j, mesh_bytes peer, const struct control *message)
+{
+    pthread_mutex_lock(&j->services_lock);
+    system_message(&j->system, peer, message, clock_now_ms());
+    pthread_mutex_unlock(&j->services_lock);
+}
+
+void services_tick(struct join *j)
+{
+    pthread_mutex_lock(&j->services_lock);
+    system_tick(&j->system, clock_now_ms());
+    elixir_poll(j);
+    pthread_mutex_unlock(&j->services_lock);
+    elixir_log(j);
+}
+
+void services_on_exit(void *context, uint64_t number)
+{
+    struct join *j = context;
+    pthread_mutex_lock(&j->services_lock);
+    global_process_exited(j->system.global, number);
+    pthread_mutex_unlock(&j->services_lock);
+}
