@@ -10,6 +10,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/threads/lock.h"
+#include "node/assembly/node.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "support/bench.h"

@@ -3,7 +3,7 @@
 #include "actor/inspect/process_scan.h"
 
 #include "actor/runtime/actor.h"
-#include "actor/runtime/reload/versions.h"
+#include "actor/runtime/modules.h"
 #include "actor/runtime/runtime.h"
 #include "base/containers/pids.h"
 
@@ -53,7 +53,7 @@ bool process_scan_next(struct process_scan *c, struct process_scan_entry *proces
 uint64_t process_scan_memory(const struct process_scan_entry *process)
 {
     const struct class *class = process->info.class;
-    const size_t separate_state = class->reloadable ? versions_serving(class->module)->ops.state_size : 0;
+    const size_t separate_state = class->reloadable ? module_serving(class->module)->ops.state_size : 0;
     return actor_bytes(class, process->info.id_len) - class->guard_bytes + separate_state +
            process->info.messages * (uint64_t)sizeof(struct message);
 }

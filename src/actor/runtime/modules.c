@@ -25,6 +25,11 @@ struct module *modules_find(struct runtime *rt, const char *name)
     return m;
 }
 
+const struct module *module_serving(const struct module *m)
+{
+    return m->versions != NULL ? &version_serving_from(versions_newest(m))->module : m;
+}
+
 const struct module *modules_newest(struct runtime *rt)
 {
     pthread_mutex_lock(&rt->lock);

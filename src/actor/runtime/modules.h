@@ -21,6 +21,9 @@ struct module *modules_find(struct runtime *rt, const char *name);
 /* Returns the head of the list, which grows only at its head and is never freed, so walking it needs no lock. */
 const struct module *modules_newest(struct runtime *rt);
 
+/* Returns the definition with which new processes start: m itself, unless a reload has replaced it. Takes no lock. */
+const struct module *module_serving(const struct module *m);
+
 /* Adds a module of the library itself, unless it exists. It has no versions, even on a reloadable node. */
 void modules_add_builtin(struct runtime *rt, const mesh_module *definition);
 

@@ -7,12 +7,12 @@
 
 #include <assert.h>
 
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/incoming.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
-#include "actor/runtime/reload/instance.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
@@ -87,7 +87,7 @@ bool merge_needs_process(struct runtime *rt, const struct class *class, const me
                          const struct saved_state *state)
 {
     const struct state_ops *kind = class->state_ops;
-    return versions_serving(class->module)->ops.conflict != NULL && kind->load != NULL &&
+    return module_serving(class->module)->ops.conflict != NULL && kind->load != NULL &&
            (!kind->in_memory || snapshots_has_other(&rt->state->snapshots, key, state));
 }
 
@@ -96,7 +96,7 @@ bool merge_is_wanted(struct runtime *rt, const mesh_store_key *key, const struct
     if (state->deleted || state->version.changed == STATE_UNCHANGED)
         return false;
     const struct module *module = runtime_module(rt, key->module);
-    return module != NULL && !module->ops.durable && versions_serving(module)->ops.conflict != NULL;
+    return module != NULL && !module->ops.durable && module_serving(module)->ops.conflict != NULL;
 }
 
 struct saved_state merge_loser_of(mesh_term snapshot)

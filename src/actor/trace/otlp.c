@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actor/trace/traceparent.h"
+#include "base/term/traceparent.h"
 
 enum { OTLP_KIND_SERVER = 2, OTLP_KIND_CLIENT = 3, OTLP_KIND_CONSUMER = 5 };
 

@@ -4,22 +4,14 @@
  *    version - trace id (32 digits) - span id (16 digits) - flags
  *
  * Version 00 ends there, later versions may continue after another dash, and ff is invalid. */
-#include "actor/trace/traceparent.h"
 
 #include <string.h>
 
+#include "base/term/traceparent.h"
 #include "base/util/quote.h"
 #include "base/web/web_text.h"
 
 enum { TRACEPARENT_TRACE_AT = 3, TRACEPARENT_SPAN_AT = 36, TRACEPARENT_FLAGS_AT = 53, TRACEPARENT_END = 55 };
-
-bool traceparent_is_id(const uint8_t *id, size_t len)
-{
-    uint8_t any = 0;
-    for (size_t i = 0; i < len; i++)
-        any |= id[i];
-    return any != 0;
-}
 
 static bool traceparent_has_ids(const mesh_trace *t)
 {

@@ -22,7 +22,7 @@
 #include "actor/runtime/call/incoming.h"
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/signals.h"
-#include "actor/runtime/reload/versions.h"
+#include "actor/runtime/modules.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/term/local_buf.h"
@@ -320,7 +320,7 @@ static int remote_begin_call(struct remote *f, struct worker *w, const struct na
 static bool remote_refuses_key(struct remote *f, const struct named_request *parsed)
 {
     const struct module *m = parsed->is_misplaced_key ? runtime_module(f->runtime, parsed->module) : NULL;
-    const mesh_module *declared = m != NULL ? &versions_serving(m)->declared : NULL;
+    const mesh_module *declared = m != NULL ? &module_serving(m)->declared : NULL;
     return declared != NULL && declared->durable && (declared->init == NULL || declared->ignores_init_arg);
 }
 

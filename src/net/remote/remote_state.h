@@ -3,12 +3,11 @@
 #ifndef NET_REMOTE_REMOTE_STATE_H
 #define NET_REMOTE_REMOTE_STATE_H
 
-#include <mesh/endpoint.h>
-
 #include "base/containers/handle_table.h"
 #include "base/util/hash_table.h"
 #include "base/util/list.h"
 #include "net/otp/service.h"
+#include "net/remote/live/remote_joins.h"
 #include "net/remote/remote.h"
 
 enum { PEER_BUCKETS = 256, RELATION_STRIPES = 64 };
@@ -71,17 +70,6 @@ struct outgoing_calls {
     struct handle_table numbers;
     uint32_t count;
     bool closed;
-};
-
-/* The live clients on other nodes: remote_joins.c. */
-struct remote_joins {
-    pthread_mutex_t lock;    /* guards the next four fields; no handler takes it */
-    mesh_endpoint *endpoint; /* NULL until the first request. While is_opening, only that task uses it */
-    bool is_opening;
-    struct endpoint_command *waiting, **last; /* the requests that arrived while is_opening */
-
-    _Atomic uint32_t queued;              /* requests that have not run; relaxed */
-    struct hash_table by_ref, by_monitor; /* the joins; only the endpoint's process uses these tables */
 };
 
 struct remote {
@@ -211,16 +199,6 @@ static inline int remote_late_error(int error)
 {
     return error == MESH_ESTOPPING ? MESH_ELOST : error;
 }
-
-/* ---- remote_joins.c; call without the lock ---- */
-
-void remote_joins_init(struct remote *f);
-void remote_joins_fini(struct remote *f);
-
-/* Starts a valid and authorized join, push or leave. MESH_OK takes over the call, which is NULL for a cast.
- * Errors: MESH_EBUSY, MESH_ENOMEM. */
-int remote_joins_request(struct remote *f, struct worker *w, mesh_bytes peer, mesh_term request,
-                         struct incoming_call *call);
 
 /* ---- remote_client.c; call without the lock ---- */
 

@@ -5,7 +5,6 @@
  * meanings of enum mesh_shape_kind. */
 #include "actor/runtime/actor.h"
 #include "actor/runtime/modules.h"
-#include "actor/runtime/reload/versions.h"
 #include "base/schema/type_graph.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
@@ -69,7 +68,7 @@ enum spawn_outcome admin_describe(struct functions *f, mesh_term args, mesh_buf 
     LOCAL_ITEMS(modules);
     int rc = functions_put_own_capabilities(&capabilities, f->node);
     for (const struct module *m = modules_newest(&f->node->runtime); m != NULL; m = m->next)
-        describe_add_module(&versions_serving(m)->declared, &modules);
+        describe_add_module(&module_serving(m)->declared, &modules);
     rc = rc ? rc : items_list(&modules, &list);
     rc = rc ? rc : mesh_build(result, "%{capabilities: ~t, modules: ~t}", mesh_buf_term(&capabilities), list);
     return outcome_of(rc, result);

@@ -16,6 +16,7 @@
 #include "node/admin/arguments.h"
 #include "node/admin/jobs.h"
 #include "node/admin/view.h"
+#include "node/assembly/node.h"
 #include "node/core/capabilities.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"

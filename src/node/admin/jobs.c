@@ -15,6 +15,7 @@
 #include "base/util/half_quota.h"
 #include "base/util/log/limits.h"
 #include "node/admin/arguments.h"
+#include "node/core/leaving.h"
 #include "node/core/membership_view.h"
 
 struct jobs_job {
@@ -204,9 +205,9 @@ static int jobs_call(struct functions *f, const mesh_request *request, mesh_resu
     int rc = MESH_ESTOPPING;
     if (durable && !half_quota_acquire(&f->store_jobs, FUNCTIONS_JOBS_MAX))
         return limit_refuse(rt->limits, LIMIT_INCOMING_CALLS, MESH_EBUSY);
-    if (node_enter_rpc(f->node)) {
+    if (leaving_begin_rpc(f->node)) {
         rc = call_run(rt, request, answer);
-        node_leave_rpc(f->node);
+        leaving_end_rpc(f->node);
     }
     if (durable)
         half_quota_release(&f->store_jobs);

@@ -10,7 +10,6 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/crash/crash_groups.h"
 #include "actor/runtime/modules.h"
-#include "actor/runtime/reload/versions.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
@@ -224,7 +223,7 @@ enum spawn_outcome admin_builds(struct functions *f, mesh_term args, mesh_buf *r
     (void)args;
     LOCAL_ITEMS(items);
     for (const struct module *m = modules_newest(&f->node->runtime); m != NULL; m = m->next) {
-        const struct build *build = &versions_serving(m)->build;
+        const struct build *build = &module_serving(m)->build;
         ITEMS_ADD(&items, "%{name: ~s, build: ~s, file: ~s}", m->ops.name, (const char *)build->id,
                   (const char *)build->file);
     }

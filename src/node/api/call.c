@@ -24,7 +24,7 @@
 #include "net/distribution/codec/names.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
-#include "node/transport/join.h"
+#include "node/transport/services/services.h"
 
 static OFF_PATH int api_call_check_fully(mesh_node *node, const char *function, const mesh_request *r,
                                          mesh_result *result)

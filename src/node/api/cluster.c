@@ -11,11 +11,12 @@
 #include "node/admin/functions.h"
 #include "node/api/check.h"
 #include "node/api/epmd_daemon.h"
+#include "node/assembly/node.h"
 #include "node/core/leaving.h"
 #include "node/core/membership_view.h"
 #include "node/services/exports.h"
 #include "node/services/name_list.h"
-#include "node/transport/join.h"
+#include "node/transport/services/services.h"
 
 enum { API_CLUSTER_TICKTIME_MIN_MS = 1000 };
 

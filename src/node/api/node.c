@@ -16,10 +16,10 @@
 #include "node/admin/letters.h"
 #include "node/admin/saved_tables.h"
 #include "node/api/check.h"
+#include "node/assembly/node.h"
 #include "node/core/capabilities.h"
 #include "node/core/leaving.h"
 #include "node/core/membership_view.h"
-#include "node/core/node.h"
 #include "node/services/name_list.h"
 #include "node/testkit/world.h"
 

@@ -11,7 +11,7 @@
 #include "actor/runtime/scheduler/task.h"
 #include "base/util/log/limits.h"
 #include "node/api/check.h"
-#include "node/core/node.h"
+#include "node/assembly/node.h"
 
 /* Accepts the struct's sizes in two early releases, and its end at any field from lost_joins on. */
 static bool api_stats_is_size(size_t size)

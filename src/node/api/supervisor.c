@@ -10,7 +10,7 @@
 #include "actor/supervisor/supervisor.h"
 #include "base/util/bytes.h"
 #include "node/api/check.h"
-#include "node/transport/join.h"
+#include "node/transport/services/services.h"
 
 /* Returns the node's join if it can use global names (it is a visible cluster member), or NULL. */
 static struct join *api_supervisor_global_join(const mesh_node *node)

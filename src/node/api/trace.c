@@ -7,10 +7,10 @@
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/trace/config.h"
 #include "actor/trace/exporter.h"
-#include "actor/trace/traceparent.h"
+#include "base/term/traceparent.h"
 #include "base/util/reason.h"
 #include "node/api/check.h"
-#include "node/core/node.h"
+#include "node/assembly/node.h"
 
 void mesh_trace_set(const mesh_trace *trace)
 {

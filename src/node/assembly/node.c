@@ -1,5 +1,5 @@
 /* Startup and shutdown of a node: creates the runtime and its services, joins a cluster, drains and stops. */
-#include "node/core/node.h"
+#include "node/assembly/node.h"
 
 #include <stdlib.h>
 
@@ -162,30 +162,10 @@ int node_export(struct mesh_node *node, const mesh_trace_options *options, mesh_
     return MESH_OK;
 }
 
-bool node_enter_rpc(struct mesh_node *node)
+void node_tick(struct mesh_node *node, uint64_t now_ns)
 {
-    /* Sequentially consistent with node_count_rpc: either that sees this call, or this sees the refusal. */
-    atomic_fetch_add_explicit(&node->rpc_calls, 1, memory_order_seq_cst);
-    if (!atomic_load_explicit(&node->refuses_rpc, memory_order_seq_cst))
-        return true;
-    node_leave_rpc(node);
-    return false;
-}
-
-void node_leave_rpc(struct mesh_node *node)
-{
-    atomic_fetch_sub_explicit(&node->rpc_calls, 1, memory_order_seq_cst);
-}
-
-void node_refuse_rpc(struct mesh_node *node)
-{
-    atomic_store_explicit(&node->refuses_rpc, true, memory_order_seq_cst);
-}
-
-uint32_t node_count_rpc(struct mesh_node *node)
-{
-    const bool refuses = atomic_load_explicit(&node->refuses_rpc, memory_order_seq_cst);
-    return refuses ? atomic_load_explicit(&node->rpc_calls, memory_order_seq_cst) : 0;
+    stats_history_tick(node->history, now_ns);
+    vitals_tick(node->vitals, now_ns);
 }
 
 int node_destroy(struct mesh_node *node, uint64_t *unsaved)

@@ -23,7 +23,7 @@
 #include "base/util/os/os_usage.h"
 #include "base/util/siphash.h"
 #include "base/util/threads/descriptors.h"
-#include "node/core/node.h"
+#include "node/assembly/node.h"
 #include "store/store.h"
 
 /* A counter of rare events, and the time of the sample in which it has last risen. */

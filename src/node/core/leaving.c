@@ -27,6 +27,33 @@ enum {
 
 /* ---- The account ---- */
 
+bool leaving_begin_rpc(struct mesh_node *node)
+{
+    /* Sequentially consistent with leaving_count_rpc: either that sees this call, or this sees the refusal. */
+    atomic_fetch_add_explicit(&node->rpc_calls, 1, memory_order_seq_cst);
+    if (!atomic_load_explicit(&node->refuses_rpc, memory_order_seq_cst))
+        return true;
+    leaving_end_rpc(node);
+    return false;
+}
+
+void leaving_end_rpc(struct mesh_node *node)
+{
+    atomic_fetch_sub_explicit(&node->rpc_calls, 1, memory_order_seq_cst);
+}
+
+/* Rejects new calls of remote clients. From then on, leaving_count_rpc returns the number of pending ones. */
+static void leaving_refuse_rpc(struct mesh_node *node)
+{
+    atomic_store_explicit(&node->refuses_rpc, true, memory_order_seq_cst);
+}
+
+static uint32_t leaving_count_rpc(struct mesh_node *node)
+{
+    const bool refuses = atomic_load_explicit(&node->refuses_rpc, memory_order_seq_cst);
+    return refuses ? atomic_load_explicit(&node->rpc_calls, memory_order_seq_cst) : 0;
+}
+
 /* In the order in which they are settled: each can cause entries of the later kinds. */
 enum owed_kind {
     OWED_STATES,
@@ -76,7 +103,7 @@ static uint64_t leaving_count_replies(struct membership *m)
 {
     const uint64_t since_ns = max_u64(m->handover.progress_ns, state_stop_began_ns(m->runtime));
     const uint64_t overdue_ns = since_ns + leaving_drain_ns(m->node) * OVERDUE_REPLY_DRAINS;
-    uint64_t count = node_count_rpc(m->node);
+    uint64_t count = leaving_count_rpc(m->node);
     uint16_t slot = 0;
     if (clock_now_ns() < overdue_ns)
         for (struct pending_calls *calls; (calls = pending_tables_next(&m->pending, &slot)) != NULL;)
@@ -280,13 +307,13 @@ static void leaving_hand_over(struct mesh_node *node)
 
 void leaving_finish_replies(struct mesh_node *node, uint64_t until_ns)
 {
-    node_refuse_rpc(node);
+    leaving_refuse_rpc(node);
     for (const uint64_t began_ns = clock_now_ns();
-         exports_finish(node->exports) + node_count_rpc(node) > 0 && clock_now_ns() < until_ns;)
+         exports_finish(node->exports) + leaving_count_rpc(node) > 0 && clock_now_ns() < until_ns;)
         leaving_await_poll(began_ns);
     if (node->membership != NULL)
         (void)leaving_await(node->membership, OWED_REPLIES, OWED_REPLIES, until_ns);
-    const uint32_t pending = node_count_rpc(node); /* membership_close and exports_close count the others */
+    const uint32_t pending = leaving_count_rpc(node); /* membership_close and exports_close count the others */
     for (uint32_t i = 0; i < pending; i++)
         discard(&node->runtime, NULL, DISCARD_REPLY, DISCARD_INTERRUPTED);
     if (pending > 0)

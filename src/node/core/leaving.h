@@ -3,7 +3,7 @@
  * A drain is complete when the account is empty. A stop waits for the same account, and then refuses one source of new
  * entries after the other. It gives up the entries that remain at its deadline, and reports them.
  *
- * Call these functions on a plain or a helper thread, without a lock. */
+ * Unless noted, call these functions on a plain or a helper thread, without a lock. */
 #ifndef NODE_CORE_LEAVING_H
 #define NODE_CORE_LEAVING_H
 
@@ -32,6 +32,11 @@ uint64_t leaving_finish_casts(struct mesh_node *node, uint64_t until_ns); /* ret
 /* Stops the transport of a stopped runtime, once the peers have taken its output or the deadline has come. Logs the
  * messages that the stop has given up, and returns their number; all untaken bytes count as one. */
 uint64_t leaving_finish_output(struct mesh_node *node);
+
+/* Bracket a call that this node makes for a remote client, such as `mesh call`. A stop waits for these until its
+ * deadline, before it fails pending calls. False: the node is stopping, and the call must not begin. Any thread. */
+bool leaving_begin_rpc(struct mesh_node *node);
+void leaving_end_rpc(struct mesh_node *node);
 
 /* Whether a cluster's node has capabilities, and no other node would take any of them. */
 bool leaving_is_last(struct mesh_node *node);

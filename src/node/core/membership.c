@@ -16,7 +16,6 @@
 #include "base/util/siphash.h"
 #include "base/util/threads/wait.h"
 #include "node/beam/beam.h"
-#include "node/beam/yields.h"
 #include "node/core/calls/probes.h"
 #include "node/core/calls/relay.h"
 #include "node/core/calls/request_routing.h"
@@ -24,6 +23,7 @@
 #include "node/core/links.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
+#include "node/storage/durable_capabilities.h"
 
 enum { MEMBERSHIP_FRESH_MS = 10 }; /* fresh_ns, capped at half of suspect_ms */
 

@@ -45,7 +45,6 @@
 #include "node/core/handover.h"
 #include "node/core/runner.h"
 #include "node/core/transport.h"
-#include "node/storage/durable_capabilities.h"
 #include "node/storage/store_proof.h"
 
 struct beams;

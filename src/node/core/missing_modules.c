@@ -7,7 +7,6 @@
 #include "actor/runtime/classes.h"
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/modules.h"
-#include "actor/runtime/reload/versions.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"

@@ -14,8 +14,8 @@
 #include "net/groups/groups.h"
 #include "net/otp/service.h"
 #include "net/remote/remote.h"
+#include "node/assembly/node.h"
 #include "node/core/membership.h"
-#include "node/core/node.h"
 #include "node/storage/find.h"
 
 #define SILENCE_NS (UINT64_C(1000000) * WIRES_SILENCE_MS)

@@ -17,7 +17,7 @@
 #include "base/util/list.h"
 #include "base/util/minmax.h"
 #include "base/util/threads/simulation.h"
-#include "node/core/node.h"
+#include "node/assembly/node.h"
 #include "node/testkit/servers.h"
 #include "node/testkit/wires.h"
 #include "store/store.h"

@@ -13,14 +13,13 @@
 #include "base/util/container_of.h"
 #include "base/util/reason.h"
 #include "base/util/threads/wait.h"
-#include "cluster/elixir/peers.h"
 #include "net/distribution/sockets/socket_io.h"
 #include "net/remote/remote.h"
-#include "node/assembly/stats_history.h"
-#include "node/assembly/vitals.h"
+#include "node/assembly/node.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/services/rights.h"
+#include "node/transport/services/services.h"
 
 enum {
     DIAL_LOGS_PER_SECOND = 2,
@@ -62,8 +61,7 @@ static void join_on_tick(uv_timer_t *timer)
     separation_tick(timer->data);
     rotation_tick(timer->data, now_ns / 1000000);
     incoming_expire(timer->data, now_ns);
-    stats_history_tick(j->node->history, now_ns);
-    vitals_tick(j->node->vitals, now_ns);
+    node_tick(j->node, now_ns);
 }
 
 void join_part_closed(void *context)
@@ -323,9 +321,7 @@ void join_stats(struct join *j, mesh_cluster_stats *stats)
 {
     struct net_stats n;
     struct membership_stats m = {.links = 0};
-    struct elixir_counts counts = {.corrections = 0};
     net_read_stats(j->net, &n);
-    elixir_read_counts(j, &counts);
     if (j->node->membership != NULL)
         membership_read_stats(j->node->membership, &m);
     *stats = (mesh_cluster_stats){.size = sizeof *stats,
@@ -345,9 +341,6 @@ void join_stats(struct join *j, mesh_cluster_stats *stats)
                                   .bytes_in = n.bytes_in,
                                   .bytes_out = n.bytes_out,
                                   .connections = n.ups,
-                                  .unheeded = counts.failed,
-                                  .retold = counts.corrections,
-                                  .differing_views = counts.differing,
                                   .drained = m.drained ? 2 : m.draining,
                                   .certificate_expires_ms = n.expires_ms[EXPIRY_CERTIFICATE],
                                   .chain_expires_ms = n.expires_ms[EXPIRY_CHAIN],
@@ -357,5 +350,6 @@ void join_stats(struct join *j, mesh_cluster_stats *stats)
         stats->refused += n.refusals[i];
     if (j->node->membership != NULL)
         stats->refusing_peers = membership_read_refusal(j->node->membership).peers;
+    elixir_read_stats(j, stats);
     rotation_read_stats(j, stats);
 }

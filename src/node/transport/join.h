@@ -37,7 +37,6 @@ enum { JOIN_TICK_MS = 100 };
 
 struct join;
 struct elixir;
-struct elixir_counts;
 struct join_startup;
 struct functions;
 struct tools;
@@ -127,14 +126,6 @@ struct join *join_of(const struct mesh_node *node);
 int join_connect(struct join *j, const char *name, uint32_t timeout_ms);
 int join_disconnect(struct join *j, const char *name);
 int join_nodes(struct join *j, bool hidden, mesh_names **names);
-int join_rpc(struct join *j, const char *target, const char *module, const char *function, mesh_term args,
-             uint32_t timeout_ms, mesh_buf *value);
-
-/* names.c: cluster-wide names, as in mesh/supervisor.h. The caller validates the terms. Register and unregister suspend
- * a calling handler; whereis never waits. */
-int join_whereis(struct join *j, mesh_term name, mesh_pid *pid);
-int join_register(struct join *j, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms);
-int join_unregister(struct join *j, mesh_term name, uint32_t timeout_ms);
 void join_stats(struct join *j, mesh_cluster_stats *stats);
 
 /* ---- internal to this folder ------------------------------------------------------------------------------------- */
@@ -187,39 +178,6 @@ void join_handle_closed(uv_handle_t *handle); /* the same, for a handle whose da
 uint64_t join_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE]);
 void join_destroy(void *context);
 
-/* services.c */
-void services_begin(struct join *j, uint32_t creation);
-void services_end(struct join *j);
-void services_shutdown(struct join *j); /* call before the links close */
-void services_up(struct join_peer *p);
-void services_down(struct join *j, const char *name);
-void services_message(struct join *j, mesh_bytes peer, const struct control *message);
-void services_tick(struct join *j);
-/* Completes a deferred remote call. context is the struct join. */
-void services_answer(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result);
-void services_on_exit(void *context, uint64_t number); /* a process with a global name has exited */
-
-/* names.c. Reports the result of a name change. Requires services_lock. */
-void names_done(void *context, uint64_t token, bool yes);
-
-/* children.c: fills the table with mesh:start_link/2 and /3, which run as jobs of f. */
-enum { CHILDREN_FUNCTIONS = 2 };
-void children_functions(struct functions *f, struct spawn_function table[CHILDREN_FUNCTIONS]);
-
-/* actor_owner.c: exports the ActorOwner functions of Mesh 0.1.4. Call once, when the node becomes a member. */
-void owner_begin(struct mesh_node *node);
-/* Returns whether this is one of those functions, and would do nothing but deny the call. */
-bool owner_denies(struct mesh_node *node, const struct spawn_function *function, const struct spawn_call *call);
-
-/* processes.c */
-void processes_begin(struct join *j);
-/* Connects the groups and topics of a visible node to the cluster. */
-void processes_become_visible(struct join *j, const char *pubsub);
-/* Delivers a message to a user process by pid or registered name. Returns whether the process exists. */
-bool processes_deliver(struct join *j, mesh_bytes peer, const struct control *message);
-/* Fast path of processes_deliver that needs no lock. Returns false if the services must handle the message. */
-bool processes_try_deliver(struct join *j, mesh_bytes peer, const struct control *message);
-
 /* oversized.c: a peer's message was too large, and only its beginning is available (`skipped` in net.h). */
 
 /* Fails the call or reply in a C node's membership message. Returns false for other messages; the link must then close,
@@ -236,28 +194,6 @@ void rotation_on_link_up(struct join *j, const struct net_link *link);
 void rotation_tick(struct join *j, uint64_t now_ms); /* every JOIN_TICK_MS */
 void rotation_read_stats(struct join *j, mesh_cluster_stats *stats);
 int rotation_list_peers(void *context, enum transport_trait trait, mesh_names **names); /* for transport_ops */
-
-/* rpc.c. Handle a message to a PIDS_CALLERS pid; fail the pending calls to a peer (NULL: to all peers). */
-void rpc_on_reply(struct join *j, mesh_bytes peer, uint64_t number, mesh_term message);
-void rpc_fail(struct join *j, const char *name, int error);
-
-/* Encode a request to rex from a pid whose high half is the tag, and parse its reply. *value is a view of the result if
- * *ok, otherwise of the error reason. */
-int rpc_write(struct join *j, uint64_t pid, const char *module, const char *function, mesh_term args, mesh_buf *out);
-bool rpc_read(uint64_t pid, mesh_term message, bool *ok, mesh_term *value);
-
-/* elixir.c: compatibility with Mesh 0.1.4. These require services_lock, except the last four, which take it. */
-void elixir_begin(struct join *j);
-void elixir_end(struct join *j);
-const struct spawn_function *elixir_functions(struct join *j, size_t *count);
-void elixir_up(struct join_peer *p);
-void elixir_down(struct join *j, const char *name);
-void elixir_message(struct join *j, uint64_t pid, mesh_term message); /* to a pid of PIDS_ELIXIR */
-void elixir_poll(struct join *j);                                     /* every JOIN_TICK_MS */
-void elixir_log(struct join *j);                                      /* logs its notes */
-void elixir_read_counts(struct join *j, struct elixir_counts *counts);
-bool elixir_view_differs(void *context, const char *capability); /* for transport_ops, like the next */
-bool elixir_has_dependent(void *context, char peer[MESH_NAME_SIZE]);
 
 /* Waits briefly for `changed`; requires join->lock. Returns MESH_OK if the caller should check its condition again,
  * MESH_ETIMEOUT once until_ns (clock_now_ns) has passed, or MESH_ESTOPPING. */

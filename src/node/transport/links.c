@@ -14,7 +14,7 @@
 #include "node/core/links.h"
 #include "node/services/name_list.h"
 #include "node/services/rights.h"
-#include "node/transport/join.h"
+#include "node/transport/services/services.h"
 
 /* ---- peers ------------------------------------------------------------------------------------------------------- */
 

@@ -5,6 +5,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
+#include "node/assembly/node.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "support/workers.h"

@@ -10,7 +10,7 @@
 #include "actor/durable/keys/keys_state.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
-#include "actor/runtime/reload/versions.h"
+#include "actor/runtime/modules.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/util/clock.h"
@@ -24,7 +24,7 @@ enum {
 
 static uint64_t keys_lifetime_ms(const struct gate *g)
 {
-    const uint64_t key_ms = versions_serving(g->class->module)->ops.key_ms;
+    const uint64_t key_ms = module_serving(g->class->module)->ops.key_ms;
     return key_ms != 0 ? key_ms : KEYS_DEFAULT_MS;
 }
 

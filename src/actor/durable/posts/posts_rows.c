@@ -6,8 +6,8 @@
 #include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/posts/posts_marks.h"
 #include "actor/durable/rows.h"
-#include "actor/trace/traceparent.h"
 #include "base/term/local_buf.h"
+#include "base/term/traceparent.h"
 
 static int posts_read_reserved(mesh_term term, struct posts_view *v, mesh_bytes *trace)
 {

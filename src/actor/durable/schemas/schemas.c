@@ -10,10 +10,10 @@
 #include "actor/durable/durable.h"
 #include "actor/durable/schemas/schema_cache.h"
 #include "actor/durable/step.h"
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
-#include "actor/runtime/reload/instance.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
@@ -211,7 +211,7 @@ static int schemas_admit_message(struct coroutine *c, mesh_bytes module, mesh_te
         const struct schema_cache *cache = schemas_find(c->self.runtime, module);
         b = cache != NULL ? cache->builds : NULL;
         if (b != NULL && b->is_typed && b->next != NULL) /* the newest version may be rejected */
-            b = versions_serving(runtime_module(c->self.runtime, cache->name))->schemas;
+            b = module_serving(runtime_module(c->self.runtime, cache->name))->schemas;
     }
     if (b == NULL || !b->is_typed || !letters_read_method(message, &access.id.name))
         return MESH_OK;
@@ -310,7 +310,7 @@ static int schemas_before_save(struct runtime *rt, const char *module)
         const int rc = schema_cache_admit(b, &state, &why);
         if (rc == MESH_OK)
             b->owes_record = false;
-        else if (rc != MESH_ENOMATCH || b == versions_serving(runtime_module(rt, module))->schemas)
+        else if (rc != MESH_ENOMATCH || b == module_serving(runtime_module(rt, module))->schemas)
             return rc;
     }
     return MESH_OK;

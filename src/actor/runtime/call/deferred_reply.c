@@ -9,6 +9,7 @@
 #include <assert.h>
 
 #include "actor/runtime/actor.h"
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/losses.h"
 #include "actor/runtime/message/message.h"
@@ -17,7 +18,6 @@
 #include "actor/runtime/process/lru.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
-#include "actor/runtime/reload/instance.h"
 #include "actor/runtime/routing/overdue.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/route_pid.h"

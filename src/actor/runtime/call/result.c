@@ -5,7 +5,6 @@
 
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/modules.h"
-#include "actor/runtime/reload/versions.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -135,7 +134,7 @@ void result_check_released(struct runtime *rt)
     for (const struct module *m = modules_newest(rt); m != NULL; m = m->next)
         if (atomic_load_explicit(&m->held_results, memory_order_relaxed) > 0)
             hazard_report_at(rt, HAZARD_UNRELEASED_RESULT,
-                             &(struct hazard_site){&versions_serving(m)->declared, .place = place});
+                             &(struct hazard_site){&module_serving(m)->declared, .place = place});
     if (atomic_load_explicit(&rt->hazards.held_results, memory_order_relaxed) > 0)
         hazard_report_named(rt, HAZARD_UNRELEASED_RESULT, "", place, (mesh_bytes){0});
 }

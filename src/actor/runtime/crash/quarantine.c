@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "actor/runtime/actor.h"
-#include "actor/runtime/reload/versions.h"
+#include "actor/runtime/modules.h"
 #include "actor/runtime/runtime.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
@@ -64,7 +64,7 @@ struct quarantine_time quarantine_now(void)
 static struct quarantine_key quarantine_key_of(const struct class *class, mesh_bytes id)
 {
     return (struct quarantine_key){class->capability_name, class->module_name, id,
-                                   versions_serving(class->module)->build.hash};
+                                   module_serving(class->module)->build.hash};
 }
 
 static uint32_t quarantine_filter_bit(const struct runtime *rt, mesh_bytes id)

@@ -3,10 +3,10 @@
 
 #include <dlfcn.h>
 
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/ending.h"
-#include "actor/runtime/reload/instance.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/typed/scratch.h"
 #include "base/containers/arena.h"

@@ -3,10 +3,9 @@
 
 #include <string.h>
 
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/modules.h"
-#include "actor/runtime/reload/instance.h"
-#include "actor/runtime/reload/versions.h"
 #include "actor/runtime/runtime.h"
 #include "base/util/threads/simulation.h"
 
@@ -37,7 +36,7 @@ bool hazard_is_intended(const struct module *newest, mesh_bytes module, const ch
 {
     bool is_listed = false;
     for (const struct module *m = newest; m != NULL; m = m->next) {
-        const bool lists = hazard_is_listed(versions_serving(m)->declared.on_purpose, name);
+        const bool lists = hazard_is_listed(module_serving(m)->declared.on_purpose, name);
         if (bytes_equal(mesh_str(m->ops.name), module))
             return lists;
         is_listed = is_listed || lists;

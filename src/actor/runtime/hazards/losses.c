@@ -1,6 +1,7 @@
 /* The hazards of a process's life cycle: see losses.h. */
 #include "actor/runtime/hazards/losses.h"
 
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/message/timers.h"
@@ -8,7 +9,6 @@
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/process/state_pins.h"
-#include "actor/runtime/reload/instance.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"

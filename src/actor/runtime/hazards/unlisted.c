@@ -6,8 +6,8 @@
 
 #include <mesh/fields.h>
 
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/hazards/hazards.h"
-#include "actor/runtime/reload/instance.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/fields/fields.h"
 #include "base/util/alloc.h"

@@ -1,11 +1,11 @@
 /* Detection of handlers that failed because of a client's value: see bad_value.h. */
 #include "actor/runtime/process/bad_value.h"
 
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process_activation.h"
-#include "actor/runtime/reload/instance.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/json/annotation.h"

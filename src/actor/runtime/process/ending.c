@@ -1,8 +1,8 @@
 /* The outcomes of endings, and the errors that they excuse: see ending.h. */
 #include "actor/runtime/process/ending.h"
 
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/process/process.h"
-#include "actor/runtime/reload/instance.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/scheduler/coroutine.h"

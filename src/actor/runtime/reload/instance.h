@@ -11,8 +11,6 @@
 
 #include <mesh/module.h>
 
-#include <mesh/describe.h>
-
 #include "actor/runtime/actor.h"
 #include "actor/runtime/reload/versions.h"
 
@@ -37,21 +35,6 @@ static inline struct module_version *instance_version(const struct actor *a)
     return atomic_load_explicit(&instance_of(a)->version, memory_order_relaxed);
 }
 
-/* Returns the module whose code a process runs, or would start with. Any class; owner only. */
-static inline const struct module *actor_module(const struct actor *a)
-{
-    if (__builtin_expect(!a->class->reloadable, 1))
-        return a->class->module;
-    const struct module_version *v = instance_version(a);
-    return v != NULL ? &v->module : versions_serving(a->class->module);
-}
-
-/* Returns the state that the callbacks of that module get. Any class; owner only. */
-static inline void *actor_module_state(struct actor *a)
-{
-    return a->class->reloadable ? instance_of(a)->state : actor_state(a);
-}
-
 /* Sets the version and the state that the following callbacks use. */
 static inline void instance_set(struct actor *a, struct module_version *v, void *state)
 {
@@ -73,12 +56,5 @@ void instance_end(struct runtime *rt, struct actor *a);
 
 /* Replaces the callbacks and the state size of a registered module with the forwarders. */
 void instance_wrap(mesh_module *ops);
-
-/* Whether the process's module has typed methods, in C or C++. */
-static inline bool actor_is_typed(struct actor *a)
-{
-    const mesh_module *module = &actor_module(a)->declared;
-    return (module->traits & MESH_MODULE_TYPED_) != 0 || mesh_shape_is_typed_(module->shape);
-}
 
 #endif

@@ -74,11 +74,6 @@ const struct module *versions_latest(const struct module *m)
     return m->versions != NULL ? &versions_newest(m)->module : m;
 }
 
-const struct module *versions_serving(const struct module *m)
-{
-    return m->versions != NULL ? &version_serving_from(versions_newest(m))->module : m;
-}
-
 bool versions_can_switch(const struct module *m)
 {
     return m->given.snapshot != NULL && m->given.restore != NULL;

@@ -77,9 +77,8 @@ static inline struct module_version *versions_newest(const struct module *m)
 /* Returns v if it is not rejected, or else the latest such version before it. */
 struct module_version *version_serving_from(struct module_version *v);
 
-/* Return the newest and the serving version as modules, or m itself if it has no versions. */
+/* Returns the newest version as a module, or m itself if it has no versions. */
 const struct module *versions_latest(const struct module *m);
-const struct module *versions_serving(const struct module *m);
 
 /* Whether the processes of a module can switch while they run. All its versions agree on that. */
 bool versions_can_switch(const struct module *m);

@@ -8,10 +8,10 @@
 #include <mesh/http.h>
 #include <mesh/messages.h>
 
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
-#include "actor/runtime/reload/instance.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/pointers.h"
 #include "actor/runtime/typed/scratch.h"

@@ -1,8 +1,8 @@
 /* The scratch of a callback or task: see scratch.h. */
 #include "actor/runtime/typed/scratch.h"
 
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/process/state_pins.h"
-#include "actor/runtime/reload/instance.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/containers/arena.h"
 #include "base/term/fields/memory.h"

@@ -2,9 +2,9 @@
  * whether a message follows. */
 #include "net/distribution/codec/control.h"
 
-#include "actor/trace/traceparent.h"
 #include "base/term/head.h"
 #include "base/term/quick.h"
+#include "base/term/traceparent.h"
 #include "base/term/wire.h"
 #include "base/util/bytes.h"
 

@@ -1,7 +1,7 @@
 /* Encoder of Erlang distribution control messages. The negotiated flags select between older and newer forms. */
 #include "net/distribution/codec/control.h"
 
-#include "actor/trace/traceparent.h"
+#include "base/term/traceparent.h"
 #include "base/term/wire.h"
 #include "net/distribution/codec/flags.h"
 

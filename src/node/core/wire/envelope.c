@@ -11,8 +11,8 @@
 
 #include <string.h>
 
-#include "actor/trace/traceparent.h"
 #include "base/term/quick.h"
+#include "base/term/traceparent.h"
 #include "base/util/bytes.h"
 #include "base/util/hot_path.h"
 #include "base/util/load.h"

@@ -2,7 +2,7 @@
  * integers and atoms. It handles each message that the fast path in envelope.c declines, and decides validity. */
 #include <string.h>
 
-#include "actor/trace/traceparent.h"
+#include "base/term/traceparent.h"
 #include "base/term/wire_header.h"
 #include "node/core/wire/envelope_layout.h"
 

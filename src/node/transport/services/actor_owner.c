@@ -37,7 +37,7 @@
 #include "node/core/node.h"
 #include "node/services/exports.h"
 #include "node/services/rights.h"
-#include "node/transport/join.h"
+#include "node/transport/services/services.h"
 
 enum { CALL_MS = 5000 };
 

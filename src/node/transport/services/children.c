@@ -15,7 +15,7 @@
 #include "node/admin/arguments.h"
 #include "node/admin/jobs.h"
 #include "node/services/rights.h"
-#include "node/transport/join.h"
+#include "node/transport/services/services.h"
 
 /* Returns whether the requested name is taken, and stores the incumbent's pid. */
 static bool children_is_taken(struct mesh_node *node, const struct child_arguments *a, mesh_pid *pid)

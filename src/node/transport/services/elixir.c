@@ -18,14 +18,13 @@
 #include "cluster/elixir/peers.h"
 #include "node/admin/jobs.h"
 #include "node/beam/beam.h"
-#include "node/beam/yields.h"
 #include "node/beam_tools/tools.h"
 #include "node/core/capabilities.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/services/rights.h"
-#include "node/transport/join.h"
+#include "node/transport/services/services.h"
 
 enum { STOP_TIMEOUT_MS = 9500 /* the caller times out after 10 s */ };
 
@@ -420,10 +419,14 @@ bool elixir_has_dependent(void *context, char peer[MESH_NAME_SIZE])
     return name != NULL || incoming_find_caller(j, peer);
 }
 
-void elixir_read_counts(struct join *j, struct elixir_counts *counts)
+void elixir_read_stats(struct join *j, mesh_cluster_stats *stats)
 {
     pthread_mutex_lock(&j->services_lock);
-    if (j->elixir != NULL)
-        *counts = *elixir_count(j->elixir);
+    if (j->elixir != NULL) {
+        const struct elixir_counts *counts = elixir_count(j->elixir);
+        stats->unheeded = counts->failed;
+        stats->retold = counts->corrections;
+        stats->differing_views = counts->differing;
+    }
     pthread_mutex_unlock(&j->services_lock);
 }

@@ -7,7 +7,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "net/remote/remote.h"
-#include "node/transport/join.h"
+#include "node/transport/services/services.h"
 
 /* Lives on the waiting thread's stack. */
 struct join_name_waiter {

@@ -5,9 +5,10 @@
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "net/groups/groups.h"
 #include "net/remote/remote.h"
+#include "node/core/leaving.h"
 #include "node/services/rights.h"
 #include "node/storage/find.h"
-#include "node/transport/join.h"
+#include "node/transport/services/services.h"
 
 static int processes_on_send(void *context, mesh_bytes peer, const struct control *message, uint64_t sender)
 {
@@ -33,12 +34,12 @@ static bool processes_on_may_call(void *context, mesh_bytes peer, mesh_bytes cap
 
 static bool processes_on_enter_call(void *context)
 {
-    return node_enter_rpc(((struct join *)context)->node);
+    return leaving_begin_rpc(((struct join *)context)->node);
 }
 
 static void processes_on_leave_call(void *context)
 {
-    node_leave_rpc(((struct join *)context)->node);
+    leaving_end_rpc(((struct join *)context)->node);
 }
 
 void processes_begin(struct join *j)

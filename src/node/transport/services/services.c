@@ -12,7 +12,7 @@
 #include "node/beam_tools/tools.h"
 #include "node/services/exports.h"
 #include "node/services/rights.h"
-#include "node/transport/join.h"
+#include "node/transport/services/services.h"
 
 /* ---- actions: called under the lock; must not reenter the services ----------------------------------------------- */
 

@@ -4,9 +4,9 @@
 #include <stdio.h>
 
 #include "actor/runtime/scheduler/task.h"
+#include "node/assembly/node.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
-#include "node/core/node.h"
 #include "subject.h"
 #include "support/logged.h"
 

@@ -4,8 +4,8 @@
 #include <mesh_test.h>
 
 #include "base/term/local_buf.h"
+#include "node/assembly/node.h"
 #include "node/core/membership.h"
-#include "node/core/node.h"
 #include "node/services/rights.h"
 #include "support/logged.h"
 

@@ -13,7 +13,7 @@
 #include "actor/state/state.h"
 #include "actor/state/stored/store_adapter.h"
 #include "base/util/clock.h"
-#include "node/core/node.h"
+#include "node/assembly/node.h"
 #include "simulated/property/slow_store.h"
 #include "support/logged.h"
 #include "support/store/fake.h"

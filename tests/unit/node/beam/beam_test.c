@@ -5,10 +5,10 @@
 #include <stdio.h>
 
 #include "base/term/local_buf.h"
+#include "node/assembly/node.h"
 #include "node/beam/beam.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
-#include "node/core/node.h"
 #include "support/net/beam_counts.h"
 
 #define PEER "beam@host"

@@ -5,6 +5,7 @@
 
 #include "actor/runtime/routing/route.h"
 #include "base/placement/phash2.h"
+#include "node/assembly/node.h"
 #include "node/core/calls/relay.h"
 #include "node/core/events.h"
 #include "node/core/links.h"

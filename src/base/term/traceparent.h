@@ -1,6 +1,6 @@
 /* Binary form of a trace context (trace id, span id, flags), as sent between nodes and stored with posts. */
-#ifndef ACTOR_TRACE_TRACEPARENT_H
-#define ACTOR_TRACE_TRACEPARENT_H
+#ifndef BASE_TERM_TRACEPARENT_H
+#define BASE_TERM_TRACEPARENT_H
 
 #include <mesh/trace.h>
 
@@ -8,7 +8,13 @@ _Static_assert(sizeof(mesh_trace) == 25 && _Alignof(mesh_trace) == 1,
                "its bytes are sent to other nodes and stored with posts, and read where they are");
 
 /* Whether an id is valid: not all zeros. */
-bool traceparent_is_id(const uint8_t *id, size_t len);
+static inline bool traceparent_is_id(const uint8_t *id, size_t len)
+{
+    uint8_t any = 0;
+    for (size_t i = 0; i < len; i++)
+        any |= id[i];
+    return any != 0;
+}
 
 static inline mesh_bytes traceparent_bytes(const mesh_trace *trace)
 {

@@ -1,0 +1,32 @@
+/* The module and the state of a process, for code that need not know whether the node is reloadable. */
+#ifndef ACTOR_RUNTIME_ACTOR_MODULE_H
+#define ACTOR_RUNTIME_ACTOR_MODULE_H
+
+#include <mesh/describe.h>
+
+#include "actor/runtime/modules.h"
+#include "actor/runtime/reload/instance.h"
+
+/* Returns the module whose code a process runs, or would start with. Any class; owner only. */
+static inline const struct module *actor_module(const struct actor *a)
+{
+    if (__builtin_expect(!a->class->reloadable, 1))
+        return a->class->module;
+    const struct module_version *v = instance_version(a);
+    return v != NULL ? &v->module : module_serving(a->class->module);
+}
+
+/* Returns the state that the callbacks of that module get. Any class; owner only. */
+static inline void *actor_module_state(struct actor *a)
+{
+    return a->class->reloadable ? instance_of(a)->state : actor_state(a);
+}
+
+/* Whether the process's module has typed methods, in C or C++. */
+static inline bool actor_is_typed(struct actor *a)
+{
+    const mesh_module *module = &actor_module(a)->declared;
+    return (module->traits & MESH_MODULE_TYPED_) != 0 || mesh_shape_is_typed_(module->shape);
+}
+
+#endif
