@@ -3,6 +3,9 @@ mesh_sources(
     backing.c
     boot.c
     busy.c
+    capabilities/encoding.c
+    capabilities/hello.c
+    capabilities/table.c
     check.c
     claims.c
     cluster.c
@@ -29,6 +32,5 @@ mesh_sources(
     shards.c
     stamps.c
     standings.c
-    capabilities.c
     views.c
     yield.c)

@@ -528,18 +528,30 @@ bool members_may_claim(const struct cluster *c); /* synced, booted, with a quoru
 void members_init(struct cluster *c, mesh_bytes name, uint32_t creation);
 void members_fini(struct cluster *c);
 
-/* capabilities.c */
+/* capabilities/table.c */
 struct cluster_cap *capability_find(const struct cluster *c, mesh_bytes name);
-void capabilities_send_hello(struct cluster *c, uint16_t slot);
-int capabilities_receive_hello(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-int capabilities_receive_table(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-void capabilities_merge_holds(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot,
-                              uint64_t clock);
-int capabilities_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+struct cluster_cap *capability_get(struct cluster *c, mesh_bytes name); /* creates it if needed; NULL at the limit */
+bool capabilities_valid_name(mesh_bytes name);
+bool capabilities_add_entry(struct cluster_entry *entries, uint32_t *count, struct cluster_entry entry);
+void capabilities_drop_entries(struct cluster_entry *entries, uint32_t count);
+void capabilities_set_entries(struct cluster *c, struct member *m, struct cluster_entry *entries, uint32_t count);
+void capabilities_set_store(struct member *m, mesh_bytes name);
 void capabilities_forget(struct cluster *c, uint16_t slot); /* drops the table of a peer whose link is down */
 void capabilities_announce_own(struct cluster *c); /* rebuilds this node's entries, and schedules their announcement */
 void capabilities_run(struct cluster *c);
 void capabilities_free_all(struct cluster *c);
+
+/* capabilities/encoding.c */
+void capabilities_put_entries(struct cluster *c, struct writer *w);
+void capabilities_send_table(struct cluster *c); /* to all peers */
+int capabilities_receive_table(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+
+/* capabilities/hello.c */
+void capabilities_send_hello(struct cluster *c, uint16_t slot);
+int capabilities_receive_hello(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+void capabilities_merge_holds(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot,
+                              uint64_t clock);
+int capabilities_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 
 /* views.c */
 void views_refresh(struct cluster *c, struct cluster_cap *cap);

@@ -6,7 +6,7 @@
  * have it, only their groups count and all nodes place by modulo; a custom strategy there excludes all C nodes.
  *
  * Saved states need a shared store, so of nodes with different stores only those with the earliest one are active. A
- * node that saves nothing takes part, and one with snapshots in memory excludes itself (capabilities.c). A copy of a
+ * node that saves nothing takes part, and one with snapshots in memory excludes itself (table.c). A copy of a
  * database has the same identity, so of the nodes with that store only the earliest group is active; standings.c lets
  * the others join it.
  *

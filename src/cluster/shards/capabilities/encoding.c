@@ -1,0 +1,144 @@
+/* A node's table of capabilities in a `table` or `hello` message. Later releases append elements to an entry. */
+#include "base/placement/strategy.h"
+#include "base/util/bytes.h"
+#include "cluster/shards/state.h"
+
+/* The arities of an entry. */
+enum { ENTRY_PLAIN = 5, ENTRY_WITH_STORE = 7, ENTRY_WITH_STANDING = 11, ENTRY_WITH_SENIORITY = 14 };
+
+static void capabilities_put_placement(struct writer *w, enum mesh_strategy strategy, uint32_t shards)
+{
+    writer_must(mesh_put_atom(&w->buf, mesh_str(strategy_of(strategy)->name)));
+    writer_must(mesh_put_uint(&w->buf, shards));
+}
+
+/* Older nodes read only the first placement, and keep a node with any state but `active` out of the ring. */
+static void capabilities_put_entry(struct writer *w, const struct cluster_entry *e)
+{
+    const struct cluster_cap *cap = e->capability;
+    const bool defers = cap->seniority == SENIORITY_NONE && cap->any;
+    const char *state = e->leaving ? "leaving" : cap->outside ? "proving" : defers ? "excluded" : "active";
+    writer_must(mesh_put_tuple(&w->buf, ENTRY_WITH_SENIORITY));
+    writer_must(mesh_put_binary(&w->buf, capability_name(cap)));
+    capabilities_put_placement(w, defers ? cap->strategy : cap->own.strategy, defers ? cap->shards : e->shards);
+    writer_must(mesh_put_uint(&w->buf, e->weight));
+    writer_must(mesh_put_atom(&w->buf, mesh_str(state)));
+    writer_must(mesh_put_uint(&w->buf, e->store));
+    writer_must(mesh_put_uint(&w->buf, e->since_ms));
+    writer_must(mesh_put_uint(&w->buf, e->standing.group));
+    writer_must(mesh_put_uint(&w->buf, e->standing.term));
+    writer_must(mesh_put_uint(&w->buf, e->standing.state));
+    writer_must(mesh_put_uint(&w->buf, e->durable && e->store != 0));
+    writer_must(mesh_put_uint(&w->buf, cap->seniority));
+    capabilities_put_placement(w, cap->own.strategy, e->shards);
+}
+
+void capabilities_put_entries(struct cluster *c, struct writer *w)
+{
+    const struct member *self = &c->members[SELF];
+    writer_number(w, F_COUNTER, self->counter);
+    if (self->store != NULL)
+        writer_bytes(w, F_STORE, mesh_str(self->store));
+    stamps_put_session(c, w);
+    writer_list(w, F_ENTRIES, self->entry_count);
+    for (uint32_t i = 0; i < self->entry_count; i++)
+        capabilities_put_entry(w, &self->entries[i]);
+    if (self->entry_count > 0)
+        writer_must(mesh_put_empty(&w->buf));
+}
+
+void capabilities_send_table(struct cluster *c)
+{
+    struct writer w;
+    writer_begin(&w, MESSAGE_VERSION, OP_TABLE);
+    writer_number(&w, F_CLOCK, cluster_clock(c));
+    capabilities_put_entries(c, &w);
+    action_send(c, NO_MEMBER, &w);
+}
+
+/* An unknown strategy counts as custom. */
+static enum mesh_strategy capabilities_strategy_named(mesh_bytes name)
+{
+    for (int which = MESH_CAPPED; which < MESH_CUSTOM; which++)
+        if (bytes_equal_text(name, strategy_of((enum mesh_strategy)which)->name))
+            return (enum mesh_strategy)which;
+    return MESH_CUSTOM;
+}
+
+static void capabilities_read_placement(struct items *it, struct cluster_entry *entry, int *error)
+{
+    entry->strategy = (uint8_t)capabilities_strategy_named(items_atom(it, error));
+    entry->shards = (uint32_t)items_number(it, RING_SHARDS_MAX, error);
+}
+
+/* Reads the optional elements of an entry. Returns the number of elements read, including the first five. */
+static uint32_t capabilities_read_optional(struct items *it, uint32_t arity, struct cluster_entry *entry, int *error)
+{
+    if (arity < ENTRY_WITH_STORE)
+        return ENTRY_PLAIN;
+    entry->store = items_number(it, UINT64_MAX, error);
+    entry->since_ms = items_number(it, UINT64_MAX, error);
+    if (arity < ENTRY_WITH_STANDING)
+        return ENTRY_WITH_STORE;
+    entry->standing.group = items_number(it, UINT64_MAX, error);
+    entry->standing.term = (uint32_t)items_number(it, UINT32_MAX, error);
+    entry->standing.state = (uint8_t)items_number(it, STANDING_REFUTED, error);
+    entry->durable = items_number(it, 1, error) == 1;
+    if (arity < ENTRY_WITH_SENIORITY)
+        return ENTRY_WITH_STANDING;
+    entry->seniority = items_number(it, SENIORITY_NONE, error);
+    capabilities_read_placement(it, entry, error);
+    return ENTRY_WITH_SENIORITY;
+}
+
+static int capabilities_read_entry(struct cluster *c, struct items *it, uint32_t arity, struct cluster_entry *entry)
+{
+    int error = MESH_OK;
+    mesh_bytes name = items_bytes(it, &error);
+    *entry = (struct cluster_entry){0};
+    capabilities_read_placement(it, entry, &error);
+    uint32_t weight = (uint32_t)items_number(it, RING_WEIGHT_MAX, &error);
+    mesh_bytes state = items_atom(it, &error);
+    items_close(it, arity, capabilities_read_optional(it, arity, entry, &error), &error);
+    if (error || !capabilities_valid_name(name) || entry->shards == 0 || weight == 0)
+        return MESH_EBADTERM;
+    struct cluster_cap *cap = capability_get(c, name);
+    if (cap == NULL)
+        return MESH_ELIMIT;
+    entry->capability = cap;
+    entry->weight = (uint8_t)weight;
+    entry->leaving = !bytes_equal_text(state, "active") && !bytes_equal_text(state, "excluded");
+    return MESH_OK;
+}
+
+/* Entries beyond CLUSTER_CAPABILITIES_MAX known capabilities are ignored. */
+int capabilities_receive_table(struct cluster *c, uint16_t slot, const struct cluster_message *m)
+{
+    struct items it = message_items(m, F_ENTRIES);
+    uint32_t count = 0, arity;
+    int error = MESH_OK;
+    if (message_number(m, F_COUNTER) <= c->members[slot].counter)
+        return MESH_OK;
+    if (it.remaining > CLUSTER_ENTRIES_MAX)
+        return MESH_EBADTERM;
+    struct cluster_entry *entries = must_calloc(it.remaining + 1, sizeof *entries);
+    while (message_items_next(&it, ENTRY_PLAIN, &arity, &error)) {
+        struct cluster_entry entry;
+        error = capabilities_read_entry(c, &it, arity, &entry);
+        if (error == MESH_OK && !capabilities_add_entry(entries, &count, entry))
+            error = MESH_EBADTERM;
+        if (error == MESH_ELIMIT)
+            error = MESH_OK;
+    }
+    if (error) {
+        capabilities_drop_entries(entries, count);
+        return error;
+    }
+    c->members[slot].counter = message_number(m, F_COUNTER);
+    capabilities_set_store(&c->members[slot], message_bytes(m, F_STORE));
+    stamps_receive_session(c, slot, m);
+    if (count > 0 && c->members[slot].entry_count == 0)
+        fencing_peer_serves(c);
+    capabilities_set_entries(c, &c->members[slot], entries, count);
+    return MESH_OK;
+}

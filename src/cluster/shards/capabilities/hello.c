@@ -1,0 +1,236 @@
+/* The `hello` that opens a link. Besides the sender's table of capabilities, it lists its held and orphaned shards, so
+ * this file decides which of two holders keeps a shard (rule 6). */
+#include <stdlib.h>
+
+#include "base/util/bytes.h"
+#include "cluster/shards/state.h"
+
+static void capabilities_held_shards(const struct cluster_cap *cap, struct shards *set)
+{
+    for (uint32_t s = 0; cap->held > 0 && s < cap->record_count; s++)
+        if (cap->records[s].state == SHARD_HELD)
+            shards_push(set, s);
+}
+
+/* Writes F_HOLDS or F_LEFT: one set of shards for each capability that has any. */
+static void capabilities_put_sets(struct cluster *c, struct writer *w, enum cluster_field f)
+{
+    struct shards *sets = must_calloc(c->capability_count + 1, sizeof *sets);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < c->capability_count; i++) {
+        if (f == F_HOLDS)
+            capabilities_held_shards(c->capabilities[i], &sets[i]);
+        else
+            orphans_collect(c, c->capabilities[i], &sets[i]);
+        count += sets[i].count > 0;
+    }
+    writer_list(w, f, count);
+    for (uint32_t i = 0; i < c->capability_count; i++) {
+        const struct cluster_cap *cap = c->capabilities[i];
+        if (sets[i].count > 0)
+            writer_set_item(w, capability_name(cap), cap->record_count, &sets[i], cap->record_count);
+        shards_fini(&sets[i]);
+    }
+    if (count > 0)
+        writer_must(mesh_put_empty(&w->buf));
+    free(sets);
+}
+
+void capabilities_send_hello(struct cluster *c, uint16_t slot)
+{
+    const struct member *m = &c->members[slot];
+    struct writer w;
+    bool recent = m->downs > 0 && c->now_ms - m->down_ms < 60000;
+    writer_begin(&w, MESSAGE_HELLO_VERSION, OP_HELLO);
+    writer_list(&w, F_VERSIONS, 1);
+    writer_must(mesh_put_uint(&w.buf, MESSAGE_VERSION));
+    writer_must(mesh_put_empty(&w.buf));
+    writer_number(&w, F_CLOCK, cluster_clock(c));
+    writer_number(&w, F_DIGEST, c->digest);
+    writer_number(&w, F_DOWNS, recent ? m->downs : 0);
+    writer_number(&w, F_NOW, c->now_ms);
+    origin_put(c, &w, &c->origin);
+    writer_number(&w, F_ROOM, handoff_announced_room(c));
+    writer_number(&w, F_KNOWS,
+                  CLUSTER_POSTS | CLUSTER_KEYS | CLUSTER_RECALLS | CLUSTER_KEY_LOOKUP | CLUSTER_DURABLE |
+                      CLUSTER_CLIENTS | CLUSTER_BEACONS | CLUSTER_PACING |
+                      (c->config.majority_of != 0 ? CLUSTER_BACKING : 0));
+    capabilities_put_entries(c, &w);
+    capabilities_put_sets(c, &w, F_HOLDS);
+    capabilities_put_sets(c, &w, F_LEFT);
+    action_send(c, slot, &w);
+}
+
+enum capabilities_outcome {
+    OUTCOME_NONE, /* nothing to announce */
+    OUTCOME_KEPT,
+    OUTCOME_LOST,
+    OUTCOME_GIVEN, /* handed to a third node; peers may still take this node for the holder */
+};
+
+/* Applies rule 6 to one shard that a peer holds. */
+static enum capabilities_outcome capabilities_resolve_hold(struct cluster *c, struct cluster_cap *cap, uint32_t shard,
+                                                           uint16_t slot, uint64_t clock)
+{
+    struct shard_record *record = &cap->records[shard];
+    if (record->state == SHARD_HELD) {
+        if (rule_off(c, RULE_CONFLICT))
+            return OUTCOME_NONE;
+        uint16_t owner = views_owner(c, cap, shard);
+        bool mine = owner == SELF || (owner != slot && bytes_compare(member_name(c, SELF), member_name(c, slot)) < 0);
+        if (mine) {
+            record->flags |= SHARD_CONTESTED;
+            heal_await(c, cap, shard, slot);
+        }
+        return mine ? OUTCOME_KEPT : OUTCOME_LOST;
+    }
+    if (record->state == SHARD_RELEASING && record->promise == NO_MEMBER) { /* the remaining snapshots go to the peer */
+        record_promise(cap, record, slot);
+        record->seq = 0;
+        busy_redirect(c, cap, shard, slot);
+    }
+    bool given = record_needs_yield(record) && record->promise != slot;
+    return grants_accept_hold(c, cap, record, slot, clock) && given ? OUTCOME_GIVEN : OUTCOME_NONE;
+}
+
+/* Releases shards to a peer that also holds them. */
+static void capabilities_yield(struct cluster *c, struct cluster_cap *cap, const struct shards *lost, uint16_t slot)
+{
+    if (lost->count == 0)
+        return;
+    c->conflicts += lost->count;
+    action_note(c, CLUSTER_NOTE_CONFLICT, slot, cap, lost->count, "");
+    action_send_set(c, NO_MEMBER, OP_YIELD, cap, lost);
+    for (uint32_t i = 0; i < lost->count; i++)
+        grants_release(c, cap, lost->at[i], slot, 0);
+}
+
+/* The peer has announced, in its hello or a `hold`, that it holds these shards. */
+void capabilities_merge_holds(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot,
+                              uint64_t clock)
+{
+    struct shards lost = {NULL, 0, 0}, kept = {NULL, 0, 0}, given = {NULL, 0, 0};
+    struct shards *lists[] = {[OUTCOME_KEPT] = &kept, [OUTCOME_LOST] = &lost, [OUTCOME_GIVEN] = &given};
+    views_records(cap);
+    for (uint32_t i = 0; i < set->count; i++) {
+        enum capabilities_outcome outcome = capabilities_resolve_hold(c, cap, set->at[i], slot, clock);
+        if (outcome != OUTCOME_NONE)
+            shards_push(lists[outcome], set->at[i]);
+    }
+    action_send_set(c, NO_MEMBER, OP_YIELD, cap, &given);
+    capabilities_yield(c, cap, &lost, slot);
+    action_send_set(c, slot, OP_KEEP, cap, &kept);
+    shards_fini(&lost);
+    shards_fini(&kept);
+    shards_fini(&given);
+    busy_offer(c, cap, set, slot);
+    handoff_offer(c, cap, slot);
+    backing_report(c, cap, slot);
+    cap->replan = true;
+    action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
+}
+
+/* Sends the snapshots that the peer requests. If both nodes kept a shard, as their views differ, the lower name
+ * wins. */
+int capabilities_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_message *m)
+{
+    struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
+    struct shards set = {NULL, 0, 0}, lost = {NULL, 0, 0}, kept = {NULL, 0, 0};
+    if (cap == NULL || cap->record_count == 0 || cap->record_count != message_number(m, F_SHARDS))
+        return MESH_OK;
+    int error = shards_read(message_bytes(m, F_SET), cap->record_count, &set);
+    bool lower = bytes_compare(member_name(c, slot), member_name(c, SELF)) < 0;
+    if (!error)
+        handoff_copy(c, cap, &set, slot);
+    for (uint32_t i = 0; !error && i < set.count; i++) {
+        struct shard_record *record = &cap->records[set.at[i]];
+        if (record->state != SHARD_HELD) {
+            orphans_send(c, cap, set.at[i], slot);
+            continue;
+        }
+        if (lower)
+            shards_push(&lost, set.at[i]);
+        else
+            heal_await(c, cap, set.at[i], slot);
+        if (!lower && !(record->flags & SHARD_CONTESTED))
+            shards_push(&kept, set.at[i]); /* the peer has not had our `keep` yet */
+        record->flags |= SHARD_CONTESTED;
+    }
+    capabilities_yield(c, cap, &lost, slot);
+    action_send_set(c, slot, OP_KEEP, cap, &kept);
+    shards_fini(&set);
+    shards_fini(&lost);
+    shards_fini(&kept);
+    return error;
+}
+
+static int capabilities_read_sets(struct cluster *c, uint16_t slot, const struct cluster_message *m,
+                                  enum cluster_field f)
+{
+    struct items it = message_items(m, f);
+    struct shards set = {NULL, 0, 0};
+    uint32_t arity;
+    int error = MESH_OK;
+    while (message_items_next(&it, 3, &arity, &error)) {
+        mesh_bytes name = items_bytes(&it, &error);
+        uint32_t total = (uint32_t)items_number(&it, RING_SHARDS_MAX, &error);
+        mesh_bytes bytes = items_bytes(&it, &error);
+        items_close(&it, arity, 3, &error);
+        if (!error)
+            error = total == 0 ? MESH_EBADTERM : shards_read(bytes, total, &set);
+        c->peer_holds |= !error && f == F_HOLDS && set.count > 0;
+        struct cluster_cap *cap = error ? NULL : capability_find(c, name);
+        if (cap != NULL && f == F_LEFT && cap->record_count == total)
+            orphans_await(c, cap, &set, slot);
+        if (cap == NULL || f == F_LEFT)
+            continue;
+        views_refresh(c, cap);
+        if (cap->shards == total)
+            capabilities_merge_holds(c, cap, &set, slot, message_number(m, F_CLOCK));
+    }
+    shards_fini(&set);
+    return error;
+}
+
+/* Returns the highest common version, or 0. */
+static uint32_t capabilities_common_version(const struct cluster_message *m)
+{
+    mesh_reader r = mesh_reader_of(m->field[F_VERSIONS].list);
+    uint32_t count, best = 0;
+    if (mesh_read_list(&r, &count) != MESH_OK)
+        return 0;
+    for (; count > 0; count--) {
+        uint64_t version;
+        if (mesh_read_uint(&r, &version) != MESH_OK)
+            return 0;
+        if (version >= 1 && version <= MESSAGE_VERSION && version > best)
+            best = (uint32_t)version;
+    }
+    return best;
+}
+
+int capabilities_receive_hello(struct cluster *c, uint16_t slot, const struct cluster_message *m)
+{
+    uint32_t version = capabilities_common_version(m);
+    if (c->members[slot].link != LINK_OPEN)
+        return MESH_EBADTERM;
+    if (version == 0) {
+        action_note(c, CLUSTER_NOTE_VERSION, slot, NULL, 0, "it speaks no version of the protocol that is known here");
+        action_plain(c, CLUSTER_CLOSE, slot);
+        return MESH_OK;
+    }
+    int error = capabilities_receive_table(c, slot, m);
+    if (error)
+        return error;
+    c->members[slot].features = message_number(m, F_KNOWS);
+    members_set_ready(c, slot, version, message_number(m, F_DIGEST), message_number(m, F_DOWNS));
+    c->members[slot].proof.met = true;
+    c->members[slot].merges = message_has(m, F_LEFT);
+    origin_receive(c, slot, m);
+    c->members[slot].room = message_number(m, F_ROOM);
+    views_peers_changed(c);
+    error = capabilities_read_sets(c, slot, m, F_HOLDS);
+    error = error ? error : capabilities_read_sets(c, slot, m, F_LEFT);
+    claims_peer_ready(c);
+    return error;
+}

@@ -1,0 +1,418 @@
+/* Capability tables: which node has which capability (rule 2).
+ *
+ * A node announces its whole table at each change, with a growing counter that identifies stale tables.
+ *
+ * A capability's record is reused only if nothing refers to it and CLUSTER_CAPABILITIES_MAX are known. */
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/placement/capped.h"
+#include "base/placement/strategy.h"
+#include "base/term/head.h"
+#include "base/util/log/limits.h"
+#include "base/util/minmax.h"
+#include "cluster/shards/state.h"
+
+bool capabilities_valid_name(mesh_bytes name)
+{
+    return name.len > 0 && head_is_atom_name(name);
+}
+
+enum { CAPABILITY_INDEX_SIZE = 2 * CLUSTER_CAPABILITIES_MAX };
+
+/* Returns the name's cell in the index, or the empty cell for it. */
+static uint16_t *capabilities_index_cell(const struct cluster *c, mesh_bytes name, uint64_t hash)
+{
+    for (size_t i = hash % CAPABILITY_INDEX_SIZE;; i = (i + 1) % CAPABILITY_INDEX_SIZE) {
+        uint16_t *at = &c->capability_index[i];
+        const struct cluster_cap *cap = *at != 0 ? c->capabilities[*at - 1] : NULL;
+        if (cap == NULL ||
+            (cap->name_hash == hash && cap->len == name.len && memcmp(cap->name, name.data, name.len) == 0))
+            return at;
+    }
+}
+
+struct cluster_cap *capability_find(const struct cluster *c, mesh_bytes name)
+{
+    if (c->capability_count == 0)
+        return NULL;
+    const uint16_t at = *capabilities_index_cell(c, name, capped_hash(name));
+    return at != 0 ? c->capabilities[at - 1] : NULL;
+}
+
+/* Rebuilds the index after a record was reused. */
+static void capabilities_reindex(struct cluster *c)
+{
+    memset(c->capability_index, 0, CAPABILITY_INDEX_SIZE * sizeof *c->capability_index);
+    for (uint32_t i = 0; i < c->capability_count; i++)
+        *capabilities_index_cell(c, capability_name(c->capabilities[i]), c->capabilities[i]->name_hash) =
+            (uint16_t)(i + 1);
+}
+
+static void capabilities_free_capability(struct cluster_cap *cap)
+{
+    claims_fini(cap);
+    pacing_drop(cap, NO_MEMBER);
+    heal_fini(cap);
+    backing_fini(cap);
+    orphans_fini(cap);
+    conflicts_fini(cap);
+    busy_clear(cap);
+    duplicates_fini(cap);
+    views_release_ring(cap);
+    free(cap->busy);
+    free(cap->nodes);
+    free(cap->records);
+    free(cap->name);
+    free(cap);
+}
+
+static bool capabilities_is_unused(const struct cluster_cap *cap)
+{
+    return cap->entries == 0 && !cap->registered && cap->held + cap->releasing + cap->claiming == 0 &&
+           cap->claims == NULL && cap->busy_remote + cap->busy_local + cap->queued == 0;
+}
+
+static struct cluster_cap *capabilities_make_capability(mesh_bytes name, uint32_t place)
+{
+    struct cluster_cap *cap = must_calloc(1, sizeof *cap);
+    cap->name = must_copy(name.data, name.len);
+    cap->name_hash = capped_hash(name);
+    cap->len = (uint32_t)name.len;
+    cap->place = place;
+    cap->seniority = SENIORITY_NONE;
+    cap->move_ms = UINT64_MAX;
+    cap->my_index = UINT32_MAX;
+    return cap;
+}
+
+/* Finds or creates a capability; NULL if too many are known. An unreferenced one may be freed by the next call. */
+struct cluster_cap *capability_get(struct cluster *c, mesh_bytes name)
+{
+    struct cluster_cap *cap = capability_find(c, name);
+    if (cap != NULL)
+        return cap;
+    if (c->capabilities == NULL) {
+        c->capabilities = must_calloc(CLUSTER_CAPABILITIES_MAX, sizeof(struct cluster_cap *));
+        c->capability_index = must_calloc(CAPABILITY_INDEX_SIZE, sizeof *c->capability_index);
+    }
+    if (c->capability_count < CLUSTER_CAPABILITIES_MAX) {
+        cap = capabilities_make_capability(name, c->capability_count);
+        uint16_t *at = capabilities_index_cell(c, name, cap->name_hash);
+        c->capabilities[c->capability_count++] = cap;
+        *at = (uint16_t)c->capability_count;
+        return cap;
+    }
+    uint32_t place = 0;
+    while (place < c->capability_count && !capabilities_is_unused(c->capabilities[place]))
+        place++;
+    if (place == c->capability_count) {
+        limit_reached(c->config.limits, LIMIT_CAPABILITIES);
+        return NULL;
+    }
+    capabilities_free_capability(c->capabilities[place]);
+    c->capabilities[place] = cap = capabilities_make_capability(name, place);
+    capabilities_reindex(c);
+    return cap;
+}
+
+void capabilities_free_all(struct cluster *c)
+{
+    for (uint32_t i = 0; i < c->capability_count; i++)
+        capabilities_free_capability(c->capabilities[i]);
+    free(c->capability_index);
+    free(c->capabilities);
+}
+
+/* Inserts an entry in the order of places, and counts its reference at once, so that the capability is not reused while
+ * other entries are read. Returns false for a duplicate. */
+bool capabilities_add_entry(struct cluster_entry *entries, uint32_t *count, struct cluster_entry entry)
+{
+    uint32_t at = *count;
+    while (at > 0 && entries[at - 1].capability->place > entry.capability->place)
+        at--;
+    if (at > 0 && entries[at - 1].capability == entry.capability)
+        return false;
+    memmove(&entries[at + 1], &entries[at], (*count - at) * sizeof *entries);
+    entries[at] = entry;
+    entry.capability->entries++;
+    ++*count;
+    return true;
+}
+
+/* Drops the entries' references, and frees the array. */
+void capabilities_drop_entries(struct cluster_entry *entries, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        entries[i].capability->entries--;
+    free(entries);
+}
+
+static bool capabilities_same_entry(const struct cluster_entry *a, const struct cluster_entry *b)
+{
+    return a->capability == b->capability && a->shards == b->shards && a->strategy == b->strategy &&
+           a->weight == b->weight && a->leaving == b->leaving && a->store == b->store && a->since_ms == b->since_ms &&
+           a->standing.group == b->standing.group && a->standing.term == b->standing.term &&
+           a->standing.state == b->standing.state && a->durable == b->durable && a->seniority == b->seniority;
+}
+
+/* Replaces a member's table. Only the views of changed entries become stale, because each costs a pass over all shards,
+ * and a node sends a table for each capability that it registers or finishes draining. */
+void capabilities_set_entries(struct cluster *c, struct member *m, struct cluster_entry *entries, uint32_t count)
+{
+    for (uint32_t old = 0, next = 0; old < m->entry_count || next < count;) {
+        const uint32_t old_place = old < m->entry_count ? m->entries[old].capability->place : UINT32_MAX;
+        const uint32_t next_place = next < count ? entries[next].capability->place : UINT32_MAX;
+        if (old_place != next_place || !capabilities_same_entry(&m->entries[old], &entries[next]))
+            c->capabilities[min_u64(old_place, next_place)]->stale = true;
+        old += old_place <= next_place;
+        next += next_place <= old_place;
+    }
+    capabilities_drop_entries(m->entries, m->entry_count);
+    m->entries = entries;
+    m->entry_count = count;
+    standings_touch(c);
+}
+
+void capabilities_set_store(struct member *m, mesh_bytes name)
+{
+    free(m->store);
+    m->store = name.len > 0 ? must_copy(name.data, name.len < STORE_NAME_MAX ? name.len : STORE_NAME_MAX) : NULL;
+}
+
+void capabilities_forget(struct cluster *c, uint16_t slot)
+{
+    c->members[slot].proof = (struct member_proof){0};
+    views_peers_changed(c);
+    capabilities_set_store(&c->members[slot], (mesh_bytes){NULL, 0});
+    capabilities_set_entries(c, &c->members[slot], NULL, 0);
+}
+
+void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_bytes *names, size_t count, uint32_t shards)
+{
+    const uint8_t strategy = shards != 0 ? MESH_MODULO : MESH_CUSTOM;
+    struct cluster_entry *entries = must_calloc(CLUSTER_ENTRIES_MAX, sizeof *entries);
+    uint32_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (kept == CLUSTER_ENTRIES_MAX) {
+            limit_reached(c->config.limits, LIMIT_CAPABILITIES);
+            break;
+        }
+        struct cluster_cap *cap = capabilities_valid_name(names[i]) ? capability_get(c, names[i]) : NULL;
+        const struct cluster_entry entry = {
+            .capability = cap, .shards = shards != 0 ? shards : BEAM_SHARDS, .strategy = strategy, .weight = 1};
+        if (cap != NULL)
+            capabilities_add_entry(entries, &kept, entry);
+    }
+    capabilities_set_entries(c, &c->members[peer], entries, kept);
+    yield_end_all(c);
+}
+
+/* ---- this node's own table ---- */
+
+/* A refuted store is announced under another identity, so that older nodes exclude it too. */
+static struct cluster_entry capabilities_own_entry(struct cluster_cap *cap)
+{
+    const bool refuted = cap->standing.state == STANDING_REFUTED;
+    const uint64_t store =
+        cap->own.in_memory && cap->store_since_ms == STORE_REFUSED ? STORE_OF_MEMORY : cap->own.store;
+    return (struct cluster_entry){.capability = cap,
+                                  .shards = cap->own.shards,
+                                  .strategy = (uint8_t)cap->own.strategy,
+                                  .weight = (uint8_t)cap->own.weight,
+                                  .leaving = cap->leaving,
+                                  .store = refuted ? ~store | 1 : store,
+                                  .since_ms = refuted ? STORE_REFUSED : cap->store_since_ms,
+                                  .standing = cap->standing,
+                                  .durable = cap->own.durable || cap->was_durable,
+                                  .seniority = cap->seniority};
+}
+
+void capabilities_announce_own(struct cluster *c)
+{
+    uint32_t count = 0;
+    struct cluster_entry *entries = must_calloc(CLUSTER_ENTRIES_MAX, sizeof *entries);
+    for (uint32_t i = 0; i < c->capability_count; i++) {
+        struct cluster_cap *cap = c->capabilities[i];
+        if (!cap->registered)
+            continue;
+        cap->announced_view = cap->view;
+        capabilities_add_entry(entries, &count, capabilities_own_entry(cap));
+    }
+    capabilities_set_entries(c, &c->members[SELF], entries, count);
+    c->members[SELF].counter++;
+    c->table_changed = true;
+    c->dirty = true;
+}
+
+void cluster_set_store_name(struct cluster *c, mesh_bytes name)
+{
+    capabilities_set_store(&c->members[SELF], name);
+}
+
+int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_capability *capability)
+{
+    const struct cluster_capability *own = capability;
+    assert(!own->in_memory || own->store == 0);
+    if (own->shards == 0 || own->shards > RING_SHARDS_MAX || own->weight == 0 || own->weight > RING_WEIGHT_MAX ||
+        strategy_of(own->strategy) == NULL || (own->strategy == MESH_CUSTOM && own->place == NULL))
+        return MESH_EINVAL;
+    if (!capabilities_valid_name(name))
+        return MESH_EBADNAME;
+    if (c->draining)
+        return MESH_ESTOPPING;
+    struct cluster_cap *cap = capability_get(c, name);
+    if (cap == NULL || (!cap->registered && c->members[SELF].entry_count == CLUSTER_ENTRIES_MAX))
+        return MESH_ELIMIT;
+    if (cap->registered && (cap->own.shards != own->shards || cap->own.strategy != own->strategy))
+        return MESH_EEXISTS;
+    if (cap->registered && !cap->leaving && cap->own.weight == own->weight && cap->own.store == own->store &&
+        cap->own.in_memory == own->in_memory && cap->own.durable == own->durable)
+        return MESH_OK;
+    if (cap->own.store != own->store) {
+        cap->store_since_ms = c->wall_ms;
+        cap->standing = (struct standing){.group = own->store != 0 ? c->members[SELF].proof.session : 0};
+    }
+    cap->own = *own;
+    cap->registered = cap->stale = true;
+    cap->leaving = false;
+    views_free_departed(c);
+    capabilities_announce_own(c);
+    return MESH_OK;
+}
+
+bool cluster_mark_durable(struct cluster *c, mesh_bytes name)
+{
+    struct cluster_cap *cap = capability_find(c, name);
+    if (cap == NULL || cap->was_durable)
+        return false;
+    cap->was_durable = true;
+    if (!cap->own.durable)
+        capabilities_announce_own(c);
+    return !cap->own.durable;
+}
+
+int cluster_unregister(struct cluster *c, mesh_bytes name)
+{
+    struct cluster_cap *cap = capability_find(c, name);
+    if (cap == NULL || !(cap->registered || cap->drained))
+        return MESH_ENOCAPABILITY;
+    cap->drained = false;
+    if (cap->registered && !cap->leaving) {
+        cap->leaving = true;
+        capabilities_announce_own(c);
+    }
+    return MESH_OK;
+}
+
+void cluster_drain(struct cluster *c)
+{
+    if (c->draining)
+        return;
+    c->draining = true;
+    for (uint32_t i = 0; i < c->capability_count; i++) {
+        struct cluster_cap *cap = c->capabilities[i];
+        cap->drained = cap->registered && !cap->leaving;
+        cap->leaving = true;
+        cap->replan = true;
+    }
+    capabilities_announce_own(c);
+}
+
+void cluster_keep_unclaimed(struct cluster *c, bool keep)
+{
+    c->keeps_unclaimed = keep;
+    c->dirty = true;
+    for (uint32_t i = 0; i < c->capability_count; i++)
+        c->capabilities[i]->replan = true;
+}
+
+void cluster_undrain(struct cluster *c)
+{
+    if (!c->draining)
+        return;
+    c->draining = c->drained = false;
+    for (uint32_t i = 0; i < c->capability_count; i++) {
+        struct cluster_cap *cap = c->capabilities[i];
+        if (!cap->drained)
+            continue;
+        cap->registered = true;
+        cap->leaving = cap->drained = false;
+        cap->replan = true;
+    }
+    capabilities_announce_own(c);
+}
+
+/* A leaving capability is gone once no shard, busy process or snapshot for other nodes remains here. */
+static bool capabilities_is_drained(struct cluster *c, struct cluster_cap *cap)
+{
+    return cap->held + cap->releasing + cap->claiming + cap->busy_local + cap->busy_remote + cap->queued == 0 &&
+           !handoff_has_orphans(c, cap);
+}
+
+bool cluster_is_drained(struct cluster *c)
+{
+    bool drained = c->drained;
+    for (uint32_t i = 0; i < c->capability_count && drained; i++)
+        drained = capabilities_is_drained(c, c->capabilities[i]);
+    return drained;
+}
+
+/* Returns whether this node is excluded because it lacks the cluster's store. */
+static bool capabilities_is_refused(const struct cluster_cap *cap)
+{
+    if (cap->own.in_memory)
+        return cap->store != 0;
+    return cap->excluded && cap->own.store != 0 && cap->store != cap->own.store &&
+           cap->standing.state != STANDING_REFUTED;
+}
+
+/* Compares this node's placements and stores with those of its peers, before it claims anything. */
+static void capabilities_review_own(struct cluster *c)
+{
+    bool changed = false;
+    for (uint32_t i = 0; i < c->capability_count; i++) {
+        struct cluster_cap *cap = c->capabilities[i];
+        if (!cap->registered)
+            continue;
+        views_refresh(c, cap);
+        if (cap->store_since_ms != STORE_REFUSED && capabilities_is_refused(cap)) {
+            cap->store_since_ms = STORE_REFUSED;
+            changed = true;
+        }
+        changed |= seniority_update(c, cap);
+    }
+    if (changed)
+        capabilities_announce_own(c);
+}
+
+static void capabilities_end_leaving(struct cluster *c)
+{
+    bool ended = false, remains = false;
+    for (uint32_t i = 0; i < c->capability_count; i++) {
+        struct cluster_cap *cap = c->capabilities[i];
+        if (cap->registered && cap->leaving && capabilities_is_drained(c, cap)) {
+            cap->registered = false;
+            cap->seniority = SENIORITY_NONE;
+            ended = true;
+        }
+        remains = remains || cap->registered || cap->releasing > 0 || (c->draining && !capabilities_is_drained(c, cap));
+    }
+    if (ended)
+        capabilities_announce_own(c);
+    if (c->draining && !remains && !c->drained) {
+        c->drained = true;
+        action_plain(c, CLUSTER_DRAINED, 0);
+    }
+}
+
+void capabilities_run(struct cluster *c)
+{
+    capabilities_review_own(c);
+    capabilities_end_leaving(c);
+    if (!c->table_changed)
+        return;
+    c->table_changed = false;
+    capabilities_send_table(c);
+}
