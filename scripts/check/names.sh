@@ -21,7 +21,7 @@ find src include -name '*.[ch]' -not -path '*/templates/*' | LC_ALL=C sort |
     BEGIN { # the folders whose names have another prefix
         prefix["live"] = "clients"
         prefix["routes"] = "http"
-        prefix["transport"] = "join"
+        prefix["transport"] = "junction"
         prefix["websocket"] = "ws"
     }
     # Whether a is b, or its plural or singular.

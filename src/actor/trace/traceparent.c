@@ -4,7 +4,6 @@
  *    version - trace id (32 digits) - span id (16 digits) - flags
  *
  * Version 00 ends there, later versions may continue after another dash, and ff is invalid. */
-
 #include <string.h>
 
 #include "base/term/traceparent.h"

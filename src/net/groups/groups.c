@@ -19,7 +19,7 @@
 #include "base/util/log/limits.h"
 #include "base/util/threads/wait.h"
 
-enum { GROUPS_REF_WORD = 2 }; /* third word of this service's references; see join.h and ref_tag.h */
+enum { GROUPS_REF_WORD = 2 }; /* third word of this service's references; see junction.h and ref_tag.h */
 
 static void groups_on_send(void *context, mesh_bytes peer, const struct control *message)
 {

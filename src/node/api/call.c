@@ -293,7 +293,7 @@ static int api_call_resolve(mesh_node *node, const char *function, const mesh_se
         return api_call_resolve_name(node, server, to);
     int rc = check_term_argument(&node->runtime, function, "global", server->global);
     if (rc == MESH_OK)
-        rc = join_of(node) != NULL ? join_whereis(join_of(node), server->global, pid) : MESH_ENOPROCESS;
+        rc = junction_of(node) != NULL ? junction_whereis(junction_of(node), server->global, pid) : MESH_ENOPROCESS;
     return rc == MESH_OK ? api_call_resolve_pid(node, pid, to) : rc;
 }
 

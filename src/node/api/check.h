@@ -8,14 +8,14 @@
 #include <mesh/describe.h>
 
 #include "base/term/nil.h"
-#include "node/services/live.h"
+#include "node/services/running_nodes.h"
 
 struct runtime;
 
 /* Returns whether node points to a node that has been stopped (MESH_ESTOPPED). False for NULL. */
 static inline bool is_stopped(const mesh_node *node)
 {
-    return node != NULL && __builtin_expect(!live_contains(node), 0);
+    return node != NULL && __builtin_expect(!running_nodes_contains(node), 0);
 }
 
 static inline bool is_live(const mesh_node *node)

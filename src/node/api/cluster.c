@@ -14,7 +14,7 @@
 #include "node/assembly/node.h"
 #include "node/core/leaving.h"
 #include "node/core/membership_view.h"
-#include "node/services/exports.h"
+#include "node/services/callables.h"
 #include "node/services/name_list.h"
 #include "node/transport/services/services.h"
 
@@ -37,7 +37,7 @@ static int api_cluster_check_options(mesh_node *node, const mesh_cluster_options
                           "pubsub: expected a name such as Shop.PubSub, of at most 200 characters");
     if (!node_can_join(node))
         return reason_set(reason, MESH_EINVAL, "a node can join only once, and before its first capability");
-    if (o->discovery_count > JOIN_STRATEGIES_MAX || (o->discovery == NULL && o->discovery_count > 0))
+    if (o->discovery_count > JUNCTION_STRATEGIES_MAX || (o->discovery == NULL && o->discovery_count > 0))
         return reason_set(reason, MESH_EINVAL, "discovery: expected at most 16 strategies");
     for (size_t i = 0; i < o->discovery_count; i++)
         if (o->discovery[i].strategy == NULL)
@@ -78,7 +78,7 @@ int mesh_cluster_join(mesh_node *node, const mesh_cluster_options *options, mesh
     if (rc != MESH_OK)
         return rc;
     epmd_daemon_start(&all, "mesh");
-    return join_begin(node, &all, why);
+    return junction_begin(node, &all, why);
 }
 
 /* ---- Connections and membership ---- */
@@ -102,7 +102,7 @@ static int api_cluster_blocking(struct api_cluster_wait *w, void (*fn)(void *arg
 
 static int api_cluster_check_peer(const mesh_node *node, const char *name)
 {
-    if (!is_live(node) || name == NULL || join_of(node) == NULL)
+    if (!is_live(node) || name == NULL || junction_of(node) == NULL)
         return check_error(node);
     return names_valid_node(mesh_str(name)) ? MESH_OK : MESH_EBADNAME;
 }
@@ -110,7 +110,7 @@ static int api_cluster_check_peer(const mesh_node *node, const char *name)
 static void api_cluster_run_connect(void *arg)
 {
     struct api_cluster_wait *w = arg;
-    w->rc = join_connect(join_of(w->node), w->name, w->timeout_ms);
+    w->rc = junction_connect(junction_of(w->node), w->name, w->timeout_ms);
 }
 
 int mesh_connect(mesh_node *node, const char *name, uint32_t timeout_ms)
@@ -119,21 +119,22 @@ int mesh_connect(mesh_node *node, const char *name, uint32_t timeout_ms)
     int rc = api_cluster_check_peer(node, name);
     if (rc != MESH_OK)
         return rc;
-    return timeout_ms > 0 ? api_cluster_blocking(&w, api_cluster_run_connect) : join_connect(join_of(node), name, 0);
+    return timeout_ms > 0 ? api_cluster_blocking(&w, api_cluster_run_connect)
+                          : junction_connect(junction_of(node), name, 0);
 }
 
 int mesh_disconnect(mesh_node *node, const char *name)
 {
     int rc = api_cluster_check_peer(node, name);
-    return rc == MESH_OK ? join_disconnect(join_of(node), name) : rc;
+    return rc == MESH_OK ? junction_disconnect(junction_of(node), name) : rc;
 }
 
 int mesh_nodes(mesh_node *node, bool hidden, mesh_names **names)
 {
     if (!is_live(node) || names == NULL)
         return check_error(node);
-    struct join *j = join_of(node);
-    return j != NULL ? join_nodes(j, hidden, names) : name_list_create(NULL, 0, names);
+    struct junction *j = junction_of(node);
+    return j != NULL ? junction_nodes(j, hidden, names) : name_list_create(NULL, 0, names);
 }
 
 static void api_cluster_run_wait_for(void *arg)
@@ -167,10 +168,10 @@ int mesh_drain(mesh_node *node, uint32_t timeout_ms)
 static void api_cluster_run_rpc(void *arg)
 {
     struct api_cluster_wait *w = arg;
-    if (join_of(w->node) == NULL)
+    if (junction_of(w->node) == NULL)
         w->rc = functions_call_standalone(w->node, w->function, w->args, w->value);
     else
-        w->rc = join_rpc(join_of(w->node), w->name, w->module, w->function, w->args, w->timeout_ms, w->value);
+        w->rc = junction_rpc(junction_of(w->node), w->name, w->module, w->function, w->args, w->timeout_ms, w->value);
 }
 
 /* Validates an rpc's target. Outside a cluster, a node may call only its own mesh_admin module. */
@@ -223,13 +224,13 @@ int mesh_export(mesh_node *node, const char *module, const char *function, uint3
                 void *context)
 {
     int rc = fn == NULL ? check_error(node) : api_cluster_check_function(node, module, function, arity);
-    return rc == MESH_OK ? exports_add(node->exports, module, function, arity, fn, context) : rc;
+    return rc == MESH_OK ? callables_add(node->callables, module, function, arity, fn, context) : rc;
 }
 
 static void api_cluster_run_unexport(void *arg)
 {
     struct api_cluster_wait *w = arg;
-    w->rc = exports_remove(w->node->exports, w->module, w->function, w->arity, w->timeout_ms);
+    w->rc = callables_remove(w->node->callables, w->module, w->function, w->arity, w->timeout_ms);
 }
 
 int mesh_unexport(mesh_node *node, const char *module, const char *function, uint32_t arity, uint32_t timeout_ms)
@@ -247,7 +248,7 @@ int mesh_unexport(mesh_node *node, const char *module, const char *function, uin
 
 int mesh_cluster_stats_read(mesh_node *node, mesh_cluster_stats *stats)
 {
-    struct join *j = is_live(node) ? join_of(node) : NULL;
+    struct junction *j = is_live(node) ? junction_of(node) : NULL;
     const size_t first = offsetof(mesh_cluster_stats, drained); /* the struct's sizes in earlier releases */
     const size_t second = offsetof(mesh_cluster_stats, certificate_expires_ms);
     const size_t third = offsetof(mesh_cluster_stats, differing_views);
@@ -256,7 +257,7 @@ int mesh_cluster_stats_read(mesh_node *node, mesh_cluster_stats *stats)
         return check_error(node);
     const size_t size = stats->size;
     mesh_cluster_stats all;
-    join_stats(j, &all);
+    junction_stats(j, &all);
     all.size = size;
     memcpy(stats, &all, size);
     return MESH_OK;

@@ -19,7 +19,7 @@
 #include "node/api/check.h"
 #include "node/api/plugin_table.h"
 #include "node/core/node.h"
-#include "node/services/live.h"
+#include "node/services/running_nodes.h"
 
 enum { PLUGIN_RELOAD_CANARY_MS = 10000 };
 
@@ -151,7 +151,7 @@ static int plugin_reload_replace(const struct plugin_reload *r, mesh_reason *rea
 
 static int plugin_reload_open_in_child(void *context, struct canary_result *result)
 {
-    live_clear();
+    running_nodes_clear();
     return plugin_reload_open(context, result);
 }
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "actor/durable/posts/posts_reclaim.h"
-#include "node/transfer/serving.h"
+#include "node/dump/serving.h"
 #include "store/scan.h"
 
 static bool api_reclaim_is_name(const char *name)

@@ -13,9 +13,9 @@
 #include "node/transport/services/services.h"
 
 /* Returns the node's join if it can use global names (it is a visible cluster member), or NULL. */
-static struct join *api_supervisor_global_join(const mesh_node *node)
+static struct junction *api_supervisor_junction(const mesh_node *node)
 {
-    struct join *j = join_of(node);
+    struct junction *j = junction_of(node);
     return j != NULL && !j->hidden ? j : NULL;
 }
 
@@ -25,7 +25,7 @@ static int api_supervisor_check(mesh_node *node, const mesh_supervisor *s, int d
 static int api_supervisor_check_remote(const mesh_node *node, const mesh_child *child)
 {
     if (child->function == NULL || child->node == NULL || child->module == NULL || child->name != NULL ||
-        child->global.data != NULL || join_of(node) == NULL)
+        child->global.data != NULL || junction_of(node) == NULL)
         return MESH_EINVAL;
     if (!names_valid_node(mesh_str(child->node)))
         return MESH_EBADNAME;
@@ -51,7 +51,7 @@ static int api_supervisor_check_child(mesh_node *node, const mesh_child *child, 
         rc = check_name(child->name);
     if (rc == MESH_OK && (child->function != NULL || child->node != NULL))
         rc = api_supervisor_check_remote(node, child);
-    if (rc == MESH_OK && child->global.data != NULL && api_supervisor_global_join(node) == NULL)
+    if (rc == MESH_OK && child->global.data != NULL && api_supervisor_junction(node) == NULL)
         rc = MESH_EINVAL;
     if (rc == MESH_OK && child->supervisor != NULL)
         return api_supervisor_check(node, child->supervisor, depth + 1);
@@ -144,7 +144,7 @@ int mesh_whereis(mesh_node *node, const char *name, mesh_pid *pid)
 /* Validates a global name. Unlike other terms, it must not be empty. */
 static int api_supervisor_check_global(mesh_node *node, const char *function, mesh_term name)
 {
-    if (!is_live(node) || api_supervisor_global_join(node) == NULL || name.data == NULL)
+    if (!is_live(node) || api_supervisor_junction(node) == NULL || name.data == NULL)
         return check_error(node);
     return check_term_argument(&node->runtime, function, "name", name);
 }
@@ -161,7 +161,7 @@ int mesh_register_global(mesh_node *node, mesh_term name, const mesh_pid *pid, u
     int rc = pid == NULL ? check_error(node) : api_supervisor_check_global(node, "mesh_register_global", name);
     if (rc != MESH_OK || !api_supervisor_prepare_name(&node->runtime, pid, api_supervisor_incumbent_of(node, name)))
         return rc;
-    return join_register(api_supervisor_global_join(node), name, pid, timeout_ms);
+    return junction_register(api_supervisor_junction(node), name, pid, timeout_ms);
 }
 
 int mesh_unregister_global(mesh_node *node, mesh_term name, uint32_t timeout_ms)
@@ -170,11 +170,11 @@ int mesh_unregister_global(mesh_node *node, mesh_term name, uint32_t timeout_ms)
     if (rc != MESH_OK || callback_permits(callback_of(&node->runtime, api_supervisor_incumbent_of(node, name)),
                                           OPERATION_RELATE) == IGNORE)
         return rc;
-    return join_unregister(api_supervisor_global_join(node), name, timeout_ms);
+    return junction_unregister(api_supervisor_junction(node), name, timeout_ms);
 }
 
 int mesh_whereis_global(mesh_node *node, mesh_term name, mesh_pid *pid)
 {
     int rc = pid == NULL ? check_error(node) : api_supervisor_check_global(node, "mesh_whereis_global", name);
-    return rc == MESH_OK ? join_whereis(api_supervisor_global_join(node), name, pid) : rc;
+    return rc == MESH_OK ? junction_whereis(api_supervisor_junction(node), name, pid) : rc;
 }

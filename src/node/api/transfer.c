@@ -1,9 +1,9 @@
-/* The functions of mesh/transfer.h. They validate their arguments, open the store and forward to src/node/transfer. */
+/* The functions of mesh/transfer.h. They validate their arguments, open the store and forward to src/node/dump. */
 #include <mesh/transfer.h>
 
 #include "base/util/reason.h"
 #include "node/api/store_errors.h"
-#include "node/transfer/transfer.h"
+#include "node/dump/dump.h"
 #include "store/address.h"
 #include "store/scan.h"
 

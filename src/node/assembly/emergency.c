@@ -16,7 +16,7 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
-#include "node/services/exports.h"
+#include "node/services/callables.h"
 #include "node/storage/quarantine_store.h"
 
 static uint32_t emergency_ms_until(struct mesh_node *node, enum crash_deadline which)
@@ -108,7 +108,7 @@ static void emergency_flush_links(void *arg)
     struct mesh_node *node = arg;
     const uint64_t until_ns = crash_deadline_ns(&node->runtime, (CRASH_REPORTED + CRASH_FLUSHED) / 2);
     char peer[MESH_NAME_SIZE];
-    exports_close(node->exports);
+    callables_close(node->callables);
     (void)node->transport.ops->stop(node->transport.context, until_ns, peer);
 }
 

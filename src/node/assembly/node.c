@@ -27,9 +27,9 @@
 #include "node/core/handover.h"
 #include "node/core/leaving.h"
 #include "node/core/membership.h"
-#include "node/services/exports.h"
-#include "node/services/live.h"
+#include "node/services/callables.h"
 #include "node/services/rights.h"
+#include "node/services/running_nodes.h"
 #include "node/storage/quarantine_spread.h"
 #include "node/storage/quarantine_store.h"
 
@@ -38,7 +38,7 @@ static void node_free(struct mesh_node *node)
     remote_destroy(node->remote);
     groups_destroy(node->groups);
     rights_destroy(node->rights);
-    exports_destroy(node->exports);
+    callables_destroy(node->callables);
     transfers_stop(node->runtime.fetches.context);
     runtime_end_threads(&node->runtime); /* a process's last span is recorded after it ends */
     exporter_stop(node_exporter(node));
@@ -86,7 +86,7 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
     clients_init(&n->clients, &n->runtime);
     n->services = services_create(&n->runtime.log);
     fetch_init(&n->runtime, n->services);
-    n->exports = exports_create(&n->runtime);
+    n->callables = callables_create(&n->runtime);
     n->groups = groups_create(&n->runtime);
     n->census = letter_census_create();
     n->largest = table_census_create();
@@ -104,7 +104,7 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
         return rc == MESH_ENOMEM ? MESH_ESYSTEM : rc;
     }
     quarantine_store_start(n->quarantine_store);
-    live_add(n);
+    running_nodes_add(n);
     pattern_set_error_callback(node_log_pattern_error);
     *node = n;
     return MESH_OK;
@@ -179,7 +179,7 @@ int node_destroy(struct mesh_node *node, uint64_t *unsaved)
     remote_close(node->remote);
     int rc = runtime_stop(&node->runtime);
     if (rc == MESH_OK) {
-        exports_close(node->exports);
+        callables_close(node->callables);
         quarantine_store_stop(node->quarantine_store);
     }
     *unsaved = state_end_stop(&node->runtime, rc == MESH_OK, handover_report(node));
@@ -191,7 +191,7 @@ int node_destroy(struct mesh_node *node, uint64_t *unsaved)
     if (node->membership != NULL)
         membership_unlink(node->membership);
     result_check_released(&node->runtime);
-    live_remove(node);
+    running_nodes_remove(node);
     node_free(node);
     if (transport.ops != NULL && transport.ops->destroy != NULL)
         transport.ops->destroy(transport.context);

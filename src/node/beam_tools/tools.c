@@ -10,7 +10,7 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "node/beam_tools/tools_feed.h"
-#include "node/services/exports.h"
+#include "node/services/callables.h"
 
 struct tools_entry {
     struct tools *tools;
@@ -132,7 +132,7 @@ bool tool_exists(const struct tool_call *q, mesh_bytes module, mesh_bytes functi
             (function.len == 0 || (t->arity == arity && bytes_equal(function, mesh_str(t->function)))))
             return true;
     }
-    return exports_has(q->node->exports, module, function, arity);
+    return callables_has(q->node->callables, module, function, arity);
 }
 
 enum spawn_outcome tool_outcome(int built, mesh_buf *result)

@@ -16,7 +16,7 @@
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
-#include "node/services/exports.h"
+#include "node/services/callables.h"
 
 enum {
     LEAVING_POLL_MS = 10,
@@ -309,11 +309,11 @@ void leaving_finish_replies(struct mesh_node *node, uint64_t until_ns)
 {
     leaving_refuse_rpc(node);
     for (const uint64_t began_ns = clock_now_ns();
-         exports_finish(node->exports) + leaving_count_rpc(node) > 0 && clock_now_ns() < until_ns;)
+         callables_finish(node->callables) + leaving_count_rpc(node) > 0 && clock_now_ns() < until_ns;)
         leaving_await_poll(began_ns);
     if (node->membership != NULL)
         (void)leaving_await(node->membership, OWED_REPLIES, OWED_REPLIES, until_ns);
-    const uint32_t pending = leaving_count_rpc(node); /* membership_close and exports_close count the others */
+    const uint32_t pending = leaving_count_rpc(node); /* membership_close and callables_close count the others */
     for (uint32_t i = 0; i < pending; i++)
         discard(&node->runtime, NULL, DISCARD_REPLY, DISCARD_INTERRUPTED);
     if (pending > 0)

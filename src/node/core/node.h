@@ -16,7 +16,7 @@
 #include "node/core/transport.h"
 
 struct exporter;
-struct exports;
+struct callables;
 struct remote;
 struct groups;
 struct letter_census;
@@ -40,7 +40,7 @@ struct mesh_node {
     struct remote *remote;         /* may be NULL; set before the first process, and destroyed with the node */
     struct groups *groups;         /* process groups and topics */
     struct services *services;     /* that fetches may use, and the secrets */
-    struct exports *exports;       /* functions that other nodes may call */
+    struct callables *callables;   /* functions that other nodes may call */
     struct rights *rights;         /* NULL allows everything; immutable from the first link on */
     struct stats_history *history; /* statistics of the last hour */
     struct vitals *vitals;         /* its recent trouble */

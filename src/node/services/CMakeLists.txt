@@ -1,5 +1,5 @@
 mesh_sources(
-    exports.c
-    live.c
+    callables.c
     name_list.c
-    rights.c)
+    rights.c
+    running_nodes.c)

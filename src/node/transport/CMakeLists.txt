@@ -2,7 +2,7 @@ mesh_sources(
     admission.c
     discovery.c
     incoming_calls.c
-    join.c
+    junction.c
     links.c
     oversized.c
     rotation.c

@@ -3,7 +3,7 @@
 
 #include "base/util/reason.h"
 #include "node/core/membership.h"
-#include "node/transport/join.h"
+#include "node/transport/junction.h"
 
 enum { ADMISSION_LOG_MS = 60000 };
 
@@ -13,7 +13,7 @@ void admission_init(struct admission *a, const mesh_cluster_options *options)
                             .boot_ms = options->boot_ms != 0 ? options->boot_ms : CLUSTER_BOOT_MS};
 }
 
-void admission_begin(struct join *j)
+void admission_begin(struct junction *j)
 {
     const struct roster *r = &j->discovery.roster;
     for (size_t source = 0; source < r->source_count; source++)
@@ -28,7 +28,7 @@ struct admission_summary {
     bool overrules;
 };
 
-static struct admission_summary admission_summarize(const struct join *j)
+static struct admission_summary admission_summarize(const struct junction *j)
 {
     const struct roster *r = &j->discovery.roster;
     const uint64_t now_ms = clock_now_ms();
@@ -46,17 +46,17 @@ static struct admission_summary admission_summarize(const struct join *j)
     return s;
 }
 
-static bool admission_has_established_link(struct join *j)
+static bool admission_has_established_link(struct junction *j)
 {
     bool found = false;
     pthread_mutex_lock(&j->lock);
-    for (const struct join_peer *p = j->peers; p != NULL && !found; p = p->next)
+    for (const struct junction_peer *p = j->peers; p != NULL && !found; p = p->next)
         found = p->visible && net_link_origin_of(p->link).standing == HANDSHAKE_ESTABLISHED;
     pthread_mutex_unlock(&j->lock);
     return found;
 }
 
-static enum cluster_refusal admission_refusal_of(struct join *j, struct admission_summary s)
+static enum cluster_refusal admission_refusal_of(struct junction *j, struct admission_summary s)
 {
     if (!j->start.is_discovered && atomic_load_explicit(&j->admission.met_outcast, memory_order_relaxed))
         return CLUSTER_REFUSED_BY_CLUSTER;
@@ -67,7 +67,7 @@ static enum cluster_refusal admission_refusal_of(struct join *j, struct admissio
                : CLUSTER_REFUSED_BY_NODE;
 }
 
-static enum cluster_admission admission_report(struct join *j, struct admission_summary s)
+static enum cluster_admission admission_report(struct junction *j, struct admission_summary s)
 {
     struct membership_refusal cause = {.peers = s.count};
     if (s.worst != NULL)
@@ -75,7 +75,7 @@ static enum cluster_admission admission_report(struct join *j, struct admission_
     return membership_set_refusal(j->node->membership, admission_refusal_of(j, s), &cause);
 }
 
-static void admission_on_barred(struct join *j, struct admission_summary s, uint64_t now_ms)
+static void admission_on_barred(struct junction *j, struct admission_summary s, uint64_t now_ms)
 {
     struct admission *a = &j->admission;
     const bool begins = a->state != CLUSTER_BARRED;
@@ -99,7 +99,7 @@ static enum handshake_standing admission_standing_of(const struct admission *a, 
     return a->state == CLUSTER_ESTABLISHED ? HANDSHAKE_ESTABLISHED : HANDSHAKE_NEWCOMER;
 }
 
-void admission_tick(struct join *j)
+void admission_tick(struct junction *j)
 {
     struct admission *a = &j->admission;
     if (j->node->membership == NULL || a->state == CLUSTER_ESTABLISHED)
@@ -119,7 +119,7 @@ void admission_tick(struct join *j)
         net_ask_for_standing(j->net, false);
 }
 
-void admission_on_link_up(struct join *j, const struct net_link *link)
+void admission_on_link_up(struct junction *j, const struct net_link *link)
 {
     if (net_link_origin_of(link).standing == HANDSHAKE_ESTABLISHED)
         membership_note_established(j->node->membership);

@@ -27,7 +27,7 @@
 #include "cluster/shards/cluster.h"
 #include "net/distribution/net.h"
 
-struct join;
+struct junction;
 
 struct admission {
     bool ignores_refusals; /* the option serve_when_refused */
@@ -40,8 +40,8 @@ struct admission {
 
 void admission_init(struct admission *a, const mesh_cluster_options *options);
 
-/* Call after join_discovery_start, before the first dial. */
-void admission_begin(struct join *j);
+/* Call after junction_discovery_start, before the first dial. */
+void admission_begin(struct junction *j);
 
 /* Whether the node had yet to serve at the last tick. */
 static inline bool admission_is_pending(const struct admission *a)
@@ -51,9 +51,9 @@ static inline bool admission_is_pending(const struct admission *a)
 
 /* Call on the link's worker, before the membership gets the link. A link to a refused node must not let this one boot
  * before it has dialled its own peers. */
-void admission_on_link_up(struct join *j, const struct net_link *link);
+void admission_on_link_up(struct junction *j, const struct net_link *link);
 
-/* Call every JOIN_TICK_MS, and after a refusal. */
-void admission_tick(struct join *j);
+/* Call every JUNCTION_TICK_MS, and after a refusal. */
+void admission_tick(struct junction *j);
 
 #endif

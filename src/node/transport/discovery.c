@@ -8,18 +8,19 @@
 #include "base/util/random.h"
 #include "base/util/reason.h"
 #include "net/discovery/node_name.h"
-#include "node/transport/join.h"
+#include "node/transport/junction.h"
 
 /* An input for the roster from another thread. */
-struct join_discovery_event {
-    struct join_discovery_event *next;
-    enum { JOIN_DISCOVERY_UP, JOIN_DISCOVERY_DOWN, JOIN_DISCOVERY_INTRODUCED } kind;
+struct junction_discovery_event {
+    struct junction_discovery_event *next;
+    enum { JUNCTION_DISCOVERY_UP, JUNCTION_DISCOVERY_DOWN, JUNCTION_DISCOVERY_INTRODUCED } kind;
     enum roster_end end;
     uint32_t creation;
     char *name; /* follows the struct */
 };
 
-bool join_discovery_lacks(const struct join *j, const struct join_strategy *s, const struct roster_peer *peer)
+bool junction_discovery_lacks(const struct junction *j, const struct junction_strategy *s,
+                              const struct roster_peer *peer)
 {
     const uint64_t now_ms = clock_now_ms();
     return roster_is_listed_by(peer, s->status->source, now_ms) && roster_is_absent(&j->discovery.roster, peer, now_ms);
@@ -27,38 +28,38 @@ bool join_discovery_lacks(const struct join *j, const struct join_strategy *s, c
 
 /* ---- running the roster ---- */
 
-static void join_discovery_dial(void *context, const char *name, struct net_dial_options options)
+static void junction_discovery_dial(void *context, const char *name, struct net_dial_options options)
 {
-    const struct join *j = context;
+    const struct junction *j = context;
     (void)net_dial_with(j->net, name, options); /* fails only while the node stops */
 }
 
-static uint64_t join_discovery_random(void *context)
+static uint64_t junction_discovery_random(void *context)
 {
     (void)context;
     uint64_t value;
     return random_bytes(&value, sizeof value) == MESH_OK ? value : clock_now_ns();
 }
 
-static struct join_discovery_event *join_discovery_take_events(struct join *j)
+static struct junction_discovery_event *junction_discovery_take_events(struct junction *j)
 {
-    struct join_discovery *d = &j->discovery;
+    struct junction_discovery *d = &j->discovery;
     pthread_mutex_lock(&j->lock);
-    struct join_discovery_event *events = d->events;
+    struct junction_discovery_event *events = d->events;
     d->events = NULL;
     d->events_end = &d->events;
     pthread_mutex_unlock(&j->lock);
     return events;
 }
 
-static void join_discovery_apply_events(struct join *j)
+static void junction_discovery_apply_events(struct junction *j)
 {
     struct roster *r = &j->discovery.roster;
     const uint64_t now_ms = clock_now_ms();
-    for (struct join_discovery_event *e = join_discovery_take_events(j), *next; e != NULL; e = next) {
-        if (e->kind == JOIN_DISCOVERY_UP)
+    for (struct junction_discovery_event *e = junction_discovery_take_events(j), *next; e != NULL; e = next) {
+        if (e->kind == JUNCTION_DISCOVERY_UP)
             roster_link_up(r, e->name, now_ms);
-        else if (e->kind == JOIN_DISCOVERY_DOWN)
+        else if (e->kind == JUNCTION_DISCOVERY_DOWN)
             roster_link_down(r, e->name, e->creation, e->end, now_ms);
         else
             roster_introduce(r, e->name, e->creation, now_ms);
@@ -67,36 +68,36 @@ static void join_discovery_apply_events(struct join *j)
     }
 }
 
-static void join_discovery_on_timer(uv_timer_t *timer);
+static void junction_discovery_on_timer(uv_timer_t *timer);
 
-static void join_discovery_run(void *context)
+static void junction_discovery_run(void *context)
 {
-    struct join *j = context;
-    struct join_discovery *d = &j->discovery;
+    struct junction *j = context;
+    struct junction_discovery *d = &j->discovery;
     const uint64_t now_ms = clock_now_ms();
-    join_discovery_apply_events(j);
+    junction_discovery_apply_events(j);
     roster_run(&d->roster, now_ms);
     if (d->roster.next_ms != ROSTER_FOREVER)
-        uv_timer_start(&d->timer, join_discovery_on_timer, d->roster.next_ms - now_ms, 0);
+        uv_timer_start(&d->timer, junction_discovery_on_timer, d->roster.next_ms - now_ms, 0);
     start_wait_check(j);
 }
 
-static void join_discovery_on_timer(uv_timer_t *timer)
+static void junction_discovery_on_timer(uv_timer_t *timer)
 {
-    join_discovery_run(timer->data);
+    junction_discovery_run(timer->data);
 }
 
-static void join_discovery_on_wake(uv_async_t *wake)
+static void junction_discovery_on_wake(uv_async_t *wake)
 {
-    join_discovery_run(wake->data);
+    junction_discovery_run(wake->data);
 }
 
 /* ---- events ---- */
 
-static void join_discovery_post(struct join *j, struct join_discovery_event values, mesh_bytes name)
+static void junction_discovery_post(struct junction *j, struct junction_discovery_event values, mesh_bytes name)
 {
-    struct join_discovery *d = &j->discovery;
-    struct join_discovery_event *e = must_calloc(1, sizeof *e + name.len + 1);
+    struct junction_discovery *d = &j->discovery;
+    struct junction_discovery_event *e = must_calloc(1, sizeof *e + name.len + 1);
     *e = values;
     e->name = (char *)(e + 1);
     bytes_to_text(e->name, name);
@@ -111,46 +112,48 @@ static void join_discovery_post(struct join *j, struct join_discovery_event valu
     free(e);
 }
 
-void join_discovery_on_link_up(struct join *j, const struct net_link *link)
+void junction_discovery_on_link_up(struct junction *j, const struct net_link *link)
 {
-    join_discovery_post(j, (struct join_discovery_event){.kind = JOIN_DISCOVERY_UP}, mesh_str(net_link_peer(link)));
+    junction_discovery_post(j, (struct junction_discovery_event){.kind = JUNCTION_DISCOVERY_UP},
+                            mesh_str(net_link_peer(link)));
 }
 
-void join_discovery_on_link_down(struct join *j, const struct net_link *link, const struct net_reason *reason,
-                                 bool is_member)
+void junction_discovery_on_link_down(struct junction *j, const struct net_link *link, const struct net_reason *reason,
+                                     bool is_member)
 {
     const bool is_client = !(net_link_flags(link) & DIST_PUBLISHED) && !j->hidden;
     const enum roster_end end = reason->intended && !is_client ? ROSTER_END_INTENDED
                                 : is_member                    ? ROSTER_END_LOST
                                                                : ROSTER_END_OTHER;
-    const struct join_discovery_event e = {
-        .kind = JOIN_DISCOVERY_DOWN, .end = end, .creation = net_link_creation(link)};
-    join_discovery_post(j, e, mesh_str(net_link_peer(link)));
+    const struct junction_discovery_event e = {
+        .kind = JUNCTION_DISCOVERY_DOWN, .end = end, .creation = net_link_creation(link)};
+    junction_discovery_post(j, e, mesh_str(net_link_peer(link)));
 }
 
-void join_discovery_introduce(void *context, mesh_bytes name, uint32_t creation)
+void junction_discovery_introduce(void *context, mesh_bytes name, uint32_t creation)
 {
     if (node_name_valid(name))
-        join_discovery_post(
-            context, (struct join_discovery_event){.kind = JOIN_DISCOVERY_INTRODUCED, .creation = creation}, name);
+        junction_discovery_post(
+            context, (struct junction_discovery_event){.kind = JUNCTION_DISCOVERY_INTRODUCED, .creation = creation},
+            name);
 }
 
-bool join_discovery_on_dial_failed(struct join *j, const char *name, const struct net_reason *reason)
+bool junction_discovery_on_dial_failed(struct junction *j, const char *name, const struct net_reason *reason)
 {
     if (!j->discovery.is_running)
         return true;
-    join_discovery_apply_events(j); /* they came first */
+    junction_discovery_apply_events(j); /* they came first */
     const bool is_news = roster_dial_failed(&j->discovery.roster, name, reason, clock_now_ms());
     if (verdict_of(reason) == DIAL_REFUSED) /* before the wait ends, because the node may then boot */
         admission_tick(j);
-    join_discovery_run(j);
+    junction_discovery_run(j);
     return is_news;
 }
 
 /* ---- start and stop ---- */
 
 /* Returns zeroed options if d has none. */
-static const void *join_discovery_options(const mesh_discovery *d)
+static const void *junction_discovery_options(const mesh_discovery *d)
 {
     static const union {
         mesh_gossip_options gossip;
@@ -164,7 +167,7 @@ static const void *join_discovery_options(const mesh_discovery *d)
     return d->options != NULL ? d->options : &none;
 }
 
-int join_discovery_prepare(const mesh_cluster_options *options, mesh_buf files[], mesh_reason *reason)
+int junction_discovery_prepare(const mesh_cluster_options *options, mesh_buf files[], mesh_reason *reason)
 {
     int rc = MESH_OK;
     for (size_t i = 0; i < options->discovery_count && rc == MESH_OK; i++) {
@@ -175,25 +178,26 @@ int join_discovery_prepare(const mesh_cluster_options *options, mesh_buf files[]
                               "discovery: expected gossip, epmd, local_epmd, erlang_hosts, kubernetes_dns, "
                               "kubernetes_dns_srv or dns_poll, got %.64s",
                               given->strategy);
-        rc = s->check(join_discovery_options(given), reason);
+        rc = s->check(junction_discovery_options(given), reason);
         if (rc == MESH_OK && s->load != NULL)
-            rc = s->load(join_discovery_options(given), &files[i], reason);
+            rc = s->load(junction_discovery_options(given), &files[i], reason);
     }
     return rc;
 }
 
-static int join_discovery_start_one(struct join *j, const mesh_discovery *given, mesh_bytes file, mesh_reason *reason)
+static int junction_discovery_start_one(struct junction *j, const mesh_discovery *given, mesh_bytes file,
+                                        mesh_reason *reason)
 {
-    struct join_discovery *d = &j->discovery;
-    struct join_strategy *s = &d->strategies[d->strategy_count];
+    struct junction_discovery *d = &j->discovery;
+    struct junction_strategy *s = &d->strategies[d->strategy_count];
     const struct discovery_env env = {.loop = d->timer.loop,
                                       .logger = &j->node->runtime.log,
                                       .roster = &d->roster,
                                       .file = file,
                                       .context = j,
-                                      .changed = join_discovery_run};
+                                      .changed = junction_discovery_run};
     s->ops = discovery_strategy_of(given->strategy);
-    const int rc = s->ops->start(&env, join_discovery_options(given), &s->running, reason);
+    const int rc = s->ops->start(&env, junction_discovery_options(given), &s->running, reason);
     if (rc != MESH_OK)
         return rc == MESH_EINVAL ? MESH_EINVAL : MESH_ESYSTEM;
     s->status = discovery_status_of(s->running);
@@ -202,13 +206,13 @@ static int join_discovery_start_one(struct join *j, const mesh_discovery *given,
     return MESH_OK;
 }
 
-int join_discovery_start(struct join *j, const mesh_cluster_options *options, const mesh_buf files[],
-                         mesh_reason *reason)
+int junction_discovery_start(struct junction *j, const mesh_cluster_options *options, const mesh_buf files[],
+                             mesh_reason *reason)
 {
-    struct join_discovery *d = &j->discovery;
+    struct junction_discovery *d = &j->discovery;
     struct runtime *rt = &j->node->runtime;
     uv_loop_t *loop = &rt->workers[0].loop;
-    const int error = uv_async_init(loop, &d->wake, join_discovery_on_wake);
+    const int error = uv_async_init(loop, &d->wake, junction_discovery_on_wake);
     if (error != 0)
         return reason_set(reason, MESH_ESYSTEM, "discovery: %s", uv_strerror(error));
     uv_timer_init(loop, &d->timer);
@@ -216,31 +220,31 @@ int join_discovery_start(struct join *j, const mesh_cluster_options *options, co
     j->parts += 2;
     roster_init(&d->roster, &(struct roster_options){.own = rt->name,
                                                      .refusal_ms = j->admission.boot_ms,
-                                                     .dial = join_discovery_dial,
-                                                     .random = join_discovery_random,
+                                                     .dial = junction_discovery_dial,
+                                                     .random = junction_discovery_random,
                                                      .context = j,
                                                      .limits = rt->limits});
     d->events_end = &d->events;
     d->is_running = true; /* no other thread has a link yet */
     int rc = MESH_OK;
     for (size_t i = 0; i < options->discovery_count && rc == MESH_OK; i++)
-        rc = join_discovery_start_one(j, &options->discovery[i], mesh_buf_bytes(&files[i]), reason);
+        rc = junction_discovery_start_one(j, &options->discovery[i], mesh_buf_bytes(&files[i]), reason);
     return rc;
 }
 
-void join_discovery_stop(struct join *j)
+void junction_discovery_stop(struct junction *j)
 {
-    struct join_discovery *d = &j->discovery;
+    struct junction_discovery *d = &j->discovery;
     if (!d->is_running)
         return;
     pthread_mutex_lock(&j->lock);
     d->is_running = false;
     pthread_mutex_unlock(&j->lock);
-    join_discovery_apply_events(j);
+    junction_discovery_apply_events(j);
     for (size_t i = 0; i < d->strategy_count; i++)
-        discovery_stop(d->strategies[i].running, join_part_closed, j);
+        discovery_stop(d->strategies[i].running, junction_part_closed, j);
     d->strategy_count = 0;
     roster_fini(&d->roster);
-    uv_close((uv_handle_t *)&d->timer, join_handle_closed);
-    uv_close((uv_handle_t *)&d->wake, join_handle_closed);
+    uv_close((uv_handle_t *)&d->timer, junction_handle_closed);
+    uv_close((uv_handle_t *)&d->wake, junction_handle_closed);
 }

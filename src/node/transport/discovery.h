@@ -13,59 +13,61 @@
 
 #include "net/discovery/strategy.h"
 
-struct join;
-struct join_discovery_event;
+struct junction;
+struct junction_discovery_event;
 
-enum { JOIN_STRATEGIES_MAX = ROSTER_SOURCES_MAX };
+enum { JUNCTION_STRATEGIES_MAX = ROSTER_SOURCES_MAX };
 
 /* A running discovery strategy. */
-struct join_strategy {
+struct junction_strategy {
     const struct discovery_strategy *ops;
     struct discovery *running;
     const struct discovery_status *status;
 };
 
-struct join_discovery {
+struct junction_discovery {
     struct roster roster;
-    struct join_strategy strategies[JOIN_STRATEGIES_MAX];
+    struct junction_strategy strategies[JUNCTION_STRATEGIES_MAX];
     size_t strategy_count;
     uv_timer_t timer; /* for the roster */
     uv_async_t wake;  /* for the events */
 
-    /* Under join->lock. Worker 0 makes every link, so the events of links cannot pile up while it is busy. */
-    struct join_discovery_event *events, **events_end;
+    /* Under junction->lock. Worker 0 makes every link, so the events of links cannot pile up while it is busy. */
+    struct junction_discovery_event *events, **events_end;
     bool is_running; /* only worker 0 writes it */
 };
 
 /* Checks the strategies, and loads their files into empty buffers, one for each. It may block, so call it on a plain
  * thread. Errors: MESH_EINVAL, MESH_ESYSTEM, MESH_ENOMEM. */
-int join_discovery_prepare(const mesh_cluster_options *options, mesh_buf files[], mesh_reason *reason);
+int junction_discovery_prepare(const mesh_cluster_options *options, mesh_buf files[], mesh_reason *reason);
 
-/* Takes the result of join_discovery_prepare. Call join_discovery_stop also after MESH_EINVAL or MESH_ESYSTEM. */
-int join_discovery_start(struct join *j, const mesh_cluster_options *options, const mesh_buf files[],
-                         mesh_reason *reason);
+/* Takes the result of junction_discovery_prepare. Call junction_discovery_stop also after MESH_EINVAL or MESH_ESYSTEM.
+ */
+int junction_discovery_start(struct junction *j, const mesh_cluster_options *options, const mesh_buf files[],
+                             mesh_reason *reason);
 
-/* Calls join_part_closed for each strategy and handle. Later events are ignored. */
-void join_discovery_stop(struct join *j);
+/* Calls junction_part_closed for each strategy and handle. Later events are ignored. */
+void junction_discovery_stop(struct junction *j);
 
-static inline bool join_discovery_is_kubernetes(const struct join_strategy *s)
+static inline bool junction_discovery_is_kubernetes(const struct junction_strategy *s)
 {
     return s->ops == &discovery_kubernetes_dns || s->ops == &discovery_kubernetes_dns_srv;
 }
 
 /* Whether a strategy lists a node that is not linked. */
-bool join_discovery_lacks(const struct join *j, const struct join_strategy *s, const struct roster_peer *peer);
+bool junction_discovery_lacks(const struct junction *j, const struct junction_strategy *s,
+                              const struct roster_peer *peer);
 
-/* Report the events of a link, on its worker and without join->lock. is_member: both ends are C nodes, and neither is
- * hidden. */
-void join_discovery_on_link_up(struct join *j, const struct net_link *link);
-void join_discovery_on_link_down(struct join *j, const struct net_link *link, const struct net_reason *reason,
-                                 bool is_member);
+/* Report the events of a link, on its worker and without junction->lock. is_member: both ends are C nodes, and neither
+ * is hidden. */
+void junction_discovery_on_link_up(struct junction *j, const struct net_link *link);
+void junction_discovery_on_link_down(struct junction *j, const struct net_link *link, const struct net_reason *reason,
+                                     bool is_member);
 
 /* For transport_ops. Any thread. */
-void join_discovery_introduce(void *context, mesh_bytes name, uint32_t creation);
+void junction_discovery_introduce(void *context, mesh_bytes name, uint32_t creation);
 
 /* Returns whether the failure should be logged. */
-bool join_discovery_on_dial_failed(struct join *j, const char *name, const struct net_reason *reason);
+bool junction_discovery_on_dial_failed(struct junction *j, const char *name, const struct net_reason *reason);
 
 #endif

@@ -16,8 +16,8 @@
 #include "base/util/log/limits.h"
 #include "net/distribution/codec/frame.h"
 #include "net/otp/erpc.h"
-#include "node/services/exports.h"
-#include "node/transport/join.h"
+#include "node/services/callables.h"
+#include "node/transport/junction.h"
 
 enum { INCOMING_CAP_MIN = 64, SLOT_BITS = 16 };
 
@@ -25,9 +25,9 @@ _Static_assert(INCOMING_CALLS_MAX == 1 << SLOT_BITS, "a token must hold the slot
 
 /* A call in flight. */
 struct incoming_entry {
-    struct list in;         /* in the table's `timed` list if it has a deadline */
-    uint64_t due_ns;        /* the deadline, if any */
-    struct join_peer *peer; /* a counted reference, set when the call expires */
+    struct list in;             /* in the table's `timed` list if it has a deadline */
+    uint64_t due_ns;            /* the deadline, if any */
+    struct junction_peer *peer; /* a counted reference, set when the call expires */
     uint64_t token;
     uint32_t arity;
     mesh_bytes module, function; /* in `bytes` */
@@ -60,9 +60,9 @@ struct incoming_outcome {
 
 /* ---- the table --------------------------------------------------------------------------------------------------- */
 
-static struct join_peer *incoming_peer_of(struct incoming_calls *incoming)
+static struct junction_peer *incoming_peer_of(struct incoming_calls *incoming)
 {
-    return container_of(incoming, struct join_peer, incoming);
+    return container_of(incoming, struct junction_peer, incoming);
 }
 
 /* Requires the lock. Returns false if the table cannot grow. */
@@ -125,14 +125,15 @@ static uint64_t incoming_pid_of(uint64_t token)
     return token << 32 | PIDS_FAST_CALLS;
 }
 
-static int incoming_put_pid(const struct join_peer *p, mesh_buf *out, uint64_t token)
+static int incoming_put_pid(const struct junction_peer *p, mesh_buf *out, uint64_t token)
 {
-    return service_put_pid(&p->join->system.service, out, incoming_pid_of(token));
+    return service_put_pid(&p->junction->system.service, out, incoming_pid_of(token));
 }
 
 /* The caller waits without a timeout, so a failed send closes the link. Each call is its own sender, so a large outcome
  * does not delay the others. */
-static void incoming_send(const struct join_peer *p, struct control *c, struct block *block, uint64_t token, int built)
+static void incoming_send(const struct junction_peer *p, struct control *c, struct block *block, uint64_t token,
+                          int built)
 {
     if (built == MESH_OK)
         built = link_send_block(p->link, c, block, incoming_pid_of(token));
@@ -141,7 +142,7 @@ static void incoming_send(const struct join_peer *p, struct control *c, struct b
 }
 
 /* result is the new pid or an error atom. */
-static void incoming_send_spawn_reply(const struct join_peer *p, const struct control *request, uint64_t token,
+static void incoming_send_spawn_reply(const struct junction_peer *p, const struct control *request, uint64_t token,
                                       uint32_t flags, int built, mesh_buf *result)
 {
     struct control c = {.kind = CONTROL_SPAWN_REPLY,
@@ -152,7 +153,7 @@ static void incoming_send_spawn_reply(const struct join_peer *p, const struct co
     incoming_send(p, &c, NULL, token, built);
 }
 
-static void incoming_refuse(const struct join_peer *p, const struct control *request)
+static void incoming_refuse(const struct junction_peer *p, const struct control *request)
 {
     LOCAL_BUF(atom);
     incoming_send_spawn_reply(p, request, 0, 0, mesh_put_atom(&atom, mesh_str("system_limit")), &atom);
@@ -198,7 +199,7 @@ static int incoming_encode_failure(mesh_buf *out, const struct incoming_entry *a
     return rc ? rc : erpc_encode_outcome(out, incoming_res_of(a), o->kind, result, mesh_buf_term(&stack));
 }
 
-static void incoming_send_outcome(const struct join_peer *p, const struct incoming_entry *a,
+static void incoming_send_outcome(const struct junction_peer *p, const struct incoming_entry *a,
                                   const struct incoming_outcome *o)
 {
     struct block *block = NULL;
@@ -221,7 +222,7 @@ static void incoming_send_outcome(const struct join_peer *p, const struct incomi
 /* ---- calls ------------------------------------------------------------------------------------------------------- */
 
 /* Sends the outcome, unless the caller has abandoned the call. */
-static void incoming_end(struct join_peer *p, uint64_t token, const struct incoming_outcome *o)
+static void incoming_end(struct junction_peer *p, uint64_t token, const struct incoming_outcome *o)
 {
     spin_lock(&p->incoming.lock);
     struct incoming_entry *a = incoming_find(&p->incoming, token);
@@ -236,7 +237,7 @@ static void incoming_end(struct join_peer *p, uint64_t token, const struct incom
 static void incoming_on_outcome(struct spawn_requester *requester, uint64_t token, enum spawn_outcome outcome,
                                 mesh_bytes head, mesh_term result)
 {
-    struct join_peer *p = incoming_peer_of(container_of(requester, struct incoming_calls, requester));
+    struct junction_peer *p = incoming_peer_of(container_of(requester, struct incoming_calls, requester));
     if (token != 0) /* casts have token 0 */
         incoming_end(p, token, &(struct incoming_outcome){.kind = outcome, .head = head, .result = result});
     peer_release(p);
@@ -282,13 +283,13 @@ static void incoming_set_deadline(struct spawn_requester *requester, uint64_t to
         a->due_ns = due_ns;
         list_append(&incoming->timed, &a->in);
         /* Relaxed: the reader takes the lock, or checks again at the next tick. */
-        atomic_store_explicit(&incoming_peer_of(incoming)->join->has_deadlines, true, memory_order_relaxed);
+        atomic_store_explicit(&incoming_peer_of(incoming)->junction->has_deadlines, true, memory_order_relaxed);
     }
     spin_unlock(&incoming->lock);
 }
 
 /* Runs the function of a call, or of a cast (token 0). */
-static void incoming_run(struct join_peer *p, struct worker *w, const struct spawn_function *f,
+static void incoming_run(struct junction_peer *p, struct worker *w, const struct spawn_function *f,
                          const struct erpc_call *call, uint64_t token)
 {
     const struct spawn_call c = {.peer = mesh_str(net_link_peer(p->link)),
@@ -309,14 +310,14 @@ static void incoming_run(struct join_peer *p, struct worker *w, const struct spa
         peer_release(p);
 }
 
-static void incoming_begin(struct join_peer *p, struct worker *w, const struct control *request,
+static void incoming_begin(struct junction_peer *p, struct worker *w, const struct control *request,
                            const struct erpc_call *call, const struct spawn_function *f)
 {
     struct incoming_entry *a = incoming_create(request, call);
     LOCAL_BUF(pid);
     if (a == NULL || !incoming_insert(&p->incoming, a)) {
         if (a != NULL)
-            limit_reached(p->join->node->runtime.limits, LIMIT_INCOMING_CALLS);
+            limit_reached(p->junction->node->runtime.limits, LIMIT_INCOMING_CALLS);
         free(a);
         incoming_refuse(p, request);
         return;
@@ -326,7 +327,7 @@ static void incoming_begin(struct join_peer *p, struct worker *w, const struct c
     incoming_run(p, w, f, call, token);
 }
 
-static void incoming_begin_cast(struct join_peer *p, struct worker *w, const struct control *request,
+static void incoming_begin_cast(struct junction_peer *p, struct worker *w, const struct control *request,
                                 const struct erpc_call *call, const struct spawn_function *f)
 {
     LOCAL_BUF(pid);
@@ -336,12 +337,12 @@ static void incoming_begin_cast(struct join_peer *p, struct worker *w, const str
 
 /* ---- incoming control messages ----------------------------------------------------------------------------------- */
 
-static bool incoming_handle_spawn(struct join_peer *p, struct worker *w, const struct control *request)
+static bool incoming_handle_spawn(struct junction_peer *p, struct worker *w, const struct control *request)
 {
     struct erpc_call call;
     struct spawn_function f;
     if (!erpc_read(request, &call) ||
-        !spawn_table_find(exports_table(p->join->node->exports), call.module, call.function, call.arity, &f))
+        !spawn_table_find(callables_table(p->junction->node->callables), call.module, call.function, call.arity, &f))
         return false;
     if (call.cast)
         incoming_begin_cast(p, w, request, &call, &f);
@@ -351,10 +352,10 @@ static bool incoming_handle_spawn(struct join_peer *p, struct worker *w, const s
 }
 
 /* Drops a call that its caller has abandoned. */
-static bool incoming_handle_demonitor(struct join_peer *p, const struct control *c)
+static bool incoming_handle_demonitor(struct junction_peer *p, const struct control *c)
 {
     uint64_t number;
-    if (!service_is_own(&p->join->system.service, c->to, &number) || (uint32_t)number != PIDS_FAST_CALLS)
+    if (!service_is_own(&p->junction->system.service, c->to, &number) || (uint32_t)number != PIDS_FAST_CALLS)
         return false;
     spin_lock(&p->incoming.lock);
     struct incoming_entry *a = incoming_at_slot(&p->incoming, number >> 32);
@@ -367,7 +368,7 @@ static bool incoming_handle_demonitor(struct join_peer *p, const struct control 
     return true;
 }
 
-bool incoming_handle(struct join_peer *p, struct worker *w, const struct control *c)
+bool incoming_handle(struct junction_peer *p, struct worker *w, const struct control *c)
 {
     if (c->kind == CONTROL_SPAWN)
         return incoming_handle_spawn(p, w, c);
@@ -377,7 +378,7 @@ bool incoming_handle(struct join_peer *p, struct worker *w, const struct control
 /* ---- timeouts and teardown --------------------------------------------------------------------------------------- */
 
 /* Moves expired calls to `late`. Returns whether calls with a deadline remain. */
-static bool incoming_collect_expired(struct join_peer *p, uint64_t now_ns, struct list *late)
+static bool incoming_collect_expired(struct junction_peer *p, uint64_t now_ns, struct list *late)
 {
     struct incoming_calls *incoming = &p->incoming;
     spin_lock(&incoming->lock);
@@ -401,7 +402,7 @@ static void incoming_send_timeout(const struct incoming_entry *a)
                               &(struct incoming_outcome){.kind = SPAWN_EXIT, .result = mesh_buf_term(&reason)});
 }
 
-void incoming_expire(struct join *j, uint64_t now_ns)
+void incoming_expire(struct junction *j, uint64_t now_ns)
 {
     struct list late;
     bool more = false;
@@ -409,7 +410,7 @@ void incoming_expire(struct join *j, uint64_t now_ns)
         return;
     list_init(&late);
     pthread_mutex_lock(&j->lock);
-    for (struct join_peer *p = j->peers; p != NULL; p = p->next)
+    for (struct junction_peer *p = j->peers; p != NULL; p = p->next)
         more = incoming_collect_expired(p, now_ns, &late) || more;
     pthread_mutex_unlock(&j->lock);
     if (more)
@@ -421,11 +422,11 @@ void incoming_expire(struct join *j, uint64_t now_ns)
     }
 }
 
-bool incoming_find_caller(struct join *j, char peer[MESH_NAME_SIZE])
+bool incoming_find_caller(struct junction *j, char peer[MESH_NAME_SIZE])
 {
     bool found = false;
     pthread_mutex_lock(&j->lock);
-    for (struct join_peer *p = j->peers; p != NULL && !found; p = p->next) {
+    for (struct junction_peer *p = j->peers; p != NULL && !found; p = p->next) {
         spin_lock(&p->incoming.lock);
         found = !list_is_empty(&p->incoming.timed);
         spin_unlock(&p->incoming.lock);
@@ -436,7 +437,7 @@ bool incoming_find_caller(struct join *j, char peer[MESH_NAME_SIZE])
     return found;
 }
 
-void incoming_close(struct join_peer *p)
+void incoming_close(struct junction_peer *p)
 {
     struct incoming_calls *incoming = &p->incoming;
     spin_lock(&incoming->lock);

@@ -19,8 +19,8 @@
 enum { INCOMING_CALLS_MAX = 65536 }; /* calls in flight per peer; more fail with system_limit */
 
 struct incoming_entry;
-struct join;
-struct join_peer;
+struct junction;
+struct junction_peer;
 struct worker;
 
 struct incoming_slot {
@@ -41,15 +41,15 @@ struct incoming_calls {
 void incoming_init(struct incoming_calls *incoming);
 
 /* Handles a CONTROL_SPAWN or CONTROL_DEMONITOR on the link's worker. Returns false if it is not for the fast path. */
-bool incoming_handle(struct join_peer *p, struct worker *w, const struct control *c);
+bool incoming_handle(struct junction_peer *p, struct worker *w, const struct control *c);
 
 /* Drops all calls when the link is down. Runs on the link's worker. */
-void incoming_close(struct join_peer *p);
+void incoming_close(struct junction_peer *p);
 
 /* Returns whether a call with a deadline is in flight, as those of Mesh.call are, and if so the name of its node. */
-bool incoming_find_caller(struct join *j, char peer[MESH_NAME_SIZE]);
+bool incoming_find_caller(struct junction *j, char peer[MESH_NAME_SIZE]);
 
 /* Fails the calls whose deadline has passed. */
-void incoming_expire(struct join *j, uint64_t now_ns);
+void incoming_expire(struct junction *j, uint64_t now_ns);
 
 #endif

@@ -18,13 +18,13 @@
 
 /* ---- peers ------------------------------------------------------------------------------------------------------- */
 
-struct join_peer *peer_hold(struct join_peer *p)
+struct junction_peer *peer_hold(struct junction_peer *p)
 {
     atomic_fetch_add_explicit(&p->refs, 1, memory_order_relaxed);
     return p;
 }
 
-void peer_release(struct join_peer *p)
+void peer_release(struct junction_peer *p)
 {
     /* Acquire-release: the thread that frees the peer sees the writes of all other owners. */
     if (atomic_fetch_sub_explicit(&p->refs, 1, memory_order_acq_rel) > 1)
@@ -34,7 +34,7 @@ void peer_release(struct join_peer *p)
 }
 
 /* If either side is hidden, the link carries only requests. */
-static enum cluster_kind join_link_kind_of(const struct net_link *link)
+static enum cluster_kind link_kind_of(const struct net_link *link)
 {
     const uint64_t flags = net_link_flags(link);
     if (!(flags & DIST_PUBLISHED))
@@ -42,17 +42,17 @@ static enum cluster_kind join_link_kind_of(const struct net_link *link)
     return flags & DIST_MESH ? CLUSTER_C : CLUSTER_BEAM;
 }
 
-bool join_has_visible_peer(struct join *j)
+bool junction_has_visible_peer(struct junction *j)
 {
     pthread_mutex_lock(&j->lock);
-    const struct join_peer *p = j->peers;
+    const struct junction_peer *p = j->peers;
     while (p != NULL && !p->visible)
         p = p->next;
     pthread_mutex_unlock(&j->lock);
     return p != NULL;
 }
 
-static void join_link_notify_waiters(struct join *j, const char *name, bool up)
+static void link_notify_waiters(struct junction *j, const char *name, bool up)
 {
     for (struct waiter *w = j->waiters; w != NULL; w = w->next) {
         if (strcmp(w->name, name) != 0)
@@ -65,16 +65,16 @@ static void join_link_notify_waiters(struct join *j, const char *name, bool up)
 
 /* ---- link events ------------------------------------------------------------------------------------------------- */
 
-static bool join_link_is_named(const void *link, mesh_bytes name)
+static bool link_is_named(const void *link, mesh_bytes name)
 {
     return net_link_certificate_matches(link, name);
 }
 
-static void join_link_on_up(void *context, struct net_link *link)
+static void link_on_up(void *context, struct net_link *link)
 {
-    struct join *j = context;
-    struct join_peer *p = must_calloc(1, sizeof *p);
-    *p = (struct join_peer){.join = j, .link = net_link_hold(link), .kind = join_link_kind_of(link)};
+    struct junction *j = context;
+    struct junction_peer *p = must_calloc(1, sizeof *p);
+    *p = (struct junction_peer){.junction = j, .link = net_link_hold(link), .kind = link_kind_of(link)};
     p->visible = p->kind != CLUSTER_HIDDEN;
     atomic_init(&p->refs, 1);
     incoming_init(&p->incoming);
@@ -82,27 +82,27 @@ static void join_link_on_up(void *context, struct net_link *link)
     log_write(&j->node->runtime.log, p->visible ? MESH_LOG_INFO : MESH_LOG_DEBUG, "connected",
               log_name("peer", mesh_str(net_link_peer(link))));
     rotation_on_link_up(j, link);
-    rights_peer_up(j->node->rights, mesh_str(net_link_peer(link)), join_link_is_named, link);
+    rights_peer_up(j->node->rights, mesh_str(net_link_peer(link)), link_is_named, link);
     services_up(p);
     remote_peer_up(j->node->remote, thread_slot_current()->worker, mesh_str(net_link_peer(link)));
     if (p->visible && !j->hidden) {
         admission_on_link_up(j, link);
         node_link_up(j->node, mesh_str(net_link_peer(link)), net_link_creation(link), p->kind, peer_hold(p),
                      &p->member);
-        if (p->kind == CLUSTER_C && join_expect(link) != MESH_OK)
+        if (p->kind == CLUSTER_C && junction_expect(link) != MESH_OK)
             net_abort(link); /* out of memory: the peer's compact frames could not be read */
     }
     pthread_mutex_lock(&j->lock);
     p->next = j->peers;
     j->peers = p;
-    join_link_notify_waiters(j, net_link_peer(link), true);
+    link_notify_waiters(j, net_link_peer(link), true);
     pthread_mutex_unlock(&j->lock);
-    join_discovery_on_link_up(j, link);
+    junction_discovery_on_link_up(j, link);
 }
 
 /* Returns whether a message is for the membership. Excludes an application's gen_server messages to the name `mesh`,
  * which would fail to parse and close the link. */
-static bool join_link_is_to_mesh(const struct control *c)
+static bool link_is_to_mesh(const struct control *c)
 {
     return c->kind == CONTROL_SEND_NAME && mesh_match(c->to, ":mesh") == MESH_OK &&
            mesh_match(c->message, "{:\"$gen_call\", _, _}") != MESH_OK &&
@@ -110,28 +110,27 @@ static bool join_link_is_to_mesh(const struct control *c)
 }
 
 /* Returns whether a BEAM node's message belongs to one of the membership's requests. */
-static bool join_link_is_for_requests(const struct join_peer *p, const struct control *c)
+static bool link_is_for_requests(const struct junction_peer *p, const struct control *c)
 {
     uint64_t number;
     return p->kind == CLUSTER_BEAM && p->member != NULL &&
            (c->kind == CONTROL_SEND || c->kind == CONTROL_DOWN || c->kind == CONTROL_SPAWN_REPLY) &&
-           service_is_own(&p->join->system.service, c->to, &number) && number == PIDS_REQUESTS;
+           service_is_own(&p->junction->system.service, c->to, &number) && number == PIDS_REQUESTS;
 }
 
-static void join_link_on_message(void *context, struct net_link *link, const struct control *message,
-                                 struct block *hold)
+static void link_on_message(void *context, struct net_link *link, const struct control *message, struct block *hold)
 {
-    struct join_peer *p = net_link_user(link);
+    struct junction_peer *p = net_link_user(link);
     (void)context;
     (void)hold;
-    if (join_link_is_for_requests(p, message)) {
+    if (link_is_for_requests(p, message)) {
         node_link_control(p->member, thread_slot_current()->worker, message);
         return;
     }
-    if (p->kind != CLUSTER_C || p->member == NULL || !join_link_is_to_mesh(message)) {
+    if (p->kind != CLUSTER_C || p->member == NULL || !link_is_to_mesh(message)) {
         if (!incoming_handle(p, thread_slot_current()->worker, message) &&
-            !processes_try_deliver(p->join, mesh_str(net_link_peer(link)), message))
-            services_message(p->join, mesh_str(net_link_peer(link)), message);
+            !processes_try_deliver(p->junction, mesh_str(net_link_peer(link)), message))
+            services_message(p->junction, mesh_str(net_link_peer(link)), message);
         return;
     }
     const mesh_bytes bytes = {message->message.data, message->message.len};
@@ -139,9 +138,9 @@ static void join_link_on_message(void *context, struct net_link *link, const str
         net_abort(link);
 }
 
-static enum refusal join_link_on_expected(void *context, struct net_link *link, mesh_bytes message, struct block *hold)
+static enum refusal link_on_expected(void *context, struct net_link *link, mesh_bytes message, struct block *hold)
 {
-    const struct join_peer *p = net_link_user(link);
+    const struct junction_peer *p = net_link_user(link);
     (void)context;
     (void)hold;
     int rc = p->member != NULL ? node_link_message(p->member, thread_slot_current()->worker, message) : MESH_OK;
@@ -149,27 +148,27 @@ static enum refusal join_link_on_expected(void *context, struct net_link *link, 
 }
 
 /* Handles a message that was too large: delivers a short error in its place, where possible. */
-static void join_link_on_skipped(void *context, struct net_link *link, const struct control *control, bool is_oversized)
+static void link_on_skipped(void *context, struct net_link *link, const struct control *control, bool is_oversized)
 {
-    struct join_peer *p = net_link_user(link);
+    struct junction_peer *p = net_link_user(link);
     struct control instead;
-    if (p->kind == CLUSTER_C && p->member != NULL && join_link_is_to_mesh(control)) {
+    if (p->kind == CLUSTER_C && p->member != NULL && link_is_to_mesh(control)) {
         if (!oversized_handle_envelope(p, thread_slot_current()->worker, control->message))
             net_abort(link);
         return;
     }
     mesh_pid to;
     if (control->kind == CONTROL_SEND && mesh_match(control->to, "~p", &to) == MESH_OK) {
-        struct runtime *rt = &((struct join *)context)->node->runtime;
+        struct runtime *rt = &((struct junction *)context)->node->runtime;
         clients_on_dropped(rt, thread_slot_current()->worker, runtime_number(rt, &to), control->message);
     }
     LOCAL_BUF(buf);
     if (oversized_replace(p, control, is_oversized, &instead, &buf))
-        join_link_on_message(context, link, &instead, NULL);
+        link_on_message(context, link, &instead, NULL);
 }
 
 /* Adds to the result of the stop, if one has begun. */
-static void join_link_note_lost(struct join *j, const char *peer, uint64_t bytes)
+static void link_note_lost(struct junction *j, const char *peer, uint64_t bytes)
 {
     pthread_mutex_lock(&j->lock);
     if (bytes > 0 && (j->stopping || state_stop_began_ns(&j->node->runtime) != 0)) {
@@ -179,21 +178,21 @@ static void join_link_note_lost(struct join *j, const char *peer, uint64_t bytes
     pthread_mutex_unlock(&j->lock);
 }
 
-static void join_link_on_down(void *context, struct net_link *link, const struct net_reason *reason)
+static void link_on_down(void *context, struct net_link *link, const struct net_reason *reason)
 {
-    struct join *j = context;
-    struct join_peer *p = net_link_user(link);
+    struct junction *j = context;
+    struct junction_peer *p = net_link_user(link);
     const bool notable = p->visible && reason->why != NET_STOPPING;
     log_write(&j->node->runtime.log, notable ? MESH_LOG_INFO : MESH_LOG_DEBUG, "disconnected",
               log_name("peer", mesh_str(net_link_peer(link))), log_bytes("why", mesh_str(net_reason_text(reason))));
     const bool client_left = !p->visible && !j->hidden && (reason->why == NET_CLOSED || reason->why == NET_BROKEN);
     if (!client_left)
-        join_link_note_lost(j, net_link_peer(link), reason->untaken);
+        link_note_lost(j, net_link_peer(link), reason->untaken);
     /* The services come first: their notice of this loss must be sent before local code can see the loss and restart
      * the node. Peers would apply a later notice to the new incarnation. */
     services_down(j, net_link_peer(link));
     pthread_mutex_lock(&j->lock);
-    struct join_peer **at = &j->peers;
+    struct junction_peer **at = &j->peers;
     while (*at != p)
         at = &(*at)->next;
     *at = p->next;
@@ -205,11 +204,11 @@ static void join_link_on_down(void *context, struct net_link *link, const struct
     remote_peer_down(j->node->remote, thread_slot_current()->worker, mesh_str(net_link_peer(link)));
     rpc_fail(j, net_link_peer(link), MESH_ELOST);
     rights_peer_down(j->node->rights, mesh_str(net_link_peer(link)));
-    join_discovery_on_link_down(j, link, reason, p->kind == CLUSTER_C && !j->hidden);
+    junction_discovery_on_link_down(j, link, reason, p->kind == CLUSTER_C && !j->hidden);
     peer_release(p);
 }
 
-static bool join_link_is_awaited(struct join *j, const char *name)
+static bool link_is_awaited(struct junction *j, const char *name)
 {
     pthread_mutex_lock(&j->lock);
     const struct waiter *w = j->waiters;
@@ -219,49 +218,49 @@ static bool join_link_is_awaited(struct join *j, const char *name)
     return w != NULL;
 }
 
-static void join_link_on_dial_failed(void *context, const char *name, const struct net_reason *reason)
+static void link_on_dial_failed(void *context, const char *name, const struct net_reason *reason)
 {
-    struct join *j = context;
-    const bool is_news = join_discovery_on_dial_failed(j, name, reason) || join_link_is_awaited(j, name);
+    struct junction *j = context;
+    const bool is_news = junction_discovery_on_dial_failed(j, name, reason) || link_is_awaited(j, name);
     const mesh_log_level level = is_news ? MESH_LOG_WARN : MESH_LOG_DEBUG;
     if (reason->why != NET_STOPPING)
         log_limited(&j->node->runtime.log, is_news ? &j->log_dial : &j->log_redial, clock_now_ns(), level,
                     "cannot connect to node", log_name("peer", mesh_str(name)),
                     log_bytes("why", mesh_str(net_reason_text(reason))));
     if (reason->why == NET_STOPPING || reason->why == NET_TIMEOUT) /* otherwise there is no such recipient */
-        join_link_note_lost(j, name, remote_count_queued(j->node->remote, mesh_str(name)));
+        link_note_lost(j, name, remote_count_queued(j->node->remote, mesh_str(name)));
     services_down(j, name);
     remote_peer_down(j->node->remote, thread_slot_current()->worker, mesh_str(name));
     pthread_mutex_lock(&j->lock);
-    join_link_notify_waiters(j, name, false);
+    link_notify_waiters(j, name, false);
     pthread_mutex_unlock(&j->lock);
 }
 
-const struct net_ops join_net_ops = {.created = join_created,
-                                     .up = join_link_on_up,
-                                     .message = join_link_on_message,
-                                     .expected = join_link_on_expected,
-                                     .skipped = join_link_on_skipped,
-                                     .down = join_link_on_down,
-                                     .dial_failed = join_link_on_dial_failed};
+const struct net_ops junction_net_ops = {.created = junction_created,
+                                         .up = link_on_up,
+                                         .message = link_on_message,
+                                         .expected = link_on_expected,
+                                         .skipped = link_on_skipped,
+                                         .down = link_on_down,
+                                         .dial_failed = link_on_dial_failed};
 
 /* ---- sending ----------------------------------------------------------------------------------------------------- */
 
 /* Reports a closed link as MESH_ENOPROCESS. The membership learns of it from node_link_down. */
-static int join_link_map_error(int error)
+static int link_map_error(int error)
 {
     return error == MESH_ESTOPPED ? MESH_ENOPROCESS : error;
 }
 
 /* Returns the block that owns the message, or NULL. */
-static struct block *join_link_block_of(const struct control *message)
+static struct block *link_block_of(const struct control *message)
 {
     return message->message.owner != MESH_TERM_SOUND ? message->message.owner : NULL;
 }
 
 /* Uses net_send_packed on worker w, or net_send if w is NULL. */
-static int join_link_send(struct net_link *link, struct worker *w, const struct control *message,
-                          struct outbox_message *m, uint32_t wait_ms)
+static int link_send(struct net_link *link, struct worker *w, const struct control *message, struct outbox_message *m,
+                     uint32_t wait_ms)
 {
     LOCAL_BUF(control);
     int rc = control_put(&control, message, net_link_flags(link), &m->message);
@@ -273,32 +272,32 @@ static int join_link_send(struct net_link *link, struct worker *w, const struct 
     if (rc == MESH_OK && message->kind == CONTROL_SEND_ALIAS)
         net_note_reply_sent(link, message->to);
     if (rc == MESH_OK)
-        rc = join_link_map_error(w != NULL ? net_send_packed(link, w, m) : net_send(link, m, wait_ms));
+        rc = link_map_error(w != NULL ? net_send_packed(link, w, m) : net_send(link, m, wait_ms));
     return rc;
 }
 
 int link_send_control(struct net_link *link, const struct control *message, uint64_t sender, enum send_rank rank,
                       uint32_t wait_ms)
 {
-    struct outbox_message m = {.block = join_link_block_of(message), .sender = sender, .rank = (uint8_t)rank};
-    return join_link_send(link, NULL, message, &m, wait_ms);
+    struct outbox_message m = {.block = link_block_of(message), .sender = sender, .rank = (uint8_t)rank};
+    return link_send(link, NULL, message, &m, wait_ms);
 }
 
 int link_send_block(struct net_link *link, const struct control *message, struct block *block, uint64_t sender)
 {
     struct outbox_message m = {.block = block, .sender = sender, .rank = SEND_FORCED};
-    return join_link_send(link, NULL, message, &m, 0);
+    return link_send(link, NULL, message, &m, 0);
 }
 
-int link_send_or_close(struct join *j, mesh_bytes peer, const struct control *message, uint64_t sender,
+int link_send_or_close(struct junction *j, mesh_bytes peer, const struct control *message, uint64_t sender,
                        bool housekeeping)
 {
     struct net_link *link = net_find(j->net, peer);
     if (link == NULL)
         return MESH_ENOPROCESS;
     struct outbox_message m = {
-        .block = join_link_block_of(message), .sender = sender, .rank = SEND_FORCED, .housekeeping = housekeeping};
-    int rc = join_link_send(link, NULL, message, &m, 0);
+        .block = link_block_of(message), .sender = sender, .rank = SEND_FORCED, .housekeeping = housekeeping};
+    int rc = link_send(link, NULL, message, &m, 0);
     if (rc != MESH_OK && rc != MESH_ENOPROCESS) {
         net_abort(link);
         rc = MESH_OK; /* the disconnect notifies the waiter */
@@ -307,11 +306,11 @@ int link_send_or_close(struct join *j, mesh_bytes peer, const struct control *me
     return rc;
 }
 
-struct node_link *link_member(struct join *j, mesh_bytes peer)
+struct node_link *link_member(struct junction *j, mesh_bytes peer)
 {
     struct node_link *member = NULL;
     pthread_mutex_lock(&j->lock);
-    for (const struct join_peer *p = j->peers; p != NULL && member == NULL; p = p->next)
+    for (const struct junction_peer *p = j->peers; p != NULL && member == NULL; p = p->next)
         if (bytes_equal(mesh_str(net_link_peer(p->link)), peer) && p->member != NULL)
             member = link_hold(p->member);
     pthread_mutex_unlock(&j->lock);
@@ -320,7 +319,7 @@ struct node_link *link_member(struct join *j, mesh_bytes peer)
 
 void link_dial(void *context, mesh_bytes peer)
 {
-    const struct join *j = context;
+    const struct junction *j = context;
     char name[NAME_MAX_BYTES + 1] = "";
     memcpy(name, peer.data, peer.len);
     (void)net_dial(j->net, name); /* fails only while the node stops */
@@ -328,7 +327,7 @@ void link_dial(void *context, mesh_bytes peer)
 
 void link_disconnect(void *context, mesh_bytes peer)
 {
-    const struct join *j = context;
+    const struct junction *j = context;
     struct net_link *link = net_find(j->net, peer);
     if (link == NULL)
         return;
@@ -336,10 +335,11 @@ void link_disconnect(void *context, mesh_bytes peer)
     net_link_release(link);
 }
 
-static int join_link_transport_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
+static int link_transport_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
 {
-    const struct join_peer *p = peer;
-    const struct outbox_message m = {.control = opts.frame ? (mesh_bytes){NULL, 0} : mesh_buf_bytes(&p->join->to_mesh),
+    const struct junction_peer *p = peer;
+    const struct outbox_message m = {.control =
+                                         opts.frame ? (mesh_bytes){NULL, 0} : mesh_buf_bytes(&p->junction->to_mesh),
                                      .message = message,
                                      .block = block,
                                      .sender = opts.order != 0 ? SENDER_REQUESTS | opts.order : SENDER_MEMBERSHIP,
@@ -348,69 +348,68 @@ static int join_link_transport_send(void *peer, mesh_bytes message, struct block
                                      .modulus = opts.modulus,
                                      .urgent = opts.urgent,
                                      .housekeeping = opts.urgent | opts.fence};
-    return join_link_map_error(opts.batch != NULL ? net_send_packed(p->link, opts.batch, &m)
-                                                  : net_send(p->link, &m, 0));
+    return link_map_error(opts.batch != NULL ? net_send_packed(p->link, opts.batch, &m) : net_send(p->link, &m, 0));
 }
 
-static PATH_ENTRY bool join_link_transport_append(void *peer, mesh_bytes frame, const struct worker *batch)
+static PATH_ENTRY bool link_transport_append(void *peer, mesh_bytes frame, const struct worker *batch)
 {
-    return net_append(((struct join_peer *)peer)->link, batch, frame);
+    return net_append(((struct junction_peer *)peer)->link, batch, frame);
 }
 
-static int join_link_transport_send_control(void *peer, const struct control *message, struct send_options opts)
+static int link_transport_send_control(void *peer, const struct control *message, struct send_options opts)
 {
-    struct outbox_message m = {.block = join_link_block_of(message),
+    struct outbox_message m = {.block = link_block_of(message),
                                .sender = SENDER_REQUESTS | opts.order,
                                .rank = opts.rank,
                                .housekeeping = control_is_relation(message->kind)};
-    return join_link_send(((struct join_peer *)peer)->link, opts.batch, message, &m, 0);
+    return link_send(((struct junction_peer *)peer)->link, opts.batch, message, &m, 0);
 }
 
-static bool join_link_transport_has_room(void *peer, size_t bytes, enum send_rank rank)
+static bool link_transport_has_room(void *peer, size_t bytes, enum send_rank rank)
 {
-    return net_admit(((struct join_peer *)peer)->link, bytes, rank);
+    return net_admit(((struct junction_peer *)peer)->link, bytes, rank);
 }
 
-static bool join_link_transport_has_compact(void *peer)
+static bool link_transport_has_compact(void *peer)
 {
-    return (net_link_flags(((struct join_peer *)peer)->link) & DIST_COMPACT) != 0;
+    return (net_link_flags(((struct junction_peer *)peer)->link) & DIST_COMPACT) != 0;
 }
 
-static void join_link_transport_close(void *peer)
+static void link_transport_close(void *peer)
 {
-    net_abort(((struct join_peer *)peer)->link);
+    net_abort(((struct junction_peer *)peer)->link);
 }
 
-static void join_link_transport_release(void *peer)
+static void link_transport_release(void *peer)
 {
     peer_release(peer);
 }
 
-static void join_link_transport_on_slow_reply(void *peer)
+static void link_transport_on_slow_reply(void *peer)
 {
-    net_note_slow_reply(((struct join_peer *)peer)->link);
+    net_note_slow_reply(((struct junction_peer *)peer)->link);
 }
 
-static uint64_t join_link_transport_last_fragment_ns(void *context)
+static uint64_t link_transport_last_fragment_ns(void *context)
 {
-    return net_last_fragment_ns(((struct join *)context)->net);
+    return net_last_fragment_ns(((struct junction *)context)->net);
 }
 
-static void join_link_transport_mark_output(void *context)
+static void link_transport_mark_output(void *context)
 {
-    struct join *j = context;
+    struct junction *j = context;
     pthread_mutex_lock(&j->lock);
-    for (const struct join_peer *p = j->peers; p != NULL; p = p->next)
+    for (const struct junction_peer *p = j->peers; p != NULL; p = p->next)
         (void)net_count_untaken(p->link, true);
     pthread_mutex_unlock(&j->lock);
 }
 
-static uint64_t join_link_transport_count_untaken(void *context, char peer[MESH_NAME_SIZE])
+static uint64_t link_transport_count_untaken(void *context, char peer[MESH_NAME_SIZE])
 {
-    struct join *j = context;
+    struct junction *j = context;
     uint64_t total = 0;
     pthread_mutex_lock(&j->lock);
-    for (const struct join_peer *p = j->peers; p != NULL; p = p->next) {
+    for (const struct junction_peer *p = j->peers; p != NULL; p = p->next) {
         const uint64_t bytes = net_count_untaken(p->link, false);
         if (bytes > 0)
             bytes_to_text(peer, mesh_str(net_link_peer(p->link)));
@@ -420,53 +419,53 @@ static uint64_t join_link_transport_count_untaken(void *context, char peer[MESH_
     return total;
 }
 
-static int join_link_transport_ask(void *context, const char *peer, const char *function, mesh_term args,
-                                   uint32_t timeout_ms, mesh_buf *reply)
+static int link_transport_ask(void *context, const char *peer, const char *function, mesh_term args,
+                              uint32_t timeout_ms, mesh_buf *reply)
 {
-    struct join *j = context;
+    struct junction *j = context;
     struct net_link *link = net_find(j->net, mesh_str(peer));
     if (link == NULL)
         return MESH_ENOPROCESS;
     net_link_release(link);
-    return join_rpc(j, peer, "mesh_admin", function, args, timeout_ms, reply);
+    return junction_rpc(j, peer, "mesh_admin", function, args, timeout_ms, reply);
 }
 
-const struct transport_ops join_transport_ops = {.send = join_link_transport_send,
-                                                 .append = join_link_transport_append,
-                                                 .send_control = join_link_transport_send_control,
-                                                 .has_room = join_link_transport_has_room,
-                                                 .has_compact = join_link_transport_has_compact,
-                                                 .waited_long = join_link_transport_on_slow_reply,
-                                                 .close = join_link_transport_close,
-                                                 .release = join_link_transport_release,
-                                                 .list_peers = rotation_list_peers,
-                                                 .view_differs = elixir_view_differs,
-                                                 .has_dependent = elixir_has_dependent,
-                                                 .last_fragment_ns = join_link_transport_last_fragment_ns,
-                                                 .mark_output = join_link_transport_mark_output,
-                                                 .count_untaken = join_link_transport_count_untaken,
-                                                 .introduce = join_discovery_introduce,
-                                                 .ask = join_link_transport_ask,
-                                                 .stop = join_stop,
-                                                 .destroy = join_destroy};
+const struct transport_ops junction_transport_ops = {.send = link_transport_send,
+                                                     .append = link_transport_append,
+                                                     .send_control = link_transport_send_control,
+                                                     .has_room = link_transport_has_room,
+                                                     .has_compact = link_transport_has_compact,
+                                                     .waited_long = link_transport_on_slow_reply,
+                                                     .close = link_transport_close,
+                                                     .release = link_transport_release,
+                                                     .list_peers = rotation_list_peers,
+                                                     .view_differs = elixir_view_differs,
+                                                     .has_dependent = elixir_has_dependent,
+                                                     .last_fragment_ns = link_transport_last_fragment_ns,
+                                                     .mark_output = link_transport_mark_output,
+                                                     .count_untaken = link_transport_count_untaken,
+                                                     .introduce = junction_discovery_introduce,
+                                                     .ask = link_transport_ask,
+                                                     .stop = junction_stop,
+                                                     .destroy = junction_destroy};
 
 /* ---- connections ------------------------------------------------------------------------------------------------- */
 
 /* Returns whether the link is up and the membership has been notified. Requires the lock. */
-static bool join_link_is_up(const struct join *j, const char *name)
+static bool link_is_up(const struct junction *j, const char *name)
 {
-    for (const struct join_peer *p = j->peers; p != NULL; p = p->next)
+    for (const struct junction_peer *p = j->peers; p != NULL; p = p->next)
         if (strcmp(net_link_peer(p->link), name) == 0)
             return true;
     return false;
 }
 
-int join_connect(struct join *j, const char *name, uint32_t timeout_ms)
+int junction_connect(struct junction *j, const char *name, uint32_t timeout_ms)
 {
     struct waiter w = {.name = name};
     const uint64_t until_ns = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
     pthread_mutex_lock(&j->lock);
-    if (join_link_is_up(j, name)) {
+    if (link_is_up(j, name)) {
         pthread_mutex_unlock(&j->lock);
         return MESH_OK;
     }
@@ -476,7 +475,7 @@ int join_connect(struct join *j, const char *name, uint32_t timeout_ms)
     int rc = net_dial(j->net, name) == MESH_OK ? MESH_OK : MESH_ESTOPPING;
     pthread_mutex_lock(&j->lock);
     while (rc == MESH_OK && timeout_ms > 0 && !w.up)
-        rc = w.failed && !j->stopping ? MESH_ELOST : join_wait(j, until_ns);
+        rc = w.failed && !j->stopping ? MESH_ELOST : junction_wait(j, until_ns);
     struct waiter **at = &j->waiters;
     while (*at != &w)
         at = &(*at)->next;
@@ -485,7 +484,7 @@ int join_connect(struct join *j, const char *name, uint32_t timeout_ms)
     return rc;
 }
 
-int join_disconnect(struct join *j, const char *name)
+int junction_disconnect(struct junction *j, const char *name)
 {
     struct net_link *link = net_find(j->net, mesh_str(name));
     if (link == NULL)
@@ -495,14 +494,14 @@ int join_disconnect(struct join *j, const char *name)
     return MESH_OK;
 }
 
-int join_nodes(struct join *j, bool hidden, mesh_names **names)
+int junction_nodes(struct junction *j, bool hidden, mesh_names **names)
 {
     size_t count = 0, room = 0;
     pthread_mutex_lock(&j->lock);
-    for (const struct join_peer *p = j->peers; p != NULL; p = p->next)
+    for (const struct junction_peer *p = j->peers; p != NULL; p = p->next)
         room += p->visible || hidden;
     const char **list = must_calloc(room + 1, sizeof *list);
-    for (const struct join_peer *p = j->peers; p != NULL; p = p->next)
+    for (const struct junction_peer *p = j->peers; p != NULL; p = p->next)
         if (p->visible || hidden)
             list[count++] = net_link_peer(p->link);
     qsort(list, count, sizeof *list, bytes_compare_texts);

@@ -17,18 +17,18 @@
 #include "net/remote/remote.h"
 #include "node/core/calls/relay.h"
 #include "node/core/wire/envelope.h"
-#include "node/transport/join.h"
+#include "node/transport/junction.h"
 
-bool oversized_handle_envelope(struct join_peer *p, struct worker *w, mesh_term message)
+bool oversized_handle_envelope(struct junction_peer *p, struct worker *w, mesh_term message)
 {
-    struct membership *m = p->join->node->membership;
+    struct membership *m = p->junction->node->membership;
     struct envelope e;
     if (envelope_read((mesh_bytes){message.data, message.len}, message.len, &e) != MESH_OK)
         return false;
     if (e.op == ENVELOPE_CALL)
         relay_reject(m, p->member, e.number, MESH_ETOOBIG);
     if (e.op == ENVELOPE_CAST)
-        discard_message(&p->join->node->runtime, NULL, CLASS_UNLISTED, DISCARD_CAST, DISCARD_LIMIT);
+        discard_message(&p->junction->node->runtime, NULL, CLASS_UNLISTED, DISCARD_CAST, DISCARD_LIMIT);
     if (e.op == ENVELOPE_REPLY) {
         e.error = e.error != MESH_OK ? e.error : MESH_ENOREPLY;
         e.value = (mesh_term){0};
@@ -37,19 +37,19 @@ bool oversized_handle_envelope(struct join_peer *p, struct worker *w, mesh_term 
     return e.op == ENVELOPE_CALL || e.op == ENVELOPE_CAST || e.op == ENVELOPE_REPLY;
 }
 
-static void oversized_send(struct join_peer *p, const struct control *c)
+static void oversized_send(struct junction_peer *p, const struct control *c)
 {
-    (void)link_send_or_close(p->join, mesh_str(net_link_peer(p->link)), c, SENDER_SERVICES, false);
+    (void)link_send_or_close(p->junction, mesh_str(net_link_peer(p->link)), c, SENDER_SERVICES, false);
 }
 
-static void oversized_refuse_spawn(struct join_peer *p, const struct control *c)
+static void oversized_refuse_spawn(struct junction_peer *p, const struct control *c)
 {
     const struct control reply = {
         .kind = CONTROL_SPAWN_REPLY, .ref = c->ref, .to = c->from, .result = mesh_constant(":system_limit")};
     oversized_send(p, &reply);
 }
 
-static void oversized_refuse_call(struct join_peer *p, const struct control *c, const struct service_call *call,
+static void oversized_refuse_call(struct junction_peer *p, const struct control *c, const struct service_call *call,
                                   mesh_term reason)
 {
     const mesh_term watch = service_monitor_ref(call);
@@ -60,17 +60,18 @@ static void oversized_refuse_call(struct join_peer *p, const struct control *c, 
         oversized_send(p, &down);
     else if (mesh_match(c->to, ":rex") == MESH_OK && /* other callers without a monitor time out */
              mesh_build(&reply, "{:badrpc, ~t}", reason) == MESH_OK)
-        service_reply_term(&p->join->system.service, mesh_str(net_link_peer(p->link)), PIDS_SERVICES + SYSTEM_REX, call,
-                           mesh_buf_term(&reply));
+        service_reply_term(&p->junction->system.service, mesh_str(net_link_peer(p->link)), PIDS_SERVICES + SYSTEM_REX,
+                           call, mesh_buf_term(&reply));
 }
 
 /* Replaces an oversized reply with a failure. Returns false for any other message. */
-static bool oversized_fail_reply(const struct join_peer *p, const struct control *c, struct control *instead,
+static bool oversized_fail_reply(const struct junction_peer *p, const struct control *c, struct control *instead,
                                  mesh_term reason, mesh_buf *buf)
 {
     mesh_term tag;
     uint64_t number = 0;
-    if (mesh_match(c->message, "{~t, _}", &tag) != MESH_OK || !service_is_own(&p->join->system.service, c->to, &number))
+    if (mesh_match(c->message, "{~t, _}", &tag) != MESH_OK ||
+        !service_is_own(&p->junction->system.service, c->to, &number))
         return false;
     *instead = *c;
     if ((uint32_t)number == PIDS_CALLERS || (uint32_t)number == PIDS_ELIXIR) {
@@ -86,7 +87,7 @@ static bool oversized_fail_reply(const struct join_peer *p, const struct control
     return true;
 }
 
-bool oversized_replace(struct join_peer *p, const struct control *c, bool is_oversized, struct control *instead,
+bool oversized_replace(struct junction_peer *p, const struct control *c, bool is_oversized, struct control *instead,
                        mesh_buf *buf)
 {
     const mesh_term reason = is_oversized ? mesh_constant(":toobig") : mesh_constant(":system_limit");
@@ -101,7 +102,7 @@ bool oversized_replace(struct join_peer *p, const struct control *c, bool is_ove
         if (oversized_fail_reply(p, c, instead, reason, buf))
             return true;
         if (!service_is_call(c->message, &call)) {
-            remote_discard(&p->join->node->runtime, c->message, DISCARD_LIMIT);
+            remote_discard(&p->junction->node->runtime, c->message, DISCARD_LIMIT);
             return false;
         }
         oversized_refuse_call(p, c, &call, reason);

@@ -5,26 +5,26 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "node/services/name_list.h"
-#include "node/transport/join.h"
+#include "node/transport/junction.h"
 
 enum { ROTATION_WARNING_MS = 60000 };
 
-static bool rotation_has_trait(const struct join_peer *p, enum transport_trait trait)
+static bool rotation_has_trait(const struct junction_peer *p, enum transport_trait trait)
 {
     const struct net_link_origin origin = net_link_origin_of(p->link);
     return trait == TRANSPORT_PLAIN ? origin.plain : origin.old_cookie;
 }
 
-/* Requires join->lock. */
-static size_t rotation_count(const struct join *j, enum transport_trait trait)
+/* Requires junction->lock. */
+static size_t rotation_count(const struct junction *j, enum transport_trait trait)
 {
     size_t count = 0;
-    for (const struct join_peer *p = j->peers; p != NULL; p = p->next)
+    for (const struct junction_peer *p = j->peers; p != NULL; p = p->next)
         count += rotation_has_trait(p, trait);
     return count;
 }
 
-void rotation_on_link_up(struct join *j, const struct net_link *link)
+void rotation_on_link_up(struct junction *j, const struct net_link *link)
 {
     if (!net_link_origin_of(link).old_cookie)
         return;
@@ -33,7 +33,7 @@ void rotation_on_link_up(struct join *j, const struct net_link *link)
                 log_name("peer", mesh_str(net_link_peer(link))));
 }
 
-void rotation_tick(struct join *j, uint64_t now_ms)
+void rotation_tick(struct junction *j, uint64_t now_ms)
 {
     if (!j->allow_plain || now_ms < j->plain_warning_ms)
         return;
@@ -45,7 +45,7 @@ void rotation_tick(struct join *j, uint64_t now_ms)
               log_number("plain_links", (int64_t)links));
 }
 
-void rotation_read_stats(struct join *j, mesh_cluster_stats *stats)
+void rotation_read_stats(struct junction *j, mesh_cluster_stats *stats)
 {
     pthread_mutex_lock(&j->lock);
     stats->old_cookie_links = rotation_count(j, TRANSPORT_OLD_COOKIE);
@@ -57,13 +57,13 @@ void rotation_read_stats(struct join *j, mesh_cluster_stats *stats)
 
 int rotation_list_peers(void *context, enum transport_trait trait, mesh_names **names)
 {
-    struct join *j = context;
+    struct junction *j = context;
     size_t count = 0;
     if (!(trait == TRANSPORT_PLAIN ? j->allow_plain : j->has_old_cookie))
         return MESH_ENOMATCH;
     pthread_mutex_lock(&j->lock);
     const char **list = must_calloc(rotation_count(j, trait) + 1, sizeof *list);
-    for (const struct join_peer *p = j->peers; p != NULL; p = p->next)
+    for (const struct junction_peer *p = j->peers; p != NULL; p = p->next)
         if (rotation_has_trait(p, trait))
             list[count++] = net_link_peer(p->link);
     qsort(list, count, sizeof *list, bytes_compare_texts);

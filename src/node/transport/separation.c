@@ -5,7 +5,7 @@
 #include "node/assembly/vitals.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
-#include "node/transport/join.h"
+#include "node/transport/junction.h"
 
 enum {
     SEPARATION_EVERY_MS = 1000,
@@ -19,11 +19,12 @@ enum {
 /* ---- missing nodes ---- */
 
 /* Whether an absent node should be in the cluster. Gossip and the listings of epmd also find other clusters' nodes. */
-static bool separation_is_missing(const struct join *j, const struct join_strategy *s, const struct roster_peer *peer)
+static bool separation_is_missing(const struct junction *j, const struct junction_strategy *s,
+                                  const struct roster_peer *peer)
 {
     const bool is_configured = j->discovery.roster.sources[s->status->source].policy.is_configured;
     const enum dial_verdict verdict = peer->failure.verdict;
-    if (!join_discovery_lacks(j, s, peer) || verdict == DIAL_NO_FAILURE)
+    if (!junction_discovery_lacks(j, s, peer) || verdict == DIAL_NO_FAILURE)
         return false;
     if (!peer->is_trusted && (verdict == DIAL_REFUSED || s->ops != &discovery_gossip))
         return false;
@@ -32,9 +33,9 @@ static bool separation_is_missing(const struct join *j, const struct join_strate
     return clock_now_ms() - peer->failure.since_ms >= (is_current ? SEPARATION_RESTART_MS : SEPARATION_STALE_MS);
 }
 
-static void separation_list_missing(const struct join *j, struct item_list *missing)
+static void separation_list_missing(const struct junction *j, struct item_list *missing)
 {
-    const struct join_discovery *d = &j->discovery;
+    const struct junction_discovery *d = &j->discovery;
     for (size_t i = 0; i < d->roster.count && missing->count < VITALS_MISSING; i++) {
         const struct roster_peer *peer = &d->roster.peers[i];
         size_t k = 0;
@@ -49,7 +50,7 @@ static void separation_list_missing(const struct join *j, struct item_list *miss
 /* ---- other causes ---- */
 
 /* Adds an item to the list `apart`, and returns whether it is time to log this kind of item. */
-static bool separation_report(struct join *j, struct item_list *apart, enum separation_kind kind, const char *name,
+static bool separation_report(struct junction *j, struct item_list *apart, enum separation_kind kind, const char *name,
                               const char *detail)
 {
     static const char *const atoms[SEPARATION_KINDS] = {"no_records", "twin", "alone"};
@@ -61,7 +62,7 @@ static bool separation_report(struct join *j, struct item_list *apart, enum sepa
     return true;
 }
 
-static void separation_check_strategy(struct join *j, const struct join_strategy *s, struct item_list *apart)
+static void separation_check_strategy(struct junction *j, const struct junction_strategy *s, struct item_list *apart)
 {
     const struct discovery_status *status = s->status;
     struct logger *log = &j->node->runtime.log;
@@ -78,7 +79,7 @@ static void separation_check_strategy(struct join *j, const struct join_strategy
 
 /* Whether a configured node may be serving too. One that has been refused itself says that it does not, and DNS may
  * still list one that has stopped. */
-static bool separation_may_serve(const struct join *j, const struct roster_peer *peer)
+static bool separation_may_serve(const struct junction *j, const struct roster_peer *peer)
 {
     const uint64_t now_ms = clock_now_ms();
     const enum dial_verdict verdict = peer->failure.verdict;
@@ -89,20 +90,20 @@ static bool separation_may_serve(const struct join *j, const struct roster_peer 
            (verdict != DIAL_REFUSED || (peer->refusal.why != NULL && peer->refusal.standing != HANDSHAKE_OUTCAST));
 }
 
-static bool separation_serves_alone(struct join *j)
+static bool separation_serves_alone(struct junction *j)
 {
     struct membership_stats stats;
-    if (join_has_visible_peer(j))
+    if (junction_has_visible_peer(j))
         return false;
     membership_read_stats(j->node->membership, &stats);
     return stats.cluster.held > 0;
 }
 
-static void separation_check_solitude(struct join *j, struct item_list *apart)
+static void separation_check_solitude(struct junction *j, struct item_list *apart)
 {
-    const struct join_discovery *d = &j->discovery;
+    const struct junction_discovery *d = &j->discovery;
     const char *name = NULL, *why = NULL; /* of a source or a node that is not proven to be empty or down */
-    for (const struct join_strategy *s = d->strategies; s < d->strategies + d->strategy_count; s++)
+    for (const struct junction_strategy *s = d->strategies; s < d->strategies + d->strategy_count; s++)
         if (s->status->dns_name != NULL && s->status->is_doubtful && !s->status->has_listed_own) {
             name = s->status->dns_name;
             why = "DNS does not answer";
@@ -118,7 +119,7 @@ static void separation_check_solitude(struct join *j, struct item_list *apart)
 }
 
 /* The net logs this itself. */
-static void separation_check_refused_twin(struct join *j, struct item_list *apart)
+static void separation_check_refused_twin(struct junction *j, struct item_list *apart)
 {
     struct net_stats stats;
     net_read_stats(j->net, &stats);
@@ -126,7 +127,7 @@ static void separation_check_refused_twin(struct join *j, struct item_list *apar
         ITEMS_ADD(apart, "%{kind: :twin, name: ~s, detail: ~s}", stats.twin.name, stats.twin.address);
 }
 
-void separation_tick(struct join *j)
+void separation_tick(struct junction *j)
 {
     const uint64_t now_ms = clock_now_ms();
     if (j->node->membership == NULL || now_ms < j->separation.due_ms)

@@ -5,7 +5,7 @@
 
 #include <stdint.h>
 
-struct join;
+struct junction;
 
 enum separation_kind {
     SEPARATION_NO_RECORDS, /* a DNS strategy lists nobody, not even this node */
@@ -20,7 +20,7 @@ struct separation {
     uint64_t log_ms[SEPARATION_KINDS]; /* when each may next be logged */
 };
 
-/* Call every JOIN_TICK_MS. */
-void separation_tick(struct join *j);
+/* Call every JUNCTION_TICK_MS. */
+void separation_tick(struct junction *j);
 
 #endif

@@ -5,7 +5,7 @@
 #include "base/util/reason.h"
 #include "net/discovery/gossip.h"
 #include "node/core/membership.h"
-#include "node/transport/join.h"
+#include "node/transport/junction.h"
 
 enum {
     START_CONNECTED_TICKS = 2,             /* the second tick lets BEAM nodes announce their capabilities */
@@ -26,9 +26,9 @@ struct start_obstacles {
     mesh_reason why;
 };
 
-void start_wait_begin(struct join *j, const mesh_cluster_options *options)
+void start_wait_begin(struct junction *j, const mesh_cluster_options *options)
 {
-    const struct join_discovery *d = &j->discovery;
+    const struct junction_discovery *d = &j->discovery;
     const uint64_t now_ms = clock_now_ms();
     j->start = (struct start_wait){.timeout_ms = options->boot_ms != 0 ? options->boot_ms : START_TIMEOUT_MS,
                                    .began_ms = now_ms,
@@ -38,13 +38,13 @@ void start_wait_begin(struct join *j, const mesh_cluster_options *options)
         j->start.needs_own_name |= options->wait_for_dns && d->strategies[i].status->dns_name != NULL;
 }
 
-static void start_wait_survey_names(struct join *j, const struct join_strategy *s, struct start_obstacles *o)
+static void start_wait_survey_names(struct junction *j, const struct junction_strategy *s, struct start_obstacles *o)
 {
     const struct roster *r = &j->discovery.roster;
-    const bool needs_pods = join_discovery_is_kubernetes(s) && !j->start.is_discovered &&
-                            (j->start.needs_own_name || !join_has_visible_peer(j));
+    const bool needs_pods = junction_discovery_is_kubernetes(s) && !j->start.is_discovered &&
+                            (j->start.needs_own_name || !junction_has_visible_peer(j));
     for (const struct roster_peer *peer = r->peers; peer < r->peers + r->count; peer++) {
-        if (!join_discovery_lacks(j, s, peer))
+        if (!junction_discovery_lacks(j, s, peer))
             continue;
         const bool is_doubtful = verdict_is_doubtful(peer->failure.verdict);
         o->is_pending |= peer->failure.verdict == DIAL_NO_FAILURE;
@@ -58,11 +58,11 @@ static void start_wait_survey_names(struct join *j, const struct join_strategy *
     }
 }
 
-static void start_wait_survey(struct join *j, struct start_obstacles *o)
+static void start_wait_survey(struct junction *j, struct start_obstacles *o)
 {
-    const struct join_discovery *d = &j->discovery;
+    const struct junction_discovery *d = &j->discovery;
     *o = (struct start_obstacles){.why = {"the node waits for discovery to find its peers"}};
-    for (const struct join_strategy *s = d->strategies; s < d->strategies + d->strategy_count; s++) {
+    for (const struct junction_strategy *s = d->strategies; s < d->strategies + d->strategy_count; s++) {
         const bool has_twin = s->status->twin_ms != 0 && clock_now_ms() <= s->status->twin_ms + GOSSIP_EVERY_MS;
         o->is_pending |= s->status->is_pending;
         o->is_doubtful |= s->status->is_doubtful || has_twin;
@@ -79,11 +79,11 @@ static void start_wait_survey(struct join *j, struct start_obstacles *o)
                     o->unlisting);
 }
 
-static void start_wait_log(struct join *j, const struct start_obstacles *o, uint64_t now_ms)
+static void start_wait_log(struct junction *j, const struct start_obstacles *o, uint64_t now_ms)
 {
     struct start_wait *w = &j->start;
     struct logger *log = &j->node->runtime.log;
-    if (now_ms < w->log_ms || (o->unlisting == NULL && join_has_visible_peer(j)))
+    if (now_ms < w->log_ms || (o->unlisting == NULL && junction_has_visible_peer(j)))
         return;
     if (now_ms - w->began_ms < START_UNLISTED_LOG_MS)
         log_write(log, MESH_LOG_INFO, "waiting for discovery before serving", log_bytes("why", mesh_str(o->why.text)));
@@ -93,13 +93,13 @@ static void start_wait_log(struct join *j, const struct start_obstacles *o, uint
 }
 
 /* Whether the node has yet to serve for the first time, or has a wait to end. */
-static bool start_wait_is_open(const struct join *j)
+static bool start_wait_is_open(const struct junction *j)
 {
     return j->discovery.strategy_count > 0 && j->node->membership != NULL &&
            (admission_is_pending(&j->admission) || !j->start.is_discovered || j->start.is_in_doubt);
 }
 
-void start_wait_check(struct join *j)
+void start_wait_check(struct junction *j)
 {
     struct start_wait *w = &j->start;
     struct start_obstacles o;
@@ -119,7 +119,7 @@ void start_wait_check(struct join *j)
     const bool waits = !is_discovered || is_in_doubt, has_waited = !w->is_discovered || w->is_in_doubt;
     if (waits)
         start_wait_log(j, &o, now_ms);
-    else if (has_waited && (o.is_pending || o.is_doubtful || o.lacks_pod) && !join_has_visible_peer(j))
+    else if (has_waited && (o.is_pending || o.is_doubtful || o.lacks_pod) && !junction_has_visible_peer(j))
         log_text(&j->node->runtime.log, MESH_LOG_WARN, "discovery timed out; serving without it");
     if (waits || has_waited)
         membership_set_discovery(j->node->membership, is_discovered, is_in_doubt, waits ? o.why.text : "");
@@ -128,7 +128,7 @@ void start_wait_check(struct join *j)
 }
 
 /* BEAM nodes announce all their peers through global, including C nodes that discovery has not reported. */
-static void start_wait_poll_global(struct join *j)
+static void start_wait_poll_global(struct junction *j)
 {
     struct start_wait *w = &j->start;
     pthread_mutex_lock(&j->services_lock);
@@ -139,7 +139,7 @@ static void start_wait_poll_global(struct join *j)
         membership_notify_all_linked(j->node->membership);
 }
 
-void start_wait_tick(struct join *j)
+void start_wait_tick(struct junction *j)
 {
     const struct start_wait *w = &j->start;
     start_wait_check(j);

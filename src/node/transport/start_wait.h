@@ -14,7 +14,7 @@
 
 #include <mesh/cluster.h>
 
-struct join;
+struct junction;
 
 struct start_wait {
     uint32_t timeout_ms;          /* of a doubt */
@@ -27,11 +27,11 @@ struct start_wait {
     uint32_t connected_ticks;     /* consecutive ticks connected to all nodes that the peers know */
 };
 
-/* Call after join_discovery_start. */
-void start_wait_begin(struct join *j, const mesh_cluster_options *options);
+/* Call after junction_discovery_start. */
+void start_wait_begin(struct junction *j, const mesh_cluster_options *options);
 
-/* Call the first after each change of the roster, and the second every JOIN_TICK_MS. */
-void start_wait_check(struct join *j);
-void start_wait_tick(struct join *j);
+/* Call the first after each change of the roster, and the second every JUNCTION_TICK_MS. */
+void start_wait_check(struct junction *j);
+void start_wait_tick(struct junction *j);
 
 #endif

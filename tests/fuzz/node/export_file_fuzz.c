@@ -10,7 +10,7 @@
 #include "base/util/utf8.h"
 #include "cli/client/export_file.h"
 #include "fuzz/fuzz.h"
-#include "node/transfer/records.h"
+#include "node/dump/records.h"
 #include "store/tables.h"
 
 static void check_tables(const struct store_row *row)

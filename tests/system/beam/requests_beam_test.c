@@ -8,7 +8,7 @@
 #include "cluster/elixir/state.h"
 #include "node/beam/beam.h"
 #include "node/core/node.h"
-#include "node/transport/join.h"
+#include "node/transport/junction.h"
 #include "support/net/beam_counts.h"
 #include "support/net/pair.h"
 
@@ -71,7 +71,7 @@ static void await_nothing(const struct pair *p)
 /* Whether the task has ended that empties the cache of pids, some time after a connection (elixir_ops.settled). */
 static bool is_settled(const struct pair *p)
 {
-    struct join *j = join_of(p->node);
+    struct junction *j = junction_of(p->node);
     pthread_mutex_lock(&j->services_lock);
     const struct elixir_checkup *checkup = &elixir_peer_find(j->elixir, mesh_str(BEAM))->checkup;
     const bool has_started = checkup->read_ms != 0 && !checkup->unsettled;

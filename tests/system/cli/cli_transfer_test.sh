@@ -1,7 +1,7 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
 # Tests mesh export and mesh import on what a node has saved, with file stores, and the other commands that read or
-# copy tables and tags. tests/unit/node/transfer and the procedures in docs/stores.md cover PostgreSQL.
+# copy tables and tags. tests/unit/node/dump and the procedures in docs/stores.md cover PostgreSQL.
 #   cli_transfer_test.sh MESH MODULE    MODULE: mailer.c
 . "$(dirname "$0")/../../support/lib.sh"
 module="$2"

@@ -19,7 +19,7 @@
 #include "base/util/quote.h"
 #include "base/util/reason.h"
 #include "node/api/plugin_table.h"
-#include "node/services/live.h"
+#include "node/services/running_nodes.h"
 
 /* A child returns after its slice, so only a single value can exceed the timeout. */
 enum { TRIAL_BATCH_BYTES = 4 << 20, TRIAL_SLICE_NS = 500000000, TRIAL_TIMEOUT_MS = 10000, TRIAL_BYTES_PER_MS = 4096 };
@@ -247,7 +247,7 @@ static int trial_in_child(void *context, struct canary_result *result)
     struct plugin_image *image;
     char name[PATH_MAX + 2];
     snprintf(name, sizeof name, "%s%s", t->path[0] == '/' ? "" : "./", t->path);
-    live_clear();
+    running_nodes_clear();
     if (plugin_image_open(name, name, &t->file, PLUGIN_IMAGE_LOAD, &image, &result->fault) != MESH_OK ||
         plugin_table_read(NULL, image, &trial_modules, &result->fault) != MESH_OK)
         return MESH_EPLUGIN;

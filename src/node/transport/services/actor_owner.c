@@ -35,7 +35,7 @@
 #include "node/core/calls/request_routing.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
-#include "node/services/exports.h"
+#include "node/services/callables.h"
 #include "node/services/rights.h"
 #include "node/transport/services/services.h"
 
@@ -246,7 +246,7 @@ void owner_begin(struct mesh_node *node)
                                                {module, "call", 5, owner_run_call, node},
                                                {module, "cast", 4, owner_run_cast, node},
                                                {module, "cast", 5, owner_run_cast, node}};
-    int rc = spawn_table_add(exports_table(node->exports), functions, sizeof functions / sizeof *functions);
+    int rc = spawn_table_add(callables_table(node->callables), functions, sizeof functions / sizeof *functions);
     assert(rc == MESH_OK); /* applications cannot export functions of this module */
     (void)rc;
 }

@@ -21,7 +21,7 @@
 static bool children_is_taken(struct mesh_node *node, const struct child_arguments *a, mesh_pid *pid)
 {
     if (a->global.len > 0)
-        return join_whereis(join_of(node), a->global, pid) == MESH_OK;
+        return junction_whereis(junction_of(node), a->global, pid) == MESH_OK;
     const uint64_t number = a->name.text[0] != '\0' ? registered_find(&node->runtime, mesh_str(a->name.text)) : 0;
     runtime_pid(&node->runtime, number, pid);
     return number != 0;
@@ -30,7 +30,7 @@ static bool children_is_taken(struct mesh_node *node, const struct child_argumen
 static int children_register_name(struct mesh_node *node, const struct child_arguments *a, const mesh_pid *pid)
 {
     if (a->global.len > 0)
-        return join_register(join_of(node), a->global, pid, MESH_NEVER);
+        return junction_register(junction_of(node), a->global, pid, MESH_NEVER);
     if (a->name.text[0] == '\0')
         return MESH_OK;
     return registered_add(&node->runtime, mesh_str(a->name.text), runtime_number(&node->runtime, pid));

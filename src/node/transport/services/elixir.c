@@ -28,18 +28,19 @@
 
 enum { STOP_TIMEOUT_MS = 9500 /* the caller times out after 10 s */ };
 
-#define JOIN_ELIXIR_CAPABILITIES "Elixir.Mesh.Cluster.Capabilities"
-#define JOIN_ELIXIR_REBALANCING "Elixir.Mesh.Cluster.Rebalancing"
-#define JOIN_ELIXIR_OWNERS "Elixir.Mesh.Actors.ActorOwnerSupervisor"
+#define JUNCTION_ELIXIR_CAPABILITIES "Elixir.Mesh.Cluster.Capabilities"
+#define JUNCTION_ELIXIR_REBALANCING "Elixir.Mesh.Cluster.Rebalancing"
+#define JUNCTION_ELIXIR_OWNERS "Elixir.Mesh.Actors.ActorOwnerSupervisor"
 
 /* ---- node detection ---------------------------------------------------------------------------------------------- */
 
 /* Process.whereis/1. The names that Mesh 0.1.4 registers have no process here, so they resolve to the pid of rex, which
  * lives as long as the node. Other names are looked up normally. */
-static enum spawn_outcome join_elixir_whereis(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome junction_elixir_whereis(void *context, const struct spawn_call *call, mesh_buf *result)
 {
-    struct join *j = context;
-    static const char *const registered[] = {JOIN_ELIXIR_CAPABILITIES, JOIN_ELIXIR_REBALANCING, JOIN_ELIXIR_OWNERS};
+    struct junction *j = context;
+    static const char *const registered[] = {JUNCTION_ELIXIR_CAPABILITIES, JUNCTION_ELIXIR_REBALANCING,
+                                             JUNCTION_ELIXIR_OWNERS};
     mesh_bytes name;
     if (!elixir_read_name(call->args, &name))
         return outcome_badarg(result);
@@ -54,9 +55,9 @@ static enum spawn_outcome join_elixir_whereis(void *context, const struct spawn_
 
 /* ---- capabilities ------------------------------------------------------------------------------------------------ */
 
-static enum spawn_outcome join_elixir_update(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome junction_elixir_update(void *context, const struct spawn_call *call, mesh_buf *result)
 {
-    struct join *j = context;
+    struct junction *j = context;
     struct elixir_names names;
     mesh_bytes origin;
     if (!elixir_read_update(call->args, &origin, &names))
@@ -66,7 +67,7 @@ static enum spawn_outcome join_elixir_update(void *context, const struct spawn_c
 }
 
 /* Frees names. */
-static int join_elixir_put_atoms(mesh_buf *out, mesh_names *names)
+static int junction_elixir_put_atoms(mesh_buf *out, mesh_names *names)
 {
     int rc = mesh_put_list(out, (uint32_t)names->count);
     for (size_t i = 0; i < names->count && rc == MESH_OK; i++)
@@ -75,9 +76,9 @@ static int join_elixir_put_atoms(mesh_buf *out, mesh_names *names)
     return rc == MESH_OK ? mesh_put_empty(out) : rc;
 }
 
-static enum spawn_outcome join_elixir_nodes_for(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome junction_elixir_nodes_for(void *context, const struct spawn_call *call, mesh_buf *result)
 {
-    const struct join *j = context;
+    const struct junction *j = context;
     char capability[MESH_NAME_SIZE];
     mesh_bytes name;
     mesh_names *names;
@@ -85,21 +86,22 @@ static enum spawn_outcome join_elixir_nodes_for(void *context, const struct spaw
         return outcome_badarg(result);
     bytes_to_text(capability, name);
     int rc = membership_nodes_for(j->node->membership, capability, &names);
-    return outcome_of(rc ? rc : join_elixir_put_atoms(result, names), result);
+    return outcome_of(rc ? rc : junction_elixir_put_atoms(result, names), result);
 }
 
-static enum spawn_outcome join_elixir_all_capabilities(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome junction_elixir_all_capabilities(void *context, const struct spawn_call *call,
+                                                           mesh_buf *result)
 {
-    const struct join *j = context;
+    const struct junction *j = context;
     mesh_names *names;
     (void)call;
     int rc = membership_names(j->node->membership, &names);
-    return outcome_of(rc ? rc : join_elixir_put_atoms(result, names), result);
+    return outcome_of(rc ? rc : junction_elixir_put_atoms(result, names), result);
 }
 
-static enum spawn_outcome join_elixir_owner_node(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome junction_elixir_owner_node(void *context, const struct spawn_call *call, mesh_buf *result)
 {
-    const struct join *j = context;
+    const struct junction *j = context;
     char capability[MESH_NAME_SIZE], owner[MESH_NAME_SIZE];
     uint32_t shard;
     mesh_bytes name;
@@ -113,9 +115,9 @@ static enum spawn_outcome join_elixir_owner_node(void *context, const struct spa
                          : OUTCOME_BUILD(result, "{:error, :no_nodes}");
 }
 
-static enum spawn_outcome join_elixir_shard_for(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome junction_elixir_shard_for(void *context, const struct spawn_call *call, mesh_buf *result)
 {
-    const struct join *j = context;
+    const struct junction *j = context;
     mesh_bytes id;
     if (mesh_match(call->args, "[~b]", &id) != MESH_OK)
         return outcome_badarg(result);
@@ -125,15 +127,15 @@ static enum spawn_outcome join_elixir_shard_for(void *context, const struct spaw
 /* ---- rebalancing ------------------------------------------------------------------------------------------------- */
 
 /* A capability whose processes are about to move. */
-struct join_elixir_moving {
+struct junction_elixir_moving {
     struct membership *m;
     size_t len;
     char name[];
 };
 
-static int join_elixir_invalidate(mesh_node *node, void *arg)
+static int junction_elixir_invalidate(mesh_node *node, void *arg)
 {
-    struct join_elixir_moving *moving = arg;
+    struct junction_elixir_moving *moving = arg;
     (void)node;
     beam_forget(moving->m, (mesh_bytes){moving->name, moving->len});
     free(moving);
@@ -142,38 +144,38 @@ static int join_elixir_invalidate(mesh_node *node, void *arg)
 
 /* Invalidates the cached pids of remote processes that may move. This runs in a task because it can complete calls,
  * whose application callbacks must not run under the services' lock. */
-static void join_elixir_forget(void *context, const struct elixir_names *names)
+static void junction_elixir_forget(void *context, const struct elixir_names *names)
 {
-    struct join *j = context;
+    struct junction *j = context;
     for (size_t i = 0; i < names->count; i++) {
-        struct join_elixir_moving *moving = must_calloc(1, sizeof *moving + names->at[i].len + 1);
+        struct junction_elixir_moving *moving = must_calloc(1, sizeof *moving + names->at[i].len + 1);
         moving->m = j->node->membership;
         moving->len = names->at[i].len;
         memcpy(moving->name, names->at[i].data, names->at[i].len);
-        if (!task_start_unless_stopping(&j->node->runtime, NULL, join_elixir_invalidate, moving))
+        if (!task_start_unless_stopping(&j->node->runtime, NULL, junction_elixir_invalidate, moving))
             free(moving);
     }
 }
 
-static enum spawn_outcome join_elixir_enter(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome junction_elixir_enter(void *context, const struct spawn_call *call, mesh_buf *result)
 {
-    struct join *j = context;
+    struct junction *j = context;
     struct elixir_names names;
     if (!elixir_read_mode(call->args, &names))
         return outcome_badarg(result);
     elixir_handle_registration(j->elixir, call->peer, clock_now_ms());
-    join_elixir_forget(j, &names);
+    junction_elixir_forget(j, &names);
     return OUTCOME_BUILD(result, ":ok");
 }
 
-static enum spawn_outcome join_elixir_leave(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome junction_elixir_leave(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct elixir_names names;
     (void)context;
     return elixir_read_mode(call->args, &names) ? OUTCOME_BUILD(result, ":ok") : outcome_badarg(result);
 }
 
-static enum spawn_outcome join_elixir_sync_shards(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome junction_elixir_sync_shards(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     (void)context;
     (void)call;
@@ -181,26 +183,26 @@ static enum spawn_outcome join_elixir_sync_shards(void *context, const struct sp
 }
 
 /* A pending request to stop actors. */
-struct join_elixir_stopping {
-    struct join *join;
+struct junction_elixir_stopping {
+    struct junction *junction;
     uint64_t token;
 };
 
-static void join_elixir_stopped(void *context, bool vacant)
+static void junction_elixir_stopped(void *context, bool vacant)
 {
-    struct join_elixir_stopping *s = context;
+    struct junction_elixir_stopping *s = context;
     LOCAL_BUF(result);
     const enum spawn_outcome outcome =
         vacant ? OUTCOME_BUILD(&result, ":ok") : OUTCOME_BUILD(&result, "{:error, :timeout}");
-    services_answer(s->join, s->token, outcome, mesh_buf_term(&result));
+    services_answer(s->junction, s->token, outcome, mesh_buf_term(&result));
     free(s);
 }
 
 /* Waits up to STOP_TIMEOUT_MS for running handlers, then replies with an error. The shards stay yielded for YIELD_MS
  * afterwards, unless the caller announces itself or is lost. */
-static enum spawn_outcome join_elixir_stop_actors(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome junction_elixir_stop_actors(void *context, const struct spawn_call *call, mesh_buf *result)
 {
-    struct join *j = context;
+    struct junction *j = context;
     struct elixir_shards *sets = NULL;
     size_t count = 0;
     if (!elixir_read_stop(call->args, &sets, &count))
@@ -211,12 +213,12 @@ static enum spawn_outcome join_elixir_stop_actors(void *context, const struct sp
             return OUTCOME_BUILD(result, "{:error, :denied}");
         }
     }
-    struct join_elixir_stopping *s = must_calloc(1, sizeof *s);
+    struct junction_elixir_stopping *s = must_calloc(1, sizeof *s);
     struct yield_shards *shards = must_calloc(count + 1, sizeof *shards);
-    *s = (struct join_elixir_stopping){.join = j, .token = call->token};
+    *s = (struct junction_elixir_stopping){.junction = j, .token = call->token};
     for (size_t i = 0; i < count; i++)
         shards[i] = (struct yield_shards){sets[i].capability, sets[i].bits, elixir_shards_of(j->elixir, call->peer)};
-    int rc = yields_begin(j->node->membership, shards, count, STOP_TIMEOUT_MS, join_elixir_stopped, s);
+    int rc = yields_begin(j->node->membership, shards, count, STOP_TIMEOUT_MS, junction_elixir_stopped, s);
     free(shards);
     free(sets);
     if (rc == MESH_OK)
@@ -227,45 +229,45 @@ static enum spawn_outcome join_elixir_stop_actors(void *context, const struct sp
 
 /* ---- the table --------------------------------------------------------------------------------------------------- */
 
-static const struct spawn_function join_elixir_all[] = {
-    {"Elixir.Process", "whereis", 1, join_elixir_whereis, NULL},
-    {JOIN_ELIXIR_CAPABILITIES, "update_capabilities_from_remote", 2, join_elixir_update, NULL},
-    {JOIN_ELIXIR_CAPABILITIES, "nodes_for", 1, join_elixir_nodes_for, NULL},
-    {JOIN_ELIXIR_CAPABILITIES, "all_capabilities", 0, join_elixir_all_capabilities, NULL},
-    {JOIN_ELIXIR_REBALANCING, "enter_rebalancing_mode_local", 1, join_elixir_enter, NULL},
-    {JOIN_ELIXIR_REBALANCING, "stop_actors_for_shards_local", 1, join_elixir_stop_actors, NULL},
-    {JOIN_ELIXIR_REBALANCING, "stop_actors_for_shards_local", 2, join_elixir_stop_actors, NULL},
-    {JOIN_ELIXIR_REBALANCING, "exit_rebalancing_mode_local", 1, join_elixir_leave, NULL},
-    {JOIN_ELIXIR_OWNERS, "sync_shards", 0, join_elixir_sync_shards, NULL},
-    {"Elixir.Mesh", "nodes_for", 1, join_elixir_nodes_for, NULL},
-    {"Elixir.Mesh", "all_capabilities", 0, join_elixir_all_capabilities, NULL},
-    {"Elixir.Mesh", "owner_node", 2, join_elixir_owner_node, NULL},
-    {"Elixir.Mesh", "shard_for", 1, join_elixir_shard_for, NULL},
+static const struct spawn_function junction_elixir_all[] = {
+    {"Elixir.Process", "whereis", 1, junction_elixir_whereis, NULL},
+    {JUNCTION_ELIXIR_CAPABILITIES, "update_capabilities_from_remote", 2, junction_elixir_update, NULL},
+    {JUNCTION_ELIXIR_CAPABILITIES, "nodes_for", 1, junction_elixir_nodes_for, NULL},
+    {JUNCTION_ELIXIR_CAPABILITIES, "all_capabilities", 0, junction_elixir_all_capabilities, NULL},
+    {JUNCTION_ELIXIR_REBALANCING, "enter_rebalancing_mode_local", 1, junction_elixir_enter, NULL},
+    {JUNCTION_ELIXIR_REBALANCING, "stop_actors_for_shards_local", 1, junction_elixir_stop_actors, NULL},
+    {JUNCTION_ELIXIR_REBALANCING, "stop_actors_for_shards_local", 2, junction_elixir_stop_actors, NULL},
+    {JUNCTION_ELIXIR_REBALANCING, "exit_rebalancing_mode_local", 1, junction_elixir_leave, NULL},
+    {JUNCTION_ELIXIR_OWNERS, "sync_shards", 0, junction_elixir_sync_shards, NULL},
+    {"Elixir.Mesh", "nodes_for", 1, junction_elixir_nodes_for, NULL},
+    {"Elixir.Mesh", "all_capabilities", 0, junction_elixir_all_capabilities, NULL},
+    {"Elixir.Mesh", "owner_node", 2, junction_elixir_owner_node, NULL},
+    {"Elixir.Mesh", "shard_for", 1, junction_elixir_shard_for, NULL},
 };
 
-enum { JOIN_ELIXIR_COUNT = sizeof join_elixir_all / sizeof join_elixir_all[0] };
+enum { JUNCTION_ELIXIR_COUNT = sizeof junction_elixir_all / sizeof junction_elixir_all[0] };
 
-const struct spawn_function *elixir_functions(struct join *j, size_t *count)
+const struct spawn_function *elixir_functions(struct junction *j, size_t *count)
 {
-    *count = JOIN_ELIXIR_COUNT;
+    *count = JUNCTION_ELIXIR_COUNT;
     return j->elixir_table;
 }
 
 /* ---- outgoing calls ---------------------------------------------------------------------------------------------- */
 
-static void join_elixir_on_call(void *context, const struct elixir_call *call)
+static void junction_elixir_on_call(void *context, const struct elixir_call *call)
 {
-    struct join *j = context;
+    struct junction *j = context;
     const uint64_t pid = (uint64_t)call->number << 32 | PIDS_ELIXIR;
     LOCAL_BUF(message);
     int built = rpc_write(j, pid, call->module, call->function, call->args, &message);
     service_send_name(&j->system.service, call->peer, pid, "rex", built, &message);
 }
 
-static void join_elixir_on_capabilities(void *context, mesh_bytes peer, const struct elixir_names *names,
-                                        uint32_t shards)
+static void junction_elixir_on_capabilities(void *context, mesh_bytes peer, const struct elixir_names *names,
+                                            uint32_t shards)
 {
-    struct join *j = context;
+    struct junction *j = context;
     struct node_link *member = link_member(j, peer);
     if (member == NULL)
         return; /* the peer has just disconnected */
@@ -276,7 +278,8 @@ static void join_elixir_on_capabilities(void *context, mesh_bytes peer, const st
 
 /* Fills in the view of a local capability and returns 1. Returns 0 if this node does not serve it, for example because
  * its shard count differs or the node is leaving. */
-static size_t join_elixir_get_view(struct join *j, const char *capability, struct elixir_view *view, mesh_names **nodes)
+static size_t junction_elixir_get_view(struct junction *j, const char *capability, struct elixir_view *view,
+                                       mesh_names **nodes)
 {
     if (membership_nodes_for(j->node->membership, capability, nodes) != MESH_OK)
         return 0;
@@ -287,7 +290,7 @@ static size_t join_elixir_get_view(struct join *j, const char *capability, struc
     return 0;
 }
 
-static void join_elixir_refresh(struct join *j)
+static void junction_elixir_refresh(struct junction *j)
 {
     mesh_names *names;
     size_t count = 0;
@@ -297,7 +300,7 @@ static void join_elixir_refresh(struct join *j)
     struct elixir_view *views = must_calloc(names->count + 1, sizeof *views);
     mesh_names **nodes = must_calloc(names->count + 1, sizeof(mesh_names *));
     for (size_t i = 0; i < names->count; i++)
-        count += join_elixir_get_view(j, names->name[i], &views[count], &nodes[count]);
+        count += junction_elixir_get_view(j, names->name[i], &views[count], &nodes[count]);
     struct membership_stats stats;
     membership_read_stats(j->node->membership, &stats);
     elixir_set_own(j->elixir, views, count, stats.cluster.capabilities > 0, clock_now_ms());
@@ -310,57 +313,57 @@ static void join_elixir_refresh(struct join *j)
 
 /* ---- events ------------------------------------------------------------------------------------------------------ */
 
-void elixir_begin(struct join *j)
+void elixir_begin(struct junction *j)
 {
-    const struct elixir_ops ops = {join_elixir_on_call, join_elixir_on_capabilities, join_elixir_forget};
+    const struct elixir_ops ops = {junction_elixir_on_call, junction_elixir_on_capabilities, junction_elixir_forget};
     j->elixir = elixir_create(j->node->runtime.name, &ops, j);
-    j->elixir_table = must_calloc(JOIN_ELIXIR_COUNT, sizeof *j->elixir_table);
-    for (size_t i = 0; i < JOIN_ELIXIR_COUNT; i++) {
-        j->elixir_table[i] = join_elixir_all[i];
+    j->elixir_table = must_calloc(JUNCTION_ELIXIR_COUNT, sizeof *j->elixir_table);
+    for (size_t i = 0; i < JUNCTION_ELIXIR_COUNT; i++) {
+        j->elixir_table[i] = junction_elixir_all[i];
         j->elixir_table[i].context = j;
     }
 }
 
-void elixir_end(struct join *j)
+void elixir_end(struct junction *j)
 {
     elixir_destroy(j->elixir);
     free(j->elixir_table);
 }
 
-void elixir_up(struct join_peer *p)
+void elixir_up(struct junction_peer *p)
 {
-    struct join *j = p->join;
+    struct junction *j = p->junction;
     if (j->elixir == NULL || j->node->membership == NULL)
         return;
-    join_elixir_refresh(j);
+    junction_elixir_refresh(j);
     elixir_peer_up(j->elixir, mesh_str(net_link_peer(p->link)), clock_now_ms());
 }
 
-void elixir_down(struct join *j, const char *name)
+void elixir_down(struct junction *j, const char *name)
 {
     if (j->elixir != NULL)
         elixir_peer_down(j->elixir, mesh_str(name), clock_now_ms());
 }
 
-void elixir_message(struct join *j, uint64_t pid, mesh_term message)
+void elixir_message(struct junction *j, uint64_t pid, mesh_term message)
 {
     mesh_term value;
     bool ok;
     if (j->elixir == NULL || !rpc_read(pid, message, &ok, &value))
         return;
-    join_elixir_refresh(j); /* the answer is compared with the current views */
+    junction_elixir_refresh(j); /* the answer is compared with the current views */
     elixir_handle_reply(j->elixir, (uint32_t)(pid >> 32), ok, value, clock_now_ms());
 }
 
-void elixir_poll(struct join *j)
+void elixir_poll(struct junction *j)
 {
     if (j->elixir == NULL || !elixir_has_peers(j->elixir))
         return;
-    join_elixir_refresh(j);
+    junction_elixir_refresh(j);
     elixir_tick(j->elixir, clock_now_ms());
 }
 
-static void join_elixir_log_note(struct join *j, const struct elixir_note *note)
+static void junction_elixir_log_note(struct junction *j, const struct elixir_note *note)
 {
     struct logger *log = &j->node->runtime.log;
     const mesh_bytes peer = mesh_str(note->peer), text = mesh_str(note->text);
@@ -385,7 +388,7 @@ static void join_elixir_log_note(struct join *j, const struct elixir_note *note)
     }
 }
 
-void elixir_log(struct join *j)
+void elixir_log(struct junction *j)
 {
     struct elixir_note note;
     bool any = true;
@@ -394,13 +397,13 @@ void elixir_log(struct join *j)
         any = elixir_take_note(j->elixir, &note);
         pthread_mutex_unlock(&j->services_lock);
         if (any)
-            join_elixir_log_note(j, &note);
+            junction_elixir_log_note(j, &note);
     }
 }
 
 bool elixir_view_differs(void *context, const char *capability)
 {
-    struct join *j = context;
+    struct junction *j = context;
     pthread_mutex_lock(&j->services_lock);
     const bool differs = j->elixir != NULL && elixir_differs(j->elixir, mesh_str(capability));
     pthread_mutex_unlock(&j->services_lock);
@@ -409,7 +412,7 @@ bool elixir_view_differs(void *context, const char *capability)
 
 bool elixir_has_dependent(void *context, char peer[MESH_NAME_SIZE])
 {
-    struct join *j = context;
+    struct junction *j = context;
     pthread_mutex_lock(&j->services_lock);
     elixir_poll(j); /* sooner than the next tick */
     const char *name = j->elixir != NULL ? elixir_find_dependent(j->elixir) : NULL;
@@ -419,7 +422,7 @@ bool elixir_has_dependent(void *context, char peer[MESH_NAME_SIZE])
     return name != NULL || incoming_find_caller(j, peer);
 }
 
-void elixir_read_stats(struct join *j, mesh_cluster_stats *stats)
+void elixir_read_stats(struct junction *j, mesh_cluster_stats *stats)
 {
     pthread_mutex_lock(&j->services_lock);
     if (j->elixir != NULL) {

@@ -1,7 +1,7 @@
 /* Blocking API for cluster-wide names (net/otp/global.h). The caller waits until a change is applied on all nodes or
  * rejected.
  *
- * Waiters are listed in join->name_waiters by request token. A waiter that times out cancels its request. Either
+ * Waiters are listed in junction->name_waiters by request token. A waiter that times out cancels its request. Either
  * nothing has changed yet, or the change is already applied locally and propagates without the waiter. */
 #include "actor/runtime/scheduler/task.h"
 #include "base/term/local_buf.h"
@@ -10,19 +10,19 @@
 #include "node/transport/services/services.h"
 
 /* Lives on the waiting thread's stack. */
-struct join_name_waiter {
-    struct join_name_waiter *next;
+struct junction_name_waiter {
+    struct junction_name_waiter *next;
     uint64_t token;
     bool ended, yes;
 };
 
 /* Requires the lock. */
-static struct join_name_waiter *join_names_remove_waiter(struct join *j, uint64_t token)
+static struct junction_name_waiter *names_remove_waiter(struct junction *j, uint64_t token)
 {
-    struct join_name_waiter **at = &j->name_waiters;
+    struct junction_name_waiter **at = &j->name_waiters;
     while (*at != NULL && (*at)->token != token)
         at = &(*at)->next;
-    struct join_name_waiter *n = *at;
+    struct junction_name_waiter *n = *at;
     if (n != NULL)
         *at = n->next;
     return n;
@@ -30,9 +30,9 @@ static struct join_name_waiter *join_names_remove_waiter(struct join *j, uint64_
 
 void names_done(void *context, uint64_t token, bool yes)
 {
-    struct join *j = context;
+    struct junction *j = context;
     pthread_mutex_lock(&j->lock);
-    struct join_name_waiter *n = join_names_remove_waiter(j, token);
+    struct junction_name_waiter *n = names_remove_waiter(j, token);
     if (n != NULL) {
         n->ended = true;
         n->yes = yes;
@@ -41,7 +41,7 @@ void names_done(void *context, uint64_t token, bool yes)
     pthread_mutex_unlock(&j->lock);
 }
 
-static void join_names_add_waiter(struct join *j, struct join_name_waiter *n)
+static void names_add_waiter(struct junction *j, struct junction_name_waiter *n)
 {
     pthread_mutex_lock(&j->lock);
     n->token = ++j->last_name_token;
@@ -51,34 +51,34 @@ static void join_names_add_waiter(struct join *j, struct join_name_waiter *n)
 }
 
 /* Cancels a pending request and removes its waiter. Returns `why`, or MESH_OK if the change took effect. */
-static int join_names_cancel(struct join *j, struct join_name_waiter *n, int why)
+static int names_cancel(struct junction *j, struct junction_name_waiter *n, int why)
 {
     pthread_mutex_lock(&j->services_lock);
     bool withdrawn = global_cancel(j->system.global, n->token, clock_now_ms());
     pthread_mutex_lock(&j->lock);
-    if (join_names_remove_waiter(j, n->token) != NULL && !withdrawn)
+    if (names_remove_waiter(j, n->token) != NULL && !withdrawn)
         n->ended = n->yes = true; /* applied locally and propagating */
     pthread_mutex_unlock(&j->lock);
     pthread_mutex_unlock(&j->services_lock);
     return n->ended ? MESH_OK : why;
 }
 
-static int join_names_await(struct join *j, struct join_name_waiter *n, uint32_t timeout_ms)
+static int names_await(struct junction *j, struct junction_name_waiter *n, uint32_t timeout_ms)
 {
     const uint64_t until_ns = timeout_ms == MESH_NEVER ? UINT64_MAX : clock_now_ns() + (uint64_t)timeout_ms * 1000000;
     int rc = MESH_OK;
     pthread_mutex_lock(&j->lock);
     while (!n->ended && rc == MESH_OK)
-        rc = join_wait(j, until_ns);
+        rc = junction_wait(j, until_ns);
     pthread_mutex_unlock(&j->lock);
-    return rc == MESH_OK ? MESH_OK : join_names_cancel(j, n, rc);
+    return rc == MESH_OK ? MESH_OK : names_cancel(j, n, rc);
 }
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */
 
 /* Looks up a name; requires services_lock. A local incumbent may have exited before global is notified. Its name is
  * then removed here, so that a supervisor that has seen the exit finds the name free. */
-static bool join_names_find(struct join *j, mesh_term name, mesh_pid *pid)
+static bool names_find(struct junction *j, mesh_term name, mesh_pid *pid)
 {
     mesh_term found;
     if (!global_whereis(j->system.global, name, &found))
@@ -93,19 +93,19 @@ static bool join_names_find(struct join *j, mesh_term name, mesh_pid *pid)
     return false;
 }
 
-struct join_name_change {
-    struct join *join;
+struct junction_name_change {
+    struct junction *junction;
     mesh_term name, pid; /* an empty pid means unregister */
     uint32_t timeout_ms;
     int rc;
 };
 
-static int join_names_submit(struct join *j, const struct join_name_change *w, uint64_t token)
+static int names_submit(struct junction *j, const struct junction_name_change *w, uint64_t token)
 {
     mesh_pid incumbent;
     int rc;
     pthread_mutex_lock(&j->services_lock);
-    (void)join_names_find(j, w->name, &incumbent);
+    (void)names_find(j, w->name, &incumbent);
     if (w->pid.len > 0)
         rc = global_register(j->system.global, w->name, w->pid, token, clock_now_ms());
     else
@@ -114,55 +114,56 @@ static int join_names_submit(struct join *j, const struct join_name_change *w, u
     return rc;
 }
 
-static void join_names_run(void *arg)
+static void names_run(void *arg)
 {
-    struct join_name_change *w = arg;
-    struct join *j = w->join;
-    struct join_name_waiter n = {.ended = false};
-    join_names_add_waiter(j, &n);
-    w->rc = join_names_submit(j, w, n.token);
+    struct junction_name_change *w = arg;
+    struct junction *j = w->junction;
+    struct junction_name_waiter n = {.ended = false};
+    names_add_waiter(j, &n);
+    w->rc = names_submit(j, w, n.token);
     if (w->rc == MESH_OK)
-        w->rc = join_names_await(j, &n, w->timeout_ms);
+        w->rc = names_await(j, &n, w->timeout_ms);
     else
         names_done(j, n.token, false);
     if (w->rc == MESH_OK && !n.yes)
         w->rc = MESH_EEXISTS;
 }
 
-static int join_names_wait_for(struct join_name_change *w)
+static int names_wait_for(struct junction_name_change *w)
 {
     if (w->timeout_ms == 0)
         w->timeout_ms = MESH_DEFAULT_TIMEOUT_MS;
-    int rc = task_blocking(&w->join->node->runtime, join_names_run, w);
+    int rc = task_blocking(&w->junction->node->runtime, names_run, w);
     return rc == MESH_OK ? w->rc : rc;
 }
 
-int join_whereis(struct join *j, mesh_term name, mesh_pid *pid)
+int junction_whereis(struct junction *j, mesh_term name, mesh_pid *pid)
 {
     mesh_pid found;
     pthread_mutex_lock(&j->services_lock);
-    const bool is = join_names_find(j, name, &found);
+    const bool is = names_find(j, name, &found);
     pthread_mutex_unlock(&j->services_lock);
     if (is)
         *pid = found;
     return is ? MESH_OK : MESH_ENOPROCESS;
 }
 
-int join_register(struct join *j, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms)
+int junction_register(struct junction *j, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms)
 {
     const struct runtime *rt = &j->node->runtime;
     if (strcmp(pid->node, rt->name) == 0 && !remote_is_alive(j->node->remote, runtime_number(rt, pid)))
         return MESH_ENOPROCESS;
     LOCAL_BUF(term);
     int rc = mesh_put_pid(&term, pid);
-    struct join_name_change w = {.join = j, .name = name, .pid = mesh_buf_term(&term), .timeout_ms = timeout_ms};
-    return rc == MESH_OK ? join_names_wait_for(&w) : rc;
+    struct junction_name_change w = {
+        .junction = j, .name = name, .pid = mesh_buf_term(&term), .timeout_ms = timeout_ms};
+    return rc == MESH_OK ? names_wait_for(&w) : rc;
 }
 
-int join_unregister(struct join *j, mesh_term name, uint32_t timeout_ms)
+int junction_unregister(struct junction *j, mesh_term name, uint32_t timeout_ms)
 {
-    struct join_name_change w = {.join = j, .name = name, .timeout_ms = timeout_ms};
+    struct junction_name_change w = {.junction = j, .name = name, .timeout_ms = timeout_ms};
     mesh_pid pid;
-    int rc = join_whereis(j, name, &pid);
-    return rc == MESH_OK ? join_names_wait_for(&w) : rc;
+    int rc = junction_whereis(j, name, &pid);
+    return rc == MESH_OK ? names_wait_for(&w) : rc;
 }

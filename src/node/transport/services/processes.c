@@ -18,7 +18,7 @@ static int processes_on_send(void *context, mesh_bytes peer, const struct contro
 
 static bool processes_on_admit(void *context, mesh_bytes peer, size_t bytes, enum send_rank rank)
 {
-    struct net_link *link = net_find(((struct join *)context)->net, peer);
+    struct net_link *link = net_find(((struct junction *)context)->net, peer);
     if (link == NULL)
         return true;
     const bool is_admitted = net_admit(link, bytes, rank);
@@ -28,21 +28,21 @@ static bool processes_on_admit(void *context, mesh_bytes peer, size_t bytes, enu
 
 static bool processes_on_may_call(void *context, mesh_bytes peer, mesh_bytes capability)
 {
-    const struct join *j = context;
+    const struct junction *j = context;
     return rights_may_call(j->node->rights, peer, capability);
 }
 
 static bool processes_on_enter_call(void *context)
 {
-    return leaving_begin_rpc(((struct join *)context)->node);
+    return leaving_begin_rpc(((struct junction *)context)->node);
 }
 
 static void processes_on_leave_call(void *context)
 {
-    leaving_end_rpc(((struct join *)context)->node);
+    leaving_end_rpc(((struct junction *)context)->node);
 }
 
-void processes_begin(struct join *j)
+void processes_begin(struct junction *j)
 {
     const struct remote_ops ops = {.send = processes_on_send,
                                    .admit = processes_on_admit,
@@ -55,13 +55,13 @@ void processes_begin(struct join *j)
     j->node->remote = remote_create(&j->node->runtime, &ops, j, NULL);
 }
 
-void processes_become_visible(struct join *j, const char *pubsub)
+void processes_become_visible(struct junction *j, const char *pubsub)
 {
     const struct groups_transport transport = {processes_on_send, link_disconnect, j};
     groups_connect(j->node->groups, &transport, pubsub);
 }
 
-bool processes_deliver(struct join *j, mesh_bytes peer, const struct control *message)
+bool processes_deliver(struct junction *j, mesh_bytes peer, const struct control *message)
 {
     uint64_t number = 0;
     const bool is_own = service_is_own(&j->system.service, message->to, &number);
@@ -79,7 +79,7 @@ bool processes_deliver(struct join *j, mesh_bytes peer, const struct control *me
     return remote_deliver(j->node->remote, thread_slot_current()->worker, peer, message);
 }
 
-bool processes_try_deliver(struct join *j, mesh_bytes peer, const struct control *message)
+bool processes_try_deliver(struct junction *j, mesh_bytes peer, const struct control *message)
 {
     uint64_t number;
     return message->kind == CONTROL_SEND && service_is_own(&j->system.service, message->to, &number) &&

@@ -13,7 +13,7 @@
 #include "base/util/clock.h"
 #include "node/transport/services/services.h"
 
-/* A pending call on the waiting thread's stack. In join->calls, under join->lock. */
+/* A pending call on the waiting thread's stack. In junction->calls, under junction->lock. */
 struct rpc_call {
     struct rpc_call *next;
     const char *target;
@@ -23,7 +23,7 @@ struct rpc_call {
     mesh_buf *value;
 };
 
-static struct rpc_call *rpc_remove(struct join *j, mesh_bytes target, uint32_t number)
+static struct rpc_call *rpc_remove(struct junction *j, mesh_bytes target, uint32_t number)
 {
     struct rpc_call **at = &j->calls;
     while (*at != NULL && ((*at)->number != number || !bytes_equal_text(target, (*at)->target)))
@@ -34,7 +34,7 @@ static struct rpc_call *rpc_remove(struct join *j, mesh_bytes target, uint32_t n
     return call;
 }
 
-static void rpc_end(struct join *j, struct rpc_call *call, int error)
+static void rpc_end(struct junction *j, struct rpc_call *call, int error)
 {
     call->ended = true;
     call->error = error;
@@ -53,7 +53,7 @@ bool rpc_read(uint64_t pid, mesh_term message, bool *ok, mesh_term *value)
     return true;
 }
 
-void rpc_on_reply(struct join *j, mesh_bytes peer, uint64_t number, mesh_term message)
+void rpc_on_reply(struct junction *j, mesh_bytes peer, uint64_t number, mesh_term message)
 {
     mesh_term value;
     bool ok;
@@ -68,7 +68,7 @@ void rpc_on_reply(struct join *j, mesh_bytes peer, uint64_t number, mesh_term me
     pthread_mutex_unlock(&j->lock);
 }
 
-void rpc_fail(struct join *j, const char *name, int error)
+void rpc_fail(struct junction *j, const char *name, int error)
 {
     pthread_mutex_lock(&j->lock);
     for (struct rpc_call **at = &j->calls; *at != NULL;) {
@@ -83,7 +83,7 @@ void rpc_fail(struct join *j, const char *name, int error)
     pthread_mutex_unlock(&j->lock);
 }
 
-int rpc_write(struct join *j, uint64_t pid, const char *module, const char *function, mesh_term args, mesh_buf *out)
+int rpc_write(struct junction *j, uint64_t pid, const char *module, const char *function, mesh_term args, mesh_buf *out)
 {
     LOCAL_BUF(from);
     const int rc = service_put_pid(&j->system.service, &from, pid);
@@ -93,7 +93,8 @@ int rpc_write(struct join *j, uint64_t pid, const char *module, const char *func
 }
 
 /* link is NULL for the local node. */
-static int rpc_send_call(struct join *j, struct net_link *link, uint32_t number, mesh_term message, uint32_t wait_ms)
+static int rpc_send_call(struct junction *j, struct net_link *link, uint32_t number, mesh_term message,
+                         uint32_t wait_ms)
 {
     LOCAL_BUF(from);
     LOCAL_BUF(rex);
@@ -110,12 +111,12 @@ static int rpc_send_call(struct join *j, struct net_link *link, uint32_t number,
 }
 
 /* Waits for the reply, and removes the call if none arrives. */
-static int rpc_await(struct join *j, struct rpc_call *call, uint64_t until_ns)
+static int rpc_await(struct junction *j, struct rpc_call *call, uint64_t until_ns)
 {
     int rc = MESH_OK;
     pthread_mutex_lock(&j->lock);
     while (!call->ended && rc == MESH_OK)
-        rc = join_wait(j, until_ns);
+        rc = junction_wait(j, until_ns);
     if (!call->ended) {
         rpc_remove(j, mesh_str(call->target), call->number);
         rpc_end(j, call, rc);
@@ -131,19 +132,19 @@ static uint32_t rpc_left_ms(uint64_t until_ns)
 }
 
 /* Connects to target. *link is a counted reference, or NULL for the local node. */
-static int rpc_connect(struct join *j, const char *target, uint32_t timeout_ms, struct net_link **link)
+static int rpc_connect(struct junction *j, const char *target, uint32_t timeout_ms, struct net_link **link)
 {
     *link = NULL;
     if (strcmp(target, j->node->runtime.name) == 0)
         return MESH_OK;
-    int rc = join_connect(j, target, timeout_ms);
+    int rc = junction_connect(j, target, timeout_ms);
     if (rc == MESH_OK)
         *link = net_find(j->net, mesh_str(target));
     return rc == MESH_OK && *link == NULL ? MESH_ELOST : rc;
 }
 
-int join_rpc(struct join *j, const char *target, const char *module, const char *function, mesh_term args,
-             uint32_t timeout_ms, mesh_buf *value)
+int junction_rpc(struct junction *j, const char *target, const char *module, const char *function, mesh_term args,
+                 uint32_t timeout_ms, mesh_buf *value)
 {
     const uint64_t until_ns = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
     struct rpc_call call = {.target = target, .value = value};

@@ -10,7 +10,7 @@
 #include "node/admin/functions.h"
 #include "node/admin/jobs.h"
 #include "node/beam_tools/tools.h"
-#include "node/services/exports.h"
+#include "node/services/callables.h"
 #include "node/services/rights.h"
 #include "node/transport/services/services.h"
 
@@ -20,7 +20,7 @@
  * housekeeping, which has its own order so that it overtakes large ones. */
 static void services_on_send(void *context, mesh_bytes peer, const struct control *message)
 {
-    struct join *j = context;
+    struct junction *j = context;
     uint64_t number;
     const bool housekeeping = service_is_own(&j->system.service, message->from, &number) &&
                               (uint32_t)number != PIDS_CALLS && number != PIDS_SERVICES + SYSTEM_REX;
@@ -36,14 +36,14 @@ static const struct service_actions services_actions = {services_on_send, link_d
 
 static uint64_t services_on_next_pid(void *context)
 {
-    struct join *j = context;
+    struct junction *j = context;
     return ++j->last_call_pid << 32 | PIDS_CALLS;
 }
 
 /* A message to a call's pid goes to the tool functions that run until they receive one. */
 static bool services_on_deliver(void *context, mesh_bytes peer, const struct control *message)
 {
-    struct join *j = context;
+    struct junction *j = context;
     uint64_t number;
     if ((message->kind == CONTROL_SEND || message->kind == CONTROL_EXIT || message->kind == CONTROL_EXIT2) &&
         service_is_own(&j->system.service, message->to, &number) && (uint32_t)number == PIDS_CALLS)
@@ -55,14 +55,14 @@ static bool services_on_deliver(void *context, mesh_bytes peer, const struct con
 /* Called when a process is given a name. Also arranges for services_on_exit when the process exits. */
 static bool services_on_alive(void *context, uint64_t number)
 {
-    const struct join *j = context;
+    const struct junction *j = context;
     const struct thread_slot *thread = thread_slot_current();
     return remote_watch(j->node->remote, thread != NULL ? thread->worker : NULL, number);
 }
 
 void services_answer(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result)
 {
-    struct join *j = context;
+    struct junction *j = context;
     pthread_mutex_lock(&j->services_lock);
     (void)spawn_answer(&j->system.spawn, token, outcome, result); /* the caller may be gone */
     pthread_mutex_unlock(&j->services_lock);
@@ -71,7 +71,7 @@ void services_answer(void *context, uint64_t token, enum spawn_outcome outcome, 
 /* The caller holds a lock of a later level, and asks again soon. */
 static bool services_is_awaited(void *context, uint64_t token)
 {
-    struct join *j = context;
+    struct junction *j = context;
     if (pthread_mutex_trylock(&j->services_lock) != 0)
         return true;
     const bool is_awaited = spawn_is_awaited(&j->system.spawn, token);
@@ -83,7 +83,7 @@ static bool services_is_awaited(void *context, uint64_t token)
 static enum spawn_outcome services_on_defer(void *context, const struct spawn_function *function,
                                             const struct spawn_call *call, mesh_buf *result)
 {
-    struct join *j = context;
+    struct junction *j = context;
     if (owner_denies(j->node, function, call))
         return function->run(function->context, call, result);
     return job_defer(j->functions, function, call, result);
@@ -93,12 +93,12 @@ static enum spawn_outcome services_on_defer(void *context, const struct spawn_fu
 
 static int services_on_nodes(void *context, bool hidden, mesh_names **names)
 {
-    return join_nodes(context, hidden, names);
+    return junction_nodes(context, hidden, names);
 }
 
 static void services_on_traffic(void *context, uint64_t *in, uint64_t *out)
 {
-    const struct join *j = context;
+    const struct junction *j = context;
     struct net_stats n;
     net_read_stats(j->net, &n);
     *in = n.bytes_in;
@@ -108,7 +108,7 @@ static void services_on_traffic(void *context, uint64_t *in, uint64_t *out)
 /* The current call has the last pid from services_on_next_pid, because a call runs as soon as it has its pid. */
 static uint64_t services_on_self(void *context)
 {
-    const struct join *j = context;
+    const struct junction *j = context;
     return j->last_call_pid << 32 | PIDS_CALLS;
 }
 
@@ -116,21 +116,21 @@ static uint64_t services_on_self(void *context)
 
 /* Access check for a function that can reach every capability. Only unrestricted peers may call it. */
 struct services_guard {
-    struct join *join;
+    struct junction *junction;
     struct spawn_function function;
 };
 
 static enum spawn_outcome services_run_guarded(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     const struct services_guard *g = context;
-    if (rights_may_call(g->join->node->rights, call->peer, (mesh_bytes){NULL, 0}))
+    if (rights_may_call(g->junction->node->rights, call->peer, (mesh_bytes){NULL, 0}))
         return g->function.run(g->function.context, call, result);
     const int rc = mesh_build(result, "{:error, %{error: :MESH_EDENIED, text: ~s, reason: nil}}",
                               "this function needs a certificate with access to all capabilities");
     return outcome_of(rc, result);
 }
 
-static void services_put_guards(struct join *j, struct spawn_function *functions, size_t count)
+static void services_put_guards(struct junction *j, struct spawn_function *functions, size_t count)
 {
     j->guards = must_calloc(count, sizeof *j->guards);
     for (size_t i = 0; i < count; i++) {
@@ -141,7 +141,7 @@ static void services_put_guards(struct join *j, struct spawn_function *functions
 }
 
 /* Concatenates the tables of remotely callable functions. A hidden node has only the tool functions. */
-static struct spawn_function *services_merge_tables(struct join *j, size_t *count)
+static struct spawn_function *services_merge_tables(struct junction *j, size_t *count)
 {
     struct spawn_function children[CHILDREN_FUNCTIONS];
     size_t counts[4] = {0, 0, j->hidden ? 0 : CHILDREN_FUNCTIONS, 0};
@@ -163,10 +163,10 @@ static struct spawn_function *services_merge_tables(struct join *j, size_t *coun
 
 static void services_on_cluster_stats(void *context, mesh_cluster_stats *stats)
 {
-    join_stats(context, stats);
+    junction_stats(context, stats);
 }
 
-void services_begin(struct join *j, uint32_t creation)
+void services_begin(struct junction *j, uint32_t creation)
 {
     uint64_t seed = creation;
     (void)random_bytes(&seed, sizeof seed); /* seeds back-off; the creation is an adequate fallback */
@@ -184,13 +184,13 @@ void services_begin(struct join *j, uint32_t creation)
                                          .creation = creation,
                                          .limits = j->node->runtime.limits,
                                          .first_pid = PIDS_SERVICES,
-                                         .ref_word = JOIN_REF_SERVICES,
+                                         .ref_word = JUNCTION_REF_SERVICES,
                                          .seed = seed,
                                          .overlapping = j->overlapping,
                                          .actions = &services_actions,
                                          .functions = table,
                                          .function_count = count,
-                                         .unlocked_table = exports_table(j->node->exports),
+                                         .unlocked_table = callables_table(j->node->callables),
                                          .defer = services_on_defer,
                                          .next_pid = services_on_next_pid,
                                          .deliver = services_on_deliver,
@@ -201,7 +201,7 @@ void services_begin(struct join *j, uint32_t creation)
     free(table);
 }
 
-void services_end(struct join *j)
+void services_end(struct junction *j)
 {
     system_fini(&j->system);
     elixir_end(j);
@@ -210,23 +210,23 @@ void services_end(struct join *j)
     free(j->guards);
 }
 
-void services_shutdown(struct join *j)
+void services_shutdown(struct junction *j)
 {
     pthread_mutex_lock(&j->services_lock);
     global_shutdown(j->system.global);
     pthread_mutex_unlock(&j->services_lock);
 }
 
-static enum system_peer services_kind_of(const struct join_peer *p)
+static enum system_peer services_kind_of(const struct junction_peer *p)
 {
     if (!p->visible)
         return SYSTEM_HIDDEN;
     return p->kind == CLUSTER_C ? SYSTEM_MESH : SYSTEM_BEAM;
 }
 
-void services_up(struct join_peer *p)
+void services_up(struct junction_peer *p)
 {
-    struct join *j = p->join;
+    struct junction *j = p->junction;
     pthread_mutex_lock(&j->services_lock);
     system_peer_up(&j->system, mesh_str(net_link_peer(p->link)), services_kind_of(p), clock_now_ms());
     if (p->kind == CLUSTER_BEAM)
@@ -234,7 +234,7 @@ void services_up(struct join_peer *p)
     pthread_mutex_unlock(&j->services_lock);
 }
 
-void services_down(struct join *j, const char *name)
+void services_down(struct junction *j, const char *name)
 {
     pthread_mutex_lock(&j->services_lock);
     system_peer_down(&j->system, mesh_str(name), clock_now_ms());
@@ -243,14 +243,14 @@ void services_down(struct join *j, const char *name)
     pthread_mutex_unlock(&j->services_lock);
 }
 
-void services_message(struct join *j, mesh_bytes peer, const struct control *message)
+void services_message(struct junction *j, mesh_bytes peer, const struct control *message)
 {
     pthread_mutex_lock(&j->services_lock);
     system_message(&j->system, peer, message, clock_now_ms());
     pthread_mutex_unlock(&j->services_lock);
 }
 
-void services_tick(struct join *j)
+void services_tick(struct junction *j)
 {
     pthread_mutex_lock(&j->services_lock);
     system_tick(&j->system, clock_now_ms());
@@ -261,7 +261,7 @@ void services_tick(struct join *j)
 
 void services_on_exit(void *context, uint64_t number)
 {
-    struct join *j = context;
+    struct junction *j = context;
     pthread_mutex_lock(&j->services_lock);
     global_process_exited(j->system.global, number);
     pthread_mutex_unlock(&j->services_lock);

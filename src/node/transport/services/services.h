@@ -3,27 +3,27 @@
 #ifndef NODE_TRANSPORT_SERVICES_SERVICES_H
 #define NODE_TRANSPORT_SERVICES_SERVICES_H
 
-#include "node/transport/join.h"
+#include "node/transport/junction.h"
 
 /* rpc.c: implements mesh_rpc. */
-int join_rpc(struct join *j, const char *target, const char *module, const char *function, mesh_term args,
-             uint32_t timeout_ms, mesh_buf *value);
+int junction_rpc(struct junction *j, const char *target, const char *module, const char *function, mesh_term args,
+                 uint32_t timeout_ms, mesh_buf *value);
 
 /* names.c: cluster-wide names, as in mesh/supervisor.h. The caller validates the terms. Register and unregister suspend
  * a calling handler; whereis never waits. */
-int join_whereis(struct join *j, mesh_term name, mesh_pid *pid);
-int join_register(struct join *j, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms);
-int join_unregister(struct join *j, mesh_term name, uint32_t timeout_ms);
+int junction_whereis(struct junction *j, mesh_term name, mesh_pid *pid);
+int junction_register(struct junction *j, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms);
+int junction_unregister(struct junction *j, mesh_term name, uint32_t timeout_ms);
 
 /* services.c */
-void services_begin(struct join *j, uint32_t creation);
-void services_end(struct join *j);
-void services_shutdown(struct join *j); /* call before the links close */
-void services_up(struct join_peer *p);
-void services_down(struct join *j, const char *name);
-void services_message(struct join *j, mesh_bytes peer, const struct control *message);
-void services_tick(struct join *j);
-/* Completes a deferred remote call. context is the struct join. */
+void services_begin(struct junction *j, uint32_t creation);
+void services_end(struct junction *j);
+void services_shutdown(struct junction *j); /* call before the links close */
+void services_up(struct junction_peer *p);
+void services_down(struct junction *j, const char *name);
+void services_message(struct junction *j, mesh_bytes peer, const struct control *message);
+void services_tick(struct junction *j);
+/* Completes a deferred remote call. context is the struct junction. */
 void services_answer(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result);
 void services_on_exit(void *context, uint64_t number); /* a process with a global name has exited */
 
@@ -40,33 +40,34 @@ void owner_begin(struct mesh_node *node);
 bool owner_denies(struct mesh_node *node, const struct spawn_function *function, const struct spawn_call *call);
 
 /* processes.c */
-void processes_begin(struct join *j);
+void processes_begin(struct junction *j);
 /* Connects the groups and topics of a visible node to the cluster. */
-void processes_become_visible(struct join *j, const char *pubsub);
+void processes_become_visible(struct junction *j, const char *pubsub);
 /* Delivers a message to a user process by pid or registered name. Returns whether the process exists. */
-bool processes_deliver(struct join *j, mesh_bytes peer, const struct control *message);
+bool processes_deliver(struct junction *j, mesh_bytes peer, const struct control *message);
 /* Fast path of processes_deliver that needs no lock. Returns false if the services must handle the message. */
-bool processes_try_deliver(struct join *j, mesh_bytes peer, const struct control *message);
+bool processes_try_deliver(struct junction *j, mesh_bytes peer, const struct control *message);
 
 /* rpc.c. Handle a message to a PIDS_CALLERS pid; fail the pending calls to a peer (NULL: to all peers). */
-void rpc_on_reply(struct join *j, mesh_bytes peer, uint64_t number, mesh_term message);
-void rpc_fail(struct join *j, const char *name, int error);
+void rpc_on_reply(struct junction *j, mesh_bytes peer, uint64_t number, mesh_term message);
+void rpc_fail(struct junction *j, const char *name, int error);
 
 /* Encode a request to rex from a pid whose high half is the tag, and parse its reply. *value is a view of the result if
  * *ok, otherwise of the error reason. */
-int rpc_write(struct join *j, uint64_t pid, const char *module, const char *function, mesh_term args, mesh_buf *out);
+int rpc_write(struct junction *j, uint64_t pid, const char *module, const char *function, mesh_term args,
+              mesh_buf *out);
 bool rpc_read(uint64_t pid, mesh_term message, bool *ok, mesh_term *value);
 
 /* elixir.c: compatibility with Mesh 0.1.4. These require services_lock, except the last four, which take it. */
-void elixir_begin(struct join *j);
-void elixir_end(struct join *j);
-const struct spawn_function *elixir_functions(struct join *j, size_t *count);
-void elixir_up(struct join_peer *p);
-void elixir_down(struct join *j, const char *name);
-void elixir_message(struct join *j, uint64_t pid, mesh_term message); /* to a pid of PIDS_ELIXIR */
-void elixir_poll(struct join *j);                                     /* every JOIN_TICK_MS */
-void elixir_log(struct join *j);                                      /* logs its notes */
-void elixir_read_stats(struct join *j, mesh_cluster_stats *stats);
+void elixir_begin(struct junction *j);
+void elixir_end(struct junction *j);
+const struct spawn_function *elixir_functions(struct junction *j, size_t *count);
+void elixir_up(struct junction_peer *p);
+void elixir_down(struct junction *j, const char *name);
+void elixir_message(struct junction *j, uint64_t pid, mesh_term message); /* to a pid of PIDS_ELIXIR */
+void elixir_poll(struct junction *j);                                     /* every JUNCTION_TICK_MS */
+void elixir_log(struct junction *j);                                      /* logs its notes */
+void elixir_read_stats(struct junction *j, mesh_cluster_stats *stats);
 bool elixir_view_differs(void *context, const char *capability); /* for transport_ops, like the next */
 bool elixir_has_dependent(void *context, char peer[MESH_NAME_SIZE]);
 

@@ -7,7 +7,7 @@
 #include "actor/state/state.h"
 #include "mock_peer.h"
 #include "net/distribution/net_io.h"
-#include "node/transport/join.h"
+#include "node/transport/junction.h"
 #include "support/limits.h"
 #include "support/stop.h"
 
@@ -60,7 +60,7 @@ static void *stop(void *arg)
 /* The number of messages that the link has accepted. */
 static uint64_t count_sent(void)
 {
-    struct net_link *link = net_find(join_of(node)->net, mesh_str(PEER));
+    struct net_link *link = net_find(junction_of(node)->net, mesh_str(PEER));
     assert_non_null(link);
     spin_lock(&link->lock);
     const uint64_t count = link->outbox.sequence;
@@ -124,7 +124,7 @@ static void a_stop_awaits_the_connection_for_a_cast(void **state)
                                             .creation = 7,
                                             .outstanding = peer_has_issued};
     const int listener = start_with_queued_cast(60000);
-    struct join *j = join_of(node);
+    struct junction *j = junction_of(node);
     pthread_t thread;
     pthread_mutex_lock(&j->lock);
     assert_int_equal(pthread_create(&thread, NULL, stop, NULL), 0);

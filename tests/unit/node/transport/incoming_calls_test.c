@@ -7,8 +7,8 @@
 #include "base/util/clock.h"
 #include "net/distribution/codec/flags.h"
 #include "node/core/node.h"
-#include "node/services/exports.h"
-#include "node/transport/join.h"
+#include "node/services/callables.h"
+#include "node/transport/junction.h"
 #include "support/net/beam.h"
 #include "support/net/link.h"
 #include "support/net/nodes.h"
@@ -326,9 +326,9 @@ static void an_unanswered_call_times_out(void **state)
     assert_int_equal(mesh_register_capability(s.node, "test", NULL), MESH_OK);
     const mesh_pid pid = begun(&s, call_process(&s, "Agent", act_park, &parked));
     gate_await(&parked.gate, 1);
-    incoming_expire(join_of(s.node), clock_now_ns());
+    incoming_expire(junction_of(s.node), clock_now_ns());
     silence(&s);
-    incoming_expire(join_of(s.node), clock_now_ns() + UINT64_C(5000000000));
+    incoming_expire(junction_of(s.node), clock_now_ns() + UINT64_C(5000000000));
     ended(&s, 1, &pid, "{:r, :exit, {:timeout, {Mesh.Actors.ActorOwner, :call, 5}}}");
     reply_late(parked.from[0]);
     silence(&s);
@@ -366,7 +366,7 @@ static void durable_calls_leave_room_for_other_calls(void **state)
     assert_int_equal(mesh_register_module(s.node, &keeper), MESH_OK);
     assert_int_equal(mesh_register_capability(s.node, "test", NULL), MESH_OK);
     answered(&s, "Keeper", ", 1}}");
-    join_of(s.node)->peers->incoming.requester.max_calls = MOST;
+    junction_of(s.node)->peers->incoming.requester.max_calls = MOST;
     fake_hold(&fake, true);
     for (int i = 0; i < MOST / 2; i++)
         begun(&s, call_process(&s, "Keeper", act_add, NULL));
@@ -412,7 +412,7 @@ static void a_stop_waits_for_deferred_casts(void **state)
     for (int i = 0; i < CASTS; i++)
         spawn(&s, true, "[:m, :keep, [1]]");
     gate_await(&shelf.gate, CASTS);
-    assert_int_equal(exports_finish(s.node->exports), CASTS);
+    assert_int_equal(callables_finish(s.node->callables), CASTS);
     for (int i = 0; i < CASTS; i++)
         assert_int_equal(reply_number(shelf.from[i], 1), MESH_OK);
     finish(&s);
@@ -577,8 +577,8 @@ static void a_stop_waits_for_the_replies_of_rex(void **state)
     assert_int_equal(mesh_put_binary(&message, (mesh_bytes){zeros, sizeof zeros}), MESH_OK);
     assert_int_equal(mesh_reply(shelf.from[0], mesh_buf_term(&message)), MESH_OK);
     assert_int_equal(recv(s.link.fd, beginning, sizeof beginning, MSG_PEEK | MSG_WAITALL), sizeof beginning);
-    join_transport_ops.mark_output(join_of(s.node));
-    assert_true(join_transport_ops.count_untaken(join_of(s.node), peer) > 0);
+    junction_transport_ops.mark_output(junction_of(s.node));
+    assert_true(junction_transport_ops.count_untaken(junction_of(s.node), peer) > 0);
     next(&s, &c);
     assert_true(c.message.len > sizeof zeros);
     mesh_buf_fini(&message);

@@ -5,7 +5,7 @@
 
 #include "base/term/local_buf.h"
 #include "net/otp/global_state.h"
-#include "node/transport/join.h"
+#include "node/transport/junction.h"
 #include "support/logged.h"
 
 static mesh_node *nodes[2];
@@ -149,7 +149,7 @@ static int act_register(struct scene *s)
 static void a_blocked_registration_times_out(void **state)
 {
     (void)state;
-    struct join *j = join_of(nodes[0]);
+    struct junction *j = junction_of(nodes[0]);
     struct gate waits = GATE_INIT;
     mesh_buf message;
     mesh_pid x = start_agent(nodes[0], "x", (mesh_term){0}), found;

@@ -5,7 +5,7 @@
 
 #include "base/util/bytes.h"
 #include "base/util/load.h"
-#include "node/transport/join.h"
+#include "node/transport/junction.h"
 #include "support/net/party.h"
 #include "support/shortage.h"
 #include "unit/node/transport/mock_peer.h"
@@ -199,7 +199,7 @@ static void another_creation_is_logged(void **state)
     party_start(&other, PEER, &(struct net_options){.no_epmd = true, .listen = "127.0.0.1"});
     node_start((mesh_cluster_options){.dial_port = net_port(other.net)});
     const struct net_dial_options options = {.creation = ~net_creation(other.net)};
-    assert_int_equal(net_dial_with(join_of(node)->net, PEER, options), MESH_OK);
+    assert_int_equal(net_dial_with(junction_of(node)->net, PEER, options), MESH_OK);
     assert_logged("WARN cannot connect to node peer=" PEER " why=\"another incarnation of the node answered\"");
     node_stop();
     party_stop(&other);

@@ -1,5 +1,5 @@
 /* Tests of which links return among whole nodes that do not list each other. */
-#include "node/transport/join.h"
+#include "node/transport/junction.h"
 #include "support/net/nodes.h"
 
 enum { A, B, C, NODES };
@@ -40,7 +40,7 @@ static uint64_t count_connections(int i)
 static void lose_link(int from, int to)
 {
     const uint64_t before = count_connections(from), until_ms = now_ms() + PATIENCE_MS;
-    struct net_link *link = net_find(join_of(nodes[from])->net, mesh_str(mesh_node_name(nodes[to])));
+    struct net_link *link = net_find(junction_of(nodes[from])->net, mesh_str(mesh_node_name(nodes[to])));
     assert_non_null(link);
     net_abort(link);
     net_link_release(link);

@@ -4,7 +4,7 @@
 
 #include "node/beam_tools/tools.h"
 #include "node/beam_tools/tools_feed.h"
-#include "node/transport/join.h"
+#include "node/transport/junction.h"
 #include "support/limits.h"
 #include "support/net/nodes.h"
 
@@ -111,7 +111,7 @@ static void every_process_is_found(void **state)
 static void invalid_arguments_are_harmless(void **state)
 {
     static const char *const odd[] = {"nil", "-1", "\"\"", "[]", "[[], 1]", "{:a, %{}}", "18446744073709551616"};
-    const struct tools *tools = join_of(a)->tools;
+    const struct tools *tools = junction_of(a)->tools;
     size_t count;
     const struct spawn_function *f = tools_table(tools, &count);
     mesh_buf args, value;

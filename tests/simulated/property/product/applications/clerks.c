@@ -5,7 +5,7 @@
 
 #include "net/otp/spawn.h"
 #include "node/core/node.h"
-#include "node/services/exports.h"
+#include "node/services/callables.h"
 #include "simulated/property/product/plan.h"
 
 enum { CLERKS = 2, RESTART_MS = 300000, EXPORT_MAX_MS = 1000 };
@@ -118,7 +118,7 @@ void clerks_call_export(struct node *node)
                                     .token = mesh_test_now_ms(),
                                     .requester = &office->requester};
     mesh_buf result;
-    if (!spawn_table_find(exports_table(node->handle->exports), call.module, call.function, 0, &f))
+    if (!spawn_table_find(callables_table(node->handle->callables), call.module, call.function, 0, &f))
         return;
     run_trace("n%d gets an exported call", node->number);
     mesh_buf_init(&result);

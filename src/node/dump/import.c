@@ -1,5 +1,5 @@
 /* The reading half of an import: it checks the records, and gathers them into batches. See import.h. */
-#include "node/transfer/import.h"
+#include "node/dump/import.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -200,7 +200,7 @@ static int import_check_order(struct import *im, const struct records_row *r, ui
 
 static int import_add_record(struct import *im, mesh_term record, uint64_t line)
 {
-    const struct store_id selection = transfer_selection(im->options);
+    const struct store_id selection = dump_selection(im->options);
     struct records_row r;
     int rc = records_decode(record, &im->space, &r, im->why);
     if (rc != MESH_OK)
@@ -208,7 +208,7 @@ static int import_add_record(struct import *im, mesh_term record, uint64_t line)
     if (!store_id_matches(&r.of, &selection))
         return MESH_OK;
     const struct store_id types = schema_rows_id(NULL);
-    if (bytes_equal_text(r.of.capability, TRANSFER_TYPES) && bytes_equal(r.of.module, types.module))
+    if (bytes_equal_text(r.of.capability, DUMP_TYPES) && bytes_equal(r.of.module, types.module))
         r.of.capability = types.capability;
     rc = import_check_order(im, &r, line);
     if (rc == MESH_OK && store_is_state(&r.row))

@@ -5,8 +5,8 @@
  *
  * A lookup takes no lock and reads one cache line of a set-associative table. Nodes that overflow a set are only
  * counted, and while that count is nonzero, every address of that set is accepted. */
-#ifndef NODE_SERVICES_LIVE_H
-#define NODE_SERVICES_LIVE_H
+#ifndef NODE_SERVICES_RUNNING_NODES_H
+#define NODE_SERVICES_RUNNING_NODES_H
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -15,34 +15,34 @@
 
 struct mesh_node;
 
-enum { LIVE_SETS = 256, LIVE_WAYS = 7 };
+enum { RUNNING_SETS = 256, RUNNING_WAYS = 7 };
 
-struct live_set {
-    _Alignas(64) _Atomic(const struct mesh_node *) nodes[LIVE_WAYS];
+struct running_set {
+    _Alignas(64) _Atomic(const struct mesh_node *) nodes[RUNNING_WAYS];
     _Atomic uint32_t overflow;
 };
 
-extern struct live_set live_sets[LIVE_SETS];
+extern struct running_set running_sets[RUNNING_SETS];
 
-static inline struct live_set *live_set_of(const struct mesh_node *node)
+static inline struct running_set *running_set_of(const struct mesh_node *node)
 {
-    return &live_sets[((uintptr_t)node >> 12) % LIVE_SETS];
+    return &running_sets[((uintptr_t)node >> 12) % RUNNING_SETS];
 }
 
 /* Relaxed: a thread can only have obtained a node's address after the node was added. */
-static inline bool live_contains(const struct mesh_node *node)
+static inline bool running_nodes_contains(const struct mesh_node *node)
 {
-    struct live_set *set = live_set_of(node);
-    for (size_t i = 0; i < LIVE_WAYS; i++)
+    struct running_set *set = running_set_of(node);
+    for (size_t i = 0; i < RUNNING_WAYS; i++)
         if (atomic_load_explicit(&set->nodes[i], memory_order_relaxed) == node)
             return true;
     return atomic_load_explicit(&set->overflow, memory_order_relaxed) > 0;
 }
 
-void live_add(const struct mesh_node *node);
-void live_remove(const struct mesh_node *node);
+void running_nodes_add(const struct mesh_node *node);
+void running_nodes_remove(const struct mesh_node *node);
 
 /* Empties the set in a forked child, which has none of the nodes' threads. fork calls it, but _Fork does not. */
-void live_clear(void);
+void running_nodes_clear(void);
 
 #endif

@@ -2,8 +2,8 @@
  * thread, on a store that no node of this program uses.
  *
  * An error that comes from the store's log (a failed commit or listing) leaves why empty. */
-#ifndef NODE_TRANSFER_TRANSFER_H
-#define NODE_TRANSFER_TRANSFER_H
+#ifndef NODE_DUMP_DUMP_H
+#define NODE_DUMP_DUMP_H
 
 #include <mesh/transfer.h>
 
@@ -18,12 +18,12 @@ int import_run(struct store *store, const mesh_transfer_options *options, mesh_r
                mesh_transfer_result *result, mesh_reason *why);
 
 /* The processes that the options select, for store_id_matches. */
-static inline struct store_id transfer_selection(const mesh_transfer_options *options)
+static inline struct store_id dump_selection(const mesh_transfer_options *options)
 {
     return (struct store_id){mesh_str(options->capability), mesh_str(options->module), options->id};
 }
 
 /* Stands in an export for the reserved capability of schema_rows.h, which release 0.3 would not import. */
-#define TRANSFER_TYPES "mesh:types"
+#define DUMP_TYPES "mesh:types"
 
 #endif

@@ -8,7 +8,7 @@
 #include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/posts/posts_rows.h"
 #include "actor/durable/rows.h"
-#include "node/transfer/records.h"
+#include "node/dump/records.h"
 #include "store/tables.h"
 
 #define RECORDS_VERSION                                                                                                \

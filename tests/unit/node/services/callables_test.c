@@ -1,5 +1,5 @@
 /* Tests of functions exported for rpc: names, limits, every outcome of a call, and node shutdown. */
-#include "node/services/exports.h"
+#include "node/services/callables.h"
 
 #include <sched.h>
 #include <stdio.h>
@@ -43,7 +43,7 @@ static enum spawn_outcome ask(mesh_node *node, struct requester *a, const char *
 {
     struct spawn_function f;
     mesh_buf list, result;
-    if (!spawn_table_find(exports_table(node->exports), mesh_str("m"), mesh_str(name), 1, &f))
+    if (!spawn_table_find(callables_table(node->callables), mesh_str("m"), mesh_str(name), 1, &f))
         return SPAWN_UNDEF;
     mesh_buf_init(&list);
     mesh_buf_init(&result);
@@ -180,7 +180,7 @@ static void test_export_limit(void **state)
     int one = 1;
     char name[16];
     (void)state;
-    for (int i = 0; i < EXPORTS_MAX; i++) {
+    for (int i = 0; i < CALLABLES_MAX; i++) {
         snprintf(name, sizeof name, "f%d", i);
         assert_int_equal(mesh_export(node, "m", name, 1, echo, &one), MESH_OK);
     }
@@ -193,12 +193,12 @@ static void test_export_limit(void **state)
                                     .function = mesh_str("f7"),
                                     .args = {.data = (const uint8_t *)"j", .len = 1},
                                     .arity = 1};
-    assert_true(spawn_table_find(exports_table(node->exports), late.module, late.function, 1, &found));
+    assert_true(spawn_table_find(callables_table(node->callables), late.module, late.function, 1, &found));
     assert_int_equal(mesh_unexport(node, "m", "f7", 1, 0), MESH_OK);
     assert_int_equal(mesh_export(node, "m", "more", 1, echo, &one), MESH_OK);
     assert_int_equal(found.run(found.context, &late, NULL), SPAWN_UNDEF);
-    assert_false(spawn_table_find(exports_table(node->exports), late.module, late.function, 1, &found));
-    assert_true(spawn_table_find(exports_table(node->exports), late.module, mesh_str("more"), 1, &found));
+    assert_false(spawn_table_find(callables_table(node->callables), late.module, late.function, 1, &found));
+    assert_true(spawn_table_find(callables_table(node->callables), late.module, mesh_str("more"), 1, &found));
     record_recovery("exports");
     assert_int_equal(mesh_export(node, "m", "f7", 1, echo, &one), MESH_ELIMIT);
     assert_int_equal(times_reached(node, "exports"), 2);

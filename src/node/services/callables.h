@@ -2,44 +2,45 @@
  *
  * Each call runs in its own task, so the function may call and wait like a handler. It replies through a mesh_from,
  * before or after it returns. An entry lasts until the node stops, so calls in flight never lose it; while its name is
- * unexported, callers get undef. At EXPORTS_MAX, such an entry is reused for a new name. Thread-safe unless noted. */
-#ifndef NODE_SERVICES_EXPORTS_H
-#define NODE_SERVICES_EXPORTS_H
+ * unexported, callers get undef. At CALLABLES_MAX, such an entry is reused for a new name. Thread-safe unless noted. */
+#ifndef NODE_SERVICES_CALLABLES_H
+#define NODE_SERVICES_CALLABLES_H
 
 #include <mesh/cluster.h>
 
 #include "net/otp/spawn_table.h"
 
-enum { EXPORTS_MAX = 4096, EXPORTS_OPEN_MAX = 65536 };
+enum { CALLABLES_MAX = 4096, CALLABLES_OPEN_MAX = 65536 };
 
-struct exports;
+struct callables;
 struct runtime;
 
 /* rt must belong to a mesh_node. */
-struct exports *exports_create(struct runtime *rt);
+struct callables *callables_create(struct runtime *rt);
 
 /* Returns the table of callable functions, to which higher layers add their own. All are "free" as net/otp/spawn.h
  * defines. */
-struct spawn_table *exports_table(struct exports *e);
+struct spawn_table *callables_table(struct callables *e);
 
 /* Implements mesh_export. Copies the names. */
-int exports_add(struct exports *e, const char *module, const char *function, uint32_t arity, mesh_export_fn fn,
-                void *context);
+int callables_add(struct callables *e, const char *module, const char *function, uint32_t arity, mesh_export_fn fn,
+                  void *context);
 
 /* Implements mesh_unexport. May block the thread. */
-int exports_remove(struct exports *e, const char *module, const char *function, uint32_t arity, uint32_t timeout_ms);
+int callables_remove(struct callables *e, const char *module, const char *function, uint32_t arity,
+                     uint32_t timeout_ms);
 
 /* Whether a function is exported now. An empty `function` matches any function of the module. */
-bool exports_has(struct exports *e, mesh_bytes module, mesh_bytes function, uint32_t arity);
+bool callables_has(struct callables *e, mesh_bytes module, mesh_bytes function, uint32_t arity);
 
 /* Refuses new calls, and returns the number of those without a reply that a stop must wait for. */
-uint32_t exports_finish(struct exports *e);
+uint32_t callables_finish(struct callables *e);
 
 /* Fails the calls without a reply, as losses. Call from a plain thread, after the runtime stops and before the
  * transport does. */
-void exports_close(struct exports *e);
+void callables_close(struct callables *e);
 
 /* Call after the transport has stopped. NULL is allowed. */
-void exports_destroy(struct exports *e);
+void callables_destroy(struct callables *e);
 
 #endif

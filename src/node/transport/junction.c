@@ -2,7 +2,7 @@
  *
  * Startup runs on worker 0 once the node is registered and before any peer can connect. Discovery starts first
  * because it is the only step that can fail. Shutdown stops discovery, then the links, then the services. */
-#include "node/transport/join.h"
+#include "node/transport/junction.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -24,12 +24,12 @@
 enum {
     DIAL_LOGS_PER_SECOND = 2,
     TOOL_DIAL_LOGS_PER_SECOND = 4096, /* a tool dials only on request, and learns from the log why that fails */
-    JOIN_DIAL_POLL_NS = 5000000,      /* interval at which a stop checks the messages that wait for a connection */
-    JOIN_POLL_MS = 100                /* interval at which waiters check for shutdown */
+    JUNCTION_DIAL_POLL_NS = 5000000,  /* interval at which a stop checks the messages that wait for a connection */
+    JUNCTION_POLL_MS = 100            /* interval at which waiters check for shutdown */
 };
 
 /* The arguments of mesh_cluster_join, valid while it waits. */
-struct join_startup {
+struct junction_startup {
     const mesh_cluster_options *options;
     const mesh_buf *files; /* of the strategies */
     mesh_reason *reason;
@@ -38,9 +38,9 @@ struct join_startup {
 
 /* ---- waiting ----------------------------------------------------------------------------------------------------- */
 
-int join_wait(struct join *j, uint64_t until_ns)
+int junction_wait(struct junction *j, uint64_t until_ns)
 {
-    const uint64_t now_ns = clock_now_ns(), poll_ns = now_ns + (uint64_t)JOIN_POLL_MS * 1000000;
+    const uint64_t now_ns = clock_now_ns(), poll_ns = now_ns + (uint64_t)JUNCTION_POLL_MS * 1000000;
     if (j->stopping || atomic_load_explicit(&j->node->runtime.stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
     if (now_ns >= until_ns)
@@ -51,9 +51,9 @@ int join_wait(struct join *j, uint64_t until_ns)
 
 /* ---- worker 0's part: the tick and discovery --------------------------------------------------------------------- */
 
-static void join_on_tick(uv_timer_t *timer)
+static void junction_on_tick(uv_timer_t *timer)
 {
-    const struct join *j = timer->data;
+    const struct junction *j = timer->data;
     const uint64_t now_ns = clock_now_ns();
     services_tick(timer->data);
     admission_tick(timer->data);
@@ -64,9 +64,9 @@ static void join_on_tick(uv_timer_t *timer)
     node_tick(j->node, now_ns);
 }
 
-void join_part_closed(void *context)
+void junction_part_closed(void *context)
 {
-    struct join *j = context;
+    struct junction *j = context;
     if (--j->parts > 0)
         return;
     pthread_mutex_lock(&j->lock);
@@ -75,31 +75,31 @@ void join_part_closed(void *context)
     pthread_mutex_unlock(&j->lock);
 }
 
-void join_handle_closed(uv_handle_t *handle)
+void junction_handle_closed(uv_handle_t *handle)
 {
-    join_part_closed(handle->data);
+    junction_part_closed(handle->data);
 }
 
-static void join_run_close(struct worker *w, struct poll_callback *e)
+static void junction_run_close(struct worker *w, struct poll_callback *e)
 {
-    struct join *j = container_of(e, struct join, close);
+    struct junction *j = container_of(e, struct junction, close);
     (void)w;
-    join_discovery_stop(j);
-    uv_close((uv_handle_t *)&j->tick, join_handle_closed);
+    junction_discovery_stop(j);
+    uv_close((uv_handle_t *)&j->tick, junction_handle_closed);
 }
 
-static void join_open_parts(struct join *j)
+static void junction_open_parts(struct junction *j)
 {
     struct worker *w = &j->node->runtime.workers[0];
     uv_update_time(&w->loop);
     uv_timer_init(&w->loop, &j->tick);
     j->tick.data = j;
-    uv_timer_start(&j->tick, join_on_tick, JOIN_TICK_MS, JOIN_TICK_MS);
+    uv_timer_start(&j->tick, junction_on_tick, JUNCTION_TICK_MS, JUNCTION_TICK_MS);
     j->parts = 1;
 }
 
-/* Call after join_open_parts, from a thread that is not a worker. */
-static void join_close_parts(struct join *j)
+/* Call after junction_open_parts, from a thread that is not a worker. */
+static void junction_close_parts(struct junction *j)
 {
     worker_defer_to_poll(&j->node->runtime.workers[0], &j->close);
     pthread_mutex_lock(&j->lock);
@@ -111,7 +111,7 @@ static void join_close_parts(struct join *j)
 /* ---- startup ----------------------------------------------------------------------------------------------------- */
 
 /* Encodes {6, Pid, '', mesh}, the control tuple of every membership message. name_size includes the NUL. */
-static int join_put_to_mesh(mesh_buf *out, const char *name, size_t name_size, uint32_t creation)
+static int junction_put_to_mesh(mesh_buf *out, const char *name, size_t name_size, uint32_t creation)
 {
     mesh_pid from = {.number = PIDS_MESH, .creation = creation};
     mesh_bytes message;
@@ -130,17 +130,17 @@ static int join_put_to_mesh(mesh_buf *out, const char *name, size_t name_size, u
 }
 
 /* The peer's control tuple is the one that this node would encode with the peer's name and creation. */
-int join_expect(struct net_link *link)
+int junction_expect(struct net_link *link)
 {
     const char *name = net_link_peer(link);
     LOCAL_BUF(control);
-    int rc = join_put_to_mesh(&control, name, strlen(name) + 1, net_link_creation(link));
+    int rc = junction_put_to_mesh(&control, name, strlen(name) + 1, net_link_creation(link));
     return rc ? rc : net_link_expect(link, mesh_buf_bytes(&control));
 }
 
-static void join_become_member(struct join *j, const mesh_cluster_options *o)
+static void junction_become_member(struct junction *j, const mesh_cluster_options *o)
 {
-    const struct transport transport = {&join_transport_ops, j};
+    const struct transport transport = {&junction_transport_ops, j};
     const struct membership_options membership = {.discovery = o->discovery_count > 0,
                                                   .needs_discovered = j->start.needs_own_name,
                                                   .join_ms = o->join_ms,
@@ -152,39 +152,39 @@ static void join_become_member(struct join *j, const mesh_cluster_options *o)
     if (j->hidden)
         node_set_transport(j->node, &transport);
     else
-        node_join_cluster(j->node, &membership, &transport); /* join_begin checked that it is standalone */
+        node_join_cluster(j->node, &membership, &transport); /* junction_begin checked that it is standalone */
     if (!j->hidden)
         processes_become_visible(j, o->pubsub);
 }
 
-static bool join_is_named(const void *net, mesh_bytes name)
+static bool junction_is_named(const void *net, mesh_bytes name)
 {
     return net_certificate_matches(net, name);
 }
 
-int join_created(void *context, struct net *net)
+int junction_created(void *context, struct net *net)
 {
-    struct join *j = context;
+    struct junction *j = context;
     const struct runtime *rt = &j->node->runtime;
-    struct join_startup *b = j->startup;
+    struct junction_startup *b = j->startup;
     j->net = net;
-    rights_set_self(j->node->rights, join_is_named, net);
-    join_open_parts(j);
-    b->error = join_discovery_start(j, b->options, b->files, b->reason);
+    rights_set_self(j->node->rights, junction_is_named, net);
+    junction_open_parts(j);
+    b->error = junction_discovery_start(j, b->options, b->files, b->reason);
     if (b->error != MESH_OK)
         return b->error;
     start_wait_begin(j, b->options);
     admission_begin(j);
-    if (join_put_to_mesh(&j->to_mesh, rt->name, rt->name_size, rt->creation) != MESH_OK)
+    if (junction_put_to_mesh(&j->to_mesh, rt->name, rt->name_size, rt->creation) != MESH_OK)
         abort(); /* out of memory, as in must_calloc */
     services_begin(j, rt->creation);
     processes_begin(j);
-    join_become_member(j, b->options);
+    junction_become_member(j, b->options);
     return MESH_OK;
 }
 
 /* Returns the listen address, or NULL for all. A node named with a loopback address listens only there by default. */
-static const char *join_listen_of(const mesh_node *node, const mesh_cluster_options *o)
+static const char *junction_listen_of(const mesh_node *node, const mesh_cluster_options *o)
 {
     const char *at = strchr(node->runtime.name, '@');
     union socket_address address;
@@ -193,20 +193,20 @@ static const char *join_listen_of(const mesh_node *node, const mesh_cluster_opti
     return o->listen != NULL ? o->listen : loopback ? at + 1 : NULL;
 }
 
-static bool join_has_old_cookie(const mesh_cluster_options *o)
+static bool junction_has_old_cookie(const mesh_cluster_options *o)
 {
     return o->old_cookie != NULL && o->old_cookie[0] != '\0' && strcmp(o->old_cookie, o->cookie) != 0;
 }
 
-static struct net_options join_net_options_of(const mesh_node *node, const mesh_cluster_options *o)
+static struct net_options junction_net_options_of(const mesh_node *node, const mesh_cluster_options *o)
 {
     const uint32_t max_message = node->runtime.options.max_message + ENVELOPE_OVERHEAD_BYTES;
     return (struct net_options){.name = node->runtime.name,
                                 .cookie = mesh_str(o->cookie),
-                                .old_cookie = mesh_str(join_has_old_cookie(o) ? o->old_cookie : ""),
+                                .old_cookie = mesh_str(junction_has_old_cookie(o) ? o->old_cookie : ""),
                                 .hidden = o->hidden,
                                 .port = o->port,
-                                .listen = join_listen_of(node, o),
+                                .listen = junction_listen_of(node, o),
                                 .no_epmd = o->no_epmd,
                                 .dial_port = o->dial_port,
                                 .unregistered = o->unregistered,
@@ -221,23 +221,23 @@ static struct net_options join_net_options_of(const mesh_node *node, const mesh_
                                 .send = {.max_message = max_message}};
 }
 
-static int join_begin_prepared(struct mesh_node *node, const mesh_cluster_options *options, const mesh_buf files[],
-                               mesh_reason *reason)
+static int junction_begin_prepared(struct mesh_node *node, const mesh_cluster_options *options, const mesh_buf files[],
+                                   mesh_reason *reason)
 {
     mesh_reason net_error = {""};
     if (!rights_create(options, &node->rights, reason))
         return MESH_EINVAL;
-    struct join *j = must_calloc(1, sizeof *j);
-    struct join_startup b = {.options = options, .files = files, .reason = reason};
-    const struct net_options net = join_net_options_of(node, options);
+    struct junction *j = must_calloc(1, sizeof *j);
+    struct junction_startup b = {.options = options, .files = files, .reason = reason};
+    const struct net_options net = junction_net_options_of(node, options);
     j->node = node;
     j->hidden = options->hidden;
     j->overlapping = options->overlapping_partitions;
     j->allow_plain = options->allow_plain;
-    j->has_old_cookie = join_has_old_cookie(options);
+    j->has_old_cookie = junction_has_old_cookie(options);
     admission_init(&j->admission, options);
     j->startup = &b;
-    j->close.run = join_run_close;
+    j->close.run = junction_run_close;
     j->log_redial = j->log_elixir = j->log_old_cookie = (struct log_limit)LOG_LIMIT(DIAL_LOGS_PER_SECOND);
     const bool is_tool = options->hidden && options->unregistered && options->discovery_count == 0;
     j->log_dial = (struct log_limit)LOG_LIMIT(is_tool ? TOOL_DIAL_LOGS_PER_SECOND : DIAL_LOGS_PER_SECOND);
@@ -245,7 +245,7 @@ static int join_begin_prepared(struct mesh_node *node, const mesh_cluster_option
     wait_init_cond(&j->changed);
     pthread_mutex_init(&j->lock, NULL);
     pthread_mutex_init(&j->services_lock, NULL);
-    int rc = net_create(&node->runtime, &net, &join_net_ops, j, &j->net, &net_error);
+    int rc = net_create(&node->runtime, &net, &junction_net_ops, j, &j->net, &net_error);
     j->startup = NULL;
     if (rc == MESH_OK)
         return MESH_OK;
@@ -254,55 +254,55 @@ static int join_begin_prepared(struct mesh_node *node, const mesh_cluster_option
     else
         rc = b.error;
     if (j->parts > 0)
-        join_close_parts(j);
+        junction_close_parts(j);
     assert(node_can_join(node));
     j->net = NULL;
-    join_destroy(j);
+    junction_destroy(j);
     rights_destroy(node->rights);
     node->rights = NULL;
     return rc;
 }
 
-int join_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh_reason *reason)
+int junction_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh_reason *reason)
 {
-    mesh_buf files[JOIN_STRATEGIES_MAX];
-    for (size_t i = 0; i < JOIN_STRATEGIES_MAX; i++)
+    mesh_buf files[JUNCTION_STRATEGIES_MAX];
+    for (size_t i = 0; i < JUNCTION_STRATEGIES_MAX; i++)
         mesh_buf_init(&files[i]);
-    int rc = join_discovery_prepare(options, files, reason);
+    int rc = junction_discovery_prepare(options, files, reason);
     if (rc == MESH_OK)
-        rc = join_begin_prepared(node, options, files, reason);
-    for (size_t i = 0; i < JOIN_STRATEGIES_MAX; i++)
+        rc = junction_begin_prepared(node, options, files, reason);
+    for (size_t i = 0; i < JUNCTION_STRATEGIES_MAX; i++)
         mesh_buf_fini(&files[i]);
     return rc;
 }
 
-struct join *join_of(const struct mesh_node *node)
+struct junction *junction_of(const struct mesh_node *node)
 {
-    return node->transport.ops == &join_transport_ops ? node->transport.context : NULL;
+    return node->transport.ops == &junction_transport_ops ? node->transport.context : NULL;
 }
 
 /* ---- shutdown ---------------------------------------------------------------------------------------------------- */
 
-uint64_t join_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE])
+uint64_t junction_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE])
 {
-    struct join *j = context;
+    struct junction *j = context;
     pthread_mutex_lock(&j->lock);
     j->stopping = true;
     pthread_cond_broadcast(&j->changed);
     pthread_mutex_unlock(&j->lock);
     rpc_fail(j, NULL, MESH_ESTOPPING);
     services_shutdown(j);
-    join_close_parts(j);
+    junction_close_parts(j);
     while (remote_count_queued(j->node->remote, (mesh_bytes){NULL, 0}) > 0 && clock_now_ns() < until_ns)
-        wait_ns(JOIN_DIAL_POLL_NS);
+        wait_ns(JUNCTION_DIAL_POLL_NS);
     (void)net_stop(j->net, until_ns); /* mesh_node_stop checked that this is not a worker */
     memcpy(peer, j->lost_peer, MESH_NAME_SIZE);
     return j->lost_bytes;
 }
 
-void join_destroy(void *context)
+void junction_destroy(void *context)
 {
-    struct join *j = context;
+    struct junction *j = context;
     if (j->net != NULL) {
         services_end(j);
         net_destroy(j->net);
@@ -317,7 +317,7 @@ void join_destroy(void *context)
 
 /* ---- statistics -------------------------------------------------------------------------------------------------- */
 
-void join_stats(struct join *j, mesh_cluster_stats *stats)
+void junction_stats(struct junction *j, mesh_cluster_stats *stats)
 {
     struct net_stats n;
     struct membership_stats m = {.links = 0};

@@ -2,8 +2,8 @@
  *
  * It is a table of fixed buckets, which doubles when one is full. Beyond fingerprints_memory_bytes the table is a
  * nameless file in TMPDIR. One thread at a time. */
-#ifndef NODE_TRANSFER_FINGERPRINTS_H
-#define NODE_TRANSFER_FINGERPRINTS_H
+#ifndef NODE_DUMP_FINGERPRINTS_H
+#define NODE_DUMP_FINGERPRINTS_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -7,11 +7,11 @@
  *    services (net/otp/system.h)       receive all other messages, and peer up and down events
  *    discovery (discovery.h)           receives the links and the failed dials, and dials
  *
- * A struct join_peer represents a link from `up` until it is down and the membership has released it. Membership
+ * A struct junction_peer represents a link from `up` until it is down and the membership has released it. Membership
  * messages and calls to unlocked functions (incoming_calls.h) take no lock here. The services share one lock and make
  * no reentrant calls under it. */
-#ifndef NODE_TRANSPORT_JOIN_H
-#define NODE_TRANSPORT_JOIN_H
+#ifndef NODE_TRANSPORT_JUNCTION_H
+#define NODE_TRANSPORT_JUNCTION_H
 
 #include <pthread.h>
 #include <uv.h>
@@ -31,20 +31,20 @@
 #include "node/transport/separation.h"
 #include "node/transport/start_wait.h"
 
-enum { JOIN_REF_SERVICES = 1 }; /* third word of the services' references; processes use 0 */
+enum { JUNCTION_REF_SERVICES = 1 }; /* third word of the services' references; processes use 0 */
 
-enum { JOIN_TICK_MS = 100 };
+enum { JUNCTION_TICK_MS = 100 };
 
-struct join;
+struct junction;
 struct elixir;
-struct join_startup;
+struct junction_startup;
 struct functions;
 struct tools;
 
 /* A peer's link. It may outlive the connection. */
-struct join_peer {
-    struct join_peer *next; /* in join->peers, under join->lock */
-    struct join *join;
+struct junction_peer {
+    struct junction_peer *next; /* in junction->peers, under junction->lock */
+    struct junction *junction;
     struct net_link *link; /* counted reference */
     _Atomic uint32_t refs; /* from the link until `down`, the membership, and calls in flight */
 
@@ -56,32 +56,32 @@ struct join_peer {
     struct incoming_calls incoming; /* the peer's calls to local functions */
 };
 
-/* A thread blocked in join_connect. In join->waiters, under join->lock. */
+/* A thread blocked in junction_connect. In junction->waiters, under junction->lock. */
 struct waiter {
     struct waiter *next;
     const char *name;
     bool up, failed;
 };
 
-struct rpc_call;         /* an outgoing call: rpc.c */
-struct join_name_waiter; /* a pending change of a global name: names.c */
+struct rpc_call;             /* an outgoing call: rpc.c */
+struct junction_name_waiter; /* a pending change of a global name: names.c */
 
-struct join {
-    /* Constant after join_begin. */
+struct junction {
+    /* Constant after junction_begin. */
     struct mesh_node *node;
     struct net *net;
     bool hidden;
     bool overlapping; /* the option overlapping_partitions */
     bool allow_plain, has_old_cookie;
-    struct join_startup *startup; /* set only during join_begin */
-    mesh_buf to_mesh;             /* the control tuple of all membership messages */
+    struct junction_startup *startup; /* set only during junction_begin */
+    mesh_buf to_mesh;                 /* the control tuple of all membership messages */
 
     pthread_mutex_t lock; /* protects the fields of this group; only the net's locks nest inside */
     pthread_cond_t changed;
-    struct join_peer *peers;
+    struct junction_peer *peers;
     struct waiter *waiters;
     struct rpc_call *calls;
-    struct join_name_waiter *name_waiters;
+    struct junction_name_waiter *name_waiters;
     uint32_t last_call;
     uint64_t last_name_token;
     bool stopping;
@@ -99,7 +99,7 @@ struct join {
     uint64_t elixir_seen; /* the last membership view passed to `elixir` */
 
     /* Owned by worker 0, except during startup and shutdown. */
-    struct join_discovery discovery;
+    struct junction_discovery discovery;
     struct start_wait start;
     struct admission admission;
     struct separation separation;
@@ -117,24 +117,24 @@ struct join {
 };
 
 /* Implements mesh_cluster_join. The caller validates the options, except those of net_create and the strategies. */
-int join_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh_reason *reason);
+int junction_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh_reason *reason);
 
 /* Returns NULL for a standalone node. */
-struct join *join_of(const struct mesh_node *node);
+struct junction *junction_of(const struct mesh_node *node);
 
 /* Implement the functions of mesh/cluster.h. */
-int join_connect(struct join *j, const char *name, uint32_t timeout_ms);
-int join_disconnect(struct join *j, const char *name);
-int join_nodes(struct join *j, bool hidden, mesh_names **names);
-void join_stats(struct join *j, mesh_cluster_stats *stats);
+int junction_connect(struct junction *j, const char *name, uint32_t timeout_ms);
+int junction_disconnect(struct junction *j, const char *name);
+int junction_nodes(struct junction *j, bool hidden, mesh_names **names);
+void junction_stats(struct junction *j, mesh_cluster_stats *stats);
 
 /* ---- internal to this folder ------------------------------------------------------------------------------------- */
 
 /* links.c: callbacks for the net and for the membership. */
-extern const struct net_ops join_net_ops;
-extern const struct transport_ops join_transport_ops;
-struct join_peer *peer_hold(struct join_peer *p);
-void peer_release(struct join_peer *p);
+extern const struct net_ops junction_net_ops;
+extern const struct transport_ops junction_transport_ops;
+struct junction_peer *peer_hold(struct junction_peer *p);
+void peer_release(struct junction_peer *p);
 
 /* Sender ids. Message order is kept per sender; processes use their numbers, and requests their order keys. */
 enum { SENDER_MEMBERSHIP, SENDER_SERVICES, SENDER_HOUSEKEEPING };
@@ -150,53 +150,53 @@ int link_send_block(struct net_link *link, const struct control *message, struct
 
 /* Sends a message that the receiver awaits without a timeout: ignores the queue limit, and closes the link if sending
  * fails. MESH_ENOPROCESS: there is no link. housekeeping: as in struct outbox_message. */
-int link_send_or_close(struct join *j, mesh_bytes peer, const struct control *message, uint64_t sender,
+int link_send_or_close(struct junction *j, mesh_bytes peer, const struct control *message, uint64_t sender,
                        bool housekeeping);
 
-/* Takes join->lock. */
-bool join_has_visible_peer(struct join *j);
+/* Takes junction->lock. */
+bool junction_has_visible_peer(struct junction *j);
 
 /* Returns a counted reference to the membership's link to a peer, or NULL. */
-struct node_link *link_member(struct join *j, mesh_bytes peer);
+struct node_link *link_member(struct junction *j, mesh_bytes peer);
 
-/* Callbacks that start a connection attempt, and end a link if there is one. context is the struct join. */
+/* Callbacks that start a connection attempt, and end a link if there is one. context is the struct junction. */
 void link_dial(void *context, mesh_bytes peer);
 void link_disconnect(void *context, mesh_bytes peer);
 
-/* join.c. The net_ops callback for when the node is registered. Runs on worker 0. */
-int join_created(void *context, struct net *net);
+/* junction.c. The net_ops callback for when the node is registered. Runs on worker 0. */
+int junction_created(void *context, struct net *net);
 
 /* Lets a member's link recognize membership messages without parsing their control tuple. Call from `up`. May return
  * MESH_ENOMEM. */
-int join_expect(struct net_link *link);
+int junction_expect(struct net_link *link);
 
-/* Call when one of join->parts has closed. context is the struct join. */
-void join_part_closed(void *context);
-void join_handle_closed(uv_handle_t *handle); /* the same, for a handle whose data is the join */
+/* Call when one of junction->parts has closed. context is the struct junction. */
+void junction_part_closed(void *context);
+void junction_handle_closed(uv_handle_t *handle); /* the same, for a handle whose data is the join */
 
 /* transport_ops callbacks. */
-uint64_t join_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE]);
-void join_destroy(void *context);
+uint64_t junction_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE]);
+void junction_destroy(void *context);
 
 /* oversized.c: a peer's message was too large, and only its beginning is available (`skipped` in net.h). */
 
 /* Fails the call or reply in a C node's membership message. Returns false for other messages; the link must then close,
  * because the peer assumes that they were delivered. */
-bool oversized_handle_envelope(struct join_peer *p, struct worker *w, mesh_term message);
+bool oversized_handle_envelope(struct junction_peer *p, struct worker *w, mesh_term message);
 
 /* Notifies a remote caller that its call was too large. Returns true if *instead is to be delivered in place of the
  * message; its terms may point into buf, which must be empty on entry. */
-bool oversized_replace(struct join_peer *p, const struct control *c, bool is_oversized, struct control *instead,
+bool oversized_replace(struct junction_peer *p, const struct control *c, bool is_oversized, struct control *instead,
                        mesh_buf *buf);
 
 /* rotation.c */
-void rotation_on_link_up(struct join *j, const struct net_link *link);
-void rotation_tick(struct join *j, uint64_t now_ms); /* every JOIN_TICK_MS */
-void rotation_read_stats(struct join *j, mesh_cluster_stats *stats);
+void rotation_on_link_up(struct junction *j, const struct net_link *link);
+void rotation_tick(struct junction *j, uint64_t now_ms); /* every JUNCTION_TICK_MS */
+void rotation_read_stats(struct junction *j, mesh_cluster_stats *stats);
 int rotation_list_peers(void *context, enum transport_trait trait, mesh_names **names); /* for transport_ops */
 
-/* Waits briefly for `changed`; requires join->lock. Returns MESH_OK if the caller should check its condition again,
+/* Waits briefly for `changed`; requires junction->lock. Returns MESH_OK if the caller should check its condition again,
  * MESH_ETIMEOUT once until_ns (clock_now_ns) has passed, or MESH_ESTOPPING. */
-int join_wait(struct join *j, uint64_t until_ns);
+int junction_wait(struct junction *j, uint64_t until_ns);
 
 #endif

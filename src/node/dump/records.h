@@ -4,8 +4,8 @@
  * A table says for each kind of record where in the row each member is kept (records_kinds.c), and drives both
  * directions. A record is used only if it decodes to exactly its row. Any other row becomes a raw record, so a row of
  * an unknown part or form is moved unchanged. */
-#ifndef NODE_TRANSFER_RECORDS_H
-#define NODE_TRANSFER_RECORDS_H
+#ifndef NODE_DUMP_RECORDS_H
+#define NODE_DUMP_RECORDS_H
 
 #include <mesh/term.h>
 

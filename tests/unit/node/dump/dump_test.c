@@ -10,8 +10,8 @@
 
 #include "base/placement/phash2.h"
 #include "base/util/clock.h"
+#include "node/dump/import.h"
 #include "node/storage/quarantine_rows.h"
-#include "node/transfer/import.h"
 #include "store/scan.h"
 #include "store/tables.h"
 #include "support/record.h"

@@ -1,5 +1,5 @@
 /* Rows to records and back, by the table of kinds: see records.h. */
-#include "node/transfer/records.h"
+#include "node/dump/records.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

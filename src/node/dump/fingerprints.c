@@ -1,5 +1,5 @@
 /* A set of hashes that spills to a file: see fingerprints.h. A slot with 0 is free. */
-#include "node/transfer/fingerprints.h"
+#include "node/dump/fingerprints.h"
 
 #include <errno.h>
 #include <fcntl.h>

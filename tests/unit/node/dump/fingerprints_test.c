@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/transfer/fingerprints.h"
+#include "node/dump/fingerprints.h"
 #include "support/random.h"
 
 enum { HASHES = 5000 };

@@ -9,8 +9,8 @@
  *   store had no process of it, and holders of other capabilities account for the connections.
  *
  * The functions block. Errors are as in transfer.h. */
-#ifndef NODE_TRANSFER_SERVING_H
-#define NODE_TRANSFER_SERVING_H
+#ifndef NODE_DUMP_SERVING_H
+#define NODE_DUMP_SERVING_H
 
 #include <mesh/term.h>
 

@@ -1,5 +1,5 @@
 /* Table of the C functions that a program exports to other nodes' rpc, and the calls to them that are in flight. */
-#include "node/services/exports.h"
+#include "node/services/callables.h"
 
 #include <sched.h>
 #include <stdlib.h>
@@ -19,9 +19,9 @@
 #include "net/otp/spawn.h"
 
 /* A name that is or was exported. */
-struct exports_entry {
-    struct exports *exports;
-    struct exports_entry *next;
+struct callables_entry {
+    struct callables *callables;
+    struct callables_entry *next;
     /* Guarded by exports->lock. */
     char *module, *function;
     uint32_t arity;
@@ -30,22 +30,22 @@ struct exports_entry {
     uint32_t running; /* calls that have not returned */
 };
 
-struct exports {
+struct callables {
     struct runtime *runtime;
     struct spawn_table table;
     pthread_mutex_t lock;    /* guards the fields below; taken before the table's lock */
     pthread_cond_t returned; /* signalled when the last call of an unexported name returns */
-    struct exports_entry *all;
+    struct callables_entry *all;
     uint32_t count;
     struct list open; /* calls without a reply yet */
     uint32_t open_count;
-    bool refuses; /* see exports_finish */
+    bool refuses; /* see callables_finish */
 };
 
 /* A call from another node. Freed once its function has returned and its reply is sent, in either order. */
-struct exports_call {
+struct callables_call {
     struct list in; /* in exports->open until the reply */
-    struct exports_entry *export;
+    struct callables_entry *export;
     struct spawn_requester *requester; /* set to NULL under the lock before the reply, which may free it */
     uint64_t token;
     bool is_abandoned; /* under the lock */
@@ -58,7 +58,7 @@ struct exports_call {
 };
 
 /* Whether a module's name is reserved for the node's built-in functions. */
-static bool exports_is_reserved(const char *module)
+static bool callables_is_reserved(const char *module)
 {
     static const char *const own[] = {"mesh", "mesh_admin", "global", "erpc", "rpc", "Elixir.Process", "Elixir.Mesh"};
     return bytes_text_is_among(module, own, sizeof own / sizeof *own) ||
@@ -66,10 +66,10 @@ static bool exports_is_reserved(const char *module)
 }
 
 /* Requires the lock. */
-static struct exports_entry *exports_find(const struct exports *e, const char *module, const char *function,
-                                          uint32_t arity)
+static struct callables_entry *callables_find(const struct callables *e, const char *module, const char *function,
+                                              uint32_t arity)
 {
-    struct exports_entry *x = e->all;
+    struct callables_entry *x = e->all;
     while (x != NULL && (x->arity != arity || strcmp(x->function, function) != 0 || strcmp(x->module, module) != 0))
         x = x->next;
     return x;
@@ -77,14 +77,14 @@ static struct exports_entry *exports_find(const struct exports *e, const char *m
 
 /* ---- calls ---- */
 
-static void exports_release_call(struct exports_call *o)
+static void callables_release_call(struct callables_call *o)
 {
     /* Acquire-release: the other owner's accesses happen before the free. */
     if (atomic_fetch_sub_explicit(&o->refs, 1, memory_order_acq_rel) == 1)
         free(o);
 }
 
-static void exports_put_error(mesh_buf *out, int error)
+static void callables_put_error(mesh_buf *out, int error)
 {
     char name[SERVICE_ERROR_SIZE];
     mesh_buf_clear(out);
@@ -93,22 +93,22 @@ static void exports_put_error(mesh_buf *out, int error)
 
 /* Notes if a stop need not wait for an open call, because its function has returned and its caller has gone. Requires
  * the lock. */
-static void exports_check_caller(struct exports_call *o)
+static void callables_check_caller(struct callables_call *o)
 {
     struct spawn_requester *r = o->requester;
     o->is_abandoned = o->is_abandoned || (atomic_load_explicit(&o->refs, memory_order_relaxed) == 1 && r != NULL &&
                                           r->is_awaited != NULL && !r->is_awaited(r, o->token));
 }
 
-static void exports_on_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
+static void callables_on_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
-    struct exports_call *o = context;
-    struct exports *e = o->export->exports;
+    struct callables_call *o = context;
+    struct callables *e = o->export->callables;
     const mesh_bytes no_head = {NULL, 0};
     LOCAL_BUF(reason);
     (void)tags;
     if (error != MESH_OK)
-        exports_put_error(&reason, error);
+        callables_put_error(&reason, error);
     pthread_mutex_lock(&e->lock);
     struct spawn_requester *requester = o->requester;
     const bool is_owed = !o->is_abandoned;
@@ -125,32 +125,33 @@ static void exports_on_reply(void *context, const uint64_t tags[2], int error, c
     list_remove(&o->in);
     e->open_count--;
     pthread_mutex_unlock(&e->lock);
-    exports_release_call(o);
+    callables_release_call(o);
 }
 
-static void exports_count_returned(struct exports_entry *x)
+static void callables_count_returned(struct callables_entry *x)
 {
-    struct exports *e = x->exports;
+    struct callables *e = x->callables;
     pthread_mutex_lock(&e->lock);
     if (--x->running == 0 && x->fn == NULL)
         pthread_cond_broadcast(&e->returned);
     pthread_mutex_unlock(&e->lock);
 }
 
-static int exports_run_task(mesh_node *node, void *arg)
+static int callables_run_task(mesh_node *node, void *arg)
 {
-    struct exports_call *o = arg;
+    struct callables_call *o = arg;
     int rc = o->fn(o->context, node, o->from, (mesh_term){o->args, o->args_len, MESH_TERM_SOUND});
     incoming_returned(o->from, rc);
-    exports_count_returned(o->export);
-    exports_release_call(o);
+    callables_count_returned(o->export);
+    callables_release_call(o);
     return MESH_OK;
 }
 
 /* Binds a call to the currently exported function and counts it. Returns SPAWN_LATER, or why the call cannot run. */
-static enum spawn_outcome exports_begin(struct exports_entry *x, const struct spawn_call *call, struct exports_call *o)
+static enum spawn_outcome callables_begin(struct callables_entry *x, const struct spawn_call *call,
+                                          struct callables_call *o)
 {
-    struct exports *e = x->exports;
+    struct callables *e = x->callables;
     enum spawn_outcome outcome = SPAWN_LATER;
     pthread_mutex_lock(&e->lock);
     if (x->fn == NULL || x->arity != call->arity || !bytes_equal_text(call->function, x->function) ||
@@ -158,7 +159,7 @@ static enum spawn_outcome exports_begin(struct exports_entry *x, const struct sp
         outcome = SPAWN_UNDEF; /* the entry may have been reused since it was found */
     } else if (e->refuses) {
         outcome = SPAWN_EXIT;
-    } else if (e->open_count >= EXPORTS_OPEN_MAX) {
+    } else if (e->open_count >= CALLABLES_OPEN_MAX) {
         outcome = SPAWN_ERROR;
         limit_reached(e->runtime->limits, LIMIT_INCOMING_CALLS);
     }
@@ -173,79 +174,79 @@ static enum spawn_outcome exports_begin(struct exports_entry *x, const struct sp
     return outcome;
 }
 
-static struct exports_call *exports_create_call(struct exports_entry *x, const struct spawn_call *call)
+static struct callables_call *callables_create_call(struct callables_entry *x, const struct spawn_call *call)
 {
-    struct exports_call *o = malloc(sizeof *o + call->args.len);
+    struct callables_call *o = malloc(sizeof *o + call->args.len);
     if (o == NULL)
         return NULL;
-    *o = (struct exports_call){
+    *o = (struct callables_call){
         .export = x, .requester = call->requester, .token = call->token, .args_len = call->args.len};
     atomic_init(&o->refs, 2);
     memcpy(o->args, call->args.data, call->args.len);
-    if (incoming_open(x->exports->runtime, call->worker, exports_on_reply, o, &o->from) == MESH_OK)
+    if (incoming_open(x->callables->runtime, call->worker, callables_on_reply, o, &o->from) == MESH_OK)
         return o;
     free(o);
     return NULL;
 }
 
-static enum spawn_outcome exports_start(struct exports_entry *x, const struct spawn_call *call)
+static enum spawn_outcome callables_start(struct callables_entry *x, const struct spawn_call *call)
 {
-    struct exports_call *o = exports_create_call(x, call);
+    struct callables_call *o = callables_create_call(x, call);
     if (o == NULL)
         return SPAWN_ERROR;
-    enum spawn_outcome outcome = exports_begin(x, call, o);
+    enum spawn_outcome outcome = callables_begin(x, call, o);
     if (outcome == SPAWN_LATER) {
-        task_start_as(x->exports->runtime, call->worker, HELPER_USER, exports_run_task, o);
+        task_start_as(x->callables->runtime, call->worker, HELPER_USER, callables_run_task, o);
     } else {
-        incoming_cancel(x->exports->runtime, call->worker, o->from);
+        incoming_cancel(x->callables->runtime, call->worker, o->from);
         free(o);
     }
     return outcome;
 }
 
 /* The `run` callback of every export's struct spawn_function. */
-static enum spawn_outcome exports_run(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome callables_run(void *context, const struct spawn_call *call, mesh_buf *result)
 {
-    struct exports_entry *x = context;
-    struct runtime *rt = x->exports->runtime;
+    struct callables_entry *x = context;
+    struct runtime *rt = x->callables->runtime;
     /* Sequentially consistent: either runtime_stop sees this caller and waits, or this thread sees `stopping`. */
     atomic_fetch_add_explicit(&rt->callers, 1, memory_order_seq_cst);
     const bool is_stopping = atomic_load_explicit(&rt->stopping, memory_order_seq_cst);
-    const enum spawn_outcome outcome = is_stopping ? SPAWN_EXIT : exports_start(x, call);
+    const enum spawn_outcome outcome = is_stopping ? SPAWN_EXIT : callables_start(x, call);
     atomic_fetch_sub_explicit(&rt->callers, 1, memory_order_release);
     if (outcome == SPAWN_ERROR)
         (void)mesh_put_atom(result, mesh_str("system_limit"));
     else if (outcome == SPAWN_EXIT)
-        exports_put_error(result, MESH_ESTOPPING);
+        callables_put_error(result, MESH_ESTOPPING);
     return outcome;
 }
 
 /* ---- adding and removing ---- */
 
 /* Returns an entry that is neither exported nor running, or NULL. Requires the lock. */
-static struct exports_entry *exports_find_unused(const struct exports *e)
+static struct callables_entry *callables_find_unused(const struct callables *e)
 {
-    struct exports_entry *x = e->all;
+    struct callables_entry *x = e->all;
     while (x != NULL && (x->fn != NULL || x->running > 0))
         x = x->next;
     return x;
 }
 
 /* Requires the lock. */
-static int exports_insert(struct exports *e, const char *module, const char *function, uint32_t arity,
-                          struct exports_entry **export)
+static int callables_insert(struct callables *e, const char *module, const char *function, uint32_t arity,
+                            struct callables_entry **export)
 {
-    const bool reuses = e->count >= EXPORTS_MAX;
-    struct exports_entry *x = reuses ? exports_find_unused(e) : must_calloc(1, sizeof *x);
+    const bool reuses = e->count >= CALLABLES_MAX;
+    struct callables_entry *x = reuses ? callables_find_unused(e) : must_calloc(1, sizeof *x);
     if (x == NULL) {
         limit_reached(e->runtime->limits, LIMIT_EXPORTS);
         return MESH_ELIMIT;
     }
     if (!reuses)
-        x->exports = e; /* before the table publishes it */
+        x->callables = e; /* before the table publishes it */
     char *own_module = must_strdup(module), *own_function = must_strdup(function);
     const int rc =
-        spawn_table_add(&e->table, &(struct spawn_function){own_module, own_function, arity, exports_run, x}, 1);
+        spawn_table_add(&e->table, &(struct spawn_function){own_module, own_function, arity, callables_run, x}, 1);
     if (rc != MESH_OK) {
         free(own_module);
         free(own_function);
@@ -268,16 +269,16 @@ static int exports_insert(struct exports *e, const char *module, const char *fun
     return MESH_OK;
 }
 
-int exports_add(struct exports *e, const char *module, const char *function, uint32_t arity, mesh_export_fn fn,
-                void *context)
+int callables_add(struct callables *e, const char *module, const char *function, uint32_t arity, mesh_export_fn fn,
+                  void *context)
 {
-    if (exports_is_reserved(module))
+    if (callables_is_reserved(module))
         return MESH_EEXISTS;
     pthread_mutex_lock(&e->lock);
-    struct exports_entry *x = exports_find(e, module, function, arity);
+    struct callables_entry *x = callables_find(e, module, function, arity);
     int rc = MESH_OK;
     if (x == NULL)
-        rc = exports_insert(e, module, function, arity, &x);
+        rc = callables_insert(e, module, function, arity, &x);
     else if (x->fn != NULL)
         rc = MESH_EEXISTS;
     if (rc == MESH_OK) {
@@ -288,11 +289,11 @@ int exports_add(struct exports *e, const char *module, const char *function, uin
     return rc;
 }
 
-int exports_remove(struct exports *e, const char *module, const char *function, uint32_t arity, uint32_t timeout_ms)
+int callables_remove(struct callables *e, const char *module, const char *function, uint32_t arity, uint32_t timeout_ms)
 {
     uint64_t until_ns = timeout_ms == MESH_NEVER ? UINT64_MAX : clock_now_ns() + (uint64_t)timeout_ms * 1000000;
     pthread_mutex_lock(&e->lock);
-    struct exports_entry *x = exports_find(e, module, function, arity);
+    struct callables_entry *x = callables_find(e, module, function, arity);
     int rc = x != NULL && (x->fn != NULL || x->running > 0) ? MESH_OK : MESH_ENOMODULE;
     if (rc == MESH_OK)
         x->fn = NULL;
@@ -304,10 +305,10 @@ int exports_remove(struct exports *e, const char *module, const char *function, 
     return rc;
 }
 
-bool exports_has(struct exports *e, mesh_bytes module, mesh_bytes function, uint32_t arity)
+bool callables_has(struct callables *e, mesh_bytes module, mesh_bytes function, uint32_t arity)
 {
     pthread_mutex_lock(&e->lock);
-    const struct exports_entry *x = e->all;
+    const struct callables_entry *x = e->all;
     while (x != NULL && (x->fn == NULL || !bytes_equal_text(module, x->module) ||
                          (function.len > 0 && (x->arity != arity || !bytes_equal_text(function, x->function)))))
         x = x->next;
@@ -317,9 +318,9 @@ bool exports_has(struct exports *e, mesh_bytes module, mesh_bytes function, uint
 
 /* ---- set-up and teardown ---- */
 
-struct exports *exports_create(struct runtime *rt)
+struct callables *callables_create(struct runtime *rt)
 {
-    struct exports *e = must_calloc(1, sizeof *e);
+    struct callables *e = must_calloc(1, sizeof *e);
     e->runtime = rt;
     pthread_mutex_init(&e->lock, NULL);
     wait_init_cond(&e->returned);
@@ -327,48 +328,48 @@ struct exports *exports_create(struct runtime *rt)
     return e;
 }
 
-struct spawn_table *exports_table(struct exports *e)
+struct spawn_table *callables_table(struct callables *e)
 {
     return &e->table;
 }
 
-uint32_t exports_finish(struct exports *e)
+uint32_t callables_finish(struct callables *e)
 {
     pthread_mutex_lock(&e->lock);
     e->refuses = true;
     uint32_t count = 0;
-    LIST_FOR_EACH (struct exports_call, o, &e->open, in) {
-        exports_check_caller(o);
+    LIST_FOR_EACH (struct callables_call, o, &e->open, in) {
+        callables_check_caller(o);
         count += !o->is_abandoned;
     }
     pthread_mutex_unlock(&e->lock);
     return count;
 }
 
-static bool exports_first_open(struct exports *e, mesh_from *from)
+static bool callables_first_open(struct callables *e, mesh_from *from)
 {
     pthread_mutex_lock(&e->lock);
     const bool any = !list_is_empty(&e->open);
     if (any)
-        *from = ((struct exports_call *)e->open.next)->from;
+        *from = ((struct callables_call *)e->open.next)->from;
     pthread_mutex_unlock(&e->lock);
     return any;
 }
 
-void exports_close(struct exports *e)
+void callables_close(struct callables *e)
 {
     mesh_from from;
-    while (exports_first_open(e, &from))
+    while (callables_first_open(e, &from))
         if (ticket_drop(from) == MESH_EREPLIED) /* another thread is replying, and will unlink the call */
             sched_yield();
 }
 
-void exports_destroy(struct exports *e)
+void callables_destroy(struct callables *e)
 {
     if (e == NULL)
         return;
     while (e->all != NULL) {
-        struct exports_entry *x = e->all;
+        struct callables_entry *x = e->all;
         e->all = x->next;
         free(x->module);
         free(x->function);

@@ -2,8 +2,8 @@
 #include "actor/durable/rows.h"
 #include "actor/durable/schemas/schema_rows.h"
 #include "base/util/reason.h"
-#include "node/transfer/records.h"
-#include "node/transfer/transfer.h"
+#include "node/dump/dump.h"
+#include "node/dump/records.h"
 #include "store/engine.h"
 #include "store/scan.h"
 
@@ -25,7 +25,7 @@ static int export_on_row(void *context, const struct store_scanned *found)
     mesh_reason process;
     const struct store_id types = schema_rows_id(NULL);
     if (e->with_types && store_id_matches(&row.of, &types))
-        row.of.capability = mesh_str(TRANSFER_TYPES);
+        row.of.capability = mesh_str(DUMP_TYPES);
     else if (found->of.capability.len > 0 && *(const char *)found->of.capability.data == '\0')
         return MESH_OK; /* system rows describe this store and its nodes: store/system_rows.h */
     if (store_is_state(&row.row) && bytes_equal(row.row.value, store_importing_state()))
@@ -45,7 +45,7 @@ static int export_on_row(void *context, const struct store_scanned *found)
 int export_run(struct store *store, const mesh_transfer_options *options, mesh_record_sink sink, void *context,
                mesh_transfer_result *result, mesh_reason *why)
 {
-    const struct store_scan_query query = {.like = transfer_selection(options)};
+    const struct store_scan_query query = {.like = dump_selection(options)};
     struct export_job e = {.sink = sink, .context = context, .result = result, .why = why};
     e.with_types = options->size == sizeof *options && options->with_types;
     if (e.with_types && (options->capability != NULL || options->module != NULL || options->id.data != NULL))

@@ -12,7 +12,7 @@
 #include "actor/durable/rows.h"
 #include "actor/state/stored/awake_beacon.h"
 #include "base/util/bytes.h"
-#include "node/transfer/records.h"
+#include "node/dump/records.h"
 #include "support/random.h"
 #include "support/rounds.h"
 

@@ -5,7 +5,7 @@
 #include "base/util/alloc.h"
 #include "base/util/minmax.h"
 #include "base/util/reason.h"
-#include "node/transfer/import.h"
+#include "node/dump/import.h"
 #include "store/engine.h"
 #include "store/scan.h"
 

@@ -1,5 +1,5 @@
 /* Whether nodes serve a capability: see serving.h. */
-#include "node/transfer/serving.h"
+#include "node/dump/serving.h"
 
 #include <inttypes.h>
 #include <stdio.h>

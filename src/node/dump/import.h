@@ -13,14 +13,14 @@
  *
  * A process's count of its posts (the mark without a name) is never lowered. Receivers that are not part of the import
  * would take its next posts for duplicates, and drop them. */
-#ifndef NODE_TRANSFER_IMPORT_H
-#define NODE_TRANSFER_IMPORT_H
+#ifndef NODE_DUMP_IMPORT_H
+#define NODE_DUMP_IMPORT_H
 
 #include "base/util/siphash.h"
-#include "node/transfer/fingerprints.h"
-#include "node/transfer/records.h"
-#include "node/transfer/serving.h"
-#include "node/transfer/transfer.h"
+#include "node/dump/dump.h"
+#include "node/dump/fingerprints.h"
+#include "node/dump/records.h"
+#include "node/dump/serving.h"
 
 /* A batch is written when it reaches one of these limits. A process that reaches one alone is imported in steps. */
 enum { IMPORT_BATCH_PROCESSES = 4096, IMPORT_BATCH_BYTES = 8 << 20 };
