@@ -147,7 +147,7 @@ bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal 
     }
     const bool may_owe_reply = m == NULL && s->handles_call && call == NULL; /* it would report undone work as done */
     refusal->may_continue = s->gate->has_snapshot && !s->is_undone && !may_owe_reply && !is_overdue;
-    refusal->ends_chain = m != NULL && m->kind == MESSAGE_INFO && m->expired && m->is_chained;
+    refusal->ends_chain = m != NULL && m->kind == MESSAGE_INFO && m->from_timer && m->is_chained;
     if (m != NULL)
         message_unref(c->self.runtime, c->worker, m);
     return true;

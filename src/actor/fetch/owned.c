@@ -161,7 +161,7 @@ struct transfer *owned_next(const struct actor *a, const struct transfer *after)
 
 struct transfer *owned_find_subject(const struct actor *a, const struct message *m)
 {
-    struct hash_node *n = hash_table_find(&owned_of(a)->by_name, m->ref);
+    struct hash_node *n = hash_table_find(&owned_of(a)->by_name, m->subject);
     while (n != NULL && owned_transfer_at(n)->number != m->from)
         n = hash_table_find_next(n);
     return owned_transfer_at(n);

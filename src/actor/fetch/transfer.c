@@ -364,7 +364,7 @@ static struct message *transfer_address(const struct transfer *t, struct message
 {
     m->kind = MESSAGE_FETCH;
     m->from = t->number;
-    m->ref = t->hashed.hash;
+    m->subject = t->hashed.hash;
     return m;
 }
 

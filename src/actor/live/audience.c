@@ -266,7 +266,7 @@ static struct message *audience_push_front(struct coroutine *c, struct worker *w
     m->class_index = class_index_of(a->class);
     m->by_pid = true;
     m->pid = actor_number(a);
-    m->ref = CLIENTS_DEPARTED;
+    m->code = CLIENTS_DEPARTED;
     actor_put_first(a, m);
     return m;
 }

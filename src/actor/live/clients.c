@@ -25,7 +25,7 @@ static enum fate clients_handle(struct coroutine *c, struct actor *a, struct mes
 {
     if (clients_is_endpoint(a->class))
         return endpoint_handle(c, a, m);
-    if (m->ref == CLIENTS_TICK && actor_has_clients(a))
+    if (m->code == CLIENTS_TICK && actor_has_clients(a))
         presence_on_tick(c);
     return serve_handle(c, a, m);
 }

@@ -42,7 +42,7 @@ static mesh_endpoint *endpoint_find(struct clients *clients, uint64_t number)
 
 /* ---- Commands ---- */
 
-static const struct signal endpoint_wake = {.kind = MESSAGE_CLIENTS, .ref = CLIENTS_COMMANDS};
+static const struct signal endpoint_wake = {.kind = MESSAGE_CLIENTS, .code = CLIENTS_COMMANDS};
 
 /* Returns false if the endpoint is closed. Sets *sleeper to its process if that must be woken, because once the command
  * is queued, the endpoint may be freed. */
@@ -110,7 +110,7 @@ static void endpoint_run_commands(mesh_endpoint *e)
 
 static void endpoint_signal_gap(struct runtime *rt, struct worker *w, uint64_t number, uint64_t stream)
 {
-    (void)signal_push(rt, w, number, &(struct signal){.kind = MESSAGE_CLIENTS, .ref = CLIENTS_GAP, .from = stream});
+    (void)signal_push(rt, w, number, &(struct signal){.kind = MESSAGE_CLIENTS, .code = CLIENTS_GAP, .from = stream});
 }
 
 void clients_on_dropped(struct runtime *rt, struct worker *w, uint64_t number, mesh_term message)
@@ -180,11 +180,11 @@ static int endpoint_handle_info(mesh_process *self, void *state, mesh_term messa
     e->self = self;
     if (m->kind != MESSAGE_CLIENTS)
         joins_on_message(e, message);
-    else if (m->ref == CLIENTS_COMMANDS)
+    else if (m->code == CLIENTS_COMMANDS)
         endpoint_run_commands(e);
-    else if (m->ref == CLIENTS_GAP)
+    else if (m->code == CLIENTS_GAP)
         joins_on_gap(e, m->from);
-    else if (m->ref == CLIENTS_TICK)
+    else if (m->code == CLIENTS_TICK)
         joins_on_tick(e);
     rooms_send_leaves(e);
     return MESH_OK;
@@ -219,9 +219,9 @@ static void endpoint_terminate(mesh_process *self, void *state, mesh_term reason
 enum fate endpoint_handle(struct coroutine *c, struct actor *a, struct message *m)
 {
     mesh_endpoint *e = *(mesh_endpoint **)actor_state(a);
-    if (m->ref == CLIENTS_GAP)
+    if (m->code == CLIENTS_GAP)
         endpoint_count_gap(e, c->worker);
-    e->is_ticking = e->is_ticking && m->ref != CLIENTS_TICK;
+    e->is_ticking = e->is_ticking && m->code != CLIENTS_TICK;
     const int rc = process_run_handler(c->worker, c, a, m, term_nil());
     if (!e->is_ticking && (!list_is_empty(&e->pending) || !list_is_empty(&e->retrying))) {
         e->is_ticking = true;

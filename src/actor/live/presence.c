@@ -321,7 +321,7 @@ void presence_on_tick(struct coroutine *c)
 /* Without memory for the signal, a timer takes its place. If there is no worker for that, the next change retries. */
 static void presence_schedule(struct coroutine *c, struct worker *w, struct presence *p)
 {
-    const struct signal tick = {.kind = MESSAGE_CLIENTS, .ref = CLIENTS_TICK};
+    const struct signal tick = {.kind = MESSAGE_CLIENTS, .code = CLIENTS_TICK};
     if (p->batch != PRESENCE_IDLE)
         return;
     if (signal_push(c->self.runtime, w, actor_number(c->self.actor), &tick) == MESH_OK) {

@@ -225,18 +225,18 @@ static void serve_settle(struct coroutine *c, struct worker *w, const struct sig
     struct audience_client *client = audience_find(a, outcome->from);
     assert(r->watched > 0);
     r->watched--;
-    if (serve_confirms(c, outcome->ref))
+    if (serve_confirms(c, outcome->code))
         actor_confirm(a);
     if (client != NULL && client->state == AUDIENCE_PENDING) {
-        if (outcome->ref == CLIENTS_ACCEPTED)
+        if (outcome->code == CLIENTS_ACCEPTED)
             audience_accept(c, w, client, outcome->term, is_late);
         else
-            audience_remove(c, w, client, outcome->ref == CLIENTS_REFUSED ? AUDIENCE_REFUSED : AUDIENCE_DEPARTED);
+            audience_remove(c, w, client, outcome->code == CLIENTS_REFUSED ? AUDIENCE_REFUSED : AUDIENCE_DEPARTED);
     }
     if (r->watched == 0 && actor_is_tentative(a) && c->ending == NULL) {
         c->self.requests.stop = true;
         c->self.requests.forget = a->class->durable;
-        c->self.requests.checkpoint = c->self.requests.checkpoint && outcome->ref != CLIENTS_REFUSED;
+        c->self.requests.checkpoint = c->self.requests.checkpoint && outcome->code != CLIENTS_REFUSED;
     } else {
         audience_schedule(c, w);
     }
@@ -255,14 +255,14 @@ static bool serve_accepts_request(mesh_term call, mesh_term reply)
 static struct signal serve_describe(const struct message *m)
 {
     struct signal outcome = {.kind = MESSAGE_CLIENTS,
-                             .ref = m->error == MESH_ETIMEOUT ? CLIENTS_EXPIRED : CLIENTS_FAILED,
+                             .code = m->error == MESH_ETIMEOUT ? CLIENTS_EXPIRED : CLIENTS_FAILED,
                              .from = serve_joining_id(m)};
     if (m->error != MESH_OK)
         return outcome;
     const mesh_term reply = payload_term(&m->reply);
     const bool accepts = outcome.from != 0 ? clients_is_acceptance(reply, &outcome.term)
                                            : serve_accepts_request(payload_term(&m->body), reply);
-    outcome.ref = accepts ? CLIENTS_ACCEPTED : CLIENTS_REFUSED;
+    outcome.code = accepts ? CLIENTS_ACCEPTED : CLIENTS_REFUSED;
     return outcome;
 }
 
@@ -279,7 +279,7 @@ void serve_on_reply(struct runtime *rt, struct worker *w, struct message *m)
         serve_settle(c, w, &outcome, false);
     else
         (void)signal_push(rt, w, m->pid, &outcome); /* without memory, a join fails at its deadline */
-    if (outcome.from != 0 && outcome.ref == CLIENTS_ACCEPTED) {
+    if (outcome.from != 0 && outcome.code == CLIENTS_ACCEPTED) {
         payload_drop(&m->reply);
         (void)payload_set(&m->reply, m->inline_reply,
                           is_own ? mesh_constant("{:ok, :sent}") : mesh_constant("{:ok, :late}"));
@@ -290,15 +290,15 @@ void serve_on_reply(struct runtime *rt, struct worker *w, struct message *m)
 
 static void serve_signal(struct coroutine *c, struct actor *a, const struct message *m)
 {
-    struct outlet *unsent = m->ref == CLIENTS_UNSENT ? audience_find_stream(a, m->from) : NULL;
-    const struct signal outcome = {.ref = m->ref, .from = m->from, .term = payload_term(&m->body)};
-    if (m->ref == CLIENTS_DEPARTED)
+    struct outlet *unsent = m->code == CLIENTS_UNSENT ? audience_find_stream(a, m->from) : NULL;
+    const struct signal outcome = {.code = m->code, .from = m->from, .term = payload_term(&m->body)};
+    if (m->code == CLIENTS_DEPARTED)
         audience_deliver_left(c, c->worker);
-    else if (m->ref == CLIENTS_TICK)
+    else if (m->code == CLIENTS_TICK)
         serve_on_tick(c, a);
-    else if (m->ref == CLIENTS_RESET || unsent != NULL)
+    else if (m->code == CLIENTS_RESET || unsent != NULL)
         audience_close(c, c->worker, unsent, true);
-    else if (m->ref >= CLIENTS_ACCEPTED && m->ref <= CLIENTS_FAILED)
+    else if (m->code >= CLIENTS_ACCEPTED && m->code <= CLIENTS_FAILED)
         serve_settle(c, c->worker, &outcome, true);
 }
 

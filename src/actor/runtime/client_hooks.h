@@ -18,7 +18,7 @@ struct message;
 struct runtime;
 struct worker;
 
-/* The meaning of a MESSAGE_CLIENTS, in its `ref`. `from` is the id of the client or the stream. */
+/* The meaning of a MESSAGE_CLIENTS, in its `code`. `from` is the id of the client or the stream. */
 enum client_signal {
     CLIENTS_TICK,     /* a timer, or a batch of presence changes, may be due */
     CLIENTS_COMMANDS, /* to an endpoint: its queue of commands is not empty */

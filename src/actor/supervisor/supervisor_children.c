@@ -141,7 +141,7 @@ void supervisor_kill_child(struct runtime *rt, const struct supervisor *s, uint3
     if (r->remote != NULL)
         signal_exit(rt, r->remote, supervisor_kill_reason);
     else
-        signal_send(rt, r->number, &(struct signal){.kind = MESSAGE_EXIT, .ref = EXIT_KILL});
+        signal_send(rt, r->number, &(struct signal){.kind = MESSAGE_EXIT, .code = EXIT_KILL});
 }
 
 void supervisor_start_child(struct mesh_process *self, struct supervisor *s, uint32_t child)
@@ -177,7 +177,7 @@ void supervisor_shut_down(struct mesh_process *self, const struct supervisor *s,
     bool supervisor = s->spec->children[child].nested != NULL; /* needs time to stop its own children */
     const struct signal signal = {.kind = MESSAGE_EXIT,
                                   .from = actor_number(self->actor),
-                                  .ref = supervisor ? EXIT_PLAIN : EXIT_PARENT,
+                                  .code = supervisor ? EXIT_PLAIN : EXIT_PARENT,
                                   .term = supervisor_shutdown_reason};
     if (r->remote != NULL)
         signal_exit(self->runtime, r->remote, supervisor_shutdown_reason);

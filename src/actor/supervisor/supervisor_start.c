@@ -88,7 +88,7 @@ static int supervisor_begin(struct runtime *rt, mesh_result *result)
     if ((rc == MESH_OK && mesh_match(result->value, ":ok") != MESH_OK) || rc == MESH_ECRASHED || rc == MESH_ENOPROCESS)
         rc = MESH_EINIT;
     else if (rc != MESH_OK) /* the caller gets no pid, so nothing could stop the supervisor later */
-        signal_send(rt, to.number, &(struct signal){.kind = MESSAGE_EXIT, .ref = EXIT_KILL});
+        signal_send(rt, to.number, &(struct signal){.kind = MESSAGE_EXIT, .code = EXIT_KILL});
     result->pid = pid;
     return rc;
 }

@@ -103,7 +103,7 @@ void action_shard(struct cluster *c, enum cluster_action_kind kind, const struct
     a->is = (struct cluster_action){
         .kind = kind, .capability = bytes_pack(&at, capability_name(cap)), .shard = shard, .epoch = epoch};
     a->is.number = cap->record_count;
-    a->is.abandoned = (kind == CLUSTER_HOLD && cap->abandoned) || (kind == CLUSTER_RENEW && c->replaced);
+    a->is.follows_loss = (kind == CLUSTER_HOLD && cap->follows_loss) || (kind == CLUSTER_RENEW && c->replaced);
 }
 
 void action_snapshot(struct cluster *c, enum cluster_action_kind kind, uint16_t peer, const struct cluster_key *key,

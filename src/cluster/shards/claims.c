@@ -498,7 +498,7 @@ static void claims_hold(struct cluster *c, struct cluster_cap *cap, uint32_t sha
     cap->held++;
     busy_held(c, cap, shard);
     action_shard(c, CLUSTER_HOLD, cap, shard, record->epoch);
-    cap->abandoned = false;
+    cap->follows_loss = false;
     action_shard(c, CLUSTER_WAKE, cap, shard, 0);
 }
 

@@ -327,7 +327,7 @@ struct cluster_action {
     mesh_bytes capability; /* set for HOLD, RENEW, RELEASE, WAKE, LOG */
     uint32_t shard;        /* set for HOLD, PAUSE, RELEASE, WAKE */
     uint64_t epoch;        /* set for HOLD, RENEW */
-    bool abandoned;        /* HOLD: the first since a peer was lost with shards, or before this node served.
+    bool follows_loss;     /* HOLD: the first since a peer was lost with shards, or before this node served.
                             * RENEW: the first since a lost peer has returned or been replaced */
     bool acknowledges;     /* SEND: the message must wait until earlier states are saved; others may overtake it */
     bool stranded;         /* ADOPT: the state is too large for peer, which starts the process without it */

@@ -173,7 +173,7 @@ static void grants_decide_all(struct cluster *c, struct cluster_cap *cap, uint16
     handoff_copy(c, cap, &unclaimed, slot);
     for (uint32_t i = 0; i < requested->count; i++) {
         if (verdict_of[i] == VERDICT_GRANTED && c->members[slot].out.unsent != NULL) {
-            handoff_marker(c, cap, requested->at[i], slot, seq);
+            handoff_queue_grant(c, cap, requested->at[i], slot, seq);
             verdict_of[i] = VERDICT_MOVING;
         }
         shards_push(&verdicts[verdict_of[i]], requested->at[i]);
@@ -352,7 +352,7 @@ void grants_resume_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t
         grants_release(c, cap, shard, record->promise, record->seq);
     } else if (is_ready(c, record->promise)) {
         busy_redirect(c, cap, shard, record->promise);
-        handoff_marker(c, cap, shard, record->promise, record->seq);
+        handoff_queue_grant(c, cap, shard, record->promise, record->seq);
     }
 }
 
@@ -375,7 +375,7 @@ static void grants_end_promises(struct cluster *c, struct cluster_cap *cap, uint
     for (uint32_t s = 0; s < cap->record_count; s++) {
         if (cap->records[s].promise != slot)
             continue;
-        cap->abandoned = cap->abandoned || c->members[slot].lost;
+        cap->follows_loss = cap->follows_loss || c->members[slot].lost;
         grants_end_promise(cap, s, &given);
     }
     action_send_set(c, NO_MEMBER, OP_YIELD, cap, &given);

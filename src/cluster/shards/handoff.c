@@ -1,7 +1,7 @@
 /* Hand-off: moves the snapshots of a shard's processes from its old holder to the new one.
  *
- * When a shard is released, its idle processes end and their snapshots are queued for the claimer, followed by a marker
- * that is sent as the grant. The stream is ordered, so no process can start there before its state has arrived.
+ * When a shard is released, its idle processes end and their snapshots are queued for the claimer, followed by the
+ * grant. The stream is ordered, so no process can start there before its state has arrived.
  * Processes inside a handler follow later (busy.c).
  *
  * The sender keeps each snapshot until it is acknowledged, with at most window_bytes in flight per peer. If the link
@@ -100,15 +100,15 @@ void handoff_add_busy(struct cluster *c, struct cluster_cap *cap, const struct c
     out->priority = p;
 }
 
-void handoff_marker(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq)
+void handoff_queue_grant(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq)
 {
     struct migration *p = must_calloc(1, sizeof *p);
     p->cap = cap;
     p->shard = shard;
     p->seq = seq;
     p->last_claim = c->claim_seq;
-    p->run = cap->orphan_releases;
-    p->marker = true;
+    p->orphan_releases = cap->orphan_releases;
+    p->is_grant = true;
     handoff_append(c, to, p);
 }
 
@@ -184,7 +184,7 @@ static void handoff_send_items(struct cluster *c, uint16_t to, struct handoff *o
     const size_t sent = handoff_send_pieces(c, to, out->unsent);
     uint32_t count = 0;
     size_t bytes = 0;
-    for (; end != NULL && !end->marker && end->cap == cap && count < CHUNK_ITEMS; end = end->next) {
+    for (; end != NULL && !end->is_grant && end->cap == cap && count < CHUNK_ITEMS; end = end->next) {
         if (count > 0 && bytes + migration_cost(end) > chunk_bytes)
             break;
         bytes += migration_cost(end);
@@ -196,13 +196,13 @@ static void handoff_send_items(struct cluster *c, uint16_t to, struct handoff *o
     writer_number(&w, F_CLOCK, cluster_clock(c));
     writer_bytes(&w, F_CAP, capability_name(cap));
     writer_number(&w, F_SHARDS, cap->record_count);
-    writer_number(&w, F_SEQ, ++out->run);
+    writer_number(&w, F_SEQ, ++out->last_parcel);
     writer_number(&w, F_NOW, c->now_ms);
     origin_put(c, &w, &c->oldest);
     writer_list(&w, F_ITEMS, count);
     for (; out->unsent != end; out->unsent = out->unsent->next) {
         handoff_put_item(c, to, &w, out->unsent, sent);
-        out->unsent->run = out->run;
+        out->unsent->parcel = out->last_parcel;
         if (out->priority == out->unsent)
             out->priority = NULL;
     }
@@ -235,8 +235,8 @@ static void handoff_send_grant(struct cluster *c, uint16_t to, const struct migr
     action_send(c, to, &w);
 }
 
-/* Sorts the markers' shards into set, without duplicates. */
-static void handoff_sort_markers(uint16_t *at, uint32_t count, uint32_t total, struct shards *set)
+/* Sorts the grants' shards into set, without duplicates. */
+static void handoff_sort_grants(uint16_t *at, uint32_t count, uint32_t total, struct shards *set)
 {
     qsort(at, count, sizeof *at, handoff_compare_shards);
     for (uint32_t i = 0; i < count; i++)
@@ -244,26 +244,27 @@ static void handoff_sort_markers(uint16_t *at, uint32_t count, uint32_t total, s
             shards_push(set, at[i]);
 }
 
-/* Removes from set the shards that received snapshots while their marker was queued, and releases them again, because a
+/* Removes from set the shards that received snapshots while their grant was queued, and releases them again, because a
  * peer that awaits a grant ignores `left`. */
-static void handoff_release_again(struct cluster *c, uint16_t to, const struct migration *marker, struct shards *set)
+static void handoff_release_again(struct cluster *c, uint16_t to, const struct migration *grant, struct shards *set)
 {
-    const bool overtaken = marker->run != marker->cap->orphan_releases; /* such snapshots may be queued behind it */
+    const bool overtaken =
+        grant->orphan_releases != grant->cap->orphan_releases; /* such snapshots may be queued behind it */
     uint32_t count = 0;
     for (uint32_t i = 0; i < set->count; i++) {
-        const struct shard_record *record = &marker->cap->records[set->at[i]];
-        if (marker->seq == 0 && (record->flags & SHARD_ORPHANS || record->state == SHARD_RELEASING || overtaken))
-            orphans_send(c, marker->cap, set->at[i], to);
+        const struct shard_record *record = &grant->cap->records[set->at[i]];
+        if (grant->seq == 0 && (record->flags & SHARD_ORPHANS || record->state == SHARD_RELEASING || overtaken))
+            orphans_send(c, grant->cap, set->at[i], to);
         else if (record->flags & SHARD_ORPHANS && record->state == SHARD_FREE)
-            grants_release(c, marker->cap, set->at[i], to, marker->seq);
+            grants_release(c, grant->cap, set->at[i], to, grant->seq);
         else
             set->at[count++] = set->at[i];
     }
     set->count = count;
 }
 
-/* Sends one grant for the next run of markers of the same claim, and frees them. */
-static void handoff_send_markers(struct cluster *c, uint16_t to, struct handoff *out)
+/* Sends one message for the next queued grants of the same claim, and frees them. */
+static void handoff_send_grants(struct cluster *c, uint16_t to, struct handoff *out)
 {
     const struct migration first = *out->unsent;
     struct migration **at = &out->first, *before = NULL;
@@ -273,8 +274,9 @@ static void handoff_send_markers(struct cluster *c, uint16_t to, struct handoff 
         before = *at;
         at = &(*at)->next;
     }
-    while (*at != NULL && (*at)->marker && (*at)->cap == first.cap && (*at)->seq == first.seq &&
-           (*at)->last_claim == first.last_claim && (*at)->run == first.run && count < CHUNK_ITEMS) {
+    while (*at != NULL && (*at)->is_grant && (*at)->cap == first.cap && (*at)->seq == first.seq &&
+           (*at)->last_claim == first.last_claim && (*at)->orphan_releases == first.orphan_releases &&
+           count < CHUNK_ITEMS) {
         struct migration *p = *at;
         shards[count++] = (uint16_t)p->shard;
         *at = p->next;
@@ -287,7 +289,7 @@ static void handoff_send_markers(struct cluster *c, uint16_t to, struct handoff 
         out->last = before;
     c->dirty = c->dirty || first.cap->leaving; /* the capability may have left now */
     struct shards set = {NULL, 0, 0};
-    handoff_sort_markers(shards, count, first.cap->record_count, &set);
+    handoff_sort_grants(shards, count, first.cap->record_count, &set);
     handoff_release_again(c, to, &first, &set);
     handoff_send_grant(c, to, &first, &set);
     shards_fini(&set);
@@ -297,8 +299,8 @@ void handoff_run(struct cluster *c, uint16_t slot)
 {
     struct handoff *out = &c->members[slot].out;
     while (out->unsent != NULL && is_ready(c, slot)) {
-        if (out->unsent->marker)
-            handoff_send_markers(c, slot, out);
+        if (out->unsent->is_grant)
+            handoff_send_grants(c, slot, out);
         else if (out->in_flight_bytes < c->config.window_bytes)
             handoff_send_items(c, slot, out);
         else
@@ -313,9 +315,9 @@ int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_m
         progress_note(c, slot);
         out->first->cap->reports = 0;
     }
-    while (out->first != NULL && out->first != out->unsent && out->first->run <= message_number(m, F_SEQ)) {
+    while (out->first != NULL && out->first != out->unsent && out->first->parcel <= message_number(m, F_SEQ)) {
         struct cluster_cap *cap = out->first->cap;
-        assert(!out->first->marker && out->in_flight_bytes >= migration_cost(out->first));
+        assert(!out->first->is_grant && out->in_flight_bytes >= migration_cost(out->first));
         out->in_flight_bytes -= migration_cost(out->first);
         handoff_drop_first(out);
         cap->reports = 0;
@@ -347,7 +349,7 @@ void handoff_store(struct cluster *c, struct cluster_cap *cap, uint16_t from, co
 
 static bool handoff_is_in_set(const struct migration *p, const struct cluster_cap *cap, const struct shards *set)
 {
-    return p->cap == cap && !p->marker && (set == NULL || shards_find(set, p->shard) >= 0);
+    return p->cap == cap && !p->is_grant && (set == NULL || shards_find(set, p->shard) >= 0);
 }
 
 /* Makes orphans of the snapshots of these shards (NULL: all) that the peer has not acknowledged. An entry
@@ -388,7 +390,7 @@ uint64_t *handoff_queued_shards(const struct cluster *c, const struct cluster_ca
     uint64_t *bits = must_calloc(cap->record_count / 64 + 1, sizeof *bits);
     for (uint16_t slot = 1; cap->queued > 0 && slot < c->member_count; slot++)
         for (const struct migration *p = c->members[slot].out.first; p != NULL; p = p->next)
-            if (p->cap == cap && !p->marker && p->snapshot_len > 0 && p->shard < cap->record_count)
+            if (p->cap == cap && !p->is_grant && p->snapshot_len > 0 && p->shard < cap->record_count)
                 bit_set(bits, p->shard);
     return bits;
 }
@@ -495,7 +497,7 @@ void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard)
     if (wanted && record->flags & SHARD_ORPHANS)
         grants_release(c, cap, shard, record->promise, record->seq); /* again, for orphans from before the claim */
     else if (wanted)
-        handoff_marker(c, cap, shard, record->promise, record->seq);
+        handoff_queue_grant(c, cap, shard, record->promise, record->seq);
     if (record->state == SHARD_FREE)
         orphans_released(c, cap, shard);
     cap->replan = true;
@@ -713,7 +715,7 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
     if (error)
         return error;
     progress_note(c, slot);
-    if (known && c->drained && c->members[slot].merges) {
+    if (known && c->is_vacated && c->members[slot].merges) {
         handoff_decline(c, cap, slot, m);
         return MESH_OK;
     }
@@ -730,14 +732,14 @@ void handoff_link_down(struct cluster *c, uint16_t slot)
     struct handoff *out = &c->members[slot].out;
     while (out->first != NULL) {
         struct migration *p = out->first;
-        if (!p->marker && p->snapshot_len > 0) {
+        if (!p->is_grant && p->snapshot_len > 0) {
             const struct cluster_key key = migration_key(p);
             const struct cluster_state state = migration_state(c, p);
             handoff_store(c, p->cap, SELF, &key, &state);
         }
         handoff_drop_first(out);
     }
-    *out = (struct handoff){.run = 0};
+    *out = (struct handoff){.last_parcel = 0};
     handoff_drop_pieces(&c->members[slot]);
     for (uint32_t i = 0; i < c->capability_count; i++) {
         busy_link_down(c, c->capabilities[i], slot);

@@ -56,7 +56,7 @@ size_t migration_cost(const struct migration *p)
 
 void migration_outdate(const struct cluster *c, struct migration *p)
 {
-    if (!p->marker && p->changed_ms != MIGRATION_UNCHANGED && p->shard < p->cap->record_count &&
+    if (!p->is_grant && p->changed_ms != MIGRATION_UNCHANGED && p->shard < p->cap->record_count &&
         !(p->cap->records[p->shard].flags & SHARD_MIXED))
         p->changed_ms = (int64_t)c->now_ms - CLUSTER_ANCIENT;
 }

@@ -14,10 +14,13 @@ struct migration {
     int64_t changed_ms; /* when the state last changed, by this node's clock; or MIGRATION_UNCHANGED */
     uint64_t due_ms;    /* a conflicting state is not delivered earlier */
     uint32_t shard;
-    uint32_t seq, last_claim; /* marker: the claim that it grants, and this node's last claim at the time */
-    uint32_t run;             /* the number of its `parcel`; marker: cap->orphan_releases at the time */
+    uint32_t seq, last_claim; /* grant: the claim that it grants, and this node's last claim at the time */
+    union {
+        uint32_t parcel;          /* the sequence number of the message that has carried it */
+        uint32_t orphan_releases; /* grant: that count of its capability when it was queued */
+    };
     uint32_t module_len, id_len, snapshot_len; /* snapshot_len 0: only reports that the process has ended */
-    bool marker;
+    bool is_grant;
     bool awake, stateless, exact, deleted; /* as in struct cluster_state */
     uint8_t bytes[];
 };

@@ -69,7 +69,7 @@ void orphans_send(struct cluster *c, struct cluster_cap *cap, uint32_t shard, ui
     } else if (record->flags & SHARD_ORPHANS) {
         grants_release(c, cap, shard, slot, 0);
     } else {
-        handoff_marker(c, cap, shard, slot, 0);
+        handoff_queue_grant(c, cap, shard, slot, 0);
     }
 }
 
@@ -88,7 +88,7 @@ void orphans_released(struct cluster *c, struct cluster_cap *cap, uint32_t shard
         if (bit_get(l->bits, shard)) {
             bit_clear(l->bits, shard);
             l->count--;
-            handoff_marker(c, cap, shard, l->peer, 0);
+            handoff_queue_grant(c, cap, shard, l->peer, 0);
         }
         if (l->count == 0)
             peer_set_remove(at);

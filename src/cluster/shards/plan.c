@@ -60,7 +60,7 @@ static void plan_collect_wanted(struct cluster *c, struct cluster_cap *cap, stru
 static void plan_release_unclaimed(struct cluster *c, struct cluster_cap *cap)
 {
     struct shards given = {NULL, 0, 0};
-    const bool is_gone = cap->node_count == 0 && !(cap->drained && c->keeps_unclaimed);
+    const bool is_gone = cap->node_count == 0 && !(cap->rejoins && c->keeps_unclaimed);
     bool end = is_gone || !c->quorum || c->boot_revoked || views_is_closed(cap);
     for (uint32_t s = 0; (end || cap->beam) && cap->held > 0 && s < cap->record_count; s++) {
         if (cap->records[s].state != SHARD_HELD)

@@ -89,7 +89,7 @@ static bool progress_collect_deferred(const struct cluster *c, const struct clus
 static bool progress_has_unsent_grant(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
     for (const struct migration *p = c->members[slot].out.unsent; p != NULL; p = p->next)
-        if (p->cap == cap && p->marker && progress_protects(c, p->seq))
+        if (p->cap == cap && p->is_grant && progress_protects(c, p->seq))
             return true;
     return false;
 }

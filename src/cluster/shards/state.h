@@ -69,14 +69,14 @@ enum { STORE_NAME_MAX = 160 }; /* bytes; a longer name is truncated */
 
 struct migration;
 
-/* The hand-off queue to one peer: sent and unacknowledged snapshots, followed by unsent snapshots and grant markers. */
+/* The hand-off queue to one peer: sent and unacknowledged snapshots, followed by unsent snapshots and grants. */
 struct handoff {
     struct migration *first, *last;
     struct migration *unsent;   /* the first unsent entry, or NULL */
     struct migration *priority; /* the last unsent entry from handoff_add_busy, or NULL */
     size_t in_flight_bytes;     /* sent, not acknowledged */
     uint32_t count;
-    uint32_t run; /* sequence number of the last `parcel` message */
+    uint32_t last_parcel; /* its sequence number */
 };
 
 enum store_trouble {
@@ -279,7 +279,7 @@ struct cluster_cap {
     uint32_t entries; /* references from all members' tables */
 
     bool registered, leaving;
-    bool drained; /* leaving because of a drain, and restored by cluster_undrain */
+    bool rejoins; /* leaving because of a drain, and restored by cluster_undrain */
     struct cluster_capability own;
     uint64_t store_since_ms; /* since_ms of this node's entry */
     bool was_durable;        /* set by cluster_mark_durable */
@@ -339,7 +339,7 @@ struct cluster_cap {
     uint32_t reports;         /* progress reports sent since a release ended or a snapshot was acknowledged */
     bool unmapped_orphans;    /* orphans are here, but there are no records to flag */
     bool announce_orphans;    /* handoff_announce_orphans has work to do */
-    bool abandoned;           /* the next CLUSTER_HOLD reports the loss of a peer */
+    bool follows_loss;        /* the next CLUSTER_HOLD reports the loss of a peer */
     bool has_orphans;         /* some record may have SHARD_ORPHANS */
 };
 
@@ -422,7 +422,7 @@ struct cluster {
     struct proofs proofs;
 
     bool table_changed; /* this node's table has changed, and is not announced yet */
-    bool draining, drained, closed;
+    bool draining, is_vacated, closed;
     bool keeps_unclaimed; /* see cluster_keep_unclaimed */
     struct cluster_cap **capabilities;
     uint32_t capability_count;
@@ -707,7 +707,7 @@ void handoff_store(struct cluster *c, struct cluster_cap *cap, uint16_t from, co
  * here. */
 void handoff_accept(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_key *key,
                     const struct cluster_state *state, bool away);
-void handoff_marker(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq);
+void handoff_queue_grant(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq);
 void handoff_run(struct cluster *c, uint16_t slot);
 /* Returns a bitmap of the shards with snapshots in the hand-off queues. The caller frees it. */
 uint64_t *handoff_queued_shards(const struct cluster *c, const struct cluster_cap *cap);

@@ -415,7 +415,7 @@ static uint64_t views_collect(struct cluster *c, struct cluster_cap *cap)
 /* Whether the records still locate snapshots or moves here, or are needed after a drain. */
 static bool views_needs_records(const struct cluster_cap *cap)
 {
-    bool needed = cap->registered || cap->drained || cap->has_orphans || cap->conflicts != NULL ||
+    bool needed = cap->registered || cap->rejoins || cap->has_orphans || cap->conflicts != NULL ||
                   cap->held + cap->claiming + cap->releasing + cap->queued + cap->busy_local + cap->busy_remote > 0;
     for (uint32_t s = 0; s < cap->record_count && !needed; s++)
         needed = cap->records[s].flags != 0;

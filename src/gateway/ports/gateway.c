@@ -57,8 +57,8 @@ struct mesh_gateway {
     const char *skipped_key; /* the last jwt_keyring_skipped */
 
     /* The caller's thread only. */
-    uint64_t drained_ms;
-    bool drained, had_peers, closed;
+    uint64_t drain_began_ms;
+    bool is_draining, had_peers, closed;
 };
 
 static void gateway_each(const mesh_gateway *g, void (*apply)(struct http_server *server))
@@ -438,11 +438,11 @@ void mesh_gateway_ready(mesh_gateway *gateway)
 void mesh_gateway_drain(mesh_gateway *gateway)
 {
     mesh_names *nodes = NULL;
-    if (gateway == NULL || gateway->drained)
+    if (gateway == NULL || gateway->is_draining)
         return;
     gateway_each(gateway, http_drain);
-    gateway->drained = true;
-    gateway->drained_ms = os_now_ms();
+    gateway->is_draining = true;
+    gateway->drain_began_ms = os_now_ms();
     gateway->had_peers = mesh_nodes(gateway->node, false, &nodes) == MESH_OK && nodes->count > 0;
     mesh_names_free(nodes);
 }
@@ -468,7 +468,8 @@ static size_t gateway_await_calls(const mesh_gateway *g, uint32_t timeout_ms)
     const uint64_t began_ms = os_now_ms();
     for (;;) {
         const size_t pending = gateway_poll_calls(g, timeout_ms < GATEWAY_POLL_MS ? timeout_ms : GATEWAY_POLL_MS);
-        if (pending == 0 || os_now_ms() >= (gateway_store_is_failing(g->node) ? g->drained_ms : began_ms) + timeout_ms)
+        if (pending == 0 ||
+            os_now_ms() >= (gateway_store_is_failing(g->node) ? g->drain_began_ms : began_ms) + timeout_ms)
             return pending;
     }
 }

@@ -13,7 +13,7 @@
 #include "base/util/bytes.h"
 #include "gateway/websocket/state.h"
 
-enum { WS_CHANNEL_ABANDONED_MAX = 16 /* for a hub between two sweeps */ };
+enum { WS_CHANNEL_LEFT_JOINS_MAX = 16 /* for a hub between two sweeps */ };
 
 struct ws_push {
     struct loop_task task;
@@ -47,7 +47,7 @@ void ws_channel_detach(struct ws_channel *c)
     if (c->is_member)
         ws_room_remove(c);
     if (c->is_pending && ws_server_subjects(c->hub->server) != WS_SUBJECTS_NONE &&
-        c->hub->abandoned++ >= WS_CHANNEL_ABANDONED_MAX)
+        c->hub->left_joins++ >= WS_CHANNEL_LEFT_JOINS_MAX)
         c->leaving = c->join;
     else
         mesh_endpoint_leave(c->join);

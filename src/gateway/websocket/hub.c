@@ -128,7 +128,7 @@ static void ws_hub_sweep(struct ws_hub *hub)
         hub->swept_s = now_s - WS_WHEEL_SLOTS;
     while (hub->swept_s < now_s)
         ws_hub_check(hub, &hub->wheel[++hub->swept_s % WS_WHEEL_SLOTS]);
-    hub->abandoned = 0;
+    hub->left_joins = 0;
     ws_hub_watch_queues(hub, 0);
     if (hub->input.cap > WS_HUB_KEPT_BYTES)
         mesh_buf_fini(&hub->input);

@@ -63,7 +63,7 @@ struct ws_hub {
     struct ws_socket *due; /* the rest of the slot that is being swept */
     uint64_t swept_s;
     void *tenants;                          /* their windows, in a tree of tsearch */
-    uint32_t abandoned;                     /* unanswered joins that were left since the last sweep */
+    uint32_t left_joins;                    /* unanswered joins that were left since the last sweep */
     bool is_closed;                         /* the endpoint may be gone */
     size_t reported_bytes;                  /* a recent value of loop->queued_bytes */
     bool is_shedding;                       /* a WS_ORDER_SHED is posted */

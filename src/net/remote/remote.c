@@ -300,7 +300,7 @@ static bool remote_on_exit_signal(struct remote *f, struct worker *w, const stru
     if (number == 0)
         return false;
     if (mesh_read_atom_named(&r, "kill") == MESH_OK)
-        signal.ref = EXIT_KILL;
+        signal.code = EXIT_KILL;
     if (c->from.len > 0)
         signal.who = block_copy(c->from.data, c->from.len);
     int rc = signal_push_reliably(f->runtime, w, number, signal);

@@ -91,7 +91,7 @@ static bool process_control_passivate(struct runtime *rt, uint64_t number)
         if (clock_now_ns() >= until_ns)
             return false;
         if (info.activity == ACTIVITY_IDLE)
-            (void)signal_send(rt, number, &(struct signal){.kind = MESSAGE_PASSIVATE, .ref = info.last_use});
+            (void)signal_send(rt, number, &(struct signal){.kind = MESSAGE_PASSIVATE, .last_use = info.last_use});
         wait_ns(PROCESS_POLL_NS);
     }
     return true;

@@ -67,7 +67,7 @@ static bool tagged_passivate(struct runtime *rt, uint64_t number)
     for (uint64_t pause_ns = NS_PER_MS / 8; route_inspect(rt, number, &info, NULL); pause_ns *= 2) {
         if (pause_ns > TAGGED_PASSIVATE_MS * NS_PER_MS)
             return false;
-        (void)signal_send(rt, number, &(struct signal){.kind = MESSAGE_PASSIVATE, .ref = info.last_use});
+        (void)signal_send(rt, number, &(struct signal){.kind = MESSAGE_PASSIVATE, .last_use = info.last_use});
         wait_ns(pause_ns);
     }
     return true;

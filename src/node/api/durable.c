@@ -35,7 +35,7 @@ static int api_durable_check(const mesh_process *self)
     if (self == NULL || self->actor == NULL || !self->actor->class->durable)
         return MESH_EINVAL;
     return self->coroutine == state_pins_caller() && self->coroutine->step != NULL &&
-                   callback_permits(self->callback, OPERATION_SAVE_MESSAGE) != REFUSE
+                   callback_rule_for(self->callback, OPERATION_SAVE_MESSAGE) != REFUSE
                ? MESH_OK
                : MESH_ECONTEXT;
 }

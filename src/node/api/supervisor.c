@@ -12,7 +12,7 @@
 #include "node/api/check.h"
 #include "node/transport/services/services.h"
 
-/* Returns the node's join if it can use global names (it is a visible cluster member), or NULL. */
+/* Returns the node's junction if it can use global names (it is a visible cluster member), or NULL. */
 static struct junction *api_supervisor_junction(const mesh_node *node)
 {
     struct junction *j = junction_of(node);
@@ -122,8 +122,8 @@ int mesh_unregister_name(mesh_node *node, const char *name)
 {
     if (!is_live(node) || name == NULL)
         return check_error(node);
-    if (callback_permits(callback_of(&node->runtime, registered_find(&node->runtime, mesh_str(name))),
-                         OPERATION_RELATE) == IGNORE)
+    if (callback_rule_for(callback_of(&node->runtime, registered_find(&node->runtime, mesh_str(name))),
+                          OPERATION_RELATE) == IGNORE)
         return MESH_OK;
     return registered_remove(&node->runtime, mesh_str(name));
 }
@@ -167,8 +167,8 @@ int mesh_register_global(mesh_node *node, mesh_term name, const mesh_pid *pid, u
 int mesh_unregister_global(mesh_node *node, mesh_term name, uint32_t timeout_ms)
 {
     int rc = api_supervisor_check_global(node, "mesh_unregister_global", name);
-    if (rc != MESH_OK || callback_permits(callback_of(&node->runtime, api_supervisor_incumbent_of(node, name)),
-                                          OPERATION_RELATE) == IGNORE)
+    if (rc != MESH_OK || callback_rule_for(callback_of(&node->runtime, api_supervisor_incumbent_of(node, name)),
+                                           OPERATION_RELATE) == IGNORE)
         return rc;
     return junction_unregister(api_supervisor_junction(node), name, timeout_ms);
 }

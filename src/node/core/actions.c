@@ -163,7 +163,7 @@ static void action_hold(struct membership *m, const struct cluster_action *a)
     struct capability *cap = action_capability(m, a->capability);
     if (cap == NULL || a->shard >= cap->shards)
         return; /* the nodes disagree about the shard count, which is already logged */
-    quarantine_store_on_hold(m->node->quarantine_store, cap, a->abandoned);
+    quarantine_store_on_hold(m->node->quarantine_store, cap, a->follows_loss);
     missing_modules_on_hold(&m->node->missing);
     shard_set_guarded(cap, a->shard, true);
     shard_hold(cap, a->shard, a->epoch);
@@ -177,7 +177,7 @@ static void action_renew(struct membership *m, const struct cluster_action *a)
     if (cap == NULL)
         return;
     epochs_renew_tokens(cap, a->epoch);
-    for (uint32_t shard = 0; a->abandoned && shard < cap->shards; shard++)
+    for (uint32_t shard = 0; a->follows_loss && shard < cap->shards; shard++)
         shard_compare_with_store(cap, shard);
 }
 

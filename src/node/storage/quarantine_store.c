@@ -273,7 +273,7 @@ void quarantine_store_stop(struct quarantine_store *s)
 
 /* ---- Unclean ends ---- */
 
-void quarantine_store_on_hold(struct quarantine_store *s, const struct capability *cap, bool abandoned)
+void quarantine_store_on_hold(struct quarantine_store *s, const struct capability *cap, bool follows_loss)
 {
     bool first = false;
     pthread_mutex_lock(&s->lock);
@@ -286,14 +286,14 @@ void quarantine_store_on_hold(struct quarantine_store *s, const struct capabilit
             s->self = membership_hash_node(s->node->runtime.name, s->node->runtime.creation);
             quarantine_holders_add(&s->own, s->self, mesh_str(cap->name), false);
         }
-        abandoned = abandoned || (first && quarantine_store_find(&s->others, cap->name, NULL) != NULL);
+        follows_loss = follows_loss || (first && quarantine_store_find(&s->others, cap->name, NULL) != NULL);
     }
-    if (abandoned) {
+    if (follows_loss) {
         quarantine_note_unclean(&s->node->runtime);
         s->unsaved_ends += s->keeps_holders;
     }
     pthread_mutex_unlock(&s->lock);
-    if (s->keeps_holders && (first || abandoned))
+    if (s->keeps_holders && (first || follows_loss))
         quarantine_store_request(s);
 }
 

@@ -39,9 +39,9 @@ void quarantine_store_request(struct quarantine_store *s);
 /* Waits for the synchronizations that have been requested. False: until_ns has passed, or the node has stopped. */
 bool quarantine_store_await(struct quarantine_store *s, uint64_t until_ns);
 
-/* The node is about to hold a shard of a capability. abandoned: a peer that served it has vanished. Does not
+/* The node is about to hold a shard of a capability. follows_loss: a peer that served it has vanished. Does not
  * block. */
-void quarantine_store_on_hold(struct quarantine_store *s, const struct capability *cap, bool abandoned);
+void quarantine_store_on_hold(struct quarantine_store *s, const struct capability *cap, bool follows_loss);
 
 /* Saves the time of the unclean end that the node has noted for a lost peer. Does not block. */
 void quarantine_store_on_loss(struct quarantine_store *s);

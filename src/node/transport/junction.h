@@ -172,7 +172,7 @@ int junction_expect(struct net_link *link);
 
 /* Call when one of junction->parts has closed. context is the struct junction. */
 void junction_part_closed(void *context);
-void junction_handle_closed(uv_handle_t *handle); /* the same, for a handle whose data is the join */
+void junction_handle_closed(uv_handle_t *handle); /* the same, for a handle whose data is the junction */
 
 /* transport_ops callbacks. */
 uint64_t junction_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE]);

@@ -13,7 +13,7 @@
 #include "actor/runtime/process/relations.h"
 #include "support/logged.h"
 
-static const char *const permit_words[] = {[PERMIT] = "yes", [IGNORE] = "ignored", [REFUSE] = "refused"};
+static const char *const rule_words[] = {[ALLOW] = "yes", [IGNORE] = "ignored", [REFUSE] = "refused"};
 
 static const struct situation {
     const char *row;      /* in the manual */
@@ -132,8 +132,8 @@ static mesh_test_client *join(mesh_node *node, const char *id)
     return client;
 }
 
-static enum permit observe(mesh_node *node, const char *id, mesh_test_client *client, const struct situation *s,
-                           enum operation operation)
+static enum callback_rule observe(mesh_node *node, const char *id, mesh_test_client *client, const struct situation *s,
+                                  enum operation operation)
 {
     attempt = (struct attempt){.function = s->function, .operation = operation};
     if (s->event != NULL)
@@ -145,7 +145,7 @@ static enum permit observe(mesh_node *node, const char *id, mesh_test_client *cl
     for (const char *event; (event = mesh_test_client_next(client)) != NULL;)
         attempt.has_effect = attempt.has_effect || strstr(event, "news") != NULL;
     assert_true(attempt.rc == MESH_OK || (attempt.rc == MESH_ECONTEXT && !attempt.has_effect));
-    return attempt.rc != MESH_OK ? REFUSE : attempt.has_effect ? PERMIT : IGNORE;
+    return attempt.rc != MESH_OK ? REFUSE : attempt.has_effect ? ALLOW : IGNORE;
 }
 
 static void the_manual_has_the_table(void **state)
@@ -162,7 +162,7 @@ static void the_manual_has_the_table(void **state)
         snprintf(row, sizeof row, "\n| %s |", situations[callback].row);
         for (enum operation operation = 0; operation < OPERATION_COUNT; operation++)
             snprintf(row + strlen(row), sizeof row - strlen(row), " %s |",
-                     permit_words[callback_permits(callback, operation)]);
+                     rule_words[callback_rule_for(callback, operation)]);
         if (strstr(page, row) == NULL)
             fail_msg("the manual lacks this row:%s", row);
     }
@@ -176,9 +176,9 @@ static void the_api_follows_the_table(void **state)
         for (enum operation operation = 0; operation < OPERATION_COUNT; operation++) {
             const struct situation *s = &situations[callback];
             const char id[] = {(char)('a' + callback), (char)('a' + operation), '\0'};
-            const enum permit seen = observe(node, id, s->event != NULL ? join(node, id) : NULL, s, operation);
-            if (seen != callback_permits(callback, operation))
-                fail_msg("%s, operation %d: %s", s->row, (int)operation, permit_words[seen]);
+            const enum callback_rule seen = observe(node, id, s->event != NULL ? join(node, id) : NULL, s, operation);
+            if (seen != callback_rule_for(callback, operation))
+                fail_msg("%s, operation %d: %s", s->row, (int)operation, rule_words[seen]);
         }
     }
 }

@@ -358,7 +358,8 @@ void keys_forward_failure(struct gate *g, struct worker *w, const struct message
         return;
     if (m->client)
         keys_count_outcome(g, call.payload, true);
-    (void)signal_push(g->runtime, w, m->pid, &(struct signal){.kind = MESSAGE_ANSWER, .ref = keys_hash(g, call.bare)});
+    (void)signal_push(g->runtime, w, m->pid,
+                      &(struct signal){.kind = MESSAGE_ANSWER, .subject = keys_hash(g, call.bare)});
 }
 
 enum fate keys_handle_reply(struct coroutine *c, struct message *m)
@@ -369,7 +370,7 @@ enum fate keys_handle_reply(struct coroutine *c, struct message *m)
         gate_add_reply(g, call);
         keys_store_reply(g, c->worker, call);
     } else {
-        keys_waiters_reply(&g->keys->waiters, g->runtime, c->worker, m->ref, (mesh_term){0});
+        keys_waiters_reply(&g->keys->waiters, g->runtime, c->worker, m->subject, (mesh_term){0});
     }
     message_unref(g->runtime, c->worker, m);
     return ACTOR_KEPT;

@@ -176,7 +176,7 @@ static bool posts_is_throttled(struct coroutine *c, struct posts_queue *queue, c
 
 static void posts_notify(struct runtime *rt, struct worker *w, uint64_t process, uint64_t event, uint64_t ref)
 {
-    const struct signal signal = {.kind = MESSAGE_POSTS, .from = event, .ref = ref};
+    const struct signal signal = {.kind = MESSAGE_POSTS, .from = event, .subject = ref};
     (void)signal_push(rt, w, process, &signal); /* fails only if no process needs the event */
 }
 
@@ -629,11 +629,11 @@ static enum fate posts_complete_head(struct coroutine *c, struct message *m, str
 static enum fate posts_handle_completion(struct runtime *rt, struct coroutine *c, struct message *m)
 {
     struct posts *p = c->step->gate->posts;
-    const struct store_row *row = posts_row(c->step->gate->rows, m->ref);
+    const struct store_row *row = posts_row(c->step->gate->rows, m->subject);
     struct posts_view v;
     struct posts_queue *queue = row != NULL && posts_read(row, &v) == MESH_OK ? posts_queue_of(rt, p, &v) : NULL;
     struct posts_item *item = queue != NULL ? queue->first : NULL;
-    while (item != NULL && item->number != m->ref) /* it was sent, so it is within a window of the head */
+    while (item != NULL && item->number != m->subject) /* it was sent, so it is within a window of the head */
         item = item->next;
     if (item != NULL) {
         const bool was_follower = item->weight > 0;
@@ -657,9 +657,9 @@ enum fate posts_handle_event(struct runtime *rt, struct coroutine *c, struct mes
     if (c->step->gate->posts != NULL && m->from >= POSTS_REFUSED)
         return posts_handle_completion(rt, c, m);
     if (c->step->gate->posts != NULL && m->from == POSTS_SAVED)
-        posts_handle_saved(c, m->ref);
+        posts_handle_saved(c, m->subject);
     else if (c->step->gate->posts != NULL)
-        posts_end_pause(c, m->ref, m->from == POSTS_RELEASED);
+        posts_end_pause(c, m->subject, m->from == POSTS_RELEASED);
     message_unref(rt, c->worker, m);
     return ACTOR_KEPT;
 }

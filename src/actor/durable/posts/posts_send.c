@@ -49,7 +49,7 @@ uint64_t posts_failure_event(struct posts_copy copy, int error)
 /* tags: the sender's process number and the post's number. */
 static void posts_report(struct runtime *rt, const uint64_t tags[2], uint64_t event, const mesh_result *result)
 {
-    struct signal signal = {.kind = MESSAGE_POSTS, .from = event, .ref = tags[1]};
+    struct signal signal = {.kind = MESSAGE_POSTS, .from = event, .subject = tags[1]};
     if (event == POSTS_COMPLETED + MESH_EBACKOFF ||
         (event == POSTS_COMPLETED && mesh_match(result->value, ":more") == MESH_OK)) {
         signal.term = result->value;

@@ -388,13 +388,13 @@ static int call_send_cast(struct runtime *rt, struct worker *w, const mesh_reque
         return rc;
     tracing_attach(r.message, trace);
     if (runtime_is_leaving(rt) && capability_is_closing(r.class->capability))
-        r.message->ref = CAST_FOLLOW_UP;
+        r.message->code = CAST_FOLLOW_UP;
     r.obstacle = obstacle;
     rc = route_to_id(rt, w, &r);
     if (rc == MESH_OK)
         return rc;
     if (rc == MESH_EBUSY && obstacle != NULL)
-        obstacle->ref = (uint8_t)r.message->ref;
+        obstacle->code = (uint8_t)r.message->code;
     else
         stats_note_error(rt, w, r.class, stats_note_refused(rt, w, r.class, rc));
     message_put(&rt->messages, worker_messages(w), r.message);
@@ -419,7 +419,7 @@ static OFF_PATH void call_note_refused_cast(const struct coroutine *c, const mes
     if (c->current != NULL && c->current->kind == MESSAGE_CAST &&
         strcmp(request->module, a->class->module->ops.name) == 0 &&
         bytes_equal(request->id, (mesh_bytes){actor_id(a), a->id_len}))
-        c->current->ref = CAST_FOLLOW_UP;
+        c->current->code = CAST_FOLLOW_UP;
 }
 
 int call_cast(struct runtime *rt, const mesh_request *request, struct route_obstacle *obstacle)
@@ -477,7 +477,7 @@ static int call_cast_remote(struct runtime *rt, struct worker *w, const struct c
 int call_server_cast(struct runtime *rt, const struct call_server *to)
 {
     const uint64_t place = closing_delays_timers(rt, to->number) ? CAST_FOLLOW_UP : CAST_PLAIN;
-    const struct signal signal = {.kind = MESSAGE_CAST, .ref = place, .term = to->message, .trace = to->trace};
+    const struct signal signal = {.kind = MESSAGE_CAST, .code = place, .term = to->message, .trace = to->trace};
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed) ||
         (place == CAST_FOLLOW_UP && !closing_is_in_handler(rt)))
         return MESH_ESTOPPING;

@@ -35,7 +35,7 @@ static void call_async_queue(struct worker *w, struct message *m)
 
 void call_async_answered(struct worker *w, struct message *m)
 {
-    if (!m->expired) {
+    if (!m->timed_out) {
         wheel_remove(&w->deadlines, &m->deadline.timer);
         call_async_queue(w, m);
     } else if (m->finished) {
@@ -50,7 +50,7 @@ void call_async_answered(struct worker *w, struct message *m)
 static void call_async_expired(struct worker *w, struct deadline *d)
 {
     struct message *m = container_of(d, struct message, deadline);
-    m->expired = true;
+    m->timed_out = true;
     m->finished = false;
     call_async_queue(w, m);
 }
@@ -149,8 +149,8 @@ static struct message *call_async_next(struct worker *w)
 static int call_async_outcome(struct worker *w, struct message *m, mesh_result *result)
 {
     /* The reply of an expired call must not be read: another thread may be writing it. */
-    int error = m->expired ? MESH_ETIMEOUT : m->error == MESH_EMOVED ? MESH_ENOCAPABILITY : m->error;
-    if (m->expired)
+    int error = m->timed_out ? MESH_ETIMEOUT : m->error == MESH_EMOVED ? MESH_ENOCAPABILITY : m->error;
+    if (m->timed_out)
         result_clear(result);
     else
         result_read(w->runtime, m, result);
@@ -161,7 +161,7 @@ static int call_async_outcome(struct worker *w, struct message *m, mesh_result *
         stats_note_error_of(w->runtime, w, m, error);
     if (error == MESH_ETIMEOUT)
         stats_count(worker_stats(w, m->class_index), COUNT_TIMEOUTS);
-    if (!m->expired)
+    if (!m->timed_out)
         stats_count_call(w, m);
     return error;
 }
@@ -184,7 +184,7 @@ void call_async_complete(struct worker *w, struct coroutine *c)
     c->pin = NULL;
     state_pins_release(rt, m->pin);
     tracing_set(c, NULL);
-    if (m->expired && !m->answered)
+    if (m->timed_out && !m->answered)
         m->finished = true; /* the delivery of the reply drops the caller's reference */
     else
         message_unref(rt, w, m);

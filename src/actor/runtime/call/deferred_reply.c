@@ -365,7 +365,7 @@ void deferred_reply_retry_releases(struct runtime *rt, struct worker *w, struct 
 {
     struct spin *lock = deferred_reply_lock(rt, a);
     assert(a->relations != NULL); /* the activation has had a deferred reply */
-    if (m != NULL && m->ref == DEFERRED_RETRY_CROWDED)
+    if (m != NULL && m->code == DEFERRED_RETRY_CROWDED)
         a->relations->replies_overlap = false;
     spin_lock(lock);
     struct message *releases = a->relations->releases;
@@ -376,7 +376,7 @@ void deferred_reply_retry_releases(struct runtime *rt, struct worker *w, struct 
 
 void deferred_reply_reopen(struct runtime *rt, const struct class *class, mesh_bytes id)
 {
-    const struct signal retry = {.kind = MESSAGE_RETRY_RELEASE, .ref = DEFERRED_RETRY_CROWDED};
+    const struct signal retry = {.kind = MESSAGE_RETRY_RELEASE, .code = DEFERRED_RETRY_CROWDED};
     const uint64_t number = route_number(rt, class, id);
     struct process_info info;
     if (route_inspect(rt, number, &info, NULL) && info.has_deferred && info.activity == ACTIVITY_IDLE)

@@ -79,7 +79,7 @@ int offer_make(const struct offer_waiter *waiter, struct message *m)
 {
     const mesh_term init_arg = waiter->request->init_arg;
     m->kind = MESSAGE_OFFER;
-    m->ref = waiter->obstacle.ref;
+    m->code = waiter->obstacle.code;
     return init_arg.data != NULL && waiter->obstacle.pid != 0 ? payload_set_slow(&m->init_arg, init_arg) : MESH_OK;
 }
 

@@ -118,7 +118,7 @@ void crash_request_drain(struct coroutine *c, struct thread_slot *thread, const 
 
 void crash_await_drain(struct runtime *rt)
 {
-    (void)crash_await_flag(&rt->crash.drained,
+    (void)crash_await_flag(&rt->crash.drain_done,
                            crash_deadline_ns(rt, CRASH_FLUSHED) + (uint64_t)CRASH_GRACE_MS * 1000000);
 }
 
@@ -141,7 +141,7 @@ static void crash_drain(void *arg)
     /* The blame has the same deadline. The 1 % more lets the caller get the signal's name before the next step. */
     (void)crash_await_flag(&rt->crash.crashes[0].settled, crash_deadline_ns(rt, CRASH_BLAMED + 1));
     rt->crash.drain(rt);
-    crash_set_flag(&rt->crash.drained);
+    crash_set_flag(&rt->crash.drain_done);
 }
 
 void crash_notice(struct runtime *rt)

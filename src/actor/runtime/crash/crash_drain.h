@@ -48,11 +48,11 @@ struct crash_state {
     struct threads threads;            /* for the drain alone, because the node's own pool may be exhausted */
     void (*drain)(struct runtime *rt); /* runs the steps, on a plain thread */
 
-    _Atomic uint64_t since_ns; /* the time of the first signal; 0: none */
-    _Atomic uint32_t count;    /* signals so far; may exceed CRASH_MAX */
-    _Atomic uint32_t lost;     /* processes that have crashed and ended, but stay in the tables */
-    _Atomic uint32_t drained;  /* futex word: 1 when the drain is done */
-    uint32_t noticed;          /* the signals that have been acted on; watchdog only */
+    _Atomic uint64_t since_ns;   /* the time of the first signal; 0: none */
+    _Atomic uint32_t count;      /* signals so far; may exceed CRASH_MAX */
+    _Atomic uint32_t lost;       /* processes that have crashed and ended, but stay in the tables */
+    _Atomic uint32_t drain_done; /* futex word: 1 when the drain is done */
+    uint32_t noticed;            /* the signals that have been acted on; watchdog only */
 };
 
 void crash_state_init(struct runtime *rt);

@@ -60,7 +60,7 @@ void backlog_charge_payload(struct runtime *rt, struct message *m)
 /* A timer's message and a state from another node are in memory already, so refusing them would only lose them. */
 static bool backlog_is_exempt(const struct message *m)
 {
-    return m->expired || (m->kind == MESSAGE_CAST && m->conflict);
+    return m->from_timer || (m->kind == MESSAGE_CAST && m->conflict);
 }
 
 static OFF_PATH int backlog_admit_slow(struct runtime *rt, const struct actor *a, struct message *m)
@@ -88,7 +88,7 @@ static bool backlog_is_repeatable(const struct actor *a, const struct message *m
     if (m->kind != MESSAGE_EXIT)
         return m->kind == MESSAGE_MONITOR || m->kind == MESSAGE_LINK;
     const bool traps = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_TRAPS) != 0;
-    return !m->by_link && (m->ref == EXIT_NORMAL || (m->ref == EXIT_PLAIN && traps));
+    return !m->by_link && (m->code == EXIT_NORMAL || (m->code == EXIT_PLAIN && traps));
 }
 
 int backlog_admit_signal(struct runtime *rt, const struct actor *a, const struct message *m)

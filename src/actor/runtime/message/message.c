@@ -61,7 +61,7 @@ static void message_push(struct message_pool *pool, struct message_cache *cache,
 static ON_PATH void message_reset(struct message *m)
 {
     m->by_link = m->by_pid = m->local = m->handed = false;
-    m->completing = m->expired = m->answered = m->traced = false;
+    m->completing = m->timed_out = m->answered = m->traced = false;
     m->body.data = m->init_arg.data = m->reply.data = NULL;
     m->deadline_ns = m->from = m->ref = 0;
     m->error = 0;

@@ -106,7 +106,7 @@ typedef void (*peer_done_fn)(void *context, const uint64_t tags[2], int error, c
 
 enum { MESSAGE_INLINE = COPY_FEW_MAX, MESSAGE_CHAIN_MAX = 16, MESSAGE_SHORT_BYTES = 64 };
 
-/* The kind of a MESSAGE_EXIT, stored in its ref. */
+/* The kind of a MESSAGE_EXIT, stored in its code. */
 enum {
     EXIT_PLAIN,
     EXIT_KILL,   /* cannot be trapped */
@@ -114,7 +114,7 @@ enum {
     EXIT_NORMAL, /* the reason is :normal: ignored unless trapped */
 };
 
-/* How a MESSAGE_CAST relates to the ending of its process, stored in its ref. */
+/* How a MESSAGE_CAST relates to the ending of its process, stored in its code. */
 enum {
     CAST_PLAIN,
     CAST_FOLLOW_UP, /* a handler has sent it to a closing capability, so it may be a part of endless work */
@@ -165,8 +165,11 @@ struct message {
         bool completing; /* WAITER_DONE: the callback is queued or has run: call_async.c */
         bool has_waited; /* MESSAGE_CAST: it was accepted while its shard had no holder */
     };
-    bool expired;  /* WAITER_DONE: the deadline has passed. A timer: it has fired */
-    bool answered; /* WAITER_DONE, if expired: the reply came before the callback ran */
+    union {
+        bool timed_out;  /* WAITER_DONE: the deadline has passed */
+        bool from_timer; /* MESSAGE_INFO: a timer has sent it */
+    };
+    bool answered; /* WAITER_DONE, if timed_out: the reply came before the callback ran */
     bool traced;   /* `trace` is valid */
 
     _Atomic uint64_t ticket; /* odd while the call is open; a mesh_from carries the odd value */
@@ -213,8 +216,14 @@ struct message {
     void *done_context;
     union {
         struct {
-            uint64_t from; /* pid number of the sending process; 0: none */
-            uint64_t ref;  /* a monitor's reference; other kinds keep their own value here */
+            uint64_t from;         /* pid number of the sending process; 0: none */
+            union {                /* depending on the kind; code that copies or clears any of them uses `ref` */
+                uint64_t ref;      /* a monitor's reference */
+                uint64_t code;     /* EXIT, CAST, CLIENTS, RETRY_RELEASE, RELOAD: a constant of that kind */
+                uint64_t subject;  /* ANSWER, POSTS, FETCH: identifies the key, the post or queue, or the fetch */
+                uint64_t last_use; /* PASSIVATE: the process's last_use when it was found idle */
+                uint64_t serial;   /* a timer and its ticks: reload.h */
+            };
         };
         uint64_t tags[2]; /* WAITER_PEER, WAITER_OPEN */
     };
@@ -233,7 +242,7 @@ struct message {
 
     uint32_t charged_bytes; /* the bytes of the body that count against the bound of backlog.h */
     union {
-        bool finished;   /* if expired: the callback has run, and the reply is outstanding */
+        bool finished;   /* if timed_out: the callback has run, and the reply is outstanding */
         bool interrupts; /* MESSAGE_EXIT: it has set ACTOR_ENDING */
     };
     bool is_far;     /* a timer: it is in its worker's far_timers */

@@ -43,8 +43,8 @@ int signal_push(struct runtime *rt, struct worker *w, uint64_t to, const struct 
     if (signal->who != NULL)
         m->init_arg =
             (struct payload){.data = signal->who->bytes, .len = signal->who->len, .block = block_hold(signal->who)};
-    if (m->kind == MESSAGE_EXIT && m->ref == EXIT_PLAIN && signal_is_atom(signal->term, "normal"))
-        m->ref = EXIT_NORMAL;
+    if (m->kind == MESSAGE_EXIT && m->code == EXIT_PLAIN && signal_is_atom(signal->term, "normal"))
+        m->code = EXIT_NORMAL;
     int rc = payload_set(&m->body, m->inline_body, signal->term);
     if (rc == MESH_OK)
         rc = route_to_pid(rt, w, to, m);
@@ -148,7 +148,7 @@ int signal_exit(struct runtime *rt, const mesh_pid *pid, mesh_term reason)
 {
     struct signal signal = {.kind = MESSAGE_EXIT, .term = reason};
     if (signal_is_atom(reason, "kill"))
-        signal.ref = EXIT_KILL;
+        signal.code = EXIT_KILL;
     return signal_send_to_pid(rt, pid, &signal);
 }
 

@@ -17,7 +17,9 @@ struct worker;
 struct signal {
     enum message_kind kind;
     uint64_t from; /* the process that the signal is about, or 0 */
-    uint64_t ref;
+    union {
+        uint64_t ref, code, subject, last_use; /* as in struct message */
+    };
     bool by_link;
     struct block *who; /* DOWN, EXIT: the encoded pid, if `from` cannot identify it; or NULL. Borrowed */
     void *context;     /* a struct wait_group for requests to end; for a call, the argument of done */

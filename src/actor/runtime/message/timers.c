@@ -180,7 +180,7 @@ static int timers_admit(struct runtime *rt, mesh_term term)
 static void timers_note_chain(struct runtime *rt, uint64_t number, struct message *m)
 {
     const struct coroutine *c = callback_of(rt, number) != IN_RUNTIME ? coroutine_here() : NULL;
-    const bool follows = c != NULL && c->current != NULL && c->current->kind == MESSAGE_INFO && c->current->expired;
+    const bool follows = c != NULL && c->current != NULL && c->current->kind == MESSAGE_INFO && c->current->from_timer;
     m->is_chained = timers_series_of(m) == NULL && (follows || (c != NULL && callback_is_start(&c->self)));
     if (follows && c->step == NULL)
         c->current->is_chained = false;
@@ -207,7 +207,7 @@ int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_
         rc = timers_create_series(m);
     if (rc == MESH_OK) {
         m->kind = MESSAGE_INFO;
-        m->ref = runtime_ref(rt); /* the timer's serial number: reload.h */
+        m->serial = runtime_ref(rt);
         m->delay_ms = delay.ms;
         timers_note_chain(rt, number, m);
         backlog_charge_payload(rt, m);
@@ -255,7 +255,7 @@ int timers_cancel(struct runtime *rt, mesh_timer timer)
     struct message *m = timer.timer;
     bool cancelled = false, is_removed = false; /* a repeating timer is in no wheel while it sends a tick */
     spin_lock(&at->timers_lock);
-    if (timers_ticket(m) == timer.ticket && callback_permits(callback_of(rt, m->pid), OPERATION_RELATE) == PERMIT) {
+    if (timers_ticket(m) == timer.ticket && callback_rule_for(callback_of(rt, m->pid), OPERATION_RELATE) == ALLOW) {
         is_removed = wheel_remove(m->is_far ? &at->far_timers : &at->timers, &m->deadline.timer);
         cancelled = true;
         timers_end_series(m);
@@ -315,7 +315,7 @@ static void timers_move_near(struct worker *w)
 /* Sends the message of a fired timer, and consumes it. Returns the error of route_to_pid. */
 static int timers_deliver(struct worker *w, struct message *m)
 {
-    m->expired = true;
+    m->from_timer = true;
     const int rc = route_to_pid(w->runtime, w, m->pid, m);
     if (rc == MESH_EBUSY)
         discard_message(w->runtime, w, m->class_index, DISCARD_INFO, DISCARD_FULL_MAILBOX);
@@ -335,7 +335,7 @@ static void timers_send_tick(struct worker *w, const struct message *timer)
     tick->kind = MESSAGE_INFO;
     tick->pid = timer->pid;
     tick->is_chained = false;
-    tick->ref = timer->ref;
+    tick->serial = timer->serial;
     tick->delay_ms = timer->delay_ms;
     tick->deadline.timer.deadline_ns = timer->deadline.timer.deadline_ns;
     tick->init_arg = (struct payload){.block = block_hold(timer->init_arg.block)};

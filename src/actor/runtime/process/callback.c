@@ -10,18 +10,18 @@
 #include "actor/runtime/process/process_activation.h"
 #include "base/util/log/log.h"
 
-/* Whatever is not listed is permitted. A test compares this table with the manual and with the API's results. */
+/* Whatever is not listed is allowed. A test compares this table with the manual and with the API's results. */
 static const uint8_t callback_table[CALLBACK_COUNT][OPERATION_COUNT] = {
     /* clang-format off */
     /*                         request relate  event   message fetch   table */
-    [IN_SNAPSHOT]           = {IGNORE, PERMIT, PERMIT, PERMIT, PERMIT, REFUSE},
-    [IN_TERMINATE]          = {IGNORE, PERMIT, PERMIT, REFUSE, REFUSE, REFUSE},
-    [IN_UNSAVED_TERMINATE]  = {IGNORE, PERMIT, IGNORE, REFUSE, REFUSE, REFUSE},
+    [IN_SNAPSHOT]           = {IGNORE, ALLOW,  ALLOW,  ALLOW,  ALLOW,  REFUSE},
+    [IN_TERMINATE]          = {IGNORE, ALLOW,  ALLOW,  REFUSE, REFUSE, REFUSE},
+    [IN_UNSAVED_TERMINATE]  = {IGNORE, ALLOW,  IGNORE, REFUSE, REFUSE, REFUSE},
     [IN_REPLACED_TERMINATE] = {IGNORE, IGNORE, IGNORE, IGNORE, IGNORE, REFUSE},
     /* clang-format on */
 };
 
-enum permit callback_permits(enum callback callback, enum operation operation)
+enum callback_rule callback_rule_for(enum callback callback, enum operation operation)
 {
     return callback_table[callback][operation];
 }

@@ -53,13 +53,13 @@ enum operation {
 };
 
 /* An ignored operation returns MESH_OK, and a refused one MESH_ECONTEXT. */
-enum permit { PERMIT, IGNORE, REFUSE };
+enum callback_rule { ALLOW, IGNORE, REFUSE };
 
-enum permit callback_permits(enum callback callback, enum operation operation);
+enum callback_rule callback_rule_for(enum callback callback, enum operation operation);
 
 static inline bool callback_may(const mesh_process *self, enum operation operation)
 {
-    return callback_permits(self->callback, operation) == PERMIT;
+    return callback_rule_for(self->callback, operation) == ALLOW;
 }
 
 /* Whether init or restore is running. */

@@ -41,8 +41,8 @@ bool ending_is_near(const struct runtime *rt, struct actor *a)
 
 void ending_note_cast(const struct runtime *rt, const struct actor *a, struct message *m)
 {
-    if (m->kind == MESSAGE_CAST && m->ref == CAST_PLAIN && ending_has_begun(rt, a))
-        m->ref = CAST_TOO_LATE;
+    if (m->kind == MESSAGE_CAST && m->code == CAST_PLAIN && ending_has_begun(rt, a))
+        m->code = CAST_TOO_LATE;
 }
 
 /* Whether rc is an error that C handlers return in order to crash. A wrong entry shows, since the crash is a loss. */

@@ -219,7 +219,7 @@ bool lru_evict(struct runtime *rt, struct worker *w)
         /* Acquire-release: either this precedes the exchange in route_remove, or it sees the new pid number. */
         atomic_fetch_or_explicit(&a->flags, ACTOR_EVICTING, memory_order_acq_rel);
         number = actor_number(a);
-        signal.ref = atomic_load_explicit(&a->last_use, memory_order_relaxed);
+        signal.last_use = atomic_load_explicit(&a->last_use, memory_order_relaxed);
         atomic_fetch_sub_explicit(&rt->limited, 1, memory_order_relaxed);
     }
     spin_unlock(&lru->lock);

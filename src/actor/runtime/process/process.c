@@ -179,7 +179,7 @@ static OFF_PATH bool process_excuse(struct coroutine *c, struct actor *a, struct
     if (a->class->durable || !ending_excuses(c, rc))
         return rc == MESH_EREPLIED;
     uint8_t space[MESSAGE_INLINE];
-    const bool is_lost = m->kind == MESSAGE_CAST && m->ref == CAST_TOO_LATE;
+    const bool is_lost = m->kind == MESSAGE_CAST && m->code == CAST_TOO_LATE;
     process_log(c->self.runtime, MESH_LOG_WARN, "handler interrupted; its state is kept", a,
                 process_reason_of(c, rc, space));
     process_discard(c->worker, a->class, m, is_lost ? DISCARD_INTERRUPTED : DISCARD_EXCUSED, is_lost ? rc : MESH_OK);
@@ -445,7 +445,7 @@ enum fate process_admit(struct worker *w, struct coroutine *c, struct actor *a, 
             return process_accept_offer(w, c, a, m);
         if (m->pid != actor_number(a) || (m->kind == MESSAGE_SYSTEM && actor_is_fresh(a)))
             return process_reject_stale_pid(rt, w, a, m);
-        if (m->kind == MESSAGE_INFO && m->expired && !reload_timers_admit(c, m))
+        if (m->kind == MESSAGE_INFO && m->from_timer && !reload_timers_admit(c, m))
             return process_skip_tick(rt, w, a, m);
     }
     if (__builtin_expect(m->kind == MESSAGE_CALL && process_call_has_expired(w, m), 0))
@@ -502,7 +502,7 @@ static ON_PATH bool process_is_plain(struct worker *w, struct actor *a, const st
         return !m->by_pid && !m->client && !process_call_has_expired(w, m);
     const bool is_one_way = (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO) && !m->conflict;
     return __builtin_expect(is_one_way, 1) && !runtime_is_leaving(w->runtime) &&
-           (__builtin_expect(!m->by_pid, 1) || (m->pid == actor_number(a) && !m->expired));
+           (__builtin_expect(!m->by_pid, 1) || (m->pid == actor_number(a) && !m->from_timer));
 }
 
 /* Handles one message, then clears the requests, reason and trace, because c goes on to run other processes. */

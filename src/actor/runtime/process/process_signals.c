@@ -90,7 +90,7 @@ static enum fate process_passivate(struct runtime *rt, struct worker *w, struct 
                                    struct message *m)
 {
     struct wait_group *d = m->done_context;
-    bool used = atomic_load_explicit(&a->last_use, memory_order_relaxed) != (uint32_t)m->ref;
+    bool used = atomic_load_explicit(&a->last_use, memory_order_relaxed) != (uint32_t)m->last_use;
     message_unref(rt, w, m);
     const bool has_timed_out =
         d == NULL && (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_EVICTING) == 0;
@@ -181,7 +181,7 @@ const struct message *process_find_exit(struct actor *a)
 
 mesh_term process_exit_reason(const struct message *m, uint8_t space[MESSAGE_INLINE])
 {
-    return m->ref == EXIT_KILL ? process_atom_term("killed", space) : payload_term(&m->body);
+    return m->code == EXIT_KILL ? process_atom_term("killed", space) : payload_term(&m->body);
 }
 
 /* Ends the process for an exit signal, unless that is trapped or ignored. */
@@ -191,9 +191,9 @@ static enum fate process_exit_signal(struct runtime *rt, struct worker *w, struc
     uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
     bool linked = !m->by_link || (a->relations != NULL && relation_remove(&a->relations->links, m->from, 0));
     bool traps = linked && (flags & ACTOR_TRAPS) != 0, obeys = traps && process_is_of_parent(a, m);
-    bool is_info = traps && !obeys && m->ref != EXIT_KILL && m->ref != EXIT_PARENT;
-    bool ends = linked && !is_info && (obeys || m->ref != EXIT_NORMAL);
-    if (m->interrupts && m->ref != EXIT_KILL) /* allow calls again, in later handlers or in terminate */
+    bool is_info = traps && !obeys && m->code != EXIT_KILL && m->code != EXIT_PARENT;
+    bool ends = linked && !is_info && (obeys || m->code != EXIT_NORMAL);
+    if (m->interrupts && m->code != EXIT_KILL) /* allow calls again, in later handlers or in terminate */
         route_end_interruption(rt, a);
     if (is_info)
         return process_after_handler(rt, c, a, m, process_run_info(w, c, a, m));

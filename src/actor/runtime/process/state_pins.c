@@ -172,7 +172,13 @@ static bool state_pins_defer(struct runtime *rt, const void *state, const mesh_f
 
 bool state_pins_has(struct runtime *rt, const void *state)
 {
-    return state_pins_defer(rt, state, NULL, NULL, false);
+    struct state_pins_stripe *stripe = state_pins_stripe_of(rt, state);
+    if (!atomic_load_explicit(&stripe->is_used, memory_order_acquire))
+        return false;
+    spin_lock(&stripe->lock);
+    const bool is_pinned = state_pins_find(stripe, state) != NULL;
+    spin_unlock(&stripe->lock);
+    return is_pinned;
 }
 
 void state_pins_free_fields(struct runtime *rt, void *state, const mesh_field *fields)

@@ -189,7 +189,7 @@ static bool reload_postpones(struct coroutine *c, struct actor *a, struct messag
 {
     struct runtime *rt = c->self.runtime;
     struct instance *instance = instance_of(a);
-    if (m->ref != 0)
+    if (m->code != 0)
         instance->is_parked = false;
     const bool is_due = reload_is_due(rt, a);
     if (is_due && !reload_owes_reply(a))
@@ -198,7 +198,7 @@ static bool reload_postpones(struct coroutine *c, struct actor *a, struct messag
         message_unref(rt, c->worker, m);
         return true;
     }
-    m->ref = 1; /* marks the message that has waited */
+    m->code = 1; /* marks the message that has waited */
     instance->is_parked = deferred_reply_delay_release(rt, c->worker, a, m);
     return instance->is_parked;
 }

@@ -54,7 +54,7 @@ void reload_start_sweep(struct runtime *rt);
  * A restore sets the timers that a process needs, but one whose state is replaced still has its old ones. So a timer
  * that such a restore sets for its own process replaces the earlier ones with the same message. It keeps the phase of
  * one with the same delay, or frequent replacements would postpone it forever. Timers cannot be found by their process,
- * so most replaced ones are recognized when they arrive, by the serial number in their `ref`. */
+ * so most replaced ones are recognized when they arrive, by their `serial`. */
 
 /* Like timers_send_after, for user code. It records the timers that a speculation sets for its own process, and ignores
  * those that the terminate of a replaced state sets. */

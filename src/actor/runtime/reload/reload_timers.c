@@ -82,7 +82,7 @@ int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint
     struct coroutine *c = coroutine_here();
     mesh_timer set = {0};
     int rc = MESH_OK;
-    if (callback_permits(callback_of(rt, number), OPERATION_RELATE) == PERMIT)
+    if (callback_rule_for(callback_of(rt, number), OPERATION_RELATE) == ALLOW)
         rc = timers_send_after(rt, delay, number, message, &set);
     if (rc != MESH_OK)
         return rc;
@@ -133,7 +133,7 @@ static bool reload_timers_adopt(struct coroutine *c, struct reload_timer *later,
     if (timers_due_ns(c->self.runtime, later->timer) != later->first_ns)
         return false;
     later->first_ns = 0;
-    m->ref = later->first_serial;
+    m->serial = later->first_serial;
     payload_drop(&m->init_arg); /* m is no longer a tick of the ended series */
     if (later->delay.repeats)
         return timers_move(c->self.runtime, later->timer, timers_next_tick_ns(m, c->worker->now_ns));
@@ -151,7 +151,7 @@ bool reload_timers_admit(struct coroutine *c, struct message *m)
     if (list != NULL)
         later = reload_timers_find(list->at, list->count, reload_timers_hash(c->self.runtime, payload_term(&m->body)),
                                    m->delay_ms);
-    if (later == NULL || m->ref >= later->first_serial)
+    if (later == NULL || m->serial >= later->first_serial)
         return !timers_series_has_ended(m);
     timers_end_series(m);
     return later->delay.ms == m->delay_ms && reload_timers_adopt(c, later, m);

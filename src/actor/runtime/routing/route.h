@@ -20,7 +20,7 @@ struct worker;
 struct route_obstacle {
     uint64_t pid;  /* the number of the process whose mailbox is full, or 0 */
     uint16_t peer; /* the slot of the peer whose link is full, or 0 */
-    uint8_t ref;   /* message.ref of the refused cast */
+    uint8_t code;  /* message.code of the refused cast */
 };
 
 /* A message and its destination. */

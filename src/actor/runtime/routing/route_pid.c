@@ -67,7 +67,7 @@ static bool route_is_interrupting(const struct message *m)
 static bool route_exit_interrupts(const struct actor *a, const struct message *m)
 {
     const bool traps = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_TRAPS) != 0;
-    return m->ref == EXIT_PLAIN ? !traps && process_exit_cause(a, m) != ENDING_LINK_ENDED : m->ref != EXIT_NORMAL;
+    return m->code == EXIT_PLAIN ? !traps && process_exit_cause(a, m) != ENDING_LINK_ENDED : m->code != EXIT_NORMAL;
 }
 
 /* Interrupts the suspended handler of a process that must end. Under the stripe lock. This sets the flag and then reads

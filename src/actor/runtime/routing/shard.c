@@ -174,7 +174,7 @@ void shard_reset_clients(struct runtime *rt, struct capability *cap, uint32_t sh
     for (uint32_t place = UINT32_MAX, n; paused && (n = shard_read_members(cap, shard, &place, seen)) > 0;)
         for (uint32_t i = 0; i < n; i++)
             if (seen[i].has_clients)
-                (void)signal_send(rt, seen[i].number, &(struct signal){.kind = MESSAGE_CLIENTS, .ref = CLIENTS_RESET});
+                (void)signal_send(rt, seen[i].number, &(struct signal){.kind = MESSAGE_CLIENTS, .code = CLIENTS_RESET});
 }
 
 /* ---- Scans ---- */
@@ -255,7 +255,7 @@ static bool shard_visit_to_passivate(struct runtime *rt, struct worker *w, const
                                      const struct shard_member *p)
 {
     if (!p->busy && ticks_between(p->idle_since, scan->now_tick) >= scan->idle_ticks)
-        shard_request_end(rt, w, p->number, (struct signal){.kind = MESSAGE_PASSIVATE, .ref = p->last_use},
+        shard_request_end(rt, w, p->number, (struct signal){.kind = MESSAGE_PASSIVATE, .last_use = p->last_use},
                           scan->group);
     return true; /* a process that has restarted is not idle */
 }

@@ -467,7 +467,7 @@ static int kind_merge_stored(struct coroutine *c, struct actor *a, struct messag
 static bool kind_postpone_timer(struct coroutine *c, const struct actor *a, struct message *m)
 {
     const struct timers_delay delay = {.ms = KIND_TIMER_RETRY_MS};
-    if (m->kind != MESSAGE_INFO || !m->expired || timers_is_tick(m))
+    if (m->kind != MESSAGE_INFO || !m->from_timer || timers_is_tick(m))
         return false;
     user_begin(c->worker);
     const int rc = timers_send_unlimited(c->self.runtime, delay, actor_number(a), payload_term(&m->body), NULL);

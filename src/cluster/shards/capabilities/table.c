@@ -296,9 +296,9 @@ bool cluster_mark_durable(struct cluster *c, mesh_bytes name)
 int cluster_unregister(struct cluster *c, mesh_bytes name)
 {
     struct cluster_cap *cap = capability_find(c, name);
-    if (cap == NULL || !(cap->registered || cap->drained))
+    if (cap == NULL || !(cap->registered || cap->rejoins))
         return MESH_ENOCAPABILITY;
-    cap->drained = false;
+    cap->rejoins = false;
     if (cap->registered && !cap->leaving) {
         cap->leaving = true;
         capabilities_announce_own(c);
@@ -313,7 +313,7 @@ void cluster_drain(struct cluster *c)
     c->draining = true;
     for (uint32_t i = 0; i < c->capability_count; i++) {
         struct cluster_cap *cap = c->capabilities[i];
-        cap->drained = cap->registered && !cap->leaving;
+        cap->rejoins = cap->registered && !cap->leaving;
         cap->leaving = true;
         cap->replan = true;
     }
@@ -332,13 +332,13 @@ void cluster_undrain(struct cluster *c)
 {
     if (!c->draining)
         return;
-    c->draining = c->drained = false;
+    c->draining = c->is_vacated = false;
     for (uint32_t i = 0; i < c->capability_count; i++) {
         struct cluster_cap *cap = c->capabilities[i];
-        if (!cap->drained)
+        if (!cap->rejoins)
             continue;
         cap->registered = true;
-        cap->leaving = cap->drained = false;
+        cap->leaving = cap->rejoins = false;
         cap->replan = true;
     }
     capabilities_announce_own(c);
@@ -353,7 +353,7 @@ static bool capabilities_is_drained(struct cluster *c, struct cluster_cap *cap)
 
 bool cluster_is_drained(struct cluster *c)
 {
-    bool drained = c->drained;
+    bool drained = c->is_vacated;
     for (uint32_t i = 0; i < c->capability_count && drained; i++)
         drained = capabilities_is_drained(c, c->capabilities[i]);
     return drained;
@@ -401,8 +401,8 @@ static void capabilities_end_leaving(struct cluster *c)
     }
     if (ended)
         capabilities_announce_own(c);
-    if (c->draining && !remains && !c->drained) {
-        c->drained = true;
+    if (c->draining && !remains && !c->is_vacated) {
+        c->is_vacated = true;
         action_plain(c, CLUSTER_DRAINED, 0);
     }
 }

@@ -21,7 +21,7 @@ static int api_fetch_check(const mesh_process *self, const char *name)
         return MESH_EINVAL;
     const bool is_in_step = !self->actor->class->durable || self->coroutine->step != NULL;
     const bool is_refused =
-        callback_permits(self->callback, OPERATION_FETCH) == REFUSE || self->coroutine->ending != NULL;
+        callback_rule_for(self->callback, OPERATION_FETCH) == REFUSE || self->coroutine->ending != NULL;
     return is_in_step && !is_refused ? check_name(name) : MESH_ECONTEXT;
 }
 

@@ -41,7 +41,7 @@ static void children_stop_normally(struct runtime *rt, const mesh_pid *pid)
 {
     static const uint8_t normal[] = {119, 6, 'n', 'o', 'r', 'm', 'a', 'l'};
     const struct signal signal = {
-        .kind = MESSAGE_EXIT, .ref = EXIT_PARENT, .term = {.data = normal, .len = sizeof normal}};
+        .kind = MESSAGE_EXIT, .code = EXIT_PARENT, .term = {.data = normal, .len = sizeof normal}};
     signal_send(rt, runtime_number(rt, pid), &signal);
 }
 

@@ -358,7 +358,7 @@ static void restart_during_scan(void *context, const mesh_store_key *key)
     if (!route_inspect(rt, restart.pid.number, &info, NULL))
         return;
     struct wait_group *group = wait_group_create();
-    const struct signal passivate = {.kind = MESSAGE_PASSIVATE, .ref = info.last_use};
+    const struct signal passivate = {.kind = MESSAGE_PASSIVATE, .last_use = info.last_use};
     group->on_empty = hold_restart;
     assert_true(shard_request_end(rt, NULL, restart.pid.number, passivate, group));
     wait_group_unref(group);
