@@ -2,6 +2,8 @@
 # Checks the layout of the tree and the includes of the sources, against the table of parts below.
 # - A part includes only itself and the parts that its row names. Within a part, a folder includes only itself and the
 #   folders before it. A subfolder that the row does not list counts as its parent.
+# - Each folder belongs to the core or is an extension, and a subfolder without a mark counts as its parent. The core
+#   includes no extension, apart from the includes in scripts/check/core_includes.txt. That list may only shrink.
 # - gateway/ and cli/ reach a node through the public headers. Of the library they include only stateless helpers.
 # - Only the files that choose a store's engine include its headers.
 # - include/ includes nothing of src/.
@@ -23,9 +25,17 @@ done | LC_ALL=C sort | awk '
         part("actor", "base store", "loader trace runtime state durable fetch supervisor live inspect")
         part("net", "base actor", "distribution otp discovery remote groups")
         part("node", "base store cluster actor net",
-             "core/wire core/services core transfer admin beam_tools transport testkit api")
+             "core/wire services core storage beam assembly dump admin beam_tools transport testkit api")
         part("gateway", "", "dashboard http routes websocket ports")
         part("cli", "gateway", "shell text config client dev templates commands .")
+        mark("core", "base cluster/shards actor/runtime actor/state net/distribution net/otp net/discovery net/remote" \
+             " node/services node/core node/transport")
+        mark("extension", "store cluster/elixir actor/loader actor/trace actor/runtime/reload actor/state/stored" \
+             " actor/durable actor/fetch actor/supervisor actor/live actor/inspect net/remote/live net/groups" \
+             " node/storage node/beam node/dump node/admin node/beam_tools node/transport/services node/testkit" \
+             " gateway cli")
+        mark("wiring", "node/assembly node/api") # joins the two, so the core may not include it either
+        read_exceptions("scripts/check/core_includes.txt", 49) # lower the number with the list
         # The headers of mesh_helper_sources (src/CMakeLists.txt), and those that need no source.
         stateless = "^base/(json/.*|web/web_(client|text)|term/(items|key_order|local_buf|nil)|util/(os/.*|alloc|array" \
             "|bytes|container_of|defs/.*|durations|hash_table|list|load|minmax|phrases|quote|reason|retry_policy" \
@@ -52,6 +62,21 @@ done | LC_ALL=C sort | awk '
         for (i = 1; i <= n; i++)
             level[order[i] == "." ? name : name "/" order[i]] = i
     }
+    function mark(kind, folders,    names, i) {
+        for (i = split(folders, names, " "); i > 0; i--)
+            marks[names[i]] = kind
+    }
+    # Reads lines of the form FILE HEADER. Each is an error at the end, unless that include was seen.
+    function read_exceptions(list, max,    text, count) {
+        file = exceptions_file = list
+        for (line = 1; (getline text <list) > 0; line++) {
+            if (text ~ /^(#|$)/)
+                continue
+            exceptions[text] = line
+            if (++count == max + 1)
+                blame("this list may only shrink")
+        }
+    }
     function has(list, word) {
         return index(" " list " ", " " word " ") > 0
     }
@@ -75,6 +100,11 @@ done | LC_ALL=C sort | awk '
             ;
         return at == first(path) && at != parent(path) && engine_of(path) == "" ? "" : at
     }
+    function mark_of(path) {
+        while (path != "" && !(path in marks))
+            path = parent(path)
+        return path == "" ? "" : marks[path]
+    }
     function check_include(path, name, quoted,    from, to) {
         from = folder_of(path)
         to = folder_of(name)
@@ -90,6 +120,8 @@ done | LC_ALL=C sort | awk '
             return # a public header, one of the same folder, or one of the system
         else if (first(file) == "include")
             blame("a public header includes " name)
+        else if (mark_of(path) == "core" && mark_of(name) != "core" && (path " " name) in exceptions)
+            seen[path " " name] = 1
         else if (first(from) == "cli" && has(for_cli, name))
             return
         else if (!has(may_include[first(from)], first(to)) && name !~ stateless)
@@ -98,6 +130,8 @@ done | LC_ALL=C sort | awk '
             blame(from " includes " name ", which is above it")
         else if (engine_of(name) != "" && engine_of(name) != engine_of(path) && file !~ chooses_engine)
             blame(name " is private to its engine")
+        else if (mark_of(path) == "core" && mark_of(name) != "core")
+            blame("the core may not include " name ", which is outside it")
     }
     function check_source(path,    text, quoted) {
         for (line = 1; (getline text <file) > 0; line++) {
@@ -122,8 +156,18 @@ done | LC_ALL=C sort | awk '
             blame(top "/ has only " entries[top])
         else if (is_source && (top == "src" || (top == "tests" && sub(/^unit\//, "", path))) && folder_of(path) == "")
             blame(parent(file) " is no folder of a part: see the table in scripts/check/layers.sh")
+        else if (is_source && top == "src" && mark_of(path) == "")
+            blame(parent(file) " is neither core nor extension: mark it in scripts/check/layers.sh")
         else if (is_source && (top == "src" || top == "include"))
             check_source(path)
     }
-    END { exit bad > 0 }
+    END {
+        file = exceptions_file
+        for (entry in exceptions) {
+            line = exceptions[entry]
+            if (!(entry in seen))
+                blame("the core no longer has this include: delete the line")
+        }
+        exit bad > 0
+    }
 '

@@ -27,10 +27,11 @@ write src/base/term/text/print.c '"base/util/log/log.h"'
 write src/store/store_open.c '"store/file/file.h"'
 write src/store/file/rescue/rescue.c '"store/file/file.h"'
 write src/store/postgres/postgres.c '"store/engine.h"'
-write src/actor/state/saved.c '"store/store.h"'
+write src/actor/state/stored/saved.c '"store/store.h"'
 write src/net/distribution/sockets/socket_io.c '<sys/socket.h>'
 write src/net/discovery/gossip_io.c '<net/if.h>'
-write src/node/core/node.c '"node/core/wire/envelope.h"'
+write src/node/core/links.c '"node/core/wire/envelope.h"'
+write src/node/assembly/node.c '"actor/durable/durable.h"'
 write src/gateway/http/head.c '"base/util/utf8.h"'
 write src/cli/main.c '"gateway/routes/server.h"'
 write src/cli/text/table.c '"table.h"'
@@ -53,8 +54,8 @@ refuses src/net/distribution/codec/a.c '<sys/socket.h>'
 refuses src/net/discovery/a.c '<uv.h>'
 refuses src/store/a.c '"store/file/file.h"'
 refuses src/store/postgres/a.c '"store/file/file.h"'
-refuses src/node/core/wire/a.c '"node/core/services/names.h"'
-refuses src/node/core/services/a.c '"node/core/node.h"'
+refuses src/node/core/wire/a.c '"node/services/names.h"'
+refuses src/node/services/a.c '"node/core/node.h"'
 refuses src/gateway/routes/a.c '"node/core/node.h"'
 refuses src/gateway/routes/a.c '"cli/text/text.h"'
 refuses src/gateway/routes/a.c '"base/util/log/log.h"'
@@ -64,10 +65,27 @@ refuses src/gateway/http/a.c '"base/util/random.h"'
 refuses src/cluster/shards/a.c '"base/util/os/os_clock.h"'
 refuses src/cli/text/a.c '"cli/config/flags.h"'
 refuses src/cli/client/a.c '"cli/commands/start.h"'
+refuses src/node/core/a.c '"actor/durable/durable.h"'
+refuses src/actor/runtime/call/a.c '"actor/runtime/reload/reload.h"'
+refuses src/node/transport/a.c '"node/assembly/node.h"'
 refuses include/mesh/a.h '"base/util/list.h"'
 for file in src/a.c src/misc/a.c src/cli/misc/a.c src/actor/a.c tests/unit/term/a_test.c tests/misc/a.sh scripts/a.sh \
     bench/a.c examples/a.c; do
     refuses $file
 done
+
+# An exception allows one include in one file. The list has no unused lines, and cannot grow.
+list=scripts/check/core_includes.txt
+write src/node/core/listed.c '"node/beam/beam.h"'
+echo 'node/core/listed.c node/beam/beam.h' >"$tree/$list"
+"$check" "$tree"
+refuses src/node/core/a.c '"node/beam/beam.h"'
+yes 'node/core/listed.c node/beam/beam.h' | head -n 50 >"$tree/$list"
+"$check" "$tree" | grep -q "^$list:.*may only shrink"
+echo 'node/core/listed.c node/beam/beam.h' >"$tree/$list"
+rm "$tree/src/node/core/listed.c"
+"$check" "$tree" | grep -q "^$list:1: .*delete the line"
+rm "$tree/$list"
+
 for i in $(seq 42); do write "tests/stress/$i.c"; done
 refuses tests/stress/a.c
