@@ -27,7 +27,7 @@ mesh_sources(
     delivery/letters.c
     load.c
     lookup.c
-    delivery/notes.c
+    delivery/markers.c
     tables/overlay.c
     tables/overlay_cache.c
     tables/overlay_changes.c

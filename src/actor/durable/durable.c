@@ -65,7 +65,7 @@ void durable_inherit(struct actor *a, struct gate *old, uint64_t generation)
         return;
     struct gate *g = a->relations->gate;
     g->copies_state = true;
-    if (!old->copies_state || gate_is_stale(old) || old->superseded || old->may_be_stray ||
+    if (!old->copies_state || gate_is_stale(old) || old->saw_other_save || old->may_be_stray ||
         rows_count(old->rows, STORE_FETCH) > 0)
         return;
     gate_set_loaded(g, old->stored, old->state_copy);

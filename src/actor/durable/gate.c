@@ -178,7 +178,7 @@ void gate_note_lookup(struct gate *g, struct store_version version)
     if (version.count == 0 || version.activation == g->version.activation || store_version_same(version, g->loaded))
         return;
     spin_lock(&g->lock);
-    g->superseded = true;
+    g->saw_other_save = true;
     spin_unlock(&g->lock);
 }
 
@@ -201,8 +201,8 @@ bool gate_is_current(struct gate *g, const struct gate_history *before, struct s
         is_later || store_version_same(version, before->confirmed) || (version.count == 0 && before->deletes);
     const bool is_checked = before->is_shared && store_is_shared(g->runtime->durable->store);
     spin_lock(&g->lock);
-    g->superseded = g->superseded || (is_checked && !is_own);
-    const bool is_current = !g->superseded && g->refused == MESH_OK;
+    g->saw_other_save = g->saw_other_save || (is_checked && !is_own);
+    const bool is_current = !g->saw_other_save && g->refused == MESH_OK;
     spin_unlock(&g->lock);
     return is_current;
 }

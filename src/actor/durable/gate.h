@@ -93,7 +93,7 @@ struct gate {
     bool emit_scheduled;                /* the `callback` of a save is pending on a worker */
     bool deletes, deletes_state;        /* the queued save deletes the whole process; only its state */
     bool changes;                       /* the queued save is a new version, not a version check */
-    bool superseded;                    /* a lookup has seen another activation's save */
+    bool saw_other_save;                /* a lookup has seen another activation's save */
     bool has_failed_work;               /* an attempt of one of its own rows has failed. Owner only */
     bool copies_state;                  /* a step has failed among many rows, so state_copy is kept. Owner only */
     bool has_ended;                     /* its activation. Owner only */

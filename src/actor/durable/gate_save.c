@@ -84,7 +84,7 @@ static void gate_start_save(struct gate *g)
         rows_begin_save(g->rows);
     s->save.of = gate_id(g);
     s->save.shard = g->shard;
-    s->save.expected = g->superseded ? (struct store_version){.count = INT64_MAX} : g->stored; /* never stored */
+    s->save.expected = g->saw_other_save ? (struct store_version){.count = INT64_MAX} : g->stored; /* never stored */
     if (g->changes)
         g->stored = g->deletes ? (struct store_version){0} : g->version;
     s->save.version = g->stored;

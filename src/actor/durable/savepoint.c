@@ -61,7 +61,7 @@ bool savepoint_roll_back(struct step *s, const struct savepoint *point)
 struct savepoint_speculation {
     struct savepoint point;
     struct gate_list output; /* only its end and its size */
-    bool superseded;         /* of the step's delivery */
+    bool is_replaced;        /* of the step's delivery */
 };
 
 struct savepoint_speculation *savepoint_begin_speculation(struct coroutine *c)
@@ -70,7 +70,7 @@ struct savepoint_speculation *savepoint_begin_speculation(struct coroutine *c)
     struct savepoint_speculation *spec = must_calloc(1, sizeof *spec);
     assert(!gate_has_table_changes(s->gate));
     spec->point = savepoint_of(s->gate);
-    spec->superseded = s->delivery != NULL && s->delivery->superseded;
+    spec->is_replaced = s->delivery != NULL && s->delivery->is_replaced;
     spin_lock(&s->gate->lock);
     spec->output = s->gate->current;
     spin_unlock(&s->gate->lock);
@@ -83,7 +83,7 @@ void savepoint_end_speculation(struct coroutine *c, struct savepoint_speculation
     if (!accepted) {
         gate_discard_output_after(s->gate, c->worker, &spec->output);
         if (s->delivery != NULL)
-            s->delivery->superseded = spec->superseded;
+            s->delivery->is_replaced = spec->is_replaced;
         (void)savepoint_roll_back(s, &spec->point);
     }
     if (s->gate->overlay != NULL)

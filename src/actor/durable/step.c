@@ -5,7 +5,7 @@
 
 #include "actor/durable/delivery/agenda.h"
 #include "actor/durable/delivery/delivery.h"
-#include "actor/durable/delivery/notes.h"
+#include "actor/durable/delivery/markers.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/pending_output.h"
@@ -224,7 +224,7 @@ int step_end(struct step *s)
         rc = step_save(s, (struct gate_step){0});
     if (rc != MESH_OK)
         return rc;
-    note_end(c);
+    marker_end(c);
     c->saved_message = 0;
     step_set_phase(s, STEP_CLOSED);
     return MESH_OK;

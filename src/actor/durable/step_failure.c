@@ -18,7 +18,7 @@
  * A load after each failed attempt would make a backlog of failing messages quadratic. So a process with many rows
  * passes them to its next activation: durable_inherit. */
 #include "actor/durable/delivery/delivery.h"
-#include "actor/durable/delivery/notes.h"
+#include "actor/durable/delivery/markers.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/gate_output.h"
 #include "actor/durable/savepoint.h"
@@ -223,7 +223,7 @@ static void step_save_remains(struct step *s, struct step_failure *f)
 static void step_end_attempt(struct step *s, struct message *m)
 {
     struct coroutine *c = s->coroutine;
-    note_end(c);
+    marker_end(c);
     if (m != NULL && m->once == MESSAGE_ONCE_POST)
         delivery_ask_to_resend(c, m);
     if (m != NULL)

@@ -338,7 +338,7 @@ static int fetch_claim_attempt(struct step *s, void *letter)
     const struct fetch_letter *l = letter;
     struct coroutine *c = s->coroutine;
     mesh_reason why;
-    if ((s->delivery != NULL && s->delivery->superseded) || c->self.requests.forget) {
+    if ((s->delivery != NULL && s->delivery->is_replaced) || c->self.requests.forget) {
         fetch_drop_attempt(c->self.actor);
         return MESH_OK;
     }

@@ -14,15 +14,11 @@
  *    links, events                 links to peers, and the cluster's inputs
  *    runner, actions               the queue, and the cluster's outputs
  *    handover, leaving             the progress and losses of a drain, and the account that drains and stops wait for
- *    yields                        handing shards to Elixir nodes, which take them without a claim
  *    requests, request_routing     calls and casts without a local process, and their routing
  *    routes, recalls               the lock-free route cache, and message order when a route changes
  *    pending_calls, reply_batch    calls that await a peer, and their replies' path to the calling worker
- *    relay, beam                   requests and replies exchanged with C nodes, and with Elixir Mesh nodes
- *    probes                        deadlock detection across nodes
- *    quarantine_spread             quarantined ids, which all nodes know
- *    store_proof, stamp_rows       the proof that nodes share a database
- *    durable_capabilities          the capabilities that Elixir Mesh nodes must not serve */
+ *    relay, relay_serve            requests and replies exchanged with C nodes; node/beam/ has those of Elixir Mesh
+ *    probes                        deadlock detection across nodes */
 #ifndef NODE_CORE_MEMBERSHIP_H
 #define NODE_CORE_MEMBERSHIP_H
 

@@ -71,7 +71,7 @@ static bool quarantine_store_learn_unclean(struct runtime *rt, uint64_t wall_ms)
 static uint64_t quarantine_store_unclean_wall_ms(struct runtime *rt)
 {
     const uint64_t age_ms = quarantine_since_unclean_ms(rt), now_ms = clock_wall_ms();
-    return attempts_need_notes(age_ms, rt->options.quarantine_ms) && age_ms < now_ms ? now_ms - age_ms : 0;
+    return attempts_need_markers(age_ms, rt->options.quarantine_ms) && age_ms < now_ms ? now_ms - age_ms : 0;
 }
 
 /* Whether the stored records differ from the node's in more than their times. */

@@ -192,11 +192,11 @@ static void notes_are_written_only_after_an_unclean_end(void **state)
     (void)state;
     struct attempts a = {0};
     struct attempts_situation s = quiet_at(START_MS);
-    s.since_unclean_ms = (uint64_t)ATTEMPTS_NOTE_PERIODS * SUSPECT_MS;
+    s.since_unclean_ms = (uint64_t)ATTEMPTS_MARKER_PERIODS * SUSPECT_MS;
     assert_int_equal(attempts_decide(&a, &reminder_policy, &s).verdict, ATTEMPTS_RUN);
     s.since_unclean_ms--;
-    assert_int_equal(attempts_decide(&a, &reminder_policy, &s).verdict, ATTEMPTS_RUN_NOTED);
-    s.blamed = 1; /* the same death as that of the note */
+    assert_int_equal(attempts_decide(&a, &reminder_policy, &s).verdict, ATTEMPTS_RUN_MARKED);
+    s.blamed = 1; /* the same death as that of the marker */
     (void)attempts_decide(&a, &reminder_policy, &s);
     assert_int_equal(a.signals, 1);
 }
@@ -207,11 +207,11 @@ static void a_note_counts_after_unanswered_probes_however_long_they_take(void **
     struct attempts a = {0};
     struct attempts_situation s = {.now_ms = START_MS};
     (void)state;
-    assert_int_equal(attempts_decide(&a, &policy, &s).verdict, ATTEMPTS_RUN_NOTED);
-    const struct attempts noted = a;
+    assert_int_equal(attempts_decide(&a, &policy, &s).verdict, ATTEMPTS_RUN_MARKED);
+    const struct attempts marked = a;
     for (int i = 0; i < 2 * ATTEMPTS_PROBES; i++) {
         if (i == ATTEMPTS_PROBES)
-            assert_true(attempts_answer(&a, &noted));
+            assert_true(attempts_answer(&a, &marked));
         assert_false(attempts_decide(&a, &policy, &s).changed);
         s.now_ms += ATTEMPTS_DELAY_MAX_MS;
         assert_int_equal(attempts_decide(&a, &policy, &s).verdict, ATTEMPTS_PROBE);
@@ -219,8 +219,8 @@ static void a_note_counts_after_unanswered_probes_however_long_they_take(void **
     s.now_ms += policy.probe_ms;
     assert_int_equal(attempts_decide(&a, &policy, &s).verdict, ATTEMPTS_WAIT);
     assert_int_equal(a.signals, 1);
-    assert_true(attempts_withdraw(&a, &noted));
-    assert_false(attempts_withdraw(&a, &noted));
+    assert_true(attempts_withdraw(&a, &marked));
+    assert_false(attempts_withdraw(&a, &marked));
     assert_int_equal(a.signals, 0);
 }
 

@@ -156,7 +156,7 @@ static void agenda_wake_after_save(struct step *s, uint64_t at_ms)
 
 /* Whether the due row `next` may be handled before the running step is saved, and so share its commit. After a handler
  * that may have acted outside Mesh it waits, so that a stale activation or a node's death repeats only one such effect.
- * It also waits after a note, which would blame this message for the death that the next one causes. */
+ * It also waits after a marker, which would blame this message for the death that the next one causes. */
 static bool agenda_may_run_ahead(const struct step *s, const struct store_row *next)
 {
     const struct delivery *d = s->delivery;

@@ -60,36 +60,36 @@ void attempts_on_retry_request(struct attempts *a, uint32_t delay_ms, uint64_t n
     attempts_delay(a, delay_ms, now_ms);
 }
 
-/* No other attempt begins before a note is cleared or counted, so the counts identify it. */
-static bool attempts_has_note(const struct attempts *stored, const struct attempts *noted)
+/* No other attempt begins before a marker is cleared or counted, so the counts identify it. */
+static bool attempts_has_marker(const struct attempts *stored, const struct attempts *marked)
 {
-    assert(noted->started);
-    return stored->started && stored->failures == noted->failures && stored->signals == noted->signals;
+    assert(marked->started);
+    return stored->started && stored->failures == marked->failures && stored->signals == marked->signals;
 }
 
-bool attempts_answer(struct attempts *stored, const struct attempts *noted)
+bool attempts_answer(struct attempts *stored, const struct attempts *marked)
 {
-    if (!attempts_has_note(stored, noted) || stored->probes == 0)
+    if (!attempts_has_marker(stored, marked) || stored->probes == 0)
         return false;
     stored->probes = 0;
     return true;
 }
 
-bool attempts_withdraw(struct attempts *stored, const struct attempts *noted)
+bool attempts_withdraw(struct attempts *stored, const struct attempts *marked)
 {
-    /* The answers were late, or a node of an earlier release has counted the note without a probe. */
-    const bool is_counted = !stored->started && stored->signals == noted->signals + 1;
-    if (!is_counted && !attempts_has_note(stored, noted))
+    /* The answers were late, or a node of an earlier release has counted the marker without a probe. */
+    const bool is_counted = !stored->started && stored->signals == marked->signals + 1;
+    if (!is_counted && !attempts_has_marker(stored, marked))
         return false;
     stored->started = false;
-    stored->signals = noted->signals;
-    stored->failed_starts = noted->failed_starts;
+    stored->signals = marked->signals;
+    stored->failed_starts = marked->failed_starts;
     stored->delay_ms = 0;
     return true;
 }
 
-/* Writes the note, which other nodes leave alone until its next probe is due. */
-static void attempts_note(struct attempts *a, const struct attempts_policy *policy, uint32_t probes, uint64_t now_ms)
+/* Writes the marker, which other nodes leave alone until its next probe is due. */
+static void attempts_mark(struct attempts *a, const struct attempts_policy *policy, uint32_t probes, uint64_t now_ms)
 {
     assert(a->started && probes <= ATTEMPTS_PROBES);
     a->probes = probes;
@@ -103,7 +103,7 @@ static uint32_t attempts_jitter_ms(const struct attempts_policy *policy, const s
     return 1 + s->random % (policy->suspect_ms / 32 + 1);
 }
 
-/* Counts an uncleared note or a new crash report. A death that has left both counts once. Returns whether there was
+/* Counts an uncleared marker or a new crash report. A death that has left both counts once. Returns whether there was
  * one. */
 static bool attempts_count_signals(struct attempts *a, const struct attempts_policy *policy,
                                    const struct attempts_situation *s)
@@ -136,7 +136,7 @@ struct attempts_decision attempts_decide(struct attempts *a, const struct attemp
         if (until_probe_ms > 0)
             return (struct attempts_decision){ATTEMPTS_WAIT, false, until_probe_ms};
         if (a->probes < ATTEMPTS_PROBES) {
-            attempts_note(a, policy, a->probes + 1, s->now_ms);
+            attempts_mark(a, policy, a->probes + 1, s->now_ms);
             return (struct attempts_decision){ATTEMPTS_PROBE, true, policy->probe_ms};
         }
     }
@@ -151,9 +151,9 @@ struct attempts_decision attempts_decide(struct attempts *a, const struct attemp
         attempts_delay(a, suspect_wait_ms, s->now_ms); /* saved, so that the process's other messages go first */
         return (struct attempts_decision){ATTEMPTS_WAIT, true, suspect_wait_ms};
     }
-    a->started = a->signals > 0 || (!s->is_first && attempts_need_notes(s->since_unclean_ms, policy->suspect_ms));
+    a->started = a->signals > 0 || (!s->is_first && attempts_need_markers(s->since_unclean_ms, policy->suspect_ms));
     assert(a->started || !changed);
     if (a->started && policy->probe_ms > 0)
-        attempts_note(a, policy, 0, s->now_ms);
-    return (struct attempts_decision){a->started ? ATTEMPTS_RUN_NOTED : ATTEMPTS_RUN, a->started, 0};
+        attempts_mark(a, policy, 0, s->now_ms);
+    return (struct attempts_decision){a->started ? ATTEMPTS_RUN_MARKED : ATTEMPTS_RUN, a->started, 0};
 }

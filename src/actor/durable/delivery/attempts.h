@@ -8,15 +8,15 @@
  * - A message that was running when its node died is a suspect. At the second such signal it is given up.
  *
  * A crash report names the message. A node that is killed names none, so for a while after an unclean end a "started"
- * note is committed before each handler, and a note that was never cleared counts as a signal. Many innocent messages
- * are in progress at such a time. So a suspect runs only when no node has died for a while, and only alone,
+ * marker is committed before each handler, and a marker that was never cleared counts as a signal. Many innocent
+ * messages are in progress at such a time. So a suspect runs only when no node has died for a while, and only alone,
  * unless the previous one has run for as long. A post that is not exposed (posts_receive.c), and a reminder that the
- * running activation has set, have ended no node and need no note. If one ends this node, its next attempt has one.
+ * running activation has set, have ended no node and need no marker. If one ends this node, its next attempt has one.
  *
- * In a shared store, a note may also be that of a live node beyond a partition. A node that finds one therefore
- * *probes* it: at intervals, it raises a count in the note, which a live writer resets (notes.h). The note is a signal
- * only after ATTEMPTS_PROBES unanswered probes. Each is a commit, so the time for which the store stalls does not
- * count. */
+ * In a shared store, a marker may also be that of a live node beyond a partition. A node that finds one therefore
+ * *probes* it: at intervals, it raises a count in the marker, which a live writer resets (markers.h). The marker is a
+ * signal only after ATTEMPTS_PROBES unanswered probes. Each is a commit, so the time for which the store stalls does
+ * not count. */
 #ifndef ACTOR_DURABLE_DELIVERY_ATTEMPTS_H
 #define ACTOR_DURABLE_DELIVERY_ATTEMPTS_H
 
@@ -33,14 +33,14 @@ enum {
     ATTEMPTS_SIGNALS_MAX = 2,
     ATTEMPTS_PROBES = 8,
     ATTEMPTS_PROBE_MIN_MS = 125,
-    ATTEMPTS_NOTE_PERIODS = 10, /* notes are written for this many times suspect_ms after an unclean end */
+    ATTEMPTS_MARKER_PERIODS = 10, /* markers are written for this many times suspect_ms after an unclean end */
 };
 
 struct attempts_policy {
     uint32_t max;        /* failed attempts after which a message is given up; at least 1 */
     uint32_t delay_ms;   /* before the second attempt; at least 1 */
     uint32_t suspect_ms; /* how long a suspect waits */
-    uint32_t probe_ms;   /* between two probes of a note; 0: the store has no other writer, so a note counts at once */
+    uint32_t probe_ms;   /* between two probes of a marker; 0: the store has one writer, so it counts at once */
 };
 
 /* The saved history of one message. All zero: it has none. Times are Unix times. */
@@ -49,9 +49,9 @@ struct attempts {
     uint32_t signals; /* node deaths that it was blamed for */
     union {
         uint32_t failed_starts; /* consecutive */
-        uint32_t probes;        /* in a stored note: the unanswered ones */
+        uint32_t probes;        /* in a stored marker: the unanswered ones */
     };
-    bool started;      /* the note: an attempt has begun, and its end is not saved */
+    bool started;      /* the marker: an attempt has begun, and its end is not saved */
     uint64_t since_ms; /* when it was first delayed; 0: never */
     uint64_t last_ms;  /* when the current delay began */
     uint32_t delay_ms;
@@ -69,9 +69,9 @@ struct attempts_situation {
 };
 
 enum attempts_verdict {
-    ATTEMPTS_RUN,       /* run the handler */
-    ATTEMPTS_RUN_NOTED, /* commit the history, which has the note, and then run the handler */
-    ATTEMPTS_PROBE,     /* commit the history, which has another probe, and then wait */
+    ATTEMPTS_RUN,        /* run the handler */
+    ATTEMPTS_RUN_MARKED, /* commit the history, which has the marker, and then run the handler */
+    ATTEMPTS_PROBE,      /* commit the history, which has another probe, and then wait */
     ATTEMPTS_WAIT,
     ATTEMPTS_GIVE_UP,
 };
@@ -82,10 +82,10 @@ struct attempts_decision {
     uint64_t wait_ms; /* when to decide again: at least 1 for ATTEMPTS_PROBE and ATTEMPTS_WAIT, else 0 */
 };
 
-/* Whether notes are written so long after an unclean end. */
-static inline bool attempts_need_notes(uint64_t since_unclean_ms, uint32_t suspect_ms)
+/* Whether markers are written so long after an unclean end. */
+static inline bool attempts_need_markers(uint64_t since_unclean_ms, uint32_t suspect_ms)
 {
-    return since_unclean_ms < (uint64_t)ATTEMPTS_NOTE_PERIODS * suspect_ms;
+    return since_unclean_ms < (uint64_t)ATTEMPTS_MARKER_PERIODS * suspect_ms;
 }
 
 /* Decides about the next attempt, and updates the history. */
@@ -97,10 +97,10 @@ void attempts_on_failure(struct attempts *a, const struct attempts_policy *polic
 void attempts_on_failed_start(struct attempts *a, const struct attempts_policy *policy, uint64_t now_ms);
 void attempts_on_retry_request(struct attempts *a, uint32_t delay_ms, uint64_t now_ms);
 
-/* Edit a stored history for the node that has written the note `noted`: its attempt still runs, or has ended without a
- * save. They return whether they have changed it. */
-bool attempts_answer(struct attempts *stored, const struct attempts *noted);
-bool attempts_withdraw(struct attempts *stored, const struct attempts *noted);
+/* Edit a stored history for the node that has written the marker `marked`: its attempt still runs, or has ended without
+ * a save. They return whether they have changed it. */
+bool attempts_answer(struct attempts *stored, const struct attempts *marked);
+bool attempts_withdraw(struct attempts *stored, const struct attempts *marked);
 
 /* Returns the rest of the current delay. A step of the clock prolongs a delay to at most twice its length. */
 uint64_t attempts_remaining_ms(const struct attempts *a, uint64_t now_ms);

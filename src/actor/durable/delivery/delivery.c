@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/durable/delivery/notes.h"
+#include "actor/durable/delivery/markers.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/gate.h"
 #include "actor/durable/rows.h"
@@ -176,7 +176,7 @@ bool delivery_handles_reminder(const struct step *s, mesh_bytes name)
 int delivery_supersede(struct step *s, enum letter_kind kind, mesh_bytes name)
 {
     if (delivery_is_of(s->delivery, kind, name))
-        s->delivery->superseded = true;
+        s->delivery->is_replaced = true;
     return delivery_drop_row(s->gate->rows, kind, name);
 }
 
@@ -209,7 +209,7 @@ int delivery_reset_reminder(struct step *s, mesh_bytes name, uint64_t at_ms)
 static int delivery_begin_reading_keys(struct step *s)
 {
     const struct delivery *d = s->delivery;
-    const struct store_row *again = d->superseded ? rows_find(s->gate->rows, STORE_REMINDER, d->name) : NULL;
+    const struct store_row *again = d->is_replaced ? rows_find(s->gate->rows, STORE_REMINDER, d->name) : NULL;
     const int rc = delivery_note_reads_keys(gate_rows(s->gate));
     return rc == MESH_OK && again != NULL ? delivery_reset_reminder(s, d->name, again->due_ms) : rc;
 }
@@ -285,7 +285,7 @@ void delivery_free(struct step *s)
 
 /* ---- Beginning an attempt ---- */
 
-/* The probes of a note take at least as long as a quarantine. */
+/* The probes of a marker take at least as long as a quarantine. */
 static uint32_t delivery_probe_ms(const struct runtime *rt)
 {
     if (!store_is_shared(rt->durable->store))
@@ -355,28 +355,28 @@ static struct attempts_decision delivery_decide(struct coroutine *c, struct deli
     const struct attempts_decision decision = attempts_decide(history, &d->policy, &situation);
     if (history->signals > signals)
         delivery_set_reason(d, blame.signals > signals ? blame.signal : "its node died during an attempt");
-    if (d->turn_ns != 0 && decision.verdict != ATTEMPTS_RUN_NOTED) {
+    if (d->turn_ns != 0 && decision.verdict != ATTEMPTS_RUN_MARKED) {
         delivery_end_turn(rt->durable, d->turn_ns);
         d->turn_ns = 0;
     }
     return decision;
 }
 
-/* Commits the "started" note, and returns whether the attempt may run. failed_starts: the count whose place the probes
+/* Commits the marker, and returns whether the attempt may run. failed_starts: the count whose place the probes
  * have in the row. */
-static bool delivery_commit_note(struct coroutine *c, uint32_t failed_starts)
+static bool delivery_commit_marker(struct coroutine *c, uint32_t failed_starts)
 {
     struct attempts *history = &c->step->delivery->attempt.history;
     const int rc = step_commit_rows(c->step);
     history->failed_starts = failed_starts;
     if (rc == MESH_ENOMEM) {
         history->started = false;
-        (void)delivery_save_attempt(c->step); /* if that fails too, the note counts against the message */
+        (void)delivery_save_attempt(c->step); /* if that fails too, the marker counts against the message */
     } else if (rc != MESH_ENOTSAVED) {
-        note_begin(c);
+        marker_begin(c);
     }
     if (rc == MESH_ELOST) /* the store may have it */
-        note_end(c);
+        marker_end(c);
     return rc == MESH_OK;
 }
 
@@ -422,7 +422,7 @@ static enum delivery_verdict delivery_begin(struct coroutine *c, const struct de
         (void)step_commit_rows(c->step);
         return DELIVERY_WAIT;
     }
-    if (decision.verdict == ATTEMPTS_RUN_NOTED && !delivery_commit_note(c, failed_starts))
+    if (decision.verdict == ATTEMPTS_RUN_MARKED && !delivery_commit_marker(c, failed_starts))
         return DELIVERY_WAIT;
     d->active = true;
     *c->step->begun = savepoint_of(g); /* a failure keeps the outcome of a fetch */
@@ -445,7 +445,7 @@ static int delivery_hold(struct step *s)
 /* Whether the process stops before it can send, and so would start again at once. Sets the reason. */
 static bool delivery_stops_early(const struct coroutine *c, struct delivery *d)
 {
-    const bool stops = d->precedes_send && !d->superseded && c->self.requests.stop && !c->self.requests.forget;
+    const bool stops = d->precedes_send && !d->is_replaced && c->self.requests.stop && !c->self.requests.forget;
     if (stops)
         delivery_set_reason(d, "its process stops before the request is sent");
     return stops;
@@ -467,7 +467,7 @@ static int delivery_run(struct coroutine *c, struct message *m, mesh_term term)
     m->kind = is_post ? MESSAGE_CAST : kind; /* a post travels as a call */
     rc = process_run_handler(c->worker, c, c->self.actor, m, term);
     m->kind = kind;
-    d->retry_requested = d->retry_requested && !d->superseded;
+    d->retry_requested = d->retry_requested && !d->is_replaced;
     if (rc != MESH_OK && rc != MESH_EREPLIED)
         return rc;
     if (!d->retry_requested)
@@ -574,7 +574,7 @@ enum fate deliver(struct step *s, struct message *m, const struct delivery_messa
         rc = delivery_give_up(s, message, ops, letter);
     else if (durable_start(c, m) != MESH_OK)
         return step_fail(s, STEP_FAILED_START, m, MESH_EINIT);
-    else if (!s->delivery->superseded) /* restore may have cancelled it */
+    else if (!s->delivery->is_replaced) /* restore may have cancelled it */
         rc = delivery_try(s, m, message, ops, letter);
     if (rc != MESH_OK)
         return step_fail(s, STEP_FAILED_ATTEMPT, m, rc);

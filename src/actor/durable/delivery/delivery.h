@@ -27,7 +27,7 @@
 struct coroutine;
 struct step;
 struct message;
-struct note;
+struct marker;
 struct rows;
 
 /* A saved message. The views may point into its row, which stays valid until the step that replaces it is saved. */
@@ -52,11 +52,11 @@ struct delivery_message {
 struct delivery {
     struct letter_attempt attempt;
     struct attempts_policy policy;
-    uint64_t began_ns; /* of an incoming post; otherwise 0 */
-    uint64_t wait_ms;  /* until the message should be offered again */
-    uint64_t due_ms;   /* of a reminder, also in the retry of its dead letter; otherwise 0 */
-    uint64_t turn_ns;  /* its value of durable->suspect_until_ns; 0: it has no turn */
-    struct note *note; /* from note_begin until note_end, or NULL */
+    uint64_t began_ns;     /* of an incoming post; otherwise 0 */
+    uint64_t wait_ms;      /* until the message should be offered again */
+    uint64_t due_ms;       /* of a reminder, also in the retry of its dead letter; otherwise 0 */
+    uint64_t turn_ns;      /* its value of durable->suspect_until_ns; 0: it has no turn */
+    struct marker *marker; /* from marker_begin until marker_end, or NULL */
     uint8_t key[LETTER_KEY_BYTES];
     bool active;          /* an attempt has begun: a failure of the step is recorded */
     bool only_starts;     /* the module, and runs no handler */
@@ -65,7 +65,7 @@ struct delivery {
     bool is_excused;      /* delivery_excuse_failure */
     bool key_read;        /* by the handler */
     bool retry_requested; /* by the handler, after wait_ms */
-    bool superseded;      /* the process has set or cancelled this reminder or fetch during the attempt */
+    bool is_replaced;     /* the process has set or cancelled this reminder or fetch during the attempt */
     enum letter_kind kind;
     mesh_bytes name; /* of the message, within row_name */
     char row_name[]; /* of the attempt row */
@@ -103,7 +103,7 @@ void delivery_record_failure(struct step *s, mesh_term reason, bool started);
  * Older senders ignore the reason, and retry at their own pace. */
 void delivery_ask_to_resend(struct coroutine *c, struct message *m);
 
-/* Follows note_end. Ends the turn of a suspect, and adds the time of a post to its round. s->delivery may be NULL. */
+/* Follows marker_end. Ends the turn of a suspect, and adds the time of a post to its round. s->delivery may be NULL. */
 void delivery_free(struct step *s);
 
 /* ---- Attempt rows, outside a delivery. rows may be NULL, except in delivery_put_row ---- */

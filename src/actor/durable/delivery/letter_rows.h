@@ -8,7 +8,7 @@
  *
  *     {Subject, Nonce, Failures, Signals, FailedStarts, Started, Since, Last, Delay, Returned, Reason}
  *
- * While Started is true, FailedStarts counts the probes of that note (attempts.h).
+ * While Started is true, FailedStarts counts the probes of that marker (attempts.h).
  *
  * The reservation of a post (posts.h) is such a row too. Its kind is LETTER_INCOMING, with posts_reservation_name, and
  * its subject is the post's tag. It exists before the first attempt, and Returned is set once the post is refused.

@@ -185,14 +185,14 @@ static void posts_count_retry(const struct coroutine *c)
     stats_count(worker_stats(c->worker, class_index_of(c->self.actor->class)), COUNT_POST_RETRIES);
 }
 
-/* A first copy spares the receiver a note (attempts.h). Release 0.3 rejects it, so it is declared only to a receiver
- * that takes followers or may be writing notes. This node need not know of the death that has caused a wait. */
+/* A first copy spares the receiver a marker (attempts.h). Release 0.3 rejects it, so it is declared only to a receiver
+ * that takes followers or may be writing markers. This node need not know of the death that has caused a wait. */
 static struct posts_copy posts_copy_of(struct runtime *rt, const struct posts_item *item, const struct posts_view *v,
                                        uint64_t predecessor)
 {
     const bool is_first = item->is_untried && posts_phase_of(v) == POSTS_DELIVERING && rt->durable->posts_window > 0 &&
                           (item->queue->window > 0 || item->queue->has_waited ||
-                           attempts_need_notes(quarantine_since_unclean_ms(rt), rt->options.quarantine_ms));
+                           attempts_need_markers(quarantine_since_unclean_ms(rt), rt->options.quarantine_ms));
     return (struct posts_copy){item->number, predecessor, is_first};
 }
 

@@ -157,7 +157,7 @@ static enum fate posts_finish(struct coroutine *c, struct message *m, int rc)
 /* ---- Exposed posts ----
  *
  * A post is *exposed* if its handler may have been running when a node died. Any other is treated like a first copy,
- * which needs no note (attempts.h): if it ends this node, it is exposed then. So an error here blames nothing.
+ * which needs no marker (attempts.h): if it ends this node, it is exposed then. So an error here blames nothing.
  *
  * A post is sent only when all but a window of those before it are saved. So only the first post that an activation
  * gets from a sender, and the window behind it, can be exposed. That window was closed if no post of the sender has
@@ -169,11 +169,11 @@ struct posts_exposure {
     uint32_t left;           /* those behind it */
 };
 
-/* Unless notes are needed, it does not look. */
+/* Unless markers are needed, it does not look. */
 static bool posts_may_be_exposed(struct gate *g, const struct posts_incoming *post)
 {
     const uint64_t since_ms = quarantine_since_unclean_ms(g->runtime);
-    if (!attempts_need_notes(since_ms, g->runtime->options.quarantine_ms) || g->runtime->durable->posts_window == 0)
+    if (!attempts_need_markers(since_ms, g->runtime->options.quarantine_ms) || g->runtime->durable->posts_window == 0)
         return true;
     const struct store_row *mark = rows_find(gate_rows(g), STORE_MARK, post->sender);
     const uint64_t hash = siphash13(g->runtime->key, post->sender.data, post->sender.len);
