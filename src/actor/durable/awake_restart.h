@@ -1,5 +1,4 @@
-/* Restarts the `.awake` processes that have a stored beacon (actor/state/stored/awake_beacon.h), as their shards
- * arrive.
+/* Restarts the `.awake` processes that have a stored beacon (awake_beacon.h), as their shards arrive.
  *
  * A background job finds them, and due.h wakes them. The scan is repeated until they all run, since a
  * start can fail. A quarantined process is left out. A durable process changes its beacon in its own steps, so it is

@@ -248,8 +248,7 @@ static void handoff_sort_grants(uint16_t *at, uint32_t count, uint32_t total, st
  * peer that awaits a grant ignores `left`. */
 static void handoff_release_again(struct cluster *c, uint16_t to, const struct migration *grant, struct shards *set)
 {
-    const bool overtaken =
-        grant->orphan_releases != grant->cap->orphan_releases; /* such snapshots may be queued behind it */
+    const bool overtaken = grant->orphan_releases != grant->cap->orphan_releases; /* by queued snapshots */
     uint32_t count = 0;
     for (uint32_t i = 0; i < set->count; i++) {
         const struct shard_record *record = &grant->cap->records[set->at[i]];

@@ -57,7 +57,7 @@ struct mesh_gateway {
     const char *skipped_key; /* the last jwt_keyring_skipped */
 
     /* The caller's thread only. */
-    uint64_t drain_began_ms;
+    uint64_t drain_at_ms;
     bool is_draining, had_peers, closed;
 };
 
@@ -442,7 +442,7 @@ void mesh_gateway_drain(mesh_gateway *gateway)
         return;
     gateway_each(gateway, http_drain);
     gateway->is_draining = true;
-    gateway->drain_began_ms = os_now_ms();
+    gateway->drain_at_ms = os_now_ms();
     gateway->had_peers = mesh_nodes(gateway->node, false, &nodes) == MESH_OK && nodes->count > 0;
     mesh_names_free(nodes);
 }
@@ -468,8 +468,7 @@ static size_t gateway_await_calls(const mesh_gateway *g, uint32_t timeout_ms)
     const uint64_t began_ms = os_now_ms();
     for (;;) {
         const size_t pending = gateway_poll_calls(g, timeout_ms < GATEWAY_POLL_MS ? timeout_ms : GATEWAY_POLL_MS);
-        if (pending == 0 ||
-            os_now_ms() >= (gateway_store_is_failing(g->node) ? g->drain_began_ms : began_ms) + timeout_ms)
+        if (pending == 0 || os_now_ms() >= (gateway_store_is_failing(g->node) ? g->drain_at_ms : began_ms) + timeout_ms)
             return pending;
     }
 }

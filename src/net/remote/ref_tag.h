@@ -4,8 +4,7 @@
  *
  *      bits 0-17 of the number | bits 18-49 | kind (8 bits) and bits 50-57
  *
- * The third word is 0 in references made by processes and below 256 in those of services (junction.h), so none collide.
- */
+ * The third word is 0 in references made by processes and below 256 in those of services, so none collide. */
 #ifndef NET_REMOTE_REF_TAG_H
 #define NET_REMOTE_REF_TAG_H
 

@@ -5,7 +5,6 @@
 #include "actor/runtime/reload/versions.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
-#include "actor/runtime/typed/typed_state.h"
 #include "base/util/clock.h"
 #include "base/util/reason.h"
 #include "base/util/threads/wait.h"

@@ -6,7 +6,6 @@
 
 #include "actor/runtime/classes.h"
 #include "actor/runtime/hazards/hazards.h"
-#include "actor/runtime/modules.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"

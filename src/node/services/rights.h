@@ -1,13 +1,13 @@
 /* Access control: which nodes may call or serve a capability, by the names in their TLS certificates. A capability
  * without rules is open to all. The checks are made in these places:
  *
- *      request_routing.c              rejects calls and casts from C nodes
- *      links.c                        closes the link of a node that announces a capability that it may not serve
- *      node/transport/services/actor_owner.c   rejects calls from Elixir Mesh
- *      node/transport/services/children.c      starts children only for nodes that may call a capability of this one,
- * or all node/transport/services/elixir.c        lets only a node that may serve a capability stop its processes
- *      net/remote/                    rejects calls to the name `mesh`, and hides the capability's pids
- *      node/transport/services/services.c      limits mesh_admin to nodes that may call everything
+ *      request_routing.c   rejects calls and casts from C nodes
+ *      links.c             closes the link of a node that announces a capability that it may not serve
+ *      actor_owner.c       rejects calls from Elixir Mesh
+ *      children.c          starts children only for nodes that may call a capability of this one, or all
+ *      elixir.c            lets only a node that may serve a capability stop its processes
+ *      net/remote/         rejects calls to the name `mesh`, and hides the capability's pids
+ *      services.c          limits mesh_admin to nodes that may call everything
  *
  * Only restricted peers are recorded, so the others cost nothing. Thread-safe. A NULL `r` allows everything. */
 #ifndef NODE_SERVICES_RIGHTS_H

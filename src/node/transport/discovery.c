@@ -11,9 +11,9 @@
 #include "node/transport/junction.h"
 
 /* An input for the roster from another thread. */
-struct junction_discovery_event {
-    struct junction_discovery_event *next;
-    enum { JUNCTION_DISCOVERY_UP, JUNCTION_DISCOVERY_DOWN, JUNCTION_DISCOVERY_INTRODUCED } kind;
+struct discovery_event {
+    struct discovery_event *next;
+    enum { DISCOVERY_UP, DISCOVERY_DOWN, DISCOVERY_INTRODUCED } kind;
     enum roster_end end;
     uint32_t creation;
     char *name; /* follows the struct */
@@ -28,38 +28,38 @@ bool junction_discovery_lacks(const struct junction *j, const struct junction_st
 
 /* ---- running the roster ---- */
 
-static void junction_discovery_dial(void *context, const char *name, struct net_dial_options options)
+static void discovery_dial(void *context, const char *name, struct net_dial_options options)
 {
     const struct junction *j = context;
     (void)net_dial_with(j->net, name, options); /* fails only while the node stops */
 }
 
-static uint64_t junction_discovery_random(void *context)
+static uint64_t discovery_random(void *context)
 {
     (void)context;
     uint64_t value;
     return random_bytes(&value, sizeof value) == MESH_OK ? value : clock_now_ns();
 }
 
-static struct junction_discovery_event *junction_discovery_take_events(struct junction *j)
+static struct discovery_event *discovery_take_events(struct junction *j)
 {
     struct junction_discovery *d = &j->discovery;
     pthread_mutex_lock(&j->lock);
-    struct junction_discovery_event *events = d->events;
+    struct discovery_event *events = d->events;
     d->events = NULL;
     d->events_end = &d->events;
     pthread_mutex_unlock(&j->lock);
     return events;
 }
 
-static void junction_discovery_apply_events(struct junction *j)
+static void discovery_apply_events(struct junction *j)
 {
     struct roster *r = &j->discovery.roster;
     const uint64_t now_ms = clock_now_ms();
-    for (struct junction_discovery_event *e = junction_discovery_take_events(j), *next; e != NULL; e = next) {
-        if (e->kind == JUNCTION_DISCOVERY_UP)
+    for (struct discovery_event *e = discovery_take_events(j), *next; e != NULL; e = next) {
+        if (e->kind == DISCOVERY_UP)
             roster_link_up(r, e->name, now_ms);
-        else if (e->kind == JUNCTION_DISCOVERY_DOWN)
+        else if (e->kind == DISCOVERY_DOWN)
             roster_link_down(r, e->name, e->creation, e->end, now_ms);
         else
             roster_introduce(r, e->name, e->creation, now_ms);
@@ -68,36 +68,36 @@ static void junction_discovery_apply_events(struct junction *j)
     }
 }
 
-static void junction_discovery_on_timer(uv_timer_t *timer);
+static void discovery_on_timer(uv_timer_t *timer);
 
-static void junction_discovery_run(void *context)
+static void discovery_run(void *context)
 {
     struct junction *j = context;
     struct junction_discovery *d = &j->discovery;
     const uint64_t now_ms = clock_now_ms();
-    junction_discovery_apply_events(j);
+    discovery_apply_events(j);
     roster_run(&d->roster, now_ms);
     if (d->roster.next_ms != ROSTER_FOREVER)
-        uv_timer_start(&d->timer, junction_discovery_on_timer, d->roster.next_ms - now_ms, 0);
+        uv_timer_start(&d->timer, discovery_on_timer, d->roster.next_ms - now_ms, 0);
     start_wait_check(j);
 }
 
-static void junction_discovery_on_timer(uv_timer_t *timer)
+static void discovery_on_timer(uv_timer_t *timer)
 {
-    junction_discovery_run(timer->data);
+    discovery_run(timer->data);
 }
 
-static void junction_discovery_on_wake(uv_async_t *wake)
+static void discovery_on_wake(uv_async_t *wake)
 {
-    junction_discovery_run(wake->data);
+    discovery_run(wake->data);
 }
 
 /* ---- events ---- */
 
-static void junction_discovery_post(struct junction *j, struct junction_discovery_event values, mesh_bytes name)
+static void discovery_post(struct junction *j, struct discovery_event values, mesh_bytes name)
 {
     struct junction_discovery *d = &j->discovery;
-    struct junction_discovery_event *e = must_calloc(1, sizeof *e + name.len + 1);
+    struct discovery_event *e = must_calloc(1, sizeof *e + name.len + 1);
     *e = values;
     e->name = (char *)(e + 1);
     bytes_to_text(e->name, name);
@@ -114,8 +114,7 @@ static void junction_discovery_post(struct junction *j, struct junction_discover
 
 void junction_discovery_on_link_up(struct junction *j, const struct net_link *link)
 {
-    junction_discovery_post(j, (struct junction_discovery_event){.kind = JUNCTION_DISCOVERY_UP},
-                            mesh_str(net_link_peer(link)));
+    discovery_post(j, (struct discovery_event){.kind = DISCOVERY_UP}, mesh_str(net_link_peer(link)));
 }
 
 void junction_discovery_on_link_down(struct junction *j, const struct net_link *link, const struct net_reason *reason,
@@ -125,28 +124,25 @@ void junction_discovery_on_link_down(struct junction *j, const struct net_link *
     const enum roster_end end = reason->intended && !is_client ? ROSTER_END_INTENDED
                                 : is_member                    ? ROSTER_END_LOST
                                                                : ROSTER_END_OTHER;
-    const struct junction_discovery_event e = {
-        .kind = JUNCTION_DISCOVERY_DOWN, .end = end, .creation = net_link_creation(link)};
-    junction_discovery_post(j, e, mesh_str(net_link_peer(link)));
+    const struct discovery_event e = {.kind = DISCOVERY_DOWN, .end = end, .creation = net_link_creation(link)};
+    discovery_post(j, e, mesh_str(net_link_peer(link)));
 }
 
-void junction_discovery_introduce(void *context, mesh_bytes name, uint32_t creation)
+void discovery_introduce(void *context, mesh_bytes name, uint32_t creation)
 {
     if (node_name_valid(name))
-        junction_discovery_post(
-            context, (struct junction_discovery_event){.kind = JUNCTION_DISCOVERY_INTRODUCED, .creation = creation},
-            name);
+        discovery_post(context, (struct discovery_event){.kind = DISCOVERY_INTRODUCED, .creation = creation}, name);
 }
 
 bool junction_discovery_on_dial_failed(struct junction *j, const char *name, const struct net_reason *reason)
 {
     if (!j->discovery.is_running)
         return true;
-    junction_discovery_apply_events(j); /* they came first */
+    discovery_apply_events(j); /* they came first */
     const bool is_news = roster_dial_failed(&j->discovery.roster, name, reason, clock_now_ms());
     if (verdict_of(reason) == DIAL_REFUSED) /* before the wait ends, because the node may then boot */
         admission_tick(j);
-    junction_discovery_run(j);
+    discovery_run(j);
     return is_news;
 }
 
@@ -185,8 +181,7 @@ int junction_discovery_prepare(const mesh_cluster_options *options, mesh_buf fil
     return rc;
 }
 
-static int junction_discovery_start_one(struct junction *j, const mesh_discovery *given, mesh_bytes file,
-                                        mesh_reason *reason)
+static int discovery_start_one(struct junction *j, const mesh_discovery *given, mesh_bytes file, mesh_reason *reason)
 {
     struct junction_discovery *d = &j->discovery;
     struct junction_strategy *s = &d->strategies[d->strategy_count];
@@ -195,7 +190,7 @@ static int junction_discovery_start_one(struct junction *j, const mesh_discovery
                                       .roster = &d->roster,
                                       .file = file,
                                       .context = j,
-                                      .changed = junction_discovery_run};
+                                      .changed = discovery_run};
     s->ops = discovery_strategy_of(given->strategy);
     const int rc = s->ops->start(&env, junction_discovery_options(given), &s->running, reason);
     if (rc != MESH_OK)
@@ -212,7 +207,7 @@ int junction_discovery_start(struct junction *j, const mesh_cluster_options *opt
     struct junction_discovery *d = &j->discovery;
     struct runtime *rt = &j->node->runtime;
     uv_loop_t *loop = &rt->workers[0].loop;
-    const int error = uv_async_init(loop, &d->wake, junction_discovery_on_wake);
+    const int error = uv_async_init(loop, &d->wake, discovery_on_wake);
     if (error != 0)
         return reason_set(reason, MESH_ESYSTEM, "discovery: %s", uv_strerror(error));
     uv_timer_init(loop, &d->timer);
@@ -220,15 +215,15 @@ int junction_discovery_start(struct junction *j, const mesh_cluster_options *opt
     j->parts += 2;
     roster_init(&d->roster, &(struct roster_options){.own = rt->name,
                                                      .refusal_ms = j->admission.boot_ms,
-                                                     .dial = junction_discovery_dial,
-                                                     .random = junction_discovery_random,
+                                                     .dial = discovery_dial,
+                                                     .random = discovery_random,
                                                      .context = j,
                                                      .limits = rt->limits});
     d->events_end = &d->events;
     d->is_running = true; /* no other thread has a link yet */
     int rc = MESH_OK;
     for (size_t i = 0; i < options->discovery_count && rc == MESH_OK; i++)
-        rc = junction_discovery_start_one(j, &options->discovery[i], mesh_buf_bytes(&files[i]), reason);
+        rc = discovery_start_one(j, &options->discovery[i], mesh_buf_bytes(&files[i]), reason);
     return rc;
 }
 
@@ -240,7 +235,7 @@ void junction_discovery_stop(struct junction *j)
     pthread_mutex_lock(&j->lock);
     d->is_running = false;
     pthread_mutex_unlock(&j->lock);
-    junction_discovery_apply_events(j);
+    discovery_apply_events(j);
     for (size_t i = 0; i < d->strategy_count; i++)
         discovery_stop(d->strategies[i].running, junction_part_closed, j);
     d->strategy_count = 0;

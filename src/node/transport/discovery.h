@@ -14,7 +14,7 @@
 #include "net/discovery/strategy.h"
 
 struct junction;
-struct junction_discovery_event;
+struct discovery_event;
 
 enum { JUNCTION_STRATEGIES_MAX = ROSTER_SOURCES_MAX };
 
@@ -33,7 +33,7 @@ struct junction_discovery {
     uv_async_t wake;  /* for the events */
 
     /* Under junction->lock. Worker 0 makes every link, so the events of links cannot pile up while it is busy. */
-    struct junction_discovery_event *events, **events_end;
+    struct discovery_event *events, **events_end;
     bool is_running; /* only worker 0 writes it */
 };
 
@@ -41,15 +41,14 @@ struct junction_discovery {
  * thread. Errors: MESH_EINVAL, MESH_ESYSTEM, MESH_ENOMEM. */
 int junction_discovery_prepare(const mesh_cluster_options *options, mesh_buf files[], mesh_reason *reason);
 
-/* Takes the result of junction_discovery_prepare. Call junction_discovery_stop also after MESH_EINVAL or MESH_ESYSTEM.
- */
+/* Takes the result of junction_discovery_prepare. junction_discovery_stop follows even if it fails. */
 int junction_discovery_start(struct junction *j, const mesh_cluster_options *options, const mesh_buf files[],
                              mesh_reason *reason);
 
 /* Calls junction_part_closed for each strategy and handle. Later events are ignored. */
 void junction_discovery_stop(struct junction *j);
 
-static inline bool junction_discovery_is_kubernetes(const struct junction_strategy *s)
+static inline bool discovery_is_kubernetes(const struct junction_strategy *s)
 {
     return s->ops == &discovery_kubernetes_dns || s->ops == &discovery_kubernetes_dns_srv;
 }
@@ -65,7 +64,7 @@ void junction_discovery_on_link_down(struct junction *j, const struct net_link *
                                      bool is_member);
 
 /* For transport_ops. Any thread. */
-void junction_discovery_introduce(void *context, mesh_bytes name, uint32_t creation);
+void discovery_introduce(void *context, mesh_bytes name, uint32_t creation);
 
 /* Returns whether the failure should be logged. */
 bool junction_discovery_on_dial_failed(struct junction *j, const char *name, const struct net_reason *reason);

@@ -5,7 +5,6 @@
  * can repeat, so a demonitor must also match the reference. */
 #include "node/transport/incoming_calls.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 #include "actor/runtime/scheduler/worker.h"

@@ -32,7 +32,6 @@
 #include "node/transport/start_wait.h"
 
 enum { JUNCTION_REF_SERVICES = 1 }; /* third word of the services' references; processes use 0 */
-
 enum { JUNCTION_TICK_MS = 100 };
 
 struct junction;

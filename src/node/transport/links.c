@@ -444,7 +444,7 @@ const struct transport_ops junction_transport_ops = {.send = link_transport_send
                                                      .last_fragment_ns = link_transport_last_fragment_ns,
                                                      .mark_output = link_transport_mark_output,
                                                      .count_untaken = link_transport_count_untaken,
-                                                     .introduce = junction_discovery_introduce,
+                                                     .introduce = discovery_introduce,
                                                      .ask = link_transport_ask,
                                                      .stop = junction_stop,
                                                      .destroy = junction_destroy};

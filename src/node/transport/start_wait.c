@@ -41,7 +41,7 @@ void start_wait_begin(struct junction *j, const mesh_cluster_options *options)
 static void start_wait_survey_names(struct junction *j, const struct junction_strategy *s, struct start_obstacles *o)
 {
     const struct roster *r = &j->discovery.roster;
-    const bool needs_pods = junction_discovery_is_kubernetes(s) && !j->start.is_discovered &&
+    const bool needs_pods = discovery_is_kubernetes(s) && !j->start.is_discovered &&
                             (j->start.needs_own_name || !junction_has_visible_peer(j));
     for (const struct roster_peer *peer = r->peers; peer < r->peers + r->count; peer++) {
         if (!junction_discovery_lacks(j, s, peer))

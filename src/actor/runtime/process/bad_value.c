@@ -101,8 +101,7 @@ bool bad_value_fail_message(struct coroutine *c, struct message *m, int rc)
 {
     uint8_t space[MESSAGE_INLINE];
     LOCAL_BUF(refusal);
-    const bool ends_chain =
-        m->kind == MESSAGE_INFO && m->from_timer && m->is_chained; /* the timer chain needs a start */
+    const bool ends_chain = m->kind == MESSAGE_INFO && m->from_timer && m->is_chained; /* a start renews it */
     if (ends_chain || !bad_value_explains(c, m, rc, &refusal))
         return false;
     /* The stop of a tentative process that has refused its last client is not the handler's request. */

@@ -28,9 +28,9 @@
 
 enum { STOP_TIMEOUT_MS = 9500 /* the caller times out after 10 s */ };
 
-#define JUNCTION_ELIXIR_CAPABILITIES "Elixir.Mesh.Cluster.Capabilities"
-#define JUNCTION_ELIXIR_REBALANCING "Elixir.Mesh.Cluster.Rebalancing"
-#define JUNCTION_ELIXIR_OWNERS "Elixir.Mesh.Actors.ActorOwnerSupervisor"
+#define ELIXIR_CAPABILITIES "Elixir.Mesh.Cluster.Capabilities"
+#define ELIXIR_REBALANCING "Elixir.Mesh.Cluster.Rebalancing"
+#define ELIXIR_OWNERS "Elixir.Mesh.Actors.ActorOwnerSupervisor"
 
 /* ---- node detection ---------------------------------------------------------------------------------------------- */
 
@@ -39,8 +39,7 @@ enum { STOP_TIMEOUT_MS = 9500 /* the caller times out after 10 s */ };
 static enum spawn_outcome junction_elixir_whereis(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct junction *j = context;
-    static const char *const registered[] = {JUNCTION_ELIXIR_CAPABILITIES, JUNCTION_ELIXIR_REBALANCING,
-                                             JUNCTION_ELIXIR_OWNERS};
+    static const char *const registered[] = {ELIXIR_CAPABILITIES, ELIXIR_REBALANCING, ELIXIR_OWNERS};
     mesh_bytes name;
     if (!elixir_read_name(call->args, &name))
         return outcome_badarg(result);
@@ -89,8 +88,7 @@ static enum spawn_outcome junction_elixir_nodes_for(void *context, const struct 
     return outcome_of(rc ? rc : junction_elixir_put_atoms(result, names), result);
 }
 
-static enum spawn_outcome junction_elixir_all_capabilities(void *context, const struct spawn_call *call,
-                                                           mesh_buf *result)
+static enum spawn_outcome junction_all_capabilities(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     const struct junction *j = context;
     mesh_names *names;
@@ -231,16 +229,16 @@ static enum spawn_outcome junction_elixir_stop_actors(void *context, const struc
 
 static const struct spawn_function junction_elixir_all[] = {
     {"Elixir.Process", "whereis", 1, junction_elixir_whereis, NULL},
-    {JUNCTION_ELIXIR_CAPABILITIES, "update_capabilities_from_remote", 2, junction_elixir_update, NULL},
-    {JUNCTION_ELIXIR_CAPABILITIES, "nodes_for", 1, junction_elixir_nodes_for, NULL},
-    {JUNCTION_ELIXIR_CAPABILITIES, "all_capabilities", 0, junction_elixir_all_capabilities, NULL},
-    {JUNCTION_ELIXIR_REBALANCING, "enter_rebalancing_mode_local", 1, junction_elixir_enter, NULL},
-    {JUNCTION_ELIXIR_REBALANCING, "stop_actors_for_shards_local", 1, junction_elixir_stop_actors, NULL},
-    {JUNCTION_ELIXIR_REBALANCING, "stop_actors_for_shards_local", 2, junction_elixir_stop_actors, NULL},
-    {JUNCTION_ELIXIR_REBALANCING, "exit_rebalancing_mode_local", 1, junction_elixir_leave, NULL},
-    {JUNCTION_ELIXIR_OWNERS, "sync_shards", 0, junction_elixir_sync_shards, NULL},
+    {ELIXIR_CAPABILITIES, "update_capabilities_from_remote", 2, junction_elixir_update, NULL},
+    {ELIXIR_CAPABILITIES, "nodes_for", 1, junction_elixir_nodes_for, NULL},
+    {ELIXIR_CAPABILITIES, "all_capabilities", 0, junction_all_capabilities, NULL},
+    {ELIXIR_REBALANCING, "enter_rebalancing_mode_local", 1, junction_elixir_enter, NULL},
+    {ELIXIR_REBALANCING, "stop_actors_for_shards_local", 1, junction_elixir_stop_actors, NULL},
+    {ELIXIR_REBALANCING, "stop_actors_for_shards_local", 2, junction_elixir_stop_actors, NULL},
+    {ELIXIR_REBALANCING, "exit_rebalancing_mode_local", 1, junction_elixir_leave, NULL},
+    {ELIXIR_OWNERS, "sync_shards", 0, junction_elixir_sync_shards, NULL},
     {"Elixir.Mesh", "nodes_for", 1, junction_elixir_nodes_for, NULL},
-    {"Elixir.Mesh", "all_capabilities", 0, junction_elixir_all_capabilities, NULL},
+    {"Elixir.Mesh", "all_capabilities", 0, junction_all_capabilities, NULL},
     {"Elixir.Mesh", "owner_node", 2, junction_elixir_owner_node, NULL},
     {"Elixir.Mesh", "shard_for", 1, junction_elixir_shard_for, NULL},
 };
@@ -278,8 +276,8 @@ static void junction_elixir_on_capabilities(void *context, mesh_bytes peer, cons
 
 /* Fills in the view of a local capability and returns 1. Returns 0 if this node does not serve it, for example because
  * its shard count differs or the node is leaving. */
-static size_t junction_elixir_get_view(struct junction *j, const char *capability, struct elixir_view *view,
-                                       mesh_names **nodes)
+static size_t junction_get_view(struct junction *j, const char *capability, struct elixir_view *view,
+                                mesh_names **nodes)
 {
     if (membership_nodes_for(j->node->membership, capability, nodes) != MESH_OK)
         return 0;
@@ -300,7 +298,7 @@ static void junction_elixir_refresh(struct junction *j)
     struct elixir_view *views = must_calloc(names->count + 1, sizeof *views);
     mesh_names **nodes = must_calloc(names->count + 1, sizeof(mesh_names *));
     for (size_t i = 0; i < names->count; i++)
-        count += junction_elixir_get_view(j, names->name[i], &views[count], &nodes[count]);
+        count += junction_get_view(j, names->name[i], &views[count], &nodes[count]);
     struct membership_stats stats;
     membership_read_stats(j->node->membership, &stats);
     elixir_set_own(j->elixir, views, count, stats.cluster.capabilities > 0, clock_now_ms());
