@@ -2,7 +2,7 @@
 #include <mesh/health.h>
 
 #include "node/api/check.h"
-#include "node/assembly/health.h"
+#include "node/assembly/node.h"
 
 int mesh_health_read(mesh_node *node, mesh_health *health)
 {

@@ -1,10 +1,10 @@
-/* The steps of the emergency drain: see emergency.h. The crashed process has been blamed before they begin.
+/* The steps of the emergency drain after a fatal signal (crash_drain.h). The crashed process is already blamed.
  *
  * They are those of a normal stop (leaving.c), with two differences. Any step may hang on a lock that a crashed thread
  * holds, so each runs on a thread of its own, and the next begins at a fixed time. And a handover that fails cannot be
  * waited out: suspended handlers are interrupted, and at last the states go to this node's store
  * (actor/state/spares.h). */
-#include "node/assembly/emergency.h"
+#include "node/assembly/node.h"
 
 #include "actor/runtime/crash/crash_drain.h"
 #include "actor/runtime/runtime.h"

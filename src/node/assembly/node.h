@@ -2,6 +2,8 @@
 #ifndef NODE_ASSEMBLY_NODE_H
 #define NODE_ASSEMBLY_NODE_H
 
+#include <mesh/health.h>
+
 #include "node/core/node.h"
 
 struct membership_options;
@@ -31,5 +33,14 @@ void node_tick(struct mesh_node *node, uint64_t now_ns);
 /* Stops and frees a node. On MESH_ESTUCK a handler has not returned: nothing is freed, and the call may be repeated.
  * *unsaved is set in both cases: see mesh_node_finish_stop. */
 int node_destroy(struct mesh_node *node, uint64_t *unsaved);
+
+/* health.c: implements mesh_health_read. Fills `why` unless the node serves. Any thread, without a lock. */
+enum mesh_health_state health_decide(struct mesh_node *node, mesh_reason *why);
+const char *health_name(enum mesh_health_state state); /* implements mesh_health_name */
+extern const struct background_type health_probe;
+
+/* emergency.c: hands the processes to peers, saves those that are left, and sends the last replies. It frees nothing,
+ * and returns by the drain's last deadline. For crash_state.drain. */
+void emergency_drain(struct runtime *rt);
 
 #endif

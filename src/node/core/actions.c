@@ -22,7 +22,6 @@
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "node/assembly/vitals.h"
-#include "node/core/adoption.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"

@@ -1,5 +1,5 @@
 /* Execution of the cluster state machine's actions (struct cluster_action) on this node: holding and releasing shards,
- * sending messages and logging. Snapshots that arrive go to adoption.h. Runs on the runner task (runner.h). */
+ * sending messages and logging. Snapshots that arrive go to adoption.c. Runs on the runner task (runner.h). */
 #ifndef NODE_CORE_ACTIONS_H
 #define NODE_CORE_ACTIONS_H
 
@@ -62,5 +62,16 @@ void action_settle(struct membership *m);
 
 /* Whether a closed membership performs an action. It answers peers and keeps states, but moves no shard. */
 bool action_outlasts_close(const struct membership *m, const struct cluster_action *a);
+
+/* ---- adoption.c. Call without the lock; link leads to the action's peer, or is NULL ---- */
+
+/* Saves the snapshot, or queues it for a merge. Never waits for a store. */
+void adoption_perform(struct membership *m, const struct cluster_action *a, const struct node_link *link);
+
+/* Passes the snapshot to its process, or saves it if no process has to merge it. */
+void adoption_resolve_conflict(struct membership *m, const struct cluster_action *a, const struct node_link *link);
+
+/* Sends the message of a CLUSTER_SEND that acknowledges snapshots, once they are saved. link is not NULL. */
+void adoption_acknowledge(struct membership *m, const struct cluster_action *a, struct node_link *link);
 
 #endif

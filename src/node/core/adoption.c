@@ -1,9 +1,8 @@
-/* Adoption of migrated snapshots: see adoption.h.
+/* Adoption of the snapshots that other nodes hand over: the actions CLUSTER_ADOPT and CLUSTER_CONFLICT.
  *
  * In the node's memory, a snapshot is saved at once. With a store, actor/state/arrivals.h saves it in the background,
  * and its acknowledgement waits for that. Of two states, the later is saved. If the module has `conflict`, the other
  * waits in the cluster until its process can merge it. */
-#include "node/core/adoption.h"
 
 #include <stdlib.h>
 

@@ -28,7 +28,6 @@
 #include "net/otp/service.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
-#include "node/storage/find_merge.h"
 
 enum {
     FIND_PAGE_BYTES = 256 << 10, /* a page ends with the match that reaches this */

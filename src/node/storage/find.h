@@ -11,15 +11,15 @@
 
 #include <mesh/call.h>
 
+#include "node/storage/find_query.h"
+
 #define FIND_WARNING "a tag has values of another kind than its query: " FIND_REMEDY
 #define FIND_REMEDY                                                                                                    \
     "\"7\" is not 7, \"off\" is not :off, and a time is {1, :hour}; if the tag's type has changed, set it in restore " \
     "and run `mesh activate`"
 
-struct find_query;
 struct mesh_node;
 struct runtime;
-struct store;
 
 /* Runs a query from user code on any thread, and waits for it until its timeout. Replaces the content of `page`.
  * Errors: those of mesh_find. */
@@ -32,5 +32,11 @@ int find_serve(struct runtime *rt, mesh_term query, bool forwards, mesh_done_fn 
  * store cannot have tags. MESH_ENOMEM, and the errors of find_merge_page. */
 int find_read_page(struct store *store, const struct find_query *query, struct mesh_node *node, const char *name,
                    mesh_buf *page);
+
+/* Delivers up to query->limit + 1 matches in the order of their values (base/term/key_order.h), and blocks. Sets
+ * *has_other_kind if the tag was seen with a kind of value that the bounds lack, such as a string beside an atom.
+ * MESH_ESYSTEM, MESH_ETIMEOUT, MESH_ELIMIT (the values have too many forms). */
+int find_merge_page(struct store *store, const struct find_query *query, store_tagged_fn found, void *context,
+                    bool *has_other_kind);
 
 #endif

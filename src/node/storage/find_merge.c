@@ -1,4 +1,4 @@
-/* Queries by value: see find_merge.h. Runs on the thread that reads the store.
+/* Queries by value, over an index that is in the order of bytes. Runs on the thread that reads the store.
  *
  * Nothing records which forms a tag has, since nodes of any release write it. So there are two kinds of reads:
  *
@@ -10,7 +10,7 @@
  *
  * Each form that a read meets gets a stream. All unfinished reads go to the store together, so a tag that has only the
  * form of the bounds usually costs one round trip. */
-#include "node/storage/find_merge.h"
+#include "node/storage/find.h"
 
 #include <stdlib.h>
 

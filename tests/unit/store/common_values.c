@@ -1,4 +1,4 @@
-/* Conformance tests for queries by value (node/storage/find_merge.h). Seeded tags and bounds in mixed types and
+/* Conformance tests for queries by value (node/storage/find_merge.c). Seeded tags and bounds in mixed types and
  * units are compared with a plain filter, which has its own arithmetic. */
 #include <stdio.h>
 
@@ -6,7 +6,7 @@
 
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
-#include "node/storage/find_merge.h"
+#include "node/storage/find.h"
 #include "support/random.h"
 #include "unit/store/common.h"
 

@@ -1,7 +1,7 @@
 /* Emergency drain: after a fatal signal in user code, other threads drain the node before the program ends.
  *
  * This file is the handover from the crashed threads. crash_process.h ends the process that crashed, and
- * node/assembly/emergency.h has the steps of the drain. */
+ * node/assembly/emergency.c has the steps of the drain. */
 #ifndef ACTOR_RUNTIME_CRASH_CRASH_DRAIN_H
 #define ACTOR_RUNTIME_CRASH_CRASH_DRAIN_H
 
