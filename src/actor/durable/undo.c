@@ -2,8 +2,6 @@
 #include "actor/durable/undo.h"
 
 #include <stdlib.h>
-#include <string.h>
-
 #include "actor/durable/durable.h"
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/savepoint.h"

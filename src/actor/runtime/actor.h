@@ -30,7 +30,6 @@
 #include "base/util/threads/lock.h"
 
 struct module_versions;
-struct runtime;
 struct shard_table;
 
 /* A registered module: a copy of the user's definition. */

@@ -5,7 +5,6 @@
  * module is reachable as soon as a node has it. The process checks the arguments again, since it may run another
  * version. */
 #include <stdio.h>
-#include <string.h>
 
 #include <mesh/endpoint.h>
 #include <mesh/pattern.h>

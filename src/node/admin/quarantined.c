@@ -6,7 +6,7 @@
 #include "node/admin/arguments.h"
 #include "node/admin/jobs.h"
 #include "node/storage/quarantine_rows.h"
-#include "node/storage/quarantine_spread.h"
+#include "node/storage/quarantine_store.h"
 
 enum { QUARANTINED_STORE_MS = 5000 }; /* for a lift without a node */
 

@@ -8,7 +8,7 @@
 #include "node/api/check.h"
 #include "node/core/node.h"
 #include "node/storage/quarantine_rows.h"
-#include "node/storage/quarantine_spread.h"
+#include "node/storage/quarantine_store.h"
 
 enum { API_QUARANTINE_STORE_MS = 5000 };
 

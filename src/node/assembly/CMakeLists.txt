@@ -1,6 +1,1 @@
-mesh_sources(
-    emergency.c
-    health.c
-    node.c
-    stats_history.c
-    vitals.c)
+mesh_sources(emergency.c health.c node.c stats_history.c vitals.c)

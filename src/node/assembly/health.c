@@ -1,4 +1,4 @@
-/* Decides whether a node can serve calls: see health.h.
+/* Decides whether a node can serve calls.
  *
  * Each check looks at one part of the node, and the first that finds a fault names the state. A cause is checked before
  * its effects: a node without a majority has no lease either, and one that cannot reach its database proves nothing. */

@@ -28,7 +28,6 @@
 #include "node/services/callables.h"
 #include "node/services/rights.h"
 #include "node/services/running_nodes.h"
-#include "node/storage/quarantine_spread.h"
 #include "node/storage/quarantine_store.h"
 
 static void node_free(struct mesh_node *node)

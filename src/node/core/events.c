@@ -18,7 +18,6 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
-#include "node/storage/quarantine_spread.h"
 #include "node/storage/quarantine_store.h"
 
 static size_t event_size(const struct link_event *event)

@@ -42,12 +42,7 @@ void leaving_end_rpc(struct mesh_node *node)
     atomic_fetch_sub_explicit(&node->rpc_calls, 1, memory_order_seq_cst);
 }
 
-/* Rejects new calls of remote clients. From then on, leaving_count_rpc returns the number of pending ones. */
-static void leaving_refuse_rpc(struct mesh_node *node)
-{
-    atomic_store_explicit(&node->refuses_rpc, true, memory_order_seq_cst);
-}
-
+/* Returns the number of pending calls of remote clients, once new ones are refused. */
 static uint32_t leaving_count_rpc(struct mesh_node *node)
 {
     const bool refuses = atomic_load_explicit(&node->refuses_rpc, memory_order_seq_cst);
@@ -307,7 +302,7 @@ static void leaving_hand_over(struct mesh_node *node)
 
 void leaving_finish_replies(struct mesh_node *node, uint64_t until_ns)
 {
-    leaving_refuse_rpc(node);
+    atomic_store_explicit(&node->refuses_rpc, true, memory_order_seq_cst);
     for (const uint64_t began_ns = clock_now_ns();
          callables_finish(node->callables) + leaving_count_rpc(node) > 0 && clock_now_ns() < until_ns;)
         leaving_await_poll(began_ns);

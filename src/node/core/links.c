@@ -27,7 +27,7 @@
 #include "node/core/wire/compact.h"
 #include "node/core/wire/envelope.h"
 #include "node/services/rights.h"
-#include "node/storage/quarantine_spread.h"
+#include "node/storage/quarantine_store.h"
 
 struct node_link *link_hold(struct node_link *link)
 {

@@ -1,5 +1,4 @@
-/* The node object behind mesh_node: a runtime with its capabilities, services and optional cluster membership.
- * node/assembly/node.h creates and destroys it. */
+/* The node object behind mesh_node: a runtime with its capabilities, services and optional cluster membership. */
 #ifndef NODE_CORE_NODE_H
 #define NODE_CORE_NODE_H
 

@@ -1,5 +1,1 @@
-mesh_sources(
-    callables.c
-    name_list.c
-    rights.c
-    running_nodes.c)
+mesh_sources(callables.c name_list.c rights.c running_nodes.c)

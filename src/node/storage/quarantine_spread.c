@@ -1,6 +1,8 @@
-/* Sends and receives quarantine records, and passes changes to the store: see quarantine_spread.h. */
-#include "node/storage/quarantine_spread.h"
-
+/* Spreads the quarantine (actor/runtime/crash/quarantine.h) to a node's C peers and its store.
+ *
+ * A node sends a record to all peers when it imposes or lifts a quarantine, or first learns of that from a peer, and
+ * sends all its records on a new link. They travel in the order of the cluster's messages and are merged on arrival, so
+ * a peer has them before any shard that is granted to it afterwards. Older nodes ignore the message. */
 #include "actor/durable/delivery/due.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/crash/quarantine.h"

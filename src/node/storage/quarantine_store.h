@@ -19,8 +19,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include <mesh/bytes.h>
+
 struct capability;
 struct mesh_node;
+struct node_link;
+struct quarantine_key;
 struct quarantine_store;
 
 struct quarantine_store *quarantine_store_create(struct mesh_node *node);
@@ -51,5 +55,19 @@ void quarantine_store_on_retire(struct quarantine_store *s, const struct capabil
 
 /* A C node with this hash (membership_hash_node) has linked. Does not block. */
 void quarantine_store_on_peer(struct quarantine_store *s, uint64_t peer);
+
+/* ---- quarantine_spread.c; call without a lock ---- */
+
+/* Installs the runtime's hooks, and creates node->quarantine_store. Call it before the runtime starts. */
+void quarantine_spread_init(struct mesh_node *node);
+
+/* Sends all records on a link that the cluster has accepted. */
+void quarantine_spread_on_link_up(struct node_link *link);
+
+/* Handles a peer's message. The errors are those of quarantine_message_read. */
+int quarantine_spread_receive(struct node_link *link, mesh_bytes message);
+
+/* Implements mesh_quarantine_lift, and blocks. key->build is ignored. */
+int quarantine_spread_lift(struct mesh_node *node, const struct quarantine_key *key);
 
 #endif

@@ -1,7 +1,6 @@
 /* Encodes a batch's changes to tables and tags as the arguments of mesh_commit_tables. Runs on the store thread. */
 #include <assert.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"

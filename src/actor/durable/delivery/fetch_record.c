@@ -141,7 +141,8 @@ mesh_bytes fetch_record_server(const struct fetch_record *record, struct web_url
 
 /* ---- Results ---- */
 
-const char *fetch_error_name(enum fetch_error error)
+/* Returns the atom that stands for an error in a response. */
+static const char *fetch_error_name(enum fetch_error error)
 {
     static const char *const names[] = {[FETCH_OK] = "nil",          [FETCH_CONNECT] = "connect",
                                         [FETCH_TLS] = "tls",         [FETCH_ADDRESS] = "address",

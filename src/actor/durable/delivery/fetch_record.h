@@ -88,9 +88,6 @@ struct fetch_result {
     uint64_t retry_after_ms;
 };
 
-/* Returns the atom that stands for an error in a response. */
-const char *fetch_error_name(enum fetch_error error);
-
 /* Whether another attempt may have a better result. */
 bool fetch_result_is_transient(const struct fetch_result *result);
 

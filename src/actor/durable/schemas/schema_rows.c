@@ -30,7 +30,8 @@ static bool schema_rows_append(struct schema_rows *rows, mesh_term part)
     return schema_identify(row->part, &row->id);
 }
 
-void schema_rows_add(void *context, const struct store_row *row)
+/* A store_row_fn that adds a row of a module's reserved process to a struct schema_rows, if it is a record. */
+static void schema_rows_add(void *context, const struct store_row *row)
 {
     struct schema_rows *rows = context;
     if (row->part != STORE_SCHEMA)

@@ -30,9 +30,6 @@ struct schema_rows {
 /* Returns a view of the name of a module's reserved process, which store_scan can select. */
 struct store_id schema_rows_id(const char *module);
 
-/* A store_row_fn that adds a row of that process to a struct schema_rows, if it is a record. */
-void schema_rows_add(void *context, const struct store_row *row);
-
 /* Returns the errors of store_load. schema_rows_fini must follow, even on failure. */
 int schema_rows_load(struct store *store, const char *module, struct schema_rows *rows);
 void schema_rows_fini(struct schema_rows *rows);

@@ -32,7 +32,8 @@ bool ending_has_begun(const struct runtime *rt, const struct actor *a)
     return atomic_load_explicit(&rt->stopping, memory_order_relaxed) || !atomic_load(&actor_shard(a)->held);
 }
 
-bool ending_is_near(const struct runtime *rt, struct actor *a)
+/* Whether a crash of a is a loss: its ending has begun, its capability closes, or a link shut down. */
+static bool ending_is_near(const struct runtime *rt, struct actor *a)
 {
     const bool leaves = capability_is_closing(a->class->capability) || ending_has_begun(rt, a);
     const struct message *signal = leaves ? NULL : process_find_exit(a);

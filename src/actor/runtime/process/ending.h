@@ -57,9 +57,6 @@ extern const struct ending_rule ending_rules[ENDING_CAUSES];
 /* Whether the process's shard has left this node, or the node is stopping. */
 bool ending_has_begun(const struct runtime *rt, const struct actor *a);
 
-/* Whether a is *marked*, so a crash is a loss: its ending has begun, its capability closes, or a link shut down. */
-bool ending_is_near(const struct runtime *rt, struct actor *a);
-
 /* Marks m as CAST_TOO_LATE if it is a plain cast whose handler is about to run after the ending has begun. */
 void ending_note_cast(const struct runtime *rt, const struct actor *a, struct message *m);
 

@@ -23,7 +23,6 @@
 #include "base/util/threads/shortage.h"
 
 struct actor;
-struct class;
 struct process_ending;
 struct reload_speculation;
 struct route;
