@@ -2,6 +2,7 @@
 #include "actor/durable/undo.h"
 
 #include <stdlib.h>
+
 #include "actor/durable/durable.h"
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/savepoint.h"

@@ -171,6 +171,19 @@ static void beam_evict(struct beam_actor *a)
     beam_advance_or_reroute(a);
 }
 
+/* Iterates the slots from *index: returns a new reference to the next actor, or NULL at the end. */
+static struct beam_actor *beam_slot_next(struct beams *b, uint32_t *index)
+{
+    struct beam_actor *a = NULL;
+    spin_lock(&b->lock);
+    while (a == NULL && *index < b->slot_count)
+        a = b->slots[(*index)++].actor;
+    if (a != NULL)
+        beam_hold(a);
+    spin_unlock(&b->lock);
+    return a;
+}
+
 void beam_forget(struct membership *m, mesh_bytes capability)
 {
     uint32_t at = 0;
@@ -344,16 +357,4 @@ void beam_slot_free(struct beams *b, uint64_t number)
     spin_unlock(&b->lock);
     if (a != NULL)
         beam_drop(a);
-}
-
-struct beam_actor *beam_slot_next(struct beams *b, uint32_t *index)
-{
-    struct beam_actor *a = NULL;
-    spin_lock(&b->lock);
-    while (a == NULL && *index < b->slot_count)
-        a = b->slots[(*index)++].actor;
-    if (a != NULL)
-        beam_hold(a);
-    spin_unlock(&b->lock);
-    return a;
 }

@@ -174,8 +174,6 @@ uint64_t beam_slot_take(struct beams *b, struct beam_actor *a);
 void beam_slot_free(struct beams *b, uint64_t number);
 /* Returns a new reference to the actor with this monitor, or NULL. */
 struct beam_actor *beam_slot_find(struct beams *b, uint64_t number);
-/* Iterates the slots from *index: returns a new reference to the next actor, or NULL at the end. */
-struct beam_actor *beam_slot_next(struct beams *b, uint32_t *index);
 
 /* ---- beam_write.c ---- */
 
