@@ -42,7 +42,6 @@ void leaving_end_rpc(struct mesh_node *node)
     atomic_fetch_sub_explicit(&node->rpc_calls, 1, memory_order_seq_cst);
 }
 
-/* Returns the number of pending calls of remote clients, once new ones are refused. */
 static uint32_t leaving_count_rpc(struct mesh_node *node)
 {
     const bool refuses = atomic_load_explicit(&node->refuses_rpc, memory_order_seq_cst);

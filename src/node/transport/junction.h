@@ -34,7 +34,6 @@
 enum { JUNCTION_REF_SERVICES = 1 }; /* third word of the services' references; processes use 0 */
 enum { JUNCTION_TICK_MS = 100 };
 
-struct junction;
 struct elixir;
 struct junction_startup;
 struct functions;

@@ -35,7 +35,7 @@
 
 struct timers_signal {
     struct timers_signal *next;
-    uint64_t at_ns, number, ref;
+    uint64_t at_ns, number, subject;
     enum message_kind kind;
 };
 
@@ -225,14 +225,14 @@ static bool timers_try_signal(struct worker *w, const struct timers_signal *sign
     if (m == NULL)
         return false;
     m->kind = (uint8_t)signal->kind;
-    m->ref = signal->ref;
+    m->subject = signal->subject;
     timers_start(w->runtime, w, signal->number, m, signal->at_ns, NULL);
     return true;
 }
 
-void timers_signal_at(struct worker *w, uint64_t at_ns, uint64_t number, enum message_kind kind, uint64_t ref)
+void timers_signal_at(struct worker *w, uint64_t at_ns, uint64_t number, enum message_kind kind, uint64_t subject)
 {
-    const struct timers_signal signal = {w->unscheduled, at_ns, number, ref, kind};
+    const struct timers_signal signal = {w->unscheduled, at_ns, number, subject, kind};
     if (timers_try_signal(w, &signal))
         return;
     limit_reached(w->runtime->limits, LIMIT_TIMERS);

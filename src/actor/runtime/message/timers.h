@@ -46,9 +46,9 @@ bool timers_is_tick(const struct message *m);
 void timers_end_series(const struct message *m);
 bool timers_series_has_ended(const struct message *m);
 
-/* Schedules a signal without a body, whose `ref` is given. w: the running worker. If the message pool cannot grow, the
+/* Schedules a signal without a body, with this `subject`. w: the running worker. If the message pool cannot grow, the
  * signal waits in w->unscheduled for timers_retry_signals, so it may be late but is never lost. */
-void timers_signal_at(struct worker *w, uint64_t at_ns, uint64_t number, enum message_kind kind, uint64_t ref);
+void timers_signal_at(struct worker *w, uint64_t at_ns, uint64_t number, enum message_kind kind, uint64_t subject);
 void timers_retry_signals(struct worker *w);
 
 /* Sends the messages that are due on the running worker. advance: wheel_advance or wheel_advance_exactly. */
