@@ -3,7 +3,7 @@
 #include "base/util/bytes.h"
 #include "cluster/shards/state.h"
 
-/* The arities of an entry. */
+/* The arities of an entry's tuple, which later releases have extended. */
 enum { ENTRY_PLAIN = 5, ENTRY_WITH_STORE = 7, ENTRY_WITH_STANDING = 11, ENTRY_WITH_SENIORITY = 14 };
 
 static void capabilities_put_placement(struct writer *w, enum mesh_strategy strategy, uint32_t shards)
@@ -12,7 +12,7 @@ static void capabilities_put_placement(struct writer *w, enum mesh_strategy stra
     writer_must(mesh_put_uint(&w->buf, shards));
 }
 
-/* Older nodes read only the first placement, and keep a node with any state but `active` out of the ring. */
+/* Encodes an entry. Older nodes read only its first placement, and treat any state but `active` as out of the ring. */
 static void capabilities_put_entry(struct writer *w, const struct cluster_entry *e)
 {
     const struct cluster_cap *cap = e->capability;
@@ -111,7 +111,7 @@ static int capabilities_read_entry(struct cluster *c, struct items *it, uint32_t
     return MESH_OK;
 }
 
-/* Entries beyond CLUSTER_CAPABILITIES_MAX known capabilities are ignored. */
+/* Replaces a peer's table with a newer one. Entries beyond CLUSTER_CAPABILITIES_MAX known capabilities are ignored. */
 int capabilities_receive_table(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct items it = message_items(m, F_ENTRIES);

@@ -65,7 +65,7 @@ enum capabilities_outcome {
     OUTCOME_NONE, /* nothing to announce */
     OUTCOME_KEPT,
     OUTCOME_LOST,
-    OUTCOME_GIVEN, /* handed to a third node; peers may still take this node for the holder */
+    OUTCOME_GIVEN, /* the shard went to a third node; peers may still take this node for its holder */
 };
 
 /* Applies rule 6 to one shard that a peer holds. */
@@ -105,7 +105,7 @@ static void capabilities_yield(struct cluster *c, struct cluster_cap *cap, const
         grants_release(c, cap, lost->at[i], slot, 0);
 }
 
-/* The peer has announced, in its hello or a `hold`, that it holds these shards. */
+/* Handles a peer's announcement, in its hello or a `hold`, that it holds these shards. */
 void capabilities_merge_holds(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot,
                               uint64_t clock)
 {

@@ -211,7 +211,7 @@ void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_byte
 
 /* ---- this node's own table ---- */
 
-/* A refuted store is announced under another identity, so that older nodes exclude it too. */
+/* Builds this node's entry. A refuted store is announced under another identity, so older nodes exclude it too. */
 static struct cluster_entry capabilities_own_entry(struct cluster_cap *cap)
 {
     const bool refuted = cap->standing.state == STANDING_REFUTED;
