@@ -24,7 +24,7 @@ void admission_begin(struct junction *j)
 /* The current refusals. */
 struct admission_summary {
     uint64_t count;
-    const struct roster_peer *worst; /* an established peer if there is one; NULL if count is 0 */
+    const struct roster_peer *worst; /* an established peer if there is one, else any; NULL if count is 0 */
     bool overrules;
 };
 

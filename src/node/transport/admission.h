@@ -40,7 +40,7 @@ struct admission {
 
 void admission_init(struct admission *a, const mesh_cluster_options *options);
 
-/* Call after junction_discovery_start, before the first dial. */
+/* Makes dials ask for the standing of a refusing peer, if any is configured. Call after discovery has started. */
 void admission_begin(struct junction *j);
 
 /* Whether the node had yet to serve at the last tick. */
@@ -53,7 +53,7 @@ static inline bool admission_is_pending(const struct admission *a)
  * before it has dialled its own peers. */
 void admission_on_link_up(struct junction *j, const struct net_link *link);
 
-/* Call every JUNCTION_TICK_MS, and after a refusal. */
+/* Passes the current refusals to the cluster. Call at every tick of the transport, and after a refusal. */
 void admission_tick(struct junction *j);
 
 #endif

@@ -138,9 +138,9 @@ bool junction_discovery_on_dial_failed(struct junction *j, const char *name, con
 {
     if (!j->discovery.is_running)
         return true;
-    discovery_apply_events(j); /* they came first */
+    discovery_apply_events(j); /* the queued events happened before this failure */
     const bool is_news = roster_dial_failed(&j->discovery.roster, name, reason, clock_now_ms());
-    if (verdict_of(reason) == DIAL_REFUSED) /* before the wait ends, because the node may then boot */
+    if (verdict_of(reason) == DIAL_REFUSED) /* record it before the wait ends, because the node may then boot */
         admission_tick(j);
     discovery_run(j);
     return is_news;
@@ -148,7 +148,7 @@ bool junction_discovery_on_dial_failed(struct junction *j, const char *name, con
 
 /* ---- start and stop ---- */
 
-/* Returns zeroed options if d has none. */
+/* Returns a strategy's options, or zeroed ones if d has none. */
 static const void *junction_discovery_options(const mesh_discovery *d)
 {
     static const union {

@@ -29,8 +29,8 @@ struct junction_discovery {
     struct roster roster;
     struct junction_strategy strategies[JUNCTION_STRATEGIES_MAX];
     size_t strategy_count;
-    uv_timer_t timer; /* for the roster */
-    uv_async_t wake;  /* for the events */
+    uv_timer_t timer; /* fires when the roster is next due */
+    uv_async_t wake;  /* wakes worker 0 for the queued events */
 
     /* Under junction->lock. Worker 0 makes every link, so the events of links cannot pile up while it is busy. */
     struct discovery_event *events, **events_end;
@@ -63,10 +63,10 @@ void junction_discovery_on_link_up(struct junction *j, const struct net_link *li
 void junction_discovery_on_link_down(struct junction *j, const struct net_link *link, const struct net_reason *reason,
                                      bool is_member);
 
-/* For transport_ops. Any thread. */
+/* Tells the roster of a node that a peer is linked to. A transport_ops callback; any thread may call it. */
 void discovery_introduce(void *context, mesh_bytes name, uint32_t creation);
 
-/* Returns whether the failure should be logged. */
+/* Tells the roster of a failed dial. Returns whether the failure should be logged. */
 bool junction_discovery_on_dial_failed(struct junction *j, const char *name, const struct net_reason *reason);
 
 #endif

@@ -29,7 +29,7 @@ struct incoming_entry {
     struct junction_peer *peer; /* a counted reference, set when the call expires */
     uint64_t token;
     uint32_t arity;
-    mesh_bytes module, function; /* in `bytes` */
+    mesh_bytes module, function; /* these point into `bytes` */
     uint16_t from_len, ref_len;
     uint32_t res_len;
     uint8_t bytes[]; /* From, ReqId, Res, and the names */
@@ -64,7 +64,7 @@ static struct junction_peer *incoming_peer_of(struct incoming_calls *incoming)
     return container_of(incoming, struct junction_peer, incoming);
 }
 
-/* Requires the lock. Returns false if the table cannot grow. */
+/* Makes sure that a slot is free. Returns false if the table cannot grow. Requires the lock. */
 static bool incoming_reserve_slot(struct incoming_calls *incoming)
 {
     if (incoming->count < incoming->cap)
@@ -93,7 +93,7 @@ static bool incoming_insert(struct incoming_calls *incoming, struct incoming_ent
     return room;
 }
 
-/* Requires the lock. */
+/* Frees a call's slot and cancels its deadline. Requires the lock. */
 static void incoming_remove(struct incoming_calls *incoming, struct incoming_entry *a)
 {
     const uint32_t at = a->token % INCOMING_CALLS_MAX;
@@ -103,14 +103,14 @@ static void incoming_remove(struct incoming_calls *incoming, struct incoming_ent
     list_remove(&a->in);
 }
 
-/* Requires the lock. Returns NULL for an empty slot. */
+/* Returns the call in a token's slot, or NULL if the slot is empty. Requires the lock. */
 static struct incoming_entry *incoming_at_slot(const struct incoming_calls *incoming, uint64_t token)
 {
     const uint32_t at = token % INCOMING_CALLS_MAX;
     return at < incoming->cap ? incoming->slots[at].call : NULL;
 }
 
-/* Requires the lock. Returns NULL if the call has ended. */
+/* Returns the call with this token, or NULL if it has ended. Requires the lock. */
 static struct incoming_entry *incoming_find(const struct incoming_calls *incoming, uint64_t token)
 {
     struct incoming_entry *a = incoming_at_slot(incoming, token);
@@ -129,8 +129,8 @@ static int incoming_put_pid(const struct junction_peer *p, mesh_buf *out, uint64
     return service_put_pid(&p->junction->system.service, out, incoming_pid_of(token));
 }
 
-/* The caller waits without a timeout, so a failed send closes the link. Each call is its own sender, so a large outcome
- * does not delay the others. */
+/* Sends a reply. The caller waits without a timeout, so a failed send closes the link. Each call is its own sender, so
+ * a large outcome does not delay the others. */
 static void incoming_send(const struct junction_peer *p, struct control *c, struct block *block, uint64_t token,
                           int built)
 {
@@ -140,7 +140,7 @@ static void incoming_send(const struct junction_peer *p, struct control *c, stru
         net_abort(p->link);
 }
 
-/* result is the new pid or an error atom. */
+/* Sends the reply to a spawn request. result is the new pid or an error atom. */
 static void incoming_send_spawn_reply(const struct junction_peer *p, const struct control *request, uint64_t token,
                                       uint32_t flags, int built, mesh_buf *result)
 {
@@ -246,7 +246,7 @@ static bool incoming_is_awaited(struct spawn_requester *requester, uint64_t toke
 {
     struct incoming_calls *incoming = container_of(requester, struct incoming_calls, requester);
     spin_lock(&incoming->lock);
-    const bool is_awaited = token == 0 || incoming_find(incoming, token) != NULL; /* a cast is accepted work */
+    const bool is_awaited = token == 0 || incoming_find(incoming, token) != NULL; /* a cast must always be handled */
     spin_unlock(&incoming->lock);
     return is_awaited;
 }
@@ -272,7 +272,7 @@ static struct incoming_entry *incoming_create(const struct control *request, con
     return a;
 }
 
-/* All timeouts have the same length, so appending keeps the list approximately sorted. */
+/* Sets a call's deadline. All timeouts have the same length, so appending keeps the list approximately sorted. */
 static void incoming_set_deadline(struct spawn_requester *requester, uint64_t token, uint64_t due_ns)
 {
     struct incoming_calls *incoming = container_of(requester, struct incoming_calls, requester);

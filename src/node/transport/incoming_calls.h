@@ -25,7 +25,7 @@ struct worker;
 
 struct incoming_slot {
     struct incoming_entry *call; /* NULL if unused */
-    uint32_t next;               /* free list */
+    uint32_t next;               /* the next slot in the free list */
 };
 
 struct incoming_calls {

@@ -23,7 +23,7 @@
 
 enum {
     DIAL_LOGS_PER_SECOND = 2,
-    TOOL_DIAL_LOGS_PER_SECOND = 4096, /* a tool dials only on request, and learns from the log why that fails */
+    TOOL_DIAL_LOGS_PER_SECOND = 4096, /* a tool dials only on request, and reads the cause of a failure in the log */
     JUNCTION_DIAL_POLL_NS = 5000000,  /* interval at which a stop checks the messages that wait for a connection */
     JUNCTION_POLL_MS = 100            /* interval at which waiters check for shutdown */
 };
@@ -31,9 +31,9 @@ enum {
 /* The arguments of mesh_cluster_join, valid while it waits. */
 struct junction_startup {
     const mesh_cluster_options *options;
-    const mesh_buf *files; /* of the strategies */
+    const mesh_buf *files; /* the contents of the strategies' files */
     mesh_reason *reason;
-    int error; /* from discovery */
+    int error; /* the error of starting discovery */
 };
 
 /* ---- waiting ----------------------------------------------------------------------------------------------------- */
@@ -98,7 +98,7 @@ static void junction_open_parts(struct junction *j)
     j->parts = 1;
 }
 
-/* Call after junction_open_parts, from a thread that is not a worker. */
+/* Closes the tick and discovery, and waits for that. Call after they were opened, from a thread that is no worker. */
 static void junction_close_parts(struct junction *j)
 {
     worker_defer_to_poll(&j->node->runtime.workers[0], &j->close);

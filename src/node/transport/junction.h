@@ -44,13 +44,13 @@ struct junction_peer {
     struct junction_peer *next; /* in junction->peers, under junction->lock */
     struct junction *junction;
     struct net_link *link; /* counted reference */
-    _Atomic uint32_t refs; /* from the link until `down`, the membership, and calls in flight */
+    _Atomic uint32_t refs; /* held by the link until `down`, by the membership, and by calls in flight */
 
     /* Constant. */
-    bool visible;           /* listed by nodes() on both sides */
+    bool visible;           /* the peer is listed by nodes() on both sides */
     enum cluster_kind kind; /* CLUSTER_HIDDEN: not known to the membership */
 
-    struct node_link *member;       /* owned by the link's worker */
+    struct node_link *member;       /* the membership's link, or NULL; owned by the link's worker */
     struct incoming_calls incoming; /* the peer's calls to local functions */
 };
 
@@ -83,16 +83,16 @@ struct junction {
     uint32_t last_call;
     uint64_t last_name_token;
     bool stopping;
-    uint64_t lost_bytes;            /* of messages that peers have not taken since the node began to stop */
+    uint64_t lost_bytes;            /* the size of the messages that peers have not taken since the stop began */
     char lost_peer[MESH_NAME_SIZE]; /* one of those peers */
 
     pthread_mutex_t services_lock; /* taken before `lock` and before the node's lock */
     struct system system;
     uint64_t last_call_pid;
     struct services_guard *guards; /* access checks for some functions; NULL if access is unrestricted */
-    struct functions *functions;   /* remotely callable; constant after services_begin */
-    struct tools *tools;           /* likewise */
-    struct elixir *elixir;         /* likewise; NULL on a hidden node */
+    struct functions *functions;   /* the remotely callable functions; constant after services_begin */
+    struct tools *tools;           /* the functions for BEAM tools; also constant */
+    struct elixir *elixir;         /* the state for Elixir Mesh peers; also constant; NULL on a hidden node */
     struct spawn_function *elixir_table;
     uint64_t elixir_seen; /* the last membership view passed to `elixir` */
 
@@ -105,7 +105,7 @@ struct junction {
     uv_timer_t tick;
     struct poll_callback close;
     uint32_t parts; /* number of open parts: the tick, and those of discovery */
-    bool closed;    /* under lock */
+    bool closed;    /* all parts have closed; guarded by `lock` */
 
     _Atomic bool has_deadlines; /* incoming calls with a deadline may exist */
 
@@ -151,7 +151,7 @@ int link_send_block(struct net_link *link, const struct control *message, struct
 int link_send_or_close(struct junction *j, mesh_bytes peer, const struct control *message, uint64_t sender,
                        bool housekeeping);
 
-/* Takes junction->lock. */
+/* Whether any visible peer is linked. Takes junction->lock. */
 bool junction_has_visible_peer(struct junction *j);
 
 /* Returns a counted reference to the membership's link to a peer, or NULL. */

@@ -33,7 +33,7 @@ void peer_release(struct junction_peer *p)
     free(p);
 }
 
-/* If either side is hidden, the link carries only requests. */
+/* Classifies a peer by the negotiated flags. If either side is hidden, the link carries only requests. */
 static enum cluster_kind link_kind_of(const struct net_link *link)
 {
     const uint64_t flags = net_link_flags(link);
@@ -167,7 +167,7 @@ static void link_on_skipped(void *context, struct net_link *link, const struct c
         link_on_message(context, link, &instead, NULL);
 }
 
-/* Adds to the result of the stop, if one has begun. */
+/* Counts the bytes of lost messages towards the result of the node's stop, if one has begun. */
 static void link_note_lost(struct junction *j, const char *peer, uint64_t bytes)
 {
     pthread_mutex_lock(&j->lock);
@@ -227,7 +227,7 @@ static void link_on_dial_failed(void *context, const char *name, const struct ne
         log_limited(&j->node->runtime.log, is_news ? &j->log_dial : &j->log_redial, clock_now_ns(), level,
                     "cannot connect to node", log_name("peer", mesh_str(name)),
                     log_bytes("why", mesh_str(net_reason_text(reason))));
-    if (reason->why == NET_STOPPING || reason->why == NET_TIMEOUT) /* otherwise there is no such recipient */
+    if (reason->why == NET_STOPPING || reason->why == NET_TIMEOUT) /* other failures mean that there is no recipient */
         link_note_lost(j, name, remote_count_queued(j->node->remote, mesh_str(name)));
     services_down(j, name);
     remote_peer_down(j->node->remote, thread_slot_current()->worker, mesh_str(name));
@@ -258,7 +258,7 @@ static struct block *link_block_of(const struct control *message)
     return message->message.owner != MESH_TERM_SOUND ? message->message.owner : NULL;
 }
 
-/* Uses net_send_packed on worker w, or net_send if w is NULL. */
+/* Encodes and sends a control message, with net_send_packed on worker w, or with net_send if w is NULL. */
 static int link_send(struct net_link *link, struct worker *w, const struct control *message, struct outbox_message *m,
                      uint32_t wait_ms)
 {

@@ -15,7 +15,7 @@ static bool rotation_has_trait(const struct junction_peer *p, enum transport_tra
     return trait == TRANSPORT_PLAIN ? origin.plain : origin.old_cookie;
 }
 
-/* Requires junction->lock. */
+/* Counts the links that have a trait. Requires junction->lock. */
 static size_t rotation_count(const struct junction *j, enum transport_trait trait)
 {
     size_t count = 0;

@@ -10,7 +10,7 @@
 enum {
     SEPARATION_EVERY_MS = 1000,
     SEPARATION_LOG_MS = 60000,
-    SEPARATION_RESTART_MS = 20000, /* an ordinary restart is shorter, and so is a first pod's time to get ready */
+    SEPARATION_RESTART_MS = 20000, /* longer than an ordinary restart, and than a first pod takes to get ready */
     SEPARATION_STALE_MS = 45000,   /* DNS and gossip list a node for 30 s after it has gone, and are polled every 5 s */
     SEPARATION_ALONE_MS = 5000,    /* leaves time for a lost link to return */
     SEPARATION_TWIN_MS = 30000,    /* a twin that has been quiet for this long has gone */
@@ -102,7 +102,7 @@ static bool separation_serves_alone(struct junction *j)
 static void separation_check_solitude(struct junction *j, struct item_list *apart)
 {
     const struct junction_discovery *d = &j->discovery;
-    const char *name = NULL, *why = NULL; /* of a source or a node that is not proven to be empty or down */
+    const char *name = NULL, *why = NULL; /* a source or a node that is not proven to be empty or down, and why */
     for (const struct junction_strategy *s = d->strategies; s < d->strategies + d->strategy_count; s++)
         if (s->status->dns_name != NULL && s->status->is_doubtful && !s->status->has_listed_own) {
             name = s->status->dns_name;
@@ -118,7 +118,7 @@ static void separation_check_solitude(struct junction *j, struct item_list *apar
                   log_name("name", mesh_str(name)), log_bytes("why", mesh_str(why)));
 }
 
-/* The net logs this itself. */
+/* Reports a twin that this node has refused. It is not logged here, because the net has done that. */
 static void separation_check_refused_twin(struct junction *j, struct item_list *apart)
 {
     struct net_stats stats;

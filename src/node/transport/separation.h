@@ -8,19 +8,19 @@
 struct junction;
 
 enum separation_kind {
-    SEPARATION_NO_RECORDS, /* a DNS strategy lists nobody, not even this node */
+    SEPARATION_NO_RECORDS, /* a DNS strategy lists no node, not even this one */
     SEPARATION_TWIN,       /* another machine announces this node's name */
     SEPARATION_ALONE,      /* the node serves alone, although a listed node may be running */
     SEPARATION_KINDS
 };
 
-/* Initially zeroed. */
+/* The timing of the reports. It starts zeroed. */
 struct separation {
-    uint64_t due_ms;                   /* of the next report */
-    uint64_t log_ms[SEPARATION_KINDS]; /* when each may next be logged */
+    uint64_t due_ms;                   /* when the next report is due */
+    uint64_t log_ms[SEPARATION_KINDS]; /* when each kind may next be logged */
 };
 
-/* Call every JUNCTION_TICK_MS. */
+/* Reports the causes of separation, once a second. Call at every tick of the transport. */
 void separation_tick(struct junction *j);
 
 #endif

@@ -8,7 +8,7 @@
 #include "node/transport/junction.h"
 
 enum {
-    START_CONNECTED_TICKS = 2,             /* the second tick lets BEAM nodes announce their capabilities */
+    START_CONNECTED_TICKS = 2,             /* ticks to wait; the second lets BEAM nodes announce their capabilities */
     START_LOG_MS = 5000,                   /* delay before the wait is logged */
     START_TIMEOUT_MS = 30000,              /* maximum wait, unless boot_ms is set */
     START_FIRST_ROUND_MS = 5000,           /* a short boot_ms still leaves this long for the first queries and dials */
@@ -20,7 +20,7 @@ enum {
 /* The reasons not to serve yet. */
 struct start_obstacles {
     const char *unlisting; /* the DNS name whose answer this node waits to be in, or NULL */
-    bool is_pending;       /* a query or a dial has not ended yet for the first time */
+    bool is_pending;       /* a first query or a first dial has not ended yet */
     bool is_doubtful;
     bool lacks_pod;
     mesh_reason why;
@@ -127,7 +127,7 @@ void start_wait_check(struct junction *j)
     w->is_in_doubt = is_in_doubt;
 }
 
-/* BEAM nodes announce all their peers through global, including C nodes that discovery has not reported. */
+/* Ends the wait once global knows of no unlinked node. BEAM nodes announce all their peers there, even C nodes. */
 static void start_wait_poll_global(struct junction *j)
 {
     struct start_wait *w = &j->start;

@@ -17,17 +17,17 @@
 struct junction;
 
 struct start_wait {
-    uint32_t timeout_ms;          /* of a doubt */
+    uint32_t timeout_ms;          /* how long a doubt may last */
     bool needs_own_name;          /* wait_for_dns, with a DNS strategy; constant */
     bool is_discovered;           /* the first round has ended */
-    bool is_in_doubt;             /* as last reported */
-    uint64_t began_ms, listed_ms; /* the start of discovery, and of its timeout */
+    bool is_in_doubt;             /* the doubt as last reported to the cluster */
+    uint64_t began_ms, listed_ms; /* when discovery began, and when its timeout began */
     uint64_t doubted_ms;          /* when a dial or query was last seen to have proved nothing; 0: never */
     uint64_t log_ms;              /* when the wait is next logged */
     uint32_t connected_ticks;     /* consecutive ticks connected to all nodes that the peers know */
 };
 
-/* Call after junction_discovery_start. */
+/* Starts the wait. Call after discovery has started. */
 void start_wait_begin(struct junction *j, const mesh_cluster_options *options);
 
 /* Call the first after each change of the roster, and the second every JUNCTION_TICK_MS. */

@@ -41,7 +41,7 @@
 
 enum { CALL_MS = 5000 };
 
-/* Flag beside the shard in a call's second tag: the target is durable. */
+/* A flag beside the shard in a call's second tag. It says that the target is durable. */
 #define OWNER_DURABLE (UINT64_C(1) << 32)
 
 /* ---- replies ----------------------------------------------------------------------------------------------------- */
@@ -143,7 +143,7 @@ static int owner_find_class(struct mesh_node *node, struct worker *w, const stru
     return rc == MESH_OK ? runtime_class(&node->runtime, w, a->module.text, a->capability.text, class) : rc;
 }
 
-/* The usual init argument is nil, which need not be copied. */
+/* Whether a term is nil, which is the usual init argument and need not be copied. */
 static bool owner_is_nil(mesh_term term)
 {
     mesh_reader r = mesh_reader_of(term);

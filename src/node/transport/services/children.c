@@ -79,7 +79,7 @@ static enum spawn_outcome children_start_child(struct functions *f, mesh_term ar
     return outcome_of(built, result);
 }
 
-/* A peer that may call any capability of this node can already run all its modules. MESH_EDENIED, MESH_ENOMEM. */
+/* Allows a peer that may call any capability here, and so can run all modules. Errors: MESH_EDENIED, MESH_ENOMEM. */
 static int children_check_rights(struct mesh_node *node, mesh_bytes peer)
 {
     mesh_names *names;

@@ -34,8 +34,8 @@ enum { STOP_TIMEOUT_MS = 9500 /* the caller times out after 10 s */ };
 
 /* ---- node detection ---------------------------------------------------------------------------------------------- */
 
-/* Process.whereis/1. The names that Mesh 0.1.4 registers have no process here, so they resolve to the pid of rex, which
- * lives as long as the node. Other names are looked up normally. */
+/* Implements Process.whereis/1. The names that Mesh 0.1.4 registers have no process here, so they resolve to the pid of
+ * rex, which lives as long as the node. Other names are looked up normally. */
 static enum spawn_outcome junction_elixir_whereis(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct junction *j = context;
@@ -65,7 +65,7 @@ static enum spawn_outcome junction_elixir_update(void *context, const struct spa
     return OUTCOME_BUILD(result, ":ok");
 }
 
-/* Frees names. */
+/* Encodes the names as a list of atoms, and frees them. */
 static int junction_elixir_put_atoms(mesh_buf *out, mesh_names *names)
 {
     int rc = mesh_put_list(out, (uint32_t)names->count);
@@ -196,8 +196,8 @@ static void junction_elixir_stopped(void *context, bool vacant)
     free(s);
 }
 
-/* Waits up to STOP_TIMEOUT_MS for running handlers, then replies with an error. The shards stay yielded for YIELD_MS
- * afterwards, unless the caller announces itself or is lost. */
+/* Yields shards, and replies with an error if handlers still run after STOP_TIMEOUT_MS. The shards stay yielded for
+ * YIELD_MS afterwards, unless the caller announces itself or is lost. */
 static enum spawn_outcome junction_elixir_stop_actors(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct junction *j = context;

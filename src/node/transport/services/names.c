@@ -9,14 +9,14 @@
 #include "net/remote/remote.h"
 #include "node/transport/services/services.h"
 
-/* Lives on the waiting thread's stack. */
+/* A thread that waits for a name change. The struct lives on that thread's stack. */
 struct junction_name_waiter {
     struct junction_name_waiter *next;
     uint64_t token;
     bool ended, yes;
 };
 
-/* Requires the lock. */
+/* Unlinks and returns the waiter with this token, or NULL. Requires the lock. */
 static struct junction_name_waiter *names_remove_waiter(struct junction *j, uint64_t token)
 {
     struct junction_name_waiter **at = &j->name_waiters;

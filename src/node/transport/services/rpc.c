@@ -92,7 +92,7 @@ int rpc_write(struct junction *j, uint64_t pid, const char *module, const char *
                            (int64_t)(pid >> 32), mesh_str(module), mesh_str(function), args);
 }
 
-/* link is NULL for the local node. */
+/* Sends a request to rex. link is NULL for the local node. */
 static int rpc_send_call(struct junction *j, struct net_link *link, uint32_t number, mesh_term message,
                          uint32_t wait_ms)
 {

@@ -16,8 +16,8 @@
 
 /* ---- actions: called under the lock; must not reenter the services ----------------------------------------------- */
 
-/* The only messages to the local node are replies to its own calls (rpc.c). All but the replies to calls are
- * housekeeping, which has its own order so that it overtakes large ones. */
+/* Sends a service's message; the only ones to the local node are replies to its own calls (rpc.c). Everything except
+ * replies to calls is housekeeping, which has its own order so that it overtakes large replies. */
 static void services_on_send(void *context, mesh_bytes peer, const struct control *message)
 {
     struct junction *j = context;
@@ -68,7 +68,7 @@ void services_answer(void *context, uint64_t token, enum spawn_outcome outcome, 
     pthread_mutex_unlock(&j->services_lock);
 }
 
-/* The caller holds a lock of a later level, and asks again soon. */
+/* Only tries the lock, since the caller holds a later one in the lock order. If that fails, it asks again soon. */
 static bool services_is_awaited(void *context, uint64_t token)
 {
     struct junction *j = context;
@@ -79,7 +79,7 @@ static bool services_is_awaited(void *context, uint64_t token)
     return is_awaited;
 }
 
-/* A job cannot check the peer's rights, because its restrictions are forgotten when its link ends. */
+/* Runs an unlocked function in a job. Rights are checked first, since they are forgotten when the peer's link ends. */
 static enum spawn_outcome services_on_defer(void *context, const struct spawn_function *function,
                                             const struct spawn_call *call, mesh_buf *result)
 {

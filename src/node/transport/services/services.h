@@ -64,9 +64,9 @@ void elixir_end(struct junction *j);
 const struct spawn_function *elixir_functions(struct junction *j, size_t *count);
 void elixir_up(struct junction_peer *p);
 void elixir_down(struct junction *j, const char *name);
-void elixir_message(struct junction *j, uint64_t pid, mesh_term message); /* to a pid of PIDS_ELIXIR */
+void elixir_message(struct junction *j, uint64_t pid, mesh_term message); /* handles a message to a PIDS_ELIXIR pid */
 void elixir_poll(struct junction *j);                                     /* every JUNCTION_TICK_MS */
-void elixir_log(struct junction *j);                                      /* logs its notes */
+void elixir_log(struct junction *j);                                      /* logs the pending notes */
 void elixir_read_stats(struct junction *j, mesh_cluster_stats *stats);
 bool elixir_view_differs(void *context, const char *capability); /* for transport_ops, like the next */
 bool elixir_has_dependent(void *context, char peer[MESH_NAME_SIZE]);
