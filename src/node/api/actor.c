@@ -58,8 +58,8 @@ int mesh_refusef_args(struct mesh_pattern *site, int status, const char *pattern
 
 /* ---- Calls ---- */
 
-/* Makes what a result points to last: as long as the handler, or in a task or a plain thread as long as the reply, if
- * the caller keeps that. Consumes the memory that it has been read into. */
+/* Makes the memory behind a result last as long as the handler or, in a task or a plain thread, as long as the reply
+ * that the caller keeps. Consumes the arena that the result was read into. */
 static int api_actor_keep(const mesh_field *row, void *value, struct arena *memory, mesh_result *kept_reply)
 {
     const struct coroutine *c = state_pins_caller();
@@ -86,7 +86,7 @@ static int api_actor_read(const mesh_field *row, void *out, mesh_result *reply, 
     void *value = row->size <= sizeof space ? space : malloc(row->size);
     if (value == NULL)
         return fields_fail(fault, MESH_ENOMEM, "%s", mesh_strerror(MESH_ENOMEM));
-    (void)fields_set_value_default(row, memset(value, 0, row->size)); /* it owns no memory */
+    (void)fields_set_value_default(row, memset(value, 0, row->size)); /* a default owns no memory */
     int rc = fields_read_value(row, value, &r, &in, fault);
     if (rc != MESH_OK || out == NULL)
         arena_free(memory);
@@ -99,8 +99,8 @@ static int api_actor_read(const mesh_field *row, void *out, mesh_result *reply, 
     return rc;
 }
 
-/* A reply is a refusal only if it is no result, or if the result may be any term. A void method may reply anything
- * else, as its later version might. */
+/* Reads a method's reply. {:error, _} is a refusal only if it cannot be read as the result, or if the result may be any
+ * term. A void method may reply anything else, as its later version might. */
 static OFF_PATH int api_actor_take_reply(const mesh_frame_ *frame, mesh_result *reply, bool is_kept)
 {
     const mesh_field *row = &frame->method->result;
@@ -122,7 +122,7 @@ static OFF_PATH int api_actor_take_reply(const mesh_frame_ *frame, mesh_result *
                : diagnosis_explain("mesh_invoke", rc, "the result of %s: %.120s", frame->method->name, why.text);
 }
 
-/* Whether nothing would keep the strings and lists of the result. */
+/* Whether the result has strings or lists, and nothing would keep their memory. Logs a warning if so. */
 static OFF_PATH bool api_actor_lacks_memory(mesh_node *node, const mesh_frame_ *frame)
 {
     if (frame->result == NULL || state_pins_caller() != NULL || !is_live(node) ||

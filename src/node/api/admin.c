@@ -50,7 +50,7 @@ static void api_admin_watch_signal(struct api_epmd_runner *r, uv_signal_t *handl
     uv_signal_start(handle, api_admin_on_signal, number);
 }
 
-/* Runs on a library thread (see descriptors_init_loop). Signals are delivered to the waiting caller's thread. */
+/* Serves epmd on a library thread (see descriptors_init_loop). Signals go to the waiting caller's thread. */
 static void api_admin_serve(void *arg)
 {
     struct api_epmd_runner *r = arg;
@@ -110,7 +110,7 @@ static void api_epmd_on_close(void *context)
 
 static const struct epmd_query_fns api_epmd_query_fns = {.answered = api_epmd_on_reply, .closed = api_epmd_on_close};
 
-/* Runs on a library thread (see descriptors_init_loop). */
+/* Queries an epmd for its names, on a library thread (see descriptors_init_loop). */
 static void api_epmd_run_query(void *arg)
 {
     struct api_epmd_query *q = arg;

@@ -102,7 +102,7 @@ int mesh_cast(mesh_node *node, const mesh_request *request)
     return api_call_cast(node, request, request != NULL ? request->payload : term_nil(), false);
 }
 
-/* It is here, and not in messages.c, so that the cast is inlined. */
+/* This function is here, and not in messages.c, so that the cast is inlined. */
 int mesh_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, const char *pattern,
                     const mesh_arg *args, size_t count)
 {
@@ -117,7 +117,7 @@ int mesh_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_reque
     return rc == MESH_OK ? api_call_cast(node, to, mesh_buf_term(&buf), false) : rc;
 }
 
-/* It fails where it could not wait even if there is room, so that the first test shows the mistake. */
+/* Fails in a context that cannot wait even if there is room, so that the first test shows the mistake. */
 int mesh_cast_wait(mesh_node *node, const mesh_request *request)
 {
     const struct coroutine *c = coroutine_here();
@@ -198,7 +198,7 @@ static OFF_PATH int api_call_reply(mesh_from from, const uint8_t *data, size_t l
     struct coroutine *c = coroutine_here();
     if (c == NULL || c->current != m || m->kind != MESSAGE_CALL ||
         ticket_value(c->current) != from.ticket - TICKET_OPEN)
-        return rc; /* it is not the running call, and a late reply looks like a second one */
+        return rc; /* not the running call, for which a late reply would look like a second one */
     if (rc == MESH_EREPLIED && c->has_replied)
         hazard_report(c, HAZARD_SECOND_REPLY, NULL);
     c->has_replied = c->has_replied || rc == MESH_OK;

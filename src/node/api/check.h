@@ -88,8 +88,7 @@ static inline int check_reject_call(int rc, mesh_result *result, size_t fault_at
 /* Fast path: returns true if check_request would succeed without having to parse a term. */
 bool check_is_trusted_request(const mesh_node *node, const mesh_request *r);
 
-/* The parts of such a fast path: everything but the terms of a request, and a trusted term that a message holds inline.
- */
+/* The two parts of that fast path. The first checks all but a request's terms; the second, a trusted inline term. */
 bool check_is_valid_address(const mesh_node *node, const mesh_request *r);
 bool check_is_short(const struct runtime *rt, mesh_term term);
 

@@ -35,13 +35,13 @@ bool mesh_cpp_is_left(mesh_term message)
     return mesh_match(message, "{:left, ~t}", &who) == MESH_OK && mesh_client_read(who, &ignored) == MESH_OK;
 }
 
-/* A caller that has timed out is no error. */
+/* Maps the result of a reply: it is no error that the caller has timed out. */
 static int cpp_replied(int rc)
 {
     return rc == MESH_EREPLIED ? MESH_OK : rc;
 }
 
-/* A sound value is not validated again for its wrapper. */
+/* Replies {:ok, Value}. If the value is known to be valid, the reply is not validated again. */
 static int cpp_accept(mesh_from call, mesh_term value)
 {
     LOCAL_BUF(reply);

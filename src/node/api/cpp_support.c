@@ -75,8 +75,8 @@ int mesh_cpp_mismatch(mesh_reason *why, int error, const mesh_reader *at, const 
 
 /* ---- Recursion ---- */
 
-/* For the frames up to the next check, and for what the last level calls: constructors, the printer of terms, the
- * unwinder and signal handlers. A small thread keeps a quarter of its stack instead. */
+/* The stack that must stay free for the frames up to the next check, and for what the last level calls: constructors,
+ * the term printer, the unwinder and signal handlers. A small thread keeps a quarter of its stack. */
 enum { CPP_STACK_MARGIN_BYTES = 64 * 1024 };
 
 int mesh_cpp_check_stack(size_t extra_bytes, mesh_reason *why)
@@ -326,7 +326,7 @@ int mesh_cpp_refuse_with_status(mesh_process *self, const mesh_from *call, int s
     rc = rc ? rc : annotation_set(&reply);
     rc = rc ? rc : mesh_term_check(reply.data, reply.len, &limits, NULL);
     if (rc != MESH_OK)
-        return mesh_cpp_refuse(self, call, reason); /* which reports an invalid reason */
+        return mesh_cpp_refuse(self, call, reason); /* that function reports an invalid reason */
     ticket_answer_with_status(*call, mesh_buf_term(&reply));
     return MESH_OK;
 }

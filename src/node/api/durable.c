@@ -25,7 +25,7 @@
 
 #define API_DURABLE_LAST_MS UINT64_C(253402300800000) /* 1 January 10000 */
 
-/* A time between these is a delay, or is in seconds. A lower one means "at once". */
+/* A time in this range is probably a delay, or in seconds, by mistake. A lower one means "at once". */
 #define API_DURABLE_DELAY_MIN_MS UINT64_C(10)
 #define API_DURABLE_DELAY_MAX_MS UINT64_C(100000000000)
 

@@ -35,7 +35,7 @@ static int api_find_check(const mesh_node *node, const mesh_query *q)
     return rc ? rc : check_name(q->tag);
 }
 
-/* Replaces a bound that is too long for a value with the next possible value. False: there is none, nor a bound now. */
+/* Replaces a bound that is too long with the next possible value. If there is none, clears it and returns false. */
 static bool api_find_shorten(mesh_bytes *bound, uint8_t space[MESH_TABLE_KEY_MAX])
 {
     size_t len = MESH_TABLE_KEY_MAX;
@@ -67,7 +67,7 @@ struct api_find_layout {
     size_t size;
 };
 
-/* Returns a copy that ends with a NUL. */
+/* Copies bytes into the page, with a NUL. In the first pass it only counts them. */
 static mesh_bytes api_find_keep(struct api_find_layout *layout, mesh_bytes bytes)
 {
     uint8_t *to = layout->bytes != NULL && bytes.data != NULL ? layout->bytes + layout->size : NULL;
@@ -90,7 +90,7 @@ static mesh_query api_find_keep_query(struct api_find_layout *layout, mesh_query
     return q;
 }
 
-/* kept is NULL in the first pass. */
+/* Converts a page's matches into `kept`, which is NULL in the first pass. */
 static int api_find_keep_matches(struct api_find_layout *layout, struct item_cursor at, mesh_tagged *kept)
 {
     LOCAL_BUF(key);

@@ -54,7 +54,7 @@ static int api_groups_check(struct runtime *rt, const char *function, const char
 {
     if (*scope == NULL)
         *scope = "pg";
-    else if (strcmp(*scope, "mesh") == 0) /* the membership has this name, and ends the link at any other message */
+    else if (strcmp(*scope, "mesh") == 0) /* the membership has this name, and would end the link at a pg message */
         *scope = "mesh_pg";
     if (group.data == NULL)
         return MESH_EINVAL;

@@ -25,7 +25,7 @@
 
 enum { STATE_MAX = 16 << 20, API_NODE_SHARDS_MAX = 65536, API_NODE_WEIGHT_MAX = 100 };
 
-/* For the functions that take a definition, and cannot return a reason. name may be NULL. */
+/* Logs why a definition is refused, for the functions that cannot return a reason. name may be NULL. */
 static void api_node_log_refusal(struct logger *log, const char *function, const char *name, const char *why)
 {
     log_write(log, MESH_LOG_WARN, "definition refused", log_name("function", mesh_str(function)),

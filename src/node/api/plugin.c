@@ -41,7 +41,7 @@ static int plugin_register(mesh_node *node, const struct plugin_image *image, st
     return error != MESH_OK ? plugin_reject_module(&table, clash, error, fault) : MESH_OK;
 }
 
-/* The caller holds plugin_image_lock. */
+/* Opens a plugin's file and registers its modules. The caller holds plugin_image_lock. */
 static int plugin_add(mesh_node *node, const char *path, const char *name, const struct module_file *file,
                       struct plugin_fault *fault)
 {

@@ -26,8 +26,8 @@ enum { PLUGIN_RELOAD_CANARY_MS = 10000 };
 struct plugin_reload_file {
     struct plugin_entry *entry;
     struct module_file contents;
-    bool changed;               /* or unreadable */
-    struct plugin_image *image; /* the one to run; NULL until it is open */
+    bool changed;               /* the file has changed, or is unreadable */
+    struct plugin_image *image; /* the image to run; NULL until it is open */
     struct plugin_table before, after;
 };
 
@@ -132,7 +132,7 @@ static void plugin_reload_append(const mesh_module **modules, size_t *count, con
     modules[(*count)++] = module;
 }
 
-/* Includes the modules of unchanged files, so that processes which have refused them try again. */
+/* Replaces the modules, including those of unchanged files, so that processes which have refused them try again. */
 static int plugin_reload_replace(const struct plugin_reload *r, mesh_reason *reason)
 {
     size_t total = 0, count = 0;
@@ -168,7 +168,7 @@ static int plugin_reload_try(struct plugin_reload *r, uint32_t timeout_ms, struc
     return rc;
 }
 
-/* On failure, result->at is the file at fault, or r->count if there is none. */
+/* Reads, tries and loads all files. On failure, result->at is the file at fault, or r->count if there is none. */
 static int plugin_reload_run(struct plugin_reload *r, uint32_t timeout_ms, struct canary_result *result)
 {
     int rc = MESH_OK;

@@ -78,7 +78,7 @@ int mesh_stop(mesh_process *self, mesh_term reason)
     return rc;
 }
 
-/* A snapshot may explain its failure, unless the process is already ending with another reason. */
+/* The `snapshot` callback may also call this to explain its failure, unless the process is already ending. */
 int mesh_crash(mesh_process *self, mesh_term reason)
 {
     if (self != NULL && check_term_argument(self->runtime, "mesh_crash", "reason", reason) == MESH_OK &&

@@ -24,11 +24,11 @@ struct reload_check {
     const mesh_reload_options *options;
     const char *name;
     struct module_version *serving; /* NULL if the module is new */
-    mesh_term running, next;        /* schemas */
+    mesh_term running, next;        /* the schemas of the running and the new code */
     mesh_buf *known;                /* the texts of the running code's differences, each with its NUL */
     bool may_refuse, misreads;
     int rc;
-    mesh_reason *refusal; /* the first of the reload, or empty */
+    mesh_reason *refusal; /* the reload's first refusal, or empty */
 };
 
 static void reload_check_note_known(void *context, const struct schema_difference *d)
@@ -67,7 +67,7 @@ static void reload_check_compare(struct reload_check *c, struct item_list *parts
         c->misreads |= schema_compare(saved, c->next, reload_check_report, c) == SCHEMA_MISREADS;
 }
 
-/* Without records, a snapshot may be from any version that has served. */
+/* Without a store's records, compares with every version that has served, since any may have written a snapshot. */
 static void reload_check_against_versions(struct reload_check *c)
 {
     LOCAL_ITEMS(states);
@@ -121,7 +121,7 @@ static void reload_check_against_store(void *context)
     reload_check_compare(c, &doubtful, false);
 }
 
-/* A reload that changes no type does not depend on the store. */
+/* Checks one module. If none of its types has changed, the store is not read. */
 static int reload_check_module(struct reload_check c, const mesh_module *definition)
 {
     const mesh_module whole = runtime_read_module(definition);

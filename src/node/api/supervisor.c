@@ -96,8 +96,8 @@ int mesh_supervisor_stop(mesh_node *node, const mesh_pid *pid, uint32_t timeout_
                                                                         : MESH_EINVAL;
 }
 
-/* Precedes the registration of a local or global name, and reports one that only init registers. Returns false if the
- * process has kept the name while its state is being replaced. incumbent: the process that has the name, or 0. */
+/* Prepares to register a local or global name, and reports one that only init registers. Returns false if the process
+ * has kept the name while its state is being replaced. incumbent: the process that has the name, or 0. */
 static bool api_supervisor_prepare_name(const struct runtime *rt, const mesh_pid *pid, uint64_t incumbent)
 {
     const uint64_t number = runtime_number(rt, pid);

@@ -99,7 +99,7 @@ static struct fetch_record api_fetch_record(const struct coroutine *c, const mes
             api_fetch_or(r->max_body, min_u64(FETCH_BODY_BYTES, (c->self.runtime->options.max_message + 1) / 2))};
 }
 
-/* Code that runs at every start would otherwise fail whenever its fetch is still pending. */
+/* Whether a start repeats a fetch that is still pending. Code that runs at every start would otherwise fail. */
 static bool api_fetch_continues(const struct coroutine *c, const char *name, const mesh_fetch_request *r)
 {
     return callback_is_start(&c->self) && !r->replace && fetch_is_pending(c, mesh_str(name));

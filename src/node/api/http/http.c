@@ -64,7 +64,7 @@ int mesh_hook_call(mesh_node *node, const mesh_request *to, const mesh_hook_requ
     return rc == MESH_EMOVED ? MESH_ENOCAPABILITY : rc;
 }
 
-/* Only a node that does not know hooks takes a request for an invalid term. */
+/* MESH_EBADTERM comes only from an older node that does not know hooks, so it becomes MESH_ENOCLIENTS. */
 mesh_hook_outcome mesh_hook_outcome_of(int error, mesh_term reply)
 {
     if (error == MESH_OK)

@@ -20,7 +20,7 @@
 
 enum { API_JSON_EMPTY, API_JSON_CLAIMED, API_JSON_READY };
 
-/* The content of a mesh_json_site. One whose types do not fit stays claimed. */
+/* The content of a mesh_json_site: a cache of types. A site that is too small for them stays claimed. */
 struct api_json_site {
     _Atomic uint64_t state;      /* the release of READY pairs with the acquire in api_json_type_of */
     struct catalog_type types[]; /* in the graph's order; their parts follow them */
@@ -67,7 +67,7 @@ static int api_json_type_of(mesh_json_site *memory, const void *source, struct t
 
 /* ---- Reading ---- */
 
-/* Returns the error of the public functions for that of a conversion. */
+/* Maps the error of a conversion to that of the public functions. */
 static int api_json_error(int error)
 {
     return error == MESH_EBADTERM || error == MESH_ETOOBIG || error == MESH_ENOMATCH ? MESH_EBADJSON : error;

@@ -108,7 +108,7 @@ static size_t api_test_count_messages(const struct message *m)
     return message_has_trait(m, RUNS_HANDLER) && !(m->kind == MESSAGE_CAST && m->conflict);
 }
 
-/* Stores those messages from the index `at` on. */
+/* Stores the messages that m stands for, from the index `at` on. */
 static void api_test_read_messages(const struct message *m, size_t at, mesh_test_message *messages, size_t max)
 {
     static const mesh_test_kind kinds[] = {

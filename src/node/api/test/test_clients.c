@@ -19,7 +19,7 @@
 enum { TEST_POLL_NS = 1000000000 };
 
 struct mesh_test_client {
-    struct world_cleanup cleanup; /* first */
+    struct world_cleanup cleanup; /* must be first */
     struct world *world;
     mesh_node *node;
     mesh_endpoint *endpoint;
@@ -27,10 +27,10 @@ struct mesh_test_client {
     mesh_buf claims;
     mesh_join *join;
     bool is_open; /* the join has not ended */
-    bool waits;   /* for the outcome of a join or a call */
+    bool waits;   /* the client waits for the outcome of a join or a call */
     mesh_buf outcome;
-    mesh_buf heard;   /* texts, each with its NUL */
-    size_t read;      /* bytes of them */
+    mesh_buf heard;   /* the events and endings as texts, each with its NUL */
+    size_t read;      /* the bytes of `heard` that the test has read */
     mesh_buf present; /* a sequence of {key, meta}, in the order of their keys and then of their arrival */
 };
 
@@ -89,7 +89,7 @@ static void test_change_presence(mesh_test_client *c, mesh_bytes key, mesh_term 
     test_require(c, mesh_buf_append(&c->present, after.data, after.len));
 }
 
-/* Ignores other forms, since a module without `presence` may give its own events these names. */
+/* Applies presence entries. Other forms are ignored: a module without `presence` may use these event names too. */
 static void test_apply_presence(mesh_test_client *c, mesh_term entries, bool joins)
 {
     mesh_reader r = mesh_reader_of(entries);
@@ -310,7 +310,7 @@ const char *mesh_test_client_next(mesh_test_client *client)
 /* ---- Hooks ---- */
 
 struct test_hook {
-    struct world_cleanup cleanup; /* first */
+    struct world_cleanup cleanup; /* must be first */
     bool is_done;
     int error;
     mesh_term reply; /* owned */

@@ -29,7 +29,7 @@ struct trial_step {
     struct trial_shared *shared;
     struct trial_value value;
     char path[TRIAL_PATH_SIZE];
-    mesh_table_shape table; /* of the last row; its size is 0 if it is not listed */
+    mesh_table_shape table; /* the table of the last row; its size is 0 if it is not listed */
 };
 
 /* Reads the batch's next value, and returns the offset after it. */
@@ -102,7 +102,7 @@ static void trial_count(const struct trial_step *s, enum trial_outcome outcome, 
 
 static struct trial_step trial_current;
 static struct plugin_table trial_modules;
-static struct arena *trial_arena; /* of the current value */
+static struct arena *trial_arena; /* the memory of the current value */
 
 static struct arena **trial_memory(const void *owner)
 {

@@ -15,11 +15,11 @@ enum trial_outcome {
     TRIAL_READ,
     TRIAL_DROPPED,
     TRIAL_NO_DECODER,
-    TRIAL_SKIPPED, /* after a crash */
+    TRIAL_SKIPPED, /* not tried, because the decoder has crashed on an earlier value */
     TRIAL_UNLISTED,
     TRIAL_NO_MODULE,
-    TRIAL_UNKNOWN_FIELD, /* in addition to another outcome */
-    TRIAL_UNSTABLE,      /* likewise: a conversion would change or refuse its own result */
+    TRIAL_UNKNOWN_FIELD, /* counted in addition to another outcome */
+    TRIAL_UNSTABLE,      /* also additional: a conversion would change or refuse its own result */
     TRIAL_REFUSED,
     TRIAL_CRASHED,
     TRIAL_OUTCOMES
@@ -30,8 +30,8 @@ struct trial_tally {
     char module[MESH_NAME_SIZE], path[TRIAL_PATH_SIZE];
     enum trial_outcome outcome;
     mesh_reason detail;                  /* the first value's problem, or the unknown field */
-    uint64_t count, last;                /* of values, and the number of the last one */
-    uint64_t before_last;                /* the count without that one */
+    uint64_t count, last;                /* the number of values, and the `number` of the last one */
+    uint64_t before_last;                /* the count without the last value */
     mesh_bytes examples[TRIAL_EXAMPLES]; /* the beginnings of ids, in `space`; or empty */
     char space[TRIAL_EXAMPLES][80];
 };
@@ -60,7 +60,7 @@ struct trial_value {
     mesh_bytes module, id, key, bytes;
 };
 
-/* Opens a zeroed trial, and sets its `modules`. Errors: MESH_EPLUGIN, MESH_ESYSTEM. Close it in any case. */
+/* Opens a zeroed trial and sets its `modules`. Errors: MESH_EPLUGIN, MESH_ESYSTEM. Always call trial_close. */
 int trial_open(struct trial *t, const char *path, mesh_reason *why);
 void trial_close(struct trial *t);
 

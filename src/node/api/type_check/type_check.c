@@ -45,10 +45,10 @@ struct type_check {
     const mesh_check_options *options;
     mesh_reason *why;
     struct trial next, old;
-    struct item_list records, retire; /* of {Module, Part, nil} and {Module, Part, Successor}; all are binaries */
+    struct item_list records, retire; /* lists of {Module, Part, nil} and {Module, Part, Successor}, as binaries */
     struct item_list differences, data, accepted;
     uint64_t processes, rows;
-    char module[MESH_NAME_SIZE];        /* that is being reported */
+    char module[MESH_NAME_SIZE];        /* the module that is being reported */
     char (*ignored_in)[MESH_NAME_SIZE]; /* for each of options->ignore, the module in which it has matched, or "" */
     size_t ignore_count;
     bool fails, misreads;
@@ -67,7 +67,7 @@ static bool type_check_next_module(struct item_cursor *at, struct type_check_mod
            mesh_match(item, "{~b, ~o, ~o, ~t}", &m->name, &m->saves, &m->hides_tables, &m->schema) == MESH_OK;
 }
 
-/* Returns zeros if the build lacks the module. */
+/* Finds a module in a build. Returns zeros if the build lacks it. */
 static struct type_check_module type_check_find(const struct trial *build, mesh_bytes name)
 {
     struct type_check_module m;
@@ -120,7 +120,7 @@ static bool type_check_read_message(const struct store_row *row, struct trial_va
     return rc == MESH_OK;
 }
 
-/* Tries the messages of a fetch. That of its events is marked, since no codec reads the nil in the event's place. */
+/* Tries a fetch's messages. The event message is wrapped, since no codec reads the nil in the event's place. */
 static int type_check_try_fetch(struct type_check *c, const struct fetch_record *f, struct trial_value v)
 {
     LOCAL_BUF(event);
@@ -198,7 +198,7 @@ static bool type_check_next_record(struct item_cursor *at, struct type_check_rec
     return true;
 }
 
-/* A NULL path matches any. */
+/* Whether the list has a record with this module and path. A NULL path matches any. */
 static bool type_check_lists(const struct item_list *records, const char *module, const char *path)
 {
     struct type_check_record r;
@@ -223,7 +223,7 @@ static const struct trial_tally *type_check_data_of(const struct type_check *c, 
 
 /* ---- Accepting ---- */
 
-/* Sets the path that *context points to to NULL if it is the difference's. */
+/* Clears the path that `context` points to if the difference has that path. */
 static void type_check_match_path(void *context, const struct schema_difference *difference)
 {
     const char **path = context;
@@ -349,7 +349,7 @@ static void type_check_report_tally(struct type_check *c, const struct trial_tal
              y->count == 1 ? "value, of the id" : "values, of ids such as", mesh_inspect_text(list, ids, sizeof ids),
              reason.text);
     const char *remedy = y->outcome == TRIAL_REFUSED && is_recorded ? "" : type_check_outcomes[y->outcome].remedy;
-    if (verdict != SCHEMA_SAFE) /* saved values that fail disprove any excuse */
+    if (verdict != SCHEMA_SAFE) /* no option excuses saved values that have failed */
         type_check_add(c, &(struct schema_difference){verdict, .path = y->path, .effect = effect, .remedy = remedy},
                        false);
     else if (y->outcome == TRIAL_READ && !is_recorded)
@@ -357,7 +357,7 @@ static void type_check_report_tally(struct type_check *c, const struct trial_tal
                         "also compare with a build of the source that wrote it");
 }
 
-/* Adapts a remedy to what the trial has shown. That of an unchecked difference is to run the trial. */
+/* Reports a difference with a remedy adapted to the trial. An unchecked one gets none, since the trial has run. */
 static void type_check_report_recorded(void *context, const struct schema_difference *d)
 {
     struct type_check *c = context;
@@ -372,7 +372,7 @@ static void type_check_report_recorded(void *context, const struct schema_differ
                                                      : d->remedy);
 }
 
-/* A method's record matters only while a saved message names the method. */
+/* Compares a module with its records. A method's record matters only while a saved message names the method. */
 static void type_check_compare_records(struct type_check *c, const struct type_check_module *m)
 {
     struct type_check_record r;
@@ -433,7 +433,7 @@ static int type_check_run(struct type_check *c)
         type_check_report_tally(c, &c->next.shared->tallies[i]);
     for (struct item_cursor at = items_of(c->next.modules); type_check_next_module(&at, &m);) {
         snprintf(c->module, sizeof c->module, "%.*s", (int)m.name.len, (const char *)m.name.data);
-        if (m.saves && type_check_selects(c, m.name) && !c->misreads) /* it would pin the wrong tags */
+        if (m.saves && type_check_selects(c, m.name) && !c->misreads) /* advice would pin the wrong tags */
             schema_advise(m.schema, type_check_report, c);
     }
     snprintf(c->module, sizeof c->module, "*");
