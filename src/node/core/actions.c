@@ -75,7 +75,7 @@ static void action_on_snapshot(void *context, const mesh_store_key *key, const s
     membership_update_clocks(r->m);
     if (cluster_snapshot(r->m->cluster, &k, &state))
         runner_wake_for_cluster(r->m);
-    else /* batch: a cluster run costs more than ending a process, and the finished release triggers one anyway */
+    else /* batch the snapshots: a cluster run costs more than ending a process, and the release ends with one anyway */
         runner_wake_at(r->m, clock_now_ns() + ACTION_GATHER_NS);
     pthread_mutex_unlock(&r->m->lock);
 }
@@ -112,7 +112,7 @@ static bool action_has_ended(void *context, const mesh_store_key *key)
     return !shard_has_process(cap, phash2_range(key->id, cap->shards), key);
 }
 
-/* Passes on the states that are stored here for a shard of another shard count, which this node never holds. */
+/* Hands over the states stored here for a shard under a different shard count. This node never holds such a shard. */
 static void action_release_foreign(struct membership *m, struct capability *cap, uint32_t shard, uint32_t shards)
 {
     struct action_releasing r = {m, cap, shard};
@@ -124,7 +124,7 @@ static void action_release_foreign(struct membership *m, struct capability *cap,
 static void action_release(struct membership *m, const struct cluster_action *a)
 {
     struct capability *cap = action_capability(m, a->capability);
-    const bool is_here = cap != NULL && a->number == cap->shards; /* otherwise it has no processes here */
+    const bool is_here = cap != NULL && a->number == cap->shards; /* otherwise no process of the shard is here */
     if (cap != NULL && !is_here)
         action_release_foreign(m, cap, a->shard, (uint32_t)a->number);
     pthread_mutex_lock(&m->lock);
@@ -324,7 +324,7 @@ void action_send_message(const struct node_link *link, struct block *block)
         ops->close(link->peer);
 }
 
-/* After a fatal signal, the store has the states already (actor/state/spares.h). */
+/* After a fatal signal, snapshots are not adopted into a store, which has them already (actor/state/spares.h). */
 bool action_outlasts_close(const struct membership *m, const struct cluster_action *a)
 {
     if (a->kind == CLUSTER_ADOPT || a->kind == CLUSTER_CONFLICT)

@@ -25,11 +25,11 @@ struct guarded_shard {
 
 /* State of the actions in progress. Guarded by membership->lock. */
 struct action_state {
-    struct capability *last; /* lookup cache, since thousands of actions in a row share one; runner only */
+    struct capability *last; /* the last one looked up, as actions come in long runs; runner only */
     uint32_t releasing;      /* shards being released whose idle processes have not all ended */
     struct guarded_shard *guarded;
     uint32_t guarded_count, guarded_capacity;
-    bool cluster_ran; /* since action_settle, so the guarded shards need another check */
+    bool cluster_ran; /* the cluster has run since action_settle, so guarded shards need another check */
     struct log_limit adopt_limit;
     uint64_t partitioned_ms; /* the cluster_partitioned_ms last passed to the runtime */
 };
@@ -47,10 +47,10 @@ struct action_names {
     char capability[MESH_NAME_SIZE], module[MESH_NAME_SIZE];
 };
 
-/* Converts a key; *out points into it and into names. Returns false if a name is too long. */
+/* Converts a cluster key to a store key, which points into `key` and `names`. Returns false if a name is too long. */
 bool action_store_key(const struct cluster_key *key, struct action_names *names, mesh_store_key *out);
 
-/* The result points into the snapshot. */
+/* Converts a saved state to the cluster's form. The result points into the snapshot. */
 struct cluster_state action_state_of(const struct saved_state *saved);
 
 /* The runtime's callback for a conflicting snapshot that was not merged. context is the membership. Takes the lock. */

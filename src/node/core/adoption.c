@@ -1,8 +1,8 @@
 /* Adoption of the snapshots that other nodes hand over: the actions CLUSTER_ADOPT and CLUSTER_CONFLICT.
  *
  * In the node's memory, a snapshot is saved at once. With a store, actor/state/arrivals.h saves it in the background,
- * and its acknowledgement waits for that. Of two states, the later is saved. If the module has `conflict`, the other
- * waits in the cluster until its process can merge it. */
+ * and its acknowledgement waits for that. If there are two states, the later one is saved. If the module has
+ * `conflict`, the other waits in the cluster until its process can merge it. */
 
 #include <stdlib.h>
 
@@ -42,12 +42,12 @@ static bool adoption_has_snapshot(const struct cluster_action *a)
 /* ---- Saving ---- */
 
 struct adoption {
-    struct arrival arrival; /* first */
+    struct arrival arrival; /* must be first */
     struct membership *m;
-    struct block *block; /* with a store: backs the id and the snapshot */
+    struct block *block; /* with a store: owns the bytes of the id and the snapshot */
     struct action_names names;
     uint32_t shard;
-    bool merges;      /* `conflict` is to get the state that loses */
+    bool merges;      /* the module's `conflict` callback must receive the state that loses */
     bool is_conflict; /* a CLUSTER_CONFLICT that no process has taken; otherwise the saved state may be its ancestor */
 };
 
@@ -90,7 +90,7 @@ static bool adoption_queue(const struct adoption *adoption, const struct saved_s
     return queued;
 }
 
-/* Like state_adopt, but a loser that it can queue for a merge is neither an error nor a conflict. */
+/* Like state_adopt, but if the losing state can be queued for a merge, that is neither an error nor a conflict. */
 static int adoption_save_winner(const struct adoption *adoption, bool *conflict)
 {
     struct runtime *rt = adoption->m->runtime;
@@ -103,7 +103,7 @@ static int adoption_save_winner(const struct adoption *adoption, bool *conflict)
         return MESH_OK;
     const int rc =
         rt->kinds.snapshots->in_memory ? state_adopt(rt, key, state, conflict) : state_store_adopt(rt, key, state);
-    *conflict = *conflict || (is_unread && rc == MESH_OK); /* it may have replaced a state that is not merged */
+    *conflict = *conflict || (is_unread && rc == MESH_OK); /* the save may have replaced an unmerged state */
     const struct saved_state previous = merge_loser_of(mesh_buf_term(&saved));
     const bool has_replaced = rc == MESH_OK && read_rc == MESH_OK && !saved_snapshots_equal(&previous, state);
     if (!has_replaced && !(rc == MESH_EMOVED && adoption->merges))
@@ -208,7 +208,7 @@ static void adoption_save(struct membership *m, const struct cluster_action *a, 
         adoption_save_in_memory(m, a, link);
     struct capability *cap = a->state.awake ? action_capability(m, a->capability) : NULL;
     if (cap != NULL && a->shard < cap->shards)
-        awake_start(m->runtime, cap, a->shard); /* it was busy when the shard moved, so it arrives late */
+        awake_start(m->runtime, cap, a->shard); /* the process was busy when the shard moved, so it is late */
 }
 
 /* Queues a snapshot whose process has another state in memory, and a `conflict` callback. Returns whether it did. */
@@ -267,7 +267,7 @@ void adoption_resolve_conflict(struct membership *m, const struct cluster_action
     pthread_mutex_unlock(&m->lock);
     if (!action_store_key(&a->key, &names, &key))
         return;
-    /* A running process outlives a deletion, and needs no beacon. */
+    /* A running process is not sent a deletion, which it outlives, or a beacon, which it does not need. */
     if (!adoption_needs_process(m, a, &key, &saved) ||
         (adoption_has_snapshot(a) && merge_send(m->runtime, &key, &saved, adoption_sender(m, link)) != MESH_OK))
         adoption_save(m, a, link);

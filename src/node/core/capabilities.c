@@ -26,7 +26,7 @@ struct capability_entry {
     struct capability *capability;
     mesh_capability_options options;
     struct ring *ring; /* NULL after the capability was removed */
-    uint64_t removal;  /* the value of caps->removals after that */
+    uint64_t removal;  /* the value of caps->removals after its removal */
 };
 
 void capabilities_init(struct capabilities *caps, struct runtime *rt)
@@ -135,7 +135,7 @@ static int capabilities_may_add(struct capabilities *caps, const char *name, con
     return earlier == NULL || earlier->shards == options->shards ? MESH_OK : MESH_EEXISTS;
 }
 
-/* Retires the removed capabilities that are old, or all if classes are scarce. One that still has processes, or that
+/* Retires the older removed capabilities, or all of them if classes are scarce. One that still has processes, or that
  * another node has, is left to a later call. Requires the lock. */
 static void capabilities_retire_removed(struct capabilities *caps)
 {
@@ -176,7 +176,7 @@ static int capabilities_have_room(struct capabilities *caps, const char *const *
 int capabilities_add(struct capabilities *caps, const char *const *names, size_t count,
                      const mesh_capability_options *options, bool keep)
 {
-    /* All share one ring. Build it without the lock, because that may call the user's placement function. */
+    /* The capabilities share one ring. Build it unlocked, because that may call the user's placement function. */
     struct ring *ring = NULL;
     const mesh_bytes self = mesh_str(caps->runtime->name);
     int rc = ring_create(options->strategy, &self, &options->weight, 1, options->shards, options->place,
@@ -197,7 +197,7 @@ void capabilities_announce_store(struct capabilities *caps)
 {
     pthread_mutex_lock(&caps->lock);
     for (struct capability_entry *e = caps->entries; e != NULL && caps->membership != NULL; e = e->next)
-        if (e->ring != NULL) /* fails only during a drain; membership_undrain repeats it */
+        if (e->ring != NULL) /* fails only during a drain; membership_undrain then announces again */
             (void)membership_register(caps->membership, e->capability->name, &e->options);
     pthread_mutex_unlock(&caps->lock);
 }

@@ -33,8 +33,8 @@ void capabilities_fini(struct capabilities *caps);
 
 /* Adds capabilities with the same options, whose defaults are filled in. One that exists with other options is
  * MESH_EEXISTS, or is left unchanged with `keep`. MESH_EINVAL: the strategy rejects the options. MESH_EDENIED: this
- * node may not serve one. MESH_ELIMIT: too many for a cluster. After these none is added; after the errors of
- * runtime_add_capability, earlier ones stay. */
+ * node may not serve one. MESH_ELIMIT: too many for a cluster. These errors add none of the capabilities; after an
+ * error of runtime_add_capability, the earlier ones remain. */
 int capabilities_add(struct capabilities *caps, const char *const *names, size_t count,
                      const mesh_capability_options *options, bool keep);
 

@@ -182,7 +182,7 @@ void event_finish(struct membership *m, struct link_event *event)
     }
     if (event->kind == EVENT_UP && event->error == MESH_OK)
         quarantine_spread_on_link_up(link);
-    if (event->kind == EVENT_SYNC) {         /* everything ahead of it in the queue has been executed */
+    if (event->kind == EVENT_SYNC) {         /* everything queued before the SYNC has been executed */
         (void)link_await_reservations(link); /* the peer may stop once it has the reply */
         relay_send_sync(m, link, event->number, true);
     }

@@ -53,11 +53,11 @@ static inline mesh_bytes event_capability(const struct link_event *event)
     return (mesh_bytes){event->capability, event->capability_len};
 }
 
-enum { EVENT_BYTES_MAX = 256 << 20 }; /* per link, plus one message of the maximum size */
+enum { EVENT_BYTES_MAX = 256 << 20 }; /* limit on queued events per link, plus one message of the maximum size */
 
-/* Call this before enqueueing an event that a peer has sent. MESH_ELIMIT: the link has too many, and must be closed,
- * because the protocol tolerates no lost message. Snapshots are sent with flow control, so only a faulty peer or a
- * runner that hangs can cause that. Requires the lock. */
+/* Call this before enqueueing an event that a peer has sent. MESH_ELIMIT: the link has too many queued events, and must
+ * be closed, because the protocol tolerates no lost message. Snapshots are sent with flow control, so only a faulty
+ * peer or a runner that hangs can cause that. Requires the lock. */
 int event_check_room(const struct node_link *link);
 
 /* Enqueues an event, unless the membership is closed. Always takes ownership of block. Requires the lock. */

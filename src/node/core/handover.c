@@ -30,13 +30,13 @@ bool handover_is_end_of_test(void)
     return simulation != NULL && simulation->is_ending;
 }
 
-/* The node's capabilities, by whether another node serves them. */
+/* Counts the node's capabilities that another node also serves (shared), and the shards held of each sort. */
 struct handover_survey {
     uint32_t shared;
-    uint32_t shared_shards, sole_shards; /* that this node holds */
+    uint32_t shared_shards, sole_shards; /* held shards of shared and of other capabilities */
 };
 
-/* Also closes the capabilities that no other node serves, and reopens the others. Requires the lock. */
+/* Takes the survey, closes the capabilities that no other node serves, and reopens the others. Requires the lock. */
 static struct handover_survey handover_take_survey(struct membership *m)
 {
     struct handover_survey survey = {0, 0, 0};
@@ -87,7 +87,7 @@ uint64_t handover_count_states(struct membership *m)
     return max_u64(runtime_live(m->runtime) + passivated + stats.handoffs_queued, 1);
 }
 
-/* Shards count too, because new processes start in those that have yet to move. Requires the lock. */
+/* Notes progress if fewer states or shards remain; new processes start in the unmoved shards. Requires the lock. */
 static void handover_note_progress(struct membership *m, struct handover_survey survey)
 {
     struct handover *h = &m->handover;
@@ -98,7 +98,7 @@ static void handover_note_progress(struct membership *m, struct handover_survey 
     h->shards = min_u64(h->shards, survey.shared_shards);
 }
 
-/* A state in memory has no other copy, so a handler that cannot be interrupted gets drain_ms twice. */
+/* A state in memory has no other copy, so the stop waits twice drain_ms for a handler that cannot be interrupted. */
 uint64_t handover_extension_ns(struct membership *m)
 {
     struct runtime *rt = m->runtime;
@@ -114,8 +114,8 @@ uint64_t handover_extension_ns(struct membership *m)
     return has_only_copy ? max_u64(until_ns, state_stop_began_ns(rt) + 2 * wait_ns) : until_ns;
 }
 
-/* Whether the handover has stood still for so long that the rest of drain_ms is needed for the states to leave.
- * Requires the lock. */
+/* Whether the handover has stalled for so long that the states need the rest of drain_ms to leave. Requires the
+ * lock. */
 static bool handover_is_late(const struct membership *m)
 {
     const uint64_t since_ns = max_u64(state_stop_began_ns(m->runtime), m->handover.progress_ns);
@@ -174,7 +174,7 @@ static void handover_poll_closing(struct membership *m, struct handover_survey s
     pthread_mutex_unlock(&m->lock);
 }
 
-/* Requires the lock. */
+/* Returns the total of requests received from peers. Requires the lock. */
 static uint64_t handover_count_received(struct membership *m)
 {
     uint64_t received = m->stats.received;
@@ -321,7 +321,7 @@ static void handover_log_loss(struct runtime *rt, mesh_bytes capability, mesh_by
                 log_name("module", module), log_name("capability", capability), log_bytes("id", id));
 }
 
-/* A process that got a fatal signal is not alive, and its id may be corrupt. */
+/* Skips processes that are not alive: the id of one that got a fatal signal may be corrupt. */
 static void handover_report_running(void *context, const struct shard_member *p)
 {
     struct handover_losses *losses = context;
@@ -351,8 +351,8 @@ static void handover_report_ended(void *context, const mesh_store_key *key, cons
     discard(losses->runtime, NULL, DISCARD_STATE, DISCARD_NOT_HANDED_OVER);
 }
 
-/* A drain also ends when the node loses its last peer. But the last node of a cluster is expected to lose the states in
- * its memory, and so is every node at the end of a test. */
+/* Whether states in memory should have reached a peer, but the drain is incomplete or ended by losing one. The last
+ * node of a cluster is expected to lose its states, and so is every node at the end of a test. */
 static bool handover_has_failed(struct membership *m)
 {
     if (handover_is_end_of_test())
@@ -373,7 +373,7 @@ uint64_t handover_report(struct mesh_node *node)
         return 0;
     for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next) {
         shard_each_remaining(cap, handover_report_running, &losses);
-        if (in_memory) /* as one shard of one */
+        if (in_memory) /* shard 0 of 1 selects all of the capability's snapshots */
             snapshots_take_shard(&rt->state->snapshots, cap->name, 0, 1, &visitor);
     }
     return losses.running;

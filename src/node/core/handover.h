@@ -18,36 +18,36 @@ struct membership;
 struct mesh_node;
 struct runtime;
 
-/* Valid while the membership is draining, and guarded by its lock. */
+/* The progress of a drain. Valid while the membership is draining, and guarded by its lock. */
 struct handover {
-    /* At the beginning. */
+    /* Recorded when the drain begins. */
     uint64_t lost_ms; /* cluster_lost_ms */
-    uint32_t shared;  /* the node's capabilities that another node served */
-    bool has_taker;   /* a C peer had one of them */
+    uint32_t shared;  /* how many of the node's capabilities another node also served */
+    bool has_taker;   /* a C peer had one of the node's capabilities, and so could take its states */
 
-    uint64_t poll_ns;        /* of the next poll */
-    uint64_t progress_ns;    /* when the drain began, one of the next fields last fell, or the last state left */
-    uint64_t states, shards; /* the fewest that the node has had */
-    uint64_t queued;         /* likewise, the queued and waiting messages while capabilities close */
+    uint64_t poll_ns;        /* when the next poll is due */
+    uint64_t progress_ns;    /* last progress: the drain began, a count below fell, or the last state left */
+    uint64_t states, shards; /* the lowest counts so far of states and shards that have yet to leave */
+    uint64_t queued;         /* the lowest count of queued and waiting messages, while capabilities close */
     bool has_backlog;        /* large casts of peers may be on their way here, or back */
     bool interrupts;         /* the deadline of a stop has made every busy process overdue */
     bool closes;             /* a capability is closing, and the peers were asked to confirm that they know */
-    uint32_t rounds;         /* of confirmations, after the last state has left */
-    uint64_t received;       /* the peers' requests before the latest round */
+    uint32_t rounds;         /* rounds of confirmation requested from the peers since the last state left */
+    uint64_t received;       /* number of requests received from peers before the latest round */
     bool confirmed;          /* the peers have the node's messages, and send it no more requests */
 };
 
 /* Whether mesh_test_end stops the node. Its work is then neither finished nor reported: it may have been killed. */
 bool handover_is_end_of_test(void);
 
-/* Follow cluster_drain and cluster_undrain. Require the lock. */
+/* Start and cancel the handover. Call them after cluster_drain and cluster_undrain, with the lock. */
 void handover_begin(struct membership *m);
 void handover_cancel(struct membership *m);
 
 /* Returns when handover_poll has to run, or UINT64_MAX. Requires the lock. */
 uint64_t handover_due_ns(const struct membership *m);
 
-/* Runner only: the first after the cluster's actions, and the second for CLUSTER_DRAINED. */
+/* Runner only: call handover_poll after the cluster's actions, and handover_on_drained for CLUSTER_DRAINED. */
 void handover_poll(struct membership *m);
 void handover_on_drained(struct membership *m);
 
@@ -57,14 +57,14 @@ uint64_t handover_poll_interval_ns(uint64_t since_ns);
 /* Like closing_find_work, but the output of a durable step that waits for the store counts as running. */
 struct closing_work handover_find_work(struct mesh_node *node);
 
-/* Returns about how many states have yet to leave. 0: neither a state nor a shard has. Requires the lock. */
+/* Estimates how many states have yet to leave. Returns 0 only if no state or shard remains. Requires the lock. */
 uint64_t handover_count_states(struct membership *m);
 
-/* Returns the time until which the handover's progress defers the deadline of a stop. */
+/* Returns the time to which the deadline of a stop is extended, because the handover is making progress. */
 uint64_t handover_extension_ns(struct membership *m);
 
 /* Returns MESH_ENOTSAVED if a complete drain has left states behind or dropped casts. The last node may keep its
- * states, but not if it is the last because a peer was lost, unless that was before a forced drain. why may be NULL. */
+ * states, unless it is the last because a peer was lost; a forced drain ignores earlier losses. why may be NULL. */
 int handover_check(struct membership *m, bool is_forced, mesh_reason *why);
 
 enum { HANDOVER_BUSY_SIZE = 192 }; /* commands show 256 bytes of an error's text */
@@ -73,8 +73,8 @@ enum { HANDOVER_BUSY_SIZE = 192 }; /* commands show 256 bytes of an error's text
  * Returns text, which is empty if there are none. */
 const char *handover_name_busy(struct runtime *rt, char text[HANDOVER_BUSY_SIZE]);
 
-/* Logs the states that end with the node although a peer or the store should have had them. Those of processes that
- * still run may yet be saved, so it returns their number; state_end_stop counts the others. */
+/* Logs the states that are lost with the node although a peer or the store should have received them. Returns the
+ * number of those whose processes still run, and may yet be saved; state_end_stop counts the others. */
 uint64_t handover_report(struct mesh_node *node);
 
 #endif

@@ -22,7 +22,7 @@ enum {
     LEAVING_POLL_MS = 10,
     LEAVING_CLAIMS_MS = 250,
     LEAVING_LAST_STEP_MS = 1000, /* for a step of a stop that begins near the deadline, or after it */
-    LEAVING_SUSPENDED_MS = 250,  /* see leaving_finish_mailboxes */
+    LEAVING_SUSPENDED_MS = 250,  /* how long suspended handlers delay a stop (leaving_finish_mailboxes) */
 };
 
 /* ---- The account ---- */
@@ -48,7 +48,7 @@ static uint32_t leaving_count_rpc(struct mesh_node *node)
     return refuses ? atomic_load_explicit(&node->rpc_calls, memory_order_seq_cst) : 0;
 }
 
-/* In the order in which they are settled: each can cause entries of the later kinds. */
+/* What a leaving node owes, in the order of settlement: each kind can cause entries of the later kinds. */
 enum owed_kind {
     OWED_STATES,
     OWED_SAVES,
@@ -63,7 +63,7 @@ enum owed_kind {
 struct owed {
     enum owed_kind kind;
     uint64_t count;
-    char peer[MESH_NAME_SIZE]; /* one of the creditors, or empty */
+    char peer[MESH_NAME_SIZE]; /* one of the peers to which it is owed, or empty */
 };
 
 static const char *const leaving_kind_names[OWED_KINDS] = {[OWED_STATES] = "states",
@@ -79,8 +79,8 @@ static uint64_t leaving_drain_ns(const struct mesh_node *node)
     return node->runtime.options.drain_ms * NS_PER_MS;
 }
 
-/* The states that no peer has taken go to the store. A stop has its own deadline for those, but the program's
- * own store may need a peer. An arrival whose save fails becomes a kept snapshot, so the arrivals are read first. */
+/* Counts the pending saves of states that no peer has taken. A stop has a separate deadline for them, unless the store
+ * is the program's own, which may need a peer. Arrivals are read first, since a failed one becomes an unsaved state. */
 static uint64_t leaving_count_saves(struct runtime *rt)
 {
     const uint64_t stop_ns = state_stop_began_ns(rt);
@@ -91,8 +91,8 @@ static uint64_t leaving_count_saves(struct runtime *rt)
     return arrivals + (retries && unsaved_has_any(rt) ? atomic_load(&rt->state->unsaved.count) : 0);
 }
 
-/* A drained node still serves remote clients, so their calls count only once it refuses new ones. A forwarded call gets
- * as long as a deferred reply in a move. Requires the lock. */
+/* Counts the replies owed. A drained node still serves remote clients, so their calls count only once it refuses new
+ * ones. A forwarded call is awaited as long as a deferred reply in a move. Requires the lock. */
 static uint64_t leaving_count_replies(struct membership *m)
 {
     const uint64_t since_ns = max_u64(m->handover.progress_ns, state_stop_began_ns(m->runtime));
@@ -195,7 +195,7 @@ static uint64_t leaving_allow(struct mesh_node *node, uint64_t ms)
     return node->stop_deadline_ns;
 }
 
-/* A poll sends signals, and on the test kit each of them would end a single wait without the clock advancing. */
+/* Sleeps in a loop: polls send signals, and on the test kit each would end a single wait before the clock advances. */
 static void leaving_sleep_until(uint64_t until_ns)
 {
     for (uint64_t now_ns; (now_ns = clock_now_ns()) < until_ns;)
@@ -257,7 +257,7 @@ bool leaving_is_last(struct mesh_node *node)
     return last;
 }
 
-/* A draining node claims nothing. So the last one first takes the shards of the peers that have only just left. */
+/* A draining node claims no shards, so the last node first waits to take those of peers that have only just left. */
 static void leaving_await_claims(struct mesh_node *node)
 {
     struct membership *m = node->membership;
@@ -284,7 +284,7 @@ static void leaving_hand_over(struct mesh_node *node)
     do {
         rest = leaving_await(m, 0, OWED_KINDS - 1, until_ns);
         pthread_mutex_lock(&m->lock);
-        m->handover.has_backlog |= rest.kind == OWED_CONFIRMATION; /* it follows the peer's casts */
+        m->handover.has_backlog |= rest.kind == OWED_CONFIRMATION; /* confirmations queue behind the casts */
         pthread_mutex_unlock(&m->lock);
         until_ns = node->stop_deadline_ns = max_u64(until_ns, handover_extension_ns(m));
     } while (rest.count > 0 && clock_now_ns() < until_ns && !crash_has_happened(&node->runtime));
@@ -337,12 +337,12 @@ void leaving_finish_work(struct mesh_node *node)
         return;
     }
     leaving_hand_over(node);
-    /* Only now: casts that a client sends through its next node would overtake those that wait for the handover. */
+    /* Not earlier: casts that a client sends through its next node would overtake those that wait for the handover. */
     if (node->remote != NULL)
         leaving_sleep_until(remote_end_leases(node->remote));
     leaving_finish_replies(node, leaving_allow_step(node));
     crash_await_end(&node->runtime); /* the emergency drain closes the membership when it no longer needs it */
-    /* Casts to new Elixir actors leave at the peer's pace. No more are accepted, so the stop waits while they do. */
+    /* Casts to new Elixir actors leave at the peer's pace. No more are accepted, so wait while their number falls. */
     uint64_t before = leaving_finish_casts(node, 0), rest = leaving_finish_casts(node, leaving_allow_step(node));
     while (rest > 0 && rest < before) {
         before = rest;

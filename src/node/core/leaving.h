@@ -18,7 +18,7 @@ struct mesh_node;
  * Errors: MESH_ETIMEOUT (why names the rest of the account), MESH_ENOTSAVED (why counts the losses). */
 int leaving_drain(struct mesh_node *node, uint32_t timeout_ms, bool is_forced, mesh_reason *why);
 
-/* Starts the store's deadline and the count of the stop's losses. Idempotent, and any thread. */
+/* Starts the stop's deadline for the store, and the count of its losses. Idempotent. Any thread. */
 void leaving_begin_stop(struct mesh_node *node);
 
 /* Serves until the account is empty or the stop's deadline has come, and closes the membership, if there is one. */
@@ -38,7 +38,7 @@ uint64_t leaving_finish_output(struct mesh_node *node);
 bool leaving_begin_rpc(struct mesh_node *node);
 void leaving_end_rpc(struct mesh_node *node);
 
-/* Whether a cluster's node has capabilities, and no other node would take any of them. */
+/* Whether this cluster node has capabilities, and no other node would take any of them. */
 bool leaving_is_last(struct mesh_node *node);
 
 #endif

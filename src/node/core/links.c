@@ -227,7 +227,7 @@ static mesh_bytes link_drop_message(void)
     return (mesh_bytes){message.data, message.len};
 }
 
-/* A peer that misses the message only lacks a report. */
+/* Best effort: if the message is lost, the peer only misses a report. */
 static void link_announce(const struct node_link *link, mesh_bytes message)
 {
     (void)link->m->transport.ops->send(link->peer, message, NULL,

@@ -30,25 +30,25 @@ struct node_link {
     struct membership *m;
     void *peer;          /* the transport's handle */
     struct block *place; /* the peer's name and creation, for ticket_end; NULL if out of memory */
-    mesh_pid self;       /* only node and creation are set */
-    uint64_t hash;       /* of both: membership_hash_node */
+    mesh_pid self;       /* the peer's identity; only node and creation are set */
+    uint64_t hash;       /* membership_hash_node of the peer's name and creation */
     enum cluster_kind kind;
     bool compact; /* both ends support compact frames */
 
     _Atomic(struct pending_calls *) calls; /* see link_pending */
     _Atomic bool is_down;                  /* node_link_down was called; written under membership->lock */
-    _Atomic bool has_crashed;              /* the peer has said so; relaxed */
+    _Atomic bool has_crashed;              /* the peer has announced a fatal signal; relaxed */
     _Atomic uint32_t features;             /* the enum cluster_feature that relay_supports has confirmed; relaxed */
 
-    /* Written for each call that the peer makes, so apart from the fields above, which all senders read. */
+    /* Written for each call that the peer makes, so kept off the cache line above, which all senders read. */
     _Alignas(64) _Atomic uint32_t refs;
     _Atomic uint32_t durable; /* the peer's calls in flight to durable processes here */
 
     /* Guarded by membership->lock. */
     uint16_t slot;        /* the peer's number in the cluster; 0 before and after */
-    uint64_t sync_number; /* of the latest SYNC to the peer */
+    uint64_t sync_number; /* number of the latest SYNC sent to the peer */
     uint64_t synced;      /* the highest number that the peer has confirmed */
-    uint64_t event_bytes; /* of its events in the runner's queue */
+    uint64_t event_bytes; /* total size of this link's events in the runner's queue */
 
     struct class *class_cache[LINK_CLASSES];     /* classes of recent requests, by hash; link's thread only */
     struct link_share shares[PENDING_PARTS_MAX]; /* one per part of the pending-call table */
@@ -87,10 +87,10 @@ struct block *link_place_of(const struct node_link *link, const mesh_pid *pid);
 /* Handles a reply from w's reply batch. */
 void link_handle_reply(struct node_link *link, struct worker *w, mesh_bytes message);
 
-/* Tells a peer that hands over states that this node had no room for one, which fails the peer's drain. */
+/* Tells a peer that is handing over states that this node had no room for one. That fails the peer's drain. */
 void link_announce_drop(const struct node_link *link);
 
-/* Tells the C peers that this node ends for a fatal signal, since its drain looks like that of a stop. */
+/* Tells the C peers that this node is ending on a fatal signal; its drain would otherwise look like a normal stop. */
 void links_announce_crash(struct membership *m);
 
 #endif

@@ -44,7 +44,7 @@ void membership_update_lease(struct membership *m, bool settled)
 
 void membership_update_clocks(struct membership *m)
 {
-    m->updated_ns = clock_now_ns(); /* first, so that the cluster or the lease detects any later pause */
+    m->updated_ns = clock_now_ns(); /* read first, so that the cluster or the lease detects any later pause */
     const uint64_t clock = membership_clock(m);
     epochs_observe(m->runtime, clock);
     const uint64_t now_ms = clock_boot_ms();
@@ -352,7 +352,7 @@ void membership_end(struct membership *m)
 {
     pthread_mutex_lock(&m->lock);
     m->has_ended = true;
-    while (m->runner.running) /* it empties its queue, and waits for no peer, store or handler */
+    while (m->runner.running) /* the runner empties its queue, and waits for no peer, store or handler */
         (void)wait_for_change(&m->changed, &m->lock, UINT64_MAX);
     pthread_mutex_unlock(&m->lock);
 }

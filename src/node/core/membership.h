@@ -81,7 +81,7 @@ struct membership_stats {
 /* The configured peers that refuse this node. */
 struct membership_refusal {
     uint64_t peers;
-    mesh_reason why; /* names one of them and its reason */
+    mesh_reason why; /* names one of these peers and its reason */
 };
 
 struct membership {
@@ -90,7 +90,7 @@ struct membership {
     struct runtime *runtime;
     struct transport transport;
     struct beams *beams;
-    uint64_t self_hash; /* of this node's name and creation; identifies it in call chains */
+    uint64_t self_hash; /* hash of this node's name and creation; identifies it in call chains */
     uint32_t max_requests;
     uint64_t fresh_ns;   /* how long requests may bypass the cluster after its clock was updated */
     uint64_t suspect_ns; /* a longer pause of the node suspends serving */
@@ -98,7 +98,7 @@ struct membership {
     /* Read without the lock. */
     struct routes routes;
     _Atomic uint64_t clock;          /* see membership_clock */
-    _Atomic uint64_t fresh_until_ns; /* end of that period, by clock_now_ns */
+    _Atomic uint64_t fresh_until_ns; /* when the current fresh_ns period ends, by clock_now_ns */
     struct pending_tables pending;
     struct reply_batches replies;
 
@@ -106,22 +106,22 @@ struct membership {
     pthread_cond_t changed; /* signalled when the runner ends, a SYNCED arrives or the membership closes */
     struct cluster *cluster;
     struct node_link *links[CLUSTER_MEMBERS_MAX]; /* by slot; each holds a reference */
-    bool closed;                                  /* accepts no more requests or states */
-    bool has_ended;                               /* nor events */
+    bool closed;                                  /* no more requests or states are accepted */
+    bool has_ended;                               /* no more events are accepted either */
     bool draining;
     struct membership_refusal refusal;
-    mesh_reason start_wait; /* from membership_set_discovery, or "" */
+    mesh_reason start_wait; /* what discovery is waiting for (membership_set_discovery), or "" */
     _Atomic bool drained;   /* all shards and states have left; also read without the lock */
     uint64_t updated_ns;    /* last update of the cluster's clock */
-    uint64_t last_number;   /* for syncs and recalls */
+    uint64_t last_number;   /* the last number given to a sync or a recall */
     struct handover handover;
     struct runner runner;
     struct requests requests;
     struct recalls recalls;
     struct action_state actions;
     struct store_proof proof;
-    struct background search;      /* for durable capabilities */
-    struct list yields;            /* see yields.c */
+    struct background search;      /* finds out which capabilities have durable processes */
+    struct list yields;            /* shard hand-offs to Elixir Mesh nodes (beam/yields.c) */
     struct membership_stats stats; /* partial: membership_read_stats adds the rest */
 };
 
@@ -155,31 +155,31 @@ int membership_register(struct membership *m, const char *name, const mesh_capab
  * processes have ended. Until the last batch begins, the time counts from the last progress. */
 void membership_unregister(struct membership *m, const char *name, uint32_t timeout_ms);
 
-/* Calls cluster_set_doubt, and cluster_discovered if is_discovered. `why` tells the node's health what discovery waits
- * for, and may be "". Any thread. */
+/* Passes the state of discovery to cluster_set_doubt and, if is_discovered, cluster_discovered. `why` says what
+ * discovery is waiting for, for health reports, and may be "". Any thread. */
 void membership_set_discovery(struct membership *m, bool is_discovered, bool is_in_doubt, const char *why);
 
-/* Calls cluster_met_established, before the link to that peer is reported. Any thread. */
+/* Reports that a peer belongs to an established cluster. Call before its link is reported. Any thread. */
 void membership_note_established(struct membership *m);
 
-/* Calls cluster_all_linked. Any thread. */
+/* Reports that this node is linked to all nodes that its peers know (cluster_all_linked). Any thread. */
 void membership_notify_all_linked(struct membership *m);
 
-/* Calls cluster_set_refusal, and returns the admission before its effect. Any thread. cause may be NULL, to keep the
- * last one. */
+/* Records whether peers refuse this booting node (cluster_set_refusal), and returns the previous admission. cause may
+ * be NULL, to keep the last one. Any thread. */
 enum cluster_admission membership_set_refusal(struct membership *m, enum cluster_refusal refusal,
                                               const struct membership_refusal *cause);
 
-/* Calls cluster_revoke_boot. Any thread. */
+/* Makes a founder without links release its shards and boot again (cluster_revoke_boot). Any thread. */
 void membership_revoke_boot(struct membership *m);
 
-/* Returns the cause while it keeps the node from serving, and otherwise zeros. Any thread. */
+/* Returns the peers' refusal while it keeps the node from serving, and otherwise zeros. Any thread. */
 struct membership_refusal membership_read_refusal(struct membership *m);
 
 /* Identifies one run of a node (docs/internals/protocol.md). Unkeyed, because all nodes must compute the same value. */
 uint64_t membership_hash_node(const char *name, uint32_t creation);
 
-/* Returns references to the links of all C peers, which the second function drops. Any thread, without the lock. */
+/* Returns references to the links of all C peers; membership_drop_peers drops them. Any thread, without the lock. */
 struct node_link **membership_hold_peers(struct membership *m, size_t *count);
 void membership_drop_peers(struct node_link **links, size_t count);
 
@@ -190,8 +190,8 @@ bool membership_has_peer(struct membership *m, uint64_t hash);
  * False: until_ns has passed. Blocks; call it without the lock. */
 bool membership_confirm(struct membership *m, uint64_t until_ns);
 
-/* The two halves of membership_confirm. The first sends SYNC to every C peer, without the lock, and returns its number.
- * The second requires the lock, counts the peers that have yet to answer a SYNC up to `number`, and names one. */
+/* The two halves of membership_confirm. The first sends a SYNC to every C peer and returns its number; call it without
+ * the lock. The second requires the lock, counts the peers that owe an answer up to `number`, and names one of them. */
 uint64_t membership_send_syncs(struct membership *m);
 uint32_t membership_count_unconfirmed(const struct membership *m, uint64_t number, char peer[MESH_NAME_SIZE]);
 

@@ -31,10 +31,10 @@ int membership_registrants(struct membership *m, const char *capability, const c
 /* Gets the peer on which a process is still busy although its shard has moved. False: none is known. */
 bool membership_busy_node(struct membership *m, const mesh_store_key *key, char node[MESH_NAME_SIZE]);
 
-/* Whether another node has a capability, and is not leaving. Without memory, it is assumed. */
+/* Whether another node has a capability and is not leaving. Returns true if out of memory. */
 bool membership_has_taker(struct membership *m, const char *capability);
 
-/* See cluster_is_discovering. */
+/* Whether capabilities that are still unknown may be about to appear (cluster_is_discovering). */
 bool membership_is_discovering(struct membership *m);
 
 /* Returns the shard count of a capability that any node has. Errors: MESH_ENOCAPABILITY. */

@@ -51,7 +51,7 @@ static void missing_on_id(void *context, const struct store_id *of)
     copy_bytes(scan->id, of->id.data, scan->id_len);
 }
 
-/* Reads one id of each module. A capability that the program has removed, or that a peer has, is not missing. */
+/* Reports the modules with saved states that this node lacks. Skips a capability that only peers have. */
 static int missing_check_capability(struct mesh_node *node, const char *capability, struct missing_scan *scan)
 {
     struct runtime *rt = &node->runtime;
@@ -88,7 +88,7 @@ static int missing_check_store(struct mesh_node *node)
 
 /* ---- The peers ---- */
 
-/* entry: of the reply of mesh_admin:modules(). One without messages only counts errors, as of a misspelt name. */
+/* Checks an entry of a peer's mesh_admin:modules(). One with only errors, as from a misspelt name, is ignored. */
 static void missing_check_entry(struct mesh_node *node, mesh_term entry)
 {
     char capability[MESH_NAME_SIZE], module[MESH_NAME_SIZE];
@@ -102,7 +102,7 @@ static void missing_check_entry(struct mesh_node *node, mesh_term entry)
                             mesh_str(""));
 }
 
-/* Modules are not bound to capabilities, so only a peer's statistics tell what it serves where. */
+/* Modules are not bound to capabilities, so only a peer's statistics tell which modules it serves in each. */
 static int missing_ask_peer(struct mesh_node *node, const char *peer)
 {
     mesh_term entries, entry;

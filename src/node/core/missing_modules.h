@@ -15,7 +15,7 @@ struct missing_modules {
 
 void missing_modules_init(struct missing_modules *check, struct runtime *rt);
 
-/* The node has taken a shard. Thread-safe, and does not block. */
+/* Schedules the check, because the node has taken a shard. Thread-safe, and does not block. */
 void missing_modules_on_hold(struct missing_modules *check);
 
 #endif

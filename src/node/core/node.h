@@ -29,7 +29,7 @@ struct mesh_node {
     struct runtime runtime;
     struct state state;
     struct durable durable;
-    _Atomic uint64_t warned_tags[64]; /* of find_warn; relaxed, since they order nothing */
+    _Atomic uint64_t warned_tags[64]; /* rate-limits find_warn; relaxed, since they order nothing */
     struct clients clients;
     struct capabilities capabilities;
     struct transport transport; /* stopped and destroyed with the node */
@@ -38,27 +38,27 @@ struct mesh_node {
     struct membership *_Atomic membership;
     struct remote *remote;         /* may be NULL; set before the first process, and destroyed with the node */
     struct groups *groups;         /* process groups and topics */
-    struct services *services;     /* that fetches may use, and the secrets */
+    struct services *services;     /* the services that fetches may use, and the secrets */
     struct callables *callables;   /* functions that other nodes may call */
     struct rights *rights;         /* NULL allows everything; immutable from the first link on */
     struct stats_history *history; /* statistics of the last hour */
-    struct vitals *vitals;         /* its recent trouble */
-    struct letter_census *census;  /* of the store's letters */
+    struct vitals *vitals;         /* the node's recent trouble, for `mesh doctor` */
+    struct letter_census *census;  /* counts of the store's letters */
     struct table_census *largest;  /* the store's largest tables */
-    struct background letter_count, table_count; /* renew those two */
-    struct background probe;                     /* of an idle database, for the health */
+    struct background letter_count, table_count; /* jobs that refresh census and largest */
+    struct background probe;                     /* job that probes an idle database, for health checks */
     struct missing_modules missing;
     struct quarantine_store *quarantine_store;
     struct plugin_set *plugins;          /* the files of mesh_load_modules */
-    _Atomic(struct exporter *) exporter; /* of trace spans, or NULL; set once */
-    _Atomic uint32_t rpc_calls;          /* between leaving_begin_rpc and leaving_end_rpc */
+    _Atomic(struct exporter *) exporter; /* exports trace spans, or NULL; set once */
+    _Atomic uint32_t rpc_calls;          /* calls in progress for remote clients (leaving_begin_rpc) */
     _Atomic bool refuses_rpc;            /* node_destroy has begun to wait for rpc_calls */
-    uint64_t stop_deadline_ns;           /* of leaving.c, which only the stopping thread uses */
-    bool is_unconfirmed;                 /* its peers may still have routed casts to it at that deadline */
+    uint64_t stop_deadline_ns;           /* see leaving.c; used only by the stopping thread */
+    bool is_unconfirmed;                 /* at that deadline, casts from peers may still have been in flight */
     bool left;                           /* node_destroy has called leaving_finish_work */
 };
 
-/* Any thread. Acquire: pairs with the release in node_export. */
+/* Returns the exporter of trace spans, or NULL. Any thread. Acquire: pairs with the release in node_export. */
 static inline struct exporter *node_exporter(struct mesh_node *of)
 {
     return atomic_load_explicit(&of->exporter, memory_order_acquire);

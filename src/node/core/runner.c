@@ -23,11 +23,11 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 
-/* A sender may hold a lock that the log's sink needs, or be a worker with other duties. One request a millisecond from
- * each thread still lets the queue shrink. */
+/* A sender waits only briefly: it may hold a lock that the log's sink needs, or be a worker with other duties. One
+ * request a millisecond from each thread still lets the queue shrink. */
 enum { RUNNER_PATIENCE_MS = 1 };
 
-enum { RUNNER_BATCH_NS = 2000000 }; /* how long after a run of the cluster queued messages may delay the next one */
+enum { RUNNER_BATCH_NS = 2000000 }; /* how long after one cluster run queued messages may delay the next */
 
 /* ---- one step ---- */
 
@@ -53,7 +53,7 @@ static void runner_take_action(struct membership *m, struct runner_step *step)
     step->kind = RUNNER_STEP_ACTION;
     step->link = link != NULL ? link_hold(link) : NULL;
     if (m->closed && !action_outlasts_close(m, a))
-        step->action.kind = CLUSTER_WAKE; /* which has no effect, since nothing is parked */
+        step->action.kind = CLUSTER_WAKE; /* a no-op here, since no request is parked */
     if (a->kind == CLUSTER_HOLD)
         recalls_on_hold(m, a->capability, a->shard);
     if (a->kind == CLUSTER_WAKE || a->kind == CLUSTER_HOLD)
@@ -97,7 +97,7 @@ static void runner_check_cluster(const struct membership *m)
     }
 }
 
-/* A run visits every capability, and each capability causes messages. So queued messages share one run. */
+/* Whether to postpone cluster_run so that queued messages share one: each run visits every capability. */
 static bool runner_defers_run(const struct membership *m)
 {
     const struct runner_item *item = (const struct runner_item *)m->runner.queue.next;
@@ -186,7 +186,7 @@ static void runner_set_tick(struct membership *m)
         runner_wake_at(m, clock_now_ns() + (wake_ms > now_ms ? wake_ms - now_ms : 0) * 1000000);
 }
 
-/* Actions and events can take long, so no sender waits for those. Requires the lock. */
+/* Records whether the runner is routing. Senders wait only then, since actions can take long. Requires the lock. */
 static void runner_set_routing(struct membership *m, bool routes)
 {
     m->runner.router = routes ? thread_slot_current() : NULL;

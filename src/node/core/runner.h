@@ -32,13 +32,13 @@ struct runner {
     bool running;
     bool needs_run;                   /* the cluster has new input, and needs cluster_run */
     bool changed;                     /* the cluster may have changed since the route cache last opened */
-    uint64_t runs, ran_ns;            /* the calls of cluster_run, and the time of the last one */
+    uint64_t runs, ran_ns;            /* the number of calls of cluster_run, and the time of the last one */
     struct list queue;                /* of struct runner_item */
     size_t events;                    /* link events in the queue */
-    uint64_t events_since_ms;         /* none of them was queued before this time */
+    uint64_t events_since_ms;         /* no event in the queue is older than this */
     const struct thread_slot *router; /* the runner's thread while it routes requests or is ending; else NULL */
-    uint32_t waiters;                 /* in runner_await_routing */
-    uint32_t patience_ms;             /* of each; constant, except in tests */
+    uint32_t waiters;                 /* threads waiting in runner_await_routing */
+    uint32_t patience_ms;             /* the longest that each of them waits; constant, except in tests */
     struct alarm tick;
 };
 
@@ -50,7 +50,7 @@ void runner_wake(struct membership *m);
 /* Like runner_wake, after giving the cluster new input. Requires the lock. */
 void runner_wake_for_cluster(struct membership *m);
 
-/* Call it before submitting a new request. Blocks the thread, for a millisecond at most, while the runner is routing
+/* Call before submitting a new request. Blocks the thread, for a millisecond at most, while the runner is routing
  * requests on another one. Requires the lock, and releases it meanwhile. */
 void runner_await_routing(struct membership *m);
 

@@ -27,7 +27,7 @@ struct node_link;
 
 struct send_options {
     uint64_t order;   /* messages with the same value arrive in order; 0 if not a request or a reply */
-    uint8_t rank;     /* enum send_rank, of a cast, a call or forced; the node bounds the messages that it forces */
+    uint8_t rank;     /* enum send_rank: cast, call or forced; the node itself limits its forced messages */
     bool frame;       /* a compact frame (compact.h), not a term */
     bool fence;       /* a short message that arrives after all earlier ones, whatever their order */
     bool urgent;      /* the cluster's own message, of order 0: it may overtake all that are not urgent */
@@ -69,8 +69,8 @@ struct transport_ops {
     int (*list_peers)(void *context, enum transport_trait trait, mesh_names **names);
     /* Whether an Elixir Mesh node has another view of a capability than this node. NULL means never. */
     bool (*view_differs)(void *context, const char *capability);
-    /* Whether an Elixir Mesh node may still route requests to this node or awaits an answer, and if so the name of one.
-     * Such a node takes no part in the handover, and does not repeat a failed request. NULL means never. */
+    /* Whether an Elixir Mesh node may still route requests to this node or awaits an answer, and if so, names one. Such
+     * a node takes no part in the handover, and does not repeat a failed request. NULL means never. */
     bool (*has_dependent)(void *context, char peer[MESH_NAME_SIZE]);
     /* Returns when any link last carried a part of a large message (clock_now_ns), or 0. Takes no lock. May be NULL. */
     uint64_t (*last_fragment_ns)(void *context);

@@ -197,7 +197,7 @@ int envelope_write(const struct envelope *e, struct encoded_message *encoded)
     uint8_t *start = encoded->space;
     if (room == 0)
         return MESH_ETOOBIG;
-    /* Posts and calls with a key are sent again after a lost link, which they would then close again. */
+    /* Refuse a term that is too deep: posts and calls with a key are resent, so it would close the link repeatedly. */
     if (message_needs_durable(e->once) && (envelope_is_too_deep(e->payload) || envelope_is_too_deep(e->init_arg)))
         return MESH_ETOOBIG;
     encoded->block = NULL;
@@ -219,7 +219,7 @@ int envelope_write(const struct envelope *e, struct encoded_message *encoded)
 /* The unread input. Each envelope_take_ function consumes one item, or returns false if the input differs. */
 struct envelope_cursor {
     const uint8_t *at, *end;
-    uint32_t keys; /* number consumed */
+    uint32_t keys; /* number of keys consumed */
 };
 
 static ON_PATH size_t envelope_left(const struct envelope_cursor *c)

@@ -28,9 +28,9 @@ enum envelope_op {
     ENVELOPE_MOVED,
     ENVELOPE_SYNC, /* requests a SYNCED once all earlier messages on this link have taken effect */
     ENVELOPE_SYNCED,
-    ENVELOPE_POST,     /* exactly-once calls, which older nodes must ignore; this op and the next */
-    ENVELOPE_ONCE,     /* decode as ENVELOPE_CALL with `once` set */
-    ENVELOPE_REDIRECT, /* the next three concern a shard (recalls.h) */
+    ENVELOPE_POST,     /* this op and the next are exactly-once calls, which older nodes must ignore; */
+    ENVELOPE_ONCE,     /* both decode as ENVELOPE_CALL with `once` set */
+    ENVELOPE_REDIRECT, /* this op and the next two concern a shard (recalls.h) */
     ENVELOPE_RECALL,
     ENVELOPE_RECALLED,
     ENVELOPE_CLIENT,      /* calls of live clients, without and with an idempotency key; */
@@ -50,7 +50,7 @@ struct envelope {
     uint64_t number; /* assigned to a call by the sender; 0 for a cast */
     uint64_t clock;
 
-    /* call, cast */
+    /* Set for calls and casts. */
     uint64_t left_ms; /* remaining time; 0 for no deadline */
     uint32_t hops;
     bool followed;
@@ -62,15 +62,15 @@ struct envelope {
     uint32_t chain_count;
     struct chain_entry chain[MESSAGE_CHAIN_MAX]; /* each `call` is XORed with its node's hash */
 
-    /* reply */
+    /* Set for replies. */
     int error;       /* if MESH_OK, `value` is the reply */
     mesh_term value; /* the reply or the error reason; NULL data for nil */
     mesh_pid pid;    /* the process that replied; number 0 if none */
 
-    /* moved, and returned casts */
+    /* Set for `moved`, and for returned casts. */
     mesh_bytes node; /* the node to try instead */
 
-    /* redirect, recall and recalled, which also set `capability` */
+    /* Set for redirect, recall and recalled, as is `capability`. */
     uint32_t shard;
 };
 

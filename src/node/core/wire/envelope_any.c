@@ -30,7 +30,7 @@ static bool envelope_any_read_term(mesh_reader *r, mesh_term *out)
     return true;
 }
 
-/* [{Pid, Call}] */
+/* Reads a call chain: [{Pid, Call}]. */
 static bool envelope_any_read_chain(mesh_reader *r, struct envelope *e)
 {
     uint32_t count, arity;

@@ -48,7 +48,7 @@ static inline void envelope_clear_for_op(struct envelope *e, enum envelope_op op
     e->once = envelope_once_of_op[op];
 }
 
-/* In encoding order. */
+/* The keys of an envelope's map, in encoding order. */
 enum envelope_key {
     KEY_NUMBER,
     KEY_CLOCK,
