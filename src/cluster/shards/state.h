@@ -76,7 +76,7 @@ struct handoff {
     struct migration *priority; /* the last unsent entry from handoff_add_busy, or NULL */
     size_t in_flight_bytes;     /* sent, not acknowledged */
     uint32_t count;
-    uint32_t last_parcel; /* its sequence number */
+    uint32_t last_parcel; /* the sequence number of the last parcel */
 };
 
 enum store_trouble {
@@ -142,7 +142,7 @@ struct member {
     uint64_t counter;              /* the version of the member's capability table */
     struct cluster_entry *entries; /* sorted by their capability's place */
     uint32_t entry_count;
-    char *store; /* its store's name for error messages, or NULL */
+    char *store; /* the name of the member's store, for error messages, or NULL */
     struct member_proof proof;
 
     uint64_t digest;    /* the digest of the member's links, as last announced */
@@ -163,7 +163,7 @@ struct member {
     uint64_t room;      /* F_ROOM of its hello; 0: it does not support `piece` */
     mesh_buf *pieces;   /* the pieces of a snapshot received since its last `parcel`, or NULL */
     bool merges;        /* the peer supports `left` and `keep` */
-    bool lost;          /* its link is down, and it may still be serving */
+    bool lost;          /* the link is down, and the peer may still be serving */
     bool overdue;       /* a wait between it and this node has timed out, and it has sent nothing since */
     bool has_lost;      /* the peer reports that it has lost peers */
     uint64_t heard_ms;  /* when its last message arrived */
@@ -206,7 +206,7 @@ enum record_flags {
 /* This node's record of one shard. promise is the presumed holder: SELF while held, otherwise the grantee (rule 5), and
  * seq the number of its claim. A promise ends with the grantee's link. check.c lists the legal flags of each state. */
 struct shard_record {
-    uint64_t epoch; /* of the hold; otherwise the clock of the promise */
+    uint64_t epoch; /* the hold's epoch while held; otherwise the clock of the promise */
     uint32_t seq;
     uint16_t promise;
     uint8_t state;
@@ -225,7 +225,7 @@ struct backing {
 struct duplicate {
     struct duplicate *next;
     uint64_t epoch, until_ms;
-    uint64_t hash; /* of the snapshot */
+    uint64_t hash; /* the snapshot's hash */
     uint32_t shard, module_len, id_len;
     uint16_t from; /* NO_MEMBER: any sender */
     uint8_t bytes[];
@@ -246,7 +246,7 @@ struct conflicts {
 struct queued_claim {
     struct queued_claim *next;
     struct shards set;
-    uint64_t view; /* of the capability, at the last answer */
+    uint64_t view; /* the capability's view when the claim was last answered */
     uint32_t seq;
     uint16_t peer;
 };
@@ -275,7 +275,7 @@ struct cluster_cap {
     char *name;
     uint64_t name_hash;
     uint32_t len;
-    uint32_t place;   /* its index in the cluster's `capabilities` */
+    uint32_t place;   /* this record's index in the cluster's `capabilities` */
     uint32_t entries; /* references from all members' tables */
 
     bool registered, leaving;

@@ -198,7 +198,7 @@ struct net_link {
     uint64_t conn; /* identifies the link locally: the number of its first connection */
     uint64_t flags;
     uint32_t creation;
-    uint32_t hash;   /* of the peer's name */
+    uint32_t hash;   /* hash of the peer's name */
     uint32_t number; /* identifies a resumable link at both ends */
     bool resumable;
     struct net_link_origin origin;

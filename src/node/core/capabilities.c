@@ -91,7 +91,7 @@ static void capabilities_hold_all(struct capabilities *caps, struct capability *
 {
     struct mesh_node *node = caps->runtime->owner;
     uint64_t epoch = epochs_next(caps->runtime);
-    closing_set(capability, false); /* it may have been removed before */
+    closing_set(capability, false); /* the capability may have been removed before */
     missing_modules_on_hold(&node->missing);
     quarantine_store_on_hold(node->quarantine_store, capability, false);
     for (uint32_t shard = 0; shard < capability->shards; shard++)

@@ -12,7 +12,7 @@ enum { PROBE_MESSAGE_MAX = 16384 }; /* bytes */
 /* A probe, addressed to the next callee in a chain of waiting calls. */
 struct probe_message {
     mesh_bytes capability, module, id; /* if the callee was called by id */
-    uint64_t server;                   /* its pid's number, if called by pid */
+    uint64_t server;                   /* the callee's pid number, if called by pid */
     mesh_term call_id;                 /* with `server`: the {Pid, Tag} that identifies the call */
     struct deadlock_probe probe;       /* only the fields that are on the wire */
 };

@@ -96,7 +96,7 @@ static int owner_put_ok(mesh_buf *out, const mesh_pid *pid)
 static const char *owner_module_of(const struct message *m)
 {
     const struct class *class = m->absent != NULL ? m->absent : runtime_class_at(m->runtime, m->class_index);
-    return class != NULL ? class->module->ops.name : ""; /* its capability was retired meanwhile */
+    return class != NULL ? class->module->ops.name : ""; /* NULL: the capability was retired meanwhile */
 }
 
 static void owner_on_done(void *context, const uint64_t tags[2], int error, const mesh_result *result)
